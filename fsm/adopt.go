@@ -27,12 +27,7 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	if no := w.checkSearch(c); no != nil {
 		return Result{Refusal: no}
 	}
-	for i, f := range c.GetFound() {
-		if no := w.checkFound(c, i, f); no != nil {
-			return Result{Refusal: no}
-		}
-	}
-	if no := w.checkIndexes(c.GetFound()); no != nil {
+	if no := w.checkAllFound(c); no != nil {
 		return Result{Refusal: no}
 	}
 	s := proto.CloneOf(c.GetSearch())
@@ -56,6 +51,32 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 		w.assignKeys()
 	}
 	return Result{}
+}
+
+// adoptMoreKeys adopts keys like adoptKeys, outside of the search. Repeating it changes nothing.
+func (w *entryTxn) adoptMoreKeys(found []*fsmpb.FoundKey) Result {
+	if w.secret(SecretSeed) == nil {
+		return Result{Refusal: refuse(SeedMissing, "seed-missing")}
+	}
+	if no := w.checkAllFound(&fsmpb.AdoptKeys{Found: found, Search: &fsmpb.SeedSearch{NextIndex: maxIndex}}); no != nil {
+		return Result{Refusal: no}
+	}
+	for _, f := range found {
+		if w.adopt(f) {
+			w.meta.NextIndex = max(w.meta.GetNextIndex(), f.GetIndex()+1)
+		}
+	}
+	w.assignKeys()
+	return Result{}
+}
+
+func (w *entryTxn) checkAllFound(c *fsmpb.AdoptKeys) *Refusal {
+	for i, f := range c.GetFound() {
+		if no := w.checkFound(c, i, f); no != nil {
+			return no
+		}
+	}
+	return w.checkIndexes(c.GetFound())
 }
 
 // checkSearch refuses a part of the search that does not continue where the last one ended.
@@ -162,7 +183,7 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 // wasPaidAfterBackup reports whether the found deposit was made after the restored backup, by
 // a transaction that replaced the known ones.
 func (w *entryTxn) wasPaidAfterBackup(d *fsmpb.Deposit, f *fsmpb.FoundKey) bool {
-	return isRestoreOpen(w.meta) && (isPending(d) || isPlanned(d)) && !hasAttempt(d, f.GetStake().GetTxHash())
+	return isRestoreOpen(w.meta) && (isPending(d) || isPlanned(d)) && !hasAttempt(d.GetAttempts(), f.GetStake().GetTxHash())
 }
 
 // giveUpNonces records the nonces of a deposit that is about to be deleted.

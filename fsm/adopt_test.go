@@ -207,3 +207,17 @@ func TestSeeFinal(t *testing.T) {
 	r.ok(&fsmpb.SeeFinal{Block: testFinal(2, 1)})
 	require.Equal(t, uint64(2), r.View().Meta().GetFinalBlock().GetChainId(), "of another chain it is taken as it is")
 }
+
+func TestKeyAdoptedAfterTheSearchIsNotPaidFor(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.ask("a", "1", 1)
+	r.generate(1)
+	for range 2 {
+		r.ok(&fsmpb.AdoptMoreKeys{Found: []*fsmpb.FoundKey{foundKey(0), foundKey(5000)}})
+		require.Equal(t, 2, r.keysIn(fsmpb.KeyState_KEY_STATE_RESTING))
+		require.Empty(t, r.toSign())
+	}
+	r.generate(1)
+	require.Equal(t, [][]byte{pubkey(5001)}, r.toSign())
+}

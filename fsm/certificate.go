@@ -13,6 +13,7 @@ const (
 	maxCertificate = 64 << 10 // bytes of PEM
 	maxObserve     = 1024     // observations or requests in one command
 	maxCloudKey    = 16 << 10 // bytes, of each part
+	maxRemarks     = 16
 )
 
 // CodeStuck means that objects of a terminated cloud cannot be removed from a cluster.
@@ -26,10 +27,10 @@ func isRefusedCertificate(c *fsmpb.Certificate) bool {
 // requests. Its value is nil.
 func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
-	switch cloud := o.GetCloud(); {
+	switch cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
 	case o == nil:
 		return Result{Refusal: refuse(NotFound, "cloud-unknown", c.GetProject(), c.GetCloud())}
-	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration():
+	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetUser() == "":
 		return Result{Refusal: refuse(StaleGeneration, "cloud-key-outdated", c.GetGeneration(), objectText(o), stateText(cloud), cloud.GetGeneration())}
 	case cloud.GetKey() != nil:
 		return Result{Refusal: refuse(Exists, "cloud-key-exists", objectText(o), c.GetGeneration())}
@@ -43,9 +44,7 @@ func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	if n := len(c.GetRequests()); n > maxObserve {
 		return Result{Refusal: refuse(Invalid, "cloud-request-count-invalid", n, maxObserve)}
 	}
-	next, cloud := copyCloud(o)
-	cloud.Key = c.GetKey()
-	w.putObject(next)
+	w.storeKey(o, c.GetGeneration(), c.GetKey())
 	w.record("cloud.key", objectPath(o), fmt.Sprintf("generation %d, %s", c.GetGeneration(), c.GetKey().GetCommonName()))
 	for _, r := range c.GetRequests() {
 		w.recordRequest(r)
@@ -88,8 +87,8 @@ func (w *entryTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 
 // recordRequest records one request, if the certificate waits for one or is renewed.
 func (w *entryTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
-	old := w.certificate(r.GetProject(), r.GetCloud(), r.GetReference())
-	cloud := w.cloud(r.GetProject(), r.GetCloud()).GetCloud()
+	old := w.certificateFor(r.GetProject(), r.GetCloud(), r.GetReference(), r.GetGeneration())
+	cloud := w.cloudFor(r.GetProject(), r.GetCloud(), r.GetGeneration())
 	switch {
 	case old == nil, old.GetRemoving(), cloud.GetKey() == nil, cloud.GetGeneration() != r.GetGeneration(), old.GetGeneration() != r.GetGeneration(),
 		r.GetRound() != old.GetRound()+1, r.GetName() == "", len(r.GetName()) > maxRequestName,
@@ -122,20 +121,24 @@ func (w *entryTxn) setWaitReason(row *fsmpb.Certificate, code, detail string) {
 // generation. Its value is nil.
 func (w *entryTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
-	cloud := o.GetCloud()
+	cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration())
 	switch {
 	case o == nil:
 		return Result{Refusal: refuse(NotFound, "cloud-unknown", c.GetProject(), c.GetCloud())}
-	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetKey() == nil:
+	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetKey() == nil && !LiveChanges(w.meta):
 		return Result{Refusal: refuse(StaleGeneration, "generation-outdated", objectText(o), stateText(cloud), cloud.GetGeneration(), c.GetGeneration())}
 	case len(c.GetReferences()) == 0:
 		return Result{Refusal: refuse(Invalid, "kubeconfig-without-reference")}
 	}
 	for _, reference := range c.GetReferences() {
-		if w.certificate(c.GetProject(), c.GetCloud(), reference).GetPem() == "" {
+		if row := w.certificateFor(c.GetProject(), c.GetCloud(), reference, c.GetGeneration()); row.GetPem() == "" && row.GetAccountRevision() == 0 {
 			return Result{Refusal: refuse(StaleGeneration, "certificate-missing", objectText(o), truncate(reference), c.GetGeneration())}
 		}
 	}
-	w.record("kubeconfig.disclose", objectPath(o), fmt.Sprintf("generation %d: %s", c.GetGeneration(), truncateList(c.GetReferences())))
+	detail := fmt.Sprintf("generation %d: %s", c.GetGeneration(), truncateList(c.GetReferences()))
+	if len(PlannedSettings(cloud).GetUsers()) > 1 {
+		detail = "user " + cloud.GetUser() + ", " + detail
+	}
+	w.record("kubeconfig.disclose", objectPath(o), detail)
 	return Result{}
 }

@@ -32,7 +32,7 @@ func (w *entryTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 }
 
 func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal {
-	old := w.certificate(o.GetProject(), o.GetCloud(), o.GetReference())
+	old := w.certificateFor(o.GetProject(), o.GetCloud(), o.GetReference(), o.GetGeneration())
 	if old == nil || old.GetGeneration() != o.GetGeneration() {
 		return refuse(StaleGeneration, "certificate-outdated", o.GetProject(), o.GetCloud(), truncate(o.GetReference()), o.GetGeneration(), old.GetGeneration())
 	}
@@ -44,17 +44,24 @@ func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal 
 		no = w.observeRemoval(row, o)
 	case o.GetKind() == fsmpb.CertificateObservation_KIND_APPLIED:
 		no = w.observeApplied(row, o)
+	case o.GetKind() == fsmpb.CertificateObservation_KIND_REJECTED:
+		no = w.observeRejected(row, o)
 	default:
 		no = w.observeRequest(row, o)
 	}
 	if no != nil {
 		return no
 	}
-	w.setWaitReason(row, o.GetCode(), o.GetDetail())
+	if !isRefusedCertificate(old) || !isRefusedCertificate(row) || !LiveChanges(w.meta) { // the reason of a refusal stays
+		w.setWaitReason(row, o.GetCode(), o.GetDetail())
+	}
 	if proto.Equal(row, old) {
 		return nil
 	}
 	mustInsert(w.txn, tableCertificates, row)
+	if row.GetRemoved() && w.isLeaving(row) {
+		mustDelete(w.txn, tableCertificates, row)
+	}
 	w.updateCloudState(o.GetProject(), o.GetCloud())
 	return nil
 }
@@ -77,6 +84,12 @@ func (w *entryTxn) observeRemoval(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 func (w *entryTxn) observeApplied(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
 	if o.GetRevision() > row.GetWanted() {
 		return refuse(Invalid, "revision-invalid", o.GetRevision(), row.GetWanted())
+	}
+	if o.GetRevision() >= row.GetApplied() {
+		row.Remarks = nil
+		for _, remark := range o.GetRemarks()[:min(len(o.GetRemarks()), maxRemarks)] {
+			row.Remarks = append(row.Remarks, truncate(remark))
+		}
 	}
 	if o.GetRevision() > row.GetApplied() {
 		row.Applied = o.GetRevision()
@@ -134,7 +147,23 @@ func (w *entryTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 	}
 	row.State = fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED
 	row.Pem, row.Serial, row.NotBeforeWallMs, row.NotAfterWallMs = o.GetPem(), o.GetSerial(), from, to
-	row.RenewWallMs = from + (to-from)/3*2
+	row.RenewWallMs = max(from+(to-from)/3*2, o.GetRenewWallMs())
 	w.record("certificate.issue", certificatePath(row), fmt.Sprintf("%s, serial number %s, until %d ms", detail, row.GetSerial(), to))
+	return nil
+}
+
+// observeRejected discards a certificate that no longer logs in, and requests another one.
+func (w *entryTxn) observeRejected(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
+	if row.GetPem() == "" || row.GetSerial() != o.GetSerial() {
+		return refuse(StaleGeneration, "certificate-requests-outdated")
+	}
+	row.RejectedSerial, row.RejectedWallMs = row.GetSerial(), w.cmd.GetWallMs()
+	forgetCertificate(row, certificateWanted)
+	w.record("certificate.rejected", certificatePath(row), "serial number "+row.GetRejectedSerial())
+	next, c := copyCloud(w.cloud(row.GetProject(), row.GetCloud()))
+	if c.GetState() == fsmpb.CloudState_CLOUD_STATE_INSTANTIATED {
+		w.enter(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
+		w.putObject(next)
+	}
 	return nil
 }

@@ -1,11 +1,10 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -18,6 +17,7 @@ var actionTexts = map[fsmpb.ActOnCloud_Action]string{
 	fsmpb.ActOnCloud_ACTION_UPDATE:      "update",
 	fsmpb.ActOnCloud_ACTION_TERMINATE:   "terminate",
 	fsmpb.ActOnCloud_ACTION_ROTATE_KEY:  "rotate-key",
+	fsmpb.ActOnCloud_ACTION_STOP:        "stop",
 }
 
 // statesForAction are the states in which an action is possible.
@@ -25,7 +25,9 @@ var statesForAction = map[fsmpb.ActOnCloud_Action][]fsmpb.CloudState{
 	fsmpb.ActOnCloud_ACTION_INSTANTIATE: {fsmpb.CloudState_CLOUD_STATE_CREATED, fsmpb.CloudState_CLOUD_STATE_TERMINATED},
 	fsmpb.ActOnCloud_ACTION_UPDATE:      upStates,
 	fsmpb.ActOnCloud_ACTION_ROTATE_KEY:  upStates,
-	fsmpb.ActOnCloud_ACTION_TERMINATE:   append(slices.Clone(upStates), fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED),
+	fsmpb.ActOnCloud_ACTION_STOP: append(slices.Clone(upStates),
+		fsmpb.CloudState_CLOUD_STATE_TERMINATING, fsmpb.CloudState_CLOUD_STATE_TERMINATED, fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED),
+	fsmpb.ActOnCloud_ACTION_TERMINATE: append(slices.Clone(upStates), fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED),
 }
 
 // upStates are the states of a cloud that is in its clusters, or is being applied to them.
@@ -72,6 +74,7 @@ func copyCloud(o *fsmpb.Object) (*fsmpb.Object, *fsmpb.LogicalCloud) {
 		Project: old.GetProject(), Metadata: old.GetMetadata(), Namespace: old.GetNamespace(), Labels: old.GetLabels(), User: old.GetUser(),
 		Algorithm: old.GetAlgorithm(), ExpirationSeconds: old.GetExpirationSeconds(), State: old.GetState(), Generation: old.GetGeneration(),
 		Plan: old.GetPlan(), Key: old.GetKey(), Actions: old.GetActions(), SinceMs: old.GetSinceMs(),
+		Users: old.GetUsers(), Groups: old.GetGroups(), ClusterRoles: old.GetClusterRoles(), Admin: old.GetAdmin(),
 	}
 	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: c}, CreatedWith: o.GetCreatedWith(), CreatedWallMs: o.GetCreatedWallMs()}, c
 }
@@ -91,13 +94,8 @@ const perGeneration = 2
 // [*fsmpb.LogicalCloud].
 func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	o := w.cloud(a.GetProject(), a.GetCloud())
-	switch from, known := statesForAction[a.GetAction()]; {
-	case !known:
-		return Result{Refusal: refuse(Invalid, "cloud-action-unknown", a.GetAction())}
-	case o == nil:
-		return Result{Refusal: refuse(NotFound, "cloud-unknown", a.GetProject(), a.GetCloud())}
-	case !slices.Contains(from, o.GetCloud().GetState()):
-		return Result{Refusal: refuse(WrongState, "cloud-action-not-possible", objectText(o), stateText(o.GetCloud()), actionTexts[a.GetAction()], statesText(from))}
+	if no := cmp.Or(w.requireLevel(cloudFieldsLevel(w.cmd)), checkAction(a, o)); no != nil {
+		return Result{Refusal: no}
 	}
 	next, c := copyCloud(o)
 	var no *Refusal
@@ -108,13 +106,15 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 		}
 	case fsmpb.ActOnCloud_ACTION_UPDATE:
 		if c.Plan, no = w.plan(c); no == nil {
-			w.applyPlan(c)
+			w.applyPlan(c, PlannedSettings(o.GetCloud()))
 		}
 	case fsmpb.ActOnCloud_ACTION_ROTATE_KEY:
 		c.Plan = planWithRevision(c.GetPlan(), w.nextGeneration())
 		w.beginGeneration(c)
 	case fsmpb.ActOnCloud_ACTION_TERMINATE:
 		w.terminate(c)
+	case fsmpb.ActOnCloud_ACTION_STOP:
+		no = w.stop(c)
 	}
 	if no != nil {
 		return Result{Refusal: no}
@@ -129,6 +129,34 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	return Result{Value: w.cloud(a.GetProject(), a.GetCloud()).GetCloud()}
 }
 
+func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
+	switch from, known := statesForAction[a.GetAction()]; {
+	case !known:
+		return refuse(Invalid, "cloud-action-unknown", a.GetAction())
+	case o == nil:
+		return refuse(NotFound, "cloud-unknown", a.GetProject(), a.GetCloud())
+	case !slices.Contains(from, o.GetCloud().GetState()):
+		return refuse(WrongState, "cloud-action-not-possible", objectText(o), stateText(o.GetCloud()), actionTexts[a.GetAction()], statesText(from))
+	case o.GetCloud().GetAdmin() && a.GetAction() == fsmpb.ActOnCloud_ACTION_ROTATE_KEY:
+		return refuse(WrongState, "cloud-level-0", a.GetProject(), a.GetCloud(), "key")
+	}
+	return nil
+}
+
+// stop makes a pending action count as failed, so that a cloud can be deleted although a cluster is
+// unreachable. The leader keeps trying until then.
+func (w *entryTxn) stop(c *fsmpb.LogicalCloud) *Refusal {
+	switch past := c.GetActions(); {
+	case len(past) > 0 && past[len(past)-1].GetAction() == actionTexts[fsmpb.ActOnCloud_ACTION_STOP]:
+		return refuse(WrongState, "cloud-stopped", c.GetProject(), c.GetMetadata().GetName())
+	case c.GetState() == fsmpb.CloudState_CLOUD_STATE_INSTANTIATING:
+		w.enter(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED)
+	case c.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATING:
+		w.enter(c, fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED)
+	}
+	return nil
+}
+
 func (w *entryTxn) remember(c *fsmpb.LogicalCloud, action string) {
 	past := c.GetActions()
 	c.Actions = append(slices.Clone(past[max(0, len(past)-maxActions+1):]), &fsmpb.CloudAction{
@@ -139,112 +167,6 @@ func (w *entryTxn) remember(c *fsmpb.LogicalCloud, action string) {
 
 func (w *entryTxn) enter(c *fsmpb.LogicalCloud, s fsmpb.CloudState) {
 	c.State, c.SinceMs = s, w.meta.GetClusterTimeMs()
-}
-
-// plan is what the cloud's clusters should contain from now on.
-func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
-	project, name := c.GetProject(), c.GetMetadata().GetName()
-	p := &fsmpb.CloudPlan{}
-	for o := range objectsUnder(w.txn, kindReference, project, name) {
-		p.References = append(p.References, o.GetReference().GetMetadata().GetName())
-		if no := w.checkNamespace(c, o.GetReference()); no != nil {
-			return nil, no
-		}
-	}
-	primary := false
-	for o := range objectsUnder(w.txn, kindPermission, project, name) {
-		p.Permissions = append(p.Permissions, o.GetPermission())
-		primary = primary || o.GetPermission().GetNamespace() == c.GetNamespace()
-	}
-	for o := range objectsUnder(w.txn, kindQuota, project, name) {
-		p.Quotas = append(p.Quotas, o.GetQuota())
-	}
-	switch {
-	case len(p.GetReferences()) == 0:
-		return nil, refuse(Incomplete, "cloud-without-reference", project, name)
-	case !primary:
-		return nil, refuse(Incomplete, "cloud-without-permission", project, name, c.GetNamespace())
-	}
-	p.Revision = w.nextGeneration()
-	return p, nil
-}
-
-// checkNamespace refuses a namespace that a cloud of another project uses, or still has objects
-// in, in the same Kubernetes cluster: their users would have each other's rights.
-func (w *entryTxn) checkNamespace(c *fsmpb.LogicalCloud, r *fsmpb.ClusterReference) *Refusal {
-	for _, k := range w.sameKubernetes(r.GetProvider(), r.GetCluster()) {
-		for other := range certificatesOn(w.txn, indexOn, k.GetProvider(), k.GetMetadata().GetName()) {
-			if other.GetProject() == c.GetProject() || other.GetRemoved() {
-				continue
-			}
-			if o := w.cloud(other.GetProject(), other.GetCloud()).GetCloud(); o.GetNamespace() == c.GetNamespace() {
-				return refuse(InUse, "namespace-in-use", c.GetNamespace(), r.GetProvider(), r.GetCluster())
-			}
-		}
-	}
-	return nil
-}
-
-// planWithRevision is the same plan under another revision.
-func planWithRevision(p *fsmpb.CloudPlan, revision uint64) *fsmpb.CloudPlan {
-	return &fsmpb.CloudPlan{Revision: revision, References: p.GetReferences(), Permissions: p.GetPermissions(), Quotas: p.GetQuotas()}
-}
-
-// beginGeneration discards the cloud's key and certificates and requests new ones.
-func (w *entryTxn) beginGeneration(c *fsmpb.LogicalCloud) {
-	c.Generation, c.Key = w.nextGeneration(), nil
-	for _, row := range gather(certificatesOf(w.txn, c.GetProject(), c.GetMetadata().GetName())) {
-		mustDelete(w.txn, tableCertificates, row)
-	}
-	for _, reference := range c.GetPlan().GetReferences() {
-		mustInsert(w.txn, tableCertificates, w.newCertificate(c, reference))
-	}
-	w.enter(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
-}
-
-// newCertificate is the row of a cluster reference that is new in the plan.
-func (w *entryTxn) newCertificate(c *fsmpb.LogicalCloud, reference string) *fsmpb.Certificate {
-	project, name := c.GetProject(), c.GetMetadata().GetName()
-	r := w.object(kindReference, project, name, reference).GetReference()
-	return &fsmpb.Certificate{
-		Project: project, Cloud: name, Reference: reference, Provider: r.GetProvider(), Cluster: r.GetCluster(),
-		Generation: c.GetGeneration(), State: fsmpb.CertificateState_CERTIFICATE_STATE_WANTED,
-		Wanted: c.GetPlan().GetRevision(), SinceWallMs: w.cmd.GetWallMs(),
-	}
-}
-
-// applyPlan has a changed plan applied to the clusters. Certificates stay, except that denied
-// and failed ones are requested again.
-func (w *entryTxn) applyPlan(c *fsmpb.LogicalCloud) {
-	for _, reference := range c.GetPlan().GetReferences() {
-		old := w.certificate(c.GetProject(), c.GetMetadata().GetName(), reference)
-		if old == nil {
-			mustInsert(w.txn, tableCertificates, w.newCertificate(c, reference))
-			continue
-		}
-		row := proto.CloneOf(old)
-		row.Wanted = c.GetPlan().GetRevision()
-		if isRefusedCertificate(row) {
-			row.State = fsmpb.CertificateState_CERTIFICATE_STATE_WANTED
-		}
-		w.setWaitReason(row, "", "")
-		mustInsert(w.txn, tableCertificates, row)
-	}
-	w.enter(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
-}
-
-// terminate deletes the key and the certificates, and has the cloud removed from its clusters.
-func (w *entryTxn) terminate(c *fsmpb.LogicalCloud) {
-	c.Key = nil
-	c.Plan = planWithRevision(c.GetPlan(), w.nextGeneration())
-	for _, old := range gather(certificatesOf(w.txn, c.GetProject(), c.GetMetadata().GetName())) {
-		mustInsert(w.txn, tableCertificates, &fsmpb.Certificate{
-			Project: old.GetProject(), Cloud: old.GetCloud(), Reference: old.GetReference(), Provider: old.GetProvider(), Cluster: old.GetCluster(),
-			Generation: old.GetGeneration(), State: fsmpb.CertificateState_CERTIFICATE_STATE_WANTED, Round: old.GetRound(),
-			Removing: true, Removed: old.GetRemoved(), SinceWallMs: w.cmd.GetWallMs(),
-		})
-	}
-	w.enter(c, fsmpb.CloudState_CLOUD_STATE_TERMINATING)
 }
 
 // updateCloudState records that an action has finished in all clusters.
@@ -264,9 +186,12 @@ func (w *entryTxn) updateCloudState(project, name string) {
 func (w *entryTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
 	done, refused, stuck := true, false, false
 	for row := range certificatesOf(w.txn, c.GetProject(), c.GetMetadata().GetName()) {
+		if row.GetRemoving() && IsUp(c) {
+			continue // the cloud is leaving this cluster, which may be lost
+		}
 		done = done && !isOpenCertificate(row)
 		refused = refused || isRefusedCertificate(row) && row.GetPem() == ""
-		stuck = stuck || row.GetRemoving() && !row.GetRemoved() && row.GetCode() == CodeStuck
+		stuck = stuck || isStuck(row)
 	}
 	switch s := c.GetState(); s {
 	case fsmpb.CloudState_CLOUD_STATE_INSTANTIATING:
@@ -288,4 +213,8 @@ func (w *entryTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
 	default:
 		return s
 	}
+}
+
+func isStuck(row *fsmpb.Certificate) bool {
+	return row.GetRemoving() && !row.GetRemoved() && row.GetCode() == CodeStuck
 }

@@ -20,7 +20,6 @@ func TestACloudsLife(t *testing.T) {
 	require.Equal(t, []string{"r", "s"}, c.GetPlan().GetReferences())
 	r.refused(WrongState, &fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: instantiate})
 	r.refused(WrongState, &fsmpb.DeleteObject{Object: testCloud("p", "c")})
-	r.refused(WrongState, &fsmpb.DeleteObject{Object: testReference("p", "c", "r")})
 	r.issue("p", "c", "r")
 	require.Equal(t, "Instantiating", r.state("p", "c"), "s is not ready")
 	r.issue("p", "c", "s")
@@ -28,6 +27,7 @@ func TestACloudsLife(t *testing.T) {
 	require.Empty(t, gather(r.View().AllOpenCertificates()))
 
 	r.act(terminate, "p", "c")
+	r.refused(WrongState, &fsmpb.DeleteObject{Object: testReference("p", "c", "r")})
 	require.Equal(t, "Terminating", r.state("p", "c"))
 	require.Nil(t, r.View().Cloud("p", "c").GetKey())
 	for row := range r.View().Certificates("p", "c") {
@@ -112,11 +112,8 @@ func TestWhatIsWantedIsThePlan(t *testing.T) {
 	require.Equal(t, "new", r.View().Cloud("p", "c").GetMetadata().GetDescription())
 	require.NotNil(t, r.View().Cloud("p", "c").GetKey())
 	changed = testCloud("p", "c")
-	changed.GetCloud().User = "other"
+	changed.GetCloud().Namespace = "other"
 	r.refused(WrongState, &fsmpb.PutObject{Object: changed, Replace: true})
-	moved := testReference("p", "c", "r")
-	moved.GetReference().LoadBalancerIp = "10.0.0.1"
-	r.refused(WrongState, &fsmpb.PutObject{Object: moved, Replace: true})
 }
 
 func TestANewKeyIsANewGeneration(t *testing.T) {

@@ -13,6 +13,7 @@ const (
 	update      = fsmpb.ActOnCloud_ACTION_UPDATE
 	terminate   = fsmpb.ActOnCloud_ACTION_TERMINATE
 	rotateKey   = fsmpb.ActOnCloud_ACTION_ROTATE_KEY
+	stopAction  = fsmpb.ActOnCloud_ACTION_STOP
 )
 
 func named(name string) *fsmpb.Metadata { return &fsmpb.Metadata{Name: name} }
@@ -35,6 +36,24 @@ func testCloud(project, name string) *fsmpb.Object {
 	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{
 		Project: project, Metadata: named(name), Namespace: "ns", User: "u", Labels: map[string]string{"a": "b", "c": "d"},
 	}}}
+}
+
+func testAdminCloud(project, name string) *fsmpb.Object {
+	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{Project: project, Metadata: named(name), Admin: true}}}
+}
+
+// storedOnly are objects without an effect.
+func storedOnly(name string) []*fsmpb.Object {
+	return []*fsmpb.Object{
+		{Kind: &fsmpb.Object_ClusterLabel{ClusterLabel: &fsmpb.ClusterLabel{Provider: "cp", Cluster: "l", Metadata: named(name)}}},
+		{Kind: &fsmpb.Object_ClusterKeyValues{ClusterKeyValues: &fsmpb.ClusterKeyValues{Provider: "cp", Cluster: "l", Metadata: named(name)}}},
+		{Kind: &fsmpb.Object_Controller{Controller: &fsmpb.Controller{Collection: "controllers", Metadata: named(name)}}},
+	}
+}
+
+func withUsers(o *fsmpb.Object, users ...string) *fsmpb.Object {
+	o.GetCloud().User, o.GetCloud().Users = users[0], users[1:]
+	return o
 }
 
 func testReference(project, cloud, name string) *fsmpb.Object {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 
@@ -15,27 +16,32 @@ import (
 // the same random commands, and are compared with a simple ledger.
 func TestAnyCloudSequence(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, anyCloudSequence)
+	rapid.Check(t, func(t *rapid.T) { anyCloudSequence(t) })
 }
 
-func anyCloudSequence(t *rapid.T) {
+func anyCloudSequence(t *rapid.T) *sequence {
 	s := &sequence{t: t, single: New(), many: []*StateMachine{New(), New(), New()}, ledger: newLedger(), term: 1}
 	s.state = look(s.single.View())
 	s.run(begin(t)...)
-	l := &cloudLedger{keys: map[uint64]string{}, issued: map[string]uint64{}, born: map[uint64]string{}, used: map[uint64]bool{}}
+	if !oneIn(t, 4, "old level") {
+		s.run(command(1, 1, &fsmpb.RaiseFeatureLevel{Level: FeatureLevel}))
+	}
+	l := &cloudLedger{keys: map[uint64]string{}, issued: map[string]uint64{}, born: map[uint64]string{}, used: map[uint64]bool{}, users: map[uint64]bool{}}
 	for _, o := range []*fsmpb.Object{
-		testProject("p"), testProject("q"), testProvider("cp"), testCluster("cp", "k"),
+		testProject("p"), testProject("q"), testProvider("cp"), testCluster("cp", "k"), testCluster("cp", "l"),
 		testCloud("p", "c"), testPermission("p", "c", "u", "ns"), testReference("p", "c", "r"),
+		testAdminCloud("p", "d"), testReference("p", "d", "r"),
 	} {
 		s.run(command(1, 1, &fsmpb.PutObject{Object: o}))
 	}
-	for range rapid.IntRange(1, 40).Draw(t, "commands") {
+	for range rapid.IntRange(1, 80).Draw(t, "commands") {
 		before := s.single.View()
 		c := command(s.term, rapid.Int64Range(0, 9).Draw(t, "wall"), drawCloudBody(t, before))
 		results := s.runFor(c)
 		l.check(t, before, c, results, s.single.View())
 		s.swapMachines()
 	}
+	return s
 }
 
 // runFor is run for one command, with its result.
@@ -50,15 +56,18 @@ type cloudLedger struct {
 	issued map[string]uint64 // generation by certificate (PEM)
 	born   map[uint64]string // cloud by generation
 	used   map[uint64]bool   // used generations and revisions
+	users  map[uint64]bool   // generations that a user ever had
 }
 
 func (l *cloudLedger) check(t rapid.TB, before *View, c *fsmpb.Command, res Result, after *View) {
 	t.Helper()
 	if res.Refusal == nil {
 		l.accepted(t, before, c)
+		checkStop(t, before, c.GetActOnCloud(), after)
 	}
 	for cloud := range after.AllClouds() {
 		name := cloud.GetProject() + "/" + cloud.GetMetadata().GetName()
+		checkCloudLevel(t, before, cloud, after)
 		g := cloud.GetGeneration()
 		if g == 0 {
 			require.Nil(t, cloud.GetKey())
@@ -75,6 +84,62 @@ func (l *cloudLedger) check(t rapid.TB, before *View, c *fsmpb.Command, res Resu
 			require.True(t, IsUp(cloud), "a key of a cloud that is %s", StateText(cloud.GetState()))
 		}
 		l.certificates(t, cloud, after)
+		l.checkUsers(t, was, cloud, after)
+	}
+}
+
+// checkCloudLevel checks that the level never changes, and that level 0 gives a leader nothing to do.
+func checkCloudLevel(t rapid.TB, before *View, cloud *fsmpb.LogicalCloud, after *View) {
+	t.Helper()
+	project, name := cloud.GetProject(), cloud.GetMetadata().GetName()
+	if was := before.Cloud(project, name); was != nil {
+		require.Equal(t, was.GetAdmin(), cloud.GetAdmin())
+	}
+	if cloud.GetAdmin() {
+		require.True(t, LiveChanges(after.Meta()))
+		require.Nil(t, cloud.GetKey())
+		require.Empty(t, cloud.GetPlan().GetPermissions())
+		require.Empty(t, gather(after.Certificates(project, name)))
+		require.Empty(t, gather(after.ClusterQuotas(project, name)))
+		require.Contains(t, []string{"Created", "Instantiated", "Terminated"}, stateText(cloud))
+	}
+}
+
+// checkStop checks that a stop ends the wait, and changes neither credentials nor pending removals.
+func checkStop(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
+	t.Helper()
+	if a.GetAction() != stopAction {
+		return
+	}
+	require.True(t, LiveChanges(before.Meta()))
+	was, is := before.Cloud(a.GetProject(), a.GetCloud()), after.Cloud(a.GetProject(), a.GetCloud())
+	failed := map[string]string{"Instantiating": "InstantiateFailed", "Terminating": "TerminateFailed", "Created": "refused"}
+	require.Equal(t, cmp.Or(failed[stateText(was)], stateText(was)), stateText(is))
+	require.Same(t, was.GetKey(), is.GetKey())
+	require.Equal(t, gather(before.Certificates(a.GetProject(), a.GetCloud())), gather(after.Certificates(a.GetProject(), a.GetCloud())))
+}
+
+// checkUsers checks that an identity never returns or passes to another user, and that users have
+// only their own keys and certificates.
+func (l *cloudLedger) checkUsers(t rapid.TB, was, cloud *fsmpb.LogicalCloud, after *View) {
+	t.Helper()
+	project, name := cloud.GetProject(), cloud.GetMetadata().GetName()
+	for _, u := range PlannedSettings(cloud).GetUsers() {
+		g := u.GetGeneration()
+		if !IsUp(cloud) {
+			require.Nil(t, after.CloudFor(project, name, g).GetKey())
+			continue
+		}
+		if l.users[g] {
+			require.Equal(t, u.GetName(), userName(was, g))
+		}
+		l.users[g] = true
+		require.Equal(t, l.keys[g], string(after.CloudFor(project, name, g).GetKey().GetSealed()))
+		for _, reference := range cloud.GetPlan().GetReferences() {
+			if pem := after.CertificateFor(project, name, reference, g).GetPem(); pem != "" {
+				require.Equal(t, g, l.issued[pem])
+			}
+		}
 	}
 }
 
@@ -87,7 +152,7 @@ func (l *cloudLedger) certificates(t rapid.TB, cloud *fsmpb.LogicalCloud, after 
 			require.True(t, IsUp(cloud))
 			require.NotNil(t, cloud.GetKey())
 		}
-		all = all && row.GetPem() != "" && row.GetApplied() == row.GetWanted()
+		all = all && (row.GetPem() != "" || row.GetState() == certificateNotNeeded || row.GetRemoving()) && row.GetApplied() == row.GetWanted()
 		removed = removed && row.GetRemoved()
 	}
 	switch cloud.GetState() {
@@ -106,11 +171,11 @@ func (l *cloudLedger) accepted(t rapid.TB, before *View, c *fsmpb.Command) {
 	case c.GetInstallCloudKey() != nil:
 		k := c.GetInstallCloudKey()
 		require.Empty(t, l.keys[k.GetGeneration()], "a generation has two keys")
-		require.Equal(t, k.GetGeneration(), before.Cloud(k.GetProject(), k.GetCloud()).GetGeneration())
+		require.Equal(t, k.GetGeneration(), before.CloudFor(k.GetProject(), k.GetCloud(), k.GetGeneration()).GetGeneration())
 		l.keys[k.GetGeneration()] = string(k.GetKey().GetSealed())
 	case c.GetObserveCertificates() != nil:
 		for _, o := range c.GetObserveCertificates().GetObservations() {
-			row := before.Certificate(o.GetProject(), o.GetCloud(), o.GetReference())
+			row := before.CertificateFor(o.GetProject(), o.GetCloud(), o.GetReference(), o.GetGeneration())
 			if o.GetKind() != fsmpb.CertificateObservation_KIND_ISSUED || l.issued[o.GetPem()] != 0 {
 				continue
 			}
@@ -120,16 +185,18 @@ func (l *cloudLedger) accepted(t rapid.TB, before *View, c *fsmpb.Command) {
 		}
 	case c.GetDiscloseKubeconfig() != nil:
 		d := c.GetDiscloseKubeconfig()
-		cloud := before.Cloud(d.GetProject(), d.GetCloud())
+		cloud := before.CloudFor(d.GetProject(), d.GetCloud(), d.GetGeneration())
 		require.True(t, IsUp(cloud) && cloud.GetGeneration() == d.GetGeneration())
 		for _, reference := range d.GetReferences() {
-			require.Equal(t, d.GetGeneration(), l.issued[before.Certificate(d.GetProject(), d.GetCloud(), reference).GetPem()])
+			row := before.CertificateFor(d.GetProject(), d.GetCloud(), reference, d.GetGeneration())
+			require.Equal(t, d.GetGeneration(), row.GetGeneration())
+			require.NotEqual(t, row.GetAccountRevision() != 0, d.GetGeneration() == l.issued[row.GetPem()], "a token or the own certificate")
 		}
 	case c.GetDeleteObject() != nil:
 		kind, names := objectNames(c.GetDeleteObject().GetObject())
 		if kind == kindReference {
 			cloud := before.Cloud(names[0], names[1])
-			require.False(t, IsUp(cloud) || cloud.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATING)
+			require.False(t, IsUp(cloud) && !LiveChanges(before.Meta()) || cloud.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATING)
 		}
 	}
 }
@@ -139,36 +206,48 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 	project := rapid.SampledFrom([]string{"p", "p", "p", "q"}).Draw(t, "project")
 	cloud := rapid.SampledFrom([]string{"c", "c", "c", "d"}).Draw(t, "cloud")
 	reference := rapid.SampledFrom([]string{"r", "r", "s"}).Draw(t, "reference")
-	switch rapid.SampledFrom([]string{"put", "put", "delete", "act", "act", "key", "key", "request", "request", "see", "see", "see", "see", "disclose"}).Draw(t, "what") {
+	generation := v.Cloud(project, cloud).GetGeneration()
+	if rapid.Bool().Draw(t, "of a user") {
+		generation = rapid.SampledFrom(PlannedSettings(v.Cloud(project, cloud)).GetUsers()).Draw(t, "user").GetGeneration()
+	}
+	row := v.CertificateFor(project, cloud, reference, generation)
+	switch rapid.SampledFrom([]string{"act", "users", "cluster", "put", "put", "delete", "act", "act", "key", "key", "request", "request", "see", "see", "see", "see", "disclose"}).Draw(t, "what") {
+	case "users":
+		users := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"u", "v", "w"}), 1, 3, rapid.ID).Draw(t, "users")
+		return &fsmpb.PutObject{Object: withUsers(testCloud(project, cloud), users...), Replace: true}
+	case "cluster":
+		return &fsmpb.ObserveCluster{
+			Provider: "cp", Cluster: "k", UserCredential: fsmpb.UserCredential(rapid.Int32Range(0, 2).Draw(t, "credential")),
+			Health: &fsmpb.ClusterHealth{Code: rapid.SampledFrom([]string{"", "lost"}).Draw(t, "health")},
+		}
 	case "put":
 		return &fsmpb.PutObject{Object: drawCloudObject(t, project, cloud, reference), Replace: oneIn(t, 4, "replace")}
 	case "delete":
 		return &fsmpb.DeleteObject{Object: drawCloudObject(t, project, cloud, reference)}
 	case "act":
-		return &fsmpb.ActOnCloud{Project: project, Cloud: cloud, Action: fsmpb.ActOnCloud_Action(rapid.SampledFrom([]int32{1, 1, 1, 2, 3, 4, 0}).Draw(t, "action"))}
+		return &fsmpb.ActOnCloud{Project: project, Cloud: cloud, Action: fsmpb.ActOnCloud_Action(rapid.SampledFrom([]int32{1, 2, 1, 2, 3, 5, 4, 0}).Draw(t, "action"))}
 	case "key":
-		g := v.Cloud(project, cloud).GetGeneration() - uint64(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "late"))
+		g := generation - uint64(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "late"))
 		c := &fsmpb.InstallCloudKey{Project: project, Cloud: cloud, Generation: g, Key: testCloudKey(g)}
 		c.Key.Sealed = under(1, fmt.Sprint("key ", g, rapid.IntRange(0, 1).Draw(t, "leader")))
-		if row := v.Certificate(project, cloud, reference); row != nil {
+		if row != nil {
 			c.Requests = append(c.Requests, nextRequest(row))
 		}
 		return c
 	case "request":
-		x := nextRequest(v.Certificate(project, cloud, reference))
+		x := nextRequest(row)
 		x.Project, x.Cloud, x.Reference = project, cloud, reference
 		x.Round -= uint64(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "late"))
 		return &fsmpb.RequestCertificates{Requests: []*fsmpb.CertificateRequest{x}}
 	case "disclose":
-		return &fsmpb.DiscloseKubeconfig{Project: project, Cloud: cloud, Generation: v.Cloud(project, cloud).GetGeneration(), References: []string{reference}}
+		return &fsmpb.DiscloseKubeconfig{Project: project, Cloud: cloud, Generation: generation, References: []string{reference}}
 	}
-	return observations(drawSeen(t, v, project, cloud, reference))
+	return observations(drawSeen(t, row, project, cloud, reference))
 }
 
-func drawSeen(t *rapid.T, v *View, project, cloud, reference string) *fsmpb.CertificateObservation {
-	row := v.Certificate(project, cloud, reference)
+func drawSeen(t *rapid.T, row *fsmpb.Certificate, project, cloud, reference string) *fsmpb.CertificateObservation {
 	o := &fsmpb.CertificateObservation{
-		Kind:    fsmpb.CertificateObservation_Kind(rapid.SampledFrom([]int32{1, 2, 3, 4, 4, 4, 5, 6, 7, 8, 8, 9, 9, 10, 0}).Draw(t, "seen")),
+		Kind:    fsmpb.CertificateObservation_Kind(rapid.SampledFrom([]int32{1, 2, 3, 4, 4, 4, 5, 6, 7, 8, 8, 9, 9, 10, 11, 0}).Draw(t, "seen")),
 		Project: project, Cloud: cloud, Reference: reference, Generation: row.GetGeneration(), Round: row.GetRound(),
 		RequestUid: "uid", Revision: row.GetWanted(), Code: rapid.SampledFrom([]string{"", "w", CodeStuck}).Draw(t, "code"),
 		Pem: fmt.Sprintf("pem %d %d %s", row.GetGeneration(), row.GetRound(), reference), Serial: "1", NotBeforeWallMs: 1, NotAfterWallMs: 10,
@@ -176,7 +255,7 @@ func drawSeen(t *rapid.T, v *View, project, cloud, reference string) *fsmpb.Cert
 	switch {
 	case oneIn(t, 8, "generation"):
 		o.Generation += rapid.SampledFrom([]uint64{1, ^uint64(0)}).Draw(t, "other")
-		o.Pem = "pem of another generation"
+		o.Pem = fmt.Sprint("pem of generation ", o.GetGeneration())
 	case oneIn(t, 8, "round"):
 		o.Round += rapid.SampledFrom([]uint64{1, ^uint64(0)}).Draw(t, "other")
 		o.Pem = "pem of another round"
@@ -192,6 +271,12 @@ func drawCloudObject(t *rapid.T, project, cloud, reference string) *fsmpb.Object
 		testReference(project, cloud, reference), testReference(project, cloud, reference), testPermission(project, cloud, "u", "ns"),
 		testQuota(project, cloud, "w"), testKeyValues(project, cloud, "w"),
 	}).Draw(t, "object")
+	if oneIn(t, 4, "of EMCO") {
+		o = rapid.SampledFrom(append(storedOnly("w"), testAdminCloud(project, cloud), testCluster("cp", "l"))).Draw(t, "object")
+	}
+	if r := o.GetReference(); r != nil && oneIn(t, 3, "cluster") {
+		r.Cluster = "l"
+	}
 	if oneIn(t, 4, "key") {
 		o.CreatedWith = "1"
 	}

@@ -77,7 +77,7 @@ func (w *entryTxn) checkRestoreConfirmed(c *fsmpb.Command) *Refusal {
 	}
 	switch c.GetBody().(type) {
 	case *fsmpb.Command_Allocate, *fsmpb.Command_AllocateToSigner, *fsmpb.Command_RenewLease, *fsmpb.Command_DecideSignatures,
-		*fsmpb.Command_GenerateKeys, *fsmpb.Command_SignDeposits,
+		*fsmpb.Command_GenerateKeys, *fsmpb.Command_SignDeposits, *fsmpb.Command_ExportKeys, *fsmpb.Command_PlanStakeChange,
 		*fsmpb.Command_ActOnCloud, *fsmpb.Command_InstallCloudKey, *fsmpb.Command_RequestCertificates, *fsmpb.Command_DiscloseKubeconfig:
 		return refuse(RestoreUnconfirmed, "restore-unconfirmed", w.meta.GetRestore().GetNumber())
 	}

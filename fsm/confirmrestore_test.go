@@ -142,7 +142,7 @@ func TestRewindOfKeys(t *testing.T) {
 	require.True(t, v.Key(pending).GetRestored())
 	require.Zero(t, r.keysIn(fsmpb.KeyState_KEY_STATE_GENERATED))
 	require.Equal(t, 1, r.keysIn(fsmpb.KeyState_KEY_STATE_DEPOSITING))
-	require.Equal(t, uint64(9+indexLeap), v.Meta().GetNextIndex())
+	require.Equal(t, uint64(9+IndexLeap), v.Meta().GetNextIndex())
 
 	r.finish(pending)
 	require.True(t, IsQuarantinedWithoutPod(r.View().Key(pending)), "its deposit is final, and it is not handed out")
@@ -202,7 +202,7 @@ func TestStakesOfTheLostHistory(t *testing.T) {
 	r.generate(1)
 	require.Len(t, r.toSign(), 1)
 	r.pay()
-	require.Equal(t, uint64(indexLeap+4), index(r, r.View().Allocation("ns", "b").GetKeys()[1]))
+	require.Equal(t, uint64(IndexLeap+4), index(r, r.View().Allocation("ns", "b").GetKeys()[1]))
 }
 
 // A restored deposit that is lost after the confirmation is not repeated: the lost history may

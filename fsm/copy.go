@@ -18,6 +18,7 @@ func copyKey(k *fsmpb.Key) *fsmpb.Key {
 		RetiredReason: k.GetRetiredReason(), RetiredDetail: k.GetRetiredDetail(),
 		ValidatorStatus: k.GetValidatorStatus(), ValidatorIndex: k.GetValidatorIndex(), EffectiveBalanceGwei: k.GetEffectiveBalanceGwei(),
 		Adopted: k.GetAdopted(), ProvenWallMs: k.GetProvenWallMs(), Restored: k.GetRestored(),
+		Returned: k.GetReturned(), DepositCheck: k.GetDepositCheck(),
 	}
 }
 
@@ -44,5 +45,7 @@ func copyDeposit(d *fsmpb.Deposit) *fsmpb.Deposit {
 		Credentials: d.GetCredentials(), Signature: d.GetSignature(), ChainId: d.GetChainId(), Account: d.GetAccount(),
 		Attempts: slices.Clone(d.GetAttempts()), BlockNumber: d.GetBlockNumber(), BlockHash: d.GetBlockHash(),
 		TxHash: d.GetTxHash(), Losses: slices.Clone(d.GetLosses()), SignedAtMs: d.GetSignedAtMs(),
+		PlannedWallMs: d.GetPlannedWallMs(), SignedWallMs: d.GetSignedWallMs(), SentWallMs: d.GetSentWallMs(),
+		ReplacedWallMs: d.GetReplacedWallMs(), MinedWallMs: d.GetMinedWallMs(), FinalWallMs: d.GetFinalWallMs(),
 	}
 }

@@ -83,6 +83,22 @@ func writeDecided(t *testing.T) {
 	for seed := range *decide {
 		require.NoError(t, out.Encode(sequences.Example(seed)))
 	}
+	for seed := range *decide / 6 {
+		require.NoError(t, out.Encode(withHashes(t, rapid.Custom(anySigning).Example(seed).log)))
+		require.NoError(t, out.Encode(withHashes(t, rapid.Custom(anyStakeChanges).Example(seed).log)))
+		require.NoError(t, out.Encode(rapid.Custom(anyCloudSequence).Example(seed).taken))
+	}
 	require.NoError(t, zipped.Close())
 	require.NoError(t, f.Close())
+}
+
+func withHashes(t *testing.T, log []taken) []taken {
+	t.Helper()
+	m := New()
+	for i, e := range log {
+		_, err := m.Apply(uint64(i+1), e.Term, e.Entry)
+		require.NoError(t, err)
+		log[i].Hash = m.View().Hash()
+	}
+	return log
 }

@@ -113,17 +113,11 @@ func (w *entryTxn) account(chainID uint64, address []byte) *fsmpb.Account {
 }
 
 // signDeposits records signed transactions, all or none. Every deposit must be planned, and
-// the nonces must be the account's next ones, in order. No other command uses up a nonce.
+// the nonces must be the account's next ones, in order.
 func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
-	account := w.account(c.GetChainId(), c.GetAccount())
-	if account == nil {
-		return Result{Refusal: refuse(NotFound, "account-unknown", c.GetAccount(), c.GetChainId())}
-	}
-	if s := account.GetStop(); s != nil {
-		return Result{Refusal: refuse(AccountStopped, "account-stopped", c.GetAccount(), c.GetChainId(), s.GetReason())}
-	}
-	if account.GetUnsettled() {
-		return Result{Refusal: refuse(RestoreUnconfirmed, "account-unsettled", c.GetAccount(), c.GetChainId())}
+	account, no := w.signingAccount(c.GetChainId(), c.GetAccount())
+	if no != nil {
+		return Result{Refusal: no}
 	}
 	seen := make(map[string]bool, len(c.GetDeposits()))
 	for i, s := range c.GetDeposits() {
@@ -151,6 +145,21 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	w.moveNonce(account, account.GetNextNonce()+uint64(len(c.GetDeposits())))
 	w.assignKeys() // signed spare keys replace planned ones that a request has reserved
 	return Result{}
+}
+
+// signingAccount returns an account whose next nonce may be used.
+func (w *entryTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Account, *Refusal) {
+	account := w.account(chainID, address)
+	if account == nil {
+		return nil, refuse(NotFound, "account-unknown", address, chainID)
+	}
+	if s := account.GetStop(); s != nil {
+		return nil, refuse(AccountStopped, "account-stopped", address, chainID, s.GetReason())
+	}
+	if account.GetUnsettled() {
+		return nil, refuse(RestoreUnconfirmed, "account-unsettled", address, chainID)
+	}
+	return account, nil
 }
 
 // checkSigned checks lengths: the deposit contract takes withdrawal credentials of 32 bytes

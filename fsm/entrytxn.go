@@ -60,7 +60,9 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 
 // putDeposit stores a deposit and updates the counters.
 func (w *entryTxn) putDeposit(d *fsmpb.Deposit) {
-	if old := w.deposit(d.GetPubkey()); old != nil {
+	old := w.deposit(d.GetPubkey())
+	w.recordStepTime(old, d)
+	if old != nil {
 		w.meta.DepositCounts[old.GetState()]--
 	}
 	w.meta.DepositCounts[d.GetState()]++

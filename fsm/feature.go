@@ -18,7 +18,8 @@ import (
 //   - 1: the running hash and checkpoints; restoring a backup.
 //   - 2: audit records have the reason of a refusal with arguments, not its text.
 //   - 3: remote signing.
-const FeatureLevel = 3
+//   - 4: exporting keys; imported keys without a deposit; stake changes; changes of live clouds.
+const FeatureLevel = 4
 
 // FeatureRefused means that the cluster's feature level is too low for the command.
 const FeatureRefused Code = "feature-level"
@@ -35,12 +36,18 @@ func checkFeatureLevel(level uint32) error {
 // Accepts refuses a command that needs a higher feature level than the cluster has. Proposers
 // must check this: in the log it would stop every node of an older version.
 func (v *View) Accepts(c *fsmpb.Command) error {
-	m := c.ProtoReflect()
-	f := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
-	if f == nil || c.GetRaiseFeatureLevel() != nil || v.Meta().GetFeatureLevel() >= levelOf(f.Number()) {
+	if v.Meta().GetFeatureLevel() == FeatureLevel {
 		return nil
 	}
-	return refuse(FeatureRefused, "feature-level-low", levelOf(f.Number()), v.Meta().GetFeatureLevel())
+	m := c.ProtoReflect()
+	f := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
+	if f == nil || c.GetRaiseFeatureLevel() != nil {
+		return nil
+	}
+	if level := max(levelOf(f.Number()), cloudFieldsLevel(c)); v.Meta().GetFeatureLevel() < level {
+		return refuse(FeatureRefused, "feature-level-low", level, v.Meta().GetFeatureLevel())
+	}
+	return nil
 }
 
 // levelOf is the feature level that brought a command, by its field number.
@@ -50,8 +57,10 @@ func levelOf(command protoreflect.FieldNumber) uint32 {
 		return 0
 	case command < 130:
 		return 1
+	case command < 140:
+		return 3
 	}
-	return 3
+	return 4
 }
 
 // raiseFeatureLevel raises the level. A lower or equal one changes nothing.

@@ -127,7 +127,9 @@ const (
 	fencesPerMS    = 8 // as an exponent of two; fences stay below 2^53
 	fenceLeap      = 1 << 32
 	generationLeap = 1 << 20
-	indexLeap      = 100_000
+
+	// IndexLeap is the number of indexes of the seed that a restore skips.
+	IndexLeap = 100_000
 )
 
 // skipUsedNumbers moves the counters beyond those of the backup and of the discarded state:
@@ -144,10 +146,10 @@ func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	if mine, its := w.secret(SecretSeed), old.secret(SecretSeed); mine != nil && mine.GetFingerprint() == its.GetFingerprint() {
 		next = max(next, was.GetNextIndex())
 	}
-	if next+indexLeap > maxIndex {
+	if next+IndexLeap > maxIndex {
 		return refuse(Invalid, "seed-exhausted", next)
 	}
-	w.meta.NextIndex = next + indexLeap
+	w.meta.NextIndex = next + IndexLeap
 	r.NextIndex = w.meta.GetNextIndex()
 	return nil
 }

@@ -13,8 +13,8 @@ const maxSealedKey = 256
 // indexImportFreeAt has the keys for which [quarantineEnds] is true, by the cluster time of that.
 const indexImportFreeAt = "import_free_at"
 
-// Imported is the value of an ImportKeys command: for each key, whether it is new. Known keys
-// do not change.
+// Imported is the value of an ImportKeys command: for each key, whether it is new or has
+// returned. Other keys do not change.
 type Imported []bool
 
 // importKeys adds keys that were created outside the cluster. Another validator may sign with
@@ -31,14 +31,15 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	}
 	fresh := make(Imported, len(c.GetKeys()))
 	for i, k := range c.GetKeys() {
-		if w.key(k.GetPubkey()) != nil {
+		if old := w.key(k.GetPubkey()); old != nil {
+			fresh[i] = w.returnKey(old, k.GetSealed())
 			continue
 		}
 		fresh[i] = true
 		w.meta.NextKey++
 		w.putKey(&fsmpb.Key{
 			Pubkey: k.GetPubkey(), State: fsmpb.KeyState_KEY_STATE_RESTING, Ordinal: w.meta.GetNextKey(),
-			Fence: w.nextFence(), Imported: true, Sealed: k.GetSealed(),
+			Fence: w.nextFence(), Imported: true, Sealed: k.GetSealed(), DepositCheck: w.firstDepositCheck(),
 		})
 		w.record("key.import", hexName(k.GetPubkey()), "")
 	}
@@ -48,6 +49,10 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 // IsImportedOrAdopted reports whether the key came with its deposit. The cluster never makes
 // one for it.
 func IsImportedOrAdopted(k *fsmpb.Key) bool { return k.GetImported() || k.GetAdopted() != nil }
+
+// IsFromOutside reports whether the key was imported, adopted, or has returned after its retirement.
+// Only an operator knows whether another validator uses it.
+func IsFromOutside(k *fsmpb.Key) bool { return IsImportedOrAdopted(k) || k.GetReturned() }
 
 // IsQuarantinedWithoutPod reports whether the key is quarantined without an allocation: since
 // its import or adoption, or since a restore.
@@ -63,11 +68,13 @@ func (v *View) QuarantinedWithoutPod() iter.Seq[*fsmpb.Key] {
 // IsQuarantinedSinceImport reports whether the key is quarantined since its import or
 // adoption.
 func IsQuarantinedSinceImport(k *fsmpb.Key) bool {
-	return IsQuarantinedWithoutPod(k) && IsImportedOrAdopted(k) && !k.GetRestored()
+	return IsQuarantinedWithoutPod(k) && IsFromOutside(k) && !k.GetRestored()
 }
 
 // quarantineEnds reports whether the quarantine ends at the key's free_at_ms.
-func quarantineEnds(k *fsmpb.Key) bool { return IsQuarantinedWithoutPod(k) && k.GetProof() != nil }
+func quarantineEnds(k *fsmpb.Key) bool {
+	return IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !WaitsForDeposit(k)
+}
 
 // confirmStopped ends the quarantine since an import or adoption, once wait_ms of cluster time
 // have passed. The first proof counts; a repeat changes nothing. Keys in an allocation are
@@ -78,7 +85,7 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	}
 	old := w.key(c.GetPubkey())
 	switch {
-	case !IsImportedOrAdopted(old):
+	case !IsFromOutside(old):
 		return Result{Refusal: refuse(NotFound, "key-not-imported", hexName(c.GetPubkey()))}
 	case old.GetFence() != c.GetFence():
 		return Result{Refusal: refuse(StaleFence, "key-fence-outdated", c.GetFence(), hexName(c.GetPubkey()), old.GetFence())}

@@ -26,11 +26,26 @@ func (l *ledger) importKeys(t rapid.TB, c *fsmpb.ImportKeys, res Result, before 
 	require.Len(t, fresh, len(c.GetKeys()))
 	for i, k := range c.GetKeys() {
 		known := before.keys[string(k.GetPubkey())] != nil || l.imports[string(k.GetPubkey())] != nil
+		if before.meta.GetFeatureLevel() >= 4 && l.returns(string(k.GetPubkey())) {
+			require.True(t, fresh[i], "key %x did not return", k.GetPubkey())
+			delete(l.retired, string(k.GetPubkey()))
+			back := &imported{sealed: string(k.GetSealed())}
+			if was := l.imports[string(k.GetPubkey())]; was != nil && was.adopted {
+				back = &imported{adopted: true}
+			}
+			l.imports[string(k.GetPubkey())] = back
+			continue
+		}
 		require.Equal(t, !known, fresh[i], "key %x", k.GetPubkey())
 		if !known {
 			l.imports[string(k.GetPubkey())] = &imported{sealed: string(k.GetSealed())}
 		}
 	}
+}
+
+// returns reports whether an import brings a retired key back.
+func (l *ledger) returns(pubkey string) bool {
+	return l.retired[pubkey] == RetiredOperator && l.imports[pubkey] != nil || l.retired[pubkey] == RetiredForeign && l.deposits[pubkey] == nil
 }
 
 func (l *ledger) confirmStopped(t rapid.TB, c *fsmpb.ConfirmStopped, before *stateCopy) {

@@ -19,6 +19,7 @@ func (v *View) Check() error {
 	c.checkRequests()
 	c.checkKeys()
 	c.checkDeposits()
+	c.checkStakeChanges()
 	c.checkNeedlessDeposits()
 	c.checkSpares()
 	c.checkAccounts()
@@ -170,7 +171,10 @@ func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 	if IsQuarantinedSinceImport(k) && (k.GetFence() == 0 || k.GetProofFence() != 0 || k.GetReservedBy() != "") {
 		c.failf("key %x rests since its import at fence %d, its last proof is of fence %d, reserved by %q", k.GetPubkey(), k.GetFence(), k.GetProofFence(), k.GetReservedBy())
 	}
-	waits := quarantineEnds(k) && k.GetFreeAtMs() > c.meta.GetClusterTimeMs()
+	if WaitsForDeposit(k) && !IsQuarantinedWithoutPod(k) {
+		c.failf("key %x is %v without a deposit", k.GetPubkey(), k.GetState())
+	}
+	waits := WaitsForDeposit(k) || quarantineEnds(k) && k.GetFreeAtMs() > c.meta.GetClusterTimeMs()
 	if !waits && (k.GetProof() != nil || k.GetFreeAtMs() != 0) {
 		c.failf("key %x (%v) is free at %d ms, it is %d, by the proof %v", k.GetPubkey(), k.GetState(), k.GetFreeAtMs(), c.meta.GetClusterTimeMs(), k.GetProof())
 	}
@@ -271,13 +275,30 @@ func (c *checker) checkNonces(d *fsmpb.Deposit) {
 		c.failf("deposit %x is %v with the nonces %v", d.GetPubkey(), d.GetState(), attempts)
 	}
 	for _, nonce := range attempts {
-		c.claim(d, d.GetChainId(), d.GetAccount(), nonce)
+		c.claim(d.GetPubkey(), d.GetChainId(), d.GetAccount(), nonce)
 	}
 	for i, l := range d.GetLosses() {
 		if i > 0 && sameNonce(l, d.GetLosses()[i-1]) {
 			continue // attempts of one nonce
 		}
-		c.claim(d, l.GetChainId(), l.GetAccount(), l.GetNonce())
+		c.claim(d.GetPubkey(), l.GetChainId(), l.GetAccount(), l.GetNonce())
+	}
+}
+
+// checkStakeChanges checks that each has at most one nonce, which belongs to nothing else.
+func (c *checker) checkStakeChanges() {
+	for s := range c.view.StakeChanges("") {
+		attempts := s.GetAttempts()
+		if isOpenChange(s) && (s.GetState() == fsmpb.StakeChange_STATE_PENDING) != (len(attempts) > 0) {
+			c.failf("stake change %s is %v with %d transactions", s.GetId(), s.GetState(), len(attempts))
+		}
+		for i, a := range attempts {
+			if i == 0 {
+				c.claim(s.GetOperation().GetPubkey(), s.GetChainId(), s.GetAccount(), a.GetNonce())
+			} else if a.GetNonce() != attempts[0].GetNonce() {
+				c.failf("stake change %s has the nonces %d and %d", s.GetId(), attempts[0].GetNonce(), a.GetNonce())
+			}
+		}
 	}
 }
 
@@ -285,13 +306,13 @@ func sameNonce(a, b *fsmpb.Loss) bool {
 	return a.GetNonce() == b.GetNonce() && a.GetChainId() == b.GetChainId() && string(a.GetAccount()) == string(b.GetAccount())
 }
 
-func (c *checker) claim(d *fsmpb.Deposit, chainID uint64, account []byte, nonce uint64) {
+func (c *checker) claim(pubkey []byte, chainID uint64, account []byte, nonce uint64) {
 	next := c.view.Account(chainID, account).GetNextNonce()
 	name := nonceName(chainID, account, nonce)
 	if other, ok := c.nonces[name]; ok || nonce >= next {
-		c.failf("nonce %d of deposit %x (next %d) belongs to %x too", nonce, d.GetPubkey(), next, other)
+		c.failf("nonce %d of deposit %x (next %d) belongs to %x too", nonce, pubkey, next, other)
 	}
-	c.nonces[name] = d.GetPubkey()
+	c.nonces[name] = pubkey
 }
 
 func nonceName(chainID uint64, account []byte, nonce uint64) string {

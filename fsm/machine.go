@@ -230,9 +230,9 @@ func (w *entryTxn) applyPods(c *fsmpb.Command) Result {
 func (w *entryTxn) applyClouds(c *fsmpb.Command) Result {
 	switch b := c.GetBody().(type) {
 	case *fsmpb.Command_PutObject:
-		return w.createOrReplace(b.PutObject)
+		return w.revokeFormerUsers(b.PutObject.GetObject(), w.createOrReplace(b.PutObject))
 	case *fsmpb.Command_DeleteObject:
-		return w.deleteObject(b.DeleteObject)
+		return w.revokeFormerUsers(b.DeleteObject.GetObject(), w.deleteObject(b.DeleteObject))
 	case *fsmpb.Command_ActOnCloud:
 		return w.actOnCloud(b.ActOnCloud)
 	case *fsmpb.Command_InstallCloudKey:
@@ -243,6 +243,8 @@ func (w *entryTxn) applyClouds(c *fsmpb.Command) Result {
 		return w.observeCertificates(b.ObserveCertificates)
 	case *fsmpb.Command_IdentifyCluster:
 		return w.identifyCluster(b.IdentifyCluster)
+	case *fsmpb.Command_ObserveCluster:
+		return w.observeCluster(b.ObserveCluster)
 	case *fsmpb.Command_DiscloseKubeconfig:
 		return w.discloseKubeconfig(b.DiscloseKubeconfig)
 	}
@@ -275,6 +277,30 @@ func (w *entryTxn) applySigning(c *fsmpb.Command) Result {
 		return w.decideSignatures(b.DecideSignatures)
 	case *fsmpb.Command_ImportHistory:
 		return w.importHistory(b.ImportHistory)
+	}
+	return w.applyMoves(c)
+}
+
+// applyMoves decides the commands of feature level 4 that move keys and stakes.
+func (w *entryTxn) applyMoves(c *fsmpb.Command) Result {
+	if no := w.requireLevel(4); no != nil {
+		return Result{Refusal: no}
+	}
+	switch b := c.GetBody().(type) {
+	case *fsmpb.Command_AdoptMoreKeys:
+		return w.adoptMoreKeys(b.AdoptMoreKeys.GetFound())
+	case *fsmpb.Command_ExportKeys:
+		return w.exportKeys(b.ExportKeys)
+	case *fsmpb.Command_ObserveImports:
+		return w.observeImports(b.ObserveImports)
+	case *fsmpb.Command_WaiveDeposit:
+		return w.waiveDeposit(b.WaiveDeposit)
+	case *fsmpb.Command_PlanStakeChange:
+		return w.planStakeChange(b.PlanStakeChange)
+	case *fsmpb.Command_SignStakeChange:
+		return w.signStakeChange(b.SignStakeChange)
+	case *fsmpb.Command_FinishStakeChange:
+		return w.finishStakeChange(b.FinishStakeChange)
 	}
 	return Result{Refusal: refuse(Invalid, "command-empty")}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -46,7 +47,12 @@ func checkPod(p *fsmpb.Pod) *Refusal {
 }
 
 // truncate limits text from outside to what is kept forever.
-func truncate(s string) string { return strings.ToValidUTF8(s[:min(len(s), 1024)], "") }
+func truncate(s string) string {
+	if s = s[:min(len(s), 1024)]; utf8.ValidString(s) { // faster than the conversion
+		return s
+	}
+	return strings.ToValidUTF8(s, "")
+}
 
 func hexName(b []byte) string { return "0x" + hex.EncodeToString(b) }
 

@@ -2,7 +2,8 @@ package fsm
 
 import (
 	"bytes"
-	"fmt"
+	"cmp"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -27,7 +28,7 @@ const (
 // content changes nothing.
 func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	asked := operatorFields(c.GetObject())
-	if no := checkObject(asked); no != nil {
+	if no := cmp.Or(w.requireLevel(cloudFieldsLevel(w.cmd)), w.checkRsync(c), checkObject(asked)); no != nil {
 		return Result{Refusal: no}
 	}
 	old := first[*fsmpb.Object](w.txn, tableObjects, objectKey(asked))
@@ -60,13 +61,13 @@ func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 
 // operatorFields is a copy of an object with only the fields that an operator sets.
 func operatorFields(o *fsmpb.Object) *fsmpb.Object {
-	if o == nil {
+	if o == nil || o.GetUserKey() != nil {
 		return &fsmpb.Object{}
 	}
 	o = proto.CloneOf(o)
 	o.CreatedWallMs = 0
 	if c := o.GetCluster(); c != nil {
-		c.Uid = ""
+		c.Uid, c.Health, c.UserCredential, c.MovedWallMs = "", nil, 0, 0
 	}
 	if c := o.GetCloud(); c != nil {
 		c.State, c.Generation, c.Plan, c.Key, c.Actions, c.SinceMs = 0, 0, nil, nil, nil, 0
@@ -83,12 +84,16 @@ func sameOperatorFields(a, b *fsmpb.Object) bool {
 		if o.GetCluster() != nil {
 			o.GetCluster().Sealed = nil
 		}
+		if r := o.GetProvider().GetRsync(); r != nil {
+			r.Sealed = nil
+		}
 	}
 	return proto.Equal(a, b)
 }
 
 func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
-	if sameOperatorFields(old, asked) && (asked.GetCluster() == nil || bytes.Equal(sealedIn(old), sealedIn(asked))) {
+	keepRsync(old, asked)
+	if sameOperatorFields(old, asked) && (asked.GetCloud() != nil || bytes.Equal(sealedIn(old), sealedIn(asked))) {
 		return Result{Value: old}
 	}
 	if no := w.checkReplace(old, asked); no != nil {
@@ -99,20 +104,31 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 	}
 	asked.CreatedWith, asked.CreatedWallMs = old.GetCreatedWith(), old.GetCreatedWallMs()
 	if c := asked.GetCluster(); c != nil {
-		c.Uid = old.GetCluster().GetUid()
+		w.keepClusterFields(c, old.GetCluster())
 	}
 	if c, was := asked.GetCloud(), old.GetCloud(); c != nil {
 		c.State, c.Generation, c.Plan, c.Key, c.Actions, c.SinceMs = was.GetState(), was.GetGeneration(), was.GetPlan(), was.GetKey(), was.GetActions(), was.GetSinceMs()
+		if c.GetPlan() != nil && LiveChanges(w.meta) {
+			c.Plan = planWithSettings(was)
+		}
 	}
 	w.putObject(asked)
 	w.recordObject(asked, "change")
 	return Result{Value: asked}
 }
 
-// checkReplace refuses to change what a live cloud was made of. Permissions and quotas can
-// change: they are applied by the next update.
+// checkReplace refuses to change what an update cannot apply to a live cloud.
 func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
+	if asked.GetCloud().GetAdmin() != old.GetCloud().GetAdmin() {
+		return refuse(WrongState, "cloud-level-fixed", objectText(old))
+	}
 	if c, was := asked.GetCloud(), old.GetCloud(); c != nil && (isLive(was) || was.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED) {
+		if LiveChanges(w.meta) {
+			if c.GetNamespace() != was.GetNamespace() || c.GetAlgorithm() != was.GetAlgorithm() {
+				return refuse(WrongState, "cloud-field-fixed", objectText(old), stateText(was))
+			}
+			return nil
+		}
 		made := proto.CloneOf(c)
 		made.Metadata = was.GetMetadata()
 		if !proto.Equal(operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: made}}), operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: was}})) {
@@ -125,9 +141,10 @@ func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// checkNotLive refuses to change the cluster references of a live cloud.
+// checkNotLive refuses to change the cluster references of a cloud that is being terminated; before
+// [LiveChanges], of any live cloud.
 func (w *entryTxn) checkNotLive(project, cloud, done string) *Refusal {
-	if c := w.cloud(project, cloud).GetCloud(); isLive(c) {
+	if c := w.cloud(project, cloud).GetCloud(); isLive(c) && (!IsUp(c) || !LiveChanges(w.meta)) {
 		return refuse(WrongState, "references-in-use", project, cloud, stateText(c), done)
 	}
 	return nil
@@ -141,13 +158,18 @@ func (w *entryTxn) checkParents(o *fsmpb.Object) *Refusal {
 		return w.want(kindProvider, names[0])
 	case kindCloud:
 		return w.want(kindProject, names[0])
-	case kindReference, kindPermission, kindQuota, kindKeyValues:
+	case kindClusterLabel, kindClusterKeyValues:
+		return w.want(kindCluster, names[0], names[1])
+	case kindReference, kindPermission, kindQuota, kindKeyValues, kindUserKey:
 		if no := w.want(kindProject, names[0]); no != nil {
 			return no
 		}
 		if no := w.want(kindCloud, names[0], names[1]); no != nil {
 			return no
 		}
+	}
+	if kind == kindQuota && w.cloud(names[0], names[1]).GetCloud().GetAdmin() {
+		return refuse(Invalid, "cloud-level-0", names[0], names[1], "quotas")
 	}
 	if r := o.GetReference(); r != nil {
 		return w.want(kindCluster, r.GetProvider(), r.GetCluster())
@@ -162,20 +184,20 @@ func (w *entryTxn) want(kind byte, names ...string) *Refusal {
 	return refuse(NotFound, "parent-unknown", kindTexts[kind], strings.Join(names, "/"))
 }
 
-// checkPartCount limits the number of objects below a cloud.
+// checkPartCount limits the number of controllers, and of objects below a cloud or a cluster.
 func (w *entryTxn) checkPartCount(o *fsmpb.Object) *Refusal {
 	kind, names := objectNames(o)
 	if kind < kindReference {
 		return nil
 	}
-	n := 0
-	for range objectsUnder(w.txn, kind, names[0], names[1]) {
-		n++
-	}
-	if n >= MaxCloudParts {
+	switch n := len(gather(objectsUnder(w.txn, kind, names[:len(names)-1]...))); {
+	case n < MaxCloudParts:
+		return nil
+	case slices.Contains(cloudKinds, kind):
 		return refuse(TooMany, "cloud-full", names[0], names[1], n)
+	default:
+		return refuse(TooMany, "object-list-full", objectText(o), n)
 	}
-	return nil
 }
 
 func (w *entryTxn) checkObjectCiphertext(o *fsmpb.Object) *Refusal {
@@ -209,54 +231,16 @@ func checkObject(o *fsmpb.Object) *Refusal {
 	if n := proto.Size(o); n > most {
 		return refuse(Invalid, "object-too-long", objectText(o), n, most)
 	}
-	if c := o.GetCloud(); c != nil && (c.GetNamespace() == "" || c.GetUser() == "") {
+	if c := o.GetCloud(); c != nil && !fitsLevel(c) {
 		return refuse(Invalid, "cloud-incomplete", objectText(o))
 	}
 	return nil
 }
 
-var kindTexts = map[byte]string{
-	kindProject: "project", kindProvider: "cluster provider", kindCluster: "Kubernetes cluster", kindCloud: "logical cloud",
-	kindReference: "cluster reference", kindPermission: "user permission", kindQuota: "cluster quota", kindKeyValues: "key-values",
-}
-
-// actionNames are the kinds of objects in the actions of audit records.
-var actionNames = map[byte]string{
-	kindProject: "project", kindProvider: "provider", kindCluster: "cluster", kindCloud: "cloud",
-	kindReference: "reference", kindPermission: "permission", kindQuota: "quota", kindKeyValues: "key-values",
-}
-
-// objectText names an object for people: logical cloud p/c.
-func objectText(o *fsmpb.Object) string {
-	kind, names := objectNames(o)
-	return kindTexts[kind] + " " + strings.Join(names, "/")
-}
-
-func objectPath(o *fsmpb.Object) string {
-	_, names := objectNames(o)
-	return strings.Join(names, "/")
-}
-
-func (w *entryTxn) recordObject(o *fsmpb.Object, done string) {
-	kind, _ := objectNames(o)
-	detail := ""
-	switch k := o.GetKind().(type) {
-	case *fsmpb.Object_Cluster:
-		detail = k.Cluster.GetServer()
-	case *fsmpb.Object_Cloud:
-		detail = fmt.Sprintf("namespace %s, user %s", k.Cloud.GetNamespace(), k.Cloud.GetUser())
-	case *fsmpb.Object_Reference:
-		detail = k.Reference.GetProvider() + "/" + k.Reference.GetCluster()
-	case *fsmpb.Object_Permission:
-		detail = permissionText(k.Permission)
+// fitsLevel reports whether a cloud has a namespace and valid users, or at level 0 neither.
+func fitsLevel(c *fsmpb.LogicalCloud) bool {
+	if c.GetAdmin() {
+		return c.GetNamespace() == "" && c.GetUser() == "" && len(c.GetUsers()) == 0
 	}
-	w.record(actionNames[kind]+"."+done, objectPath(o), detail)
-}
-
-func permissionText(p *fsmpb.UserPermission) string {
-	where := "namespace " + p.GetNamespace()
-	if p.GetNamespace() == "" {
-		where = "all namespaces"
-	}
-	return fmt.Sprintf("%s of %s in %s", strings.Join(p.GetVerbs(), ","), strings.Join(p.GetResources(), ","), where)
+	return c.GetNamespace() != "" && !hasInvalidUser(c)
 }

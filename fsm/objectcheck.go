@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"slices"
-
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -17,6 +15,11 @@ func (c *checker) checkObjects() {
 		}
 		if no := w.checkParents(o); no != nil {
 			c.failf("%s: %w", objectText(o), no)
+		}
+		if k := o.GetUserKey(); k != nil {
+			if of := w.cloudFor(k.GetProject(), k.GetCloud(), k.GetGeneration()); !IsUp(of) || of.GetKey() != k.GetKey() {
+				c.failf("%s belongs to no user", objectText(o))
+			}
 		}
 		if cloud := o.GetCloud(); cloud != nil {
 			c.checkCloud(o, cloud, generations)
@@ -46,16 +49,32 @@ func (c *checker) checkCloud(o *fsmpb.Object, cloud *fsmpb.LogicalCloud, generat
 	if s := w.cloudState(cloud); s != cloud.GetState() {
 		c.failf("%s is %s, by its certificates it is %s", objectText(o), stateText(cloud), StateText(s))
 	}
+	if IsUp(cloud) {
+		c.checkUsers(o, cloud)
+	}
+}
+
+// checkUsers checks that every user has a row in every cluster of the plan.
+func (c *checker) checkUsers(o *fsmpb.Object, cloud *fsmpb.LogicalCloud) {
+	if cloud.GetKey() != nil && userName(cloud, cloud.GetGeneration()) == "" {
+		c.failf("%s has the key of a removed user", objectText(o))
+	}
 	for _, reference := range cloud.GetPlan().GetReferences() {
-		if isLive(cloud) && (c.view.Certificate(cloud.GetProject(), cloud.GetMetadata().GetName(), reference) == nil ||
-			c.view.ClusterReference(cloud.GetProject(), cloud.GetMetadata().GetName(), reference) == nil) {
-			c.failf("%s is live, reference %s of its plan is not there", objectText(o), reference)
+		main := c.view.Certificate(cloud.GetProject(), cloud.GetMetadata().GetName(), reference)
+		if c.view.KubernetesCluster(main.GetProvider(), main.GetCluster()) == nil {
+			c.failf("%s has no cluster for reference %s of its plan", objectText(o), reference)
+		}
+		for _, u := range PlannedSettings(cloud).GetUsers() {
+			row := c.view.CertificateFor(cloud.GetProject(), cloud.GetMetadata().GetName(), reference, u.GetGeneration())
+			if row.GetGeneration() != u.GetGeneration() || !sameLocation(row, main) {
+				c.failf("%s has no row of user %s for reference %s", objectText(o), u.GetName(), reference)
+			}
 		}
 	}
 }
 
 func (c *checker) checkCertificate(w *entryTxn, row *fsmpb.Certificate) {
-	cloud := w.cloud(row.GetProject(), row.GetCloud()).GetCloud()
+	cloud := w.cloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
 	name := certificatePath(row)
 	switch {
 	case cloud == nil:
@@ -63,14 +82,23 @@ func (c *checker) checkCertificate(w *entryTxn, row *fsmpb.Certificate) {
 		return
 	case row.GetGeneration() != cloud.GetGeneration():
 		c.failf("certificate %s is of generation %d, the cloud of %d", name, row.GetGeneration(), cloud.GetGeneration())
-	case row.GetRemoving() == IsUp(cloud):
+	case row.GetRemoving() == (IsUp(cloud) && !w.isLeaving(row)):
 		c.failf("certificate %s is being removed: %t, the cloud is %s", name, row.GetRemoving(), stateText(cloud))
-	case !slices.Contains(cloud.GetPlan().GetReferences(), row.GetReference()):
-		c.failf("certificate %s is in no plan", name)
 	case row.GetPem() != "" && (cloud.GetKey() == nil || row.GetRemoving()):
 		c.failf("certificate %s is there without its key", name)
-	case row.GetApplied() > row.GetWanted(), !row.GetRemoving() && row.GetWanted() != cloud.GetPlan().GetRevision():
+	case row.GetApplied() > row.GetWanted(), !row.GetRemoving() && !row.GetUserOnly() && row.GetWanted() != cloud.GetPlan().GetRevision():
 		c.failf("certificate %s has revision %d of %d, the plan is %d", name, row.GetApplied(), row.GetWanted(), cloud.GetPlan().GetRevision())
+	}
+	c.checkCertificateState(row, cloud)
+}
+
+func (c *checker) checkCertificateState(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) {
+	name := certificatePath(row)
+	if row.GetState() == certificateNotNeeded {
+		if row.GetPem() != "" || (row.GetAccountRevision() == 0) != (cloud.GetUser() == "") {
+			c.failf("certificate %s is not needed, but its user has no service account", name)
+		}
+		return
 	}
 	if row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED && row.GetPem() == "" {
 		c.failf("certificate %s was issued and is empty", name)

@@ -4,11 +4,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// deleteObject deletes an object that nothing else uses, and everything below a cloud. Its
-// value is nil.
+// deleteObject deletes an object that nothing else uses, and everything below a cloud or a
+// Kubernetes cluster. Its value is nil.
 func (w *entryTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 	kind, names := objectNames(c.GetObject())
-	if kind == 0 {
+	if kind == 0 || kind == kindUserKey {
 		return Result{Refusal: refuse(Invalid, "object-kind-missing")}
 	}
 	o := w.object(kind, names...)
@@ -21,6 +21,10 @@ func (w *entryTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 	if kind == kindCloud {
 		w.dropParts(names[0], names[1])
 	}
+	if kind == kindCluster {
+		w.dropBelow(clusterKinds, names...)
+		w.dropLeaving(names[0], names[1])
+	}
 	w.dropObject(o)
 	w.recordObject(o, "delete")
 	return Result{}
@@ -28,13 +32,25 @@ func (w *entryTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 
 // dropParts deletes everything below a cloud.
 func (w *entryTxn) dropParts(project, cloud string) {
-	for _, kind := range cloudKinds {
-		for _, o := range gather(objectsUnder(w.txn, kind, project, cloud)) {
+	w.dropBelow(cloudKinds, project, cloud)
+	for _, c := range gather(certificatesOf(w.txn, project, cloud)) {
+		mustDelete(w.txn, tableCertificates, c)
+	}
+}
+
+func (w *entryTxn) dropBelow(kinds []byte, parent ...string) {
+	for _, kind := range kinds {
+		for _, o := range gather(objectsUnder(w.txn, kind, parent...)) {
 			w.dropObject(o)
 		}
 	}
-	for _, c := range gather(certificatesOf(w.txn, project, cloud)) {
-		mustDelete(w.txn, tableCertificates, c)
+}
+
+// dropLeaving gives up removing clouds from a lost cluster.
+func (w *entryTxn) dropLeaving(provider, cluster string) {
+	for _, row := range gather(certificatesOn(w.txn, indexOpen, provider, cluster)) {
+		mustDelete(w.txn, tableCertificates, row)
+		w.updateCloudState(row.GetProject(), row.GetCloud())
 	}
 }
 
@@ -49,8 +65,10 @@ func (w *entryTxn) checkDelete(o *fsmpb.Object) *Refusal {
 		for r := range rows[*fsmpb.Object](w.txn, tableObjects, indexUses, path(provider, name)...) {
 			return refuse(InUse, "object-in-use", objectText(o), objectText(r))
 		}
-		for c := range certificatesOn(w.txn, indexOpen, provider, name) {
-			return refuse(InUse, "cluster-has-work", c.GetProject(), c.GetCloud(), objectText(o))
+		for c := range certificatesOn(w.txn, indexOn, provider, name) {
+			if lost := k.Cluster.GetHealth().GetCode() != "" && w.isLeaving(c); !c.GetRemoved() && !lost {
+				return refuse(InUse, "cluster-has-work", c.GetProject(), c.GetCloud(), objectText(o))
+			}
 		}
 	case *fsmpb.Object_Cloud:
 		switch c := k.Cloud; c.GetState() {

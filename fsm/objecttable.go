@@ -33,10 +33,17 @@ const (
 	kindPermission
 	kindQuota
 	kindKeyValues
+	kindUserKey // created by the state machine only
+	kindClusterLabel
+	kindClusterKeyValues
+	kindController
 )
 
 // cloudKinds are what is below a logical cloud in its path.
 var cloudKinds = []byte{kindReference, kindPermission, kindQuota, kindKeyValues}
+
+// clusterKinds are what is below a Kubernetes cluster.
+var clusterKinds = []byte{kindClusterLabel, kindClusterKeyValues}
 
 func objectTable() *memdb.TableSchema {
 	return table(
@@ -101,6 +108,14 @@ func objectNames(o *fsmpb.Object) (byte, []string) {
 		return kindQuota, []string{k.Quota.GetProject(), k.Quota.GetCloud(), k.Quota.GetMetadata().GetName()}
 	case *fsmpb.Object_KeyValues:
 		return kindKeyValues, []string{k.KeyValues.GetProject(), k.KeyValues.GetCloud(), k.KeyValues.GetMetadata().GetName()}
+	case *fsmpb.Object_ClusterLabel:
+		return kindClusterLabel, []string{k.ClusterLabel.GetProvider(), k.ClusterLabel.GetCluster(), k.ClusterLabel.GetMetadata().GetName()}
+	case *fsmpb.Object_ClusterKeyValues:
+		return kindClusterKeyValues, []string{k.ClusterKeyValues.GetProvider(), k.ClusterKeyValues.GetCluster(), k.ClusterKeyValues.GetMetadata().GetName()}
+	case *fsmpb.Object_Controller:
+		return kindController, []string{k.Controller.GetCollection(), k.Controller.GetMetadata().GetName()}
+	case *fsmpb.Object_UserKey:
+		return kindUserKey, []string{k.UserKey.GetProject(), k.UserKey.GetCloud(), generationName(k.UserKey.GetGeneration())}
 	}
 	return 0, nil
 }
@@ -111,6 +126,9 @@ func objectKey(o *fsmpb.Object) []byte {
 }
 
 func certificateKey(c *fsmpb.Certificate) []byte {
+	if c.GetUserOnly() {
+		return path(c.GetProject(), c.GetCloud(), c.GetReference(), generationName(c.GetGeneration()))
+	}
 	return path(c.GetProject(), c.GetCloud(), c.GetReference())
 }
 
@@ -118,6 +136,12 @@ func certificateKey(c *fsmpb.Certificate) []byte {
 func sealedIn(o *fsmpb.Object) []byte {
 	if c := o.GetCloud(); c != nil {
 		return c.GetKey().GetSealed()
+	}
+	if k := o.GetUserKey(); k != nil {
+		return k.GetKey().GetSealed()
+	}
+	if r := o.GetProvider().GetRsync(); r != nil {
+		return r.GetSealed()
 	}
 	return o.GetCluster().GetSealed()
 }
@@ -132,7 +156,7 @@ func isOpenCertificate(c *fsmpb.Certificate) bool {
 		fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED:
 		return true
 	case fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED, fsmpb.CertificateState_CERTIFICATE_STATE_DENIED,
-		fsmpb.CertificateState_CERTIFICATE_STATE_FAILED, fsmpb.CertificateState_CERTIFICATE_STATE_UNSPECIFIED:
+		fsmpb.CertificateState_CERTIFICATE_STATE_FAILED, fsmpb.CertificateState_CERTIFICATE_STATE_UNSPECIFIED, certificateNotNeeded:
 	}
 	return c.GetApplied() < c.GetWanted()
 }
@@ -148,10 +172,6 @@ func (w *entryTxn) object(kind byte, names ...string) *fsmpb.Object {
 
 func (w *entryTxn) cloud(project, name string) *fsmpb.Object {
 	return w.object(kindCloud, project, name)
-}
-
-func (w *entryTxn) certificate(project, cloud, reference string) *fsmpb.Certificate {
-	return first[*fsmpb.Certificate](w.txn, tableCertificates, path(project, cloud, reference))
 }
 
 // putObject stores an object and counts its ciphertext.

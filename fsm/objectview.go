@@ -44,6 +44,11 @@ func (v *View) KubernetesCluster(provider, name string) *fsmpb.KubernetesCluster
 	return v.object(kindCluster, provider, name).GetCluster()
 }
 
+// RegisteredAt returns when a Kubernetes cluster was registered, in milliseconds since 1970.
+func (v *View) RegisteredAt(provider, name string) int64 {
+	return v.object(kindCluster, provider, name).GetCreatedWallMs()
+}
+
 // KubernetesClusters iterates over the clusters of a provider by name.
 func (v *View) KubernetesClusters(provider string) iter.Seq[*fsmpb.KubernetesCluster] {
 	return listed(v, (*fsmpb.Object).GetCluster, kindCluster, provider)
@@ -52,6 +57,41 @@ func (v *View) KubernetesClusters(provider string) iter.Seq[*fsmpb.KubernetesClu
 // AllKubernetesClusters iterates over the clusters of all providers.
 func (v *View) AllKubernetesClusters() iter.Seq[*fsmpb.KubernetesCluster] {
 	return listed(v, (*fsmpb.Object).GetCluster, kindCluster)
+}
+
+// ClusterLabel returns a label of a Kubernetes cluster, or nil.
+func (v *View) ClusterLabel(provider, cluster, name string) *fsmpb.ClusterLabel {
+	return v.object(kindClusterLabel, provider, cluster, name).GetClusterLabel()
+}
+
+// ClusterLabels iterates over the labels of a Kubernetes cluster by name.
+func (v *View) ClusterLabels(provider, cluster string) iter.Seq[*fsmpb.ClusterLabel] {
+	return listed(v, (*fsmpb.Object).GetClusterLabel, kindClusterLabel, provider, cluster)
+}
+
+// ClusterKeyValues returns key-values of a Kubernetes cluster, or nil.
+func (v *View) ClusterKeyValues(provider, cluster, name string) *fsmpb.ClusterKeyValues {
+	return v.object(kindClusterKeyValues, provider, cluster, name).GetClusterKeyValues()
+}
+
+// AllClusterKeyValues iterates over the key-values of a Kubernetes cluster by name.
+func (v *View) AllClusterKeyValues(provider, cluster string) iter.Seq[*fsmpb.ClusterKeyValues] {
+	return listed(v, (*fsmpb.Object).GetClusterKeyValues, kindClusterKeyValues, provider, cluster)
+}
+
+// Controller returns a stored controller of EMCO, or nil.
+func (v *View) Controller(collection, name string) *fsmpb.Controller {
+	return v.object(kindController, collection, name).GetController()
+}
+
+// Controllers iterates over the controllers of a collection by name.
+func (v *View) Controllers(collection string) iter.Seq[*fsmpb.Controller] {
+	return listed(v, (*fsmpb.Object).GetController, kindController, collection)
+}
+
+// CloudCreatedAt returns when a logical cloud was created, in milliseconds since 1970.
+func (v *View) CloudCreatedAt(project, name string) int64 {
+	return v.object(kindCloud, project, name).GetCreatedWallMs()
 }
 
 // Cloud returns the logical cloud of a project, nil if there is none.
@@ -115,12 +155,19 @@ func (v *View) Certificate(project, cloud, reference string) *fsmpb.Certificate 
 	return first[*fsmpb.Certificate](v.txn, tableCertificates, path(project, cloud, reference))
 }
 
-// Certificates iterates over those of a cloud by reference.
+// Certificates iterates over the main rows of a cloud by reference. [View.CertificateFor] has those
+// of further users.
 func (v *View) Certificates(project, cloud string) iter.Seq[*fsmpb.Certificate] {
-	return certificatesOf(v.txn, project, cloud)
+	return func(yield func(*fsmpb.Certificate) bool) {
+		for row := range certificatesOf(v.txn, project, cloud) {
+			if !row.GetUserOnly() && !yield(row) {
+				return
+			}
+		}
+	}
 }
 
-// CertificatesOn iterates over those of all clouds that are, or were, in a
+// CertificatesOn iterates over the rows of all users and clouds that are, or were, in a
 // Kubernetes cluster, by project, cloud and reference.
 func (v *View) CertificatesOn(provider, cluster string) iter.Seq[*fsmpb.Certificate] {
 	return certificatesOn(v.txn, indexOn, provider, cluster)

@@ -87,9 +87,7 @@ func observe(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 		d.TxHash, d.BlockNumber, d.BlockHash = nil, 0, nil
 	case fsmpb.Observation_KIND_FINAL:
 		d.State = fsmpb.DepositState_DEPOSIT_STATE_FINAL
-		for i, a := range d.GetAttempts() {
-			d.Attempts[i] = &fsmpb.Attempt{Nonce: a.GetNonce(), TxHash: a.GetTxHash(), FeeCapWei: a.GetFeeCapWei(), TipWei: a.GetTipWei()}
-		}
+		dropSignedBytes(d.GetAttempts())
 	case fsmpb.Observation_KIND_LOST:
 		recordLoss(d, truncate(o.GetReason()))
 	case fsmpb.Observation_KIND_UNSPECIFIED, fsmpb.Observation_KIND_FOREIGN:
@@ -97,10 +95,17 @@ func observe(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	return true
 }
 
+// dropSignedBytes shortens attempts that are never sent again.
+func dropSignedBytes(attempts []*fsmpb.Attempt) {
+	for i, a := range attempts {
+		attempts[i] = &fsmpb.Attempt{Nonce: a.GetNonce(), TxHash: a.GetTxHash(), FeeCapWei: a.GetFeeCapWei(), TipWei: a.GetTipWei()}
+	}
+}
+
 // matches reports whether an observation is about a recorded transaction or block, and news.
 func matches(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	var (
-		ours      = hasAttempt(d, o.GetTxHash())
+		ours      = hasAttempt(d.GetAttempts(), o.GetTxHash())
 		sameBlock = bytes.Equal(d.GetBlockHash(), o.GetBlockHash())
 		signed    = d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_SIGNED
 		pending   = isPending(d)
@@ -122,9 +127,9 @@ func matches(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	}
 }
 
-// hasAttempt reports whether the transaction is one of the deposit's attempts.
-func hasAttempt(d *fsmpb.Deposit, txHash []byte) bool {
-	return slices.ContainsFunc(d.GetAttempts(), func(a *fsmpb.Attempt) bool {
+// hasAttempt reports whether the transaction is one of the attempts.
+func hasAttempt(attempts []*fsmpb.Attempt, txHash []byte) bool {
+	return slices.ContainsFunc(attempts, func(a *fsmpb.Attempt) bool {
 		return bytes.Equal(a.GetTxHash(), txHash)
 	})
 }

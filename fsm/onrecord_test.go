@@ -53,6 +53,7 @@ var onRecord = map[protoreflect.Name]string{
 	"observe_certificates": "", // except for changed wait reasons
 	"disclose_kubeconfig":  "",
 	"identify_cluster":     "",
+	"observe_cluster":      "", // except for version, expiry and the words of a reason
 
 	"observe_pods": "",
 	"renew_lease":  "", // only the start of a lease
@@ -72,6 +73,15 @@ var onRecord = map[protoreflect.Name]string{
 	"allocate_to_signer": "",
 	"decide_signatures":  "each signature is a decision; refusals are recorded once for each pod and reason",
 	"import_history":     "",
+
+	"adopt_more_keys": "",
+	"export_keys":     "",
+	"observe_imports": "",
+	"waive_deposit":   "",
+
+	"plan_stake_change":   "",
+	"sign_stake_change":   "",
+	"finish_stake_change": "",
 
 	"tick":               "time passes; what it ends is recorded",
 	"set_deposit_status": "a leader's view of why deposits wait, for people",

@@ -24,10 +24,15 @@ func signedKey(d *fsmpb.Deposit) []byte {
 // number of its transactions; one that was lost counts from its next
 // signature. Those signed before times were recorded count from the cluster's beginning.
 func (v *View) SignedToday() iter.Seq[*fsmpb.Deposit] {
+	return lastDay[*fsmpb.Deposit](v, tableDeposits, indexSigned)
+}
+
+// lastDay iterates over the last 24 hours of an index by cluster time.
+func lastDay[T any](v *View, table, index string) iter.Seq[T] {
 	now := v.Meta().GetClusterTimeMs()
-	return func(yield func(*fsmpb.Deposit) bool) {
-		must(v.txn.Ascend(tableDeposits, indexSigned, orderKey(max(now, DayMS-1)-DayMS+1), func(row any) bool {
-			return yield(rowOf[*fsmpb.Deposit](row, nil))
+	return func(yield func(T) bool) {
+		must(v.txn.Ascend(table, index, orderKey(max(now, DayMS-1)-DayMS+1), func(row any) bool {
+			return yield(rowOf[T](row, nil))
 		}))
 	}
 }

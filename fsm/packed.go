@@ -1,8 +1,9 @@
 package fsm
 
 import (
-	"bytes"
+	"encoding/binary"
 	"fmt"
+	"unique"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -10,107 +11,102 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// packedDeposit is a final deposit as the tables store it: encoded. There is one for almost
-// every key, they are rarely read, and a message takes twice the memory of its encoding.
+// packedDeposit is a final deposit as the tables store it. There is one for almost every key and
+// they are rarely read, so its fields stay encoded, and what other rows have is not repeated.
 type packedDeposit struct {
-	encoded    []byte
-	signedAtMS uint64
-	seq        uint64
+	key      *[PubkeyLength]byte   // shared with the key's row
+	settings unique.Handle[string] // amount, credentials, chain and account
+	own      []byte                // the other fields
+	signed   [16]byte              // key in indexSigned
 }
 
-// pubkeyAt is the offset of the public key in an encoded deposit: it is the first field, after
-// its tag and length.
-const pubkeyAt = 2
+// Field numbers of [fsmpb.Deposit].
+const (
+	depositPubkey      = 1
+	depositState       = 2
+	depositSeq         = 3
+	depositAmount      = 4
+	depositCredentials = 5
+	depositChain       = 7
+	depositAccount     = 8
+	depositAttempts    = 9
+	depositSignedAt    = 20
+)
 
-// pack converts a row to what the tables store.
+// pack converts a row to what the tables store. The few deposits with losses are not packed.
 func pack(row any) any {
 	d, ok := row.(*fsmpb.Deposit)
-	if !ok || isOpen(d) || len(d.GetPubkey()) != PubkeyLength {
+	if !ok || isOpen(d) {
 		return row
 	}
 	encoded, err := marshal.Marshal(d)
 	if err != nil {
 		panic(fmt.Sprintf("encode the deposit for %x: %v", d.GetPubkey(), err)) // it was decoded before
 	}
-	return &packedDeposit{encoded: encoded, signedAtMS: d.GetSignedAtMs(), seq: d.GetSeq()}
+	p := packedOf(encoded)
+	if p == nil {
+		return row
+	}
+	p.key = (*[PubkeyLength]byte)(d.GetPubkey())
+	return p
 }
 
 // packedOf packs an encoded deposit without decoding it. It returns nil if the deposit is not
-// final, or is not encoded exactly as [pack] would do it.
+// final, or is not encoded exactly as [marshal] would do it.
 func packedOf(encoded []byte) *packedDeposit {
-	p := &packedDeposit{}
-	state := uint64(0)
-	first, ok := canonicalFields(encoded, depositFields, func(number protowire.Number, value uint64, b []byte) bool {
-		switch number { //nolint:exhaustive // others need no look
-		case 1:
-			return len(b) == PubkeyLength
-		case 2:
-			state = value
-		case 3:
-			p.seq = value
-		case 9:
-			_, ok := canonicalFields(b, attemptFields, func(protowire.Number, uint64, []byte) bool { return true })
-			return ok
-		case 20:
-			p.signedAtMS = value
+	p, final := &packedDeposit{}, false
+	settings, own := make([]byte, 0, 128), make([]byte, 0, 512) // on the stack
+	ok := canonicalFields(encoded, depositFields, func(f field) bool {
+		switch f.number { //nolint:exhaustive // others need no look
+		case depositPubkey:
+			p.key = new([PubkeyLength]byte)
+			copy(p.key[:], f.bytes)
+			return len(f.bytes) == PubkeyLength
+		case depositAmount, depositCredentials, depositChain, depositAccount:
+			settings = append(settings, f.encoded...)
+			return true
+		case depositState:
+			final = f.value == uint64(fsmpb.DepositState_DEPOSIT_STATE_FINAL)
+		case depositSignedAt:
+			binary.BigEndian.PutUint64(p.signed[:8], f.value)
+		case depositSeq:
+			binary.BigEndian.PutUint64(p.signed[8:], f.value)
 		}
-		return true
+		own = append(own, f.encoded...)
+		return f.number != depositAttempts || canonicalFields(f.bytes, attemptFields, func(field) bool { return true })
 	})
-	if !ok || first != 1 || state != uint64(fsmpb.DepositState_DEPOSIT_STATE_FINAL) {
+	if !ok || !final || p.key == nil {
 		return nil
 	}
-	p.encoded = bytes.Clone(encoded)
+	p.settings, p.own = unique.Make(string(settings)), append([]byte(nil), own...)
 	return p
+}
+
+// size is the length of the encoding.
+func (p *packedDeposit) size() int {
+	return protowire.SizeTag(depositPubkey) + protowire.SizeBytes(PubkeyLength) + len(p.settings.Value()) + len(p.own)
+}
+
+// appendTo appends the encoding, with the fields in the order of their numbers.
+func (p *packedDeposit) appendTo(b []byte) []byte {
+	b = protowire.AppendBytes(protowire.AppendTag(b, depositPubkey, protowire.BytesType), p.key[:])
+	settings, own := append(make([]byte, 0, 128), p.settings.Value()...), p.own
+	for len(settings) > 0 && len(own) > 0 {
+		settingNumber, _, settingLength := protowire.ConsumeField(settings)
+		if number, _, length := protowire.ConsumeField(own); number < settingNumber {
+			b, own = append(b, own[:length]...), own[length:]
+		} else {
+			b, settings = append(b, settings[:settingLength]...), settings[settingLength:]
+		}
+	}
+	return append(append(b, settings...), own...)
 }
 
 // Types of the fields of deposits without losses, and of attempts, by field number.
 const (
-	depositFields = "?bnnnbbnb*nbb???????n"
+	depositFields = "?bnnnbbnb*nbb???????nnnnnnn"
 	attemptFields = "?nbbnnnn"
 )
-
-// canonicalFields calls visit for each field of a message, and returns the number of the
-// first. It is not ok if the message has other fields than these, another order, or empty
-// fields. The types are by number: b for bytes, * for repeated bytes, n for a number.
-func canonicalFields(message []byte, types string, visit func(number protowire.Number, value uint64, b []byte) bool) (first protowire.Number, ok bool) {
-	last := protowire.Number(0)
-	for left := message; len(left) > 0; {
-		number, kind, n := protowire.ConsumeTag(left)
-		if n < 0 || n != protowire.SizeTag(number) || int(number) >= len(types) {
-			return 0, false
-		}
-		left = left[n:]
-		want := types[number]
-		if number < last || number == last && want != '*' {
-			return 0, false
-		}
-		value, b, n := canonicalField(left, want, kind)
-		if n <= 0 || !visit(number, value, b) {
-			return 0, false
-		}
-		if last == 0 {
-			first = number
-		}
-		left, last = left[n:], number
-	}
-	return first, true
-}
-
-// canonicalField reads a field behind its tag, of length n. If n is not positive, the field
-// has another type, is empty, or is longer than necessary.
-func canonicalField(left []byte, want byte, kind protowire.Type) (value uint64, b []byte, n int) {
-	switch {
-	case want == 'n' && kind == protowire.VarintType:
-		if value, n = protowire.ConsumeVarint(left); value != 0 && n == protowire.SizeVarint(value) {
-			return value, nil, n
-		}
-	case (want == 'b' || want == '*') && kind == protowire.BytesType:
-		if b, n = protowire.ConsumeBytes(left); n == protowire.SizeBytes(len(b)) && (len(b) > 0 || want == '*') {
-			return 0, b, n
-		}
-	}
-	return 0, nil, 0
-}
 
 // unpack converts a stored row to its message. That of a packed row belongs to the caller.
 func unpack(row any) any {
@@ -119,7 +115,7 @@ func unpack(row any) any {
 		return row
 	}
 	d := &fsmpb.Deposit{}
-	if err := proto.Unmarshal(p.encoded, d); err != nil {
+	if err := proto.Unmarshal(p.appendTo(make([]byte, 0, p.size())), d); err != nil {
 		panic(fmt.Sprintf("decode a final deposit: %v", err)) // we encoded it
 	}
 	return d
@@ -144,9 +140,6 @@ func (x depositIndex) FromObject(raw any) (bool, []byte, error) {
 	return true, x.packed(p), nil
 }
 
-// pubkey is a part of the encoding, so the index needs no copy.
-func (p *packedDeposit) pubkey() []byte {
-	return p.encoded[pubkeyAt : pubkeyAt+PubkeyLength : pubkeyAt+PubkeyLength]
-}
+func (p *packedDeposit) pubkey() []byte { return p.key[:] }
 
-func (p *packedDeposit) signedKey() []byte { return append(orderKey(p.signedAtMS), orderKey(p.seq)...) }
+func (p *packedDeposit) signedKey() []byte { return p.signed[:] }

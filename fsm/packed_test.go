@@ -72,8 +72,7 @@ func anyDeposit(t *rapid.T) *fsmpb.Deposit {
 	return d
 }
 
-// Packing an encoded deposit must give the same as decoding and packing it; other encodings
-// are not taken.
+// Packing an encoded deposit must keep its bytes; other encodings are not taken.
 func TestPackedWithoutDecoding(t *testing.T) {
 	t.Parallel()
 	taken := 0
@@ -82,8 +81,9 @@ func TestPackedWithoutDecoding(t *testing.T) {
 		encoded, err := marshal.Marshal(d)
 		require.NoError(t, err)
 		p := packedOf(encoded)
-		if want, ok := pack(d).(*packedDeposit); ok && len(d.GetLosses()) == 0 {
-			require.Equal(t, want, p)
+		if !isOpen(d) && len(d.GetPubkey()) == PubkeyLength && len(d.GetLosses()) == 0 {
+			require.Equal(t, encoded, p.appendTo(nil))
+			require.Len(t, encoded, p.size())
 			taken++
 		} else {
 			require.Nil(t, p)
@@ -115,7 +115,7 @@ func TestPackedInOneWay(t *testing.T) {
 		"a zero":            append(bytes.Clone(encoded), 4<<3, 0),
 		"a field twice":     append(bytes.Clone(encoded), 3<<3, 7),
 		"another order":     append(bytes.Clone(encoded[len(encoded)-2:]), encoded[:len(encoded)-2]...),
-		"an unknown field":  append(bytes.Clone(encoded), 21<<3&0x7f|0x80, 1, 7),
+		"an unknown field":  append(bytes.Clone(encoded), 31<<3&0x7f|0x80, 1, 7),
 		"a field of 15":     append(bytes.Clone(encoded), 15<<3, 7),
 		"another wire type": append(bytes.Clone(encoded), 4<<3|1, 1, 2, 3, 4, 5, 6, 7, 8),
 		"an empty text":     append(bytes.Clone(encoded), 5<<3|2, 0),
@@ -142,4 +142,9 @@ func TestRestoredRowsShare(t *testing.T) {
 	raw, err := v.txn.First(tableKeys, indexID, keys[0])
 	require.NoError(t, err)
 	require.Same(t, v.Key(keys[0]), raw)
+	for _, v := range []*View{r.View(), v} {
+		raw, err = v.txn.First(tableDeposits, indexID, keys[0])
+		require.NoError(t, err)
+		require.Same(t, &v.Key(keys[0]).GetPubkey()[0], &raw.(*packedDeposit).key[0])
+	}
 }

@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"bufio"
+	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,6 +16,65 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
+
+// Decoded rows are passed on in parts. Deposits are decoded while the keys' indexes are built.
+const (
+	rowsInPart = 1024
+	partsAhead = 1024
+)
+
+type tableRow struct {
+	table string
+	row   any
+}
+
+// readRows sends the rows of a snapshot, until its trailer or until stop is closed.
+func readRows(in io.Reader, parts chan<- []tableRow, stop <-chan struct{}) error {
+	r := &recordReader{in: bufio.NewReaderSize(in, 1<<16), sum: sha256.New()}
+	head, _, err := r.next()
+	if err != nil {
+		return err
+	}
+	if head.GetHeader().GetFormat() != SnapshotFormat {
+		return fmt.Errorf("format %d, this version reads %d: %w", head.GetHeader().GetFormat(), SnapshotFormat, ErrDamaged)
+	}
+	for {
+		part, err := r.nextPart()
+		select {
+		case <-stop:
+			return nil
+		case parts <- part:
+		}
+		if len(part) < rowsInPart {
+			return err
+		}
+	}
+}
+
+// nextPart returns fewer rows than rowsInPart at the trailer or an error.
+func (r *recordReader) nextPart() ([]tableRow, error) {
+	part := make([]tableRow, 0, rowsInPart)
+	for len(part) < rowsInPart {
+		rec, row, err := r.next()
+		if err != nil {
+			return part, err
+		}
+		if t := rec.GetTrailer(); t != nil {
+			if t.GetRecords() != r.records-1 || !bytes.Equal(t.GetSha256(), r.sum.Sum(nil)) {
+				return part, fmt.Errorf("the trailer does not match the records: %w", ErrDamaged)
+			}
+			break
+		}
+		table := tableDeposits
+		if row == nil {
+			table, row = rowOfRecord(rec)
+		} else if _, ok := row.(*fsmpb.Key); ok {
+			table = tableKeys
+		}
+		part = append(part, tableRow{table, row})
+	}
+	return part, nil
+}
 
 // recordReader reads records and hashes all but the last one.
 type recordReader struct {

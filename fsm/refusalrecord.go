@@ -99,16 +99,10 @@ func (w *entryTxn) mayRecordRefusal() bool {
 // subject is the action of a refused command and its object. Commands that are not listed have
 // their name in the protocol.
 func subject(c *fsmpb.Command) (action, object string) {
-	if action, object = allocationSubject(c); action != "" {
+	if action, object = keySubject(c); action != "" {
 		return action, object
 	}
 	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_ConfirmStopped:
-		return "key.proof", hexName(b.ConfirmStopped.GetPubkey())
-	case *fsmpb.Command_RetireKeys:
-		return "key.retire", hexNames(b.RetireKeys.GetPubkeys())
-	case *fsmpb.Command_ImportKeys:
-		return "key.import", ""
 	case *fsmpb.Command_InstallSeed:
 		return "seed.install", SecretSeed
 	case *fsmpb.Command_CreateToken:
@@ -134,8 +128,8 @@ func subject(c *fsmpb.Command) (action, object string) {
 	return "", ""
 }
 
-// allocationSubject is subject for allocations, empty for other commands.
-func allocationSubject(c *fsmpb.Command) (action, object string) {
+// keySubject is subject for keys and allocations, empty for other commands.
+func keySubject(c *fsmpb.Command) (action, object string) {
 	switch b := c.GetBody().(type) {
 	case *fsmpb.Command_Allocate:
 		return "allocation.request", podName(b.Allocate.GetPod())
@@ -143,6 +137,18 @@ func allocationSubject(c *fsmpb.Command) (action, object string) {
 		return "allocation.request", podName(b.AllocateToSigner.GetPod())
 	case *fsmpb.Command_Release:
 		return "allocation.release", b.Release.GetNamespace() + "/" + b.Release.GetPod()
+	case *fsmpb.Command_ConfirmStopped:
+		return "key.proof", hexName(b.ConfirmStopped.GetPubkey())
+	case *fsmpb.Command_RetireKeys:
+		return "key.retire", hexNames(b.RetireKeys.GetPubkeys())
+	case *fsmpb.Command_ImportKeys:
+		return "key.import", ""
+	case *fsmpb.Command_ExportKeys:
+		return "key.export", hexNames(b.ExportKeys.GetPubkeys())
+	case *fsmpb.Command_PlanStakeChange:
+		return "stake.plan", hexName(b.PlanStakeChange.GetOperation().GetPubkey())
+	case *fsmpb.Command_WaiveDeposit:
+		return "key.waive-deposit", hexName(b.WaiveDeposit.GetPubkey())
 	}
 	return "", ""
 }

@@ -15,22 +15,29 @@ func (w *entryTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	if d == nil || !isPending(d) {
 		return Result{Refusal: refuse(NotPending, "deposit-not-pending", c.GetPubkey())}
 	}
-	last := d.GetAttempts()[len(d.GetAttempts())-1]
-	switch {
-	case a.GetNonce() != last.GetNonce():
-		return Result{Refusal: refuse(StaleNonce, "replacement-nonce-differs", a.GetNonce(), c.GetPubkey(), last.GetNonce())}
-	case a.GetFeeCapWei() <= last.GetFeeCapWei() || a.GetTipWei() <= last.GetTipWei():
-		return Result{Refusal: refuse(Invalid, "replacement-fee-low", c.GetPubkey(), last.GetFeeCapWei(), last.GetTipWei())}
-	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32 || hasAttempt(d, a.GetTxHash()):
-		return Result{Refusal: refuse(Invalid, "replacement-invalid", c.GetPubkey(), len(a.GetRaw()), a.GetTxHash())}
-	case len(d.GetAttempts()) >= MaxAttempts:
-		return Result{Refusal: refuse(Invalid, "replaced-too-often", c.GetPubkey(), len(d.GetAttempts())-1)}
+	if no := checkReplacement(c.GetPubkey(), d.GetAttempts(), a); no != nil {
+		return Result{Refusal: no}
 	}
 	d = copyDeposit(d)
 	d.Attempts = append(d.GetAttempts(), a)
 	w.putDeposit(d)
 	w.record("deposit.replace", hexName(d.GetPubkey()), hexName(a.GetTxHash()))
 	return Result{}
+}
+
+func checkReplacement(pubkey []byte, attempts []*fsmpb.Attempt, a *fsmpb.Attempt) *Refusal {
+	last := attempts[len(attempts)-1]
+	switch {
+	case a.GetNonce() != last.GetNonce():
+		return refuse(StaleNonce, "replacement-nonce-differs", a.GetNonce(), pubkey, last.GetNonce())
+	case a.GetFeeCapWei() <= last.GetFeeCapWei() || a.GetTipWei() <= last.GetTipWei():
+		return refuse(Invalid, "replacement-fee-low", pubkey, last.GetFeeCapWei(), last.GetTipWei())
+	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32 || hasAttempt(attempts, a.GetTxHash()):
+		return refuse(Invalid, "replacement-invalid", pubkey, len(a.GetRaw()), a.GetTxHash())
+	case len(attempts) >= MaxAttempts:
+		return refuse(Invalid, "replaced-too-often", pubkey, len(attempts)-1)
+	}
+	return nil
 }
 
 // isPending reports whether the deposit was signed and is not included in a block.

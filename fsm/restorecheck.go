@@ -56,7 +56,7 @@ func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
 // checkQuarantinedMark checks keys in quarantine without an allocation: each was imported, or
 // marked by a restore. Marked ones have a proof exactly if the restore is confirmed.
 func (c *checker) checkQuarantinedMark(open bool, k *fsmpb.Key) {
-	if !k.GetRestored() && !IsImportedOrAdopted(k) || k.GetRestored() && open == (k.GetProof() != nil) {
+	if !k.GetRestored() && !IsFromOutside(k) || k.GetRestored() && open == (k.GetProof() != nil) {
 		c.failf("key %x rests in no allocation, restored: %t, by the proof %v, while a restore is open: %t", k.GetPubkey(), k.GetRestored(), k.GetProof(), open)
 	}
 }

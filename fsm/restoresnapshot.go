@@ -1,9 +1,7 @@
 package fsm
 
 import (
-	"bufio"
-	"bytes"
-	"crypto/sha256"
+	"cmp"
 	"fmt"
 	"io"
 
@@ -29,41 +27,36 @@ func (m *StateMachine) Restore(in io.Reader) error {
 	return nil
 }
 
+// restore decodes records in another goroutine while it inserts rows. The result, also an error, is
+// the same as if it did one after the other.
 func restore(txn *memdb.Txn, in io.Reader) error {
-	r := &recordReader{in: bufio.NewReaderSize(in, 1<<16), sum: sha256.New()}
-	common := &sharing{txn: txn, pods: make(map[podIdentity]*fsmpb.Pod)}
-	head, _, err := r.next()
-	if err != nil {
+	var readErr error
+	parts, stop := make(chan []tableRow, partsAhead), make(chan struct{})
+	go func() {
+		defer close(parts)
+		readErr = readRows(in, parts, stop)
+	}()
+	insertErr := insertRows(txn, parts)
+	close(stop)
+	for range parts { // waits for the reader
+	}
+	if err := cmp.Or(insertErr, readErr, checkMeta(txn)); err != nil {
 		return err
 	}
-	if head.GetHeader().GetFormat() != SnapshotFormat {
-		return fmt.Errorf("format %d, this version reads %d: %w", head.GetHeader().GetFormat(), SnapshotFormat, ErrDamaged)
-	}
-	for {
-		rec, row, err := r.next()
-		if err != nil {
-			return err
-		}
-		if t := rec.GetTrailer(); t != nil {
-			if t.GetRecords() != r.records-1 || !bytes.Equal(t.GetSha256(), r.sum.Sum(nil)) {
-				return fmt.Errorf("the trailer does not match the records: %w", ErrDamaged)
-			}
-			if err := checkMeta(txn); err != nil {
+	countAllCiphertexts(txn)
+	return nil
+}
+
+func insertRows(txn *memdb.Txn, parts <-chan []tableRow) error {
+	common := &sharing{txn: txn, pods: make(map[podIdentity]*fsmpb.Pod)}
+	for part := range parts {
+		for _, r := range part {
+			if err := insertRow(txn, r.table, r.row, common); err != nil {
 				return err
 			}
-			countAllCiphertexts(txn)
-			return nil
-		}
-		table := tableDeposits
-		if row == nil {
-			table, row = rowOfRecord(rec)
-		} else if _, ok := row.(*fsmpb.Key); ok {
-			table = tableKeys
-		}
-		if err := insertRow(txn, table, row, common); err != nil {
-			return err
 		}
 	}
+	return nil
 }
 
 // checkMeta checks the counters, on whose lengths other code relies.
@@ -162,16 +155,18 @@ func rowOfRecord(rec *fsmpb.Record) (string, any) {
 	case *fsmpb.Record_Audit:
 		return tableAudit, r.Audit
 	}
-	return rowOfSigningRecord(rec)
+	return rowOfLaterRecord(rec)
 }
 
-// rowOfSigningRecord is rowOfRecord for the remote signer.
-func rowOfSigningRecord(rec *fsmpb.Record) (string, any) {
+// rowOfLaterRecord is rowOfRecord from feature level 3 on.
+func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 	switch r := rec.GetRecord().(type) {
 	case *fsmpb.Record_SigningHistory:
 		return tableSigningHistory, r.SigningHistory
 	case *fsmpb.Record_SigningRefusal:
 		return tableSigningRefusals, r.SigningRefusal
+	case *fsmpb.Record_StakeChange:
+		return tableStakeChanges, r.StakeChange
 	}
 	return "", nil
 }

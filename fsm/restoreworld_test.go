@@ -228,7 +228,7 @@ func (o *outside) observe() {
 			at := d.GetAttempts()[0]
 			ob := &fsmpb.Observation{Pubkey: d.GetPubkey(), Kind: kind, TxHash: at.GetTxHash(), BlockNumber: 1, BlockHash: hash32(1), Reason: "r"}
 			switch used := at.GetNonce() < o.nextNonce(); {
-			case used && hasAttempt(d, []byte(o.chain[at.GetNonce()-firstNonce])):
+			case used && hasAttempt(d.GetAttempts(), []byte(o.chain[at.GetNonce()-firstNonce])):
 				ob.TxHash = []byte(o.chain[at.GetNonce()-firstNonce])
 			case used && kind == sent:
 				ob.Kind, ob.ForeignTransaction = lost, true

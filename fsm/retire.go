@@ -18,6 +18,8 @@ const (
 	RetiredRestored = "restored"
 	// RetiredOperator: an operator's decision.
 	RetiredOperator = "operator"
+	// RetiredExported: the key signs outside the cluster.
+	RetiredExported = "exported"
 )
 
 // retireKeys takes keys out of use permanently. Its value is nil. Retired keys do not change,
@@ -115,7 +117,7 @@ func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) 
 	k := copyKey(was)
 	k.State, k.Holder, k.ReservedBy = fsmpb.KeyState_KEY_STATE_RETIRED, nil, ""
 	k.Proof, k.FreeAtMs = nil, 0 // of a quarantine that ends now
-	k.Restored = false
+	k.Restored, k.DepositCheck = false, fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
 	k.RetiredReason, k.RetiredDetail = reason, truncate(detail)
 	w.putKey(k)
 	w.recordRetirement(was, k)

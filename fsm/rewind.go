@@ -19,6 +19,7 @@ const CodeRestored = "restored"
 //     signed since.
 //   - Every allocation is quarantined, without proof. So are free keys, which are marked,
 //     and keys with a pending deposit once it is final.
+//   - Keys that the discarded state exported stay retired.
 //   - Tokens are suspended, the accounts' next nonces are unknown, and the search for
 //     deposits starts again.
 //   - Logical clouds that are up get another generation.
@@ -51,6 +52,8 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	w.meta.SeedSearch = nil
 	w.recordRestore(c, old)
 	w.rewindHistories(old)
+	w.keepExports(old)
+	w.rewindStakeChanges(old)
 	w.rewindClouds()
 	return nil
 }

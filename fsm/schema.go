@@ -84,7 +84,8 @@ func schema() *memdb.DBSchema {
 				return append(orderKey(a.GetLeaseUntilMs()), orderKey(a.GetFence())...)
 			}),
 		)),
-		tableDeposits: depositTable(),
+		tableDeposits:     depositTable(),
+		tableStakeChanges: stakeChangeTable(),
 	}}
 }
 
@@ -120,6 +121,7 @@ func keyTable() *memdb.TableSchema {
 		partial(indexSealed, hasSealed, func(k *fsmpb.Key) []byte {
 			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(k.GetSealed())), k.GetPubkey()...)
 		}),
+		partial(indexDepositCheck, lacksDeposit, depositCheckKey),
 		partial(indexImportFreeAt, quarantineEnds, func(k *fsmpb.Key) []byte {
 			return append(orderKey(k.GetFreeAtMs()), orderKey(k.GetOrdinal())...)
 		}),

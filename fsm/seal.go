@@ -237,6 +237,9 @@ func (w *entryTxn) resealOne(r *fsmpb.Resealed) bool {
 		w.putSecret(&fsmpb.Secret{Name: SecretSeed, Sealed: r.GetSealed(), Fingerprint: old.GetFingerprint()})
 		return true
 	}
+	if r.GetProvider() != "" {
+		return w.resealProvider(r, same)
+	}
 	if r.GetKubernetesCluster() != "" || r.GetCloud() != "" {
 		return w.resealObject(r, same)
 	}
@@ -258,13 +261,19 @@ func (w *entryTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool 
 	}
 	above, name, _ := strings.Cut(names, "/")
 	old := w.object(kind, above, name)
+	if cloud, generation, ofUser := strings.Cut(name, "/"); ofUser {
+		old = w.object(kindUserKey, above, cloud, generation)
+	}
 	if old == nil || !same(sealedIn(old)) {
 		return false
 	}
 	o := proto.CloneOf(old)
-	if o.GetCluster() != nil {
+	switch {
+	case o.GetCluster() != nil:
 		o.GetCluster().Sealed = r.GetSealed()
-	} else {
+	case o.GetUserKey() != nil:
+		o.GetUserKey().Key.Sealed = r.GetSealed()
+	default:
 		o.GetCloud().Key.Sealed = r.GetSealed()
 	}
 	w.putObject(o)

@@ -13,23 +13,27 @@ import (
 )
 
 // TestNoSlashablePairInAnyHistory lets validators sign through the cluster and with keystores
-// while their keys move and backups are restored. All clocks are within two slots of each other.
+// while their keys move, are exported and return, and backups are restored. All clocks are within two slots of each other.
 // What was signed with a key, wherever, never has a slashable pair.
 func TestNoSlashablePairInAnyHistory(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		v := &validators{t: t, r: newReplica(t), slot: 20, signed: map[string][]*fsmpb.SigningRequest{}, runs: map[string]map[string]*fsmpb.SigningHistory{}}
-		v.r.unused(4)
-		v.backups = append(v.backups, snapshot(t, v.r.View()))
-		steps := []func(){
-			v.wait, v.wait, v.askRemote, v.askRemote, v.askKeystores, v.release, v.stop, v.backup, v.restore, v.confirm, v.confirm,
-			v.signRemotely, v.signRemotely, v.signRemotely, v.signRemotely, v.signRemotely, v.signWithKeystores, v.signWithKeystores,
-		}
-		for range rapid.IntRange(1, 100).Draw(t, "steps") {
-			rapid.SampledFrom(steps).Draw(t, "step")()
-			require.NoError(t, v.r.View().Check())
-		}
-	})
+	rapid.Check(t, func(t *rapid.T) { anySigning(t) })
+}
+
+func anySigning(t *rapid.T) *replica {
+	v := &validators{t: t, r: newReplica(t), slot: 20, signed: map[string][]*fsmpb.SigningRequest{}, runs: map[string]map[string]*fsmpb.SigningHistory{}}
+	v.r.unused(4)
+	v.backups = append(v.backups, snapshot(t, v.r.View()))
+	steps := []func(){
+		v.wait, v.wait, v.askRemote, v.askRemote, v.askKeystores, v.release, v.stop, v.backup, v.restore, v.confirm, v.confirm,
+		v.signRemotely, v.signRemotely, v.signRemotely, v.signRemotely, v.signRemotely, v.signWithKeystores, v.signWithKeystores,
+		v.export, v.bringBack,
+	}
+	for range rapid.IntRange(1, 100).Draw(t, "steps") {
+		rapid.SampledFrom(steps).Draw(t, "step")()
+		require.NoError(t, v.r.View().Check())
+	}
+	return v.r
 }
 
 // validators are pods that sign, and what they signed.
@@ -86,6 +90,31 @@ func (v *validators) stop() {
 	a := v.r.View().Allocation("ns", drawPod(v.t).GetName())
 	delete(v.runs, podName(a.GetPod())+"#"+a.GetPod().GetUid())
 	v.r.do(&fsmpb.Release{Namespace: "ns", Pod: a.GetPod().GetName(), Fence: a.GetFence(), Proof: proof()})
+}
+
+// export tries to export a key, and runs it outside the cluster with the exported history.
+func (v *validators) export() {
+	key, id := pubkey(rapid.Uint64Range(0, 3).Draw(v.t, "key")), rapid.SampledFrom([]string{"a", "b"}).Draw(v.t, "export")
+	if v.r.do(&fsmpb.ExportKeys{Pubkeys: [][]byte{key}, ExportId: id, Force: true}).Refusal != nil || v.runs[id][string(key)] != nil {
+		return
+	}
+	if v.runs[id] == nil {
+		v.runs[id] = map[string]*fsmpb.SigningHistory{}
+	}
+	view := v.r.View()
+	v.runs[id][string(key)] = view.HistoryForOthers(view.Key(key), v.clock("leader's clock"), testSlotsPerEpoch)
+}
+
+// bringBack stops an exported key and imports it without its history.
+func (v *validators) bringBack() {
+	key := pubkey(rapid.Uint64Range(0, 3).Draw(v.t, "key"))
+	if v.r.View().Key(key).GetRetiredReason() != RetiredExported {
+		return
+	}
+	delete(v.runs["a"], string(key))
+	delete(v.runs["b"], string(key))
+	require.Equal(v.t, Imported{true}, v.r.importNew(key))
+	v.r.confirm(key, 0)
 }
 
 func (v *validators) signRemotely() {
@@ -183,7 +212,9 @@ func (v *validators) confirm() {
 		return
 	}
 	for _, keys := range v.runs {
-		maps.DeleteFunc(keys, func(k string, _ *fsmpb.SigningHistory) bool { return true })
+		maps.DeleteFunc(keys, func(k string, _ *fsmpb.SigningHistory) bool {
+			return v.r.View().Key([]byte(k)).GetRetiredReason() != RetiredExported
+		})
 	}
 	account := testAccount(1)
 	next := v.r.View().Account(account.GetChainId(), account.GetAddress()).GetNextNonce()

@@ -98,6 +98,7 @@ func drawSigningRequest(t *rapid.T, slot uint64) *fsmpb.SigningRequest {
 	if oneIn(t, 4, "old source") {
 		source = rapid.Uint64Range(0, target+1).Draw(t, "source")
 	}
+	root[0] = byte(source) // the signer computes the root, so one root never has two sources
 	return &fsmpb.SigningRequest{
 		AttestationSlot: slot, Attestation: &fsmpb.SignedAttestation{Source: source, Target: target, SigningRoot: root},
 	}

@@ -83,7 +83,7 @@ func (v *View) recordsBut(packed func(*packedDeposit) bool) iter.Seq[*fsmpb.Reco
 			return &fsmpb.Record{Record: &fsmpb.Record_Certificate{Certificate: c}}
 		}) && each(v, tableStaging, yield, func(s *fsmpb.Staged) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Staged{Staged: s}}
-		}) && v.eachSigning(yield) && each(v, tableAudit, yield, func(a *fsmpb.Audit) *fsmpb.Record {
+		}) && v.eachLater(yield) && each(v, tableAudit, yield, func(a *fsmpb.Audit) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Audit{Audit: a}}
 		})
 	}
@@ -99,12 +99,14 @@ func each[T any](v *View, table string, yield func(*fsmpb.Record) bool, wrap fun
 	return true
 }
 
-// eachSigning is each for the tables of the remote signer.
-func (v *View) eachSigning(yield func(*fsmpb.Record) bool) bool {
+// eachLater is each for the tables from feature level 3 on.
+func (v *View) eachLater(yield func(*fsmpb.Record) bool) bool {
 	return each(v, tableSigningHistory, yield, func(h *fsmpb.SigningHistory) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningHistory{SigningHistory: h}}
 	}) && each(v, tableSigningRefusals, yield, func(r *fsmpb.SigningRefusal) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningRefusal{SigningRefusal: r}}
+	}) && each(v, tableStakeChanges, yield, func(s *fsmpb.StakeChange) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_StakeChange{StakeChange: s}}
 	})
 }
 
@@ -138,17 +140,17 @@ func (s *recordWriter) put(r *fsmpb.Record) {
 	if s.err != nil {
 		return
 	}
-	s.waiting = protowire.AppendVarint(s.waiting, uint64(proto.Size(r))) //nolint:gosec // a length
-	s.waiting, s.err = marshal.MarshalAppend(s.waiting, r)
+	s.waiting = protowire.AppendVarint(s.waiting, uint64(marshal.Size(r))) //nolint:gosec // a length
+	s.waiting, s.err = proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(s.waiting, r)
 	s.written()
 }
 
 // putPacked writes an encoded deposit and reports whether to continue.
 func (s *recordWriter) putPacked(d *packedDeposit) bool {
 	if s.err == nil {
-		s.waiting = protowire.AppendVarint(s.waiting, uint64(protowire.SizeTag(depositRecord)+protowire.SizeBytes(len(d.encoded)))) //nolint:gosec // a length
+		s.waiting = protowire.AppendVarint(s.waiting, uint64(protowire.SizeTag(depositRecord)+protowire.SizeBytes(d.size()))) //nolint:gosec // a length
 		s.waiting = protowire.AppendTag(s.waiting, depositRecord, protowire.BytesType)
-		s.waiting = protowire.AppendBytes(s.waiting, d.encoded)
+		s.waiting = d.appendTo(protowire.AppendVarint(s.waiting, uint64(d.size()))) //nolint:gosec // a length
 		s.written()
 	}
 	return s.err == nil

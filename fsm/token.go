@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -23,7 +24,7 @@ const (
 	maxTokenName   = 128
 )
 
-// tokenRoles are the roles of access tokens. Pods authenticate otherwise.
+// tokenRoles are the roles of access tokens besides roleUser. Pods authenticate otherwise.
 var tokenRoles = []string{"admin", "operator", "viewer"}
 
 // tokenTable has the tokens by ID and by hash.
@@ -63,7 +64,10 @@ func tokenID(t *fsmpb.Token) string {
 // createToken stores an access token. Its value is the stored [*fsmpb.Token]. Repeating it
 // with the same content changes nothing.
 func (w *entryTxn) createToken(asked *fsmpb.Token) Result {
-	if no := checkToken(asked); no != nil {
+	if w.cmd.GetCreateToken().GetBind() {
+		return w.bindToken(asked)
+	}
+	if no := checkTokenAt(asked, w.meta.GetFeatureLevel()); no != nil {
 		return Result{Refusal: no}
 	}
 	t := &fsmpb.Token{
@@ -71,6 +75,11 @@ func (w *entryTxn) createToken(asked *fsmpb.Token) Result {
 		Namespaces: asked.GetNamespaces(), Projects: asked.GetProjects(),
 		Sha256: asked.GetSha256(), ExpiresWallMs: asked.GetExpiresWallMs(),
 		CreatedWallMs: w.cmd.GetWallMs(), CreatedBy: truncate(w.cmd.GetCaller().GetName()),
+	}
+	if t.GetRole() == roleUser && asked.GetCloud() != "" {
+		if no := w.setTokenUser(t, asked.GetCloud(), asked.GetUser()); no != nil {
+			return Result{Refusal: no}
+		}
 	}
 	if old := first[*fsmpb.Token](w.txn, tableTokens, []byte(t.GetId())); old != nil {
 		again := proto.CloneOf(t)
@@ -83,16 +92,30 @@ func (w *entryTxn) createToken(asked *fsmpb.Token) Result {
 		}
 		return Result{Refusal: refuse(TokenExists, "token-exists", old.GetId(), old.GetName(), old.GetRole())}
 	}
-	n := 0
-	for range lowerBound[*fsmpb.Token](w.txn, tableTokens, nil) {
-		n++
-	}
-	if n >= MaxTokens {
-		return Result{Refusal: refuse(TooManyTokens, "too-many-tokens", n)}
+	if no := w.makeRoomForToken(t); no != nil {
+		return Result{Refusal: no}
 	}
 	mustInsert(w.txn, tableTokens, t)
 	w.record("token.create", t.GetId(), tokenText(t))
 	return Result{Value: t}
+}
+
+// makeRoomForToken revokes the oldest token of a user who has MaxUserTokens.
+func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
+	n := 0
+	var own []*fsmpb.Token
+	for other := range lowerBound[*fsmpb.Token](w.txn, tableTokens, nil) {
+		if n++; t.GetCloud() != "" && IsTokenOf(other, t.GetProjects()[0], t.GetCloud()) && other.GetUser() == t.GetUser() {
+			own = append(own, other)
+		}
+	}
+	switch {
+	case len(own) >= MaxUserTokens:
+		w.dropToken(slices.MinFunc(own, func(a, b *fsmpb.Token) int { return cmp.Compare(a.GetCreatedWallMs(), b.GetCreatedWallMs()) }))
+	case n >= MaxTokens, t.GetRole() == roleUser && n >= MaxTokens-reservedTokens:
+		return refuse(TooManyTokens, "too-many-tokens", n)
+	}
+	return nil
 }
 
 // revokeToken deletes a token. Its value is nil.
@@ -101,9 +124,13 @@ func (w *entryTxn) revokeToken(c *fsmpb.RevokeToken) Result {
 	if t == nil {
 		return Result{Refusal: refuse(NotFound, "token-unknown", truncate(c.GetId()))}
 	}
+	w.dropToken(t)
+	return Result{}
+}
+
+func (w *entryTxn) dropToken(t *fsmpb.Token) {
 	mustDelete(w.txn, tableTokens, t)
 	w.record("token.revoke", t.GetId(), tokenText(t))
-	return Result{}
 }
 
 // tokenText describes a token's rights in audit records.
@@ -115,19 +142,24 @@ func tokenText(t *fsmpb.Token) string {
 	if len(t.GetProjects()) > 0 {
 		text += " in projects " + strings.Join(t.GetProjects(), ",")
 	}
+	if t.GetCloud() != "" {
+		text += " as " + t.GetUser() + " of cloud " + t.GetCloud()
+	}
 	if t.GetExpiresWallMs() != 0 {
 		text += fmt.Sprintf(" until %d ms", t.GetExpiresWallMs())
 	}
 	return truncate(text)
 }
 
-func checkToken(t *fsmpb.Token) *Refusal {
+func checkToken(t *fsmpb.Token) *Refusal { return checkTokenAt(t, FeatureLevel) }
+
+func checkTokenAt(t *fsmpb.Token, level uint32) *Refusal {
 	switch {
 	case len(t.GetSha256()) != sha256.Size:
 		return refuse(Invalid, "token-hash-invalid", sha256.Size, len(t.GetSha256()))
 	case t.GetName() == "" || len(t.GetName()) > maxTokenName:
 		return refuse(Invalid, "token-name-invalid", maxTokenName)
-	case !slices.Contains(tokenRoles, t.GetRole()):
+	case !slices.Contains(tokenRoles, t.GetRole()) && !isUserToken(t, level):
 		return refuse(Invalid, "token-role-invalid", truncate(t.GetRole()), strings.Join(tokenRoles, ", "))
 	case t.GetExpiresWallMs() < 0:
 		return refuse(Invalid, "token-expiry-invalid")

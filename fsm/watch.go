@@ -31,8 +31,14 @@ func (v *View) WatchWaiting(namespace, name string) Changes {
 	return c
 }
 
-// WatchWork returns changes that concern the deposit controller: requests, deposits, the seed.
-func (v *View) WatchWork() Changes { return v.watch(tableRequests, tableDeposits, tableSecrets) }
+// WatchWork returns changes that concern the deposit controller: requests, deposits, stake changes,
+// keys, the seed.
+func (v *View) WatchWork() Changes {
+	return v.watch(tableRequests, tableDeposits, tableStakeChanges, tableKeys, tableSecrets)
+}
+
+// WatchKeys returns changes of keys.
+func (v *View) WatchKeys() Changes { return v.watch(tableKeys) }
 
 // WatchHolders returns changes of allocations and requests.
 func (v *View) WatchHolders() Changes { return v.watch(tableAllocations, tableRequests) }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"unicode/utf8"
 )
 
 // MaxLine is the maximum length of a line, in bytes. Records are much shorter.
@@ -67,6 +68,9 @@ func (l Line) LastSeq() uint64 {
 // ParseLine reads a line without its line break. Its JSON must be exactly what [Line.Encode]
 // writes, so that a line contains nothing that no hash covers.
 func ParseLine(text []byte) (Line, error) {
+	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
+		return Line{}, fmt.Errorf("%w: it is not text in UTF-8", ErrLine)
+	}
 	l := Line{Record: &Record{}}
 	var value any = l.Record
 	if bytes.HasPrefix(text, []byte(`{"gap":`)) {
@@ -74,7 +78,7 @@ func ParseLine(text []byte) (Line, error) {
 		value = &gapLine{l.Gap}
 	}
 	if err := json.Unmarshal(text, value); err != nil {
-		return Line{}, fmt.Errorf("%w: %w", ErrLine, err)
+		return Line{}, fmt.Errorf("%w: invalid JSON, or a value in the wrong format", ErrLine) // err quotes the line
 	}
 	again, err := l.Encode()
 	if err != nil || !bytes.Equal(bytes.TrimSuffix(again, []byte("\n")), text) {
@@ -94,6 +98,8 @@ func ReadLines(in io.Reader) iter.Seq2[Line, error] {
 				return
 			}
 			switch {
+			case err == nil && len(bytes.TrimSpace(text)) == 0:
+				continue
 			case errors.Is(err, io.EOF):
 				err = fmt.Errorf("line %d: %w", n, ErrTorn)
 			case err != nil:
@@ -126,6 +132,6 @@ func readLine(r *bufio.Reader) ([]byte, error) {
 		case err != nil:
 			return line, err
 		}
-		return line[:len(line)-1], nil
+		return bytes.TrimSuffix(line[:len(line)-1], []byte("\r")), nil
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -80,14 +81,18 @@ func TestLinesThatAreNone(t *testing.T) {
 	}
 }
 
-// FuzzReadLines: every line is refused, or is exactly what this program would write.
+// FuzzReadLines: every line is refused, or is exactly what this program would write, apart from
+// blank lines and CRLF.
 func FuzzReadLines(f *testing.F) {
 	f.Add(encode(f, Line{Record: &Record{Seq: 1, Caller: map[string]string{"name": "n"}}}, Line{Gap: &Gap{First: 2, Last: 3}}))
 	f.Add([]byte("{}\n"))
+	f.Add([]byte("\n \r\n"))
 	f.Add([]byte(`{"seq":1`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		lines, err := readAll(data)
 		again := encode(t, lines...)
+		data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
+		data = slices.Concat(slices.DeleteFunc(slices.Collect(bytes.Lines(data)), func(l []byte) bool { return len(bytes.TrimSpace(l)) == 0 })...)
 		require.True(t, bytes.HasPrefix(data, again))
 		if err == nil {
 			require.Len(t, again, len(data))

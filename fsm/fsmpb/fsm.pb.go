@@ -84,6 +84,61 @@ func (KeyState) EnumDescriptor() ([]byte, []int) {
 	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{0}
 }
 
+// DepositCheck is the search for the deposit of an imported key.
+type DepositCheck int32
+
+const (
+	// The deposit was found, or the cluster cannot search for it.
+	DepositCheck_DEPOSIT_CHECK_UNSPECIFIED DepositCheck = 0
+	DepositCheck_DEPOSIT_CHECK_PENDING     DepositCheck = 1
+	DepositCheck_DEPOSIT_CHECK_MISSING     DepositCheck = 2
+	// Not found, and an operator allowed the key to be allocated.
+	DepositCheck_DEPOSIT_CHECK_WAIVED DepositCheck = 3
+)
+
+// Enum value maps for DepositCheck.
+var (
+	DepositCheck_name = map[int32]string{
+		0: "DEPOSIT_CHECK_UNSPECIFIED",
+		1: "DEPOSIT_CHECK_PENDING",
+		2: "DEPOSIT_CHECK_MISSING",
+		3: "DEPOSIT_CHECK_WAIVED",
+	}
+	DepositCheck_value = map[string]int32{
+		"DEPOSIT_CHECK_UNSPECIFIED": 0,
+		"DEPOSIT_CHECK_PENDING":     1,
+		"DEPOSIT_CHECK_MISSING":     2,
+		"DEPOSIT_CHECK_WAIVED":      3,
+	}
+)
+
+func (x DepositCheck) Enum() *DepositCheck {
+	p := new(DepositCheck)
+	*p = x
+	return p
+}
+
+func (x DepositCheck) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DepositCheck) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_fsmpb_fsm_proto_enumTypes[1].Descriptor()
+}
+
+func (DepositCheck) Type() protoreflect.EnumType {
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[1]
+}
+
+func (x DepositCheck) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DepositCheck.Descriptor instead.
+func (DepositCheck) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{1}
+}
+
 type AllocationState int32
 
 const (
@@ -117,11 +172,11 @@ func (x AllocationState) String() string {
 }
 
 func (AllocationState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[1].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[2].Descriptor()
 }
 
 func (AllocationState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[1]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[2]
 }
 
 func (x AllocationState) Number() protoreflect.EnumNumber {
@@ -130,7 +185,7 @@ func (x AllocationState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AllocationState.Descriptor instead.
 func (AllocationState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{1}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{2}
 }
 
 type DepositState int32
@@ -175,11 +230,11 @@ func (x DepositState) String() string {
 }
 
 func (DepositState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[2].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[3].Descriptor()
 }
 
 func (DepositState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[2]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[3]
 }
 
 func (x DepositState) Number() protoreflect.EnumNumber {
@@ -188,7 +243,58 @@ func (x DepositState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DepositState.Descriptor instead.
 func (DepositState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{2}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{3}
+}
+
+// UserCredential is how users log in to a Kubernetes cluster.
+type UserCredential int32
+
+const (
+	// Not checked: certificates are tried.
+	UserCredential_USER_CREDENTIAL_UNSPECIFIED UserCredential = 0
+	UserCredential_USER_CREDENTIAL_CERTIFICATE UserCredential = 1
+	UserCredential_USER_CREDENTIAL_TOKEN       UserCredential = 2
+)
+
+// Enum value maps for UserCredential.
+var (
+	UserCredential_name = map[int32]string{
+		0: "USER_CREDENTIAL_UNSPECIFIED",
+		1: "USER_CREDENTIAL_CERTIFICATE",
+		2: "USER_CREDENTIAL_TOKEN",
+	}
+	UserCredential_value = map[string]int32{
+		"USER_CREDENTIAL_UNSPECIFIED": 0,
+		"USER_CREDENTIAL_CERTIFICATE": 1,
+		"USER_CREDENTIAL_TOKEN":       2,
+	}
+)
+
+func (x UserCredential) Enum() *UserCredential {
+	p := new(UserCredential)
+	*p = x
+	return p
+}
+
+func (x UserCredential) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (UserCredential) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_fsmpb_fsm_proto_enumTypes[4].Descriptor()
+}
+
+func (UserCredential) Type() protoreflect.EnumType {
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[4]
+}
+
+func (x UserCredential) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use UserCredential.Descriptor instead.
+func (UserCredential) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{4}
 }
 
 type CloudState int32
@@ -239,11 +345,11 @@ func (x CloudState) String() string {
 }
 
 func (CloudState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[3].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[5].Descriptor()
 }
 
 func (CloudState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[3]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[5]
 }
 
 func (x CloudState) Number() protoreflect.EnumNumber {
@@ -252,7 +358,7 @@ func (x CloudState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CloudState.Descriptor instead.
 func (CloudState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{3}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{5}
 }
 
 type CertificateState int32
@@ -266,6 +372,8 @@ const (
 	CertificateState_CERTIFICATE_STATE_ISSUED    CertificateState = 4
 	CertificateState_CERTIFICATE_STATE_DENIED    CertificateState = 5
 	CertificateState_CERTIFICATE_STATE_FAILED    CertificateState = 6
+	// The user gets tokens, or was removed from the cloud.
+	CertificateState_CERTIFICATE_STATE_NOT_NEEDED CertificateState = 7
 )
 
 // Enum value maps for CertificateState.
@@ -278,6 +386,7 @@ var (
 		4: "CERTIFICATE_STATE_ISSUED",
 		5: "CERTIFICATE_STATE_DENIED",
 		6: "CERTIFICATE_STATE_FAILED",
+		7: "CERTIFICATE_STATE_NOT_NEEDED",
 	}
 	CertificateState_value = map[string]int32{
 		"CERTIFICATE_STATE_UNSPECIFIED": 0,
@@ -287,6 +396,7 @@ var (
 		"CERTIFICATE_STATE_ISSUED":      4,
 		"CERTIFICATE_STATE_DENIED":      5,
 		"CERTIFICATE_STATE_FAILED":      6,
+		"CERTIFICATE_STATE_NOT_NEEDED":  7,
 	}
 )
 
@@ -301,11 +411,11 @@ func (x CertificateState) String() string {
 }
 
 func (CertificateState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[4].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[6].Descriptor()
 }
 
 func (CertificateState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[4]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[6]
 }
 
 func (x CertificateState) Number() protoreflect.EnumNumber {
@@ -314,7 +424,7 @@ func (x CertificateState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateState.Descriptor instead.
 func (CertificateState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{4}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{6}
 }
 
 type UpdateKeyring_Change int32
@@ -364,11 +474,11 @@ func (x UpdateKeyring_Change) String() string {
 }
 
 func (UpdateKeyring_Change) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[5].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[7].Descriptor()
 }
 
 func (UpdateKeyring_Change) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[5]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[7]
 }
 
 func (x UpdateKeyring_Change) Number() protoreflect.EnumNumber {
@@ -421,11 +531,11 @@ func (x PodObservation_Kind) String() string {
 }
 
 func (PodObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[6].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[8].Descriptor()
 }
 
 func (PodObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[6]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[8]
 }
 
 func (x PodObservation_Kind) Number() protoreflect.EnumNumber {
@@ -483,11 +593,11 @@ func (x Observation_Kind) String() string {
 }
 
 func (Observation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[7].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[9].Descriptor()
 }
 
 func (Observation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[7]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[9]
 }
 
 func (x Observation_Kind) Number() protoreflect.EnumNumber {
@@ -550,11 +660,11 @@ func (x Proof_Kind) String() string {
 }
 
 func (Proof_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[8].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[10].Descriptor()
 }
 
 func (Proof_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[8]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[10]
 }
 
 func (x Proof_Kind) Number() protoreflect.EnumNumber {
@@ -563,7 +673,125 @@ func (x Proof_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Proof_Kind.Descriptor instead.
 func (Proof_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{74, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{78, 0}
+}
+
+type StakeChange_State int32
+
+const (
+	StakeChange_STATE_UNSPECIFIED StakeChange_State = 0
+	StakeChange_STATE_PLANNED     StakeChange_State = 1
+	// Signed, and not in a finalized block.
+	StakeChange_STATE_PENDING StakeChange_State = 2
+	StakeChange_STATE_FINAL   StakeChange_State = 3
+	// Never signed, or reverted.
+	StakeChange_STATE_FAILED StakeChange_State = 4
+	// It may have been executed.
+	StakeChange_STATE_UNKNOWN StakeChange_State = 5
+)
+
+// Enum value maps for StakeChange_State.
+var (
+	StakeChange_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "STATE_PLANNED",
+		2: "STATE_PENDING",
+		3: "STATE_FINAL",
+		4: "STATE_FAILED",
+		5: "STATE_UNKNOWN",
+	}
+	StakeChange_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"STATE_PLANNED":     1,
+		"STATE_PENDING":     2,
+		"STATE_FINAL":       3,
+		"STATE_FAILED":      4,
+		"STATE_UNKNOWN":     5,
+	}
+)
+
+func (x StakeChange_State) Enum() *StakeChange_State {
+	p := new(StakeChange_State)
+	*p = x
+	return p
+}
+
+func (x StakeChange_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StakeChange_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_fsmpb_fsm_proto_enumTypes[11].Descriptor()
+}
+
+func (StakeChange_State) Type() protoreflect.EnumType {
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[11]
+}
+
+func (x StakeChange_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StakeChange_State.Descriptor instead.
+func (StakeChange_State) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93, 0}
+}
+
+type StakeOperation_Kind int32
+
+const (
+	StakeOperation_KIND_UNSPECIFIED StakeOperation_Kind = 0
+	StakeOperation_KIND_TOP_UP      StakeOperation_Kind = 1
+	// EIP-7002.
+	StakeOperation_KIND_WITHDRAWAL StakeOperation_Kind = 2
+	StakeOperation_KIND_EXIT       StakeOperation_Kind = 3
+	// EIP-7251. With the key itself as target, the validator becomes compounding.
+	StakeOperation_KIND_CONSOLIDATION StakeOperation_Kind = 4
+)
+
+// Enum value maps for StakeOperation_Kind.
+var (
+	StakeOperation_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_TOP_UP",
+		2: "KIND_WITHDRAWAL",
+		3: "KIND_EXIT",
+		4: "KIND_CONSOLIDATION",
+	}
+	StakeOperation_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED":   0,
+		"KIND_TOP_UP":        1,
+		"KIND_WITHDRAWAL":    2,
+		"KIND_EXIT":          3,
+		"KIND_CONSOLIDATION": 4,
+	}
+)
+
+func (x StakeOperation_Kind) Enum() *StakeOperation_Kind {
+	p := new(StakeOperation_Kind)
+	*p = x
+	return p
+}
+
+func (x StakeOperation_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StakeOperation_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_fsmpb_fsm_proto_enumTypes[12].Descriptor()
+}
+
+func (StakeOperation_Kind) Type() protoreflect.EnumType {
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[12]
+}
+
+func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StakeOperation_Kind.Descriptor instead.
+func (StakeOperation_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94, 0}
 }
 
 type ActOnCloud_Action int32
@@ -574,6 +802,7 @@ const (
 	ActOnCloud_ACTION_UPDATE      ActOnCloud_Action = 2
 	ActOnCloud_ACTION_TERMINATE   ActOnCloud_Action = 3
 	ActOnCloud_ACTION_ROTATE_KEY  ActOnCloud_Action = 4
+	ActOnCloud_ACTION_STOP        ActOnCloud_Action = 5
 )
 
 // Enum value maps for ActOnCloud_Action.
@@ -584,6 +813,7 @@ var (
 		2: "ACTION_UPDATE",
 		3: "ACTION_TERMINATE",
 		4: "ACTION_ROTATE_KEY",
+		5: "ACTION_STOP",
 	}
 	ActOnCloud_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -591,6 +821,7 @@ var (
 		"ACTION_UPDATE":      2,
 		"ACTION_TERMINATE":   3,
 		"ACTION_ROTATE_KEY":  4,
+		"ACTION_STOP":        5,
 	}
 )
 
@@ -605,11 +836,11 @@ func (x ActOnCloud_Action) String() string {
 }
 
 func (ActOnCloud_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[9].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
 }
 
 func (ActOnCloud_Action) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[9]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
 }
 
 func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
@@ -618,7 +849,7 @@ func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActOnCloud_Action.Descriptor instead.
 func (ActOnCloud_Action) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124, 0}
 }
 
 type CertificateObservation_Kind int32
@@ -641,6 +872,8 @@ const (
 	CertificateObservation_KIND_REMOVED CertificateObservation_Kind = 9
 	// Some objects of the cloud cannot be removed yet.
 	CertificateObservation_KIND_STUCK CertificateObservation_Kind = 10
+	// The cluster no longer accepts the certificate with the serial.
+	CertificateObservation_KIND_REJECTED CertificateObservation_Kind = 11
 )
 
 // Enum value maps for CertificateObservation_Kind.
@@ -657,6 +890,7 @@ var (
 		8:  "KIND_APPLIED",
 		9:  "KIND_REMOVED",
 		10: "KIND_STUCK",
+		11: "KIND_REJECTED",
 	}
 	CertificateObservation_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -670,6 +904,7 @@ var (
 		"KIND_APPLIED":     8,
 		"KIND_REMOVED":     9,
 		"KIND_STUCK":       10,
+		"KIND_REJECTED":    11,
 	}
 )
 
@@ -684,11 +919,11 @@ func (x CertificateObservation_Kind) String() string {
 }
 
 func (CertificateObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[10].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
 }
 
 func (CertificateObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[10]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
 }
 
 func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
@@ -697,7 +932,7 @@ func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateObservation_Kind.Descriptor instead.
 func (CertificateObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129, 0}
 }
 
 // Batch is one Raft log entry: commands that waited together. Each is decided on its own.
@@ -815,6 +1050,14 @@ type Command struct {
 	//	*Command_AllocateToSigner
 	//	*Command_DecideSignatures
 	//	*Command_ImportHistory
+	//	*Command_ExportKeys
+	//	*Command_ObserveImports
+	//	*Command_WaiveDeposit
+	//	*Command_PlanStakeChange
+	//	*Command_SignStakeChange
+	//	*Command_FinishStakeChange
+	//	*Command_AdoptMoreKeys
+	//	*Command_ObserveCluster
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1349,6 +1592,78 @@ func (x *Command) GetImportHistory() *ImportHistory {
 	return nil
 }
 
+func (x *Command) GetExportKeys() *ExportKeys {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ExportKeys); ok {
+			return x.ExportKeys
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetObserveImports() *ObserveImports {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ObserveImports); ok {
+			return x.ObserveImports
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetWaiveDeposit() *WaiveDeposit {
+	if x != nil {
+		if x, ok := x.Body.(*Command_WaiveDeposit); ok {
+			return x.WaiveDeposit
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPlanStakeChange() *PlanStakeChange {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PlanStakeChange); ok {
+			return x.PlanStakeChange
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSignStakeChange() *SignStakeChange {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SignStakeChange); ok {
+			return x.SignStakeChange
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetFinishStakeChange() *FinishStakeChange {
+	if x != nil {
+		if x, ok := x.Body.(*Command_FinishStakeChange); ok {
+			return x.FinishStakeChange
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAdoptMoreKeys() *AdoptMoreKeys {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AdoptMoreKeys); ok {
+			return x.AdoptMoreKeys
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetObserveCluster() *ObserveCluster {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ObserveCluster); ok {
+			return x.ObserveCluster
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1553,6 +1868,38 @@ type Command_ImportHistory struct {
 	ImportHistory *ImportHistory `protobuf:"bytes,132,opt,name=import_history,json=importHistory,proto3,oneof"`
 }
 
+type Command_ExportKeys struct {
+	ExportKeys *ExportKeys `protobuf:"bytes,140,opt,name=export_keys,json=exportKeys,proto3,oneof"`
+}
+
+type Command_ObserveImports struct {
+	ObserveImports *ObserveImports `protobuf:"bytes,141,opt,name=observe_imports,json=observeImports,proto3,oneof"`
+}
+
+type Command_WaiveDeposit struct {
+	WaiveDeposit *WaiveDeposit `protobuf:"bytes,142,opt,name=waive_deposit,json=waiveDeposit,proto3,oneof"`
+}
+
+type Command_PlanStakeChange struct {
+	PlanStakeChange *PlanStakeChange `protobuf:"bytes,150,opt,name=plan_stake_change,json=planStakeChange,proto3,oneof"`
+}
+
+type Command_SignStakeChange struct {
+	SignStakeChange *SignStakeChange `protobuf:"bytes,151,opt,name=sign_stake_change,json=signStakeChange,proto3,oneof"`
+}
+
+type Command_FinishStakeChange struct {
+	FinishStakeChange *FinishStakeChange `protobuf:"bytes,152,opt,name=finish_stake_change,json=finishStakeChange,proto3,oneof"`
+}
+
+type Command_AdoptMoreKeys struct {
+	AdoptMoreKeys *AdoptMoreKeys `protobuf:"bytes,170,opt,name=adopt_more_keys,json=adoptMoreKeys,proto3,oneof"`
+}
+
+type Command_ObserveCluster struct {
+	ObserveCluster *ObserveCluster `protobuf:"bytes,180,opt,name=observe_cluster,json=observeCluster,proto3,oneof"`
+}
+
 func (*Command_BeginSession) isCommand_Body() {}
 
 func (*Command_Tick) isCommand_Body() {}
@@ -1652,6 +1999,22 @@ func (*Command_AllocateToSigner) isCommand_Body() {}
 func (*Command_DecideSignatures) isCommand_Body() {}
 
 func (*Command_ImportHistory) isCommand_Body() {}
+
+func (*Command_ExportKeys) isCommand_Body() {}
+
+func (*Command_ObserveImports) isCommand_Body() {}
+
+func (*Command_WaiveDeposit) isCommand_Body() {}
+
+func (*Command_PlanStakeChange) isCommand_Body() {}
+
+func (*Command_SignStakeChange) isCommand_Body() {}
+
+func (*Command_FinishStakeChange) isCommand_Body() {}
+
+func (*Command_AdoptMoreKeys) isCommand_Body() {}
+
+func (*Command_ObserveCluster) isCommand_Body() {}
 
 // AllocateToSigner is Allocate for a pod whose keys stay in the cluster: its validator
 // client gets signatures from the remote signer, never a secret key.
@@ -2178,8 +2541,11 @@ func (x *Caller) GetCredential() string {
 // CreateToken creates an access token. The state machine sets ID, creator and time.
 // Repeating it changes nothing.
 type CreateToken struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         *Token                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Token *Token                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	// Creates nothing: gives its cloud to the token with this ID, if that has the role user
+	// and none yet. Feature level 4.
+	Bind          bool `protobuf:"varint,2,opt,name=bind,proto3" json:"bind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2219,6 +2585,13 @@ func (x *CreateToken) GetToken() *Token {
 		return x.Token
 	}
 	return nil
+}
+
+func (x *CreateToken) GetBind() bool {
+	if x != nil {
+		return x.Bind
+	}
+	return false
 }
 
 // RevokeToken deletes an access token.
@@ -2760,7 +3133,9 @@ type Resealed struct {
 	// Or else the Kubernetes cluster whose kubeconfig it is, as provider/cluster.
 	KubernetesCluster string `protobuf:"bytes,10,opt,name=kubernetes_cluster,json=kubernetesCluster,proto3" json:"kubernetes_cluster,omitempty"`
 	// Or else the logical cloud whose key it is, as project/cloud.
-	Cloud         string `protobuf:"bytes,11,opt,name=cloud,proto3" json:"cloud,omitempty"`
+	Cloud string `protobuf:"bytes,11,opt,name=cloud,proto3" json:"cloud,omitempty"`
+	// Or else the cluster provider whose connection to rsync it is.
+	Provider      string `protobuf:"bytes,12,opt,name=provider,proto3" json:"provider,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2833,6 +3208,13 @@ func (x *Resealed) GetKubernetesCluster() string {
 func (x *Resealed) GetCloud() string {
 	if x != nil {
 		return x.Cloud
+	}
+	return ""
+}
+
+func (x *Resealed) GetProvider() string {
+	if x != nil {
+		return x.Provider
 	}
 	return ""
 }
@@ -4055,7 +4437,8 @@ func (x *ReplaceDeposit) GetAttempt() *Attempt {
 }
 
 // ImportKeys adds keys that were created outside the cluster and whose validators may
-// run. They are quarantined until a ConfirmStopped; known keys do not change.
+// run. They are quarantined until a ConfirmStopped; known keys do not change. From feature
+// level 4 on, keys that were exported or retired by an operator return.
 type ImportKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Keys          []*ImportedKey         `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
@@ -4225,6 +4608,186 @@ func (x *ConfirmStopped) GetWaitMs() uint64 {
 	return 0
 }
 
+// ObserveImports reports for which imported keys the chain has a deposit.
+type ObserveImports struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Deposited     [][]byte               `protobuf:"bytes,1,rep,name=deposited,proto3" json:"deposited,omitempty"`
+	Missing       [][]byte               `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObserveImports) Reset() {
+	*x = ObserveImports{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObserveImports) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObserveImports) ProtoMessage() {}
+
+func (x *ObserveImports) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObserveImports.ProtoReflect.Descriptor instead.
+func (*ObserveImports) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *ObserveImports) GetDeposited() [][]byte {
+	if x != nil {
+		return x.Deposited
+	}
+	return nil
+}
+
+func (x *ObserveImports) GetMissing() [][]byte {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+// WaiveDeposit allows an imported key to be allocated although no deposit was found for it.
+type WaiveDeposit struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// Fence of the key.
+	Fence         uint64 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaiveDeposit) Reset() {
+	*x = WaiveDeposit{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaiveDeposit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaiveDeposit) ProtoMessage() {}
+
+func (x *WaiveDeposit) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaiveDeposit.ProtoReflect.Descriptor instead.
+func (*WaiveDeposit) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *WaiveDeposit) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *WaiveDeposit) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
+	}
+	return 0
+}
+
+// ExportKeys retires keys, all or none, and records that the caller is about to get their
+// secrets.
+type ExportKeys struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Pubkeys [][]byte               `protobuf:"bytes,1,rep,name=pubkeys,proto3" json:"pubkeys,omitempty"`
+	// Chosen by the caller. With the same one the command can be repeated.
+	ExportId string `protobuf:"bytes,2,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
+	// Take keys from pods that use the remote signer.
+	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	// The copy of an earlier export is destroyed.
+	Again         bool `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportKeys) Reset() {
+	*x = ExportKeys{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportKeys) ProtoMessage() {}
+
+func (x *ExportKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportKeys.ProtoReflect.Descriptor instead.
+func (*ExportKeys) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *ExportKeys) GetPubkeys() [][]byte {
+	if x != nil {
+		return x.Pubkeys
+	}
+	return nil
+}
+
+func (x *ExportKeys) GetExportId() string {
+	if x != nil {
+		return x.ExportId
+	}
+	return ""
+}
+
+func (x *ExportKeys) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *ExportKeys) GetAgain() bool {
+	if x != nil {
+		return x.Again
+	}
+	return false
+}
+
 // RetireKeys takes keys out of use permanently, all or none, even if a pod holds them.
 type RetireKeys struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -4241,7 +4804,7 @@ type RetireKeys struct {
 
 func (x *RetireKeys) Reset() {
 	*x = RetireKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[44]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4253,7 +4816,7 @@ func (x *RetireKeys) String() string {
 func (*RetireKeys) ProtoMessage() {}
 
 func (x *RetireKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[44]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4266,7 +4829,7 @@ func (x *RetireKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKeys.ProtoReflect.Descriptor instead.
 func (*RetireKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{44}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RetireKeys) GetPubkeys() [][]byte {
@@ -4307,7 +4870,7 @@ type ObserveValidators struct {
 
 func (x *ObserveValidators) Reset() {
 	*x = ObserveValidators{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[45]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4319,7 +4882,7 @@ func (x *ObserveValidators) String() string {
 func (*ObserveValidators) ProtoMessage() {}
 
 func (x *ObserveValidators) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[45]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4332,7 +4895,7 @@ func (x *ObserveValidators) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveValidators.ProtoReflect.Descriptor instead.
 func (*ObserveValidators) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{45}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ObserveValidators) GetValidators() []*Validator {
@@ -4357,7 +4920,7 @@ type Validator struct {
 
 func (x *Validator) Reset() {
 	*x = Validator{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[46]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4369,7 +4932,7 @@ func (x *Validator) String() string {
 func (*Validator) ProtoMessage() {}
 
 func (x *Validator) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[46]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4382,7 +4945,7 @@ func (x *Validator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Validator.ProtoReflect.Descriptor instead.
 func (*Validator) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{46}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Validator) GetPubkey() []byte {
@@ -4430,7 +4993,7 @@ type AdoptKeys struct {
 
 func (x *AdoptKeys) Reset() {
 	*x = AdoptKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[47]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4442,7 +5005,7 @@ func (x *AdoptKeys) String() string {
 func (*AdoptKeys) ProtoMessage() {}
 
 func (x *AdoptKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[47]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4455,7 +5018,7 @@ func (x *AdoptKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptKeys.ProtoReflect.Descriptor instead.
 func (*AdoptKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{47}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AdoptKeys) GetFirstIndex() uint64 {
@@ -4490,7 +5053,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[48]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4502,7 +5065,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[48]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4515,7 +5078,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{48}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FoundKey) GetPubkey() []byte {
@@ -4539,6 +5102,52 @@ func (x *FoundKey) GetStake() *Stake {
 	return nil
 }
 
+// AdoptMoreKeys adopts keys of the seed, in the order of their indexes, whose deposits the
+// search did not find.
+type AdoptMoreKeys struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Found         []*FoundKey            `protobuf:"bytes,1,rep,name=found,proto3" json:"found,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptMoreKeys) Reset() {
+	*x = AdoptMoreKeys{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptMoreKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptMoreKeys) ProtoMessage() {}
+
+func (x *AdoptMoreKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptMoreKeys.ProtoReflect.Descriptor instead.
+func (*AdoptMoreKeys) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *AdoptMoreKeys) GetFound() []*FoundKey {
+	if x != nil {
+		return x.Found
+	}
+	return nil
+}
+
 // StageRestore uploads a part of a backup. Sequence 0 discards an earlier upload.
 type StageRestore struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4553,7 +5162,7 @@ type StageRestore struct {
 
 func (x *StageRestore) Reset() {
 	*x = StageRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[49]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4565,7 +5174,7 @@ func (x *StageRestore) String() string {
 func (*StageRestore) ProtoMessage() {}
 
 func (x *StageRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[49]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4578,7 +5187,7 @@ func (x *StageRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageRestore.ProtoReflect.Descriptor instead.
 func (*StageRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{49}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *StageRestore) GetRestoreId() string {
@@ -4612,7 +5221,7 @@ type AbandonRestore struct {
 
 func (x *AbandonRestore) Reset() {
 	*x = AbandonRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[50]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4624,7 +5233,7 @@ func (x *AbandonRestore) String() string {
 func (*AbandonRestore) ProtoMessage() {}
 
 func (x *AbandonRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[50]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4637,7 +5246,7 @@ func (x *AbandonRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRestore.ProtoReflect.Descriptor instead.
 func (*AbandonRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{50}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AbandonRestore) GetRestoreId() string {
@@ -4667,7 +5276,7 @@ type FinishRestore struct {
 
 func (x *FinishRestore) Reset() {
 	*x = FinishRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[51]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4679,7 +5288,7 @@ func (x *FinishRestore) String() string {
 func (*FinishRestore) ProtoMessage() {}
 
 func (x *FinishRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[51]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4692,7 +5301,7 @@ func (x *FinishRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRestore.ProtoReflect.Descriptor instead.
 func (*FinishRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{51}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FinishRestore) GetRestoreId() string {
@@ -4762,7 +5371,7 @@ type ConfirmRestore struct {
 
 func (x *ConfirmRestore) Reset() {
 	*x = ConfirmRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[52]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4774,7 +5383,7 @@ func (x *ConfirmRestore) String() string {
 func (*ConfirmRestore) ProtoMessage() {}
 
 func (x *ConfirmRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[52]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4787,7 +5396,7 @@ func (x *ConfirmRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRestore.ProtoReflect.Descriptor instead.
 func (*ConfirmRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{52}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ConfirmRestore) GetNumber() uint64 {
@@ -4833,7 +5442,7 @@ type SettleAccount struct {
 
 func (x *SettleAccount) Reset() {
 	*x = SettleAccount{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[53]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4845,7 +5454,7 @@ func (x *SettleAccount) String() string {
 func (*SettleAccount) ProtoMessage() {}
 
 func (x *SettleAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[53]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4858,7 +5467,7 @@ func (x *SettleAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleAccount.ProtoReflect.Descriptor instead.
 func (*SettleAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{53}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SettleAccount) GetChainId() uint64 {
@@ -4899,7 +5508,7 @@ type SeeFinal struct {
 
 func (x *SeeFinal) Reset() {
 	*x = SeeFinal{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[54]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4911,7 +5520,7 @@ func (x *SeeFinal) String() string {
 func (*SeeFinal) ProtoMessage() {}
 
 func (x *SeeFinal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[54]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4924,7 +5533,7 @@ func (x *SeeFinal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeeFinal.ProtoReflect.Descriptor instead.
 func (*SeeFinal) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{54}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SeeFinal) GetBlock() *FinalBlock {
@@ -4957,6 +5566,7 @@ type Record struct {
 	//	*Record_Staged
 	//	*Record_SigningHistory
 	//	*Record_SigningRefusal
+	//	*Record_StakeChange
 	Record        isRecord_Record `protobuf_oneof:"record"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4964,7 +5574,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[55]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4976,7 +5586,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[55]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4989,7 +5599,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{55}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Record) GetRecord() isRecord_Record {
@@ -5161,6 +5771,15 @@ func (x *Record) GetSigningRefusal() *SigningRefusal {
 	return nil
 }
 
+func (x *Record) GetStakeChange() *StakeChange {
+	if x != nil {
+		if x, ok := x.Record.(*Record_StakeChange); ok {
+			return x.StakeChange
+		}
+	}
+	return nil
+}
+
 type isRecord_Record interface {
 	isRecord_Record()
 }
@@ -5237,6 +5856,10 @@ type Record_SigningRefusal struct {
 	SigningRefusal *SigningRefusal `protobuf:"bytes,51,opt,name=signing_refusal,json=signingRefusal,proto3,oneof"`
 }
 
+type Record_StakeChange struct {
+	StakeChange *StakeChange `protobuf:"bytes,55,opt,name=stake_change,json=stakeChange,proto3,oneof"`
+}
+
 func (*Record_Header) isRecord_Record() {}
 
 func (*Record_Meta) isRecord_Record() {}
@@ -5273,6 +5896,8 @@ func (*Record_SigningHistory) isRecord_Record() {}
 
 func (*Record_SigningRefusal) isRecord_Record() {}
 
+func (*Record_StakeChange) isRecord_Record() {}
+
 type Header struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
@@ -5282,7 +5907,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[56]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5294,7 +5919,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[56]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5307,7 +5932,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{56}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Header) GetFormat() uint32 {
@@ -5328,7 +5953,7 @@ type Trailer struct {
 
 func (x *Trailer) Reset() {
 	*x = Trailer{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[57]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5340,7 +5965,7 @@ func (x *Trailer) String() string {
 func (*Trailer) ProtoMessage() {}
 
 func (x *Trailer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[57]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5353,7 +5978,7 @@ func (x *Trailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trailer.ProtoReflect.Descriptor instead.
 func (*Trailer) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{57}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Trailer) GetRecords() uint64 {
@@ -5431,7 +6056,7 @@ type Meta struct {
 
 func (x *Meta) Reset() {
 	*x = Meta{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[58]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5443,7 +6068,7 @@ func (x *Meta) String() string {
 func (*Meta) ProtoMessage() {}
 
 func (x *Meta) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[58]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5456,7 +6081,7 @@ func (x *Meta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meta.ProtoReflect.Descriptor instead.
 func (*Meta) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{58}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Meta) GetClusterId() string {
@@ -5708,7 +6333,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[59]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5720,7 +6345,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[59]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5733,7 +6358,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{59}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Restore) GetNumber() uint64 {
@@ -5867,7 +6492,7 @@ type Staging struct {
 
 func (x *Staging) Reset() {
 	*x = Staging{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[60]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5879,7 +6504,7 @@ func (x *Staging) String() string {
 func (*Staging) ProtoMessage() {}
 
 func (x *Staging) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[60]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5892,7 +6517,7 @@ func (x *Staging) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Staging.ProtoReflect.Descriptor instead.
 func (*Staging) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{60}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Staging) GetRestoreId() string {
@@ -5927,7 +6552,7 @@ type Staged struct {
 
 func (x *Staged) Reset() {
 	*x = Staged{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[61]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5939,7 +6564,7 @@ func (x *Staged) String() string {
 func (*Staged) ProtoMessage() {}
 
 func (x *Staged) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[61]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5952,7 +6577,7 @@ func (x *Staged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Staged.ProtoReflect.Descriptor instead.
 func (*Staged) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{61}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Staged) GetSequence() uint32 {
@@ -5991,7 +6616,7 @@ type SealState struct {
 
 func (x *SealState) Reset() {
 	*x = SealState{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[62]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6003,7 +6628,7 @@ func (x *SealState) String() string {
 func (*SealState) ProtoMessage() {}
 
 func (x *SealState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[62]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6016,7 +6641,7 @@ func (x *SealState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealState.ProtoReflect.Descriptor instead.
 func (*SealState) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{62}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SealState) GetRevision() uint64 {
@@ -6082,7 +6707,7 @@ type SealTerm struct {
 
 func (x *SealTerm) Reset() {
 	*x = SealTerm{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[63]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6094,7 +6719,7 @@ func (x *SealTerm) String() string {
 func (*SealTerm) ProtoMessage() {}
 
 func (x *SealTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[63]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6107,7 +6732,7 @@ func (x *SealTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealTerm.ProtoReflect.Descriptor instead.
 func (*SealTerm) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{63}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SealTerm) GetTerm() uint32 {
@@ -6155,7 +6780,7 @@ type SeedSearch struct {
 
 func (x *SeedSearch) Reset() {
 	*x = SeedSearch{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[64]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6167,7 +6792,7 @@ func (x *SeedSearch) String() string {
 func (*SeedSearch) ProtoMessage() {}
 
 func (x *SeedSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[64]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6180,7 +6805,7 @@ func (x *SeedSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedSearch.ProtoReflect.Descriptor instead.
 func (*SeedSearch) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{64}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SeedSearch) GetChainId() uint64 {
@@ -6252,7 +6877,7 @@ type FinalBlock struct {
 
 func (x *FinalBlock) Reset() {
 	*x = FinalBlock{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[65]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6264,7 +6889,7 @@ func (x *FinalBlock) String() string {
 func (*FinalBlock) ProtoMessage() {}
 
 func (x *FinalBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[65]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6277,7 +6902,7 @@ func (x *FinalBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalBlock.ProtoReflect.Descriptor instead.
 func (*FinalBlock) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{65}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FinalBlock) GetChainId() uint64 {
@@ -6321,7 +6946,7 @@ type Stake struct {
 
 func (x *Stake) Reset() {
 	*x = Stake{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[66]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6333,7 +6958,7 @@ func (x *Stake) String() string {
 func (*Stake) ProtoMessage() {}
 
 func (x *Stake) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[66]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6346,7 +6971,7 @@ func (x *Stake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stake.ProtoReflect.Descriptor instead.
 func (*Stake) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{66}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Stake) GetTxHash() []byte {
@@ -6394,7 +7019,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[67]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6406,7 +7031,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[67]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6419,7 +7044,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{67}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Member) GetNodeId() string {
@@ -6477,7 +7102,7 @@ type KeyEncryptionKey struct {
 
 func (x *KeyEncryptionKey) Reset() {
 	*x = KeyEncryptionKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[68]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6489,7 +7114,7 @@ func (x *KeyEncryptionKey) String() string {
 func (*KeyEncryptionKey) ProtoMessage() {}
 
 func (x *KeyEncryptionKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[68]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6502,7 +7127,7 @@ func (x *KeyEncryptionKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEncryptionKey.ProtoReflect.Descriptor instead.
 func (*KeyEncryptionKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{68}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *KeyEncryptionKey) GetId() string {
@@ -6532,7 +7157,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[69]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6544,7 +7169,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[69]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6557,7 +7182,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{69}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Secret) GetName() string {
@@ -6587,7 +7212,7 @@ type Token struct {
 	// The first 8 bytes of the hash, in hex.
 	Id   string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// One of: admin, operator, viewer.
+	// One of: admin, operator, viewer; from feature level 4, user.
 	Role string `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
 	// Limits of the token; the whole cluster if both are empty.
 	Namespaces    []string `protobuf:"bytes,4,rep,name=namespaces,proto3" json:"namespaces,omitempty"`
@@ -6598,6 +7223,9 @@ type Token struct {
 	// machine, which has no clock, does not use it.
 	ExpiresWallMs int64  `protobuf:"varint,8,opt,name=expires_wall_ms,json=expiresWallMs,proto3" json:"expires_wall_ms,omitempty"`
 	CreatedBy     string `protobuf:"bytes,9,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
+	// Of the role user: a cloud of its only project, and a user of it. Empty until it is bound.
+	Cloud string `protobuf:"bytes,10,opt,name=cloud,proto3" json:"cloud,omitempty"`
+	User  string `protobuf:"bytes,11,opt,name=user,proto3" json:"user,omitempty"`
 	// Unusable until a ConfirmToken: it came with a restore, and may have been
 	// revoked after the backup.
 	Suspended     bool `protobuf:"varint,20,opt,name=suspended,proto3" json:"suspended,omitempty"`
@@ -6607,7 +7235,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6619,7 +7247,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6632,7 +7260,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{70}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Token) GetId() string {
@@ -6698,6 +7326,20 @@ func (x *Token) GetCreatedBy() string {
 	return ""
 }
 
+func (x *Token) GetCloud() string {
+	if x != nil {
+		return x.Cloud
+	}
+	return ""
+}
+
+func (x *Token) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
 func (x *Token) GetSuspended() bool {
 	if x != nil {
 		return x.Suspended
@@ -6716,7 +7358,7 @@ type Pod struct {
 
 func (x *Pod) Reset() {
 	*x = Pod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6728,7 +7370,7 @@ func (x *Pod) String() string {
 func (*Pod) ProtoMessage() {}
 
 func (x *Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6741,7 +7383,7 @@ func (x *Pod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pod.ProtoReflect.Descriptor instead.
 func (*Pod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{71}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Pod) GetNamespace() string {
@@ -6770,6 +7412,15 @@ type Key struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
 	State  KeyState               `protobuf:"varint,2,opt,name=state,proto3,enum=keysteward.fsm.v1.KeyState" json:"state,omitempty"`
+	// Created outside the cluster: the key has no derivation index and no deposit of
+	// ours.
+	Imported bool `protobuf:"varint,30,opt,name=imported,proto3" json:"imported,omitempty"`
+	// The lost history before a restore may have assigned the key: it is quarantined
+	// without an allocation, or will be once its deposit is final, until the restore
+	// is confirmed and the wait after it is over.
+	Restored bool `protobuf:"varint,40,opt,name=restored,proto3" json:"restored,omitempty"`
+	// The key was retired, and imported again.
+	Returned bool `protobuf:"varint,45,opt,name=returned,proto3" json:"returned,omitempty"`
 	// Order of creation.
 	Ordinal uint64 `protobuf:"varint,3,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
 	// Derivation index of the seed (EIP-2334).
@@ -6782,19 +7433,16 @@ type Key struct {
 	ProofFence uint64 `protobuf:"varint,7,opt,name=proof_fence,json=proofFence,proto3" json:"proof_fence,omitempty"`
 	// Pod ("namespace/name") whose request reserves the key.
 	ReservedBy string `protobuf:"bytes,8,opt,name=reserved_by,json=reservedBy,proto3" json:"reserved_by,omitempty"`
-	// Why the key is retired: exited, slashed, withdrawn, foreign, restored or
-	// operator.
+	// Why the key is retired: exited, slashed, withdrawn, foreign, restored,
+	// operator or exported.
 	RetiredReason string `protobuf:"bytes,9,opt,name=retired_reason,json=retiredReason,proto3" json:"retired_reason,omitempty"`
-	// What was seen, or the operator's explanation.
+	// What was seen, or the operator's explanation; of an exported key the export's ID.
 	RetiredDetail string `protobuf:"bytes,21,opt,name=retired_detail,json=retiredDetail,proto3" json:"retired_detail,omitempty"`
 	// The beacon chain's data; the other fields are valid only if the status is not
 	// empty.
 	ValidatorStatus      string `protobuf:"bytes,22,opt,name=validator_status,json=validatorStatus,proto3" json:"validator_status,omitempty"`
 	ValidatorIndex       uint64 `protobuf:"varint,23,opt,name=validator_index,json=validatorIndex,proto3" json:"validator_index,omitempty"`
 	EffectiveBalanceGwei uint64 `protobuf:"varint,24,opt,name=effective_balance_gwei,json=effectiveBalanceGwei,proto3" json:"effective_balance_gwei,omitempty"`
-	// Created outside the cluster: the key has no derivation index and no deposit of
-	// ours.
-	Imported bool `protobuf:"varint,30,opt,name=imported,proto3" json:"imported,omitempty"`
 	// Ciphertext of an imported key's secret.
 	Sealed []byte `protobuf:"bytes,31,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	// Proof that no other validator uses an imported or adopted key, until its
@@ -6807,18 +7455,15 @@ type Key struct {
 	Adopted *Stake `protobuf:"bytes,34,opt,name=adopted,proto3" json:"adopted,omitempty"`
 	// Wall clock, in milliseconds since 1970, of the last proof that a holder can no
 	// longer sign; 0 if there never was a holder.
-	ProvenWallMs int64 `protobuf:"varint,35,opt,name=proven_wall_ms,json=provenWallMs,proto3" json:"proven_wall_ms,omitempty"`
-	// The lost history before a restore may have assigned the key: it is quarantined
-	// without an allocation, or will be once its deposit is final, until the restore
-	// is confirmed and the wait after it is over.
-	Restored      bool `protobuf:"varint,40,opt,name=restored,proto3" json:"restored,omitempty"`
+	ProvenWallMs  int64        `protobuf:"varint,35,opt,name=proven_wall_ms,json=provenWallMs,proto3" json:"proven_wall_ms,omitempty"`
+	DepositCheck  DepositCheck `protobuf:"varint,46,opt,name=deposit_check,json=depositCheck,proto3,enum=keysteward.fsm.v1.DepositCheck" json:"deposit_check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6830,7 +7475,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6843,7 +7488,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{72}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Key) GetPubkey() []byte {
@@ -6858,6 +7503,27 @@ func (x *Key) GetState() KeyState {
 		return x.State
 	}
 	return KeyState_KEY_STATE_UNSPECIFIED
+}
+
+func (x *Key) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
+}
+
+func (x *Key) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
+}
+
+func (x *Key) GetReturned() bool {
+	if x != nil {
+		return x.Returned
+	}
+	return false
 }
 
 func (x *Key) GetOrdinal() uint64 {
@@ -6937,13 +7603,6 @@ func (x *Key) GetEffectiveBalanceGwei() uint64 {
 	return 0
 }
 
-func (x *Key) GetImported() bool {
-	if x != nil {
-		return x.Imported
-	}
-	return false
-}
-
 func (x *Key) GetSealed() []byte {
 	if x != nil {
 		return x.Sealed
@@ -6979,11 +7638,11 @@ func (x *Key) GetProvenWallMs() int64 {
 	return 0
 }
 
-func (x *Key) GetRestored() bool {
+func (x *Key) GetDepositCheck() DepositCheck {
 	if x != nil {
-		return x.Restored
+		return x.DepositCheck
 	}
-	return false
+	return DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
 }
 
 // Request is a pod's pending request for keys.
@@ -7012,7 +7671,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7024,7 +7683,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7037,7 +7696,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{73}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Request) GetPod() *Pod {
@@ -7125,7 +7784,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7137,7 +7796,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7150,7 +7809,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{74}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Proof) GetKind() Proof_Kind {
@@ -7216,7 +7875,7 @@ type Allocation struct {
 
 func (x *Allocation) Reset() {
 	*x = Allocation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7228,7 +7887,7 @@ func (x *Allocation) String() string {
 func (*Allocation) ProtoMessage() {}
 
 func (x *Allocation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7241,7 +7900,7 @@ func (x *Allocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocation.ProtoReflect.Descriptor instead.
 func (*Allocation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{75}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Allocation) GetPod() *Pod {
@@ -7364,7 +8023,7 @@ type SigningHistory struct {
 
 func (x *SigningHistory) Reset() {
 	*x = SigningHistory{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7376,7 +8035,7 @@ func (x *SigningHistory) String() string {
 func (*SigningHistory) ProtoMessage() {}
 
 func (x *SigningHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7389,7 +8048,7 @@ func (x *SigningHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningHistory.ProtoReflect.Descriptor instead.
 func (*SigningHistory) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{76}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SigningHistory) GetPubkey() []byte {
@@ -7432,7 +8091,7 @@ type SignedBlock struct {
 
 func (x *SignedBlock) Reset() {
 	*x = SignedBlock{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7444,7 +8103,7 @@ func (x *SignedBlock) String() string {
 func (*SignedBlock) ProtoMessage() {}
 
 func (x *SignedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7457,7 +8116,7 @@ func (x *SignedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedBlock.ProtoReflect.Descriptor instead.
 func (*SignedBlock) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{77}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SignedBlock) GetSlot() uint64 {
@@ -7487,7 +8146,7 @@ type SignedAttestation struct {
 
 func (x *SignedAttestation) Reset() {
 	*x = SignedAttestation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7499,7 +8158,7 @@ func (x *SignedAttestation) String() string {
 func (*SignedAttestation) ProtoMessage() {}
 
 func (x *SignedAttestation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7512,7 +8171,7 @@ func (x *SignedAttestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedAttestation.ProtoReflect.Descriptor instead.
 func (*SignedAttestation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{78}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SignedAttestation) GetSource() uint64 {
@@ -7549,7 +8208,7 @@ type SigningRefusal struct {
 
 func (x *SigningRefusal) Reset() {
 	*x = SigningRefusal{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7561,7 +8220,7 @@ func (x *SigningRefusal) String() string {
 func (*SigningRefusal) ProtoMessage() {}
 
 func (x *SigningRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7574,7 +8233,7 @@ func (x *SigningRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningRefusal.ProtoReflect.Descriptor instead.
 func (*SigningRefusal) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{79}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SigningRefusal) GetSeq() uint64 {
@@ -7619,14 +8278,21 @@ type Deposit struct {
 	// Attempts that can never be included, by final proof.
 	Losses []*Loss `protobuf:"bytes,13,rep,name=losses,proto3" json:"losses,omitempty"`
 	// Cluster time of the last first signature: replacements do not count.
-	SignedAtMs    uint64 `protobuf:"varint,20,opt,name=signed_at_ms,json=signedAtMs,proto3" json:"signed_at_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SignedAtMs uint64 `protobuf:"varint,20,opt,name=signed_at_ms,json=signedAtMs,proto3" json:"signed_at_ms,omitempty"`
+	// When each step was recorded, from feature level 4. For information only.
+	PlannedWallMs  int64 `protobuf:"varint,21,opt,name=planned_wall_ms,json=plannedWallMs,proto3" json:"planned_wall_ms,omitempty"`
+	SignedWallMs   int64 `protobuf:"varint,22,opt,name=signed_wall_ms,json=signedWallMs,proto3" json:"signed_wall_ms,omitempty"`
+	SentWallMs     int64 `protobuf:"varint,23,opt,name=sent_wall_ms,json=sentWallMs,proto3" json:"sent_wall_ms,omitempty"`
+	ReplacedWallMs int64 `protobuf:"varint,24,opt,name=replaced_wall_ms,json=replacedWallMs,proto3" json:"replaced_wall_ms,omitempty"`
+	MinedWallMs    int64 `protobuf:"varint,25,opt,name=mined_wall_ms,json=minedWallMs,proto3" json:"mined_wall_ms,omitempty"`
+	FinalWallMs    int64 `protobuf:"varint,26,opt,name=final_wall_ms,json=finalWallMs,proto3" json:"final_wall_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Deposit) Reset() {
 	*x = Deposit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7638,7 +8304,7 @@ func (x *Deposit) String() string {
 func (*Deposit) ProtoMessage() {}
 
 func (x *Deposit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7651,7 +8317,7 @@ func (x *Deposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deposit.ProtoReflect.Descriptor instead.
 func (*Deposit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{80}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Deposit) GetPubkey() []byte {
@@ -7752,6 +8418,48 @@ func (x *Deposit) GetSignedAtMs() uint64 {
 	return 0
 }
 
+func (x *Deposit) GetPlannedWallMs() int64 {
+	if x != nil {
+		return x.PlannedWallMs
+	}
+	return 0
+}
+
+func (x *Deposit) GetSignedWallMs() int64 {
+	if x != nil {
+		return x.SignedWallMs
+	}
+	return 0
+}
+
+func (x *Deposit) GetSentWallMs() int64 {
+	if x != nil {
+		return x.SentWallMs
+	}
+	return 0
+}
+
+func (x *Deposit) GetReplacedWallMs() int64 {
+	if x != nil {
+		return x.ReplacedWallMs
+	}
+	return 0
+}
+
+func (x *Deposit) GetMinedWallMs() int64 {
+	if x != nil {
+		return x.MinedWallMs
+	}
+	return 0
+}
+
+func (x *Deposit) GetFinalWallMs() int64 {
+	if x != nil {
+		return x.FinalWallMs
+	}
+	return 0
+}
+
 // Attempt is a signed transaction.
 type Attempt struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -7771,7 +8479,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7783,7 +8491,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7796,7 +8504,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{81}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Attempt) GetNonce() uint64 {
@@ -7861,7 +8569,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7873,7 +8581,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7886,7 +8594,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{82}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Loss) GetNonce() uint64 {
@@ -7950,7 +8658,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7962,7 +8670,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7975,7 +8683,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{83}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Account) GetChainId() uint64 {
@@ -8052,7 +8760,7 @@ type NonceRange struct {
 
 func (x *NonceRange) Reset() {
 	*x = NonceRange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8064,7 +8772,7 @@ func (x *NonceRange) String() string {
 func (*NonceRange) ProtoMessage() {}
 
 func (x *NonceRange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8077,7 +8785,7 @@ func (x *NonceRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NonceRange.ProtoReflect.Descriptor instead.
 func (*NonceRange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{84}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *NonceRange) GetFirst() uint64 {
@@ -8107,7 +8815,7 @@ type Stop struct {
 
 func (x *Stop) Reset() {
 	*x = Stop{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8119,7 +8827,7 @@ func (x *Stop) String() string {
 func (*Stop) ProtoMessage() {}
 
 func (x *Stop) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8132,7 +8840,7 @@ func (x *Stop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stop.ProtoReflect.Descriptor instead.
 func (*Stop) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{85}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Stop) GetReason() string {
@@ -8170,7 +8878,7 @@ type DepositStatus struct {
 
 func (x *DepositStatus) Reset() {
 	*x = DepositStatus{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8182,7 +8890,7 @@ func (x *DepositStatus) String() string {
 func (*DepositStatus) ProtoMessage() {}
 
 func (x *DepositStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8195,7 +8903,7 @@ func (x *DepositStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DepositStatus.ProtoReflect.Descriptor instead.
 func (*DepositStatus) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{86}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DepositStatus) GetCode() string {
@@ -8263,7 +8971,7 @@ type Funds struct {
 
 func (x *Funds) Reset() {
 	*x = Funds{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8275,7 +8983,7 @@ func (x *Funds) String() string {
 func (*Funds) ProtoMessage() {}
 
 func (x *Funds) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8288,7 +8996,7 @@ func (x *Funds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Funds.ProtoReflect.Descriptor instead.
 func (*Funds) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Funds) GetChainId() uint64 {
@@ -8400,7 +9108,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8412,7 +9120,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8425,7 +9133,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Audit) GetSeq() uint64 {
@@ -8512,6 +9220,433 @@ func (x *Audit) GetOutcome() string {
 	return ""
 }
 
+// StakeChange is a transaction of the funding account that changes an existing validator. It gets
+// at most one nonce, so the chain executes it at most once.
+type StakeChange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Chosen by the caller.
+	Id        string            `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Operation *StakeOperation   `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	State     StakeChange_State `protobuf:"varint,3,opt,name=state,proto3,enum=keysteward.fsm.v1.StakeChange_State" json:"state,omitempty"`
+	// The account that pays, and that the validator's credentials were compared with.
+	ChainId uint64 `protobuf:"varint,4,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
+	Account []byte `protobuf:"bytes,5,opt,name=account,proto3" json:"account,omitempty"`
+	// The validator's withdrawal credentials.
+	Credentials []byte `protobuf:"bytes,6,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	// Signed transactions, all with one nonce.
+	Attempts []*Attempt `protobuf:"bytes,7,rep,name=attempts,proto3" json:"attempts,omitempty"`
+	// The transaction in a finalized block.
+	TxHash      []byte `protobuf:"bytes,8,opt,name=tx_hash,json=txHash,proto3" json:"tx_hash,omitempty"`
+	BlockNumber uint64 `protobuf:"varint,9,opt,name=block_number,json=blockNumber,proto3" json:"block_number,omitempty"`
+	// Why it failed, or why its outcome is unknown.
+	Reason string `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
+	// When it was planned, in cluster time and by wall clock.
+	PlannedAtMs   uint64 `protobuf:"varint,11,opt,name=planned_at_ms,json=plannedAtMs,proto3" json:"planned_at_ms,omitempty"`
+	PlannedWallMs int64  `protobuf:"varint,12,opt,name=planned_wall_ms,json=plannedWallMs,proto3" json:"planned_wall_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StakeChange) Reset() {
+	*x = StakeChange{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StakeChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StakeChange) ProtoMessage() {}
+
+func (x *StakeChange) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StakeChange.ProtoReflect.Descriptor instead.
+func (*StakeChange) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93}
+}
+
+func (x *StakeChange) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *StakeChange) GetOperation() *StakeOperation {
+	if x != nil {
+		return x.Operation
+	}
+	return nil
+}
+
+func (x *StakeChange) GetState() StakeChange_State {
+	if x != nil {
+		return x.State
+	}
+	return StakeChange_STATE_UNSPECIFIED
+}
+
+func (x *StakeChange) GetChainId() uint64 {
+	if x != nil {
+		return x.ChainId
+	}
+	return 0
+}
+
+func (x *StakeChange) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *StakeChange) GetCredentials() []byte {
+	if x != nil {
+		return x.Credentials
+	}
+	return nil
+}
+
+func (x *StakeChange) GetAttempts() []*Attempt {
+	if x != nil {
+		return x.Attempts
+	}
+	return nil
+}
+
+func (x *StakeChange) GetTxHash() []byte {
+	if x != nil {
+		return x.TxHash
+	}
+	return nil
+}
+
+func (x *StakeChange) GetBlockNumber() uint64 {
+	if x != nil {
+		return x.BlockNumber
+	}
+	return 0
+}
+
+func (x *StakeChange) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *StakeChange) GetPlannedAtMs() uint64 {
+	if x != nil {
+		return x.PlannedAtMs
+	}
+	return 0
+}
+
+func (x *StakeChange) GetPlannedWallMs() int64 {
+	if x != nil {
+		return x.PlannedWallMs
+	}
+	return 0
+}
+
+// StakeOperation is what an operator asks for.
+type StakeOperation struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Kind   StakeOperation_Kind    `protobuf:"varint,1,opt,name=kind,proto3,enum=keysteward.fsm.v1.StakeOperation_Kind" json:"kind,omitempty"`
+	Pubkey []byte                 `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	Target []byte                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	// Of a top-up or withdrawal.
+	AmountGwei    uint64 `protobuf:"varint,4,opt,name=amount_gwei,json=amountGwei,proto3" json:"amount_gwei,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StakeOperation) Reset() {
+	*x = StakeOperation{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StakeOperation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StakeOperation) ProtoMessage() {}
+
+func (x *StakeOperation) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StakeOperation.ProtoReflect.Descriptor instead.
+func (*StakeOperation) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *StakeOperation) GetKind() StakeOperation_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return StakeOperation_KIND_UNSPECIFIED
+}
+
+func (x *StakeOperation) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *StakeOperation) GetTarget() []byte {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *StakeOperation) GetAmountGwei() uint64 {
+	if x != nil {
+		return x.AmountGwei
+	}
+	return 0
+}
+
+// PlanStakeChange adds a StakeChange. Repeating it changes nothing.
+type PlanStakeChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Operation     *StakeOperation        `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	ChainId       uint64                 `protobuf:"varint,3,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
+	Account       []byte                 `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
+	Credentials   []byte                 `protobuf:"bytes,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanStakeChange) Reset() {
+	*x = PlanStakeChange{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanStakeChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanStakeChange) ProtoMessage() {}
+
+func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanStakeChange.ProtoReflect.Descriptor instead.
+func (*PlanStakeChange) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *PlanStakeChange) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *PlanStakeChange) GetOperation() *StakeOperation {
+	if x != nil {
+		return x.Operation
+	}
+	return nil
+}
+
+func (x *PlanStakeChange) GetChainId() uint64 {
+	if x != nil {
+		return x.ChainId
+	}
+	return 0
+}
+
+func (x *PlanStakeChange) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *PlanStakeChange) GetCredentials() []byte {
+	if x != nil {
+		return x.Credentials
+	}
+	return nil
+}
+
+// SignStakeChange records the first or a replacement transaction before it is sent.
+type SignStakeChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Attempt       *Attempt               `protobuf:"bytes,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignStakeChange) Reset() {
+	*x = SignStakeChange{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignStakeChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignStakeChange) ProtoMessage() {}
+
+func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignStakeChange.ProtoReflect.Descriptor instead.
+func (*SignStakeChange) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
+}
+
+func (x *SignStakeChange) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SignStakeChange) GetAttempt() *Attempt {
+	if x != nil {
+		return x.Attempt
+	}
+	return nil
+}
+
+// FinishStakeChange records the outcome.
+type FinishStakeChange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The state that the leader saw, and the new one.
+	From          StakeChange_State `protobuf:"varint,2,opt,name=from,proto3,enum=keysteward.fsm.v1.StakeChange_State" json:"from,omitempty"`
+	To            StakeChange_State `protobuf:"varint,3,opt,name=to,proto3,enum=keysteward.fsm.v1.StakeChange_State" json:"to,omitempty"`
+	TxHash        []byte            `protobuf:"bytes,4,opt,name=tx_hash,json=txHash,proto3" json:"tx_hash,omitempty"`
+	BlockNumber   uint64            `protobuf:"varint,5,opt,name=block_number,json=blockNumber,proto3" json:"block_number,omitempty"`
+	Reason        string            `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishStakeChange) Reset() {
+	*x = FinishStakeChange{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishStakeChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishStakeChange) ProtoMessage() {}
+
+func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishStakeChange.ProtoReflect.Descriptor instead.
+func (*FinishStakeChange) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *FinishStakeChange) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *FinishStakeChange) GetFrom() StakeChange_State {
+	if x != nil {
+		return x.From
+	}
+	return StakeChange_STATE_UNSPECIFIED
+}
+
+func (x *FinishStakeChange) GetTo() StakeChange_State {
+	if x != nil {
+		return x.To
+	}
+	return StakeChange_STATE_UNSPECIFIED
+}
+
+func (x *FinishStakeChange) GetTxHash() []byte {
+	if x != nil {
+		return x.TxHash
+	}
+	return nil
+}
+
+func (x *FinishStakeChange) GetBlockNumber() uint64 {
+	if x != nil {
+		return x.BlockNumber
+	}
+	return 0
+}
+
+func (x *FinishStakeChange) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Metadata is common to all objects of the logical clouds' API.
 type Metadata struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -8525,7 +9660,7 @@ type Metadata struct {
 
 func (x *Metadata) Reset() {
 	*x = Metadata{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8537,7 +9672,7 @@ func (x *Metadata) String() string {
 func (*Metadata) ProtoMessage() {}
 
 func (x *Metadata) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8550,7 +9685,7 @@ func (x *Metadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metadata.ProtoReflect.Descriptor instead.
 func (*Metadata) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{89}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Metadata) GetName() string {
@@ -8594,6 +9729,10 @@ type Object struct {
 	//	*Object_Permission
 	//	*Object_Quota
 	//	*Object_KeyValues
+	//	*Object_UserKey
+	//	*Object_ClusterLabel
+	//	*Object_ClusterKeyValues
+	//	*Object_Controller
 	Kind isObject_Kind `protobuf_oneof:"kind"`
 	// SHA-256 of the Idempotency-Key of its creation, empty without one.
 	CreatedWith   string `protobuf:"bytes,20,opt,name=created_with,json=createdWith,proto3" json:"created_with,omitempty"`
@@ -8604,7 +9743,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8616,7 +9755,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8629,7 +9768,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{90}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Object) GetKind() isObject_Kind {
@@ -8711,6 +9850,42 @@ func (x *Object) GetKeyValues() *KeyValues {
 	return nil
 }
 
+func (x *Object) GetUserKey() *UserKey {
+	if x != nil {
+		if x, ok := x.Kind.(*Object_UserKey); ok {
+			return x.UserKey
+		}
+	}
+	return nil
+}
+
+func (x *Object) GetClusterLabel() *ClusterLabel {
+	if x != nil {
+		if x, ok := x.Kind.(*Object_ClusterLabel); ok {
+			return x.ClusterLabel
+		}
+	}
+	return nil
+}
+
+func (x *Object) GetClusterKeyValues() *ClusterKeyValues {
+	if x != nil {
+		if x, ok := x.Kind.(*Object_ClusterKeyValues); ok {
+			return x.ClusterKeyValues
+		}
+	}
+	return nil
+}
+
+func (x *Object) GetController() *Controller {
+	if x != nil {
+		if x, ok := x.Kind.(*Object_Controller); ok {
+			return x.Controller
+		}
+	}
+	return nil
+}
+
 func (x *Object) GetCreatedWith() string {
 	if x != nil {
 		return x.CreatedWith
@@ -8761,6 +9936,22 @@ type Object_KeyValues struct {
 	KeyValues *KeyValues `protobuf:"bytes,8,opt,name=key_values,json=keyValues,proto3,oneof"`
 }
 
+type Object_UserKey struct {
+	UserKey *UserKey `protobuf:"bytes,9,opt,name=user_key,json=userKey,proto3,oneof"`
+}
+
+type Object_ClusterLabel struct {
+	ClusterLabel *ClusterLabel `protobuf:"bytes,10,opt,name=cluster_label,json=clusterLabel,proto3,oneof"`
+}
+
+type Object_ClusterKeyValues struct {
+	ClusterKeyValues *ClusterKeyValues `protobuf:"bytes,11,opt,name=cluster_key_values,json=clusterKeyValues,proto3,oneof"`
+}
+
+type Object_Controller struct {
+	Controller *Controller `protobuf:"bytes,12,opt,name=controller,proto3,oneof"`
+}
+
 func (*Object_Project) isObject_Kind() {}
 
 func (*Object_Provider) isObject_Kind() {}
@@ -8777,6 +9968,14 @@ func (*Object_Quota) isObject_Kind() {}
 
 func (*Object_KeyValues) isObject_Kind() {}
 
+func (*Object_UserKey) isObject_Kind() {}
+
+func (*Object_ClusterLabel) isObject_Kind() {}
+
+func (*Object_ClusterKeyValues) isObject_Kind() {}
+
+func (*Object_Controller) isObject_Kind() {}
+
 type Project struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Metadata      *Metadata              `protobuf:"bytes,1,opt,name=metadata,proto3" json:"metadata,omitempty"`
@@ -8786,7 +9985,7 @@ type Project struct {
 
 func (x *Project) Reset() {
 	*x = Project{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8798,7 +9997,7 @@ func (x *Project) String() string {
 func (*Project) ProtoMessage() {}
 
 func (x *Project) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8811,7 +10010,7 @@ func (x *Project) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Project.ProtoReflect.Descriptor instead.
 func (*Project) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{91}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Project) GetMetadata() *Metadata {
@@ -8822,15 +10021,17 @@ func (x *Project) GetMetadata() *Metadata {
 }
 
 type ClusterProvider struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Metadata      *Metadata              `protobuf:"bytes,1,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Metadata *Metadata              `protobuf:"bytes,1,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	// Set if its clusters are reached through EMCO's rsync.
+	Rsync         *Rsync `protobuf:"bytes,2,opt,name=rsync,proto3" json:"rsync,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterProvider) Reset() {
 	*x = ClusterProvider{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8842,7 +10043,7 @@ func (x *ClusterProvider) String() string {
 func (*ClusterProvider) ProtoMessage() {}
 
 func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8855,12 +10056,81 @@ func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterProvider.ProtoReflect.Descriptor instead.
 func (*ClusterProvider) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{92}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ClusterProvider) GetMetadata() *Metadata {
 	if x != nil {
 		return x.Metadata
+	}
+	return nil
+}
+
+func (x *ClusterProvider) GetRsync() *Rsync {
+	if x != nil {
+		return x.Rsync
+	}
+	return nil
+}
+
+// Rsync is the connection to an rsync and its etcd.
+type Rsync struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	EtcdEndpoints []string               `protobuf:"bytes,2,rep,name=etcd_endpoints,json=etcdEndpoints,proto3" json:"etcd_endpoints,omitempty"`
+	// All settings, with keys and passwords.
+	Sealed        []byte `protobuf:"bytes,3,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rsync) Reset() {
+	*x = Rsync{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rsync) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rsync) ProtoMessage() {}
+
+func (x *Rsync) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rsync.ProtoReflect.Descriptor instead.
+func (*Rsync) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
+}
+
+func (x *Rsync) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Rsync) GetEtcdEndpoints() []string {
+	if x != nil {
+		return x.EtcdEndpoints
+	}
+	return nil
+}
+
+func (x *Rsync) GetSealed() []byte {
+	if x != nil {
+		return x.Sealed
 	}
 	return nil
 }
@@ -8878,14 +10148,23 @@ type KubernetesCluster struct {
 	TlsServerName string `protobuf:"bytes,5,opt,name=tls_server_name,json=tlsServerName,proto3" json:"tls_server_name,omitempty"`
 	Sealed        []byte `protobuf:"bytes,6,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	// UID of its namespace kube-system; empty until a leader saw it.
-	Uid           string `protobuf:"bytes,7,opt,name=uid,proto3" json:"uid,omitempty"`
+	Uid string `protobuf:"bytes,7,opt,name=uid,proto3" json:"uid,omitempty"`
+	// URL in users' kubeconfigs; empty for server.
+	UserEndpoint string `protobuf:"bytes,8,opt,name=user_endpoint,json=userEndpoint,proto3" json:"user_endpoint,omitempty"`
+	// The status of CSRs is read from EMCO's monitor.
+	Monitor bool `protobuf:"varint,20,opt,name=monitor,proto3" json:"monitor,omitempty"`
+	// None until a leader tried the kubeconfig.
+	Health         *ClusterHealth `protobuf:"bytes,9,opt,name=health,proto3" json:"health,omitempty"`
+	UserCredential UserCredential `protobuf:"varint,10,opt,name=user_credential,json=userCredential,proto3,enum=keysteward.fsm.v1.UserCredential" json:"user_credential,omitempty"`
+	// When the CA or the address in users' kubeconfigs last changed.
+	MovedWallMs   int64 `protobuf:"varint,11,opt,name=moved_wall_ms,json=movedWallMs,proto3" json:"moved_wall_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KubernetesCluster) Reset() {
 	*x = KubernetesCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8897,7 +10176,7 @@ func (x *KubernetesCluster) String() string {
 func (*KubernetesCluster) ProtoMessage() {}
 
 func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8910,7 +10189,7 @@ func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesCluster.ProtoReflect.Descriptor instead.
 func (*KubernetesCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *KubernetesCluster) GetProvider() string {
@@ -8962,6 +10241,189 @@ func (x *KubernetesCluster) GetUid() string {
 	return ""
 }
 
+func (x *KubernetesCluster) GetUserEndpoint() string {
+	if x != nil {
+		return x.UserEndpoint
+	}
+	return ""
+}
+
+func (x *KubernetesCluster) GetMonitor() bool {
+	if x != nil {
+		return x.Monitor
+	}
+	return false
+}
+
+func (x *KubernetesCluster) GetHealth() *ClusterHealth {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
+func (x *KubernetesCluster) GetUserCredential() UserCredential {
+	if x != nil {
+		return x.UserCredential
+	}
+	return UserCredential_USER_CREDENTIAL_UNSPECIFIED
+}
+
+func (x *KubernetesCluster) GetMovedWallMs() int64 {
+	if x != nil {
+		return x.MovedWallMs
+	}
+	return 0
+}
+
+// ClusterHealth is whether the leader can use a Kubernetes cluster.
+type ClusterHealth struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why it cannot; the code is empty if it can.
+	Code        string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	Detail      string `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
+	SinceWallMs int64  `protobuf:"varint,3,opt,name=since_wall_ms,json=sinceWallMs,proto3" json:"since_wall_ms,omitempty"`
+	Version     string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	// Expiry of the registered credential; 0 if it has none.
+	ExpiresWallMs int64 `protobuf:"varint,5,opt,name=expires_wall_ms,json=expiresWallMs,proto3" json:"expires_wall_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterHealth) Reset() {
+	*x = ClusterHealth{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterHealth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterHealth) ProtoMessage() {}
+
+func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterHealth.ProtoReflect.Descriptor instead.
+func (*ClusterHealth) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
+}
+
+func (x *ClusterHealth) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *ClusterHealth) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *ClusterHealth) GetSinceWallMs() int64 {
+	if x != nil {
+		return x.SinceWallMs
+	}
+	return 0
+}
+
+func (x *ClusterHealth) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ClusterHealth) GetExpiresWallMs() int64 {
+	if x != nil {
+		return x.ExpiresWallMs
+	}
+	return 0
+}
+
+// ObserveCluster records what the leader saw of a Kubernetes cluster. Absent fields stay.
+type ObserveCluster struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Provider       string                 `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
+	Cluster        string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Health         *ClusterHealth         `protobuf:"bytes,3,opt,name=health,proto3" json:"health,omitempty"`
+	UserCredential UserCredential         `protobuf:"varint,4,opt,name=user_credential,json=userCredential,proto3,enum=keysteward.fsm.v1.UserCredential" json:"user_credential,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ObserveCluster) Reset() {
+	*x = ObserveCluster{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObserveCluster) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObserveCluster) ProtoMessage() {}
+
+func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObserveCluster.ProtoReflect.Descriptor instead.
+func (*ObserveCluster) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
+}
+
+func (x *ObserveCluster) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
+}
+
+func (x *ObserveCluster) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *ObserveCluster) GetHealth() *ClusterHealth {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
+func (x *ObserveCluster) GetUserCredential() UserCredential {
+	if x != nil {
+		return x.UserCredential
+	}
+	return UserCredential_USER_CREDENTIAL_UNSPECIFIED
+}
+
 type LogicalCloud struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Project  string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
@@ -8974,6 +10436,12 @@ type LogicalCloud struct {
 	Algorithm string `protobuf:"bytes,6,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
 	// Lifetime of its certificates in seconds; 0 leaves it to the signer.
 	ExpirationSeconds uint32 `protobuf:"varint,7,opt,name=expiration_seconds,json=expirationSeconds,proto3" json:"expiration_seconds,omitempty"`
+	// Users besides user.
+	Users        []string            `protobuf:"bytes,8,rep,name=users,proto3" json:"users,omitempty"`
+	Groups       []string            `protobuf:"bytes,9,rep,name=groups,proto3" json:"groups,omitempty"`
+	ClusterRoles []*ClusterRoleGrant `protobuf:"bytes,10,rep,name=cluster_roles,json=clusterRoles,proto3" json:"cluster_roles,omitempty"`
+	// EMCO's level "0": it has no namespace, no users, and an empty plan.
+	Admin bool `protobuf:"varint,11,opt,name=admin,proto3" json:"admin,omitempty"`
 	// Set by the state machine:
 	State CloudState `protobuf:"varint,20,opt,name=state,proto3,enum=keysteward.fsm.v1.CloudState" json:"state,omitempty"`
 	// Grows with instantiate and rotate-key, and differs between clouds; 0 before the
@@ -8992,7 +10460,7 @@ type LogicalCloud struct {
 
 func (x *LogicalCloud) Reset() {
 	*x = LogicalCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9004,7 +10472,7 @@ func (x *LogicalCloud) String() string {
 func (*LogicalCloud) ProtoMessage() {}
 
 func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9017,7 +10485,7 @@ func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogicalCloud.ProtoReflect.Descriptor instead.
 func (*LogicalCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *LogicalCloud) GetProject() string {
@@ -9069,6 +10537,34 @@ func (x *LogicalCloud) GetExpirationSeconds() uint32 {
 	return 0
 }
 
+func (x *LogicalCloud) GetUsers() []string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *LogicalCloud) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *LogicalCloud) GetClusterRoles() []*ClusterRoleGrant {
+	if x != nil {
+		return x.ClusterRoles
+	}
+	return nil
+}
+
+func (x *LogicalCloud) GetAdmin() bool {
+	if x != nil {
+		return x.Admin
+	}
+	return false
+}
+
 func (x *LogicalCloud) GetState() CloudState {
 	if x != nil {
 		return x.State
@@ -9113,18 +10609,20 @@ func (x *LogicalCloud) GetSinceMs() uint64 {
 
 // CloudPlan is what the clusters should contain, as of the last instantiate or update.
 type CloudPlan struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	References    []string               `protobuf:"bytes,2,rep,name=references,proto3" json:"references,omitempty"`
-	Permissions   []*UserPermission      `protobuf:"bytes,3,rep,name=permissions,proto3" json:"permissions,omitempty"`
-	Quotas        []*ClusterQuota        `protobuf:"bytes,4,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Revision    uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	References  []string               `protobuf:"bytes,2,rep,name=references,proto3" json:"references,omitempty"`
+	Permissions []*UserPermission      `protobuf:"bytes,3,rep,name=permissions,proto3" json:"permissions,omitempty"`
+	Quotas      []*ClusterQuota        `protobuf:"bytes,4,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	// Absent in plans from before feature level 4: the cloud's own fields count.
+	Settings      *CloudSettings `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CloudPlan) Reset() {
 	*x = CloudPlan{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9136,7 +10634,7 @@ func (x *CloudPlan) String() string {
 func (*CloudPlan) ProtoMessage() {}
 
 func (x *CloudPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9149,7 +10647,7 @@ func (x *CloudPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudPlan.ProtoReflect.Descriptor instead.
 func (*CloudPlan) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *CloudPlan) GetRevision() uint64 {
@@ -9180,6 +10678,276 @@ func (x *CloudPlan) GetQuotas() []*ClusterQuota {
 	return nil
 }
 
+func (x *CloudPlan) GetSettings() *CloudSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+// CloudSettings are the fields of a cloud that can change while it is live.
+type CloudSettings struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Labels            map[string]string      `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	ExpirationSeconds uint32                 `protobuf:"varint,2,opt,name=expiration_seconds,json=expirationSeconds,proto3" json:"expiration_seconds,omitempty"`
+	// The default user is first.
+	Users         []*CloudUser        `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"`
+	Groups        []string            `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
+	ClusterRoles  []*ClusterRoleGrant `protobuf:"bytes,5,rep,name=cluster_roles,json=clusterRoles,proto3" json:"cluster_roles,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CloudSettings) Reset() {
+	*x = CloudSettings{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CloudSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CloudSettings) ProtoMessage() {}
+
+func (x *CloudSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CloudSettings.ProtoReflect.Descriptor instead.
+func (*CloudSettings) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
+}
+
+func (x *CloudSettings) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *CloudSettings) GetExpirationSeconds() uint32 {
+	if x != nil {
+		return x.ExpirationSeconds
+	}
+	return 0
+}
+
+func (x *CloudSettings) GetUsers() []*CloudUser {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *CloudSettings) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *CloudSettings) GetClusterRoles() []*ClusterRoleGrant {
+	if x != nil {
+		return x.ClusterRoles
+	}
+	return nil
+}
+
+// CloudUser is a user in a plan. The one with the cloud's generation has the cloud's key,
+// each other a UserKey. A user who is removed and added again gets another generation.
+type CloudUser struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CloudUser) Reset() {
+	*x = CloudUser{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CloudUser) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CloudUser) ProtoMessage() {}
+
+func (x *CloudUser) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CloudUser.ProtoReflect.Descriptor instead.
+func (*CloudUser) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
+}
+
+func (x *CloudUser) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CloudUser) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// UserKey is the key of a user with a generation of its own.
+type UserKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Project       string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
+	Cloud         string                 `protobuf:"bytes,2,opt,name=cloud,proto3" json:"cloud,omitempty"`
+	Generation    uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	Key           *CloudKey              `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UserKey) Reset() {
+	*x = UserKey{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UserKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UserKey) ProtoMessage() {}
+
+func (x *UserKey) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
+func (*UserKey) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *UserKey) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+func (x *UserKey) GetCloud() string {
+	if x != nil {
+		return x.Cloud
+	}
+	return ""
+}
+
+func (x *UserKey) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *UserKey) GetKey() *CloudKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+// ClusterRoleGrant binds an existing ClusterRole in a cloud's namespace.
+type ClusterRoleGrant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// All users and groups of the cloud if both are empty.
+	Users         []string `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`
+	Groups        []string `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterRoleGrant) Reset() {
+	*x = ClusterRoleGrant{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterRoleGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterRoleGrant) ProtoMessage() {}
+
+func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterRoleGrant.ProtoReflect.Descriptor instead.
+func (*ClusterRoleGrant) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *ClusterRoleGrant) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ClusterRoleGrant) GetUsers() []string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *ClusterRoleGrant) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
 // CloudKey is the key of one generation, and the certificate request (PKCS #10) for every
 // cluster.
 type CloudKey struct {
@@ -9196,7 +10964,7 @@ type CloudKey struct {
 
 func (x *CloudKey) Reset() {
 	*x = CloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9208,7 +10976,7 @@ func (x *CloudKey) String() string {
 func (*CloudKey) ProtoMessage() {}
 
 func (x *CloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9221,7 +10989,7 @@ func (x *CloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudKey.ProtoReflect.Descriptor instead.
 func (*CloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *CloudKey) GetSealed() []byte {
@@ -9265,7 +11033,7 @@ type CloudAction struct {
 
 func (x *CloudAction) Reset() {
 	*x = CloudAction{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9277,7 +11045,7 @@ func (x *CloudAction) String() string {
 func (*CloudAction) ProtoMessage() {}
 
 func (x *CloudAction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9290,7 +11058,7 @@ func (x *CloudAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudAction.ProtoReflect.Descriptor instead.
 func (*CloudAction) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CloudAction) GetAction() string {
@@ -9342,7 +11110,7 @@ type ClusterReference struct {
 
 func (x *ClusterReference) Reset() {
 	*x = ClusterReference{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9354,7 +11122,7 @@ func (x *ClusterReference) String() string {
 func (*ClusterReference) ProtoMessage() {}
 
 func (x *ClusterReference) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9367,7 +11135,7 @@ func (x *ClusterReference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterReference.ProtoReflect.Descriptor instead.
 func (*ClusterReference) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ClusterReference) GetProject() string {
@@ -9422,13 +11190,17 @@ type UserPermission struct {
 	ApiGroups     []string `protobuf:"bytes,5,rep,name=api_groups,json=apiGroups,proto3" json:"api_groups,omitempty"`
 	Resources     []string `protobuf:"bytes,6,rep,name=resources,proto3" json:"resources,omitempty"`
 	Verbs         []string `protobuf:"bytes,7,rep,name=verbs,proto3" json:"verbs,omitempty"`
+	ResourceNames []string `protobuf:"bytes,8,rep,name=resource_names,json=resourceNames,proto3" json:"resource_names,omitempty"`
+	// All users and groups of the cloud if both are empty.
+	Users         []string `protobuf:"bytes,9,rep,name=users,proto3" json:"users,omitempty"`
+	Groups        []string `protobuf:"bytes,10,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UserPermission) Reset() {
 	*x = UserPermission{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9440,7 +11212,7 @@ func (x *UserPermission) String() string {
 func (*UserPermission) ProtoMessage() {}
 
 func (x *UserPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9453,7 +11225,7 @@ func (x *UserPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPermission.ProtoReflect.Descriptor instead.
 func (*UserPermission) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *UserPermission) GetProject() string {
@@ -9505,6 +11277,27 @@ func (x *UserPermission) GetVerbs() []string {
 	return nil
 }
 
+func (x *UserPermission) GetResourceNames() []string {
+	if x != nil {
+		return x.ResourceNames
+	}
+	return nil
+}
+
+func (x *UserPermission) GetUsers() []string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *UserPermission) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
 type ClusterQuota struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Project  string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
@@ -9518,7 +11311,7 @@ type ClusterQuota struct {
 
 func (x *ClusterQuota) Reset() {
 	*x = ClusterQuota{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9530,7 +11323,7 @@ func (x *ClusterQuota) String() string {
 func (*ClusterQuota) ProtoMessage() {}
 
 func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9543,7 +11336,7 @@ func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterQuota.ProtoReflect.Descriptor instead.
 func (*ClusterQuota) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ClusterQuota) GetProject() string {
@@ -9587,7 +11380,7 @@ type KeyValues struct {
 
 func (x *KeyValues) Reset() {
 	*x = KeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9599,7 +11392,7 @@ func (x *KeyValues) String() string {
 func (*KeyValues) ProtoMessage() {}
 
 func (x *KeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9612,7 +11405,7 @@ func (x *KeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValues.ProtoReflect.Descriptor instead.
 func (*KeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *KeyValues) GetProject() string {
@@ -9641,6 +11434,222 @@ func (x *KeyValues) GetPairs() []string {
 		return x.Pairs
 	}
 	return nil
+}
+
+type ClusterLabel struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Provider string                 `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
+	Cluster  string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// Its name is the label.
+	Metadata      *Metadata `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterLabel) Reset() {
+	*x = ClusterLabel{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterLabel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterLabel) ProtoMessage() {}
+
+func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterLabel.ProtoReflect.Descriptor instead.
+func (*ClusterLabel) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
+}
+
+func (x *ClusterLabel) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
+}
+
+func (x *ClusterLabel) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *ClusterLabel) GetMetadata() *Metadata {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+type ClusterKeyValues struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Provider string                 `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
+	Cluster  string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Metadata *Metadata              `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	// Objects, each as JSON.
+	Pairs         []string `protobuf:"bytes,4,rep,name=pairs,proto3" json:"pairs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterKeyValues) Reset() {
+	*x = ClusterKeyValues{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterKeyValues) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterKeyValues) ProtoMessage() {}
+
+func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterKeyValues.ProtoReflect.Descriptor instead.
+func (*ClusterKeyValues) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
+}
+
+func (x *ClusterKeyValues) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
+}
+
+func (x *ClusterKeyValues) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *ClusterKeyValues) GetMetadata() *Metadata {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+func (x *ClusterKeyValues) GetPairs() []string {
+	if x != nil {
+		return x.Pairs
+	}
+	return nil
+}
+
+// Controller is a service that EMCO's files register. It is only stored.
+type Controller struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The list that it is in, as in the API's path.
+	Collection    string    `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
+	Metadata      *Metadata `protobuf:"bytes,2,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	Host          string    `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
+	Port          int64     `protobuf:"varint,4,opt,name=port,proto3" json:"port,omitempty"`
+	Type          string    `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"`
+	Priority      int64     `protobuf:"varint,6,opt,name=priority,proto3" json:"priority,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Controller) Reset() {
+	*x = Controller{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Controller) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Controller) ProtoMessage() {}
+
+func (x *Controller) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Controller.ProtoReflect.Descriptor instead.
+func (*Controller) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
+}
+
+func (x *Controller) GetCollection() string {
+	if x != nil {
+		return x.Collection
+	}
+	return ""
+}
+
+func (x *Controller) GetMetadata() *Metadata {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+func (x *Controller) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Controller) GetPort() int64 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *Controller) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Controller) GetPriority() int64 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
 }
 
 // Certificate is the progress of a cloud in one cluster of its plan.
@@ -9673,16 +11682,26 @@ type Certificate struct {
 	Removing bool `protobuf:"varint,22,opt,name=removing,proto3" json:"removing,omitempty"`
 	Removed  bool `protobuf:"varint,23,opt,name=removed,proto3" json:"removed,omitempty"`
 	// Why it waits; the code is empty if it does not.
-	Code          string `protobuf:"bytes,30,opt,name=code,proto3" json:"code,omitempty"`
-	Detail        string `protobuf:"bytes,31,opt,name=detail,proto3" json:"detail,omitempty"`
-	SinceWallMs   int64  `protobuf:"varint,32,opt,name=since_wall_ms,json=sinceWallMs,proto3" json:"since_wall_ms,omitempty"`
+	Code        string `protobuf:"bytes,30,opt,name=code,proto3" json:"code,omitempty"`
+	Detail      string `protobuf:"bytes,31,opt,name=detail,proto3" json:"detail,omitempty"`
+	SinceWallMs int64  `protobuf:"varint,32,opt,name=since_wall_ms,json=sinceWallMs,proto3" json:"since_wall_ms,omitempty"`
+	// The row has only the credential of a user with a generation of its own. Objects and
+	// their removal are in the reference's main row, which has the cloud's generation.
+	UserOnly bool `protobuf:"varint,40,opt,name=user_only,json=userOnly,proto3" json:"user_only,omitempty"`
+	// First revision of the plan with a service account for the user; 0 without one.
+	AccountRevision uint64 `protobuf:"varint,41,opt,name=account_revision,json=accountRevision,proto3" json:"account_revision,omitempty"`
+	// The last certificate that the cluster stopped accepting before its expiry.
+	RejectedSerial string `protobuf:"bytes,42,opt,name=rejected_serial,json=rejectedSerial,proto3" json:"rejected_serial,omitempty"`
+	RejectedWallMs int64  `protobuf:"varint,43,opt,name=rejected_wall_ms,json=rejectedWallMs,proto3" json:"rejected_wall_ms,omitempty"`
+	// Parts of the applied plan that match nothing in the cluster.
+	Remarks       []string `protobuf:"bytes,44,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9694,7 +11713,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9707,7 +11726,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Certificate) GetProject() string {
@@ -9864,6 +11883,41 @@ func (x *Certificate) GetSinceWallMs() int64 {
 	return 0
 }
 
+func (x *Certificate) GetUserOnly() bool {
+	if x != nil {
+		return x.UserOnly
+	}
+	return false
+}
+
+func (x *Certificate) GetAccountRevision() uint64 {
+	if x != nil {
+		return x.AccountRevision
+	}
+	return 0
+}
+
+func (x *Certificate) GetRejectedSerial() string {
+	if x != nil {
+		return x.RejectedSerial
+	}
+	return ""
+}
+
+func (x *Certificate) GetRejectedWallMs() int64 {
+	if x != nil {
+		return x.RejectedWallMs
+	}
+	return 0
+}
+
+func (x *Certificate) GetRemarks() []string {
+	if x != nil {
+		return x.Remarks
+	}
+	return nil
+}
+
 // PutObject creates an object, or replaces the fields that an operator sets. Its value is
 // the stored Object.
 type PutObject struct {
@@ -9876,7 +11930,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9888,7 +11942,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9901,7 +11955,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *PutObject) GetObject() *Object {
@@ -9928,7 +11982,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9940,7 +11994,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9953,7 +12007,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *DeleteObject) GetObject() *Object {
@@ -9978,7 +12032,7 @@ type ActOnCloud struct {
 
 func (x *ActOnCloud) Reset() {
 	*x = ActOnCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9990,7 +12044,7 @@ func (x *ActOnCloud) String() string {
 func (*ActOnCloud) ProtoMessage() {}
 
 func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10003,7 +12057,7 @@ func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActOnCloud.ProtoReflect.Descriptor instead.
 func (*ActOnCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ActOnCloud) GetProject() string {
@@ -10049,7 +12103,7 @@ type InstallCloudKey struct {
 
 func (x *InstallCloudKey) Reset() {
 	*x = InstallCloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10061,7 +12115,7 @@ func (x *InstallCloudKey) String() string {
 func (*InstallCloudKey) ProtoMessage() {}
 
 func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10074,7 +12128,7 @@ func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallCloudKey.ProtoReflect.Descriptor instead.
 func (*InstallCloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *InstallCloudKey) GetProject() string {
@@ -10122,7 +12176,7 @@ type RequestCertificates struct {
 
 func (x *RequestCertificates) Reset() {
 	*x = RequestCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10134,7 +12188,7 @@ func (x *RequestCertificates) String() string {
 func (*RequestCertificates) ProtoMessage() {}
 
 func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10147,7 +12201,7 @@ func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCertificates.ProtoReflect.Descriptor instead.
 func (*RequestCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *RequestCertificates) GetRequests() []*CertificateRequest {
@@ -10172,7 +12226,7 @@ type CertificateRequest struct {
 
 func (x *CertificateRequest) Reset() {
 	*x = CertificateRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10184,7 +12238,7 @@ func (x *CertificateRequest) String() string {
 func (*CertificateRequest) ProtoMessage() {}
 
 func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10197,7 +12251,7 @@ func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *CertificateRequest) GetProject() string {
@@ -10252,7 +12306,7 @@ type ObserveCertificates struct {
 
 func (x *ObserveCertificates) Reset() {
 	*x = ObserveCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10264,7 +12318,7 @@ func (x *ObserveCertificates) String() string {
 func (*ObserveCertificates) ProtoMessage() {}
 
 func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10277,7 +12331,7 @@ func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCertificates.ProtoReflect.Descriptor instead.
 func (*ObserveCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ObserveCertificates) GetObservations() []*CertificateObservation {
@@ -10304,15 +12358,19 @@ type CertificateObservation struct {
 	// Of KIND_APPLIED.
 	Revision uint64 `protobuf:"varint,12,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Why it waits, or was denied, failed or lost.
-	Code          string `protobuf:"bytes,13,opt,name=code,proto3" json:"code,omitempty"`
-	Detail        string `protobuf:"bytes,14,opt,name=detail,proto3" json:"detail,omitempty"`
+	Code   string `protobuf:"bytes,13,opt,name=code,proto3" json:"code,omitempty"`
+	Detail string `protobuf:"bytes,14,opt,name=detail,proto3" json:"detail,omitempty"`
+	// Of KIND_ISSUED: the certificate is not renewed before this time.
+	RenewWallMs int64 `protobuf:"varint,15,opt,name=renew_wall_ms,json=renewWallMs,proto3" json:"renew_wall_ms,omitempty"`
+	// Of KIND_APPLIED.
+	Remarks       []string `protobuf:"bytes,16,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CertificateObservation) Reset() {
 	*x = CertificateObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10324,7 +12382,7 @@ func (x *CertificateObservation) String() string {
 func (*CertificateObservation) ProtoMessage() {}
 
 func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10337,7 +12395,7 @@ func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateObservation.ProtoReflect.Descriptor instead.
 func (*CertificateObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *CertificateObservation) GetKind() CertificateObservation_Kind {
@@ -10438,6 +12496,20 @@ func (x *CertificateObservation) GetDetail() string {
 	return ""
 }
 
+func (x *CertificateObservation) GetRenewWallMs() int64 {
+	if x != nil {
+		return x.RenewWallMs
+	}
+	return 0
+}
+
+func (x *CertificateObservation) GetRemarks() []string {
+	if x != nil {
+		return x.Remarks
+	}
+	return nil
+}
+
 // IdentifyCluster reports the UID of a registered Kubernetes cluster.
 type IdentifyCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10450,7 +12522,7 @@ type IdentifyCluster struct {
 
 func (x *IdentifyCluster) Reset() {
 	*x = IdentifyCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10462,7 +12534,7 @@ func (x *IdentifyCluster) String() string {
 func (*IdentifyCluster) ProtoMessage() {}
 
 func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10475,7 +12547,7 @@ func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyCluster.ProtoReflect.Descriptor instead.
 func (*IdentifyCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *IdentifyCluster) GetProvider() string {
@@ -10512,7 +12584,7 @@ type DiscloseKubeconfig struct {
 
 func (x *DiscloseKubeconfig) Reset() {
 	*x = DiscloseKubeconfig{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10524,7 +12596,7 @@ func (x *DiscloseKubeconfig) String() string {
 func (*DiscloseKubeconfig) ProtoMessage() {}
 
 func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10537,7 +12609,7 @@ func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscloseKubeconfig.ProtoReflect.Descriptor instead.
 func (*DiscloseKubeconfig) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DiscloseKubeconfig) GetProject() string {
@@ -10574,7 +12646,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"\x13fsm/fsmpb/fsm.proto\x12\x11keysteward.fsm.v1\"?\n" +
 	"\x05Batch\x126\n" +
-	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\x91\x1e\n" +
+	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\x87#\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x121\n" +
@@ -10642,7 +12714,16 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"record_act\x18~ \x01(\v2\x1c.keysteward.fsm.v1.RecordActH\x00R\trecordAct\x12T\n" +
 	"\x12allocate_to_signer\x18\x82\x01 \x01(\v2#.keysteward.fsm.v1.AllocateToSignerH\x00R\x10allocateToSigner\x12S\n" +
 	"\x11decide_signatures\x18\x83\x01 \x01(\v2#.keysteward.fsm.v1.DecideSignaturesH\x00R\x10decideSignatures\x12J\n" +
-	"\x0eimport_history\x18\x84\x01 \x01(\v2 .keysteward.fsm.v1.ImportHistoryH\x00R\rimportHistoryB\x06\n" +
+	"\x0eimport_history\x18\x84\x01 \x01(\v2 .keysteward.fsm.v1.ImportHistoryH\x00R\rimportHistory\x12A\n" +
+	"\vexport_keys\x18\x8c\x01 \x01(\v2\x1d.keysteward.fsm.v1.ExportKeysH\x00R\n" +
+	"exportKeys\x12M\n" +
+	"\x0fobserve_imports\x18\x8d\x01 \x01(\v2!.keysteward.fsm.v1.ObserveImportsH\x00R\x0eobserveImports\x12G\n" +
+	"\rwaive_deposit\x18\x8e\x01 \x01(\v2\x1f.keysteward.fsm.v1.WaiveDepositH\x00R\fwaiveDeposit\x12Q\n" +
+	"\x11plan_stake_change\x18\x96\x01 \x01(\v2\".keysteward.fsm.v1.PlanStakeChangeH\x00R\x0fplanStakeChange\x12Q\n" +
+	"\x11sign_stake_change\x18\x97\x01 \x01(\v2\".keysteward.fsm.v1.SignStakeChangeH\x00R\x0fsignStakeChange\x12W\n" +
+	"\x13finish_stake_change\x18\x98\x01 \x01(\v2$.keysteward.fsm.v1.FinishStakeChangeH\x00R\x11finishStakeChange\x12K\n" +
+	"\x0fadopt_more_keys\x18\xaa\x01 \x01(\v2 .keysteward.fsm.v1.AdoptMoreKeysH\x00R\radoptMoreKeys\x12M\n" +
+	"\x0fobserve_cluster\x18\xb4\x01 \x01(\v2!.keysteward.fsm.v1.ObserveClusterH\x00R\x0eobserveClusterB\x06\n" +
 	"\x04body\"m\n" +
 	"\x10AllocateToSigner\x12(\n" +
 	"\x03pod\x18\x01 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\x12\x12\n" +
@@ -10678,9 +12759,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	" \x01(\tR\x06method\x12\x1e\n" +
 	"\n" +
 	"credential\x18\v \x01(\tR\n" +
-	"credential\"=\n" +
+	"credential\"Q\n" +
 	"\vCreateToken\x12.\n" +
-	"\x05token\x18\x01 \x01(\v2\x18.keysteward.fsm.v1.TokenR\x05token\"\x1d\n" +
+	"\x05token\x18\x01 \x01(\v2\x18.keysteward.fsm.v1.TokenR\x05token\x12\x12\n" +
+	"\x04bind\x18\x02 \x01(\bR\x04bind\"\x1d\n" +
 	"\vRevokeToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x1e\n" +
 	"\fConfirmToken\x12\x0e\n" +
@@ -10719,7 +12801,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\rCHANGE_REWRAP\x10\x04\x12\x10\n" +
 	"\fCHANGE_PRUNE\x10\x05\"?\n" +
 	"\x06Reseal\x125\n" +
-	"\arecords\x18\x01 \x03(\v2\x1b.keysteward.fsm.v1.ResealedR\arecords\"\xb6\x01\n" +
+	"\arecords\x18\x01 \x03(\v2\x1b.keysteward.fsm.v1.ResealedR\arecords\"\xd2\x01\n" +
 	"\bResealed\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x1d\n" +
@@ -10728,7 +12810,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06sealed\x18\x04 \x01(\fR\x06sealed\x12-\n" +
 	"\x12kubernetes_cluster\x18\n" +
 	" \x01(\tR\x11kubernetesCluster\x12\x14\n" +
-	"\x05cloud\x18\v \x01(\tR\x05cloud\"G\n" +
+	"\x05cloud\x18\v \x01(\tR\x05cloud\x12\x1a\n" +
+	"\bprovider\x18\f \x01(\tR\bprovider\"G\n" +
 	"\vInstallSeed\x12\x16\n" +
 	"\x06sealed\x18\x01 \x01(\fR\x06sealed\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\"\xb2\x01\n" +
@@ -10844,7 +12927,19 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12.\n" +
 	"\x05proof\x18\x03 \x01(\v2\x18.keysteward.fsm.v1.ProofR\x05proof\x12\x17\n" +
-	"\await_ms\x18\x04 \x01(\x04R\x06waitMs\"l\n" +
+	"\await_ms\x18\x04 \x01(\x04R\x06waitMs\"H\n" +
+	"\x0eObserveImports\x12\x1c\n" +
+	"\tdeposited\x18\x01 \x03(\fR\tdeposited\x12\x18\n" +
+	"\amissing\x18\x02 \x03(\fR\amissing\"<\n" +
+	"\fWaiveDeposit\x12\x16\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\"o\n" +
+	"\n" +
+	"ExportKeys\x12\x18\n" +
+	"\apubkeys\x18\x01 \x03(\fR\apubkeys\x12\x1b\n" +
+	"\texport_id\x18\x02 \x01(\tR\bexportId\x12\x14\n" +
+	"\x05force\x18\x03 \x01(\bR\x05force\x12\x14\n" +
+	"\x05again\x18\x04 \x01(\bR\x05again\"l\n" +
 	"\n" +
 	"RetireKeys\x12\x18\n" +
 	"\apubkeys\x18\x01 \x03(\fR\apubkeys\x12\x16\n" +
@@ -10868,7 +12963,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bFoundKey\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12.\n" +
-	"\x05stake\x18\x03 \x01(\v2\x18.keysteward.fsm.v1.StakeR\x05stake\"]\n" +
+	"\x05stake\x18\x03 \x01(\v2\x18.keysteward.fsm.v1.StakeR\x05stake\"B\n" +
+	"\rAdoptMoreKeys\x121\n" +
+	"\x05found\x18\x01 \x03(\v2\x1b.keysteward.fsm.v1.FoundKeyR\x05found\"]\n" +
 	"\fStageRestore\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12\x1a\n" +
@@ -10901,7 +12998,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"next_nonce\x18\x03 \x01(\x04R\tnextNonce\x12!\n" +
 	"\fblock_number\x18\x04 \x01(\x04R\vblockNumber\"?\n" +
 	"\bSeeFinal\x123\n" +
-	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xa6\b\n" +
+	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xeb\b\n" +
 	"\x06Record\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.HeaderH\x00R\x06header\x12-\n" +
 	"\x04meta\x18\x02 \x01(\v2\x17.keysteward.fsm.v1.MetaH\x00R\x04meta\x123\n" +
@@ -10923,7 +13020,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vcertificate\x18\x1f \x01(\v2\x1e.keysteward.fsm.v1.CertificateH\x00R\vcertificate\x123\n" +
 	"\x06staged\x18( \x01(\v2\x19.keysteward.fsm.v1.StagedH\x00R\x06staged\x12L\n" +
 	"\x0fsigning_history\x182 \x01(\v2!.keysteward.fsm.v1.SigningHistoryH\x00R\x0esigningHistory\x12L\n" +
-	"\x0fsigning_refusal\x183 \x01(\v2!.keysteward.fsm.v1.SigningRefusalH\x00R\x0esigningRefusalB\b\n" +
+	"\x0fsigning_refusal\x183 \x01(\v2!.keysteward.fsm.v1.SigningRefusalH\x00R\x0esigningRefusal\x12C\n" +
+	"\fstake_change\x187 \x01(\v2\x1e.keysteward.fsm.v1.StakeChangeH\x00R\vstakeChangeB\b\n" +
 	"\x06record\" \n" +
 	"\x06Header\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\";\n" +
@@ -11053,7 +13151,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06Secret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12 \n" +
-	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xa0\x02\n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xca\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -11066,15 +13164,21 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0fcreated_wall_ms\x18\a \x01(\x03R\rcreatedWallMs\x12&\n" +
 	"\x0fexpires_wall_ms\x18\b \x01(\x03R\rexpiresWallMs\x12\x1d\n" +
 	"\n" +
-	"created_by\x18\t \x01(\tR\tcreatedBy\x12\x1c\n" +
+	"created_by\x18\t \x01(\tR\tcreatedBy\x12\x14\n" +
+	"\x05cloud\x18\n" +
+	" \x01(\tR\x05cloud\x12\x12\n" +
+	"\x04user\x18\v \x01(\tR\x04user\x12\x1c\n" +
 	"\tsuspended\x18\x14 \x01(\bR\tsuspended\"I\n" +
 	"\x03Pod\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
-	"\x03uid\x18\x03 \x01(\tR\x03uid\"\xde\x05\n" +
+	"\x03uid\x18\x03 \x01(\tR\x03uid\"\xc0\x06\n" +
 	"\x03Key\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x121\n" +
-	"\x05state\x18\x02 \x01(\x0e2\x1b.keysteward.fsm.v1.KeyStateR\x05state\x12\x18\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x1b.keysteward.fsm.v1.KeyStateR\x05state\x12\x1a\n" +
+	"\bimported\x18\x1e \x01(\bR\bimported\x12\x1a\n" +
+	"\brestored\x18( \x01(\bR\brestored\x12\x1a\n" +
+	"\breturned\x18- \x01(\bR\breturned\x12\x18\n" +
 	"\aordinal\x18\x03 \x01(\x04R\aordinal\x12\x14\n" +
 	"\x05index\x18\x04 \x01(\x04R\x05index\x12.\n" +
 	"\x06holder\x18\x05 \x01(\v2\x16.keysteward.fsm.v1.PodR\x06holder\x12\x14\n" +
@@ -11087,15 +13191,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0eretired_detail\x18\x15 \x01(\tR\rretiredDetail\x12)\n" +
 	"\x10validator_status\x18\x16 \x01(\tR\x0fvalidatorStatus\x12'\n" +
 	"\x0fvalidator_index\x18\x17 \x01(\x04R\x0evalidatorIndex\x124\n" +
-	"\x16effective_balance_gwei\x18\x18 \x01(\x04R\x14effectiveBalanceGwei\x12\x1a\n" +
-	"\bimported\x18\x1e \x01(\bR\bimported\x12\x16\n" +
+	"\x16effective_balance_gwei\x18\x18 \x01(\x04R\x14effectiveBalanceGwei\x12\x16\n" +
 	"\x06sealed\x18\x1f \x01(\fR\x06sealed\x12.\n" +
 	"\x05proof\x18  \x01(\v2\x18.keysteward.fsm.v1.ProofR\x05proof\x12\x1c\n" +
 	"\n" +
 	"free_at_ms\x18! \x01(\x04R\bfreeAtMs\x122\n" +
 	"\aadopted\x18\" \x01(\v2\x18.keysteward.fsm.v1.StakeR\aadopted\x12$\n" +
-	"\x0eproven_wall_ms\x18# \x01(\x03R\fprovenWallMs\x12\x1a\n" +
-	"\brestored\x18( \x01(\bR\brestoredJ\x04\b\x14\x10\x15\"\xa6\x02\n" +
+	"\x0eproven_wall_ms\x18# \x01(\x03R\fprovenWallMs\x12D\n" +
+	"\rdeposit_check\x18. \x01(\x0e2\x1f.keysteward.fsm.v1.DepositCheckR\fdepositCheckJ\x04\b\x14\x10\x15\"\xa6\x02\n" +
 	"\aRequest\x12(\n" +
 	"\x03pod\x18\x01 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\rR\x04keys\x12\x12\n" +
@@ -11155,7 +13258,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0eSigningRefusal\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x17\n" +
 	"\apod_uid\x18\x02 \x01(\tR\x06podUid\x12\x12\n" +
-	"\x04code\x18\x03 \x01(\tR\x04code\"\xe6\x03\n" +
+	"\x04code\x18\x03 \x01(\tR\x04code\"\xc8\x05\n" +
 	"\aDeposit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x125\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1f.keysteward.fsm.v1.DepositStateR\x05state\x12\x10\n" +
@@ -11174,7 +13277,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\atx_hash\x18\f \x01(\fR\x06txHash\x12/\n" +
 	"\x06losses\x18\r \x03(\v2\x17.keysteward.fsm.v1.LossR\x06losses\x12 \n" +
 	"\fsigned_at_ms\x18\x14 \x01(\x04R\n" +
-	"signedAtMs\"\xc3\x01\n" +
+	"signedAtMs\x12&\n" +
+	"\x0fplanned_wall_ms\x18\x15 \x01(\x03R\rplannedWallMs\x12$\n" +
+	"\x0esigned_wall_ms\x18\x16 \x01(\x03R\fsignedWallMs\x12 \n" +
+	"\fsent_wall_ms\x18\x17 \x01(\x03R\n" +
+	"sentWallMs\x12(\n" +
+	"\x10replaced_wall_ms\x18\x18 \x01(\x03R\x0ereplacedWallMs\x12\"\n" +
+	"\rmined_wall_ms\x18\x19 \x01(\x03R\vminedWallMs\x12\"\n" +
+	"\rfinal_wall_ms\x18\x1a \x01(\x03R\vfinalWallMs\"\xc3\x01\n" +
 	"\aAttempt\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\x04R\x05nonce\x12\x17\n" +
 	"\atx_hash\x18\x02 \x01(\fR\x06txHash\x12\x10\n" +
@@ -11249,14 +13359,63 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04hash\x18\t \x01(\fR\x04hash\x12\x18\n" +
 	"\aversion\x18\x14 \x01(\rR\aversion\x12\x12\n" +
 	"\x04term\x18\x15 \x01(\x04R\x04term\x12\x18\n" +
-	"\aoutcome\x18\x16 \x01(\tR\aoutcome\"~\n" +
+	"\aoutcome\x18\x16 \x01(\tR\aoutcome\"\xc5\x04\n" +
+	"\vStakeChange\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
+	"\toperation\x18\x02 \x01(\v2!.keysteward.fsm.v1.StakeOperationR\toperation\x12:\n" +
+	"\x05state\x18\x03 \x01(\x0e2$.keysteward.fsm.v1.StakeChange.StateR\x05state\x12\x19\n" +
+	"\bchain_id\x18\x04 \x01(\x04R\achainId\x12\x18\n" +
+	"\aaccount\x18\x05 \x01(\fR\aaccount\x12 \n" +
+	"\vcredentials\x18\x06 \x01(\fR\vcredentials\x126\n" +
+	"\battempts\x18\a \x03(\v2\x1a.keysteward.fsm.v1.AttemptR\battempts\x12\x17\n" +
+	"\atx_hash\x18\b \x01(\fR\x06txHash\x12!\n" +
+	"\fblock_number\x18\t \x01(\x04R\vblockNumber\x12\x16\n" +
+	"\x06reason\x18\n" +
+	" \x01(\tR\x06reason\x12\"\n" +
+	"\rplanned_at_ms\x18\v \x01(\x04R\vplannedAtMs\x12&\n" +
+	"\x0fplanned_wall_ms\x18\f \x01(\x03R\rplannedWallMs\"z\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rSTATE_PLANNED\x10\x01\x12\x11\n" +
+	"\rSTATE_PENDING\x10\x02\x12\x0f\n" +
+	"\vSTATE_FINAL\x10\x03\x12\x10\n" +
+	"\fSTATE_FAILED\x10\x04\x12\x11\n" +
+	"\rSTATE_UNKNOWN\x10\x05\"\x88\x02\n" +
+	"\x0eStakeOperation\x12:\n" +
+	"\x04kind\x18\x01 \x01(\x0e2&.keysteward.fsm.v1.StakeOperation.KindR\x04kind\x12\x16\n" +
+	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\fR\x06target\x12\x1f\n" +
+	"\vamount_gwei\x18\x04 \x01(\x04R\n" +
+	"amountGwei\"i\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
+	"\vKIND_TOP_UP\x10\x01\x12\x13\n" +
+	"\x0fKIND_WITHDRAWAL\x10\x02\x12\r\n" +
+	"\tKIND_EXIT\x10\x03\x12\x16\n" +
+	"\x12KIND_CONSOLIDATION\x10\x04\"\xb9\x01\n" +
+	"\x0fPlanStakeChange\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
+	"\toperation\x18\x02 \x01(\v2!.keysteward.fsm.v1.StakeOperationR\toperation\x12\x19\n" +
+	"\bchain_id\x18\x03 \x01(\x04R\achainId\x12\x18\n" +
+	"\aaccount\x18\x04 \x01(\fR\aaccount\x12 \n" +
+	"\vcredentials\x18\x05 \x01(\fR\vcredentials\"W\n" +
+	"\x0fSignStakeChange\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
+	"\aattempt\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.AttemptR\aattempt\"\xe7\x01\n" +
+	"\x11FinishStakeChange\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x128\n" +
+	"\x04from\x18\x02 \x01(\x0e2$.keysteward.fsm.v1.StakeChange.StateR\x04from\x124\n" +
+	"\x02to\x18\x03 \x01(\x0e2$.keysteward.fsm.v1.StakeChange.StateR\x02to\x12\x17\n" +
+	"\atx_hash\x18\x04 \x01(\fR\x06txHash\x12!\n" +
+	"\fblock_number\x18\x05 \x01(\x04R\vblockNumber\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"~\n" +
 	"\bMetadata\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x1d\n" +
 	"\n" +
 	"user_data1\x18\x03 \x01(\tR\tuserData1\x12\x1d\n" +
 	"\n" +
-	"user_data2\x18\x04 \x01(\tR\tuserData2\"\xd2\x04\n" +
+	"user_data2\x18\x04 \x01(\tR\tuserData2\"\xe9\x06\n" +
 	"\x06Object\x126\n" +
 	"\aproject\x18\x01 \x01(\v2\x1a.keysteward.fsm.v1.ProjectH\x00R\aproject\x12@\n" +
 	"\bprovider\x18\x02 \x01(\v2\".keysteward.fsm.v1.ClusterProviderH\x00R\bprovider\x12@\n" +
@@ -11268,14 +13427,26 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"permission\x127\n" +
 	"\x05quota\x18\a \x01(\v2\x1f.keysteward.fsm.v1.ClusterQuotaH\x00R\x05quota\x12=\n" +
 	"\n" +
-	"key_values\x18\b \x01(\v2\x1c.keysteward.fsm.v1.KeyValuesH\x00R\tkeyValues\x12!\n" +
+	"key_values\x18\b \x01(\v2\x1c.keysteward.fsm.v1.KeyValuesH\x00R\tkeyValues\x127\n" +
+	"\buser_key\x18\t \x01(\v2\x1a.keysteward.fsm.v1.UserKeyH\x00R\auserKey\x12F\n" +
+	"\rcluster_label\x18\n" +
+	" \x01(\v2\x1f.keysteward.fsm.v1.ClusterLabelH\x00R\fclusterLabel\x12S\n" +
+	"\x12cluster_key_values\x18\v \x01(\v2#.keysteward.fsm.v1.ClusterKeyValuesH\x00R\x10clusterKeyValues\x12?\n" +
+	"\n" +
+	"controller\x18\f \x01(\v2\x1d.keysteward.fsm.v1.ControllerH\x00R\n" +
+	"controller\x12!\n" +
 	"\fcreated_with\x18\x14 \x01(\tR\vcreatedWith\x12&\n" +
 	"\x0fcreated_wall_ms\x18\x15 \x01(\x03R\rcreatedWallMsB\x06\n" +
 	"\x04kind\"B\n" +
 	"\aProject\x127\n" +
-	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\"J\n" +
+	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\"z\n" +
 	"\x0fClusterProvider\x127\n" +
-	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\"\xf0\x01\n" +
+	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12.\n" +
+	"\x05rsync\x18\x02 \x01(\v2\x18.keysteward.fsm.v1.RsyncR\x05rsync\"`\n" +
+	"\x05Rsync\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12%\n" +
+	"\x0eetcd_endpoints\x18\x02 \x03(\tR\retcdEndpoints\x12\x16\n" +
+	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\xd9\x03\n" +
 	"\x11KubernetesCluster\x12\x1a\n" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x127\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x16\n" +
@@ -11283,7 +13454,24 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\tauthority\x18\x04 \x01(\tR\tauthority\x12&\n" +
 	"\x0ftls_server_name\x18\x05 \x01(\tR\rtlsServerName\x12\x16\n" +
 	"\x06sealed\x18\x06 \x01(\fR\x06sealed\x12\x10\n" +
-	"\x03uid\x18\a \x01(\tR\x03uid\"\xeb\x04\n" +
+	"\x03uid\x18\a \x01(\tR\x03uid\x12#\n" +
+	"\ruser_endpoint\x18\b \x01(\tR\fuserEndpoint\x12\x18\n" +
+	"\amonitor\x18\x14 \x01(\bR\amonitor\x128\n" +
+	"\x06health\x18\t \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
+	"\x0fuser_credential\x18\n" +
+	" \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\x12\"\n" +
+	"\rmoved_wall_ms\x18\v \x01(\x03R\vmovedWallMs\"\xa1\x01\n" +
+	"\rClusterHealth\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x16\n" +
+	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\"\n" +
+	"\rsince_wall_ms\x18\x03 \x01(\x03R\vsinceWallMs\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\tR\aversion\x12&\n" +
+	"\x0fexpires_wall_ms\x18\x05 \x01(\x03R\rexpiresWallMs\"\xcc\x01\n" +
+	"\x0eObserveCluster\x12\x1a\n" +
+	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\x128\n" +
+	"\x06health\x18\x03 \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
+	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xf9\x05\n" +
 	"\fLogicalCloud\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x127\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x1c\n" +
@@ -11291,7 +13479,12 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06labels\x18\x04 \x03(\v2+.keysteward.fsm.v1.LogicalCloud.LabelsEntryR\x06labels\x12\x12\n" +
 	"\x04user\x18\x05 \x01(\tR\x04user\x12\x1c\n" +
 	"\talgorithm\x18\x06 \x01(\tR\talgorithm\x12-\n" +
-	"\x12expiration_seconds\x18\a \x01(\rR\x11expirationSeconds\x123\n" +
+	"\x12expiration_seconds\x18\a \x01(\rR\x11expirationSeconds\x12\x14\n" +
+	"\x05users\x18\b \x03(\tR\x05users\x12\x16\n" +
+	"\x06groups\x18\t \x03(\tR\x06groups\x12H\n" +
+	"\rcluster_roles\x18\n" +
+	" \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantR\fclusterRoles\x12\x14\n" +
+	"\x05admin\x18\v \x01(\bR\x05admin\x123\n" +
 	"\x05state\x18\x14 \x01(\x0e2\x1d.keysteward.fsm.v1.CloudStateR\x05state\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x15 \x01(\x04R\n" +
@@ -11302,14 +13495,40 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bsince_ms\x18\x19 \x01(\x04R\asinceMs\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc5\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x02\n" +
 	"\tCloudPlan\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1e\n" +
 	"\n" +
 	"references\x18\x02 \x03(\tR\n" +
 	"references\x12C\n" +
 	"\vpermissions\x18\x03 \x03(\v2!.keysteward.fsm.v1.UserPermissionR\vpermissions\x127\n" +
-	"\x06quotas\x18\x04 \x03(\v2\x1f.keysteward.fsm.v1.ClusterQuotaR\x06quotas\"|\n" +
+	"\x06quotas\x18\x04 \x03(\v2\x1f.keysteward.fsm.v1.ClusterQuotaR\x06quotas\x12<\n" +
+	"\bsettings\x18\x05 \x01(\v2 .keysteward.fsm.v1.CloudSettingsR\bsettings\"\xd5\x02\n" +
+	"\rCloudSettings\x12D\n" +
+	"\x06labels\x18\x01 \x03(\v2,.keysteward.fsm.v1.CloudSettings.LabelsEntryR\x06labels\x12-\n" +
+	"\x12expiration_seconds\x18\x02 \x01(\rR\x11expirationSeconds\x122\n" +
+	"\x05users\x18\x03 \x03(\v2\x1c.keysteward.fsm.v1.CloudUserR\x05users\x12\x16\n" +
+	"\x06groups\x18\x04 \x03(\tR\x06groups\x12H\n" +
+	"\rcluster_roles\x18\x05 \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantR\fclusterRoles\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"?\n" +
+	"\tCloudUser\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x02 \x01(\x04R\n" +
+	"generation\"\x88\x01\n" +
+	"\aUserKey\x12\x18\n" +
+	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
+	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x03 \x01(\x04R\n" +
+	"generation\x12-\n" +
+	"\x03key\x18\x04 \x01(\v2\x1b.keysteward.fsm.v1.CloudKeyR\x03key\"T\n" +
+	"\x10ClusterRoleGrant\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05users\x18\x02 \x03(\tR\x05users\x12\x16\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\"|\n" +
 	"\bCloudKey\x12\x16\n" +
 	"\x06sealed\x18\x01 \x01(\fR\x06sealed\x12\x1d\n" +
 	"\n" +
@@ -11331,7 +13550,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x1a\n" +
 	"\bprovider\x18\x04 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x05 \x01(\tR\acluster\x12(\n" +
-	"\x10load_balancer_ip\x18\x06 \x01(\tR\x0eloadBalancerIp\"\xea\x01\n" +
+	"\x10load_balancer_ip\x18\x06 \x01(\tR\x0eloadBalancerIp\"\xbf\x02\n" +
 	"\x0eUserPermission\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x127\n" +
@@ -11340,7 +13559,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"api_groups\x18\x05 \x03(\tR\tapiGroups\x12\x1c\n" +
 	"\tresources\x18\x06 \x03(\tR\tresources\x12\x14\n" +
-	"\x05verbs\x18\a \x03(\tR\x05verbs\"\xef\x01\n" +
+	"\x05verbs\x18\a \x03(\tR\x05verbs\x12%\n" +
+	"\x0eresource_names\x18\b \x03(\tR\rresourceNames\x12\x14\n" +
+	"\x05users\x18\t \x03(\tR\x05users\x12\x16\n" +
+	"\x06groups\x18\n" +
+	" \x03(\tR\x06groups\"\xef\x01\n" +
 	"\fClusterQuota\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x127\n" +
@@ -11353,7 +13576,26 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x127\n" +
 	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x14\n" +
-	"\x05pairs\x18\x04 \x03(\tR\x05pairs\"\xa4\x05\n" +
+	"\x05pairs\x18\x04 \x03(\tR\x05pairs\"}\n" +
+	"\fClusterLabel\x12\x1a\n" +
+	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\x127\n" +
+	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\"\x97\x01\n" +
+	"\x10ClusterKeyValues\x12\x1a\n" +
+	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\x127\n" +
+	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x14\n" +
+	"\x05pairs\x18\x04 \x03(\tR\x05pairs\"\xbd\x01\n" +
+	"\n" +
+	"Controller\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x01 \x01(\tR\n" +
+	"collection\x127\n" +
+	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x12\n" +
+	"\x04host\x18\x03 \x01(\tR\x04host\x12\x12\n" +
+	"\x04port\x18\x04 \x01(\x03R\x04port\x12\x12\n" +
+	"\x04type\x18\x05 \x01(\tR\x04type\x12\x1a\n" +
+	"\bpriority\x18\x06 \x01(\x03R\bpriority\"\xd9\x06\n" +
 	"\vCertificate\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12\x1c\n" +
@@ -11380,24 +13622,30 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\aremoved\x18\x17 \x01(\bR\aremoved\x12\x12\n" +
 	"\x04code\x18\x1e \x01(\tR\x04code\x12\x16\n" +
 	"\x06detail\x18\x1f \x01(\tR\x06detail\x12\"\n" +
-	"\rsince_wall_ms\x18  \x01(\x03R\vsinceWallMs\"X\n" +
+	"\rsince_wall_ms\x18  \x01(\x03R\vsinceWallMs\x12\x1b\n" +
+	"\tuser_only\x18( \x01(\bR\buserOnly\x12)\n" +
+	"\x10account_revision\x18) \x01(\x04R\x0faccountRevision\x12'\n" +
+	"\x0frejected_serial\x18* \x01(\tR\x0erejectedSerial\x12(\n" +
+	"\x10rejected_wall_ms\x18+ \x01(\x03R\x0erejectedWallMs\x12\x18\n" +
+	"\aremarks\x18, \x03(\tR\aremarks\"X\n" +
 	"\tPutObject\x121\n" +
 	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\"A\n" +
 	"\fDeleteObject\x121\n" +
-	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\"\xaa\x02\n" +
+	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\"\xbc\x02\n" +
 	"\n" +
 	"ActOnCloud\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12<\n" +
 	"\x06action\x18\x03 \x01(\x0e2$.keysteward.fsm.v1.ActOnCloud.ActionR\x06action\x124\n" +
-	"\x03key\x18\x04 \x01(\v2\".keysteward.fsm.v1.InstallCloudKeyR\x03key\"x\n" +
+	"\x03key\x18\x04 \x01(\v2\".keysteward.fsm.v1.InstallCloudKeyR\x03key\"\x89\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12ACTION_INSTANTIATE\x10\x01\x12\x11\n" +
 	"\rACTION_UPDATE\x10\x02\x12\x14\n" +
 	"\x10ACTION_TERMINATE\x10\x03\x12\x15\n" +
-	"\x11ACTION_ROTATE_KEY\x10\x04\"\xd3\x01\n" +
+	"\x11ACTION_ROTATE_KEY\x10\x04\x12\x0f\n" +
+	"\vACTION_STOP\x10\x05\"\xd3\x01\n" +
 	"\x0fInstallCloudKey\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12\x1e\n" +
@@ -11418,7 +13666,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05round\x18\x05 \x01(\x04R\x05round\x12\x12\n" +
 	"\x04name\x18\x06 \x01(\tR\x04name\"d\n" +
 	"\x13ObserveCertificates\x12M\n" +
-	"\fobservations\x18\x01 \x03(\v2).keysteward.fsm.v1.CertificateObservationR\fobservations\"\x99\x05\n" +
+	"\fobservations\x18\x01 \x03(\v2).keysteward.fsm.v1.CertificateObservationR\fobservations\"\xea\x05\n" +
 	"\x16CertificateObservation\x12B\n" +
 	"\x04kind\x18\x01 \x01(\x0e2..keysteward.fsm.v1.CertificateObservation.KindR\x04kind\x12\x18\n" +
 	"\aproject\x18\x02 \x01(\tR\aproject\x12\x14\n" +
@@ -11437,7 +13685,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x11not_after_wall_ms\x18\v \x01(\x03R\x0enotAfterWallMs\x12\x1a\n" +
 	"\brevision\x18\f \x01(\x04R\brevision\x12\x12\n" +
 	"\x04code\x18\r \x01(\tR\x04code\x12\x16\n" +
-	"\x06detail\x18\x0e \x01(\tR\x06detail\"\xcb\x01\n" +
+	"\x06detail\x18\x0e \x01(\tR\x06detail\x12\"\n" +
+	"\rrenew_wall_ms\x18\x0f \x01(\x03R\vrenewWallMs\x12\x18\n" +
+	"\aremarks\x18\x10 \x03(\tR\aremarks\"\xde\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_WAITING\x10\x01\x12\x12\n" +
@@ -11451,7 +13701,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\fKIND_REMOVED\x10\t\x12\x0e\n" +
 	"\n" +
 	"KIND_STUCK\x10\n" +
-	"\"Y\n" +
+	"\x12\x11\n" +
+	"\rKIND_REJECTED\x10\v\"Y\n" +
 	"\x0fIdentifyCluster\x12\x1a\n" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x10\n" +
@@ -11472,7 +13723,12 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0eKEY_STATE_FREE\x10\x03\x12\x12\n" +
 	"\x0eKEY_STATE_HELD\x10\x04\x12\x15\n" +
 	"\x11KEY_STATE_RESTING\x10\x05\x12\x15\n" +
-	"\x11KEY_STATE_RETIRED\x10\x06*l\n" +
+	"\x11KEY_STATE_RETIRED\x10\x06*}\n" +
+	"\fDepositCheck\x12\x1d\n" +
+	"\x19DEPOSIT_CHECK_UNSPECIFIED\x10\x00\x12\x19\n" +
+	"\x15DEPOSIT_CHECK_PENDING\x10\x01\x12\x19\n" +
+	"\x15DEPOSIT_CHECK_MISSING\x10\x02\x12\x18\n" +
+	"\x14DEPOSIT_CHECK_WAIVED\x10\x03*l\n" +
 	"\x0fAllocationState\x12 \n" +
 	"\x1cALLOCATION_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15ALLOCATION_STATE_HELD\x10\x01\x12\x1c\n" +
@@ -11483,7 +13739,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x14DEPOSIT_STATE_SIGNED\x10\x02\x12\x16\n" +
 	"\x12DEPOSIT_STATE_SENT\x10\x03\x12\x17\n" +
 	"\x13DEPOSIT_STATE_MINED\x10\x04\x12\x17\n" +
-	"\x13DEPOSIT_STATE_FINAL\x10\x05*\xfe\x01\n" +
+	"\x13DEPOSIT_STATE_FINAL\x10\x05*m\n" +
+	"\x0eUserCredential\x12\x1f\n" +
+	"\x1bUSER_CREDENTIAL_UNSPECIFIED\x10\x00\x12\x1f\n" +
+	"\x1bUSER_CREDENTIAL_CERTIFICATE\x10\x01\x12\x19\n" +
+	"\x15USER_CREDENTIAL_TOKEN\x10\x02*\xfe\x01\n" +
 	"\n" +
 	"CloudState\x12\x1b\n" +
 	"\x17CLOUD_STATE_UNSPECIFIED\x10\x00\x12\x17\n" +
@@ -11493,7 +13753,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x1eCLOUD_STATE_INSTANTIATE_FAILED\x10\x04\x12\x1b\n" +
 	"\x17CLOUD_STATE_TERMINATING\x10\x05\x12\x1a\n" +
 	"\x16CLOUD_STATE_TERMINATED\x10\x06\x12 \n" +
-	"\x1cCLOUD_STATE_TERMINATE_FAILED\x10\a*\xee\x01\n" +
+	"\x1cCLOUD_STATE_TERMINATE_FAILED\x10\a*\x90\x02\n" +
 	"\x10CertificateState\x12!\n" +
 	"\x1dCERTIFICATE_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18CERTIFICATE_STATE_WANTED\x10\x01\x12\x1f\n" +
@@ -11501,7 +13761,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x1aCERTIFICATE_STATE_APPROVED\x10\x03\x12\x1c\n" +
 	"\x18CERTIFICATE_STATE_ISSUED\x10\x04\x12\x1c\n" +
 	"\x18CERTIFICATE_STATE_DENIED\x10\x05\x12\x1c\n" +
-	"\x18CERTIFICATE_STATE_FAILED\x10\x06B,Z*github.com/keysteward/keysteward/fsm/fsmpbb\x06proto3"
+	"\x18CERTIFICATE_STATE_FAILED\x10\x06\x12 \n" +
+	"\x1cCERTIFICATE_STATE_NOT_NEEDED\x10\aB,Z*github.com/keysteward/keysteward/fsm/fsmpbb\x06proto3"
 
 var (
 	file_fsm_fsmpb_fsm_proto_rawDescOnce sync.Once
@@ -11515,307 +13776,368 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 	return file_fsm_fsmpb_fsm_proto_rawDescData
 }
 
-var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 115)
+var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 135)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(KeyState)(0),                    // 0: keysteward.fsm.v1.KeyState
-	(AllocationState)(0),             // 1: keysteward.fsm.v1.AllocationState
-	(DepositState)(0),                // 2: keysteward.fsm.v1.DepositState
-	(CloudState)(0),                  // 3: keysteward.fsm.v1.CloudState
-	(CertificateState)(0),            // 4: keysteward.fsm.v1.CertificateState
-	(UpdateKeyring_Change)(0),        // 5: keysteward.fsm.v1.UpdateKeyring.Change
-	(PodObservation_Kind)(0),         // 6: keysteward.fsm.v1.PodObservation.Kind
-	(Observation_Kind)(0),            // 7: keysteward.fsm.v1.Observation.Kind
-	(Proof_Kind)(0),                  // 8: keysteward.fsm.v1.Proof.Kind
-	(ActOnCloud_Action)(0),           // 9: keysteward.fsm.v1.ActOnCloud.Action
-	(CertificateObservation_Kind)(0), // 10: keysteward.fsm.v1.CertificateObservation.Kind
-	(*Batch)(nil),                    // 11: keysteward.fsm.v1.Batch
-	(*Command)(nil),                  // 12: keysteward.fsm.v1.Command
-	(*AllocateToSigner)(nil),         // 13: keysteward.fsm.v1.AllocateToSigner
-	(*DecideSignatures)(nil),         // 14: keysteward.fsm.v1.DecideSignatures
-	(*SigningRequest)(nil),           // 15: keysteward.fsm.v1.SigningRequest
-	(*KeysOfPod)(nil),                // 16: keysteward.fsm.v1.KeysOfPod
-	(*ImportHistory)(nil),            // 17: keysteward.fsm.v1.ImportHistory
-	(*RaiseFeatureLevel)(nil),        // 18: keysteward.fsm.v1.RaiseFeatureLevel
-	(*Checkpoint)(nil),               // 19: keysteward.fsm.v1.Checkpoint
-	(*Mark)(nil),                     // 20: keysteward.fsm.v1.Mark
-	(*Caller)(nil),                   // 21: keysteward.fsm.v1.Caller
-	(*CreateToken)(nil),              // 22: keysteward.fsm.v1.CreateToken
-	(*RevokeToken)(nil),              // 23: keysteward.fsm.v1.RevokeToken
-	(*ConfirmToken)(nil),             // 24: keysteward.fsm.v1.ConfirmToken
-	(*RecordAct)(nil),                // 25: keysteward.fsm.v1.RecordAct
-	(*BeginSession)(nil),             // 26: keysteward.fsm.v1.BeginSession
-	(*Tick)(nil),                     // 27: keysteward.fsm.v1.Tick
-	(*SetMember)(nil),                // 28: keysteward.fsm.v1.SetMember
-	(*RemoveMember)(nil),             // 29: keysteward.fsm.v1.RemoveMember
-	(*InstallKeyring)(nil),           // 30: keysteward.fsm.v1.InstallKeyring
-	(*UpdateKeyring)(nil),            // 31: keysteward.fsm.v1.UpdateKeyring
-	(*Reseal)(nil),                   // 32: keysteward.fsm.v1.Reseal
-	(*Resealed)(nil),                 // 33: keysteward.fsm.v1.Resealed
-	(*InstallSeed)(nil),              // 34: keysteward.fsm.v1.InstallSeed
-	(*Allocate)(nil),                 // 35: keysteward.fsm.v1.Allocate
-	(*Release)(nil),                  // 36: keysteward.fsm.v1.Release
-	(*ObservePods)(nil),              // 37: keysteward.fsm.v1.ObservePods
-	(*PodObservation)(nil),           // 38: keysteward.fsm.v1.PodObservation
-	(*RenewLease)(nil),               // 39: keysteward.fsm.v1.RenewLease
-	(*GenerateKeys)(nil),             // 40: keysteward.fsm.v1.GenerateKeys
-	(*OpenAccount)(nil),              // 41: keysteward.fsm.v1.OpenAccount
-	(*SignDeposits)(nil),             // 42: keysteward.fsm.v1.SignDeposits
-	(*SignedDeposit)(nil),            // 43: keysteward.fsm.v1.SignedDeposit
-	(*ObserveDeposits)(nil),          // 44: keysteward.fsm.v1.ObserveDeposits
-	(*Observation)(nil),              // 45: keysteward.fsm.v1.Observation
-	(*SetDepositStatus)(nil),         // 46: keysteward.fsm.v1.SetDepositStatus
-	(*SetSpareKeys)(nil),             // 47: keysteward.fsm.v1.SetSpareKeys
-	(*StopAccount)(nil),              // 48: keysteward.fsm.v1.StopAccount
-	(*ResumeDeposits)(nil),           // 49: keysteward.fsm.v1.ResumeDeposits
-	(*AdvanceNonce)(nil),             // 50: keysteward.fsm.v1.AdvanceNonce
-	(*ReplaceDeposit)(nil),           // 51: keysteward.fsm.v1.ReplaceDeposit
-	(*ImportKeys)(nil),               // 52: keysteward.fsm.v1.ImportKeys
-	(*ImportedKey)(nil),              // 53: keysteward.fsm.v1.ImportedKey
-	(*ConfirmStopped)(nil),           // 54: keysteward.fsm.v1.ConfirmStopped
-	(*RetireKeys)(nil),               // 55: keysteward.fsm.v1.RetireKeys
-	(*ObserveValidators)(nil),        // 56: keysteward.fsm.v1.ObserveValidators
-	(*Validator)(nil),                // 57: keysteward.fsm.v1.Validator
-	(*AdoptKeys)(nil),                // 58: keysteward.fsm.v1.AdoptKeys
-	(*FoundKey)(nil),                 // 59: keysteward.fsm.v1.FoundKey
-	(*StageRestore)(nil),             // 60: keysteward.fsm.v1.StageRestore
-	(*AbandonRestore)(nil),           // 61: keysteward.fsm.v1.AbandonRestore
-	(*FinishRestore)(nil),            // 62: keysteward.fsm.v1.FinishRestore
-	(*ConfirmRestore)(nil),           // 63: keysteward.fsm.v1.ConfirmRestore
-	(*SettleAccount)(nil),            // 64: keysteward.fsm.v1.SettleAccount
-	(*SeeFinal)(nil),                 // 65: keysteward.fsm.v1.SeeFinal
-	(*Record)(nil),                   // 66: keysteward.fsm.v1.Record
-	(*Header)(nil),                   // 67: keysteward.fsm.v1.Header
-	(*Trailer)(nil),                  // 68: keysteward.fsm.v1.Trailer
-	(*Meta)(nil),                     // 69: keysteward.fsm.v1.Meta
-	(*Restore)(nil),                  // 70: keysteward.fsm.v1.Restore
-	(*Staging)(nil),                  // 71: keysteward.fsm.v1.Staging
-	(*Staged)(nil),                   // 72: keysteward.fsm.v1.Staged
-	(*SealState)(nil),                // 73: keysteward.fsm.v1.SealState
-	(*SealTerm)(nil),                 // 74: keysteward.fsm.v1.SealTerm
-	(*SeedSearch)(nil),               // 75: keysteward.fsm.v1.SeedSearch
-	(*FinalBlock)(nil),               // 76: keysteward.fsm.v1.FinalBlock
-	(*Stake)(nil),                    // 77: keysteward.fsm.v1.Stake
-	(*Member)(nil),                   // 78: keysteward.fsm.v1.Member
-	(*KeyEncryptionKey)(nil),         // 79: keysteward.fsm.v1.KeyEncryptionKey
-	(*Secret)(nil),                   // 80: keysteward.fsm.v1.Secret
-	(*Token)(nil),                    // 81: keysteward.fsm.v1.Token
-	(*Pod)(nil),                      // 82: keysteward.fsm.v1.Pod
-	(*Key)(nil),                      // 83: keysteward.fsm.v1.Key
-	(*Request)(nil),                  // 84: keysteward.fsm.v1.Request
-	(*Proof)(nil),                    // 85: keysteward.fsm.v1.Proof
-	(*Allocation)(nil),               // 86: keysteward.fsm.v1.Allocation
-	(*SigningHistory)(nil),           // 87: keysteward.fsm.v1.SigningHistory
-	(*SignedBlock)(nil),              // 88: keysteward.fsm.v1.SignedBlock
-	(*SignedAttestation)(nil),        // 89: keysteward.fsm.v1.SignedAttestation
-	(*SigningRefusal)(nil),           // 90: keysteward.fsm.v1.SigningRefusal
-	(*Deposit)(nil),                  // 91: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                  // 92: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                     // 93: keysteward.fsm.v1.Loss
-	(*Account)(nil),                  // 94: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),               // 95: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                     // 96: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),            // 97: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                    // 98: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                    // 99: keysteward.fsm.v1.Audit
-	(*Metadata)(nil),                 // 100: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                   // 101: keysteward.fsm.v1.Object
-	(*Project)(nil),                  // 102: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),          // 103: keysteward.fsm.v1.ClusterProvider
-	(*KubernetesCluster)(nil),        // 104: keysteward.fsm.v1.KubernetesCluster
-	(*LogicalCloud)(nil),             // 105: keysteward.fsm.v1.LogicalCloud
-	(*CloudPlan)(nil),                // 106: keysteward.fsm.v1.CloudPlan
-	(*CloudKey)(nil),                 // 107: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),              // 108: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),         // 109: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),           // 110: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),             // 111: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                // 112: keysteward.fsm.v1.KeyValues
-	(*Certificate)(nil),              // 113: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                // 114: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),             // 115: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),               // 116: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),          // 117: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),      // 118: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),       // 119: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),      // 120: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),   // 121: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),          // 122: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),       // 123: keysteward.fsm.v1.DiscloseKubeconfig
-	nil,                              // 124: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                              // 125: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(DepositCheck)(0),                // 1: keysteward.fsm.v1.DepositCheck
+	(AllocationState)(0),             // 2: keysteward.fsm.v1.AllocationState
+	(DepositState)(0),                // 3: keysteward.fsm.v1.DepositState
+	(UserCredential)(0),              // 4: keysteward.fsm.v1.UserCredential
+	(CloudState)(0),                  // 5: keysteward.fsm.v1.CloudState
+	(CertificateState)(0),            // 6: keysteward.fsm.v1.CertificateState
+	(UpdateKeyring_Change)(0),        // 7: keysteward.fsm.v1.UpdateKeyring.Change
+	(PodObservation_Kind)(0),         // 8: keysteward.fsm.v1.PodObservation.Kind
+	(Observation_Kind)(0),            // 9: keysteward.fsm.v1.Observation.Kind
+	(Proof_Kind)(0),                  // 10: keysteward.fsm.v1.Proof.Kind
+	(StakeChange_State)(0),           // 11: keysteward.fsm.v1.StakeChange.State
+	(StakeOperation_Kind)(0),         // 12: keysteward.fsm.v1.StakeOperation.Kind
+	(ActOnCloud_Action)(0),           // 13: keysteward.fsm.v1.ActOnCloud.Action
+	(CertificateObservation_Kind)(0), // 14: keysteward.fsm.v1.CertificateObservation.Kind
+	(*Batch)(nil),                    // 15: keysteward.fsm.v1.Batch
+	(*Command)(nil),                  // 16: keysteward.fsm.v1.Command
+	(*AllocateToSigner)(nil),         // 17: keysteward.fsm.v1.AllocateToSigner
+	(*DecideSignatures)(nil),         // 18: keysteward.fsm.v1.DecideSignatures
+	(*SigningRequest)(nil),           // 19: keysteward.fsm.v1.SigningRequest
+	(*KeysOfPod)(nil),                // 20: keysteward.fsm.v1.KeysOfPod
+	(*ImportHistory)(nil),            // 21: keysteward.fsm.v1.ImportHistory
+	(*RaiseFeatureLevel)(nil),        // 22: keysteward.fsm.v1.RaiseFeatureLevel
+	(*Checkpoint)(nil),               // 23: keysteward.fsm.v1.Checkpoint
+	(*Mark)(nil),                     // 24: keysteward.fsm.v1.Mark
+	(*Caller)(nil),                   // 25: keysteward.fsm.v1.Caller
+	(*CreateToken)(nil),              // 26: keysteward.fsm.v1.CreateToken
+	(*RevokeToken)(nil),              // 27: keysteward.fsm.v1.RevokeToken
+	(*ConfirmToken)(nil),             // 28: keysteward.fsm.v1.ConfirmToken
+	(*RecordAct)(nil),                // 29: keysteward.fsm.v1.RecordAct
+	(*BeginSession)(nil),             // 30: keysteward.fsm.v1.BeginSession
+	(*Tick)(nil),                     // 31: keysteward.fsm.v1.Tick
+	(*SetMember)(nil),                // 32: keysteward.fsm.v1.SetMember
+	(*RemoveMember)(nil),             // 33: keysteward.fsm.v1.RemoveMember
+	(*InstallKeyring)(nil),           // 34: keysteward.fsm.v1.InstallKeyring
+	(*UpdateKeyring)(nil),            // 35: keysteward.fsm.v1.UpdateKeyring
+	(*Reseal)(nil),                   // 36: keysteward.fsm.v1.Reseal
+	(*Resealed)(nil),                 // 37: keysteward.fsm.v1.Resealed
+	(*InstallSeed)(nil),              // 38: keysteward.fsm.v1.InstallSeed
+	(*Allocate)(nil),                 // 39: keysteward.fsm.v1.Allocate
+	(*Release)(nil),                  // 40: keysteward.fsm.v1.Release
+	(*ObservePods)(nil),              // 41: keysteward.fsm.v1.ObservePods
+	(*PodObservation)(nil),           // 42: keysteward.fsm.v1.PodObservation
+	(*RenewLease)(nil),               // 43: keysteward.fsm.v1.RenewLease
+	(*GenerateKeys)(nil),             // 44: keysteward.fsm.v1.GenerateKeys
+	(*OpenAccount)(nil),              // 45: keysteward.fsm.v1.OpenAccount
+	(*SignDeposits)(nil),             // 46: keysteward.fsm.v1.SignDeposits
+	(*SignedDeposit)(nil),            // 47: keysteward.fsm.v1.SignedDeposit
+	(*ObserveDeposits)(nil),          // 48: keysteward.fsm.v1.ObserveDeposits
+	(*Observation)(nil),              // 49: keysteward.fsm.v1.Observation
+	(*SetDepositStatus)(nil),         // 50: keysteward.fsm.v1.SetDepositStatus
+	(*SetSpareKeys)(nil),             // 51: keysteward.fsm.v1.SetSpareKeys
+	(*StopAccount)(nil),              // 52: keysteward.fsm.v1.StopAccount
+	(*ResumeDeposits)(nil),           // 53: keysteward.fsm.v1.ResumeDeposits
+	(*AdvanceNonce)(nil),             // 54: keysteward.fsm.v1.AdvanceNonce
+	(*ReplaceDeposit)(nil),           // 55: keysteward.fsm.v1.ReplaceDeposit
+	(*ImportKeys)(nil),               // 56: keysteward.fsm.v1.ImportKeys
+	(*ImportedKey)(nil),              // 57: keysteward.fsm.v1.ImportedKey
+	(*ConfirmStopped)(nil),           // 58: keysteward.fsm.v1.ConfirmStopped
+	(*ObserveImports)(nil),           // 59: keysteward.fsm.v1.ObserveImports
+	(*WaiveDeposit)(nil),             // 60: keysteward.fsm.v1.WaiveDeposit
+	(*ExportKeys)(nil),               // 61: keysteward.fsm.v1.ExportKeys
+	(*RetireKeys)(nil),               // 62: keysteward.fsm.v1.RetireKeys
+	(*ObserveValidators)(nil),        // 63: keysteward.fsm.v1.ObserveValidators
+	(*Validator)(nil),                // 64: keysteward.fsm.v1.Validator
+	(*AdoptKeys)(nil),                // 65: keysteward.fsm.v1.AdoptKeys
+	(*FoundKey)(nil),                 // 66: keysteward.fsm.v1.FoundKey
+	(*AdoptMoreKeys)(nil),            // 67: keysteward.fsm.v1.AdoptMoreKeys
+	(*StageRestore)(nil),             // 68: keysteward.fsm.v1.StageRestore
+	(*AbandonRestore)(nil),           // 69: keysteward.fsm.v1.AbandonRestore
+	(*FinishRestore)(nil),            // 70: keysteward.fsm.v1.FinishRestore
+	(*ConfirmRestore)(nil),           // 71: keysteward.fsm.v1.ConfirmRestore
+	(*SettleAccount)(nil),            // 72: keysteward.fsm.v1.SettleAccount
+	(*SeeFinal)(nil),                 // 73: keysteward.fsm.v1.SeeFinal
+	(*Record)(nil),                   // 74: keysteward.fsm.v1.Record
+	(*Header)(nil),                   // 75: keysteward.fsm.v1.Header
+	(*Trailer)(nil),                  // 76: keysteward.fsm.v1.Trailer
+	(*Meta)(nil),                     // 77: keysteward.fsm.v1.Meta
+	(*Restore)(nil),                  // 78: keysteward.fsm.v1.Restore
+	(*Staging)(nil),                  // 79: keysteward.fsm.v1.Staging
+	(*Staged)(nil),                   // 80: keysteward.fsm.v1.Staged
+	(*SealState)(nil),                // 81: keysteward.fsm.v1.SealState
+	(*SealTerm)(nil),                 // 82: keysteward.fsm.v1.SealTerm
+	(*SeedSearch)(nil),               // 83: keysteward.fsm.v1.SeedSearch
+	(*FinalBlock)(nil),               // 84: keysteward.fsm.v1.FinalBlock
+	(*Stake)(nil),                    // 85: keysteward.fsm.v1.Stake
+	(*Member)(nil),                   // 86: keysteward.fsm.v1.Member
+	(*KeyEncryptionKey)(nil),         // 87: keysteward.fsm.v1.KeyEncryptionKey
+	(*Secret)(nil),                   // 88: keysteward.fsm.v1.Secret
+	(*Token)(nil),                    // 89: keysteward.fsm.v1.Token
+	(*Pod)(nil),                      // 90: keysteward.fsm.v1.Pod
+	(*Key)(nil),                      // 91: keysteward.fsm.v1.Key
+	(*Request)(nil),                  // 92: keysteward.fsm.v1.Request
+	(*Proof)(nil),                    // 93: keysteward.fsm.v1.Proof
+	(*Allocation)(nil),               // 94: keysteward.fsm.v1.Allocation
+	(*SigningHistory)(nil),           // 95: keysteward.fsm.v1.SigningHistory
+	(*SignedBlock)(nil),              // 96: keysteward.fsm.v1.SignedBlock
+	(*SignedAttestation)(nil),        // 97: keysteward.fsm.v1.SignedAttestation
+	(*SigningRefusal)(nil),           // 98: keysteward.fsm.v1.SigningRefusal
+	(*Deposit)(nil),                  // 99: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                  // 100: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                     // 101: keysteward.fsm.v1.Loss
+	(*Account)(nil),                  // 102: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),               // 103: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                     // 104: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),            // 105: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                    // 106: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                    // 107: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),              // 108: keysteward.fsm.v1.StakeChange
+	(*StakeOperation)(nil),           // 109: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),          // 110: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),          // 111: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),        // 112: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                 // 113: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                   // 114: keysteward.fsm.v1.Object
+	(*Project)(nil),                  // 115: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),          // 116: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                    // 117: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),        // 118: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),            // 119: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),           // 120: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),             // 121: keysteward.fsm.v1.LogicalCloud
+	(*CloudPlan)(nil),                // 122: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),            // 123: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                // 124: keysteward.fsm.v1.CloudUser
+	(*UserKey)(nil),                  // 125: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),         // 126: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                 // 127: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),              // 128: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),         // 129: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),           // 130: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),             // 131: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                // 132: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),             // 133: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),         // 134: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),               // 135: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),              // 136: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                // 137: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),             // 138: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),               // 139: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),          // 140: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),      // 141: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),       // 142: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),      // 143: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),   // 144: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),          // 145: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),       // 146: keysteward.fsm.v1.DiscloseKubeconfig
+	nil,                              // 147: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                              // 148: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                              // 149: keysteward.fsm.v1.ClusterQuota.HardEntry
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
-	12,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
-	21,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
-	26,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
-	27,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
-	28,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
-	29,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
-	30,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
-	34,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
-	35,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
-	36,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
-	40,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
-	41,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
-	42,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
-	44,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
-	46,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
-	48,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
-	49,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
-	50,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
-	51,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
-	47,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
-	55,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
-	58,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
-	65,  // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
-	52,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
-	54,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
-	56,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
-	31,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
-	32,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
-	22,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
-	23,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
-	114, // 30: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	115, // 31: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	116, // 32: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	117, // 33: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	118, // 34: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	120, // 35: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	123, // 36: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	122, // 37: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
-	37,  // 38: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
-	39,  // 39: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
-	18,  // 40: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
-	19,  // 41: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
-	60,  // 42: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
-	62,  // 43: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
-	61,  // 44: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
-	63,  // 45: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
-	64,  // 46: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
-	24,  // 47: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
-	25,  // 48: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
-	13,  // 49: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
-	14,  // 50: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
-	17,  // 51: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
-	82,  // 52: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	15,  // 53: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	88,  // 54: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	89,  // 55: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	16,  // 56: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	82,  // 57: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	87,  // 58: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	20,  // 59: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	81,  // 60: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	78,  // 61: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	5,   // 62: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	33,  // 63: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	82,  // 64: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	85,  // 65: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	38,  // 66: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	6,   // 67: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	82,  // 68: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	85,  // 69: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	82,  // 70: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	94,  // 71: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	43,  // 72: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	92,  // 73: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	45,  // 74: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	7,   // 75: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	98,  // 76: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	96,  // 77: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	92,  // 78: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	53,  // 79: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	85,  // 80: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	57,  // 81: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	75,  // 82: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	59,  // 83: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	77,  // 84: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	85,  // 85: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	76,  // 86: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	67,  // 87: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	69,  // 88: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	78,  // 89: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	80,  // 90: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	83,  // 91: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	84,  // 92: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	86,  // 93: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	91,  // 94: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	94,  // 95: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	97,  // 96: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	99,  // 97: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	68,  // 98: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	81,  // 99: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	101, // 100: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	113, // 101: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	72,  // 102: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	87,  // 103: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	90,  // 104: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	75,  // 105: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	76,  // 106: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	73,  // 107: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	20,  // 108: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	70,  // 109: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	71,  // 110: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	74,  // 111: keysteward.fsm.v1.SealState.terms:type_name -> keysteward.fsm.v1.SealTerm
-	79,  // 112: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	0,   // 113: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	82,  // 114: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	85,  // 115: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	77,  // 116: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	82,  // 117: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	8,   // 118: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	82,  // 119: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	1,   // 120: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	85,  // 121: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	88,  // 122: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	89,  // 123: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	2,   // 124: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	92,  // 125: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	93,  // 126: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	96,  // 127: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	95,  // 128: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	98,  // 129: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	21,  // 130: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	102, // 131: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	103, // 132: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	104, // 133: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	105, // 134: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	109, // 135: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	110, // 136: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	111, // 137: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	112, // 138: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	100, // 139: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	100, // 140: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	100, // 141: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	100, // 142: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	124, // 143: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	3,   // 144: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	106, // 145: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	107, // 146: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	108, // 147: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	110, // 148: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	111, // 149: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	100, // 150: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	100, // 151: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	100, // 152: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	125, // 153: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	100, // 154: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	4,   // 155: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	101, // 156: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	101, // 157: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	9,   // 158: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	117, // 159: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	107, // 160: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	119, // 161: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	119, // 162: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	121, // 163: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	10,  // 164: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	165, // [165:165] is the sub-list for method output_type
-	165, // [165:165] is the sub-list for method input_type
-	165, // [165:165] is the sub-list for extension type_name
-	165, // [165:165] is the sub-list for extension extendee
-	0,   // [0:165] is the sub-list for field type_name
+	16,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
+	25,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
+	30,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
+	31,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
+	32,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
+	33,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
+	34,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
+	38,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
+	39,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
+	40,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
+	44,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
+	45,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
+	46,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
+	48,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
+	50,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
+	52,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
+	53,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
+	54,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
+	55,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
+	51,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
+	62,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
+	65,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
+	73,  // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
+	56,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
+	58,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
+	63,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
+	35,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
+	36,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
+	26,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
+	27,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
+	137, // 30: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	138, // 31: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	139, // 32: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	140, // 33: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	141, // 34: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	143, // 35: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	146, // 36: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	145, // 37: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	41,  // 38: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
+	43,  // 39: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
+	22,  // 40: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
+	23,  // 41: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
+	68,  // 42: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
+	70,  // 43: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
+	69,  // 44: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
+	71,  // 45: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
+	72,  // 46: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
+	28,  // 47: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
+	29,  // 48: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
+	17,  // 49: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
+	18,  // 50: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
+	21,  // 51: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
+	61,  // 52: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
+	59,  // 53: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
+	60,  // 54: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
+	110, // 55: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	111, // 56: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	112, // 57: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	67,  // 58: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
+	120, // 59: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	90,  // 60: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	19,  // 61: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	96,  // 62: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	97,  // 63: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	20,  // 64: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	90,  // 65: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	95,  // 66: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	24,  // 67: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	89,  // 68: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	86,  // 69: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	7,   // 70: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	37,  // 71: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	90,  // 72: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	93,  // 73: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	42,  // 74: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	8,   // 75: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	90,  // 76: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	93,  // 77: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	90,  // 78: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	102, // 79: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	47,  // 80: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	100, // 81: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	49,  // 82: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	9,   // 83: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	106, // 84: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	104, // 85: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	100, // 86: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	57,  // 87: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	93,  // 88: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	64,  // 89: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	83,  // 90: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	66,  // 91: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	85,  // 92: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	66,  // 93: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	93,  // 94: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	84,  // 95: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	75,  // 96: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	77,  // 97: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	86,  // 98: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	88,  // 99: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	91,  // 100: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	92,  // 101: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	94,  // 102: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	99,  // 103: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	102, // 104: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	105, // 105: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	107, // 106: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	76,  // 107: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	89,  // 108: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	114, // 109: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	136, // 110: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	80,  // 111: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	95,  // 112: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	98,  // 113: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	108, // 114: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	83,  // 115: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	84,  // 116: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	81,  // 117: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	24,  // 118: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	78,  // 119: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	79,  // 120: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	82,  // 121: keysteward.fsm.v1.SealState.terms:type_name -> keysteward.fsm.v1.SealTerm
+	87,  // 122: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	0,   // 123: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	90,  // 124: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	93,  // 125: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	85,  // 126: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	1,   // 127: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	90,  // 128: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	10,  // 129: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	90,  // 130: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	2,   // 131: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	93,  // 132: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	96,  // 133: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	97,  // 134: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	3,   // 135: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	100, // 136: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	101, // 137: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	104, // 138: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	103, // 139: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	106, // 140: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	25,  // 141: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	109, // 142: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	11,  // 143: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	100, // 144: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	12,  // 145: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	109, // 146: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	100, // 147: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	11,  // 148: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	11,  // 149: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	115, // 150: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	116, // 151: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	118, // 152: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	121, // 153: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	129, // 154: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	130, // 155: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	131, // 156: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	132, // 157: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	125, // 158: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	133, // 159: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	134, // 160: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	135, // 161: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	113, // 162: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	113, // 163: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	117, // 164: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	113, // 165: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	119, // 166: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	4,   // 167: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	119, // 168: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	4,   // 169: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	113, // 170: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 171: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	126, // 172: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	5,   // 173: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	122, // 174: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	127, // 175: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	128, // 176: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	130, // 177: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	131, // 178: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	123, // 179: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	148, // 180: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	124, // 181: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	126, // 182: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	127, // 183: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	113, // 184: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	113, // 185: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	113, // 186: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	149, // 187: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	113, // 188: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	113, // 189: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	113, // 190: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	113, // 191: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	6,   // 192: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	114, // 193: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	114, // 194: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	13,  // 195: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	140, // 196: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	127, // 197: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	142, // 198: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	142, // 199: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	144, // 200: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	14,  // 201: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	202, // [202:202] is the sub-list for method output_type
+	202, // [202:202] is the sub-list for method input_type
+	202, // [202:202] is the sub-list for extension type_name
+	202, // [202:202] is the sub-list for extension extendee
+	0,   // [0:202] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -11874,8 +14196,16 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Command_AllocateToSigner)(nil),
 		(*Command_DecideSignatures)(nil),
 		(*Command_ImportHistory)(nil),
+		(*Command_ExportKeys)(nil),
+		(*Command_ObserveImports)(nil),
+		(*Command_WaiveDeposit)(nil),
+		(*Command_PlanStakeChange)(nil),
+		(*Command_SignStakeChange)(nil),
+		(*Command_FinishStakeChange)(nil),
+		(*Command_AdoptMoreKeys)(nil),
+		(*Command_ObserveCluster)(nil),
 	}
-	file_fsm_fsmpb_fsm_proto_msgTypes[55].OneofWrappers = []any{
+	file_fsm_fsmpb_fsm_proto_msgTypes[59].OneofWrappers = []any{
 		(*Record_Header)(nil),
 		(*Record_Meta)(nil),
 		(*Record_Member)(nil),
@@ -11894,8 +14224,9 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Record_Staged)(nil),
 		(*Record_SigningHistory)(nil),
 		(*Record_SigningRefusal)(nil),
+		(*Record_StakeChange)(nil),
 	}
-	file_fsm_fsmpb_fsm_proto_msgTypes[90].OneofWrappers = []any{
+	file_fsm_fsmpb_fsm_proto_msgTypes[99].OneofWrappers = []any{
 		(*Object_Project)(nil),
 		(*Object_Provider)(nil),
 		(*Object_Cluster)(nil),
@@ -11904,14 +14235,18 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Object_Permission)(nil),
 		(*Object_Quota)(nil),
 		(*Object_KeyValues)(nil),
+		(*Object_UserKey)(nil),
+		(*Object_ClusterLabel)(nil),
+		(*Object_ClusterKeyValues)(nil),
+		(*Object_Controller)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
-			NumEnums:      11,
-			NumMessages:   115,
+			NumEnums:      15,
+			NumMessages:   135,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

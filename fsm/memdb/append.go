@@ -1,7 +1,7 @@
 package memdb
 
 import (
-	"bytes"
+	"cmp"
 	"slices"
 )
 
@@ -65,7 +65,7 @@ func (t *Txn) Append(tableName string, row any) error {
 	if last := c.pending.indexes[0].last(); last != nil && compare(last, &first) >= 0 {
 		return t.Insert(tableName, row)
 	}
-	var keys [8]entry
+	var keys [16]entry // on the stack
 	all := append(keys[:0], first)
 	for _, x := range s.indexes[1:] {
 		key, in, err := x.key(s.name, row)
@@ -107,22 +107,35 @@ func (c *change) indexPending() {
 		list := p.indexes[n].all()
 		p.indexes[n] = appendList{}
 		if p.unsorted[n] {
-			slices.SortStableFunc(list, func(a, b entry) int { return compare(&a, &b) })
-			list = lastOfEach(list)
+			list = sortEntries(list)
 		}
 		c.table.indexes[n], c.own[n] = buildTree(list), true
 	}
 }
 
-// lastOfEach keeps the last of the entries that have the same key.
-func lastOfEach(list []entry) []entry {
-	kept := list[:0]
-	for i := range list {
-		if last := len(kept) - 1; last >= 0 && kept[last].begin == list[i].begin && bytes.Equal(kept[last].key, list[i].key) {
-			kept[last] = list[i]
-			continue
-		}
-		kept = append(kept, list[i])
+// sortEntries keeps the last of those that have the same key. It sorts copies of the
+// keys' first 16 bytes, which saves two cache misses in each comparison.
+func sortEntries(list []entry) []entry {
+	type sortKey struct {
+		begin, next uint64
+		at          int
 	}
-	return kept
+	keys := make([]sortKey, len(list))
+	for i, e := range list {
+		keys[i] = sortKey{e.begin, entryOf(e.key[min(8, len(e.key)):], nil).begin, i}
+	}
+	byKey := func(a, b sortKey) int {
+		if c := cmp.Or(cmp.Compare(a.begin, b.begin), cmp.Compare(a.next, b.next)); c != 0 {
+			return c
+		}
+		return compare(&list[a.at], &list[b.at])
+	}
+	slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Or(byKey(a, b), a.at-b.at) })
+	result := make([]entry, 0, len(list))
+	for i, k := range keys {
+		if i == len(keys)-1 || byKey(k, keys[i+1]) != 0 {
+			result = append(result, list[k.at])
+		}
+	}
+	return result
 }

@@ -9,7 +9,7 @@ import (
 // MemDB is a set of tables. It is safe for concurrent use.
 type MemDB struct {
 	layout *layout
-	root   atomic.Pointer[[]*table]
+	root   atomic.Pointer[Txn] // shared by all readers
 	writer sync.Mutex
 }
 
@@ -47,25 +47,23 @@ func NewMemDB(schema *DBSchema) (*MemDB, error) {
 			}
 		}
 	}
-	db.root.Store(&tables)
+	db.root.Store(&Txn{db: db, tables: tables})
 	return db, nil
 }
 
 // bucket is a hash of an ID (FNV-1a).
-func bucket(id []byte) int {
+func bucket(id []byte) uint8 {
 	h := fnv.New32a()
 	_, _ = h.Write(id)
-	return int(h.Sum32() % buckets)
+	return uint8(h.Sum32() % buckets)
 }
 
 // Txn starts a transaction on the present state. A writing one waits until the previous one is committed or
 // aborted.
 func (db *MemDB) Txn(write bool) *Txn {
-	t := &Txn{db: db}
-	if write {
-		db.writer.Lock()
-		t.write = make([]*change, len(db.layout.list))
+	if !write {
+		return db.root.Load()
 	}
-	t.tables = *db.root.Load()
-	return t
+	db.writer.Lock()
+	return &Txn{db: db, tables: db.root.Load().tables, write: make([]*change, len(db.layout.list))}
 }

@@ -3,6 +3,7 @@ package memdb
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // DBSchema describes all tables, by name.
@@ -46,44 +47,45 @@ var (
 	ErrMissed  = errors.New("there is no such row")
 )
 
-// layout is a schema whose indexes are numbered, the ID first.
+// layout is a schema whose indexes are numbered, the ID first. Searching its few names is faster
+// than hashing one.
 type layout struct {
-	tables map[string]int
-	list   []*tableLayout
+	names []string
+	list  []*tableLayout
 }
 
 type tableLayout struct {
 	name      string
 	watchRows bool
 	indexes   []*IndexSchema
-	numbers   map[string]int
+	names     []string // of indexes
 }
 
 func (t *tableLayout) number(index string) (int, error) {
-	if n, ok := t.numbers[index]; ok {
+	if n := slices.Index(t.names, index); n >= 0 {
 		return n, nil
 	}
 	return 0, fmt.Errorf("%w: %s of table %s", ErrIndex, index, t.name)
 }
 
 func newLayout(schema *DBSchema) (*layout, error) {
-	l := &layout{tables: make(map[string]int)}
+	l := &layout{}
 	for name, s := range schema.Tables {
 		id := s.Indexes[IDIndex]
 		if name == "" || s.Name != name || id == nil || id.AllowMissing {
 			return nil, fmt.Errorf("%w: table %q needs its name and an index of all IDs", ErrSchema, name)
 		}
-		t := &tableLayout{name: name, watchRows: s.WatchRows, indexes: []*IndexSchema{id}, numbers: map[string]int{IDIndex: 0}}
+		t := &tableLayout{name: name, watchRows: s.WatchRows, indexes: []*IndexSchema{id}, names: []string{IDIndex}}
 		for index, x := range s.Indexes {
 			if x.Name != index || x.Indexer == nil {
 				return nil, fmt.Errorf("%w: index %q of table %s needs its name and an indexer", ErrSchema, index, name)
 			}
 			if index != IDIndex {
-				t.numbers[index] = len(t.indexes)
+				t.names = append(t.names, index)
 				t.indexes = append(t.indexes, x)
 			}
 		}
-		l.tables[name] = len(l.list)
+		l.names = append(l.names, name)
 		l.list = append(l.list, t)
 	}
 	return l, nil

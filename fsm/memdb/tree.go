@@ -31,6 +31,8 @@ func compare(a, b *entry) int {
 		return -1
 	case a.begin > b.begin:
 		return 1
+	case len(a.key) <= 8 && len(b.key) <= 8:
+		return len(a.key) - len(b.key)
 	}
 	return bytes.Compare(a.key, b.key)
 }
@@ -161,7 +163,7 @@ func (n *node) changeable(own *owner) *node {
 	if n.own == own {
 		return n
 	}
-	c := &node{own: own, entries: make([]entry, len(n.entries), mostEntries)}
+	c := &node{own: own, entries: make([]entry, len(n.entries), min(2*len(n.entries)+1, mostEntries))}
 	copy(c.entries, n.entries)
 	if len(n.children) > 0 {
 		c.children = make([]*node, len(n.children), mostEntries+1)

@@ -2,8 +2,8 @@ package memdb
 
 import "slices"
 
-// ReplaceOrInsert adds an entry, or replaces the one with the same key.
-func (t *tree) ReplaceOrInsert(e entry) {
+// ReplaceOrInsert adds an entry, or replaces and returns the one with the same key.
+func (t *tree) ReplaceOrInsert(e entry) entry {
 	if t.root == nil {
 		t.root = &node{own: t.own}
 	}
@@ -12,9 +12,11 @@ func (t *tree) ReplaceOrInsert(e entry) {
 		middle, right := t.root.split()
 		t.root = &node{own: t.own, entries: append(make([]entry, 0, mostEntries), middle), children: append(make([]*node, 0, mostEntries+1), t.root, right)}
 	}
-	if !t.root.insert(e) {
+	old, replaced := t.root.insert(e)
+	if !replaced {
 		t.size++
 	}
+	return old
 }
 
 // split keeps the lower half of a full node, and returns the middle entry and a node with the upper half.
@@ -32,17 +34,17 @@ func (n *node) split() (entry, *node) {
 	return middle, right
 }
 
-// insert adds an entry below a node that is not full, and reports whether it replaced another.
-func (n *node) insert(e entry) bool {
+// insert adds an entry below a node that is not full.
+func (n *node) insert(e entry) (old entry, replaced bool) {
 	for {
 		at, found := n.find(&e)
 		if found {
-			n.entries[at] = e
-			return true
+			old, n.entries[at] = n.entries[at], e
+			return old, true
 		}
 		if len(n.children) == 0 {
 			n.entries = slices.Insert(n.entries, at, e)
-			return false
+			return entry{}, false
 		}
 		if c := n.child(at); len(c.entries) == mostEntries {
 			middle, right := c.split()
@@ -56,12 +58,14 @@ func (n *node) insert(e entry) bool {
 
 // Delete removes the entry with this key and returns it.
 func (t *tree) Delete(e entry) (entry, bool) {
-	if _, found := t.Get(e); !found { // avoids copying nodes
+	if t.root == nil {
 		return entry{}, false
 	}
 	t.root = t.root.changeable(t.own)
-	out := t.root.remove(&e)
-	t.size--
+	out, found := t.root.remove(&e)
+	if found {
+		t.size--
+	}
 	switch {
 	case len(t.root.entries) > 0:
 	case len(t.root.children) > 0:
@@ -69,12 +73,12 @@ func (t *tree) Delete(e entry) (entry, bool) {
 	default:
 		t.root = nil
 	}
-	return out, true
+	return out, found
 }
 
-// remove removes an existing entry, or the last one if e is nil. The node
+// remove removes an entry, or the last one if e is nil. The node
 // is the root, or has more than leastEntries.
-func (n *node) remove(e *entry) entry {
+func (n *node) remove(e *entry) (entry, bool) {
 	for {
 		at, found := len(n.entries), false
 		if e != nil {
@@ -84,16 +88,18 @@ func (n *node) remove(e *entry) entry {
 		case len(n.children) == 0:
 			if e == nil {
 				at--
+			} else if !found {
+				return entry{}, false
 			}
 			out := n.entries[at]
 			n.entries = slices.Delete(n.entries, at, at+1)
-			return out
+			return out, true
 		case len(n.children[at].entries) <= leastEntries:
 			n.fill(at) // search again: the entry may have moved
 		case found:
 			out := n.entries[at]
-			n.entries[at] = n.child(at).remove(nil) // its predecessor
-			return out
+			n.entries[at], _ = n.child(at).remove(nil) // its predecessor
+			return out, true
 		default:
 			n = n.child(at)
 		}

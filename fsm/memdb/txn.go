@@ -18,15 +18,15 @@ type Txn struct {
 // change is a transaction's change of one table.
 type change struct {
 	table *table
-	own   []bool // indexes that are the transaction's own already
-	rows  map[int]struct{}
+	own   []bool  // indexes that are the transaction's own already
+	rows  []uint8 // buckets of changed rows, each once
 	// pending has appended rows, nil if there are none.
 	pending *pending
 }
 
 func (t *Txn) table(name string) (*table, int, error) {
-	n, ok := t.db.layout.tables[name]
-	if !ok {
+	n := slices.Index(t.db.layout.names, name)
+	if n < 0 {
 		return nil, 0, fmt.Errorf("%w: %s", ErrTable, name)
 	}
 	if t.write != nil && t.write[n] != nil {
@@ -113,13 +113,13 @@ func (t *Txn) Insert(tableName string, row any) error {
 		return err
 	}
 	s := c.table.layout
-	before, _ := c.table.indexes[0].Get(entryOf(id, nil))
-	for n, x := range s.indexes {
-		key, in, err := x.key(s.name, row)
+	before := c.index(0).ReplaceOrInsert(entryOf(id, row))
+	for n := 1; n < len(s.indexes); n++ {
+		key, in, err := s.indexes[n].key(s.name, row)
 		if err != nil {
 			return err
 		}
-		if n > 0 && before.row != nil {
+		if before.row != nil {
 			if err := c.removeOld(n, before.row, key, in); err != nil {
 				return err
 			}
@@ -185,9 +185,9 @@ func (t *Txn) change(tableName string) (*change, error) {
 
 // changeUnindexed is change, but leaves appended rows pending.
 func (t *Txn) changeUnindexed(tableName string) (*change, error) {
-	n, ok := t.db.layout.tables[tableName]
+	n := slices.Index(t.db.layout.names, tableName)
 	switch {
-	case !ok:
+	case n < 0:
 		return nil, fmt.Errorf("%w: %s", ErrTable, tableName)
 	case t.write == nil:
 		panic("memdb: a change by a transaction that only reads, or is over")
@@ -212,10 +212,9 @@ func (t *Txn) touch(c *change, id []byte) {
 	if !c.table.layout.watchRows {
 		return
 	}
-	if c.rows == nil {
-		c.rows = make(map[int]struct{})
+	if b := bucket(id); bytes.IndexByte(c.rows, b) < 0 {
+		c.rows = append(c.rows, b)
 	}
-	c.rows[bucket(id)] = struct{}{}
 }
 
 // Abort discards a transaction; after [Txn.Commit] it does nothing.
@@ -242,7 +241,7 @@ func (t *Txn) Commit() {
 		c.table.changed = make(chan struct{})
 		if len(c.rows) > 0 {
 			rows := *c.table.rows
-			for b := range c.rows {
+			for _, b := range c.rows {
 				wake = append(wake, rows[b])
 				rows[b] = make(chan struct{})
 			}
@@ -250,7 +249,7 @@ func (t *Txn) Commit() {
 		}
 		tables[n] = c.table
 	}
-	t.db.root.Store(&tables)
+	t.db.root.Store(&Txn{db: t.db, tables: tables})
 	t.write = nil
 	t.db.writer.Unlock()
 	for _, ch := range wake {

@@ -1,0 +1,122 @@
+package fsm
+
+import (
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// exportKeys retires keys before their secrets leave the cluster, so that the exported copy is the
+// only one in use. Every disclosure is recorded, also a repeated one. Its value is nil.
+func (w *entryTxn) exportKeys(c *fsmpb.ExportKeys) Result {
+	if id := c.GetExportId(); id == "" || len(id) > maxName {
+		return Result{Refusal: refuse(Invalid, "export-id-invalid", maxName)}
+	}
+	for _, pubkey := range c.GetPubkeys() {
+		if no := w.checkExport(c, pubkey); no != nil {
+			return Result{Refusal: no}
+		}
+	}
+	g := newRetirement()
+	for _, pubkey := range c.GetPubkeys() {
+		w.retireExported(g, w.key(pubkey), c.GetExportId())
+		w.record("key.export", hexName(pubkey), c.GetExportId())
+	}
+	w.dropRetired(g)
+	w.assignKeys()
+	return Result{}
+}
+
+// retireExported retires a key, and notes the only export that can be repeated.
+func (w *entryTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
+	if k.GetRetiredReason() != RetiredExported {
+		w.retire(g, k, RetiredExported, id)
+		return
+	}
+	k = copyKey(k)
+	k.RetiredDetail = id
+	w.putKey(k)
+	w.markHistoryUnknown(k.GetPubkey()) // the earlier copy may have signed
+}
+
+// checkExport refuses a key of which another copy may sign.
+func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
+	k := w.key(pubkey)
+	switch k.GetState() {
+	case fsmpb.KeyState_KEY_STATE_UNSPECIFIED:
+		return refuse(NotFound, "key-unknown", hexName(pubkey))
+	case fsmpb.KeyState_KEY_STATE_GENERATED, fsmpb.KeyState_KEY_STATE_DEPOSITING:
+		return refuse(WrongState, "key-not-deposited", hexName(pubkey))
+	case fsmpb.KeyState_KEY_STATE_RETIRED:
+		return checkRepeatedExport(c, k)
+	case fsmpb.KeyState_KEY_STATE_HELD:
+		if !w.allocation(k.GetHolder()).GetRemote() {
+			return w.refuseInUse(k)
+		}
+		if !c.GetForce() {
+			return refuse(KeyInUse, "key-with-signer", hexName(pubkey), podName(k.GetHolder()))
+		}
+	case fsmpb.KeyState_KEY_STATE_RESTING: // allowed if only its deposit is missing
+		if k.GetProof() == nil || k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
+			return w.refuseInUse(k)
+		}
+	case fsmpb.KeyState_KEY_STATE_FREE:
+	}
+	return nil
+}
+
+// checkRepeatedExport refuses keys that were retired for another reason: they skipped the
+// quarantine, so their last holder may still sign.
+func checkRepeatedExport(c *fsmpb.ExportKeys, k *fsmpb.Key) *Refusal {
+	switch {
+	case k.GetRetiredReason() != RetiredExported:
+		return refuse(WrongState, "key-retired", hexName(k.GetPubkey()), k.GetRetiredReason())
+	case k.GetRetiredDetail() != c.GetExportId() && !c.GetAgain():
+		return refuse(WrongState, "key-exported", hexName(k.GetPubkey()), k.GetRetiredDetail())
+	}
+	return nil
+}
+
+// keepExports retires those keys of a restored state that the discarded one exported.
+func (w *entryTxn) keepExports(old *entryTxn) {
+	g := newRetirement()
+	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
+		if was.GetRetiredReason() != RetiredExported {
+			continue
+		}
+		if k := w.key(was.GetPubkey()); k != nil {
+			w.retireExported(g, k, was.GetRetiredDetail())
+		}
+	}
+	w.dropRetired(g)
+}
+
+// CanReturn reports whether the key is retired, and returns if it is imported: its validator may
+// be active, and needs no deposit of this cluster.
+func CanReturn(k *fsmpb.Key) bool {
+	reason := k.GetRetiredReason()
+	return reason == RetiredExported || reason == RetiredForeign || reason == RetiredOperator && IsFromOutside(k)
+}
+
+// returnKey quarantines a retired key like a newly imported one, and reports whether it did.
+func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte) bool {
+	d := w.deposit(old.GetPubkey())
+	if w.meta.GetFeatureLevel() < 4 || !CanReturn(old) || d != nil && isOpen(d) { // an open one could be signed again
+		return false
+	}
+	k := copyKey(old)
+	k.State, k.Returned, k.RetiredReason, k.RetiredDetail = fsmpb.KeyState_KEY_STATE_RESTING, true, "", ""
+	k.Fence, k.ProofFence = w.nextFence(), 0
+	if d == nil && k.GetAdopted() == nil {
+		k.Imported, k.Index, k.Sealed, k.DepositCheck = true, 0, sealed, w.firstDepositCheck()
+	}
+	w.putKey(k)
+	w.markHistoryUnknown(k.GetPubkey())
+	w.record("key.import", hexName(k.GetPubkey()), "was retired: "+old.GetRetiredReason())
+	return true
+}
+
+// markHistoryUnknown notes that another party may have signed with the key.
+func (w *entryTxn) markHistoryUnknown(pubkey []byte) {
+	h := copyHistory(w.signingHistory(pubkey))
+	h.Unknown = true
+	mustInsert(w.txn, tableSigningHistory, h)
+}

@@ -1,0 +1,158 @@
+package fsm
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// planStakeChange adds a top-up, withdrawal or consolidation. An ID is signed for at most once, so
+// repeating is safe. Its value is the [*fsmpb.StakeChange].
+func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
+	op, old := c.GetOperation(), w.stakeChange(c.GetId())
+	switch {
+	case c.GetId() == "" || len(c.GetId()) > maxName || len(c.GetCredentials()) != 32 || !isValidOperation(op):
+		return Result{Refusal: refuse(Invalid, "stake-change-invalid", truncate(c.GetId()))}
+	case old != nil && !proto.Equal(old.GetOperation(), op):
+		return Result{Refusal: refuse(Exists, "stake-change-differs", c.GetId())}
+	case !CanPlanAgain(old):
+		return Result{Value: old}
+	case w.key(op.GetPubkey()) == nil:
+		return Result{Refusal: refuse(NotFound, "key-unknown", hexName(op.GetPubkey()))}
+	}
+	for other := range rows[*fsmpb.StakeChange](w.txn, tableStakeChanges, indexChangesOfKey, op.GetPubkey()...) {
+		if isOpenChange(other) {
+			return Result{Refusal: refuse(InUse, "stake-change-open", hexName(op.GetPubkey()), other.GetId())}
+		}
+	}
+	if _, no := w.signingAccount(c.GetChainId(), c.GetAccount()); no != nil {
+		return Result{Refusal: no}
+	}
+	s := &fsmpb.StakeChange{
+		Id: c.GetId(), Operation: op, State: fsmpb.StakeChange_STATE_PLANNED, ChainId: c.GetChainId(), Account: c.GetAccount(),
+		Credentials: c.GetCredentials(), PlannedAtMs: w.meta.GetClusterTimeMs(), PlannedWallMs: w.cmd.GetWallMs(),
+	}
+	w.putStakeChange(s, "stake.plan", fmt.Sprintf("%v gwei=%d target=%x", op.GetKind(), op.GetAmountGwei(), op.GetTarget()))
+	return Result{Value: s}
+}
+
+// CanPlanAgain reports whether the change is nil, or failed before anything was signed for it.
+func CanPlanAgain(s *fsmpb.StakeChange) bool {
+	return s == nil || s.GetState() == fsmpb.StakeChange_STATE_FAILED && len(s.GetAttempts()) == 0 && len(s.GetTxHash()) == 0
+}
+
+// isValidOperation also rejects a withdrawal of 0 gwei, which is an exit in EIP-7002.
+func isValidOperation(op *fsmpb.StakeOperation) bool {
+	amount, target := op.GetAmountGwei(), len(op.GetTarget())
+	switch op.GetKind() {
+	case fsmpb.StakeOperation_KIND_TOP_UP, fsmpb.StakeOperation_KIND_WITHDRAWAL:
+		return amount > 0 && target == 0
+	case fsmpb.StakeOperation_KIND_EXIT:
+		return amount == 0 && target == 0
+	case fsmpb.StakeOperation_KIND_CONSOLIDATION:
+		return amount == 0 && target == PubkeyLength
+	default:
+		return false
+	}
+}
+
+// signStakeChange records a transaction before it is sent. The first one takes the account's next
+// nonce, replacements have the same. Its value is nil.
+func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
+	s, a := w.stakeChange(c.GetId()), c.GetAttempt()
+	var no *Refusal
+	switch s.GetState() {
+	case fsmpb.StakeChange_STATE_PLANNED:
+		no = w.takeNonce(s, a)
+	case fsmpb.StakeChange_STATE_PENDING:
+		no = checkReplacement(s.GetOperation().GetPubkey(), s.GetAttempts(), a)
+	default:
+		no = refuse(WrongState, "stake-change-outdated", truncate(c.GetId()), s.GetState())
+	}
+	if no != nil {
+		return Result{Refusal: no}
+	}
+	s = proto.CloneOf(s)
+	s.State, s.Attempts = fsmpb.StakeChange_STATE_PENDING, append(s.GetAttempts(), a)
+	w.putStakeChange(s, "stake.sign", hexName(a.GetTxHash()))
+	return Result{}
+}
+
+func (w *entryTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
+	account, no := w.signingAccount(s.GetChainId(), s.GetAccount())
+	switch {
+	case no != nil:
+		return no
+	case a.GetNonce() != account.GetNextNonce():
+		return refuse(StaleNonce, "nonce-outdated", a.GetNonce(), account.GetNextNonce())
+	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32:
+		return refuse(Invalid, "stake-change-invalid", s.GetId())
+	}
+	w.moveNonce(account, a.GetNonce()+1)
+	return nil
+}
+
+// finishStakeChange records the outcome. If it is unknown, another party may have used the nonce,
+// so the account stops. Its value is nil.
+func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
+	s := w.stakeChange(c.GetId())
+	if !isOpenChange(s) || s.GetState() != c.GetFrom() {
+		return Result{Refusal: refuse(WrongState, "stake-change-outdated", truncate(c.GetId()), s.GetState())}
+	}
+	if !isPossibleOutcome(s, c) {
+		return Result{Refusal: refuse(Invalid, "stake-change-invalid", s.GetId())}
+	}
+	s = proto.CloneOf(s)
+	s.State, s.TxHash, s.BlockNumber, s.Reason = c.GetTo(), c.GetTxHash(), c.GetBlockNumber(), truncate(c.GetReason())
+	dropSignedBytes(s.GetAttempts())
+	w.putStakeChange(s, "stake.finish", fmt.Sprintf("%v transaction=%x %s", s.GetState(), s.GetTxHash(), s.GetReason()))
+	if s.GetState() == fsmpb.StakeChange_STATE_UNKNOWN {
+		w.recordStop(w.account(s.GetChainId(), s.GetAccount()), s.GetReason(), s.GetAttempts()[0].GetNonce()+1)
+	}
+	return Result{}
+}
+
+func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
+	signed, included := len(s.GetAttempts()) > 0, hasAttempt(s.GetAttempts(), c.GetTxHash())
+	switch c.GetTo() {
+	case fsmpb.StakeChange_STATE_FINAL:
+		return included
+	case fsmpb.StakeChange_STATE_FAILED:
+		return included || !signed && len(c.GetTxHash()) == 0
+	case fsmpb.StakeChange_STATE_UNKNOWN:
+		return signed && c.GetReason() != ""
+	default:
+		return false
+	}
+}
+
+// rewindStakeChanges keeps a restored state from executing an ID that the lost history may have
+// executed. Changes that the backup has a nonce for continue; other nonces are given up later.
+func (w *entryTxn) rewindStakeChanges(old *entryTxn) {
+	changes := gather(lowerBound[*fsmpb.StakeChange](w.txn, tableStakeChanges, nil))
+	for _, s := range append(changes, gather(lowerBound[*fsmpb.StakeChange](old.txn, tableStakeChanges, nil))...) {
+		if len(w.stakeChange(s.GetId()).GetAttempts()) > 0 {
+			continue
+		}
+		s = proto.CloneOf(s)
+		if isOpenChange(s) || CanPlanAgain(s) {
+			s.State, s.Reason = fsmpb.StakeChange_STATE_UNKNOWN, "a backup was restored: check the funding account's transactions"
+		}
+		if n := len(s.GetAttempts()); n > 0 && len(s.GetTxHash()) == 0 {
+			s.TxHash = s.GetAttempts()[n-1].GetTxHash()
+		}
+		s.Attempts = nil
+		mustInsert(w.txn, tableStakeChanges, s)
+	}
+}
+
+func (w *entryTxn) stakeChange(id string) *fsmpb.StakeChange {
+	return first[*fsmpb.StakeChange](w.txn, tableStakeChanges, []byte(id))
+}
+
+func (w *entryTxn) putStakeChange(s *fsmpb.StakeChange, action, detail string) {
+	mustInsert(w.txn, tableStakeChanges, s)
+	w.record(action, hexName(s.GetOperation().GetPubkey()), s.GetId()+": "+detail)
+}

@@ -1,0 +1,80 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+func topUp(id string, key []byte, gwei uint64) *fsmpb.PlanStakeChange {
+	return &fsmpb.PlanStakeChange{
+		Id: id, Operation: &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_TOP_UP, Pubkey: key, AmountGwei: gwei},
+		ChainId: 1, Account: testAccount(1).GetAddress(), Credentials: hash32(1),
+	}
+}
+
+// The chain executes one transaction per nonce, so this is what keeps an ID from paying twice.
+func TestStakeChangeHasOneNonceInAnyHistory(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) { anyStakeChanges(t) })
+}
+
+func anyStakeChanges(t *rapid.T) *replica {
+	r := newReplica(t)
+	keys, address := r.unused(2), testAccount(1).GetAddress()
+	backups, nonces := [][]byte{snapshot(t, r.View())}, map[string]uint64{}
+	for step := range 25 {
+		id := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "id")
+		s, next := r.View().StakeChange(id), r.View().Account(1, address).GetNextNonce()
+		attempt := signed(next, keys[0]).GetAttempt()
+		if n := len(s.GetAttempts()); n > 0 && rapid.Bool().Draw(t, "its nonce") {
+			attempt = s.GetAttempts()[n-1]
+		}
+		switch rapid.SampledFrom([]string{"plan", "sign", "sign", "finish", "backup", "restore"}).Draw(t, "step") {
+		case "plan":
+			r.do(topUp(id, rapid.SampledFrom(keys).Draw(t, "key"), 1))
+		case "sign":
+			if r.do(&fsmpb.SignStakeChange{Id: id, Attempt: replacement(attempt)}).Refusal == nil {
+				first, again := nonces[id]
+				require.True(t, !again || first == attempt.GetNonce(), "%s has the nonces %d and %d", id, first, attempt.GetNonce())
+				nonces[id] = attempt.GetNonce()
+			}
+		case "finish":
+			r.do(&fsmpb.FinishStakeChange{
+				Id: id, From: s.GetState(), To: fsmpb.StakeChange_State(rapid.Int32Range(1, 5).Draw(t, "to")), Reason: "r",
+				TxHash: rapid.SampledFrom([][]byte{nil, attempt.GetTxHash()}).Draw(t, "hash"),
+			})
+			r.ok(&fsmpb.ResumeDeposits{ChainId: 1, Account: address, Nonce: next})
+		case "backup":
+			backups = append(backups, snapshot(t, r.View()))
+		case "restore":
+			r.restoreBackup(fmt.Sprint("r", step), rapid.SampledFrom(backups).Draw(t, "backup"), 1<<20)
+			r.ok(&fsmpb.BeginSession{NodeId: "n1"})
+			r.settled(next)
+			r.ok(&fsmpb.ConfirmRestore{Number: r.View().Meta().GetRestore().GetNumber(), Proof: proof()})
+		}
+		require.NoError(t, r.View().Check())
+	}
+	return r
+}
+
+func TestStakeChangeRefused(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	key := r.unused(1)[0]
+	nothing := topUp("a", key, 0)
+	nothing.Operation.Kind = fsmpb.StakeOperation_KIND_WITHDRAWAL
+	r.refused(Invalid, nothing)
+	r.refused(NotFound, topUp("a", pubkey(9), 1))
+	r.ok(topUp("a", key, 1))
+	r.refused(Exists, topUp("a", key, 2))
+	r.refused(InUse, topUp("b", key, 1))
+	r.refused(StaleNonce, &fsmpb.SignStakeChange{Id: "a", Attempt: signed(0, key).GetAttempt()})
+	r.ok(&fsmpb.SignStakeChange{Id: "a", Attempt: signed(6, key).GetAttempt()})
+	r.refused(WrongState, &fsmpb.FinishStakeChange{Id: "a", From: fsmpb.StakeChange_STATE_PLANNED, To: fsmpb.StakeChange_STATE_FAILED})
+	r.refused(Invalid, &fsmpb.FinishStakeChange{Id: "a", From: fsmpb.StakeChange_STATE_PENDING, To: fsmpb.StakeChange_STATE_FAILED})
+}
