@@ -10,6 +10,8 @@ import (
 	"io"
 	"os"
 	"syscall"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // ErrFiles is wrapped by all errors about certificate files.
@@ -130,7 +132,12 @@ func readFile(path string, forbidden os.FileMode) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrFiles, path, err)
 	}
-	return content, nil
+	defer clear(content)
+	text, err := textfile.PEM(content)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", ErrFiles, path, err)
+	}
+	return text, nil
 }
 
 // fingerprint changes when a file is replaced. It does not read the files.

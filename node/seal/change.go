@@ -53,7 +53,7 @@ func (s *Sealer) change(ctx context.Context, p Proposer, requester Requester, ki
 
 func (s *Sealer) changeOnce(ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change, edit func(*fsm.View, *openedKeyring) (string, error)) error {
 	view := p.View()
-	s.identify(ctx, view.Meta().GetClusterId())
+	s.identify(ctx, view)
 	sealed := view.Secret(fsm.SecretKeyring).GetSealed()
 	if sealed == nil {
 		return errNoKeyring
@@ -216,6 +216,7 @@ func (s *Sealer) Verify(ctx context.Context, view *fsm.View) ([]Verified, error)
 	}
 	results := make([]Verified, len(s.keks))
 	for i, kek := range s.keks {
+		kek = rec.spelling(ctx, kek, view.Meta().GetClusterId())
 		identity, err := kek.Identify(ctx, view.Meta().GetClusterId())
 		results[i] = Verified{ID: identity.ID, Err: err}
 		if err != nil {

@@ -80,7 +80,7 @@ func (s *solo) bring(ring *Keyring, n byte) {
 func (s *solo) announce(id string, keks ...KEK) {
 	s.t.Helper()
 	v := NewSealer(nil, keks...)
-	v.identify(s.t.Context(), testCluster)
+	v.identify(s.t.Context(), s.View())
 	s.do(&fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{
 		Member: &fsmpb.Member{NodeId: id, RaftAddress: "r", Keys: v.Announced()},
 	}}})
@@ -134,7 +134,7 @@ func TestRotateDataKey(t *testing.T) {
 	settle(t, s, v)
 	seal := s.View().Meta().GetSeal()
 	require.EqualValues(t, 2, seal.GetOldestTerm())
-	require.EqualValues(t, 5, seal.GetTerms()[0].GetRecords())
+	require.EqualValues(t, 6, seal.GetTerms()[0].GetRecords())
 	intact(t, s.View(), v)
 	intact(t, s.View(), NewSealer(nil, kek))
 	_, err = old.Open(KindSeed, SeedID, s.View().Secret(fsm.SecretSeed).GetSealed())
@@ -149,9 +149,9 @@ func TestAutomaticRotation(t *testing.T) {
 	t.Parallel()
 	s, v := newSolo(t, kekOf(t, keyOf("a")))
 	require.Equal(t, 1, settle(t, s, v), "there is nothing to do")
+	v.maxUses = 7
+	require.Equal(t, 1, settle(t, s, v), "6 uses")
 	v.maxUses = 6
-	require.Equal(t, 1, settle(t, s, v), "5 uses")
-	v.maxUses = 5
 	_, err := v.maintainOnce(t.Context(), s)
 	require.NoError(t, err)
 	require.EqualValues(t, 2, s.View().Meta().GetSeal().GetCurrentTerm(), "used up")
@@ -292,11 +292,11 @@ func TestRewrap(t *testing.T) {
 	t.Parallel()
 	kek := &failingKEK{KEK: kekOf(t, keyOf("a")), version: "1"}
 	s, v := newSolo(t, kek)
-	v.identify(t.Context(), testCluster)
+	v.identify(t.Context(), stateWith(t, nil))
 	settle(t, s, v)
 	require.Zero(t, audits(s.View(), "keyring.rewrap"))
 	kek.mood(nil, "2")
-	v.identify(t.Context(), testCluster)
+	v.identify(t.Context(), stateWith(t, nil))
 	settle(t, s, v)
 	settle(t, s, v)
 	require.Equal(t, 1, audits(s.View(), "keyring.rewrap"))

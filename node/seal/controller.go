@@ -23,6 +23,8 @@ const (
 	// The IDs of these kinds are [KubeconfigID] and [CloudKeyID].
 	KindKubeconfig = "kubeconfig"
 	KindCloudKey   = "cloud-key"
+	// The ID of this kind is the name of the cluster provider.
+	KindRsync = "rsync"
 )
 
 // KubeconfigID is the record ID of a Kubernetes cluster's kubeconfig.
@@ -179,7 +181,7 @@ func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 	return nil
 }
 
-// reencryptObject re-encrypts the secret of a Kubernetes cluster or a logical cloud.
+// reencryptObject re-encrypts the secret of a provider, a Kubernetes cluster or a logical cloud.
 func (k *Keyring) reencryptObject(o *fsmpb.Object) (*fsmpb.Resealed, error) {
 	if c := o.GetCluster(); c != nil {
 		id := KubeconfigID(c.GetProvider(), c.GetMetadata().GetName())
@@ -188,6 +190,23 @@ func (k *Keyring) reencryptObject(o *fsmpb.Object) (*fsmpb.Resealed, error) {
 			return nil, err
 		}
 		r.KubernetesCluster = id
+		return r, nil
+	}
+	if p := o.GetProvider(); p != nil {
+		r, err := k.reencrypt(KindRsync, p.GetMetadata().GetName(), p.GetRsync().GetSealed())
+		if err != nil {
+			return nil, err
+		}
+		r.Provider = p.GetMetadata().GetName()
+		return r, nil
+	}
+	if u := o.GetUserKey(); u != nil {
+		id := CloudKeyID(u.GetProject(), u.GetCloud(), u.GetGeneration())
+		r, err := k.reencrypt(KindCloudKey, id, u.GetKey().GetSealed())
+		if err != nil {
+			return nil, err
+		}
+		r.Cloud = id
 		return r, nil
 	}
 	c := o.GetCloud()

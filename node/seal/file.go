@@ -12,6 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // fileKEK is a key in a file that only owner and group may read: 32 bytes in hex, as
@@ -68,7 +70,12 @@ func readSecret(path string) ([]byte, error) {
 }
 
 // parseHex leaves no copy of the key in memory, and its error contains nothing of it.
-func parseHex(text []byte, path string) ([]byte, error) {
+func parseHex(raw []byte, path string) ([]byte, error) {
+	text, err := textfile.Decode(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%w %s: expected exactly %d hex digits: %w", ErrKEK, path, 2*KeySize, err)
+	}
+	defer clear(text)
 	digits := bytes.TrimRight(text, " \t\r\n")
 	key := make([]byte, KeySize)
 	if len(digits) == 2*KeySize {

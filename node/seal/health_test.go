@@ -21,7 +21,7 @@ func TestHealth(t *testing.T) {
 		require.NoError(t, err)
 		return families[0].GetMetric()[0].GetGauge().GetValue()
 	}
-	v.identify(t.Context(), testCluster)
+	v.identify(t.Context(), stateWith(t, nil))
 	c := v.Check(s.View())
 	require.True(t, c.OK, c.Detail)
 	require.Contains(t, c.Detail, "1 of 2 can decrypt the secrets")
@@ -29,7 +29,7 @@ func TestHealth(t *testing.T) {
 	require.Zero(t, failing())
 
 	a.mood(errors.New("the socket is gone"), "")
-	v.identify(t.Context(), testCluster)
+	v.identify(t.Context(), stateWith(t, nil))
 	c = v.Check(s.View())
 	require.False(t, c.OK)
 	require.Contains(t, c.Detail, "the socket is gone")
@@ -38,6 +38,6 @@ func TestHealth(t *testing.T) {
 	require.Len(t, v.Identities(), 2, "it stays announced")
 
 	a.mood(nil, "")
-	v.identify(t.Context(), testCluster)
+	v.identify(t.Context(), stateWith(t, nil))
 	require.True(t, v.Check(s.View()).OK)
 }

@@ -80,7 +80,14 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 	return nil, fmt.Errorf("open keyring: %w", joined(failures))
 }
 
+// spelling returns a key as this keyring knows it: as one that wraps the root key, or else as a
+// removed one.
+func (r record) spelling(ctx context.Context, kek KEK, clusterID string) KEK {
+	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID, slices.Collect(maps.Keys(r.Wraps))...)
+}
+
 func openBy(ctx context.Context, clusterID string, rec record, kek KEK) (*openedKeyring, error) {
+	kek = rec.spelling(ctx, kek, clusterID)
 	identity, err := kek.Identify(ctx, clusterID)
 	if err != nil {
 		return nil, err
@@ -158,6 +165,7 @@ func (r *openedKeyring) wrapEither(ctx context.Context, to Identity, keks []KEK)
 	}
 	failures := []error{fmt.Errorf("%w %s: add it to --seal of this node", ErrCannotWrap, to.ID)}
 	for _, kek := range keks {
+		kek = spelledAs(ctx, kek, r.clusterID, to.ID)
 		identity, err := kek.Identify(ctx, r.clusterID)
 		switch {
 		case err != nil:

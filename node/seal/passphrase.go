@@ -8,11 +8,16 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"unicode/utf8"
 
 	"golang.org/x/crypto/argon2"
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // The second recommended parameters of RFC 9106, section 4. They are part of the salt, so
@@ -30,8 +35,10 @@ type passphraseKEK struct {
 	path string
 	// busy is a lock, held while a key is derived, that can be awaited with a context. One
 	// derivation at a time bounds the memory.
-	busy  chan struct{}
-	cache *derivedKeys
+	busy chan struct{}
+	// spelling selects one of the results of load; caches has an entry for each.
+	spelling int
+	caches   map[int]*derivedKeys
 }
 
 // derivedKeys caches the last result; a derivation takes 64 MiB and a quarter of a second.
@@ -46,29 +53,55 @@ func newPassphrase(path string) (KEK, error) {
 	if !filepath.IsAbs(path) { // do not repeat it: it may be the passphrase itself
 		return nil, fmt.Errorf("%w: expected passphrase:/PATH with an absolute path", ErrKEK)
 	}
-	cache := new(derivedKeys)
-	_, _ = rand.Read(cache.pepper[:]) // never fails
-	return passphraseKEK{path: path, busy: make(chan struct{}, 1), cache: cache}, nil
+	return passphraseKEK{path: path, busy: make(chan struct{}, 1), caches: make(map[int]*derivedKeys)}, nil
 }
 
-// load reads the passphrase; the caller clears it.
-func (p passphraseKEK) load() ([]byte, error) {
-	text, err := readSecret(p.path)
+// load returns the spellings of the passphrase, first the normal one (NFC); the caller clears them.
+// saved is the one that the file contains.
+func (p passphraseKEK) load() (spellings [][]byte, saved int, err error) {
+	raw, err := readSecret(p.path)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	phrase := bytes.TrimRight(text, "\r\n")
+	defer clear(raw)
+	text, err := textfile.Decode(raw)
+	defer clear(text)
+	length := utf8.RuneCount(text)
+	if bytes.HasPrefix(raw, []byte(textfile.Mark)) {
+		length++ // earlier versions counted it
+	}
 	switch {
-	case !utf8.Valid(phrase), bytes.ContainsAny(phrase, "\r\n\x00"):
-		err = fmt.Errorf("%w %s: expected one line of text", ErrKEK, p.path)
-	case utf8.RuneCount(phrase) < minCharacter:
-		err = fmt.Errorf("%w %s: passphrase must have at least %d characters", ErrKEK, p.path, minCharacter)
+	case errors.Is(err, textfile.ErrEncoding):
+		return nil, 0, fmt.Errorf("%w %s: expected one line of text: %w", ErrKEK, p.path, err)
+	case bytes.ContainsAny(text, "\r\n"):
+		return nil, 0, fmt.Errorf("%w %s: expected one line of text", ErrKEK, p.path)
+	case length < minCharacter:
+		return nil, 0, fmt.Errorf("%w %s: passphrase must have at least %d characters", ErrKEK, p.path, minCharacter)
 	}
-	if err != nil {
-		clear(text)
-		return nil, err
+	spellings = textfile.Spellings(text)
+	normal := max(0, slices.IndexFunc(spellings, norm.NFC.IsNormal))
+	spellings[0], spellings[normal] = spellings[normal], spellings[0]
+	saved = slices.IndexFunc(spellings, func(s []byte) bool { return bytes.Equal(s, bytes.TrimRight(raw, "\r\n")) })
+	return spellings, max(0, saved), nil
+}
+
+// spelledAs returns the key in the spelling that has one of these IDs, or else unchanged. Earlier
+// versions derived the key from the bytes of the file. Such a key keeps its ID, so that members of
+// those versions can open every later keyring.
+func spelledAs(ctx context.Context, kek KEK, clusterID string, ids ...string) KEK {
+	p, is := kek.(passphraseKEK)
+	if !is || !slices.ContainsFunc(ids, func(id string) bool { return Identity{ID: id}.Kind() == "passphrase" }) {
+		return kek
 	}
-	return phrase, nil
+	spellings, saved, _ := p.load() // using the key reports the error
+	textfile.Clear(spellings)
+	for i := range spellings {
+		p.spelling = (saved + i) % len(spellings)
+		if identity, err := p.Identify(ctx, clusterID); err == nil && slices.Contains(ids, identity.ID) {
+			return p
+		}
+	}
+	return kek
 }
 
 // with calls use with the derived key and its ID. It derives them again only if the file or
@@ -86,16 +119,24 @@ func (p passphraseKEK) with(ctx context.Context, clusterID string, use func(key 
 	if err := ctx.Err(); err != nil { // both cases may have been ready
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, err)
 	}
-	phrase, err := p.load()
+	spellings, _, err := p.load()
 	if err != nil {
 		return err
 	}
-	defer clear(phrase)
-	if err := p.cache.derive(phrase, clusterID); err != nil {
+	defer textfile.Clear(spellings)
+	if p.spelling >= len(spellings) {
+		return fmt.Errorf("%w %s: the file changed while it was in use", ErrKEK, p.path)
+	}
+	cache := p.caches[p.spelling]
+	if cache == nil {
+		cache = new(derivedKeys)
+		_, _ = rand.Read(cache.pepper[:]) // never fails
+		p.caches[p.spelling] = cache
+	}
+	if err := cache.derive(spellings[p.spelling], clusterID); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, err)
 	}
-	id := p.cache.id
-	return p.cache.wrap.use(func(key []byte) error { return use(key, id) })
+	return cache.wrap.use(func(key []byte) error { return use(key, cache.id) })
 }
 
 func (d *derivedKeys) derive(phrase []byte, clusterID string) error {
@@ -124,8 +165,8 @@ func (d *derivedKeys) derive(phrase []byte, clusterID string) error {
 
 // Check implements KEK. It reads the file without deriving the key.
 func (p passphraseKEK) Check(context.Context) error {
-	phrase, err := p.load()
-	clear(phrase)
+	spellings, _, err := p.load()
+	textfile.Clear(spellings)
 	return err
 }
 

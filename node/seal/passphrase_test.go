@@ -97,11 +97,11 @@ func TestPassphraseIsDerivedOnce(t *testing.T) {
 	t.Parallel()
 	kek := parsed(t, "passphrase:"+kekFile(t, testPhrase, 0o600)).(passphraseKEK)
 	idIn(t, kek, testCluster)
-	key := kek.cache.wrap
+	key := kek.caches[0].wrap
 	for range 3 {
 		idIn(t, kek, testCluster)
 	}
-	require.Same(t, key, kek.cache.wrap)
+	require.Same(t, key, kek.caches[0].wrap)
 
 	kek.busy <- struct{}{} // a derivation is running
 	ctx, cancel := context.WithCancel(t.Context())

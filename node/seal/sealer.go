@@ -181,12 +181,14 @@ func (s *Sealer) Announced() []*fsmpb.KeyEncryptionKey {
 	return list
 }
 
-func (s *Sealer) identify(ctx context.Context, clusterID string) {
+func (s *Sealer) identify(ctx context.Context, view *fsm.View) {
+	clusterID := view.Meta().GetClusterId()
 	if clusterID == "" {
 		return
 	}
+	rec, _ := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed()) // empty before the first keyring
 	for i, kek := range s.keks {
-		identity, err := kek.Identify(ctx, clusterID)
+		identity, err := rec.spelling(ctx, kek, clusterID).Identify(ctx, clusterID)
 		if ctx.Err() != nil {
 			return
 		}
@@ -206,7 +208,7 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 		view := views()
 		changed := view.WatchSecrets()
 		err := s.Open(ctx, view)
-		s.identify(ctx, view.Meta().GetClusterId())
+		s.identify(ctx, view)
 		pause := lookAgain
 		if err != nil {
 			pause, wait = wait, min(2*wait, retryMost)

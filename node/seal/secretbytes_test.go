@@ -62,7 +62,7 @@ func TestSecretsPrintAsRedacted(t *testing.T) {
 	_, err := phrase.Identify(t.Context(), testCluster)
 	require.NoError(t, err)
 	var derived []byte
-	require.NoError(t, phrase.cache.wrap.use(func(b []byte) error { derived = bytes.Clone(b); return nil }))
+	require.NoError(t, phrase.caches[0].wrap.use(func(b []byte) error { derived = bytes.Clone(b); return nil }))
 	ring := &Keyring{current: 1, keys: dataKeys{1: takeSecret([]byte(secret))}}
 	taken := takeSecret([]byte(secret))
 	for name, c := range map[string]struct {

@@ -1,22 +1,23 @@
-// Package textfile reads small text files that users provide: mnemonics, passphrases and
-// passwords. Editors and shells save the same text in different encodings and line ends;
-// all of them must give the same secret.
+// Package textfile reads the text that users provide: mnemonics, passwords, tokens, PEM, JSON and
+// YAML. Editors and shells save the same text in different encodings and line ends; all of them
+// must give the same result. Any file can contain a secret, so errors contain nothing of the text.
 package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"unicode/utf16"
-	"unicode/utf8"
 )
 
-// MaxSize is the maximum file size in bytes.
-const MaxSize = 16 << 10
+// Maximum file sizes in bytes.
+const (
+	// MaxSize is for a mnemonic or password.
+	MaxSize = 16 << 10
+	// MaxDocument is for PEM, JSON, YAML and INI.
+	MaxDocument = 16 << 20
+)
 
 var (
 	// ErrEmpty says that a file contains only empty lines.
@@ -25,30 +26,38 @@ var (
 	ErrEncoding = errors.New("the file is not text in UTF-8")
 )
 
-// Read returns the content of a file. The caller clears it.
-func Read(name string) ([]byte, error) {
+// Read returns the bytes of a file of at most MaxSize. The caller clears them.
+func Read(name string) ([]byte, error) { return ReadUpTo(name, MaxSize) }
+
+// ReadUpTo is Read with another limit.
+func ReadUpTo(name string, limit int) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	raw, err := io.ReadAll(io.LimitReader(f, MaxSize+1))
-	if err != nil {
-		return nil, err
+	return ReadAll(f, name, limit)
+}
+
+// ReadAll is ReadUpTo for an open file.
+func ReadAll(r io.Reader, name string, limit int) ([]byte, error) {
+	raw, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
+	if err == nil && len(raw) > limit {
+		err = fmt.Errorf("%s has more than %d bytes", name, limit)
 	}
-	if len(raw) > MaxSize {
+	if err != nil {
 		clear(raw)
-		return nil, fmt.Errorf("%s has more than %d bytes", name, MaxSize)
+		return nil, err
 	}
 	return raw, nil
 }
 
 // Decode returns the text in UTF-8, in new memory. It accepts UTF-8 with and without a
-// byte-order mark, and UTF-16 with one. Trailing line ends and blank lines are removed;
+// byte-order mark, and UTF-16 and UTF-32 with one. Trailing line ends and blank lines are removed;
 // other trailing blanks are kept, since they can be part of a password. Errors are ErrEmpty
-// or wrap ErrEncoding, and contain nothing of the text.
+// or wrap ErrEncoding.
 func Decode(raw []byte) ([]byte, error) {
-	text, err := toUTF8(raw)
+	text, err := new(decoder).all(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -59,37 +68,22 @@ func Decode(raw []byte) ([]byte, error) {
 	return text, nil
 }
 
-func toUTF8(raw []byte) ([]byte, error) {
-	switch {
-	case bytes.HasPrefix(raw, []byte{0xff, 0xfe}):
-		return fromUTF16(raw[2:], binary.LittleEndian)
-	case bytes.HasPrefix(raw, []byte{0xfe, 0xff}):
-		return fromUTF16(raw[2:], binary.BigEndian)
-	case !utf8.Valid(raw):
-		return nil, fmt.Errorf("%w, perhaps in an older code page: save it as UTF-8", ErrEncoding)
-	case bytes.IndexByte(raw, 0) >= 0:
-		return nil, fmt.Errorf("%w, perhaps UTF-16 without a byte-order mark: save it as UTF-8", ErrEncoding)
-	}
-	return bytes.Clone(bytes.TrimPrefix(raw, []byte("\ufeff"))), nil
-}
+// Document is Decode for the input of a parser: every line end becomes LF, and nothing is trimmed.
+// Errors wrap ErrEncoding.
+func Document(raw []byte) ([]byte, error) { return (&decoder{unixLines: true}).all(raw) }
 
-func fromUTF16(raw []byte, order binary.ByteOrder) ([]byte, error) {
-	units := make([]uint16, len(raw)/2)
-	defer clear(units)
-	for i := range units {
-		units[i] = order.Uint16(raw[2*i:])
+// ReadDocument returns the Document in a file of at most MaxDocument. Errors name the file.
+func ReadDocument(name string) ([]byte, error) { return readWith(name, Document) }
+
+func readWith(name string, decode func([]byte) ([]byte, error)) ([]byte, error) {
+	raw, err := ReadUpTo(name, MaxDocument)
+	if err != nil {
+		return nil, err
 	}
-	runes := utf16.Decode(units)
-	defer clear(runes)
-	// Decoding replaces unpaired surrogates, so encoding the result again reveals them.
-	again := utf16.Encode(runes)
-	defer clear(again)
-	if len(raw)%2 != 0 || !slices.Equal(units, again) || slices.Contains(runes, 0) {
-		return nil, fmt.Errorf("%w: its byte-order mark says UTF-16, and the rest is not: save it as UTF-8", ErrEncoding)
-	}
-	text := make([]byte, 0, 4*len(runes))
-	for _, r := range runes {
-		text = utf8.AppendRune(text, r)
+	defer clear(raw)
+	text, err := decode(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return text, nil
 }

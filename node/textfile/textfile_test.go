@@ -34,7 +34,7 @@ func TestDecode(t *testing.T) {
 		"UTF-16 without a mark":    {"p\x00a\x00", "", ErrEncoding},
 		"UTF-16 with half a unit":  {"\xff\xfep\x00a", "", ErrEncoding},
 		"half of a surrogate pair": {"\xff\xfe\x3d\xd8a\x00", "", ErrEncoding},
-		"UTF-32":                   {"\xff\xfe\x00\x00p\x00\x00\x00", "", ErrEncoding},
+		"UTF-32 beyond Unicode":    {"\xff\xfe\x00\x00p\x00\x11\x00", "", ErrEncoding},
 	} {
 		text, err := Decode([]byte(c.raw))
 		require.ErrorIs(t, err, c.err, name)

@@ -4,19 +4,19 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
-	"os"
 	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // exporter sends spans by OTLP over HTTP, as protobuf. Spans that cannot be delivered are
@@ -38,13 +38,9 @@ func newExporter(s *settings, log *slog.Logger) (*exporter, error) {
 		IdleConnTimeout: time.Minute,
 	}
 	if s.caFile != "" {
-		pem, err := os.ReadFile(s.caFile)
+		roots, err := textfile.ReadAuthorities(s.caFile)
 		if err != nil {
 			return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_CERTIFICATE: %w", ErrConfig, err)
-		}
-		roots := x509.NewCertPool()
-		if !roots.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_CERTIFICATE: %s contains no PEM certificate", ErrConfig, s.caFile)
 		}
 		transport.TLSClientConfig.RootCAs = roots
 	}

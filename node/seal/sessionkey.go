@@ -1,0 +1,22 @@
+package seal
+
+import (
+	"crypto/hkdf"
+	"crypto/sha256"
+
+	"github.com/keysteward/keysteward/fsm"
+)
+
+// SessionKey returns the key of browser sessions. All unsealed members derive the same one. It changes
+// with the root key, and reveals no other key (HKDF-SHA256). Errors are those of [Sealer.Keyring].
+func (s *Sealer) SessionKey(view *fsm.View) (key []byte, err error) {
+	ring, err := s.Keyring(view)
+	if err != nil {
+		return nil, err
+	}
+	err = ring.backups.use(func(secret []byte) error {
+		key, err = hkdf.Expand(sha256.New, secret, "keysteward browser sessions 1", KeySize)
+		return err
+	})
+	return key, err
+}

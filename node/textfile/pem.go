@@ -1,0 +1,56 @@
+package textfile
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+)
+
+// PEM returns certificates or keys as package pem needs them, in new memory. Comments between the
+// blocks can be in any code page (RFC 7468). Errors wrap ErrEncoding.
+func PEM(raw []byte) ([]byte, error) {
+	text, err := Document(raw)
+	defer clear(text)
+	switch {
+	case err == nil:
+	case bytes.Contains(raw, []byte("-----BEGIN ")):
+		text = raw
+	case raw[0] == 0x30: // an ASN.1 sequence
+		return nil, fmt.Errorf("%w: perhaps it is DER or PKCS #12: convert it to PEM with openssl", ErrEncoding)
+	default:
+		return nil, err
+	}
+	// Concatenated files have a mark before each block, and package pem would skip those blocks.
+	return bytes.ReplaceAll(text, []byte(Mark), nil), nil
+}
+
+// ReadPEM returns the PEM in a file of at most MaxDocument. Errors name the file.
+func ReadPEM(name string) ([]byte, error) { return readWith(name, PEM) }
+
+// ReadAuthorities reads a file with at least one certificate.
+func ReadAuthorities(name string) (*x509.CertPool, error) {
+	text, err := ReadPEM(name)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s contains no PEM certificate", name)
+	}
+	return pool, nil
+}
+
+// ReadKeyPair replaces tls.LoadX509KeyPair.
+func ReadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
+	certificate, err := ReadPEM(certificateFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := ReadPEM(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	defer clear(key)
+	return tls.X509KeyPair(certificate, key)
+}

@@ -1,0 +1,34 @@
+package textfile
+
+import (
+	"bytes"
+	"slices"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// Spellings returns the distinct bytes that a program without normalization may have used for
+// this password: as given, then composed (NFC) and decomposed (NFD), then each of these after a
+// byte-order mark. They are in new memory, which the caller clears.
+func Spellings(text []byte) [][]byte {
+	all := [][]byte{bytes.Clone(text)}
+	for _, form := range []norm.Form{norm.NFC, norm.NFD} {
+		other := form.Append(nil, text...)
+		if slices.ContainsFunc(all, func(known []byte) bool { return bytes.Equal(known, other) }) {
+			clear(other)
+			continue
+		}
+		all = append(all, other)
+	}
+	for _, plain := range all {
+		all = append(all, slices.Concat([]byte(Mark), plain))
+	}
+	return all
+}
+
+// Clear clears the result of Spellings.
+func Clear(spellings [][]byte) {
+	for _, s := range spellings {
+		clear(s)
+	}
+}
