@@ -43,10 +43,8 @@ type validatorsAnswer struct {
 	Data       []json.RawMessage `json:"data"`
 }
 
-func (a validatorsAnswer) isOptimistic() bool { return a.Optimistic == nil || *a.Optimistic }
-
 func (a validatorsAnswer) isFinal() bool {
-	return !a.isOptimistic() && a.Finalized != nil && *a.Finalized
+	return checkVerified(a.Optimistic) == nil && a.Finalized != nil && *a.Finalized
 }
 
 // beaconValidator is one validator of a response. Missing fields are nil.

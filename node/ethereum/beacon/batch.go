@@ -61,12 +61,29 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 		}
 	}
 	if !head.final {
-		return fmt.Errorf("%w: %d keys cannot be retired yet", errNotFinal, len(over))
+		return c.retireByCheckpoint(ctx, s, candidates(over, head.of), head.of)
 	}
 	return c.retire(ctx, s, over, head.of)
 }
 
-var errNotFinal = errors.New("the beacon node does not mark its finalized state as finalized")
+var errNotFinal = errors.New("the beacon node's finalized state is ahead of its finalized checkpoint")
+
+// retireByCheckpoint retires keys by a finalized state that is not marked so, as from Prysm up to
+// 7.1.8. The exit must be final. A slashed validator exits later, but no reorg undoes its offense.
+func (c *Controller) retireByCheckpoint(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) error {
+	_, finalized, err := c.client.checkpoints(ctx)
+	if err != nil {
+		return err
+	}
+	final := slices.DeleteFunc(slices.Clone(keys), func(k *fsmpb.Key) bool {
+		v := of[validator.PublicKey(k.GetPubkey())].Validator
+		return !*v.Slashed && *v.ExitEpoch > finalized
+	})
+	if err := c.retire(ctx, s, final, of); err != nil || len(final) == len(keys) {
+		return err
+	}
+	return fmt.Errorf("%w: %d keys cannot be retired yet", errNotFinal, len(keys)-len(final))
+}
 
 // candidates returns the keys to retire if the response is final.
 func candidates(keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) []*fsmpb.Key {

@@ -89,12 +89,26 @@ func ask[T any](ctx context.Context, c *client, method, path string, body []byte
 	return answer, nil
 }
 
-func (c *client) send(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+func (c *client) send(ctx context.Context, method, path string, body []byte) (data []byte, err error) {
+	err = c.stream(ctx, method, path, body, func(response io.Reader) (err error) {
+		if data, err = io.ReadAll(io.LimitReader(response, maxResponse+1)); err != nil {
+			return fmt.Errorf("response interrupted: %w", err)
+		}
+		if len(data) > maxResponse {
+			return fmt.Errorf("response longer than %d bytes", maxResponse)
+		}
+		return nil
+	})
+	return data, err
+}
+
+// stream sends a request and passes a response with status 200 to read.
+func (c *client) stream(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, c.cfg.URL+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, withoutURL(err)
+		return withoutURL(err)
 	}
 	request.Header.Set("Accept", "application/json")
 	if body != nil {
@@ -102,19 +116,14 @@ func (c *client) send(ctx context.Context, method, path string, body []byte) ([]
 	}
 	response, err := c.cfg.HTTP.Do(request)
 	if err != nil {
-		return nil, fmt.Errorf("%w: check that it is running and that --beacon-api is correct", withoutURL(err))
+		return fmt.Errorf("%w: check that it is running and that --beacon-api is correct", withoutURL(err))
 	}
 	defer func() { _ = response.Body.Close() }()
-	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("response interrupted: %w", err)
-	case len(data) > maxResponse:
-		return nil, fmt.Errorf("response longer than %d bytes", maxResponse)
-	case response.StatusCode != http.StatusOK:
-		return nil, &statusError{status: response.StatusCode, message: message(data)}
+	if response.StatusCode != http.StatusOK {
+		data, _ := io.ReadAll(io.LimitReader(response.Body, maxResponse)) // the status is the error
+		return &statusError{status: response.StatusCode, message: message(data)}
 	}
-	return data, nil
+	return read(response.Body)
 }
 
 // message returns the error message of a response, shortened for the log.

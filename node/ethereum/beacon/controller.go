@@ -81,6 +81,8 @@ func errorCode(err error) string {
 	switch {
 	case errors.Is(err, errForeign):
 		return "foreign"
+	case errors.Is(err, errOptimistic):
+		return "optimistic"
 	case errors.Is(err, errSyncing):
 		return "syncing"
 	case errors.Is(err, errNotFinal):

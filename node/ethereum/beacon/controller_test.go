@@ -147,24 +147,24 @@ func TestInvalidProofs(t *testing.T) {
 		status string
 	}{
 		"a node that syncs":               {func(s *server) { s.isSyncing = true }, errSyncing, ""},
-		"a node that is optimistic":       {func(s *server) { s.optimisticNode = true }, errSyncing, ""},
+		"a node that is optimistic":       {func(s *server) { s.optimisticNode = true }, errOptimistic, ""},
 		"a node without execution":        {func(s *server) { s.elOffline = true }, errSyncing, ""},
 		"a node that does not tell":       {text("/syncing", `{"data":{}}`), errSyncing, ""},
-		"an optimistic answer":            {func(s *server) { s.optimistic = true }, errSyncing, ""},
+		"an optimistic answer":            {func(s *server) { s.optimistic = true }, errOptimistic, ""},
 		"a state that is not final":       {func(s *server) { s.notFinal = true }, errNotFinal, "exited_unslashed"},
 		"another chain":                   {func(s *server) { s.network.ChainID = 1 }, errForeign, ""},
 		"no chain":                        {text("/deposit_contract", `{"data":{}}`), errForeign, ""},
 		"another contract":                {func(s *server) { s.network.DepositContract[0] = 1 }, errForeign, ""},
 		"another fork version":            {func(s *server) { s.network.ForkVersion[0] = 1 }, errForeign, ""},
 		"another genesis":                 {func(s *server) { s.network.GenesisValidatorsRoot[0] = 1 }, errForeign, ""},
-		"an answer without optimistic":    {text("/validators", `{"finalized":true,"data":[]}`), errSyncing, ""},
+		"an answer without optimistic":    {text("/validators", `{"finalized":true,"data":[]}`), errOptimistic, ""},
 		"an answer that is no JSON":       {text("/validators", `<html>`), nil, ""},
 		"an answer that is an array":      {text("/validators", `[]`), nil, ""},
 		"an answer that is too long":      {text("/validators", strings.Repeat(" ", maxResponse)+`{}`), nil, ""},
 		"a node that knows nothing":       {text("/genesis", `null`), errForeign, ""},
 		"a contract that is not in hex":   {text("/deposit_contract", `{"data":{"chain_id":"1337","address":"0xzz"}}`), errForeign, ""},
 		"a chain ID that is no number":    {text("/deposit_contract", `{"data":{"chain_id":"-1","address":"0x"}}`), nil, ""},
-		"answers of an interface to come": {text("/validators", `{"version":"v9"}`), errSyncing, ""},
+		"answers of an interface to come": {text("/validators", `{"version":"v9"}`), errOptimistic, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -177,7 +177,7 @@ func TestInvalidProofs(t *testing.T) {
 			require.Error(t, err)
 			if x.err != nil {
 				require.ErrorIs(t, err, x.err)
-				require.Equal(t, map[error]string{errSyncing: "syncing", errForeign: "foreign", errNotFinal: "not-final"}[x.err], errorCode(err))
+				require.Equal(t, map[error]string{errSyncing: "syncing", errOptimistic: "optimistic", errForeign: "foreign", errNotFinal: "not-final"}[x.err], errorCode(err))
 			}
 			require.Empty(t, c.reason(keys[0]))
 			require.Equal(t, x.status, c.status(keys[0]))

@@ -7,8 +7,8 @@
 //   - the beacon node's chain ID and deposit contract are the configured ones, and the genesis too if
 //     it is known;
 //   - the beacon node is neither syncing nor optimistic, and its execution client is online;
-//   - the response is marked as finalized and not optimistic. If the head shows that a validator has
-//     ended, a second request reads the finalized state;
+//   - the response is of the finalized state and not optimistic. If it is not marked as finalized, an
+//     exit must not be after the finalized checkpoint;
 //   - status, epochs and the slashed flag of the validator are consistent.
 //
 // An invalid key does not affect others: validators are decoded one by one, and a batch that the
@@ -18,4 +18,6 @@
 //
 // The state has the effective balance, because the balance of every validator changes in every
 // epoch.
+//
+// [Deposits] reads existing deposits from the finalized state, for the deposit index.
 package beacon

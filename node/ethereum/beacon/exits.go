@@ -52,8 +52,8 @@ func (e *Exits) Validator(ctx context.Context, pubkey validator.PublicKey) (*Val
 	if err != nil {
 		return nil, err
 	}
-	if answer.isOptimistic() {
-		return nil, fmt.Errorf("%w: the response is optimistic, or does not say", errSyncing)
+	if err := checkVerified(answer.Optimistic); err != nil {
+		return nil, err
 	}
 	for _, raw := range answer.Data {
 		found, v, err := parseValidator(raw)
@@ -92,6 +92,8 @@ type Rules struct {
 type specAnswer struct {
 	Data struct {
 		CapellaForkVersion string  `json:"CAPELLA_FORK_VERSION"`
+		ElectraEpoch       number  `json:"ELECTRA_FORK_EPOCH"`
+		SlotsPerEpoch      number  `json:"SLOTS_PER_EPOCH"`
 		CommitteePeriod    *number `json:"SHARD_COMMITTEE_PERIOD"`
 		SeedLookahead      *number `json:"MAX_SEED_LOOKAHEAD"`
 		WithdrawalDelay    *number `json:"MIN_VALIDATOR_WITHDRAWABILITY_DELAY"`

@@ -26,7 +26,7 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 		problem: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: "keysteward", Name: "beacon_node_trouble",
 			Help: "1 with the code of why the last sweep did not check every validator: " +
-				"foreign, syncing, not-final, refused, cluster, unreachable.",
+				"foreign, syncing, optimistic, not-final, refused, cluster, unreachable.",
 		}, []string{"code"}),
 		validators: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: "keysteward", Name: "validators",

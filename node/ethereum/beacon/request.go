@@ -71,8 +71,8 @@ func (q *batchRequest) request(ctx context.Context, keys []*fsmpb.Key) error {
 
 // decode decodes a response.
 func (q *batchRequest) decode(keys []*fsmpb.Key, a validatorsAnswer) error {
-	if a.isOptimistic() {
-		return fmt.Errorf("%w: the response is optimistic, or does not say", errSyncing)
+	if err := checkVerified(a.Optimistic); err != nil {
+		return err
 	}
 	q.answer.final = q.answer.final && a.isFinal()
 	asked := make(map[validator.PublicKey]bool, len(keys))

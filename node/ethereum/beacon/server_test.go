@@ -74,7 +74,8 @@ type switches struct {
 	network                    validator.Network
 	isSyncing, elOffline       bool
 	optimisticNode, optimistic bool
-	notFinal                   bool                     // the finalized state is not marked as finalized
+	notFinal                   bool // the finalized state is not marked as finalized
+	finalizedEpoch             int
 	refuse                     func(ids []string) int   // returns the HTTP status
 	spoil                      func(data []any) []any   // changes a response with validators
 	replace                    func(path string) string // returns a response body
@@ -172,6 +173,13 @@ func (s *server) answer(path, state string, body []byte) (status int, answer []b
 			"genesis_time": "1", "genesis_validators_root": fmt.Sprintf("0x%x", s.network.GenesisValidatorsRoot),
 			"genesis_fork_version": fmt.Sprintf("0x%x", s.network.ForkVersion),
 		}), false
+	case strings.HasSuffix(path, "/finality_checkpoints"):
+		at := func(epoch int) map[string]any {
+			return map[string]any{"epoch": strconv.Itoa(epoch), "root": "0x" + strings.Repeat("ab", 32)}
+		}
+		return http.StatusOK, encode(map[string]any{"execution_optimistic": s.optimistic, "finalized": false, "data": map[string]any{
+			"previous_justified": at(s.finalizedEpoch), "current_justified": at(s.finalizedEpoch + 1), "finalized": at(s.finalizedEpoch),
+		}}), false
 	case strings.HasSuffix(path, "/spec"):
 		return http.StatusOK, data(map[string]any{
 			"CAPELLA_FORK_VERSION": "0x40000038", "SHARD_COMMITTEE_PERIOD": "256", "MAX_SEED_LOOKAHEAD": "4",

@@ -14,15 +14,17 @@ import (
 
 // Reasons to ignore the beacon node.
 var (
-	errSyncing = errors.New("the beacon node is not synced")
-	errForeign = errors.New("the beacon node is on another network")
+	errSyncing    = errors.New("the beacon node is not synced")
+	errOptimistic = fmt.Errorf("%w: it is optimistic", errSyncing)
+	errForeign    = errors.New("the beacon node is on another network")
 )
 
 type syncingAnswer struct {
 	Data struct {
-		IsSyncing    *bool `json:"is_syncing"`
-		IsOptimistic bool  `json:"is_optimistic"`
-		ELOffline    bool  `json:"el_offline"`
+		HeadSlot     number `json:"head_slot"`
+		IsSyncing    *bool  `json:"is_syncing"`
+		IsOptimistic bool   `json:"is_optimistic"`
+		ELOffline    bool   `json:"el_offline"`
 	} `json:"data"`
 }
 
@@ -43,20 +45,40 @@ type genesisAnswer struct {
 // checkNode returns why the beacon node cannot be used. The error wraps errSyncing or
 // errForeign, or is that of a failed request.
 func (c *client) checkNode(ctx context.Context) error {
+	if _, err := c.syncedHead(ctx); err != nil {
+		return err
+	}
+	return c.checkNetwork(ctx)
+}
+
+// syncedHead returns the slot of the head.
+func (c *client) syncedHead(ctx context.Context) (uint64, error) {
 	syncing, err := ask[syncingAnswer](ctx, c, http.MethodGet, "/eth/v1/node/syncing", nil)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	switch d := syncing.Data; {
 	case d.IsSyncing == nil:
-		return fmt.Errorf("%w: its response does not say whether it is syncing", errSyncing)
+		return 0, fmt.Errorf("%w: its response does not say whether it is syncing", errSyncing)
 	case *d.IsSyncing:
-		return fmt.Errorf("%w: it is syncing", errSyncing)
+		return 0, fmt.Errorf("%w: it is syncing", errSyncing)
 	case d.IsOptimistic:
-		return fmt.Errorf("%w: it is optimistic, because its execution client has not verified the head", errSyncing)
+		return 0, fmt.Errorf("%w, because its execution client has not verified the head", errOptimistic)
 	case d.ELOffline:
-		return fmt.Errorf("%w: its execution client is offline", errSyncing)
+		return 0, fmt.Errorf("%w: its execution client is offline", errSyncing)
 	}
+	return uint64(syncing.Data.HeadSlot), nil
+}
+
+// checkVerified checks the field execution_optimistic of a response.
+func checkVerified(optimistic *bool) error {
+	if optimistic == nil || *optimistic {
+		return fmt.Errorf("%w, or its response does not say", errOptimistic)
+	}
+	return nil
+}
+
+func (c *client) checkNetwork(ctx context.Context) error {
 	contract, err := ask[contractAnswer](ctx, c, http.MethodGet, "/eth/v1/config/deposit_contract", nil)
 	if err != nil {
 		return err

@@ -54,27 +54,36 @@ func (m *HistoryChecker) Check(ctx context.Context, c *Client, network validator
 	if least := signedAfter(view, chainID); least > uint64(s.Head.Number) {
 		return h, MissingFinalBlock(c.URL, s, fmt.Sprintf("block %d, which was final when deposits were signed", least))
 	}
-	blocks := m.finalizedBlocks(chainID, view, s)
+	var err error
+	h.Confirmed, err = c.checkFinalized(ctx, chainID, m.finalizedBlocks(chainID, view, s), s)
+	return h, err
+}
+
+// checkFinalized verifies that the chain contains the blocks, and returns the newest one.
+func (c *Client) checkFinalized(ctx context.Context, chainID uint64, blocks []finalizedBlock, s Status) (newest uint64, err error) {
+	_, public := publicGenesis[chainID]
 	calls := make([]rpc.BatchElem, len(blocks))
 	for i := range blocks {
 		calls[i] = GetBlock(blocks[i].number, &blocks[i].now)
 	}
-	if err := c.All(ctx, calls...); err != nil {
-		return h, err
+	if err := c.AllButPruned(ctx, calls...); err != nil {
+		return 0, err
 	}
-	for _, b := range blocks {
+	for i, b := range blocks {
 		text := fmt.Sprintf("block %d with hash %s, %s", b.number, b.hash, b.reason)
 		switch {
 		case b.now == nil && b.number > uint64(s.Head.Number):
-			return h, MissingFinalBlock(c.URL, s, text)
+			return 0, MissingFinalBlock(c.URL, s, text)
+		case IsPruned(calls[i].Error), b.now == nil && public && s.MayBePruned(b.number):
+			continue // public networks are not reset, and on others the nonces show it
 		case b.now == nil:
-			return h, c.MissingBlock(b.number)
+			return 0, c.MissingBlock(b.number)
 		case b.now.Hash != b.hash:
-			return h, waiting.For(waiting.ChainReset, "the chain of execution client %s does not contain %s: the chain was reset, or it is another one; no deposit is signed, sent or treated as lost until --execution-rpc leads to the original chain", c.URL, text)
+			return 0, waiting.For(waiting.ChainReset, "the chain of execution client %s does not contain %s: the chain was reset, or it is another one; no deposit is signed, sent or treated as lost until --execution-rpc leads to the original chain", c.URL, text)
 		}
-		h.Confirmed = max(h.Confirmed, b.number)
+		newest = max(newest, b.number)
 	}
-	return h, nil
+	return newest, nil
 }
 
 // holesky is the genesis hash of a network that go-ethereum no longer has.

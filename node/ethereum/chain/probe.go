@@ -45,6 +45,7 @@ func (e *endpoint) ask(ctx context.Context, contract [20]byte, now time.Time) (p
 	if err := e.client.batch(ctx, calls); err != nil {
 		return "request failed: " + err.Error()
 	}
+	fillGenesis(chainID.ToInt(), &calls[1], &genesis)
 	for _, call := range calls[:len(calls)-1] {
 		if call.Error != nil {
 			return fmt.Sprintf("it answered %s with an error: %v", call.Method, call.Error)

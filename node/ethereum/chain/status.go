@@ -35,6 +35,7 @@ func (c *Client) ReadStatus(ctx context.Context, network validator.Network, conf
 	if err := c.Batch(ctx, calls); err != nil {
 		return s, err
 	}
+	fillGenesis(chainID.ToInt(), &calls[1], &s.Genesis)
 	for _, call := range calls[:len(needed)] {
 		if call.Error != nil {
 			return s, c.callFailed(call)

@@ -32,7 +32,7 @@ var ContractAddress = params.HoodiChainConfig.DepositContractAddress
 
 // Chain is an execution client with the real deposit contract. Front serves it over HTTP.
 type Chain struct {
-	t       *testing.T
+	t       testing.TB
 	Backend *simulated.Backend
 	Client  simulated.Client
 	Socket  string
@@ -48,7 +48,7 @@ const (
 )
 
 // NewChain starts a chain. Changes of its genesis block may be given.
-func NewChain(t *testing.T, changes ...func(types.GenesisAlloc)) *Chain {
+func NewChain(t testing.TB, changes ...func(types.GenesisAlloc)) *Chain {
 	t.Helper()
 	c := &Chain{t: t}
 	alloc := types.GenesisAlloc{ContractAddress: core.DefaultHoodiGenesisBlock().Alloc[ContractAddress]}

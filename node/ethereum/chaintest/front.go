@@ -21,6 +21,7 @@ type Front struct {
 	mu     sync.Mutex
 	before func(methods []string) bool
 	after  func(methods []string) bool
+	pruned uint64 // first block with history
 	refuse func(call Call) bool
 	change func(call Call, result json.RawMessage) json.RawMessage
 }
@@ -33,7 +34,7 @@ type Call struct {
 }
 
 // NewFront serves JSON-RPC over HTTP and forwards it to the client at a socket.
-func NewFront(t *testing.T, socket string) *Front {
+func NewFront(t testing.TB, socket string) *Front {
 	t.Helper()
 	f := &Front{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -85,14 +86,14 @@ func (f *Front) Changing(change func(call Call, result json.RawMessage) json.Raw
 	f.change = change
 }
 
-// forward applies Refusing and Changing.
+// forward applies Refusing, Changing and Prune.
 func (f *Front) forward(socket string, body []byte) (json.RawMessage, error) {
 	f.mu.Lock()
-	refuse, change := f.refuse, f.change
+	refuse, change, pruned := f.refuse, f.change, f.pruned
 	f.mu.Unlock()
 	var batch []map[string]json.RawMessage
 	var calls []Call
-	if refuse == nil && change == nil || json.Unmarshal(body, &batch) != nil || json.Unmarshal(body, &calls) != nil {
+	if refuse == nil && change == nil && pruned == 0 || json.Unmarshal(body, &batch) != nil || json.Unmarshal(body, &calls) != nil {
 		return forward(socket, body)
 	}
 	byID := make(map[string]Call)
@@ -108,15 +109,22 @@ func (f *Front) forward(socket string, body []byte) (json.RawMessage, error) {
 	}
 	answer, err := forward(socket, body)
 	var results []map[string]json.RawMessage
-	if err != nil || change == nil || json.Unmarshal(answer, &results) != nil {
+	if err != nil || json.Unmarshal(answer, &results) != nil {
 		return answer, err
 	}
 	for _, r := range results {
-		if r["result"] != nil {
-			r["result"] = change(byID[string(r["id"])], r["result"])
-		}
+		byID[string(r["id"])].rewrite(r, pruned, change)
 	}
 	return json.Marshal(results)
+}
+
+func (c Call) rewrite(response map[string]json.RawMessage, pruned uint64, change func(Call, json.RawMessage) json.RawMessage) {
+	if c.isBefore(pruned) {
+		delete(response, "result")
+		response["error"] = json.RawMessage(prunedError)
+	} else if change != nil && response["result"] != nil {
+		response["result"] = change(c, response["result"])
+	}
 }
 
 func methodsOf(body []byte) []string {

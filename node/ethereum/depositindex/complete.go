@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// readAgainAfter is how long an event can be missing before blocks since the last complete
-// checkpoint are read again: a client that is still indexing old blocks has them later.
+// readAgainAfter is how long an event can be missing before the blocks that can have it are read
+// again: a client that is still indexing old blocks has them later.
 const readAgainAfter = 10 * time.Minute
 
 var errNoCount = errors.New("invalid response to get_deposit_count")
@@ -76,56 +76,50 @@ func (x *Index) compareCount(url string, q *eventQuery, next uint64) (gap *waiti
 
 // missingEvent is the reason to wait for a missing event.
 func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting.Reason {
-	start := x.cfg.StartBlock
+	start := x.start()
 	text := fmt.Sprintf("execution client %s does not return the DepositEvent with index %d from block %d on, although %s", url, index, start, evidence)
 	switch {
+	case x.anchor > 0:
+		text += ": use a client that keeps recent logs, or wait until these blocks are final"
 	case len(x.read) == 0 && x.baseErr != nil:
 		text += fmt.Sprintf(": the number of deposits before --deposit-start-block %d is unknown (%v): use a client that keeps old states, or set a block before the first deposit", start, x.baseErr)
 	case start > 0:
 		text += fmt.Sprintf(": use a client that keeps all logs of the deposit contract, or set --deposit-start-block to a block before %d", start)
 	default:
-		text += ": use a client that keeps all logs of the deposit contract and has not pruned them"
+		text += ": use a client that keeps all logs of the deposit contract and has not pruned them" + x.beaconHint()
 	}
 	return &waiting.Reason{Code: waiting.EventsIncomplete, Detail: text}
 }
 
-// recordGap calls recordGapLocked unless the index has changed since the request.
-func (x *Index) recordGap(q *eventQuery, w *waiting.Reason) error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.version != q.version {
-		return nil
+// recordGap records that an event is missing. Every update repeats the request. The blocks since
+// the event before are read again from each other client, and after readAgainAfter; then it returns nil.
+func (x *Index) recordGap(client string, w *waiting.Reason) error {
+	now, first := x.cfg.Now(), x.gap == nil
+	if x.gap = w; first || now.Sub(x.gapSince) >= readAgainAfter {
+		x.gapSince, x.gapAsked = now, nil
 	}
-	return x.recordGapLocked(w)
-}
-
-// recordGapLocked records that an event is missing. Every update repeats the request, and after
-// readAgainAfter all requests since the last complete checkpoint.
-func (x *Index) recordGapLocked(w *waiting.Reason) error {
-	now := x.cfg.Now()
-	switch {
-	case x.gap == nil:
-		x.gapSince = now
-	case now.Sub(x.gapSince) >= readAgainAfter:
-		x.gapSince = now
-		counted := 0 // number of checkpoints up to the last complete one
-		for i, c := range x.read {
-			if c.counted {
-				counted = i + 1
-			}
-		}
-		if err := x.keepCheckpoints(counted); err != nil {
-			return x.toReason(err)
+	if slices.Contains(x.gapAsked, client) {
+		return w
+	}
+	if x.gapAsked = append(x.gapAsked, client); first {
+		return w
+	}
+	kept := 0
+	for i, c := range x.read {
+		if c.counted || c.next < x.last().next {
+			kept = i + 1
 		}
 	}
-	x.gap = w
-	return w
+	return x.toReason(x.keepCheckpoints(kept))
 }
 
-// Before returns the contract's number of deposits before the start block. It is known as soon
-// as the index was complete once.
+// Before returns the number of deposits before the start block that no lookup finds. It is known
+// as soon as the index was complete once.
 func (x *Index) Before() (deposits uint64, known bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.base, slices.ContainsFunc(x.read, func(c checkpoint) bool { return c.counted })
+	if x.anchor > 0 {
+		return 0, true
+	}
+	return x.base, x.wasComplete()
 }

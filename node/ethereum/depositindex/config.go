@@ -21,6 +21,8 @@ type Config struct {
 	// created, or a later one before which no key of this cluster's seed has a deposit. For a later
 	// one the execution client must have the contract's state in the block before.
 	StartBlock uint64
+	// Beacon is optional. With it, old blocks need not be read: see [Index.Anchor].
+	Beacon Beacon
 	// IndexFile can be deleted while the node is stopped; it is then rebuilt from the chain. Empty
 	// means a temporary file.
 	IndexFile string

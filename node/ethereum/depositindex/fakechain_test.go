@@ -30,8 +30,10 @@ type fakeChain struct {
 	head     uint64
 	perBlock uint64
 	genesis  byte
-	fork     uint64 // first block with other hashes and keys
-	most     int    // maximum events per response, after which the connection breaks; 0 means no limit
+	fork     uint64    // first block with other hashes and keys
+	most     int       // maximum events per response, after which the connection breaks; 0 means no limit
+	missing  blockSpan // blocks without logs
+	refuse   func(blockSpan) bool
 	asked    []blockSpan
 }
 
@@ -82,6 +84,9 @@ func eventData(key validator.PublicKey, index uint64) []byte {
 func (f *fakeChain) logs(span blockSpan) []*types.Log {
 	logs := []*types.Log{}
 	for number := max(1, span.from); number <= min(span.to, f.head); number++ {
+		if number >= f.missing.from && number <= f.missing.to {
+			continue
+		}
 		for i := range f.perBlock {
 			index := f.count(number-1) + i
 			logs = append(logs, &types.Log{
@@ -99,6 +104,11 @@ func quantityOf(param json.RawMessage) uint64 {
 		panic(err)
 	}
 	return n
+}
+
+type rpcError struct {
+	Code    int    `json:"code"`
+	Message string `json:"message"`
 }
 
 type fakeCall struct {
@@ -141,6 +151,9 @@ func (f *fakeChain) answer(call fakeCall) any {
 		}
 		span := blockSpan{quantityOf(filter.FromBlock), quantityOf(filter.ToBlock)}
 		f.asked = append(f.asked, span)
+		if f.refuse != nil && f.refuse(span) {
+			return rpcError{-32005, "limit exceeded"}
+		}
 		logs := f.logs(span)
 		if f.most > 0 && len(logs) > f.most {
 			panic(http.ErrAbortHandler)
@@ -160,6 +173,9 @@ func (f *fakeChain) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answers := make([]map[string]any, len(calls))
 	for i, call := range calls {
 		answers[i] = map[string]any{"jsonrpc": "2.0", "id": call.ID, "result": f.answer(call)}
+		if e, refused := answers[i]["result"].(rpcError); refused {
+			answers[i] = map[string]any{"jsonrpc": "2.0", "id": call.ID, "error": e}
+		}
 	}
 	w.Header().Set("Content-Type", "application/json")
 	body, err := json.Marshal(answers)

@@ -32,6 +32,7 @@ var (
 	rowIdentity = []byte("identity") // indexFormat and chainIdentity.String
 	rowStart    = []byte("start")    // first indexed block
 	rowBase     = []byte("base")     // number of events before it
+	rowAnchor   = []byte("anchor")   // see Index.Anchor; valid only if rowStart is the block after it
 	rowFinal    = []byte("final")    // newest known final block: key and value of its checkpoint
 	rowSum      = []byte("sum")      // rowsSum of all other rows, and the number of events
 )
@@ -89,6 +90,7 @@ func removeIndexFile(path string) error {
 
 // indexContent is everything but the events.
 type indexContent struct {
+	anchor      uint64
 	identity    string // empty in a new file
 	start, base uint64
 	final       *checkpoint
@@ -101,6 +103,9 @@ func (f *indexFile) load() (content indexContent, err error) {
 		about := tx.Bucket(bucketAbout)
 		content.identity = string(about.Get(rowIdentity))
 		content.start, content.base = number(about.Get(rowStart)), number(about.Get(rowBase))
+		if anchor := number(about.Get(rowAnchor)); anchor+1 == content.start {
+			content.anchor = anchor
+		}
 		_, content.events = sumOf(about.Get(rowSum))
 		if row := about.Get(rowFinal); len(row) > 8 {
 			final, err := checkpointOf(row[:8], row[8:])

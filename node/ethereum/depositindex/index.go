@@ -5,6 +5,9 @@
 // numbers them without gaps, which proves that none is missing: the numbers are consecutive, and
 // at the head the next number is the contract's own count.
 //
+// With a beacon node the index begins after a finalized block, its anchor (anchor.go). Deposits up
+// to there are looked up in the beacon state (beaconstate.go).
+//
 // An event stays in the index after a reorg, because an unnecessary event only prevents a deposit.
 // Callers ignore it once its block is replaced by a final one.
 //
@@ -37,22 +40,28 @@ type Index struct {
 	cfg Config
 	log *slog.Logger
 
+	beaconMu    sync.Mutex   // held during requests to the beacon node; lock it before mu
+	beacon      *beaconState // nil until it is read
+	anchorAfter time.Time    // earliest time to move the anchor
+
 	mu       sync.Mutex
 	path     string
 	scratch  string // temporary folder that Close deletes, if no path is configured
 	file     *indexFile
 	identity string // of chain and contract, see rowIdentity
 	events   uint64
-	base     uint64          // number of events before the start block
-	baseErr  error           // why base is unknown and 0
-	read     []checkpoint    // ascending
-	final    *checkpoint     // newest known final block
-	step     uint64          // blocks per request
-	version  uint64          // grows with every change of the file
-	head     uint64          // newest known head
-	gap      *waiting.Reason // which event is missing, nil if none is
-	gapSince time.Time       // when the event was first missing, or events were last read again
-	failure  *waiting.Reason // why the last update failed
+	base     uint64       // number of events before the start block
+	baseErr  error        // why base is unknown and 0
+	read     []checkpoint // ascending
+	final    *checkpoint  // newest known final block
+	anchor   uint64
+	spans    map[string]*span // by client
+	gapAsked []string         // clients that were asked for the missing event since gapSince
+	version  uint64           // grows with every change of the file
+	head     uint64           // newest known head
+	gap      *waiting.Reason  // which event is missing, nil if none is
+	gapSince time.Time        // when the event was first missing, or events were last read again
+	failure  *waiting.Reason  // why the last update failed
 	closed   bool
 	added    []validator.PublicKey // with new events since the last Drain
 	overflow bool                  // more than maxAdded keys had new events
@@ -60,7 +69,7 @@ type Index struct {
 
 // New returns an index without opening its file.
 func New(cfg Config) *Index {
-	return &Index{cfg: cfg, log: cfg.Logger, path: cfg.IndexFile, step: firstBlocks}
+	return &Index{cfg: cfg, log: cfg.Logger, path: cfg.IndexFile, spans: make(map[string]*span)}
 }
 
 // Close closes the file. The index cannot be used afterwards.
@@ -102,8 +111,11 @@ func (x *Index) openFor(id chainIdentity) error {
 }
 
 func (x *Index) writeIdentity(c *change, identity string) error {
-	return errors.Join(c.set(bucketAbout, rowIdentity, []byte(identity)),
-		c.set(bucketAbout, rowStart, bigEndian(x.cfg.StartBlock)))
+	return errors.Join(c.set(bucketAbout, rowIdentity, []byte(identity)), x.writeStart(c))
+}
+
+func (x *Index) writeStart(c *change) error {
+	return errors.Join(c.set(bucketAbout, rowStart, bigEndian(x.start())), c.set(bucketAbout, rowAnchor, bigEndian(x.anchor)))
 }
 
 // open opens the file and reads its checkpoints. It replaces a damaged file.
@@ -137,8 +149,11 @@ func (x *Index) open() error {
 	x.version++
 	x.identity, x.base, x.baseErr = content.identity, content.base, nil
 	x.read, x.final, x.events = content.read, content.final, content.events
-	if content.identity != "" && content.start != x.cfg.StartBlock {
-		x.log.Info("rebuilding deposit index: start block changed", "file", x.path, "was", content.start, "is", x.cfg.StartBlock)
+	if x.cfg.Beacon != nil && content.anchor > 0 {
+		x.anchor = content.anchor
+	}
+	if content.identity != "" && content.start != x.start() {
+		x.log.Info("rebuilding deposit index: start block changed", "file", x.path, "was", content.start, "is", x.start())
 		return x.restart()
 	}
 	if len(x.read) > 0 {
@@ -154,8 +169,7 @@ func (x *Index) restart() error {
 		for _, old := range x.read {
 			errs = append(errs, c.delete(bucketBlocks, bigEndian(old.number)))
 		}
-		errs = append(errs, c.delete(bucketAbout, rowFinal), c.delete(bucketAbout, rowBase),
-			c.set(bucketAbout, rowStart, bigEndian(x.cfg.StartBlock)))
+		errs = append(errs, c.delete(bucketAbout, rowFinal), c.delete(bucketAbout, rowBase), x.writeStart(c))
 		return errors.Join(errs...)
 	}, func() { x.read, x.final, x.base, x.baseErr = nil, nil, 0, nil })
 }
@@ -266,7 +280,7 @@ func (x *Index) last() checkpoint {
 // next returns the first block that is not indexed.
 func (x *Index) next() uint64 {
 	if len(x.read) == 0 {
-		return x.cfg.StartBlock
+		return x.start()
 	}
 	return x.last().number + 1
 }

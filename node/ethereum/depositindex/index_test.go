@@ -148,7 +148,7 @@ func TestIndexReducesRequests(t *testing.T) {
 	_, err := s.round(x)
 	requireWaits(t, err, waiting.ChainUnreachable, "EOF")
 	for err != nil {
-		require.Greater(t, x.step, uint64(4))
+		require.Greater(t, x.spanOf(s.url).blocks, uint64(4))
 		_, err = s.round(x)
 	}
 	s.set(func(f *fakeChain) { f.most = 0 })

@@ -14,14 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-const (
-	firstBlocks = 1_000 // in the first request
-	maxBlocks   = 10_000
-	// After more events than manyEvents, the next request has half as many blocks. After fewer than
-	// fewEvents it has twice as many.
-	manyEvents, fewEvents = 2_000, 500
-	recentCheckpoints     = 128 // kept to find the start of a reorg
-)
+// recentCheckpoints are kept to find the start of a reorg.
+const recentCheckpoints = 128
 
 // ReadTo updates the index up to the head, with a limited number of requests. It reports whether
 // the index has all events up to exactly this block. A concurrent update can have added more.
@@ -31,12 +25,15 @@ func (x *Index) ReadTo(ctx context.Context, c *chain.Client, e chain.Status, h c
 	if err := x.openFor(id); err != nil {
 		return false, err
 	}
+	if err := x.skipHistory(ctx, c, e); err != nil {
+		return false, err
+	}
 	final, err := x.rewind(ctx, c, e, h)
 	if err != nil {
 		return false, err
 	}
 	for n := 0; ; n++ {
-		q := x.plan(uint64(e.Head.Number), final)
+		q := x.plan(c.URL, uint64(e.Head.Number), final)
 		if q == nil {
 			return x.includes(ctx, c, e.Head)
 		}
@@ -93,15 +90,18 @@ type eventQuery struct {
 }
 
 // plan returns the next request, nil if the index has reached the head.
-func (x *Index) plan(head uint64, final *chain.Block) *eventQuery {
+func (x *Index) plan(client string, head uint64, final *chain.Block) *eventQuery {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	from := x.next()
+	if created := x.cfg.Network.DepositContractBlock; created <= head {
+		from = max(from, created)
+	}
 	if from > head {
 		return nil
 	}
-	q := &eventQuery{version: x.version, from: from, to: min(head, from+x.step-1), final: final}
-	q.isHead, q.isFirst = q.to == head, len(x.read) == 0 && x.cfg.StartBlock > 0
+	q := &eventQuery{version: x.version, from: from, to: min(head, from+x.spanOf(client).blocks-1), final: final}
+	q.isHead, q.isFirst = q.to == head, len(x.read) == 0 && x.start() > 0
 	return q
 }
 
@@ -109,14 +109,7 @@ func (x *Index) plan(head uint64, final *chain.Block) *eventQuery {
 // detect a reorg.
 func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
 	contract := common.Address(x.cfg.Network.DepositContract)
-	filter := map[string]any{
-		"fromBlock": hexutil.Uint64(q.from), "toBlock": hexutil.Uint64(q.to),
-		"address": contract, "topics": []common.Hash{chain.DepositTopic},
-	}
-	calls := []rpc.BatchElem{
-		chain.GetBlock(q.to, &q.before),
-		{Method: "eth_getLogs", Args: []any{filter}, Result: &q.logs},
-	}
+	calls := []rpc.BatchElem{chain.GetBlock(q.to, &q.before), x.getEvents(q.from, q.to, &q.logs)}
 	if q.isHead {
 		q.count = &countResult{}
 		calls = append(calls, chain.CountDeposits(contract, q.to, &q.count.output))
@@ -127,7 +120,7 @@ func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
 	}
 	calls = append(calls, chain.GetBlock(q.to, &q.after))
 	if err := c.Batch(ctx, calls); err != nil {
-		x.halveStep(q) // the response may have been too large
+		x.shorten(c.URL, q) // the response may have been too large
 		return err
 	}
 	for i, call := range calls {
@@ -138,19 +131,37 @@ func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
 		}
 	}
 	err := errors.Join(calls[0].Error, calls[1].Error, calls[len(calls)-1].Error)
-	if q.refused = err != nil; q.refused && !x.halveStep(q) {
-		return x.recordGap(q, waiting.For(waiting.EventsIncomplete, "execution client %s does not return the DepositEvents of block %d: %v: use a client that keeps all logs of the deposit contract",
-			c.URL, q.from, err))
+	if err == nil && q.before == nil && !q.isHead {
+		err = errNoBlock
+	}
+	if q.refused = err != nil; q.refused && (chain.IsPruned(err) || !x.shorten(c.URL, q)) {
+		return waiting.For(waiting.EventsIncomplete, "execution client %s does not return the DepositEvents of block %d: %v: use a client that keeps all logs of the deposit contract%s",
+			c.URL, q.from, err, x.beaconHint())
 	}
 	return nil
 }
 
-// halveStep reduces the number of blocks per request, which most clients limit. It returns false
-// if it was one already.
-func (x *Index) halveStep(q *eventQuery) bool {
+var errNoBlock = errors.New("it does not have the block")
+
+func (x *Index) beaconHint() string {
+	if x.cfg.Beacon != nil {
+		return ""
+	}
+	return ", or set --beacon-api"
+}
+
+func (x *Index) getEvents(from, to uint64, logs *chain.Logs) rpc.BatchElem {
+	return rpc.BatchElem{Method: "eth_getLogs", Result: logs, Args: []any{map[string]any{
+		"fromBlock": hexutil.Uint64(from), "toBlock": hexutil.Uint64(to),
+		"address": common.Address(x.cfg.Network.DepositContract), "topics": []common.Hash{chain.DepositTopic},
+	}}}
+}
+
+// shorten reduces the number of blocks per request. It returns false if it was one already.
+func (x *Index) shorten(client string, q *eventQuery) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.step = max(1, min(x.step, q.to-q.from+1)/2)
+	x.spanOf(client).refused(q.to - q.from + 1)
 	return q.to > q.from
 }
 
@@ -177,17 +188,18 @@ func (x *Index) storeResponse(url string, q *eventQuery) error {
 	}
 	if gap != nil { // the events are valid, only the checkpoint is not
 		err := x.write(func(c *change) error { return putEvents(c, events) }, func() { x.noteAdded(events) })
-		return errors.Join(x.toReason(err), x.recordGapLocked(gap))
+		return errors.Join(x.toReason(err), x.recordGap(url, gap))
 	}
 	to := checkpoint{number: q.to, hash: q.before.Hash, next: next, counted: q.count != nil}
-	return x.toReason(x.advance(q, to, events))
+	x.spanOf(url).accepted(len(events))
+	return x.toReason(x.advance(q.final, to, events))
 }
 
 // advance stores events and their checkpoint in one transaction.
-func (x *Index) advance(q *eventQuery, to checkpoint, events []Event) error {
+func (x *Index) advance(finalNow *chain.Block, to checkpoint, events []Event) error {
 	read, dropped := dropOldCheckpoints(append(slices.Clone(x.read), to))
 	final := x.final
-	if f := q.final; f != nil && (final == nil || uint64(f.Number) > final.number) {
+	if f := finalNow; f != nil && (final == nil || uint64(f.Number) > final.number) {
 		final = &checkpoint{number: uint64(f.Number), hash: f.Hash}
 	}
 	return x.write(func(c *change) error {
@@ -197,7 +209,7 @@ func (x *Index) advance(q *eventQuery, to checkpoint, events []Event) error {
 			}
 		}
 		errs := []error{putEvents(c, events)}
-		if q.from == x.cfg.StartBlock {
+		if len(x.read) == 0 {
 			errs = append(errs, c.set(bucketAbout, rowBase, bigEndian(x.base)))
 		}
 		if final != x.final {
@@ -211,12 +223,6 @@ func (x *Index) advance(q *eventQuery, to checkpoint, events []Event) error {
 		x.noteAdded(events)
 		if to.counted {
 			x.gap, x.gapSince = nil, time.Time{}
-		}
-		switch n := len(events); {
-		case n > manyEvents:
-			x.step = max(1, x.step/2)
-		case n < fewEvents:
-			x.step = min(2*x.step, maxBlocks)
 		}
 	})
 }

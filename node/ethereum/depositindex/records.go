@@ -17,6 +17,14 @@ type Place struct {
 	TxHash      common.Hash
 }
 
+// Where describes the place. A deposit from the beacon state has no transaction.
+func (p Place) Where() string {
+	if p.TxHash == (common.Hash{}) {
+		return fmt.Sprintf("the beacon state of block %d", p.BlockNumber)
+	}
+	return fmt.Sprintf("transaction %s of block %d", p.TxHash, p.BlockNumber)
+}
+
 // Event is an indexed DepositEvent.
 type Event struct {
 	Place

@@ -43,13 +43,13 @@ func (p *pass) account(view *fsm.View) *fsmpb.Account {
 	return view.Account(p.cfg.Network.ChainID, address[:])
 }
 
-// ours reports whether the deposit was signed by the funding account on this chain.
-func (p *pass) ours(d *fsmpb.Deposit) bool {
+// ours reports whether the transaction was signed by the funding account on this chain.
+func (p *pass) ours(d transaction) bool {
 	return p.onChain(d) && [20]byte(d.GetAccount()) == p.cfg.Funding.Address()
 }
 
-// onChain reports whether the deposit was signed for this chain.
-func (p *pass) onChain(d *fsmpb.Deposit) bool {
+// onChain reports whether the transaction was signed for this chain.
+func (p *pass) onChain(d transaction) bool {
 	return d.GetChainId() == p.cfg.Network.ChainID && len(d.GetAccount()) == 20
 }
 
@@ -57,7 +57,7 @@ func (p *pass) onChain(d *fsmpb.Deposit) bool {
 func (p *pass) otherAccounts() (map[common.Address]*hexutil.Uint64, []rpc.BatchElem) {
 	used := make(map[common.Address]*hexutil.Uint64)
 	var calls []rpc.BatchElem
-	for d := range chain.OpenDeposits(p.view) {
+	for _, d := range openTransactions(p.view) {
 		if !p.onChain(d) || p.ours(d) || used[common.Address(d.GetAccount())] != nil {
 			continue
 		}
@@ -83,9 +83,9 @@ func (p *pass) checkNonces() *waiting.Reason {
 		return waiting.For(waiting.ForeignTransaction, "another program uses funding account %s: it has a pending transaction with nonce %d, the next deposit has nonce %d: when that transaction is included, run keysteward deposits resume, or set an account that only Keysteward uses (--funding-keystore)",
 			address, p.chain.pending-1, next)
 	}
-	// An unused nonce must belong to a deposit that is not final.
+	// An unused nonce must belong to a transaction that is not final.
 	open := make(map[uint64]bool)
-	for d := range chain.OpenDeposits(p.view) {
+	for _, d := range openTransactions(p.view) {
 		if p.ours(d) {
 			for _, a := range d.GetAttempts() {
 				open[a.GetNonce()] = true

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/big"
 	"slices"
+	"time"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/common/hexutil"
@@ -24,8 +25,10 @@ import (
 type chainView struct {
 	chain.Status
 
-	tip     *big.Int // wei per gas
-	balance *big.Int // wei of the funding account
+	tip     *big.Int      // wei per gas
+	balance *big.Int      // wei of the funding account
+	code    hexutil.Bytes // of the funding account
+	headAge time.Duration
 	// Nonces of the funding account.
 	latest, pending uint64
 	// used has the latest nonces of this account and of former ones with open deposits.
@@ -35,6 +38,8 @@ type chainView struct {
 // readChain selects a client, reads the chain's status and verifies that it is the right chain.
 func (p *pass) readChain(ctx context.Context) (err error) {
 	defer func() {
+		w := (*waiting.Reason)(nil)
+		p.metrics.syncing.WithLabelValues().Set(gauge.OneIf(errors.As(err, &w) && w.Code == waiting.ChainSyncing))
 		if p.metrics.Up.WithLabelValues().Set(gauge.OneIf(err == nil)); err != nil {
 			p.checked = false
 		}
@@ -45,6 +50,7 @@ func (p *pass) readChain(ctx context.Context) (err error) {
 	if err := p.readChainView(ctx); err != nil {
 		return err
 	}
+	p.watchHead()
 	if p.history, err = p.historyChecker.Check(ctx, p.client, p.cfg.Network, p.view, p.chain.Status); err != nil {
 		return err
 	}
@@ -85,17 +91,18 @@ func (p *pass) readChainView(ctx context.Context) (err error) {
 		chain.GetNonce(account, "latest", &latest),
 		chain.GetNonce(account, "pending", &pending),
 		{Method: "eth_getBalance", Args: []any{account, "latest"}, Result: &balance},
+		{Method: "eth_getCode", Args: []any{account, "latest"}, Result: &p.chain.code},
 		{Method: "eth_maxPriorityFeePerGas", Result: &tip},
 	})
 	p.chain.Status, err = c.ReadStatus(ctx, cfg.Network, cfg.Confirmations, must, []rpc.BatchElem{{Method: "eth_syncing", Result: &syncing}})
+	if problem := chain.SyncProblem(syncing); problem != "" { // first, because it has no state yet
+		return waiting.For(waiting.ChainSyncing, "execution client %s is not ready: %s", c.URL, problem)
+	}
 	if err != nil {
 		return err
 	}
 	if p.chain.Head.BaseFee == nil {
 		return waiting.For(waiting.ChainUnreachable, "execution client %s has no base fee in its head block: EIP-1559 is required", c.URL)
-	}
-	if problem := chain.SyncProblem(syncing); problem != "" {
-		return waiting.For(waiting.ChainUnreachable, "execution client %s is not ready: %s", c.URL, problem)
 	}
 	p.chain.latest, p.chain.pending = uint64(latest), uint64(pending)
 	p.chain.used = map[common.Address]uint64{account: p.chain.latest}

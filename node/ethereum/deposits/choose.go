@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ethereum/go-ethereum/rpc"
 
@@ -21,16 +22,11 @@ const maxLosses = 3
 // chooseKeys returns the keys to deposit for now: the oldest planned ones, within the limits. It
 // returns none while the account or the chain is in doubt.
 func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, error) {
-	if w := cmp.Or(p.checkNonces(), p.stopped(view), p.checkSettings(view), p.checkSeedUse()); w != nil {
+	if w := cmp.Or(p.checkHealth(), p.checkNonces(), p.stopped(view), p.checkSettings(view), p.checkSeedUse()); w != nil {
 		return nil, w
 	}
-	if p.account(view).GetUnsettled() {
-		return nil, nil // recoverNonces has added the reason
-	}
-	for _, w := range p.reasons {
-		if !w.OtherAccount && (w.Code == waiting.ForeignTransaction || w.Code == waiting.EventMissing || w.Code == waiting.ReceiptsMissing) {
-			return nil, nil // already a reason to wait
-		}
+	if p.accountInDoubt(view) {
+		return nil, nil
 	}
 	if !p.searched(view, p.chain.Genesis) {
 		return nil, nil // searchSeed has added the reason
@@ -60,6 +56,13 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 		keys = append(keys, view.Key(d.GetPubkey()))
 	}
 	return keys, nil
+}
+
+// accountInDoubt reports whether an earlier step has added a reason not to use the next nonce.
+func (p *pass) accountInDoubt(view *fsm.View) bool {
+	return p.account(view).GetUnsettled() || slices.ContainsFunc(p.reasons, func(w *waiting.Reason) bool {
+		return !w.OtherAccount && (w.Code == waiting.ForeignTransaction || w.Code == waiting.EventMissing || w.Code == waiting.ReceiptsMissing)
+	})
 }
 
 // freeSlots returns how many more deposits can be in flight: signed and not yet included.
@@ -92,7 +95,10 @@ func (p *pass) checkKey(ctx context.Context, d *fsmpb.Deposit) (*waiting.Reason,
 				d.GetPubkey(), at.TxHash, at.BlockNumber), nil
 		}
 	}
-	return nil, nil
+	if exists, err := p.inBeaconState(ctx, d.GetPubkey()); err != nil || !exists {
+		return nil, err
+	}
+	return waiting.For(waiting.ForeignDeposit, "the beacon state has a deposit for 0x%x: another key replaces this one", d.GetPubkey()), nil
 }
 
 // timesLost counts lost nonces, not transactions: replacements have the same nonce.
@@ -112,7 +118,7 @@ func (p *pass) isReorged(ctx context.Context, at depositindex.Place) (bool, erro
 		return false, nil
 	}
 	var now *chain.Block
-	if err := p.client.All(ctx, chain.GetBlock(at.BlockNumber, &now)); err != nil {
+	if err := p.client.AllButPruned(ctx, chain.GetBlock(at.BlockNumber, &now)); err != nil {
 		return false, fmt.Errorf("block %d: %w", at.BlockNumber, err)
 	}
 	return now != nil && now.Hash != at.BlockHash, nil
@@ -131,6 +137,8 @@ func (p *pass) simulate(ctx context.Context, payments []payment) ([]payment, err
 	var good []payment
 	for i, pay := range payments {
 		switch err := calls[i].Error; {
+		case err != nil && p.cfg.Network.Warning != "":
+			p.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v: %s", pay.data.PublicKey, err, p.cfg.Network.Warning))
 		case err != nil:
 			p.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v", pay.data.PublicKey, err))
 		case uint64(estimates[i]) > maxEstimate:

@@ -253,7 +253,7 @@ func TestClefRulesApproveOnlyOurDeposits(t *testing.T) {
 		require.Equal(t, chain.Hash(types.NewTx(tx)), chain.Hash(signed), "signed something else")
 	}
 	_, err := account.SignTx(t.Context(), types.NewTx(depositTx(t)), big.NewInt(1))
-	require.NoError(t, err, "the chain ID of the transaction counts")
+	require.ErrorContains(t, err, "it signed for chain 1337 instead of 1")
 	tx := depositTx(t)
 	tx.ChainID = big.NewInt(1)
 	_, err = account.SignTx(t.Context(), types.NewTx(tx), tx.ChainID)

@@ -215,7 +215,7 @@ func TestDepositsWaitWhileTheOnlyClientSyncs(t *testing.T) {
 	s.Ask("x", 1)
 	d, leader := s.controller(), s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
-	require.Equal(t, string(waiting.ChainUnreachable), s.Status())
+	require.Equal(t, string(waiting.ChainSyncing), s.Status())
 	require.Contains(t, s.Detail(), "it is syncing")
 	s.Front.Changing(nil)
 	s.runUntilStable(d, leader)

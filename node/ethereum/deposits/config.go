@@ -27,6 +27,10 @@ const DefaultInFlight = 16
 // MaxInFlight is the maximum of Config.InFlight. A signed deposit takes less than 1 KiB of log.
 const MaxInFlight = 512
 
+// MaxStartIndex is the maximum of Config.StartIndexes. It leaves indexes for new keys: EIP-2333
+// ends at 2^32.
+const MaxStartIndex = 4_000_000_000
+
 // DefaultMaxFeeGwei is the default maximum fee in gwei per gas.
 const DefaultMaxFeeGwei = 2_000
 
@@ -57,6 +61,8 @@ type Config struct {
 	// deposited for keys of its seed. Without it nothing is signed if the contract has deposits
 	// before StartBlock.
 	UnusedBefore bool
+	// StartIndexes are key indexes from which to search for existing deposits, besides the usual ones.
+	StartIndexes []uint64
 	// MaxFeeWei is the maximum fee in wei per gas, base fee and tip together (EIP-1559); 0 means
 	// DefaultMaxFeeGwei.
 	MaxFeeWei uint64
@@ -78,6 +84,8 @@ type Config struct {
 	Origins *tracing.Origins
 	// Metrics is optional.
 	Metrics prometheus.Registerer
+
+	shortSearch bool // for tests that share a chain: search as if it had no unknown deposits
 }
 
 // complete sets defaults and checks the result.
@@ -156,6 +164,8 @@ func (c Config) checkCounts() error {
 		return fmt.Errorf("%w: %d deposits in flight, expected 1 to %d", ErrConfig, c.InFlight, MaxInFlight)
 	case c.SpareKeys < 0 || c.SpareKeys > fsm.MaxSpareKeys:
 		return fmt.Errorf("%w: %d spare keys, expected 0 to %d", ErrConfig, c.SpareKeys, fsm.MaxSpareKeys)
+	case len(c.StartIndexes) > 0 && slices.Max(c.StartIndexes) > MaxStartIndex:
+		return fmt.Errorf("%w: start index %d of the seed, expected at most %d", ErrConfig, slices.Max(c.StartIndexes), uint64(MaxStartIndex))
 	case c.UnusedBefore && c.StartBlock == 0:
 		return fmt.Errorf("%w: UnusedBefore requires a start block above 0", ErrConfig)
 	case c.MaxPerDay < 0 || c.MaxPerDay > math.MaxInt32:

@@ -46,9 +46,13 @@ type Controller struct {
 	checked        bool          // client has the deposit contract
 	index          *depositindex.Index
 	historyChecker chain.HistoryChecker
-	reported       time.Time // time of the last status proposal
-	failures       int       // consecutive failed passes
+	reported       time.Time    // time of the last status proposal
+	failures       int          // consecutive failed passes
+	named          []indexRange // of Config.StartIndexes, not searched yet
+	head           headWatch
 	thirdParty     thirdPartySearch
+	importsChecked uint64                       // final block at the last search for missing deposits of imported keys
+	waivedFrom     uint64                       // final block from which that search includes keys whose deposit was waived
 	includedLogged map[validator.PublicKey]bool // deposits that are not final yet
 }
 
@@ -63,6 +67,7 @@ func New(cfg Config, seeds SeedSource) (*Controller, error) {
 		return nil, err
 	}
 	c := &Controller{cfg: cfg, seeds: seeds, log: cfg.Logger, metrics: m, index: depositindex.New(cfg.Config), includedLogged: make(map[validator.PublicKey]bool)}
+	c.named = namedRanges(cfg.StartIndexes)
 	if cfg.Configured() {
 		if err := cfg.Metrics.Register(c.index); err != nil {
 			return nil, fmt.Errorf("register deposit index metrics: %w", err)
@@ -78,7 +83,7 @@ func (c *Controller) Index() *depositindex.Index { return c.index }
 // retried. A controller runs in one session at a time.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer c.metrics.reset()
-	c.thirdParty = thirdPartySearch{}
+	c.thirdParty, c.head = thirdPartySearch{}, headWatch{}
 	for ctx.Err() == nil {
 		view := s.View()
 		started := c.cfg.Now()
@@ -120,12 +125,18 @@ func (c *Controller) waitForWork(ctx context.Context, s Session, view *fsm.View,
 	}
 }
 
-// hasWork reports whether there are keys to derive, or deposits to make or track.
+// hasWork reports whether there are keys to derive or look up, or deposits to make or track.
 func hasWork(view *fsm.View) bool {
 	for range view.ToSign() {
 		return true
 	}
 	for range chain.OpenDeposits(view) {
+		return true
+	}
+	for range view.OpenStakeChanges() {
+		return true
+	}
+	for range view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING) {
 		return true
 	}
 	return missingKeys(view) > 0
@@ -150,7 +161,7 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 	if w := p.disabled(p.view); w != nil {
 		p.addReason(w)
 	}
-	steps := []func(context.Context) error{p.generate}
+	steps := []func(context.Context) error{p.expireChanges, p.generate}
 	if c.cfg.Configured() {
 		steps = append(steps, p.steps()...)
 	} else if !c.cfg.Off {
@@ -183,13 +194,14 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 func (p *pass) steps() []func(context.Context) error {
 	if p.view.RestoreOpen() {
 		return []func(context.Context) error{
-			p.readChain, p.watch, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.readEvents,
+			p.readChain, p.watch, p.watchChanges, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.readEvents,
 			p.searchSeed, p.recordFinal, p.reportUnconfirmed,
 		}
 	}
 	return []func(context.Context) error{
-		p.readChain, p.watch, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.handleForeignNonces,
-		p.readEvents, p.searchSeed, p.retireForeign, p.findThirdParty, p.recordFinal, p.sign, p.send,
+		p.readChain, p.watch, p.watchChanges, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.handleForeignNonces,
+		p.signChanges,
+		p.readEvents, p.searchSeed, p.searchNamed, p.retireForeign, p.findThirdParty, p.checkImports, p.recordFinal, p.sign, p.send,
 	}
 }
 

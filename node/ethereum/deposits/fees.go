@@ -5,7 +5,6 @@ import (
 	"math/big"
 	"strings"
 
-	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/common/hexutil"
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/params"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
@@ -57,7 +55,7 @@ func feesOf(w chainView, maxWei uint64) fees {
 // flight.
 func (p *pass) affordable(keys []*fsmpb.Key, f fees) ([]*fsmpb.Key, error) {
 	one := p.maxCost(f)
-	reserved, err := p.reserved(p.view)
+	reserved, err := p.reserved(p.session.View())
 	if err != nil {
 		return nil, err
 	}
@@ -83,10 +81,10 @@ func affordableCount(balance, reserved, price *big.Int, limit int) int {
 	return limit
 }
 
-// reserved returns the maximum cost, in wei, of the deposits that are not yet included.
+// reserved returns the maximum cost, in wei, of the transactions that are not yet included.
 func (p *pass) reserved(view *fsm.View) (*big.Int, error) {
 	sum := new(big.Int)
-	for d := range chain.OpenDeposits(view) {
+	for _, d := range openTransactions(view) {
 		attempts := d.GetAttempts()
 		if !p.ours(d) || attempts[0].GetNonce() < p.chain.latest {
 			continue
@@ -95,7 +93,7 @@ func (p *pass) reserved(view *fsm.View) (*big.Int, error) {
 		for _, a := range attempts {
 			var tx types.Transaction
 			if err := tx.UnmarshalBinary(a.GetRaw()); err != nil {
-				return nil, fmt.Errorf("decode the logged transaction of the deposit for 0x%x: %w", d.GetPubkey(), err)
+				return nil, fmt.Errorf("decode the logged transaction of %s: %w", describe(d), err)
 			}
 			if cost := tx.Cost(); cost.Cmp(highest) > 0 {
 				highest = cost
@@ -108,7 +106,7 @@ func (p *pass) reserved(view *fsm.View) (*big.Int, error) {
 
 func estimate(cfg Config, pay payment, result *quantity) rpc.BatchElem {
 	return rpc.BatchElem{Method: "eth_estimateGas", Result: result, Args: []any{map[string]any{
-		"from": cfg.Funding.Address(), "to": common.Address(cfg.Network.DepositContract),
+		"from": cfg.Funding.Address(), "to": pay.to,
 		"value": (*hexutil.Big)(pay.wei), "input": hexutil.Bytes(pay.input),
 	}}}
 }

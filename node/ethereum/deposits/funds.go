@@ -76,8 +76,9 @@ func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 	if proto.Equal(was, is) {
 		return false
 	}
+	settled := is.GetInFlightWei() == "0" && was.GetInFlightWei() != "0" // people check the balance then
 	if was.GetMaxPerDay() != is.GetMaxPerDay() || was.GetDepositsOff() != is.GetDepositsOff() || since >= gasInterval ||
-		was.GetWaiting() != is.GetWaiting() && since >= countInterval {
+		(settled || was.GetWaiting() != is.GetWaiting()) && since >= countInterval {
 		return true
 	}
 	for _, f := range []*fsmpb.Funds{was, is} {

@@ -94,6 +94,7 @@ func TestFundsChanged(t *testing.T) {
 		"gas after a while":    {&fsmpb.Funds{BalanceWei: "1", GasPriceWei: "8"}, gasInterval, true},
 		"balance":              {&fsmpb.Funds{BalanceWei: "2"}, detailInterval, true},
 		"balance at once":      {&fsmpb.Funds{BalanceWei: "2"}, detailInterval - 1, false},
+		"last deposit final":   {&fsmpb.Funds{BalanceWei: "0", InFlightWei: "0"}, countInterval, true},
 		"another limit":        {&fsmpb.Funds{BalanceWei: "1", MaxPerDay: 1}, 0, true},
 		"deposits are now off": {&fsmpb.Funds{BalanceWei: "1", DepositsOff: true}, 0, true},
 	} {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -63,7 +64,7 @@ func (p *pass) generate(ctx context.Context) error {
 			return nil
 		}
 		first := view.Meta().GetNextIndex()
-		pubkeys, err := publicKeys(ctx, seed, first, n)
+		pubkeys, err := publicKeys(ctx, seed, nextIndexes([]indexRange{{first, math.MaxUint64}}, first, n))
 		if err != nil {
 			return err
 		}
@@ -95,12 +96,12 @@ func seedMissing() *waiting.Reason {
 	return waiting.For(waiting.SeedMissing, "the cluster has no seed: run keysteward init")
 }
 
-func publicKeys(ctx context.Context, seed *validator.Seed, first uint64, n int) ([][]byte, error) {
-	pubkeys := make([][]byte, n)
-	err := keys.OnAllCores(ctx, n, func(i int) error {
-		key, err := seed.SigningKey(first + uint64(i)) //nolint:gosec // i is an index of a slice
+func publicKeys(ctx context.Context, seed *validator.Seed, indexes []uint64) ([][]byte, error) {
+	pubkeys := make([][]byte, len(indexes))
+	err := keys.OnAllCores(ctx, len(indexes), func(i int) error {
+		key, err := seed.SigningKey(indexes[i])
 		if err != nil {
-			return fmt.Errorf("derive key %d: %w", first+uint64(i), err) //nolint:gosec // as above
+			return fmt.Errorf("derive key %d: %w", indexes[i], err)
 		}
 		defer key.Zero()
 		pubkey := key.PublicKey()

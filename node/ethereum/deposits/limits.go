@@ -1,9 +1,11 @@
 package deposits
 
 import (
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
@@ -27,6 +29,10 @@ func (p *pass) dailyLimit(view *fsm.View) (left int, then *waiting.Reason) {
 	for d := range view.SignedToday() {
 		times = append(times, d.GetSignedAtMs())
 	}
+	for s := range view.TopUpsToday() {
+		times = append(times, slices.Repeat([]uint64{s.GetPlannedAtMs()}, p.inDeposits(s))...)
+	}
+	slices.Sort(times)
 	// The next deposit is possible when enough of the oldest ones are a day old.
 	now := view.Meta().GetClusterTimeMs()
 	first := now
@@ -37,4 +43,9 @@ func (p *pass) dailyLimit(view *fsm.View) (left int, then *waiting.Reason) {
 	return max(0, limit-len(times)), waiting.For(waiting.DailyLimit,
 		"--max-deposits-per-day %d is reached: the next deposit is possible at about %s, if the cluster runs until then",
 		limit, at.Add(time.Minute-1).UTC().Truncate(time.Minute).Format("2006-01-02 15:04 UTC"))
+}
+
+// inDeposits returns how many deposits a top-up counts as: its amount, rounded up.
+func (p *pass) inDeposits(s *fsmpb.StakeChange) int {
+	return int((s.GetOperation().GetAmountGwei() + p.cfg.AmountGwei - 1) / p.cfg.AmountGwei) //nolint:gosec // at most 2,048
 }

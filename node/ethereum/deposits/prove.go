@@ -135,7 +135,17 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 	if !used || !e.events {
 		return false, nil, nil
 	}
-	if first := c.deposit.GetAttempts()[0]; p.cfg.StartBlock > first.GetFinalBlock()+1 {
+	first, anchor := c.deposit.GetAttempts()[0], p.index.Anchor()
+	if anchor > first.GetFinalBlock() { // it may be included before the first event of the index
+		switch exists, err := p.inBeaconState(ctx, c.deposit.GetPubkey()); {
+		case err != nil:
+			return false, nil, p.addIfReason(err)
+		case exists:
+			return false, waiting.For(waiting.ReceiptsMissing, "the beacon state has a deposit for 0x%x, but execution client %s has no receipt: use a client that has the receipts from block %d on; if another party made the deposit, also set --index-all-deposits",
+				c.deposit.GetPubkey(), p.client.URL, first.GetFinalBlock()), nil
+		}
+	}
+	if anchor == 0 && p.cfg.StartBlock > first.GetFinalBlock()+1 {
 		return false, waiting.For(waiting.EventsIncomplete, "--deposit-start-block %d is too late: the deposit for 0x%x was signed after block %d and may be included before the start block: set it to %[3]d or earlier",
 			p.cfg.StartBlock, c.deposit.GetPubkey(), first.GetFinalBlock()), nil
 	}

@@ -84,7 +84,7 @@ func TestReorgMovesADepositToAnotherBlock(t *testing.T) {
 	was := s.only()
 
 	s.reorg(start, 1)
-	require.NoError(t, s.Client.SendTransaction(t.Context(), transaction(t, was)))
+	require.NoError(t, s.Client.SendTransaction(t.Context(), decodedTx(t, was)))
 	s.Backend.Commit()
 	require.NoError(t, d.pass(t.Context(), leader))
 	is := s.only()
@@ -94,8 +94,8 @@ func TestReorgMovesADepositToAnotherBlock(t *testing.T) {
 	s.requirePaid(1)
 }
 
-// transaction decodes the logged transaction of a deposit.
-func transaction(t *testing.T, d *fsmpb.Deposit) *types.Transaction {
+// decodedTx decodes the logged transaction of a deposit.
+func decodedTx(t *testing.T, d *fsmpb.Deposit) *types.Transaction {
 	t.Helper()
 	tx := new(types.Transaction)
 	require.NoError(t, tx.UnmarshalBinary(d.GetAttempts()[0].GetRaw()))

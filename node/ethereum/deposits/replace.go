@@ -8,20 +8,17 @@ import (
 	"math/big"
 	"slices"
 
-	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/params"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
 // replaceStuck signs and logs a replacement, with the same nonce and higher fees, for every
-// deposit transaction that is pending for too long. All transactions of the deposit are tracked,
-// because any of them can be included.
+// transaction that is pending for too long. All attempts are tracked, because any
+// of them can be included.
 func (p *pass) replaceStuck(ctx context.Context) error {
 	reserved, err := p.reserved(p.view)
 	if err != nil {
@@ -35,10 +32,10 @@ func (p *pass) replaceStuck(ctx context.Context) error {
 			continue
 		}
 		more := new(big.Int).Sub(bumped.capWei, new(big.Int).SetUint64(last.GetFeeCapWei()))
-		more.Mul(more, big.NewInt(gasLimit))
+		more.Mul(more, new(big.Int).SetUint64(gasLimitOf(d)))
 		if more.Add(more, reserved).Cmp(p.chain.balance) > 0 {
-			p.addReason(waiting.For(waiting.InsufficientFunds, "funding account %s has %s ETH: with higher fees for the pending deposit for 0x%x, the deposits in flight need %s ETH: add ETH",
-				p.cfg.Funding.Address(), formatETH(p.chain.balance), d.GetPubkey(), formatETH(more)))
+			p.addReason(waiting.For(waiting.InsufficientFunds, "funding account %s has %s ETH: with higher fees for %s, the deposits in flight need %s ETH: add ETH",
+				p.cfg.Funding.Address(), formatETH(p.chain.balance), describe(d), formatETH(more)))
 			continue
 		}
 		reserved = more
@@ -49,25 +46,22 @@ func (p *pass) replaceStuck(ctx context.Context) error {
 	return nil
 }
 
-// stuck lists the deposits whose newest transaction is pending for too many blocks, and either has
+// stuck lists the transactions whose newest attempt is pending for too many blocks, and either has
 // the account's next nonce or a fee below the present base fee.
-func (p *pass) stuck() []*fsmpb.Deposit {
-	var list []*fsmpb.Deposit
+func (p *pass) stuck() []transaction {
+	var list []transaction
 	head := uint64(p.chain.Head.Number)
 	floor := new(big.Int).Add(p.chain.Head.BaseFee.ToInt(), big.NewInt(leastTip))
-	view := p.session.View()
-	for _, state := range []fsmpb.DepositState{fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT} {
-		for d := range view.DepositsIn(state) {
-			last := d.GetAttempts()[len(d.GetAttempts())-1]
-			if !p.ours(d) || last.GetNonce() < p.chain.latest || head < last.GetHeadBlock()+p.cfg.ReplaceAfter {
-				continue
-			}
-			if last.GetNonce() == p.chain.latest || new(big.Int).SetUint64(last.GetFeeCapWei()).Cmp(floor) < 0 {
-				list = append(list, d)
-			}
+	for _, d := range pendingTransactions(p.session.View()) {
+		last := d.GetAttempts()[len(d.GetAttempts())-1]
+		if !p.ours(d) || last.GetNonce() < p.chain.latest || head < last.GetHeadBlock()+p.cfg.ReplaceAfter {
+			continue
+		}
+		if last.GetNonce() == p.chain.latest || new(big.Int).SetUint64(last.GetFeeCapWei()).Cmp(floor) < 0 {
+			list = append(list, d)
 		}
 	}
-	slices.SortFunc(list, func(a, b *fsmpb.Deposit) int {
+	slices.SortFunc(list, func(a, b transaction) int {
 		return cmp.Compare(a.GetAttempts()[0].GetNonce(), b.GetAttempts()[0].GetNonce())
 	})
 	return list
@@ -75,7 +69,7 @@ func (p *pass) stuck() []*fsmpb.Deposit {
 
 // bump returns the present fees, but at least the minimum that execution clients require of a
 // replacement transaction.
-func (p *pass) bump(d *fsmpb.Deposit) (fees, *waiting.Reason) {
+func (p *pass) bump(d transaction) (fees, *waiting.Reason) {
 	last := d.GetAttempts()[len(d.GetAttempts())-1]
 	leastCap, leastTip := replacementFee(last.GetFeeCapWei()), replacementFee(last.GetTipWei())
 	limit := new(big.Int).SetUint64(p.cfg.MaxFeeWei)
@@ -83,9 +77,13 @@ func (p *pass) bump(d *fsmpb.Deposit) (fees, *waiting.Reason) {
 	capWei := new(big.Int).Lsh(p.chain.Head.BaseFee.ToInt(), 1)
 	capWei = minBig(maxBig(capWei.Add(capWei, tip), leastCap), limit)
 	tip = minBig(tip, capWei)
-	if capWei.Cmp(leastCap) < 0 || tip.Cmp(leastTip) < 0 || len(d.GetAttempts()) >= fsm.MaxAttempts {
-		return fees{}, waiting.For(waiting.FeeCapReached, "the deposit for 0x%x (nonce %d) is pending since block %d with a fee of %s gwei per gas: a replacement would exceed --max-fee-gwei %s: wait for lower fees or raise the limit",
-			d.GetPubkey(), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(), formatGwei(new(big.Int).SetUint64(last.GetFeeCapWei())), formatGwei(limit))
+	if len(d.GetAttempts()) >= fsm.MaxAttempts {
+		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) was replaced %d times, which is the maximum: check that the execution client has peers and forwards transactions",
+			describe(d), last.GetNonce(), fsm.MaxAttempts-1)
+	}
+	if capWei.Cmp(leastCap) < 0 || tip.Cmp(leastTip) < 0 {
+		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) is pending since block %d with a fee of %s gwei per gas: a replacement would exceed --max-fee-gwei %s: wait for lower fees or raise the limit",
+			describe(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(), formatGwei(new(big.Int).SetUint64(last.GetFeeCapWei())), formatGwei(limit))
 	}
 	return fees{capWei: capWei, tipWei: tip}, nil
 }
@@ -97,29 +95,27 @@ func replacementFee(wei uint64) *big.Int {
 	return n.Add(n, eighth.Rsh(eighth, 3))
 }
 
-func (p *pass) replaceOne(ctx context.Context, d *fsmpb.Deposit, f fees) error {
+func (p *pass) replaceOne(ctx context.Context, d transaction, f fees) error {
 	last := d.GetAttempts()[len(d.GetAttempts())-1]
 	var tx types.Transaction
 	if err := tx.UnmarshalBinary(last.GetRaw()); err != nil {
-		return fmt.Errorf("decode the logged transaction of the deposit for 0x%x: %w", d.GetPubkey(), err)
+		return fmt.Errorf("decode the logged transaction of %s: %w", describe(d), err)
 	}
-	if tx.To() == nil || *tx.To() != common.Address(p.cfg.Network.DepositContract) || tx.Nonce() != last.GetNonce() {
-		return fmt.Errorf("check the logged transaction of the deposit for 0x%x: %w", d.GetPubkey(), errOtherCall)
+	if tx.To() == nil || *tx.To() != p.contractOf(d) || tx.Nonce() != last.GetNonce() {
+		return fmt.Errorf("check the logged transaction of %s: %w", describe(d), errOtherCall)
 	}
-	pay := payment{data: validator.DepositData{PublicKey: validator.PublicKey(d.GetPubkey())}, input: tx.Data(), wei: tx.Value()}
+	pay := payment{name: describe(d), to: *tx.To(), gas: tx.Gas(), input: tx.Data(), wei: tx.Value()}
 	attempt, err := p.attempt(ctx, pay, tx.Nonce(), f)
 	if err != nil {
 		return err
 	}
 	failpoint.Reach(PointReplacementSigned)
-	_, err = p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_ReplaceDeposit{
-		ReplaceDeposit: &fsmpb.ReplaceDeposit{Pubkey: d.GetPubkey(), Attempt: attempt},
-	}})
+	_, err = p.session.Propose(ctx, replacementOf(d, attempt))
 	if err != nil {
-		return fmt.Errorf("log a replacement transaction of the deposit for 0x%x: %w", d.GetPubkey(), err)
+		return fmt.Errorf("log a replacement transaction of %s: %w", describe(d), err)
 	}
 	failpoint.Reach(PointReplacementLogged)
-	p.log.Info("deposit replaced with higher fees", "pubkey", fmt.Sprintf("0x%x", d.GetPubkey()), "nonce", tx.Nonce(),
+	p.log.Info("transaction replaced with higher fees", "of", describe(d), "nonce", tx.Nonce(),
 		"fee_cap_gwei", formatGwei(f.capWei), "tip_gwei", formatGwei(f.tipWei), "attempts", len(d.GetAttempts())+1)
 	return nil
 }

@@ -102,7 +102,7 @@ func (p *pass) recoverNonce(ctx context.Context, n *nonces) error {
 // reportUnconfirmed adds the reason to wait if only the operator's confirmation is missing.
 func (p *pass) reportUnconfirmed(context.Context) error {
 	if view := p.session.View(); view.RestoreOpen() && len(view.RestoreMissing()) == 0 {
-		p.addReason(waiting.For(waiting.RestoreUnconfirmed, "a restored backup needs confirmation: read keysteward restore status, stop all validators, then run keysteward restore confirm --validators-stopped"))
+		p.addReason(waiting.For(waiting.RestoreUnconfirmed, "a restored backup needs confirmation: stop only validators that run outside the pods that keysteward assignments lists, or with other keys than listed there; then see keysteward restore status"))
 	}
 	return nil
 }
@@ -119,28 +119,4 @@ func (p *pass) dropLossClaims(claims []claim) []claim {
 		}
 	}
 	return kept
-}
-
-// skippedRange is a range of key indexes that a restore skipped because the lost history may
-// have used them. It used them in order, so after a long gap without deposits the search skips
-// the rest.
-type skippedRange struct{ from, to uint64 }
-
-// skipGap is the length of that gap. A pod that was deleted before its deposits were made leaves
-// a gap of as many keys as it requested.
-const skipGap = 2048
-
-func skippedRangeOf(meta *fsmpb.Meta, s *fsmpb.SeedSearch) skippedRange {
-	r := meta.GetRestore()
-	return skippedRange{from: max(r.GetFirstIndex(), s.GetFound()) + skipGap, to: r.GetNextIndex()}
-}
-
-func (l skippedRange) contains(index uint64) bool { return index >= l.from && index < l.to }
-
-// limit returns where the next part of the search, from index to at most end, has to stop.
-func (l skippedRange) limit(index, end uint64) uint64 {
-	if index < l.from && l.from < l.to {
-		return min(end, l.from)
-	}
-	return end
 }

@@ -26,10 +26,10 @@ func (s *scene) backup() (data []byte, index uint64) {
 // restore replaces the state by a backup. Begin a session afterwards.
 func (s *scene) restore(data []byte, index uint64) {
 	s.t.Helper()
-	sum := sha256.Sum256(data)
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data}}})
+	sum, id := sha256.Sum256(data), "r"+s.Machine.View().Meta().GetRestore().GetId()
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: id, Data: data}}})
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
-		RestoreId: "r", Sha256: sum[:], Index: index, ClusterId: "c", Force: true,
+		RestoreId: id, Sha256: sum[:], Index: index, ClusterId: "c", Force: true,
 	}}})
 }
 
@@ -107,4 +107,31 @@ func TestRestoreOfABackup(t *testing.T) {
 	require.Equal(t, s.existing+6, s.Count())
 	s.Ask("a", 1)
 	require.Equal(t, moved, s.keysOf("a")[0], "the pod that the backup knows has its own again")
+}
+
+func TestSecondRestoreFindsDepositsSinceTheFirst(t *testing.T) {
+	t.Parallel()
+	s := freshScene(t, chaintest.NewChain(t), 1)
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	s.Ask("a", 1)
+	s.runUntilStable(s.controller(), s.Begin())
+	data, index := s.backup()
+	restore := func() {
+		s.restore(data, index)
+		d, leader := s.controller(), s.Begin()
+		for passes := 0; len(s.Machine.View().RestoreMissing()) > 0; passes++ {
+			require.Less(t, passes, 20, s.Detail())
+			require.NoError(t, d.pass(t.Context(), leader))
+		}
+	}
+	restore()
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
+		Number: 1, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
+	}}})
+	s.Ask("b", 1)
+	s.runUntilStable(s.controller(), s.Begin())
+	paid := s.Machine.View().Key(s.keysOf("b")[0]).GetIndex()
+
+	restore()
+	require.Equal(t, []uint64{paid}, s.adopted())
 }

@@ -1,49 +1,79 @@
 package deposits
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"slices"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// retireForeign retires planned keys with a final third-party deposit. Their requests get other
-// keys.
+// retireForeign retires planned keys with a final third-party deposit, or adopts them if that is
+// older than the search for existing deposits. Their requests get other keys.
 func (p *pass) retireForeign(ctx context.Context) error {
-	if !p.searched(p.session.View(), p.chain.Genesis) {
+	view := p.session.View()
+	if !p.searched(view, p.chain.Genesis) {
 		return nil // the deposit may be an existing one of this seed
 	}
-	var found []*fsmpb.Observation
-	for d := range p.session.View().ToSign() {
-		events, err := p.index.Seen(validator.PublicKey(d.GetPubkey()))
-		if err != nil {
+	earlier, err := p.earlierDeposits(ctx, view)
+	if err != nil {
+		return err
+	}
+	var foreign []*fsmpb.Observation
+	var existing []*fsmpb.FoundKey
+	for d := range view.ToSign() {
+		at, err := p.finalDeposit(ctx, validator.PublicKey(d.GetPubkey()))
+		old := at == nil || at.BlockNumber <= view.Meta().GetSeedSearch().GetBlockNumber()
+		switch at = cmp.Or(at, earlier[validator.PublicKey(d.GetPubkey())]); {
+		case err != nil:
 			return err
-		}
-		if len(events) > 0 {
-			p.thirdParty.recheck(validator.PublicKey(d.GetPubkey())) // the key may have been generated after the event was indexed
-		}
-		for _, at := range events {
-			if !p.chain.IsFinal(at.BlockNumber) {
-				continue
-			}
-			reorged, err := p.isReorged(ctx, at.Place)
-			if err != nil {
-				return err
-			}
-			if reorged {
-				continue
-			}
-			o := &fsmpb.Observation{
+		case at == nil:
+		case old && len(d.GetLosses()) == 0 && canAdoptMore(view):
+			existing = append(existing, &fsmpb.FoundKey{Pubkey: d.GetPubkey(), Index: view.Key(d.GetPubkey()).GetIndex(), Stake: stakeOf(*at)})
+		default:
+			foreign = append(foreign, &fsmpb.Observation{
 				Pubkey: d.GetPubkey(), Kind: fsmpb.Observation_KIND_FOREIGN,
 				TxHash: at.TxHash[:], BlockNumber: at.BlockNumber, BlockHash: at.BlockHash[:],
-				Reason: fmt.Sprintf("third-party deposit in transaction %s of block %d", at.TxHash, at.BlockNumber),
-			}
-			found = append(found, o)
-			p.log.Warn("key retired: third-party deposit",
-				"pubkey", fmt.Sprintf("0x%x", o.GetPubkey()), "transaction", at.TxHash, "block", at.BlockNumber)
-			break
+				Reason: "third-party deposit in " + at.Where(),
+			})
+			p.log.Warn("key retired: third-party deposit", "pubkey", at.Key.String(), "transaction", at.TxHash, "block", at.BlockNumber)
 		}
 	}
-	return p.observe(ctx, found)
+	slices.SortFunc(existing, func(a, b *fsmpb.FoundKey) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
+	if err := p.adoptMore(ctx, existing); err != nil {
+		return err
+	}
+	return p.observe(ctx, foreign)
+}
+
+// earlierDeposits looks up all planned keys in the beacon state at once.
+func (p *pass) earlierDeposits(ctx context.Context, view *fsm.View) (map[validator.PublicKey]*depositindex.Event, error) {
+	var keys []validator.PublicKey
+	if p.indexed { // otherwise a recent deposit would look like an old one
+		for d := range view.ToSign() {
+			keys = append(keys, validator.PublicKey(d.GetPubkey()))
+		}
+	}
+	return p.index.Earlier(ctx, p.client, keys...)
+}
+
+// finalDeposit returns the first final deposit for a planned key, nil if there is none.
+func (p *pass) finalDeposit(ctx context.Context, key validator.PublicKey) (*depositindex.Event, error) {
+	events, err := p.index.Seen(key)
+	if err != nil {
+		return nil, err
+	}
+	for _, at := range events {
+		p.thirdParty.recheck(key) // the key may have been generated after the event was indexed
+		if !p.chain.IsFinal(at.BlockNumber) {
+			continue
+		}
+		if reorged, err := p.isReorged(ctx, at.Place); err != nil || !reorged {
+			return &at, err
+		}
+	}
+	return nil, nil
 }

@@ -67,6 +67,7 @@ func newScene(t *testing.T, c *chaintest.Chain, number int, changes ...func(*Con
 	hash := genesis.Hash()
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: &fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
 		ChainId: chaintest.SimulatedChainID, GenesisHash: hash[:], Contract: s.cfg.Network.DepositContract[:], NextIndex: gapLimit, Done: true,
+		BlockNumber: c.Head().Number.Uint64(),
 	}}}})
 	return s
 }
@@ -80,7 +81,7 @@ func freshScene(t *testing.T, c *chaintest.Chain, number int, changes ...func(*C
 	}
 	s.cfg = Config{
 		Config:     depositindex.Config{RPC: []string{c.Front.URL}, Network: c.Network(), Confirmations: 1, Poll: 10 * time.Millisecond},
-		Withdrawal: Withdrawal{Kind: BLS}, AmountGwei: validator.ActivationGwei, Funding: wallet{s.account},
+		Withdrawal: Withdrawal{Kind: BLS}, AmountGwei: validator.ActivationGwei, Funding: wallet{s.account}, shortSearch: true,
 	}
 	for _, change := range changes {
 		change(&s.cfg)

@@ -108,49 +108,78 @@ func (s *scene) adoptedKeys() (keys []*fsmpb.Key) {
 	return keys
 }
 
-// The search ends after a gap of 20 indexes. Existing deposits after that gap are found before
-// their keys get one.
-func TestSearchGap(t *testing.T) {
+func fullSearch(cfg *Config) { cfg.shortSearch = false }
+
+func TestSearchFindsRangesAtUsualStarts(t *testing.T) {
 	t.Parallel()
-	for name, test := range map[string]struct {
-		existing []uint64
-		adopted  []uint64
-		next     uint64
-		to       uint64 // number of searched indexes
-	}{
-		"nothing":                   {existing: nil, adopted: nil, next: 0, to: 20},
-		"the first":                 {existing: []uint64{0}, adopted: []uint64{0}, next: 1, to: 21},
-		"19 before":                 {existing: []uint64{19}, adopted: []uint64{19}, next: 20, to: 40},
-		"20 before":                 {existing: []uint64{20}, adopted: nil, next: 0, to: 20},
-		"a hole of 19":              {existing: []uint64{2, 22}, adopted: []uint64{2, 22}, next: 23, to: 43},
-		"a hole of 20":              {existing: []uint64{2, 23}, adopted: []uint64{2}, next: 3, to: 23},
-		"more than one chunk":       {existing: []uint64{15, 30, 45, 60, 75}, adopted: []uint64{15, 30, 45, 60, 75}, next: 76, to: 96},
-		"holes below are left over": {existing: []uint64{0, 2, 5}, adopted: []uint64{0, 2, 5}, next: 6, to: 26},
+	for name, existing := range map[string][]uint64{
+		"from 30":          {30, 31},
+		"ranges with gaps": {0, 77, 2000, 2001, 2050},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := freshScene(t, chaintest.NewChain(t), 1)
-			s.deposited(test.existing...)
-			d, leader := s.controller(), s.Begin()
-			require.NoError(t, d.pass(t.Context(), leader))
-			require.Equal(t, test.adopted, s.adopted())
-			meta := s.Machine.View().Meta()
-			require.True(t, meta.GetSeedSearch().GetDone())
-			require.Equal(t, test.to, meta.GetSeedSearch().GetNextIndex())
-			require.Equal(t, test.next, meta.GetNextIndex())
-
-			s.Ask("a", 22) // includes the keys that were not found
-			s.runUntilStable(d, leader)
-			s.confirm(d, leader)
-			require.Len(t, s.Machine.View().Allocation("default", "a").GetKeys(), 22)
-			s.requirePaid(22)
-			s.requireOneEach()
-			for _, index := range s.paidIndexes() {
-				require.NotContains(t, test.existing, index)
-				require.GreaterOrEqual(t, index, test.next)
-			}
+			s := freshScene(t, chaintest.NewChain(t), 1, fullSearch)
+			s.deposited(existing...)
+			s.Ask("a", 1)
+			s.runUntilStable(s.controller(), s.Begin())
+			require.Equal(t, existing, s.adopted())
+			require.Equal(t, []uint64{slices.Max(existing) + 1}, s.paidIndexes())
+			s.requirePaid(1)
 		})
 	}
+}
+
+func TestSearchPlan(t *testing.T) {
+	t.Parallel()
+	indexes := nextIndexes(searchPlan(nil, nil, 0, true), 0, searchPass)
+	require.IsIncreasing(t, indexes)
+	require.Less(t, len(indexes), 2200, "each index costs a derivation")
+	require.Subset(t, indexes, []uint64{0, 137, 1000, 1500, 2048, 5000, 10_000, 10_019, 25_001, 100_000, 1_000_000})
+	require.Subset(t, nextIndexes(searchPlan(nil, nil, 5001, true), 5001, searchPass), []uint64{5001, 6024, 105_001})
+}
+
+func TestSearchIsShortWithoutUnknownDeposits(t *testing.T) {
+	t.Parallel()
+	s := freshScene(t, chaintest.NewChain(t), 1, fullSearch)
+	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	search := s.Machine.View().Meta().GetSeedSearch()
+	require.True(t, search.GetDone())
+	require.EqualValues(t, gapLimit, search.GetNextIndex())
+}
+
+func TestNamedStartIndexAfterTheSearch(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.StartIndexes = []uint64{123_456} })
+	s.raiseLevel()
+	s.deposited(123_460, 123_500)
+	s.runUntilStable(s.controller(), s.Begin())
+	require.Equal(t, []uint64{123_460, 123_500}, s.adopted())
+	require.NoError(t, s.Machine.View().Check())
+
+	s.restore(s.backup())
+	view := s.Machine.View()
+	indexes := nextIndexes(searchPlan(view.Meta(), holesOf(view), 0, false), 0, 200_000)
+	require.Subset(t, indexes, []uint64{0, 2047, 123_460, 123_501, 125_000, 223_501})
+	require.Less(t, len(indexes), 5000, "a restore does not search the skipped indexes")
+}
+
+// Earlier versions searched only 20 indexes.
+func TestKeyThatTheSearchMissedIsAdoptedWhenReached(t *testing.T) {
+	t.Parallel()
+	c := chaintest.NewChain(t)
+	freshScene(t, c, 1).deposited(1)
+	s := newScene(t, c, 1)
+	s.raiseLevel()
+	s.deposited(2) // after the search, so the seed is in use elsewhere
+	s.Ask("a", 3)
+	s.runUntilStable(s.controller(), s.Begin())
+	require.Equal(t, []uint64{1}, s.adopted())
+	require.Equal(t, []uint64{0, 3, 4}, s.paidIndexes())
+	s.requirePaid(3)
+}
+
+func (s *scene) raiseLevel() {
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
 }
 
 // All keys wait for the search, and the search waits until existing deposits are final.

@@ -18,7 +18,7 @@ import (
 
 // outgoing is a logged transaction that the client does not have.
 type outgoing struct {
-	deposit *fsmpb.Deposit
+	of      transaction
 	attempt *fsmpb.Attempt
 }
 
@@ -45,11 +45,13 @@ func (p *pass) send(ctx context.Context) error {
 		p.skipSend[common.Hash(o.attempt.GetTxHash())] = true // even if rejected: the next pass tries again
 		switch err := calls[i].Error; {
 		case err == nil || isKnown(err):
-			found = append(found, sent(o.deposit.GetPubkey(), o.attempt))
-			taken = append(taken, handledDeposit{pubkey: o.deposit.GetPubkey(), attempt: o.attempt})
+			if d, ok := o.of.(*fsmpb.Deposit); ok {
+				found = append(found, sent(d.GetPubkey(), o.attempt))
+				taken = append(taken, handledDeposit{pubkey: d.GetPubkey(), attempt: o.attempt})
+			}
 		case !isUsedNonce(err):
-			p.addReason(waiting.For(waiting.SendRefused, "execution client %s rejected the deposit transaction for 0x%x (nonce %d): %v",
-				p.client.URL, o.deposit.GetPubkey(), o.attempt.GetNonce(), err))
+			p.addReason(waiting.For(waiting.SendRefused, "execution client %s rejected %s (nonce %d): %v",
+				p.client.URL, describe(o.of), o.attempt.GetNonce(), err))
 		}
 	}
 	p.logRequests(ctx, "deposit sent", trace.SpanKindClient, began, taken)
@@ -57,17 +59,13 @@ func (p *pass) send(ctx context.Context) error {
 	return p.observe(ctx, found)
 }
 
-// outgoing returns the newest transaction of every deposit that is signed or sent, except those in
-// skipSend.
+// outgoing returns the newest attempt of every pending transaction, except those in skipSend.
 func (p *pass) outgoing() []outgoing {
 	var out []outgoing
-	view := p.session.View()
-	for _, state := range []fsmpb.DepositState{fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT} {
-		for d := range view.DepositsIn(state) {
-			attempt := d.GetAttempts()[len(d.GetAttempts())-1]
-			if p.onChain(d) && !p.skipSend[common.Hash(attempt.GetTxHash())] {
-				out = append(out, outgoing{deposit: d, attempt: attempt})
-			}
+	for _, d := range pendingTransactions(p.session.View()) {
+		attempt := d.GetAttempts()[len(d.GetAttempts())-1]
+		if p.onChain(d) && !p.skipSend[common.Hash(attempt.GetTxHash())] {
+			out = append(out, outgoing{of: d, attempt: attempt})
 		}
 	}
 	slices.SortFunc(out, func(a, b outgoing) int { return cmp.Compare(a.attempt.GetNonce(), b.attempt.GetNonce()) })

@@ -22,10 +22,12 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// payment is a deposit that is not signed yet.
+// payment is a transaction that is not signed yet.
 type payment struct {
-	key   *fsmpb.Key
-	data  validator.DepositData
+	name  string                // for messages
+	data  validator.DepositData // of a new validator
+	to    common.Address
+	gas   uint64   // limit
 	input []byte   // call data
 	wei   *big.Int // value of the call
 }
@@ -122,7 +124,7 @@ func (p *pass) payment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
 		return payment{}, fmt.Errorf("create deposit data: %w", err)
 	}
 	input, wei, err := chain.DepositCall(data)
-	return payment{key: key, data: data, input: input, wei: wei}, err
+	return payment{name: "the deposit for " + data.PublicKey.String(), data: data, to: cfg.Network.DepositContract, gas: gasLimit, input: input, wei: wei}, err
 }
 
 // signAll signs the payments with consecutive nonces, up to the size limit of a command.
@@ -154,26 +156,25 @@ func (p *pass) signAll(ctx context.Context, payments []payment, nonce uint64, fe
 func (p *pass) attempt(ctx context.Context, pay payment, nonce uint64, fees fees) (*fsmpb.Attempt, error) {
 	cfg := p.cfg
 	chainID := new(big.Int).SetUint64(cfg.Network.ChainID)
-	contract := common.Address(cfg.Network.DepositContract)
 	tx := types.NewTx(&types.DynamicFeeTx{
-		ChainID: chainID, Nonce: nonce, To: &contract, Value: pay.wei, Data: pay.input,
-		Gas: gasLimit, GasFeeCap: fees.capWei, GasTipCap: fees.tipWei,
+		ChainID: chainID, Nonce: nonce, To: &pay.to, Value: pay.wei, Data: pay.input,
+		Gas: pay.gas, GasFeeCap: fees.capWei, GasTipCap: fees.tipWei,
 	})
 	signed, err := cfg.Funding.SignTx(ctx, tx, chainID)
 	if err != nil {
-		return nil, signerReason(pay.data.PublicKey, err)
+		return nil, signerReason(pay.name, err)
 	}
 	signer := types.LatestSignerForChainID(chainID)
 	from, err := types.Sender(signer, signed)
 	if err != nil {
-		return nil, signerReason(pay.data.PublicKey, fmt.Errorf("%w: %w", errSigner, err))
+		return nil, signerReason(pay.name, fmt.Errorf("%w: %w", errSigner, err))
 	}
 	if from != cfg.Funding.Address() || signer.Hash(signed) != signer.Hash(tx) {
-		return nil, signerReason(pay.data.PublicKey, errSigner)
+		return nil, signerReason(pay.name, errSigner)
 	}
 	raw, err := signed.MarshalBinary()
 	if err != nil {
-		return nil, fmt.Errorf("deposit for %s: encode transaction: %w", pay.data.PublicKey, err)
+		return nil, fmt.Errorf("encode %s: %w", pay.name, err)
 	}
 	hash := signed.Hash()
 	return &fsmpb.Attempt{
@@ -186,12 +187,12 @@ func (p *pass) attempt(ctx context.Context, pay payment, nonce uint64, fees fees
 var errSigner = errors.New("the signer returned another transaction, or signed for another account")
 
 // signerReason turns an error of the signer into a reason to wait.
-func signerReason(key validator.PublicKey, err error) error {
+func signerReason(name string, err error) error {
 	switch {
 	case errors.Is(err, funding.ErrUnavailable):
-		return waiting.For(waiting.SignerUnavailable, "cannot sign the deposit for %[2]s: %[1]v", err, key)
+		return waiting.For(waiting.SignerUnavailable, "cannot sign %s: %v", name, err)
 	case errors.Is(err, funding.ErrRefused), errors.Is(err, errSigner):
-		return waiting.For(waiting.SignerRefused, "cannot sign the deposit for %[2]s: %[1]v: check the signer's rules and the funding account's address", err, key)
+		return waiting.For(waiting.SignerRefused, "cannot sign %s: %v: check the signer's rules and the funding account's address", name, err)
 	}
-	return fmt.Errorf("deposit for %s: %w", key, err)
+	return fmt.Errorf("sign %s: %w", name, err)
 }

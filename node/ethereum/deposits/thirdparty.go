@@ -120,7 +120,7 @@ func (p *pass) findDeposits(view *fsm.View, k *fsmpb.Key) error {
 	}
 	s := &p.thirdParty
 	for _, event := range events {
-		if paidByUs(view, k, event.TxHash) || s.found[event] != nil || len(s.found) >= maxFindings {
+		if paidByUs(view, k, event.Place) || s.found[event] != nil || len(s.found) >= maxFindings {
 			continue
 		}
 		if s.found == nil {
@@ -131,10 +131,14 @@ func (p *pass) findDeposits(view *fsm.View, k *fsmpb.Key) error {
 	return nil
 }
 
-// paidByUs reports whether the transaction belongs to the key's deposit, or is the existing deposit
-// for which the key was adopted.
-func paidByUs(view *fsm.View, k *fsmpb.Key, tx common.Hash) bool {
-	return bytes.Equal(k.GetAdopted().GetTxHash(), tx[:]) || isAttempt(view.Deposit(k.GetPubkey()), tx)
+// paidByUs reports whether the transaction belongs to the key's deposit or to a top-up, or is the
+// existing deposit for which the key was adopted.
+func paidByUs(view *fsm.View, k *fsmpb.Key, at depositindex.Place) bool {
+	if s := k.GetAdopted(); common.BytesToHash(s.GetTxHash()) == (common.Hash{}) && at.BlockNumber <= s.GetBlockNumber() {
+		return true // adopted from the beacon state, which has no transactions
+	}
+	tx := at.TxHash
+	return bytes.Equal(k.GetAdopted().GetTxHash(), tx[:]) || isAttempt(view.Deposit(k.GetPubkey()), tx) || view.IsStakeChange(k.GetPubkey(), tx[:])
 }
 
 // updateFindings drops findings whose blocks were reorganized, and checks and logs new ones.
@@ -143,7 +147,7 @@ func (p *pass) updateFindings(ctx context.Context, view *fsm.View) error {
 	asked := 0
 	for event, f := range p.thirdParty.found {
 		k := view.Key(f.key[:])
-		if k == nil || paidByUs(view, k, f.TxHash) {
+		if k == nil || paidByUs(view, k, f.Place) {
 			delete(p.thirdParty.found, event)
 			continue
 		}

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ethereum/go-ethereum/accounts"
 	"github.com/ethereum/go-ethereum/accounts/external"
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/core/types"
@@ -26,7 +25,7 @@ var (
 	ErrConfig = errors.New("invalid external signer configuration")
 	// ErrUnavailable: the signer did not respond.
 	ErrUnavailable = errors.New("request to external signer failed")
-	// ErrRefused: the signer responded without a signature.
+	// ErrRefused: the signer responded without a signature of the transaction.
 	ErrRefused = errors.New("external signer refused to sign")
 )
 
@@ -41,7 +40,8 @@ const (
 	codeTimedOut = -32002
 )
 
-// External is a Signer that uses another program with clef's JSON-RPC. It sends one request at a
+// External is a Signer that uses another program: any with eth_signTransaction, or clef. It returns
+// only the transaction that was requested, signed by the account. It sends one request at a
 // time, so that requests that a person has to approve do not accumulate. It prints as "[redacted]".
 type External struct {
 	validator.Redacted
@@ -51,8 +51,8 @@ type External struct {
 	timeout      time.Duration
 	RefusalPause time.Duration
 
-	slot   chan struct{}            // full while a request is open
-	signer *external.ExternalSigner // used only by the open request; nil before the first connection
+	slot chan struct{}            // full while a request is open
+	clef *external.ExternalSigner // used only by the open request; nil unless the signer is clef
 
 	mu           sync.Mutex
 	late         *signRequest // timed out, but still open
@@ -120,10 +120,7 @@ func (f *External) SignTx(ctx context.Context, tx *types.Transaction, chainID *b
 	return nil, err
 }
 
-var (
-	errStillOpen     = errors.New("an earlier request is still open")
-	errNoTransaction = errors.New("the response has no transaction")
-)
+var errStillOpen = errors.New("an earlier request is still open")
 
 // ask starts a request when the previous one has ended.
 //
@@ -143,7 +140,7 @@ func (f *External) ask(ctx context.Context, tx *types.Transaction, chainID *big.
 	go func() {
 		defer func() { <-f.slot }()
 		defer close(q.done)
-		q.signed, q.err = f.sign(tx, chainID)
+		q.signed, q.err = f.sign(context.WithoutCancel(ctx), tx, chainID)
 	}()
 	return q, nil
 }
@@ -165,22 +162,6 @@ func (f *External) blocked() error {
 	}
 	f.refusal = nil
 	return nil
-}
-
-// sign has no timeout.
-func (f *External) sign(tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
-	if f.signer == nil {
-		signer, err := external.NewExternalSigner(f.endpoint) // sends a request for its version
-		if err != nil {
-			return nil, err
-		}
-		f.signer = signer
-	}
-	signed, err := f.signer.SignTx(accounts.Account{Address: f.address}, tx, chainID)
-	if err == nil && signed == nil {
-		return nil, fmt.Errorf("%w for %s: %w", ErrRefused, f.address, errNoTransaction)
-	}
-	return signed, err
 }
 
 // failure returns err without secrets of the endpoint. It quotes and shortens the signer's message,

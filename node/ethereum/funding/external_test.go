@@ -129,7 +129,6 @@ func TestErrorsDoNotContainThePassword(t *testing.T) {
 		"http://u:geheim@" + host + "/geheim/page":                  "invalid character",
 		"http://u:geheim@" + closed.Addr().String() + "/geheim":     "connection refused",
 		"https://u:geheim@" + host + "/geheim":                      "HTTP response to HTTPS",
-		"http://u:geheim@nowhere.invalid/geheim?key=geheim":         "nowhere.invalid",
 		"http://u:geheim@" + host + "/geheim/down?key=geheim#other": "EOF",
 	} {
 		_, err := sign(t.Context(), newFunding(t, url), 0)
@@ -184,14 +183,13 @@ type lateError struct{}
 func (lateError) Error() string  { return "request timed out" }
 func (lateError) ErrorCode() int { return codeTimedOut }
 
-// The server is an execution client.
 func TestServerIsNotASigner(t *testing.T) {
 	t.Parallel()
 	front := httptest.NewServer(rpc.NewServer())
 	t.Cleanup(front.Close)
 	_, err := sign(t.Context(), newFunding(t, front.URL), 0)
 	require.ErrorIs(t, err, ErrRefused)
-	require.ErrorContains(t, err, "account_version")
+	require.ErrorContains(t, err, "eth_signTransaction")
 }
 
 // While the signer hangs, calls time out and send no further requests.

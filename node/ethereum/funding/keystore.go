@@ -1,15 +1,15 @@
 // Package funding signs transactions of the funding account, with a keystore file or an external
-// signer such as clef. clef-rules.js makes clef approve only deposits.
+// signer such as Web3Signer or clef. clef-rules.js makes clef approve only deposits.
 package funding
 
 import (
 	"bytes"
 	"context"
 	"crypto/ecdsa"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/big"
-	"os"
 	"sync"
 
 	"github.com/ethereum/go-ethereum/accounts/keystore"
@@ -44,30 +44,58 @@ type Keystore struct {
 // FromKeystore decrypts keyFile with the password in passwordFile, without its final newline and
 // in any encoding that package textfile reads. Errors never contain the password.
 func FromKeystore(keyFile, passwordFile string) (*Keystore, error) {
-	encrypted, err := os.ReadFile(keyFile)
+	encrypted, err := textfile.ReadDocument(keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("funding account: read keystore file: %w", err)
 	}
-	password, err := os.ReadFile(passwordFile)
+	password, err := textfile.Read(passwordFile)
 	if err != nil {
 		return nil, fmt.Errorf("funding account: read password file: %w", err)
 	}
 	defer clear(password)
-	line := bytes.TrimSuffix(bytes.TrimSuffix(password, []byte("\n")), []byte("\r"))
-	key, err := keystore.DecryptKey(encrypted, string(line))
-	if errors.Is(err, keystore.ErrDecrypt) { // an editor may have saved it in another encoding
-		if text, bad := textfile.Decode(password); bad == nil && !bytes.Equal(text, line) {
-			key, err = keystore.DecryptKey(encrypted, string(text))
-			clear(text)
-		}
-	}
+	key, err := decryptWithFile(encrypted, password)
 	if errors.Is(err, keystore.ErrDecrypt) {
-		return nil, fmt.Errorf("funding account %s: wrong password in %s: %w", keyFile, passwordFile, err)
+		return nil, fmt.Errorf("funding account %s: the password in %s is wrong: %w", keyFile, passwordFile, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("funding account %s: invalid keystore file: %w", keyFile, err)
 	}
 	return &Keystore{address: key.Address, key: validator.Hide(key.PrivateKey)}, nil
+}
+
+// decryptWithFile tries the bytes of a password file, then the spellings of its text: Web3 Secret
+// Storage does not normalize passwords.
+func decryptWithFile(encrypted, raw []byte) (*keystore.Key, error) {
+	line := bytes.TrimSuffix(bytes.TrimSuffix(raw, []byte("\n")), []byte("\r"))
+	key, err := decrypt(encrypted, line)
+	text, invalid := textfile.Decode(raw)
+	defer clear(text)
+	if errors.Is(err, keystore.ErrDecrypt) && errors.Is(invalid, textfile.ErrEncoding) {
+		return nil, fmt.Errorf("%w: %w", err, invalid)
+	}
+	spellings := textfile.Spellings(text)
+	defer textfile.Clear(spellings)
+	for _, password := range spellings {
+		if errors.Is(err, keystore.ErrDecrypt) && !bytes.Equal(password, line) {
+			key, err = decrypt(encrypted, password)
+		}
+	}
+	return key, err
+}
+
+var errFormat = errors.New("expected an account in Web3 Secret Storage version 3, as geth account new writes it")
+
+// decrypt hides go-ethereum's errors, which quote the file, and its panics on missing parameters.
+func decrypt(encrypted, password []byte) (key *keystore.Key, err error) {
+	if err := json.Unmarshal(encrypted, new(struct{})); err != nil {
+		return nil, fmt.Errorf("%w: %w", textfile.JSONError(err, encrypted), errFormat)
+	}
+	defer func() {
+		if recover() != nil || err != nil && !errors.Is(err, keystore.ErrDecrypt) {
+			key, err = nil, errFormat
+		}
+	}()
+	return keystore.DecryptKey(encrypted, string(password))
 }
 
 // Address implements Signer.

@@ -11,6 +11,8 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
 // writeKeystore writes a keystore file and a password file like geth.
@@ -53,7 +55,7 @@ func TestFundingErrors(t *testing.T) {
 	t.Parallel()
 	keyFile, passwordFile, _ := writeKeystore(t, "guess")
 	_, err := FromKeystore(keyFile, passwordFile)
-	require.ErrorContains(t, err, "wrong password in "+passwordFile)
+	require.ErrorContains(t, err, "the password in "+passwordFile+" is wrong")
 	require.NotContains(t, err.Error(), "guess")
 	_, err = FromKeystore(keyFile+"x", passwordFile)
 	require.ErrorIs(t, err, os.ErrNotExist)
@@ -62,4 +64,22 @@ func TestFundingErrors(t *testing.T) {
 	require.ErrorContains(t, err, "password file")
 	_, err = FromKeystore(passwordFile, passwordFile)
 	require.ErrorContains(t, err, "invalid keystore file")
+}
+
+func TestFundingFileEncodings(t *testing.T) {
+	t.Parallel()
+	for created, typed := range map[string]string{"p\u00e4ss": "pa\u0308ss", "pa\u0308ss": "p\u00e4ss"} {
+		account, err := keystore.StoreKey(t.TempDir(), created, 2, 1)
+		require.NoError(t, err)
+		encrypted, err := os.ReadFile(account.URL.Path)
+		require.NoError(t, err)
+		passwords := texttest.Forms(t, typed)
+		for name, saved := range texttest.Forms(t, string(encrypted)) {
+			funding, err := FromKeystore(texttest.File(t, saved), texttest.File(t, passwords[name]))
+			require.NoError(t, err, name)
+			require.Equal(t, account.Address, funding.Address())
+		}
+		_, err = FromKeystore(account.URL.Path, texttest.File(t, "p\xe4ss"))
+		require.ErrorContains(t, err, "code page")
+	}
 }

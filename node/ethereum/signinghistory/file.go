@@ -5,7 +5,6 @@ package signinghistory
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -49,45 +48,6 @@ type attestationJSON struct {
 	Source *number `json:"source_epoch"`
 	Target *number `json:"target_epoch"`
 	Root   root    `json:"signing_root,omitempty"`
-}
-
-// Decode reads a file as people save it: with numbers as strings or not, with a byte-order mark, in
-// UTF-16. Several entries of a key become one.
-func Decode(raw []byte) (*File, error) {
-	data, err := textfile.Decode(raw)
-	if err != nil {
-		return nil, err
-	}
-	var j fileJSON
-	if err := json.Unmarshal(data, &j); err != nil {
-		return nil, fmt.Errorf("not a slashing protection file (EIP-3076): %w", err)
-	}
-	switch {
-	case j.Metadata.Version == "" || len(j.Metadata.Root) == 0:
-		return nil, errors.New("not a slashing protection file (EIP-3076): metadata is missing")
-	case j.Metadata.Version != version:
-		return nil, fmt.Errorf("interchange_format_version is %.20q: only %s is supported", string(j.Metadata.Version), version)
-	}
-	f := &File{GenesisValidatorsRoot: [32]byte(j.Metadata.Root)}
-	places := make(map[validator.PublicKey]int, len(j.Data))
-	for i, d := range j.Data {
-		if d.PublicKey == nil {
-			return nil, fmt.Errorf("entry %d has no pubkey", i+1)
-		}
-		place, again := places[*d.PublicKey]
-		if !again {
-			place = len(f.Keys)
-			places[*d.PublicKey] = place
-			f.Keys = append(f.Keys, Key{PublicKey: *d.PublicKey})
-		}
-		if err := f.Keys[place].add(d); err != nil {
-			return nil, fmt.Errorf("key %s: %w", d.PublicKey, err)
-		}
-	}
-	for i := range f.Keys {
-		f.Keys[i].raiseTarget()
-	}
-	return f, nil
 }
 
 // MarshalJSON returns the file in the format of EIP-3076.

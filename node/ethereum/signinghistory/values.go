@@ -3,9 +3,10 @@ package signinghistory
 import (
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // text is a JSON string or number.
@@ -31,7 +32,7 @@ func (n *number) UnmarshalJSON(data []byte) error {
 	}
 	value, err := strconv.ParseUint(string(t), 10, 64)
 	if err != nil {
-		return fmt.Errorf("%.40q is not a slot or epoch", string(t))
+		return faultf("%s is not a slot or epoch", textfile.Quote(string(t)))
 	}
 	*n = number(value)
 	return nil
@@ -56,7 +57,7 @@ func (r *root) UnmarshalText(data []byte) error {
 	}
 	decoded, err := hex.DecodeString(strings.TrimPrefix(string(data), "0x"))
 	if err != nil || len(decoded) != 32 {
-		return fmt.Errorf("%.80q is not a root of 32 bytes", data)
+		return faultf("a value of %d characters is not a root of 32 bytes", len(data))
 	}
 	*r = decoded
 	return nil

@@ -19,7 +19,7 @@ var ErrOutcomeUnknown = errors.New("outcome unknown")
 
 // Cluster is a replicated state with one replica. It applies commands immediately.
 type Cluster struct {
-	t       *testing.T
+	t       testing.TB
 	Machine *fsm.StateMachine
 	mu      sync.Mutex
 	index   uint64
@@ -27,7 +27,7 @@ type Cluster struct {
 }
 
 // NewCluster returns a cluster with a seed.
-func NewCluster(t *testing.T) *Cluster {
+func NewCluster(t testing.TB) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, Machine: fsm.New()}
 	s := c.Begin()

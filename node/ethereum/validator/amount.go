@@ -23,13 +23,18 @@ var ErrAmount = errors.New("deposit amount out of range")
 // CheckAmount verifies that an amount is between the contract's minimum and the maximum
 // effective balance with these credentials.
 func CheckAmount(gwei uint64, credentials Credentials) error {
-	maxGwei := ActivationGwei
-	if credentials.Compounding() {
-		maxGwei = MaxCompoundingGwei
-	}
+	maxGwei := credentials.MaxEffectiveGwei()
 	if gwei < MinDepositGwei || gwei > maxGwei {
 		return fmt.Errorf("%w: %d gwei, expected %d to %d with credentials of type 0x%02x",
 			ErrAmount, gwei, MinDepositGwei, maxGwei, credentials[0])
 	}
 	return nil
+}
+
+// MaxEffectiveGwei is the highest balance that earns rewards with these credentials.
+func (c Credentials) MaxEffectiveGwei() uint64 {
+	if c.Compounding() {
+		return MaxCompoundingGwei
+	}
+	return ActivationGwei
 }

@@ -84,3 +84,9 @@ func withAddress(prefix byte, address [20]byte) Credentials {
 	copy(credentials[12:], address[:])
 	return credentials
 }
+
+// Address returns the withdrawal address; BLS credentials have none.
+func (c Credentials) Address() (address [20]byte, ok bool) {
+	address = [20]byte(c[12:])
+	return address, c == AddressCredentials(address) || c == CompoundingCredentials(address)
+}

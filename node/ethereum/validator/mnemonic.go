@@ -5,10 +5,11 @@ import (
 	"crypto/sha512"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/tyler-smith/go-bip39"
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator/mnemonic"
 )
 
 // ErrMnemonic is wrapped by every error of ParseMnemonic.
@@ -17,11 +18,11 @@ var ErrMnemonic = errors.New("invalid mnemonic")
 // mnemonicRounds is BIP-39's number of PBKDF2 iterations.
 const mnemonicRounds = 2048
 
-// Mnemonic is a BIP-39 mnemonic of 12 to 24 English words. It prints as "[redacted]". The zero
+// Mnemonic is a BIP-39 mnemonic of 12 to 24 words. It prints as "[redacted]". The zero
 // value is empty.
 type Mnemonic struct {
 	Redacted
-	words Hidden[string] // lower case, one space between words
+	words Hidden[string] // lower case, NFKD, one space between words
 }
 
 // NewMnemonic returns the mnemonic of 24 words for 256 bits of entropy.
@@ -33,23 +34,12 @@ func NewMnemonic(entropy [32]byte) (Mnemonic, error) {
 	return Mnemonic{words: Hide(&words)}, nil
 }
 
-// ParseMnemonic parses 12, 15, 18, 21 or 24 words of BIP-39's English list, in any case and with
-// any white space. Errors wrap ErrMnemonic and never contain a word.
+// ParseMnemonic parses 12, 15, 18, 21 or 24 words of any list of BIP-39, in the forms that
+// [mnemonic.Parse] reads. Errors wrap ErrMnemonic and contain at most one suggested word.
 func ParseMnemonic(text string) (Mnemonic, error) {
-	words := strings.Fields(strings.ToLower(norm.NFKD.String(text)))
-	if len(words) < 12 || len(words) > 24 || len(words)%3 != 0 {
-		return Mnemonic{}, fmt.Errorf("%w: %d words, expected 12, 15, 18, 21 or 24", ErrMnemonic, len(words))
-	}
-	for i, word := range words {
-		if _, known := bip39.GetWordIndex(word); !known {
-			return Mnemonic{}, fmt.Errorf("%w: word %d is not in the English word list of BIP-39", ErrMnemonic, i+1)
-		}
-	}
-	sentence := strings.Join(words, " ")
-	entropy, err := bip39.EntropyFromMnemonic(sentence)
-	clear(entropy)
+	sentence, err := mnemonic.Parse(text)
 	if err != nil {
-		return Mnemonic{}, fmt.Errorf("%w: wrong checksum: a word is wrong or in the wrong place", ErrMnemonic)
+		return Mnemonic{}, fmt.Errorf("%w: %w", ErrMnemonic, err)
 	}
 	return Mnemonic{words: Hide(&sentence)}, nil
 }

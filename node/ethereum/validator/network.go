@@ -18,6 +18,10 @@ type Network struct {
 	// CapellaForkVersion is the fork version of Capella, for which exits are signed; zero if unknown.
 	CapellaForkVersion [4]byte
 	DepositContract    [20]byte
+	// DepositContractBlock is the block in which the deposit contract was created.
+	DepositContractBlock uint64
+	// Warning says why deposits on this network may fail.
+	Warning string
 	// GenesisTime is the beacon chain's genesis in Unix seconds.
 	GenesisTime uint64
 	// GenesisValidatorsRoot identifies the chain in slashing protection files (EIP-3076).
@@ -28,18 +32,22 @@ type Network struct {
 var networks = map[string]Network{
 	"mainnet": {
 		Name: "mainnet", ChainID: 1, ForkVersion: [4]byte{0x00, 0x00, 0x00, 0x00}, GenesisTime: 1606824023,
+		DepositContractBlock:  11_052_984,
 		CapellaForkVersion:    [4]byte{0x03, 0x00, 0x00, 0x00},
 		DepositContract:       [20]byte(unhex("00000000219ab540356cbb839cbe05303d7705fa")),
 		GenesisValidatorsRoot: [32]byte(unhex("4b363db94e286120d76eb905340fdd4e54bfe9f06bf33ff6cf5ad27f511bfe95")),
 	},
 	"sepolia": {
 		Name: "sepolia", ChainID: 11155111, ForkVersion: [4]byte{0x90, 0x00, 0x00, 0x69}, GenesisTime: 1655733600,
+		DepositContractBlock:  1_273_020,
+		Warning:               "Sepolia accepts deposits only from accounts with its gating token: use hoodi for tests",
 		CapellaForkVersion:    [4]byte{0x90, 0x00, 0x00, 0x72},
 		DepositContract:       [20]byte(unhex("7f02c3e3c98b133055b8b348b2ac625669ed295d")),
 		GenesisValidatorsRoot: [32]byte(unhex("d8ea171f3c94aea21ebc42a1ed61052acf3f9209c00e4efbaaddac09ed9b8078")),
 	},
 	"holesky": {
 		Name: "holesky", ChainID: 17000, ForkVersion: [4]byte{0x01, 0x01, 0x70, 0x00}, GenesisTime: 1695902400,
+		Warning:               "Holesky is shut down: use hoodi",
 		CapellaForkVersion:    [4]byte{0x04, 0x01, 0x70, 0x00},
 		DepositContract:       [20]byte(unhex("4242424242424242424242424242424242424242")),
 		GenesisValidatorsRoot: [32]byte(unhex("9143aa7c615a7f7115e2b6aac319c03529df8242ae705fba9df39b79c59fa8b1")),

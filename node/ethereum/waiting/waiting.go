@@ -18,6 +18,20 @@ const (
 	SeedMismatch Code = "seed-mismatch"
 	// ChainUnreachable: requests to the execution client fail.
 	ChainUnreachable Code = "chain-unreachable"
+	// ChainSyncing: the execution client is syncing.
+	ChainSyncing Code = "chain-syncing"
+	// ChainStalled: the execution client gets no new blocks.
+	ChainStalled Code = "chain-stalled"
+	// BeaconUnreachable: requests for existing deposits to the beacon node fail.
+	BeaconUnreachable Code = "beacon-unreachable"
+	// BeaconSyncing: the beacon node is syncing, or has not finalized a necessary block.
+	BeaconSyncing Code = "beacon-syncing"
+	// BeaconOptimistic: the beacon node's execution client has not verified its blocks.
+	BeaconOptimistic Code = "beacon-optimistic"
+	// BeaconDisagrees: the beacon node is on another chain than the execution client.
+	BeaconDisagrees Code = "beacon-disagrees"
+	// AccountDelegated: the funding account has code (EIP-7702).
+	AccountDelegated Code = "account-delegated"
 	// WrongChainID: the execution client is on another chain than configured.
 	WrongChainID Code = "wrong-chain-id"
 	// ClientsDisagree: the execution clients are on different chains.
@@ -93,10 +107,15 @@ type Reason struct {
 	// OtherAccount is set if the reason is about a former funding account. It does not stop
 	// deposits from the present one.
 	OtherAccount bool
+	// Cause is optional.
+	Cause error
 }
 
 // Error implements error.
 func (w *Reason) Error() string { return fmt.Sprintf("%s: %s", w.Code, w.Detail) }
+
+// Unwrap returns the cause.
+func (w *Reason) Unwrap() error { return w.Cause }
 
 // For returns the reason with this code.
 func For(code Code, format string, args ...any) *Reason {

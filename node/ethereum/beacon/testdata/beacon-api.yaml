@@ -100,6 +100,20 @@ paths:
                       genesis_validators_root: {$ref: "#/components/schemas/Root"}
                       genesis_fork_version: {type: string, pattern: "^0x[a-fA-F0-9]{8}$"}
         default: {$ref: "#/components/responses/Error"}
+  /eth/v1/beacon/states/{state_id}/finality_checkpoints:
+    get:
+      parameters:
+        - {name: state_id, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [execution_optimistic, finalized, data]
+                properties:
+                  data: {type: object, required: [previous_justified, current_justified, finalized]}
   /eth/v1/beacon/states/{state_id}/validators:
     post:
       operationId: postStateValidators

@@ -1,0 +1,44 @@
+package beacon
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm"
+)
+
+// Prysm up to 7.1.8 does not mark its finalized state.
+func TestKeysAreRetiredByTheFinalizedCheckpoint(t *testing.T) {
+	t.Parallel()
+	c, keys := newCluster(t, 3)
+	s := newServer(t)
+	s.stake(keys[0], "exited_unslashed") // in epoch 90
+	s.stake(keys[1], "active_slashed")
+	s.stake(keys[2], "exited_unslashed").finalized = "active_exiting"
+	s.set(func(s *server) { s.notFinal, s.finalizedEpoch = true, 89 })
+	d, _ := newController(t, s)
+	require.ErrorIs(t, d.sweep(t.Context(), c), errNotFinal)
+	require.Empty(t, c.reason(keys[0]))
+	require.Equal(t, fsm.RetiredSlashed, c.reason(keys[1]))
+
+	s.set(func(s *server) { s.finalizedEpoch = 90 })
+	require.NoError(t, d.sweep(t.Context(), c))
+	require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
+	require.Empty(t, c.reason(keys[2]))
+}
+
+func TestJustifiedEpochNeedsAHeadInThePresentEpoch(t *testing.T) {
+	t.Parallel()
+	s := newServer(t) // at slot 99
+	e, err := NewExits(Config{URL: s.URL, Network: testNetwork})
+	require.NoError(t, err)
+	epoch, err := e.JustifiedEpoch(t.Context(), 96)
+	require.NoError(t, err)
+	require.EqualValues(t, 1, epoch)
+	_, err = e.JustifiedEpoch(t.Context(), 128)
+	require.ErrorIs(t, err, errSyncing)
+	s.set(func(s *server) { s.network.ChainID++ })
+	_, err = e.JustifiedEpoch(t.Context(), 96)
+	require.ErrorIs(t, err, errForeign)
+}

@@ -1,0 +1,264 @@
+package beacon
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+const (
+	// maxBlock and maxQueue limit responses, in bytes. A pending deposit has about 450.
+	maxBlock, maxQueue = 64 << 20, 1 << 30
+	// bridgeEpochs is how long after the Electra fork earlier deposits may still be missing from the
+	// state (EIP-6110). It takes about 200 epochs without a backlog.
+	bridgeEpochs = 2048
+)
+
+// Deposits reads deposits from the finalized state. Its errors are a *waiting.Reason, and also
+// wrap errors.ErrUnsupported if that state does not have, or does not show, all deposits.
+type Deposits struct{ client *client }
+
+// NewDeposits does not connect. Errors wrap ErrConfig.
+func NewDeposits(cfg Config) (*Deposits, error) {
+	if err := cfg.Check(); err != nil {
+		return nil, err
+	}
+	c, err := newClient(cfg.complete())
+	if err != nil {
+		return nil, err
+	}
+	return &Deposits{client: c}, nil
+}
+
+// bytes32 is a hash or withdrawal credentials.
+type bytes32 [32]byte
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (b *bytes32) UnmarshalText(text []byte) error {
+	decoded, err := hex.DecodeString(strings.TrimPrefix(string(text), "0x"))
+	if err != nil || len(decoded) != len(b) {
+		return fmt.Errorf("%.80q is not 32 bytes in hex", text)
+	}
+	*b = bytes32(decoded)
+	return nil
+}
+
+type blockAnswer struct {
+	Version    string `json:"version"`
+	Optimistic *bool  `json:"execution_optimistic"`
+	Data       struct {
+		Message struct {
+			Slot number `json:"slot"`
+			Body struct {
+				Payload struct {
+					Number number  `json:"block_number"`
+					Hash   bytes32 `json:"block_hash"`
+				} `json:"execution_payload"`
+				Bid struct {
+					Message struct {
+						Parent bytes32 `json:"parent_block_hash"`
+					} `json:"message"`
+				} `json:"signed_execution_payload_bid"`
+			} `json:"body"`
+		} `json:"message"`
+	} `json:"data"`
+}
+
+// FinalBlock checks the beacon node and returns the last execution block whose deposits its
+// finalized state has. From Gloas on the number is 0: beacon blocks have only the hash.
+func (d *Deposits) FinalBlock(ctx context.Context) (uint64, [32]byte, error) {
+	a, err := d.finalBlock(ctx)
+	body := a.Data.Message.Body
+	if parent := body.Bid.Message.Parent; parent != (bytes32{}) {
+		return 0, parent, d.toReason(err) // the next block processes the payload of this one
+	}
+	if err == nil && body.Payload.Number == 0 {
+		err = fmt.Errorf("%w: its finalized block has no execution payload", errors.ErrUnsupported)
+	}
+	return uint64(body.Payload.Number), body.Payload.Hash, d.toReason(err)
+}
+
+func (d *Deposits) finalBlock(ctx context.Context) (a blockAnswer, err error) {
+	if err := d.client.checkNode(ctx); err != nil {
+		return a, err
+	}
+	if err := d.read(ctx, "/eth/v2/beacon/blocks/finalized", maxBlock, func(in *json.Decoder) error { return in.Decode(&a) }); err != nil {
+		return a, err
+	}
+	if slices.Contains([]string{"phase0", "altair", "bellatrix", "capella", "deneb"}, strings.ToLower(a.Version)) {
+		return a, fmt.Errorf("%w: its finalized state is of %s, before Electra", errors.ErrUnsupported, a.Version)
+	}
+	if err := checkVerified(a.Optimistic); err != nil {
+		return a, err
+	}
+	return a, d.checkBridge(ctx, a.Data.Message.Slot)
+}
+
+// checkBridge fails soon after the Electra fork. On public networks that is long past.
+func (d *Deposits) checkBridge(ctx context.Context, slot number) error {
+	if slices.Contains(validator.NetworkNames(), d.client.cfg.Network.Name) {
+		return nil
+	}
+	spec, err := ask[specAnswer](ctx, d.client, http.MethodGet, "/eth/v1/config/spec", nil)
+	if fork := spec.Data.ElectraEpoch; err == nil && fork > 0 && slot < (fork+bridgeEpochs)*spec.Data.SlotsPerEpoch {
+		return fmt.Errorf("%w: deposits from before the Electra fork in epoch %d may still be missing", errors.ErrUnsupported, fork)
+	}
+	return err
+}
+
+// Validators returns, without a signature, credentials and effective balance of the keys that have
+// a validator, whatever its status.
+func (d *Deposits) Validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error) {
+	var found []validator.DepositData
+	for batch := range slices.Chunk(keys, d.client.cfg.Batch) { // never empty, which would mean all validators
+		more, err := d.validators(ctx, batch)
+		if err != nil {
+			return nil, d.toReason(err)
+		}
+		found = append(found, more...)
+	}
+	return found, nil
+}
+
+var errNoData = errors.New("the response has no list named data")
+
+func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error) {
+	ids := make([]string, len(keys))
+	for i, key := range keys {
+		ids[i] = key.String()
+	}
+	a, err := d.client.validators(ctx, stateFinalized, ids)
+	if err != nil {
+		return nil, err
+	}
+	if a.Data == nil {
+		return nil, errNoData
+	}
+	found := make([]validator.DepositData, len(a.Data))
+	for i, raw := range a.Data {
+		var v struct {
+			Validator depositEntry `json:"validator"`
+		}
+		if err := json.Unmarshal(raw, &v); err != nil {
+			return nil, fmt.Errorf("decode validator: %w", err)
+		}
+		if found[i], err = v.Validator.data(); err != nil {
+			return nil, err
+		}
+	}
+	return found, checkVerified(a.Optimistic)
+}
+
+// depositEntry is a pending deposit, which has an amount, or a validator, which has a balance.
+type depositEntry struct {
+	Pubkey      string  `json:"pubkey"`
+	Credentials bytes32 `json:"withdrawal_credentials"`
+	Amount      number  `json:"amount"`
+	Balance     number  `json:"effective_balance"`
+}
+
+// data does not require a point of the curve: the deposit contract accepts any 48 bytes.
+func (e depositEntry) data() (validator.DepositData, error) {
+	key, err := hex.DecodeString(strings.TrimPrefix(e.Pubkey, "0x"))
+	if err != nil || len(key) != len(validator.PublicKey{}) {
+		return validator.DepositData{}, fmt.Errorf("invalid public key %.100q", e.Pubkey)
+	}
+	return validator.DepositData{
+		PublicKey: validator.PublicKey(key), Credentials: validator.Credentials(e.Credentials), AmountGwei: uint64(max(e.Amount, e.Balance)),
+	}, nil
+}
+
+// Pending calls each for the deposits in the queue, without their signatures, as they arrive.
+// After an error the caller must discard them.
+func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
+	return d.toReason(d.read(ctx, "/eth/v1/beacon/states/finalized/pending_deposits", maxQueue, func(in *json.Decoder) error {
+		return decodeQueue(in, each)
+	}))
+}
+
+func decodeQueue(in *json.Decoder, each func(validator.DepositData)) error {
+	var optimistic *bool
+	listed := false
+	err := decodeEach(in, '{', func() error {
+		switch name, err := in.Token(); {
+		case err != nil:
+			return err
+		case name == "execution_optimistic":
+			return in.Decode(&optimistic)
+		case name != "data":
+			return in.Decode(new(json.RawMessage))
+		}
+		listed = true
+		return decodeEach(in, '[', func() error {
+			var entry depositEntry
+			if err := in.Decode(&entry); err != nil {
+				return err
+			}
+			data, err := entry.data()
+			each(data)
+			return err
+		})
+	})
+	if err != nil {
+		return err
+	}
+	if !listed {
+		return errNoData
+	}
+	return checkVerified(optimistic)
+}
+
+// decodeEach reads an object or array to its end, and calls element for each of its elements.
+func decodeEach(in *json.Decoder, opening json.Delim, element func() error) error {
+	if token, err := in.Token(); err != nil || token != opening {
+		return errNoData
+	}
+	for in.More() {
+		if err := element(); err != nil {
+			return err
+		}
+	}
+	_, err := in.Token()
+	return err
+}
+
+// read decodes a response that is too long to keep in memory.
+func (d *Deposits) read(ctx context.Context, path string, limit int64, decode func(*json.Decoder) error) error {
+	err := d.client.stream(ctx, http.MethodGet, path, nil, func(body io.Reader) error {
+		return decode(json.NewDecoder(io.LimitReader(body, limit)))
+	})
+	unsupported := []int{http.StatusBadRequest, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}
+	if refused := (*statusError)(nil); errors.As(err, &refused) && slices.Contains(unsupported, refused.status) {
+		err = fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
+	}
+	if err != nil {
+		return fmt.Errorf("request %s: %w", path, err)
+	}
+	return nil
+}
+
+func (d *Deposits) toReason(err error) error {
+	code := waiting.BeaconUnreachable
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, errOptimistic):
+		code = waiting.BeaconOptimistic
+	case errors.Is(err, errSyncing):
+		code = waiting.BeaconSyncing
+	case errors.Is(err, errForeign):
+		code = waiting.BeaconDisagrees
+	}
+	w := waiting.For(code, "cannot read existing deposits from %s: %v", d.client.url, err)
+	w.Cause = err
+	return w
+}

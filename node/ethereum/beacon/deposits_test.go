@@ -1,0 +1,53 @@
+package beacon
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+func answering(t *testing.T, status int, body string) *Deposits {
+	t.Helper()
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		_, _ = io.WriteString(w, body)
+	}))
+	t.Cleanup(s.Close)
+	d, err := NewDeposits(Config{URL: s.URL, Network: testNetwork})
+	require.NoError(t, err)
+	return d
+}
+
+// A response that is taken for an empty list causes a second deposit.
+func TestIncompleteListsOfDepositsAreRejected(t *testing.T) {
+	t.Parallel()
+	key := validator.PublicKey{1} // not a point of the curve
+	whole := fmt.Sprintf(`{"execution_optimistic":false,"data":[{"pubkey":"%s","amount":"7"}],"version":"electra"}`, key)
+	var got []validator.DepositData
+	collect := func(d validator.DepositData) { got = append(got, d) }
+	require.NoError(t, answering(t, http.StatusOK, whole).Pending(t.Context(), collect))
+	require.Equal(t, []validator.DepositData{{PublicKey: key, AmountGwei: 7}}, got)
+
+	bad := []string{
+		`null`, `[]`, `{"data":[]}`, `{"data":[],"execution_optimistic":true}`, `{"execution_optimistic":false}`,
+		`{"execution_optimistic":false,"data":null}`, `{"execution_optimistic":false,"data":[{}]}`,
+	}
+	for n := range len(whole) {
+		bad = append(bad, whole[:n])
+	}
+	for _, body := range bad {
+		d := answering(t, http.StatusOK, body)
+		require.Error(t, d.Pending(t.Context(), collect), body)
+		_, err := d.Validators(t.Context(), []validator.PublicKey{key})
+		require.Error(t, err, body)
+	}
+	require.ErrorIs(t, answering(t, http.StatusBadRequest, "").Pending(t.Context(), collect), errors.ErrUnsupported)
+	require.NotErrorIs(t, answering(t, http.StatusServiceUnavailable, "").Pending(t.Context(), collect), errors.ErrUnsupported)
+}

@@ -1,0 +1,43 @@
+package chaintest
+
+import (
+	"encoding/json"
+	"maps"
+	"math/big"
+
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/common/hexutil"
+	"github.com/ethereum/go-ethereum/core/types"
+)
+
+// prunedError is the response of go-ethereum and reth for dropped history.
+const prunedError = `{"code":4444,"message":"pruned history unavailable"}`
+
+// EarlierDeposits makes the contract begin with a number of deposits that have no events.
+func EarlierDeposits(n int64) func(types.GenesisAlloc) {
+	return func(alloc types.GenesisAlloc) {
+		contract := alloc[ContractAddress]
+		contract.Storage = maps.Clone(contract.Storage)
+		contract.Storage[common.Hash{31: 0x20}] = common.BigToHash(big.NewInt(n)) // deposit_count
+		alloc[ContractAddress] = contract
+	}
+}
+
+// Prune drops the logs and blocks before a block, except for the genesis block.
+func (f *Front) Prune(before uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.pruned = before
+}
+
+func (c Call) isBefore(block uint64) bool {
+	var filter struct{ FromBlock *hexutil.Uint64 }
+	var number hexutil.Uint64
+	switch c.Method {
+	case "eth_getLogs":
+		return json.Unmarshal(c.Params[0], &filter) == nil && filter.FromBlock != nil && uint64(*filter.FromBlock) < block
+	case "eth_getBlockByNumber":
+		return json.Unmarshal(c.Params[0], &number) == nil && number > 0 && uint64(number) < block
+	}
+	return false
+}

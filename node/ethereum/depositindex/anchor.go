@@ -1,0 +1,120 @@
+package depositindex
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/ethereum/go-ethereum/rpc"
+
+	"github.com/keysteward/keysteward/node/ethereum/chain"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+const (
+	// anchorRetry is the time between requests to a beacon node that failed, while the index can do
+	// without it.
+	anchorRetry = 5 * time.Minute
+	// lookBack is the number of blocks in which to look for the last event up to the anchor.
+	lookBack = 500
+)
+
+// Anchor returns the block up to which deposits are known from the beacon state instead of events,
+// 0 if the index does not use it. Once it is set, it never returns to 0.
+func (x *Index) Anchor() uint64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.anchor
+}
+
+// start returns the first block to index.
+func (x *Index) start() uint64 {
+	if x.anchor > 0 {
+		return x.anchor + 1
+	}
+	return x.cfg.StartBlock
+}
+
+func (x *Index) wasComplete() bool {
+	return slices.ContainsFunc(x.read, func(c checkpoint) bool { return c.counted })
+}
+
+// needsAnchor reports whether the index lacks events that the beacon state can replace. An index
+// that has all events, and keeps up, does not depend on a beacon node.
+func (x *Index) needsAnchor(e chain.Status) (needs, wasComplete bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	stuck := x.failure != nil && x.failure.Code == waiting.EventsIncomplete && e.IsFinal(x.next())
+	wasComplete = x.wasComplete()
+	needs = !wasComplete || stuck || e.MayBePruned(x.next()) || x.anchor == 0 && x.base > 0
+	return needs && !x.cfg.Now().Before(x.anchorAfter), wasComplete
+}
+
+// skipHistory lets the index begin after the beacon node's finalized block, if that is necessary
+// and the beacon state has all deposits.
+func (x *Index) skipHistory(ctx context.Context, c *chain.Client, e chain.Status) error {
+	if x.cfg.Beacon == nil {
+		return nil
+	}
+	x.beaconMu.Lock()
+	defer x.beaconMu.Unlock()
+	needs, wasComplete := x.needsAnchor(e)
+	if !needs {
+		return nil
+	}
+	err := x.moveAnchor(ctx, c, e)
+	if !wasComplete && !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	x.anchorAfter = x.cfg.Now().Add(anchorRetry)
+	if err != nil {
+		x.log.Warn("beacon state not used: reading deposit events", "reason", err)
+	}
+	return nil
+}
+
+func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status) error {
+	state, err := x.readBeaconState(ctx, c, 0)
+	if err != nil {
+		return err
+	}
+	at, err := x.countAt(ctx, c, state.block)
+	if err != nil { // then lookups wait until the head is final
+		if at, err = x.countAt(ctx, c, e.Head); err != nil {
+			return err
+		}
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.beacon, x.anchor = state, at.number
+	if err := x.restart(); err != nil {
+		return x.toReason(errors.Join(err, x.discard()))
+	}
+	x.base = at.next
+	x.log.Info("earlier deposits are read from the beacon state", "block", at.number, "pending", len(state.pending))
+	return x.toReason(x.advance(nil, at, nil))
+}
+
+// countAt returns a checkpoint for a block. Clients keep the contract's state for few blocks;
+// without it the last event has the count. If that was not the last one, the next shows a gap.
+func (x *Index) countAt(ctx context.Context, c *chain.Client, b *chain.Block) (checkpoint, error) {
+	at := checkpoint{number: uint64(b.Number), hash: b.Hash, counted: true}
+	contract := x.cfg.Network.DepositContract
+	var count countResult
+	var err error
+	count.err = c.All(ctx, chain.CountDeposits(contract, at.number, &count.output))
+	if at.next, err = count.count(); err == nil {
+		return at, nil
+	}
+	var logs chain.Logs
+	if err := c.Batch(ctx, []rpc.BatchElem{x.getEvents(at.number-min(at.number, lookBack-1), at.number, &logs)}); err != nil {
+		return at, err
+	}
+	for _, log := range logs {
+		if event, invalid := chain.ParseDepositEvent(log, contract); invalid == nil && log.BlockNumber <= at.number {
+			at.next, err = max(at.next, event.Index+1), nil
+		}
+	}
+	return at, err
+}

@@ -1,0 +1,154 @@
+package depositindex
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/rpc"
+
+	"github.com/keysteward/keysteward/node/ethereum/chain"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+// Beacon reads the finalized state of a beacon node. Errors are reasons to wait. They wrap
+// errors.ErrUnsupported if that state does not have all deposits.
+type Beacon interface {
+	// FinalBlock returns the state's execution block. The number is 0 if it is unknown.
+	FinalBlock(ctx context.Context) (number uint64, hash [32]byte, err error)
+	// Pending calls each for the deposits in the queue.
+	Pending(ctx context.Context, each func(validator.DepositData)) error
+	// Validators returns those of the keys that have a validator.
+	Validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error)
+}
+
+// maxAnswers limits the memory of beaconState.answers.
+const maxAnswers = 200_000
+
+// beaconState knows all deposits up to a block. They move only from the queue to the validators,
+// so none is missed if block, queue and validators are read in this order, from any finalized states.
+type beaconState struct {
+	block   *chain.Block
+	newest  uint64 // the queue is not from a state after this block
+	pending map[validator.PublicKey]queued
+	answers map[validator.PublicKey]*Event // nil for a key without a deposit
+}
+
+type queued struct {
+	credentials validator.Credentials
+	amountGwei  uint64
+}
+
+// readBeaconState reads the queue of a state that includes the block least.
+func (x *Index) readBeaconState(ctx context.Context, c *chain.Client, least uint64) (*beaconState, error) {
+	block, err := x.beaconBlock(ctx, c, least)
+	if err != nil {
+		return nil, err
+	}
+	s := &beaconState{block: block, pending: make(map[validator.PublicKey]queued), answers: make(map[validator.PublicKey]*Event)}
+	err = x.cfg.Beacon.Pending(ctx, func(d validator.DepositData) {
+		if _, topUp := s.pending[d.PublicKey]; !topUp {
+			s.pending[d.PublicKey] = queued{d.Credentials, d.AmountGwei}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if block, err = x.beaconBlock(ctx, c, uint64(block.Number)); err != nil {
+		return nil, err
+	}
+	s.newest = uint64(block.Number)
+	return s, nil
+}
+
+// beaconBlock returns the block of the finalized state. It must be in the execution client's
+// chain, and not before least.
+func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, least uint64) (*chain.Block, error) {
+	number, hash, err := x.cfg.Beacon.FinalBlock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var byHash, block *chain.Block
+	if number == 0 {
+		if err := c.All(ctx, rpc.BatchElem{Method: "eth_getBlockByHash", Args: []any{common.Hash(hash), false}, Result: &byHash}); err != nil {
+			return nil, err
+		}
+	}
+	if byHash != nil {
+		number = uint64(byHash.Number)
+	}
+	if err := c.AllButPruned(ctx, chain.GetBlock(number, &block)); err != nil {
+		return nil, err
+	}
+	if block == nil || block.Hash != hash {
+		return nil, waiting.For(waiting.BeaconDisagrees, "the chain of execution client %s does not contain block %s, which the beacon node has finalized: wait until both have synced, or correct --execution-rpc or --beacon-api",
+			c.URL, common.Hash(hash))
+	}
+	if number < least {
+		return nil, waiting.For(waiting.BeaconSyncing, "the beacon node has finalized block %d: existing deposits are known when it has finalized block %d", number, least)
+	}
+	return block, nil
+}
+
+// Earlier returns the deposits that the beacon state has for the keys: with those of Seen, none is
+// missing. They are final, and their Place has only a block that is not before theirs. Without an
+// anchor it returns none.
+func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
+	found := make(map[validator.PublicKey]*Event)
+	if len(keys) == 0 || x.Anchor() == 0 {
+		return found, nil
+	}
+	x.beaconMu.Lock()
+	defer x.beaconMu.Unlock()
+	if anchor := x.Anchor(); x.beacon == nil || uint64(x.beacon.block.Number) < anchor {
+		state, err := x.readBeaconState(ctx, c, anchor)
+		if err != nil {
+			return nil, err
+		}
+		x.beacon = state
+	}
+	if err := x.askValidators(ctx, c, keys); err != nil {
+		return nil, err
+	}
+	for _, key := range keys {
+		if event := x.beacon.answers[key]; event != nil {
+			found[key] = event
+		}
+	}
+	return found, nil
+}
+
+// askValidators adds the missing answers. They stay valid, because later deposits have events.
+func (x *Index) askValidators(ctx context.Context, c *chain.Client, keys []validator.PublicKey) error {
+	s := x.beacon
+	if len(s.answers) > maxAnswers {
+		clear(s.answers)
+	}
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key validator.PublicKey) bool {
+		_, answered := s.answers[key]
+		return answered
+	})
+	if len(keys) == 0 {
+		return nil
+	}
+	block, err := x.beaconBlock(ctx, c, s.newest)
+	if err != nil {
+		return err
+	}
+	validators, err := x.cfg.Beacon.Validators(ctx, keys)
+	if err != nil {
+		return err
+	}
+	at := Place{BlockNumber: uint64(block.Number)}
+	for _, key := range keys {
+		s.answers[key] = nil
+		if d, ok := s.pending[key]; ok {
+			s.answers[key] = &Event{Place: at, Key: key, Credentials: d.credentials, AmountGwei: d.amountGwei}
+		}
+	}
+	for _, v := range validators {
+		s.answers[v.PublicKey] = &Event{Place: at, Key: v.PublicKey, Credentials: v.Credentials, AmountGwei: v.AmountGwei}
+	}
+	return nil
+}

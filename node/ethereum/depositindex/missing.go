@@ -1,0 +1,46 @@
+package depositindex
+
+import (
+	"context"
+
+	"github.com/keysteward/keysteward/node/ethereum/chain"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+// Missing returns those of the keys that have no deposit, not even one that is not final. It is for
+// previews: no payment may depend on it.
+func (x *Index) Missing(ctx context.Context, keys []validator.PublicKey) (missing []validator.PublicKey, err error) {
+	if _, known := x.Before(); !known {
+		return nil, waiting.For(waiting.IndexingEvents, "the deposit index is not complete yet: see keysteward cluster status")
+	}
+	earlier, err := x.earlierByAnyClient(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range keys {
+		events, err := x.Seen(key)
+		if err != nil {
+			return nil, err
+		}
+		if len(events) == 0 && earlier[key] == nil {
+			missing = append(missing, key)
+		}
+	}
+	return missing, nil
+}
+
+func (x *Index) earlierByAnyClient(ctx context.Context, keys []validator.PublicKey) (earlier map[validator.PublicKey]*Event, err error) {
+	for _, url := range x.cfg.RPC {
+		var client *chain.Client
+		if client, err = chain.Dial(ctx, url); err != nil {
+			return nil, err
+		}
+		earlier, err = x.Earlier(ctx, client, keys...)
+		client.Close()
+		if err == nil {
+			break
+		}
+	}
+	return earlier, err
+}

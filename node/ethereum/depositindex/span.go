@@ -1,0 +1,45 @@
+package depositindex
+
+const (
+	firstBlocks = 1_000 // in the first request
+	maxBlocks   = 10_000
+	// After more events than manyEvents, the next request has half as many blocks. After fewer than
+	// fewEvents it has twice as many.
+	manyEvents, fewEvents = 2_000, 500
+	// holdRequests is the number of requests after a refusal until a longer range is tried again.
+	holdRequests = 100
+)
+
+// span is the number of blocks per request for one client. Most providers limit it.
+type span struct {
+	blocks uint64
+	before uint64 // blocks before the present series of refusals, 0 if there is none
+	failed bool   // a single block was refused too, so the range was not the cause
+	hold   int    // requests until blocks may grow
+}
+
+func (x *Index) spanOf(client string) *span {
+	if x.spans[client] == nil {
+		x.spans[client] = &span{blocks: firstBlocks}
+	}
+	return x.spans[client]
+}
+
+func (s *span) refused(asked uint64) {
+	s.before, s.failed = max(s.before, s.blocks), asked == 1
+	s.blocks, s.hold = max(1, min(s.blocks, asked)/2), holdRequests
+}
+
+func (s *span) accepted(events int) {
+	switch {
+	case s.failed:
+		s.blocks, s.hold = s.before, 0
+	case events > manyEvents:
+		s.blocks = max(1, s.blocks/2)
+	case s.hold > 0:
+		s.hold--
+	case events < fewEvents:
+		s.blocks = min(2*s.blocks, maxBlocks)
+	}
+	s.before, s.failed = 0, false
+}

@@ -1,0 +1,47 @@
+package deposits
+
+import (
+	"time"
+
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/core/types"
+
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+// stalledAfter is the age of the head block from which the chain counts as stalled: 15 slots.
+const stalledAfter = 3 * time.Minute
+
+// headWatch is the head block, and since when a new one is expected.
+type headWatch struct {
+	hash  common.Hash
+	since time.Time
+}
+
+// watchHead sets the age of the head. A custom network may make blocks only for transactions, and
+// with any timestamps.
+func (p *pass) watchHead() {
+	head, now := p.chain.Head, p.cfg.Now()
+	switch {
+	case isPublic(p.cfg.Network):
+		p.head = headWatch{head.Hash, time.Unix(int64(head.Time), 0)} //nolint:gosec // seconds fit
+	case head.Hash != p.head.hash || len(openTransactions(p.view)) == 0:
+		p.head = headWatch{head.Hash, now}
+	}
+	p.chain.headAge = max(0, now.Sub(p.head.since))
+	p.metrics.headAge.WithLabelValues().Set(p.chain.headAge.Seconds())
+}
+
+// checkHealth returns why nothing new is signed on this chain with this account. What is signed
+// is still sent.
+func (p *pass) checkHealth() *waiting.Reason {
+	if p.chain.headAge >= stalledAfter { // the client may lack deposits that the network has
+		return waiting.For(waiting.ChainStalled, "execution client %s has had no block after %d for %v: check its beacon node, its peers and this node's clock",
+			p.client.URL, uint64(p.chain.Head.Number), p.chain.headAge.Round(time.Second))
+	}
+	if to, delegated := types.ParseDelegation(p.chain.code); delegated {
+		return waiting.For(waiting.AccountDelegated, "funding account %s has delegated its code to %s (EIP-7702): that code can spend its ETH and use its nonces, and clients accept only one pending transaction: set an account that only Keysteward uses, or remove the delegation",
+			p.cfg.Funding.Address(), to)
+	}
+	return nil
+}

@@ -1,0 +1,63 @@
+package deposits
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// importChunk is the number of imported keys per lookup and command.
+const importChunk = 256
+
+// checkImports looks up the deposits of imported keys: of new ones at once, of those without one
+// again when more blocks are final.
+func (p *pass) checkImports(ctx context.Context) error {
+	if !p.indexed {
+		return nil
+	}
+	view := p.session.View()
+	keys := slices.Collect(view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING))
+	if p.chain.Final != p.importsChecked {
+		keys = slices.AppendSeq(keys, view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING))
+		if p.chain.Final >= p.waivedFrom { // nothing waits for these: one chunk per block on average
+			keys = slices.AppendSeq(keys, view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED))
+			p.waivedFrom = p.chain.Final + uint64(len(keys))/importChunk
+		}
+	}
+	for chunk := range slices.Chunk(keys, importChunk) {
+		if err := p.lookUpImports(ctx, chunk); err != nil {
+			return p.addIfReason(err) // new deposits do not depend on it
+		}
+	}
+	p.importsChecked = p.chain.Final
+	return nil
+}
+
+func (p *pass) lookUpImports(ctx context.Context, keys []*fsmpb.Key) error {
+	pubkeys := make([][]byte, len(keys))
+	for i, k := range keys {
+		pubkeys[i] = k.GetPubkey()
+	}
+	stakes, _, err := p.stakes(ctx, pubkeys)
+	if err != nil {
+		return err
+	}
+	c := &fsmpb.ObserveImports{}
+	for i, k := range keys {
+		// The index lacks validators of the genesis state, and deposits before its start block.
+		if stakes[i] != nil || k.GetValidatorStatus() != "" {
+			c.Deposited = append(c.Deposited, k.GetPubkey())
+		} else if k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING {
+			c.Missing = append(c.Missing, k.GetPubkey())
+		}
+	}
+	if len(c.GetDeposited())+len(c.GetMissing()) == 0 {
+		return nil
+	}
+	if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_ObserveImports{ObserveImports: c}}); err != nil {
+		return fmt.Errorf("record the deposits of %d imported keys: %w", len(keys), err)
+	}
+	return nil
+}

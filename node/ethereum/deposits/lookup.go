@@ -1,0 +1,93 @@
+package deposits
+
+import (
+	"context"
+
+	"github.com/ethereum/go-ethereum/rpc"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/chain"
+	"github.com/keysteward/keysteward/node/ethereum/depositindex"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// pendingDeposit is a key whose deposit is not final.
+type pendingDeposit struct {
+	at    int // index in the list of keys
+	block uint64
+}
+
+// stakes returns the final deposit of each key, nil if there is none, and the first key whose
+// deposit is not final. It needs a complete index.
+func (p *pass) stakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.Stake, notFinal *pendingDeposit, err error) {
+	keys := make([]validator.PublicKey, len(pubkeys))
+	for i, pubkey := range pubkeys {
+		keys[i] = validator.PublicKey(pubkey)
+	}
+	stakes, pending, err := p.indexedStakes(ctx, keys)
+	if err != nil {
+		return nil, nil, err
+	}
+	earlier, err := p.index.Earlier(ctx, p.client, keys...)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, key := range keys {
+		switch {
+		case stakes[i] != nil: // an event also has the transaction
+		case earlier[key] != nil:
+			stakes[i] = stakeOf(*earlier[key])
+		case pending[i] != 0 && notFinal == nil: // the genesis block has no deposits
+			notFinal = &pendingDeposit{at: i, block: pending[i]}
+		}
+	}
+	return stakes, notFinal, nil
+}
+
+// indexedStakes returns for each key its first final event, and the block of one that is not final.
+func (p *pass) indexedStakes(ctx context.Context, keys []validator.PublicKey) (stakes []*fsmpb.Stake, pending []uint64, err error) {
+	type candidate struct {
+		at    int
+		event depositindex.Event
+		now   *chain.Block
+	}
+	var candidates []*candidate
+	var calls []rpc.BatchElem
+	stakes, pending = make([]*fsmpb.Stake, len(keys)), make([]uint64, len(keys))
+	for i, key := range keys {
+		events, err := p.index.Seen(key)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, event := range events {
+			if !p.chain.IsFinal(event.BlockNumber) {
+				pending[i] = event.BlockNumber
+				continue
+			}
+			c := &candidate{at: i, event: event}
+			candidates, calls = append(candidates, c), append(calls, chain.GetBlock(event.BlockNumber, &c.now))
+		}
+	}
+	if err := p.client.AllButPruned(ctx, calls...); err != nil {
+		return nil, nil, err
+	}
+	for _, c := range candidates {
+		if c.now == nil && !p.chain.MayBePruned(c.event.BlockNumber) {
+			return nil, nil, p.client.MissingBlock(c.event.BlockNumber)
+		}
+		if (c.now == nil || c.now.Hash == c.event.BlockHash) && stakes[c.at] == nil {
+			stakes[c.at] = stakeOf(c.event)
+		}
+	}
+	return stakes, pending, nil
+}
+
+func stakeOf(e depositindex.Event) *fsmpb.Stake {
+	return &fsmpb.Stake{TxHash: e.TxHash[:], BlockNumber: e.BlockNumber, Credentials: e.Credentials[:], AmountGwei: e.AmountGwei}
+}
+
+// inBeaconState reports whether the beacon state, if the index depends on it, has a deposit for the key.
+func (p *pass) inBeaconState(ctx context.Context, pubkey []byte) (bool, error) {
+	earlier, err := p.index.Earlier(ctx, p.client, validator.PublicKey(pubkey))
+	return len(earlier) > 0, err
+}

@@ -1,0 +1,87 @@
+package deposits
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+// namedRanges returns what is to be searched for Config.StartIndexes.
+func namedRanges(starts []uint64) []indexRange {
+	var ranges []indexRange
+	for _, start := range starts {
+		ranges = append(ranges, indexRange{start, start + wideGap})
+	}
+	return ranges
+}
+
+// searchNamed searches for existing deposits from the indexes that the operator has named, once
+// per process. Nothing waits for it: each key is checked before its deposit is signed.
+func (p *pass) searchNamed(ctx context.Context) error {
+	view := p.session.View()
+	if len(p.named) == 0 || !p.indexed || !p.searched(view, p.chain.Genesis) || !canAdoptMore(view) {
+		return nil
+	}
+	seed, err := p.seed(ctx)
+	if err != nil {
+		return p.addIfReason(err)
+	}
+	defer seed.Zero()
+	for n := 0; n < searchPass/searchChunk && len(p.named) > 0; n++ {
+		if err := p.searchNamedNext(ctx, seed); err != nil {
+			return p.addIfReason(err)
+		}
+	}
+	return nil
+}
+
+func (p *pass) searchNamedNext(ctx context.Context, seed *validator.Seed) error {
+	r := &p.named[0]
+	indexes := nextIndexes(p.named[:1], 0, searchChunk)
+	if len(indexes) == 0 {
+		p.log.Info("searched from a named start index", "to", r.to)
+		p.named = p.named[1:]
+		return nil
+	}
+	found, notFinal, err := p.findKeys(ctx, seed, indexes)
+	if err != nil {
+		return err
+	}
+	view := p.session.View()
+	found = slices.DeleteFunc(found, func(f *fsmpb.FoundKey) bool {
+		if f != nil {
+			r.to = max(r.to, f.GetIndex()+1+wideGap)
+		}
+		return f == nil || view.Key(f.GetPubkey()) != nil
+	})
+	if err := p.adoptMore(ctx, found); err != nil {
+		return err
+	}
+	if notFinal != nil {
+		r.from = indexes[notFinal.at]
+		return waiting.For(waiting.SearchingSeed, "the existing deposit for key index %d of the seed, in block %d, is not final yet; deposits for other keys continue", r.from, notFinal.block)
+	}
+	r.from = indexes[len(indexes)-1] + 1
+	return nil
+}
+
+func canAdoptMore(view *fsm.View) bool {
+	return view.Accepts(&fsmpb.Command{Body: &fsmpb.Command_AdoptMoreKeys{AdoptMoreKeys: &fsmpb.AdoptMoreKeys{}}}) == nil
+}
+
+// adoptMore adopts keys, in the order of their indexes, that the first search did not find.
+func (p *pass) adoptMore(ctx context.Context, found []*fsmpb.FoundKey) error {
+	for chunk := range slices.Chunk(found, searchChunk) {
+		_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_AdoptMoreKeys{AdoptMoreKeys: &fsmpb.AdoptMoreKeys{Found: chunk}}})
+		if err != nil {
+			return fmt.Errorf("adopt keys from index %d: %w", chunk[0].GetIndex(), err)
+		}
+		p.logAdopted(chunk)
+	}
+	return nil
+}

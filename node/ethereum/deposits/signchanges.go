@@ -1,0 +1,134 @@
+package deposits
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/big"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/stake"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// plannedForMS is the cluster time for which a stake change can wait for its signature. Later the
+// checks of the validator would be outdated, and the payment unexpected.
+const plannedForMS = 10 * 60 * 1000
+
+// StakePlanner returns a planner for the funding account, nil without an execution client.
+func (c *Controller) StakePlanner() *stake.Planner {
+	if !c.cfg.Configured() {
+		return nil
+	}
+	return &stake.Planner{Network: c.cfg.Network, Account: c.cfg.Funding.Address(), RPC: c.cfg.RPC}
+}
+
+func changesIn(view *fsm.View, state fsmpb.StakeChange_State) (list []*fsmpb.StakeChange) {
+	for s := range view.OpenStakeChanges() {
+		if s.GetState() == state {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// expireChanges gives up stake changes that could not be signed in time.
+func (p *pass) expireChanges(ctx context.Context) error {
+	for _, s := range changesIn(p.view, fsmpb.StakeChange_STATE_PLANNED) {
+		if p.view.Meta().GetClusterTimeMs() < s.GetPlannedAtMs()+plannedForMS {
+			break
+		}
+		if err := p.failChange(ctx, s, "not signed within 10 minutes: "+p.view.DepositStatus().GetDetail()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// signChanges signs and logs planned stake changes. It does not send them. One that cannot be paid
+// now fails with the reason: an operator waits for it, and can repeat it.
+func (p *pass) signChanges(ctx context.Context) error {
+	view := p.session.View()
+	planned := changesIn(view, fsmpb.StakeChange_STATE_PLANNED)
+	if len(planned) == 0 || p.accountInDoubt(view) || cmp.Or(p.checkHealth(), p.checkNonces(), p.stopped(view), p.compareSettings(view)) != nil {
+		return nil //nolint:nilerr // chooseKeys adds the reason
+	}
+	for _, s := range planned {
+		if err := p.signChange(ctx, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *pass) signChange(ctx context.Context, s *fsmpb.StakeChange) error {
+	attempt, err := p.attemptChange(ctx, s)
+	if err != nil {
+		return p.failChange(ctx, s, "not signed: "+err.Error())
+	}
+	if _, err := p.session.Propose(ctx, signedChange(s, attempt)); err != nil {
+		return fmt.Errorf("log %s: %w", describe(s), err)
+	}
+	p.log.Info("stake change signed", "id", s.GetId(), "nonce", attempt.GetNonce())
+	return nil
+}
+
+func signedChange(s *fsmpb.StakeChange, a *fsmpb.Attempt) *fsmpb.Command {
+	return &fsmpb.Command{Body: &fsmpb.Command_SignStakeChange{SignStakeChange: &fsmpb.SignStakeChange{Id: s.GetId(), Attempt: a}}}
+}
+
+// attemptChange checks limits, balance and a simulation, and signs with the next nonce.
+func (p *pass) attemptChange(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.Attempt, error) {
+	view := p.session.View()
+	if err := p.checkChange(view, s); err != nil {
+		return nil, err
+	}
+	fees, w := feesNow(p.chain, p.cfg.MaxFeeWei)
+	if w != nil {
+		return nil, w
+	}
+	call, err := stake.NewCall(ctx, p.client, p.cfg.Network, s.GetOperation(), validator.Credentials(s.GetCredentials()))
+	if err != nil {
+		return nil, err
+	}
+	need, err := p.reserved(view)
+	if err != nil {
+		return nil, err
+	}
+	need.Add(need, call.Wei).Add(need, new(big.Int).Mul(fees.capWei, big.NewInt(stake.GasLimit)))
+	if need.Cmp(p.chain.balance) > 0 {
+		return nil, fmt.Errorf("funding account %s has %s ETH and needs %s ETH: add ETH", p.cfg.Funding.Address(), formatETH(p.chain.balance), formatETH(need))
+	}
+	pay := payment{name: describe(s), to: call.To, gas: stake.GasLimit, input: call.Input, wei: call.Wei}
+	var gas quantity
+	if err := p.client.All(ctx, estimate(p.cfg, pay, &gas)); err != nil {
+		return nil, fmt.Errorf("simulate the transaction: %w", err)
+	}
+	if gas > stake.GasLimit {
+		return nil, fmt.Errorf("the transaction needs %d gas, expected at most %d", uint64(gas), stake.GasLimit)
+	}
+	return p.attempt(ctx, pay, p.account(view).GetNextNonce(), fees)
+}
+
+// checkChange applies the settings of this leader. Those that limit deposits also limit top-ups.
+func (p *pass) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
+	if !p.ours(s) {
+		return fmt.Errorf("it was planned for funding account 0x%x on chain %d, which the leader does not use", s.GetAccount(), s.GetChainId())
+	}
+	if s.GetOperation().GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {
+		return nil
+	}
+	if p.cfg.Off {
+		return errors.New("deposits are disabled on the leader (--deposits off)")
+	}
+	if left, _ := p.dailyLimit(view); p.cfg.MaxPerDay > 0 && p.inDeposits(s) > left {
+		return fmt.Errorf("it counts as %s, and --max-deposits-per-day %d leaves %d: top up less, or later", plural(p.inDeposits(s), "deposit"), p.cfg.MaxPerDay, left)
+	}
+	return nil
+}
+
+func (p *pass) failChange(ctx context.Context, s *fsmpb.StakeChange, reason string) error {
+	return p.finishChange(ctx, s, &fsmpb.FinishStakeChange{To: fsmpb.StakeChange_STATE_FAILED, Reason: reason})
+}

@@ -1,0 +1,72 @@
+package deposits
+
+import (
+	"fmt"
+
+	"github.com/ethereum/go-ethereum/common"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/stake"
+)
+
+// transaction is a signed *fsmpb.Deposit or *fsmpb.StakeChange. They share the nonces and the balance of
+// the funding account, and are sent and replaced alike.
+type transaction interface {
+	GetChainId() uint64
+	GetAccount() []byte
+	GetAttempts() []*fsmpb.Attempt
+}
+
+// pendingTransactions returns what is signed and not recorded as included.
+func pendingTransactions(view *fsm.View) (list []transaction) {
+	for _, state := range []fsmpb.DepositState{fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT} {
+		for d := range view.DepositsIn(state) {
+			list = append(list, d)
+		}
+	}
+	for _, s := range changesIn(view, fsmpb.StakeChange_STATE_PENDING) {
+		list = append(list, s)
+	}
+	return list
+}
+
+// openTransactions returns what is signed and not final.
+func openTransactions(view *fsm.View) []transaction {
+	list := pendingTransactions(view)
+	for d := range view.DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_MINED) {
+		list = append(list, d)
+	}
+	return list
+}
+
+func describe(t transaction) string {
+	if s, ok := t.(*fsmpb.StakeChange); ok {
+		return "stake change " + s.GetId()
+	}
+	d, _ := t.(*fsmpb.Deposit)
+	return fmt.Sprintf("the deposit for 0x%x", d.GetPubkey())
+}
+
+func gasLimitOf(t transaction) uint64 {
+	if _, ok := t.(*fsmpb.StakeChange); ok {
+		return stake.GasLimit
+	}
+	return gasLimit
+}
+
+func (p *pass) contractOf(t transaction) common.Address {
+	if s, ok := t.(*fsmpb.StakeChange); ok {
+		return stake.Contract(p.cfg.Network, s.GetOperation())
+	}
+	return p.cfg.Network.DepositContract
+}
+
+// replacementOf returns the command that logs a replacement transaction.
+func replacementOf(t transaction, a *fsmpb.Attempt) *fsmpb.Command {
+	if s, ok := t.(*fsmpb.StakeChange); ok {
+		return signedChange(s, a)
+	}
+	d, _ := t.(*fsmpb.Deposit)
+	return &fsmpb.Command{Body: &fsmpb.Command_ReplaceDeposit{ReplaceDeposit: &fsmpb.ReplaceDeposit{Pubkey: d.GetPubkey(), Attempt: a}}}
+}

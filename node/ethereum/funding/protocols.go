@@ -1,0 +1,136 @@
+package funding
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/big"
+	"net/http"
+	"time"
+
+	"github.com/ethereum/go-ethereum/accounts"
+	"github.com/ethereum/go-ethereum/accounts/external"
+	"github.com/ethereum/go-ethereum/common/hexutil"
+	"github.com/ethereum/go-ethereum/core/types"
+	"github.com/ethereum/go-ethereum/rpc"
+)
+
+const (
+	// codeNoMethod is JSON-RPC's error code for an unknown method.
+	codeNoMethod = -32601
+	// probeTimeout bounds the question whether a signer is clef.
+	probeTimeout = 5 * time.Second
+)
+
+// sign returns tx with the account's signature, whatever the signer responds. It has no timeout.
+func (f *External) sign(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
+	signed, err := f.request(ctx, tx, chainID)
+	if err != nil {
+		return nil, err
+	}
+	if err := f.check(tx, signed, chainID); err != nil {
+		return nil, fmt.Errorf("%w for %s: %w", ErrRefused, f.address, err)
+	}
+	return signed, nil
+}
+
+func (f *External) check(asked, signed *types.Transaction, chainID *big.Int) error {
+	signer := types.LatestSignerForChainID(chainID)
+	switch {
+	case signed == nil:
+		return errors.New("the response has no transaction")
+	case signed.Type() != asked.Type():
+		return fmt.Errorf("it returned a transaction of type %d instead of %d: it must support EIP-1559", signed.Type(), asked.Type())
+	case signed.ChainId().Cmp(chainID) != 0:
+		return fmt.Errorf("it signed for chain %.30s instead of %s: set its chain ID", signed.ChainId().String(), chainID)
+	case signer.Hash(signed) != signer.Hash(asked):
+		return errors.New("it returned another transaction")
+	}
+	if from, err := types.Sender(signer, signed); err != nil || from != f.address {
+		return errors.New("the signature is invalid or of another account")
+	}
+	return nil
+}
+
+// request uses eth_signTransaction until the signer turns out to be clef. It does not ask that
+// first, because Web3Signer forwards unknown methods to an execution client, which it may not have.
+func (f *External) request(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
+	if f.clef == nil {
+		client, err := rpc.DialContext(ctx, f.endpoint)
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		signed, err := f.signTransaction(ctx, client, tx, chainID)
+		if err == nil || !isClef(ctx, client) {
+			return signed, err
+		}
+		if f.clef, err = external.NewExternalSigner(f.endpoint); err != nil {
+			return nil, err
+		}
+	}
+	signed, err := f.clef.SignTx(accounts.Account{Address: f.address}, tx, chainID)
+	if answer, ok := errors.AsType[rpc.Error](err); ok && answer.ErrorCode() == codeNoMethod {
+		f.clef = nil // another signer has replaced it
+	}
+	return signed, err
+}
+
+func isClef(ctx context.Context, client *rpc.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var version string
+	return client.CallContext(ctx, &version, "account_version") == nil && version != ""
+}
+
+// signTransaction calls eth_signTransaction for an EIP-1559 transaction. It returns nil if the
+// result is no transaction.
+func (f *External) signTransaction(ctx context.Context, client *rpc.Client, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
+	var result json.RawMessage
+	err := client.CallContext(ctx, &result, "eth_signTransaction", map[string]any{
+		"type": hexutil.Uint64(tx.Type()), "chainId": (*hexutil.Big)(chainID), "from": f.address, "to": tx.To(),
+		"nonce": hexutil.Uint64(tx.Nonce()), "value": (*hexutil.Big)(tx.Value()), "gas": hexutil.Uint64(tx.Gas()),
+		"maxFeePerGas": (*hexutil.Big)(tx.GasFeeCap()), "maxPriorityFeePerGas": (*hexutil.Big)(tx.GasTipCap()),
+		// The specification has input; older versions of Web3Signer read only data.
+		"input": hexutil.Bytes(tx.Data()), "data": hexutil.Bytes(tx.Data()),
+	})
+	if err != nil {
+		return nil, refusalIn(err)
+	}
+	return transactionIn(result), nil
+}
+
+// transactionIn reads the encoded transaction (Web3Signer), or an object that contains it (geth).
+func transactionIn(result json.RawMessage) *types.Transaction {
+	var object struct {
+		Raw hexutil.Bytes `json:"raw"`
+	}
+	signed := new(types.Transaction)
+	if json.Unmarshal(result, &object.Raw) != nil && json.Unmarshal(result, &object) != nil || signed.UnmarshalBinary(object.Raw) != nil {
+		return nil
+	}
+	return signed
+}
+
+// refusal is a JSON-RPC error.
+type refusal struct {
+	Code    int    `json:"code"`
+	Message string `json:"message"`
+}
+
+func (r *refusal) Error() string { return r.Message }
+
+// ErrorCode implements rpc.Error.
+func (r *refusal) ErrorCode() int { return r.Code }
+
+// refusalIn returns a JSON-RPC error that was sent with HTTP status 400, or else err.
+func refusalIn(err error) error {
+	var body struct {
+		Error *refusal `json:"error"`
+	}
+	if h, ok := errors.AsType[rpc.HTTPError](err); ok && h.StatusCode == http.StatusBadRequest && json.Unmarshal(h.Body, &body) == nil && body.Error != nil {
+		return body.Error
+	}
+	return err
+}

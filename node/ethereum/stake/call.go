@@ -1,0 +1,88 @@
+// Package stake checks and encodes transactions that change existing validators: top-ups,
+// withdrawals and exits (EIP-7002), and consolidations (EIP-7251). The contracts accept any
+// request and keep its ETH, also one that the beacon chain then ignores, so the checks come first.
+// Package deposits signs and sends the transactions.
+package stake
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math/big"
+	"slices"
+
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/common/hexutil"
+	"github.com/ethereum/go-ethereum/params"
+	"github.com/ethereum/go-ethereum/rpc"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/chain"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const (
+	// GasLimit covers a request that is the first to use its storage in the contract's queue. An
+	// estimate does not: the position depends on other requests. Unused gas costs nothing.
+	GasLimit = 1_000_000
+	// leastFeeWei is offered for a request even if it costs 1 wei, as it does with an empty queue.
+	// The fee grows exponentially with the queue, and a transaction that offers too little reverts.
+	leastFeeWei = params.GWei
+	// maxFeeWei limits the offer, of which nothing is refunded.
+	maxFeeWei = params.Ether / 100
+)
+
+// Call is a transaction without sender, nonce and gas fees.
+type Call struct {
+	To    common.Address
+	Input []byte
+	Wei   *big.Int
+}
+
+// Contract returns the contract that takes an operation.
+func Contract(network validator.Network, op *fsmpb.StakeOperation) common.Address {
+	switch op.GetKind() {
+	case fsmpb.StakeOperation_KIND_TOP_UP:
+		return network.DepositContract
+	case fsmpb.StakeOperation_KIND_CONSOLIDATION:
+		return params.ConsolidationQueueAddress
+	default:
+		return params.WithdrawalQueueAddress
+	}
+}
+
+// NewCall encodes a valid operation, with the present fee of a request. Errors wrap
+// [ErrImpossible] or are those of the client.
+func NewCall(ctx context.Context, client *chain.Client, network validator.Network, op *fsmpb.StakeOperation, credentials validator.Credentials) (call Call, err error) {
+	call.To = Contract(network, op)
+	switch op.GetKind() {
+	case fsmpb.StakeOperation_KIND_TOP_UP:
+		// The beacon chain verifies the signature of a key's first deposit only.
+		call.Input, call.Wei, err = chain.DepositCall(validator.DepositData{
+			PublicKey: validator.PublicKey(op.GetPubkey()), Credentials: credentials, AmountGwei: op.GetAmountGwei(),
+		})
+		return call, err
+	case fsmpb.StakeOperation_KIND_CONSOLIDATION:
+		call.Input = slices.Concat(op.GetPubkey(), op.GetTarget())
+	default: // an exit has the amount 0
+		call.Input = binary.BigEndian.AppendUint64(slices.Clone(op.GetPubkey()), op.GetAmountGwei())
+	}
+	call.Wei, err = offeredFee(ctx, client, call.To)
+	return call, err
+}
+
+// offeredFee returns twice the fee that a system contract answers to a call without input.
+func offeredFee(ctx context.Context, client *chain.Client, contract common.Address) (*big.Int, error) {
+	var output hexutil.Bytes
+	if err := client.All(ctx, rpc.BatchElem{Method: "eth_call", Args: []any{map[string]any{"to": contract}, "latest"}, Result: &output}); err != nil {
+		return nil, fmt.Errorf("read the fee of contract %s: %w", contract, err)
+	}
+	if len(output) != common.HashLength {
+		return nil, impossible("the chain has no system contract at %s: it needs the Prague fork", contract)
+	}
+	fee := new(big.Int).SetBytes(output)
+	if fee.Cmp(big.NewInt(maxFeeWei/2)) > 0 {
+		return nil, impossible("a request costs %s wei now, because many are queued; the limit is 0.005 ETH: try again later", fee)
+	}
+	return big.NewInt(max(2*fee.Int64(), leastFeeWei)), nil
+}

@@ -1,0 +1,64 @@
+package stake
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ethereum/go-ethereum/common"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/chain"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// Planner prepares operations outside the deposit controller.
+type Planner struct {
+	Network validator.Network
+	// Account is the funding account.
+	Account common.Address
+	// RPC has the URLs of the execution clients.
+	RPC []string
+}
+
+// Recorded returns a validator as the cluster's own transactions made it. Of other keys only the
+// beacon chain knows whether their deposit was valid; if it was not, a top-up is lost. Errors wrap
+// [ErrImpossible].
+func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validator, error) {
+	d := view.Deposit(pubkey[:])
+	if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != p.Network.ChainID {
+		return Validator{}, impossible("key %s has no final deposit of this cluster, and no beacon node (--beacon-api) knows its validator", pubkey)
+	}
+	v := Validator{PublicKey: pubkey, Credentials: validator.Credentials(d.GetCredentials()), BalanceGwei: d.GetAmountGwei()}
+	for s := range view.StakeChangesOf(pubkey[:]) {
+		if s.GetState() == fsmpb.StakeChange_STATE_FINAL && bytes.Equal(s.GetOperation().GetTarget(), pubkey[:]) {
+			v.Credentials = validator.CompoundingCredentials(v.Owner())
+		}
+	}
+	return v, nil
+}
+
+// CanSend reports whether the beacon chain accepts the operation from the funding account.
+func (p *Planner) CanSend(op *fsmpb.StakeOperation, v Validator) bool {
+	return op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP || v.Owner() == p.Account
+}
+
+// Call is [NewCall] with the first execution client that answers.
+func (p *Planner) Call(ctx context.Context, op *fsmpb.StakeOperation, v Validator) (Call, error) {
+	var failures []error
+	for _, url := range p.RPC {
+		client, err := chain.Dial(ctx, url)
+		if err != nil {
+			return Call{}, err
+		}
+		call, err := NewCall(ctx, client, p.Network, op, v.Credentials)
+		client.Close()
+		if err == nil || errors.Is(err, ErrImpossible) {
+			return call, err
+		}
+		failures = append(failures, err)
+	}
+	return Call{}, fmt.Errorf("no execution client answers: %w", errors.Join(failures...))
+}

@@ -1,0 +1,137 @@
+package stake
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/ethereum/go-ethereum/common"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// ErrImpossible means that an operation would have no effect, or lose money.
+var ErrImpossible = errors.New("not possible")
+
+func impossible(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrImpossible, fmt.Sprintf(format, args...))
+}
+
+// Validator is what is known of a key that has a valid deposit.
+type Validator struct {
+	PublicKey   validator.PublicKey
+	Credentials validator.Credentials
+	BalanceGwei uint64
+	// Status is that of the Beacon API, or [StatusQueued]. It is empty without a beacon node.
+	Status string
+	// Recent is set if it has not been active for long enough to exit.
+	Recent bool
+}
+
+// StatusQueued is the status while the beacon chain has not processed the key's deposit.
+const StatusQueued = "pending_deposit"
+
+// Check applies those rules of the beacon chain (Electra) that depend on the validators alone.
+// target is for consolidations. Errors wrap [ErrImpossible].
+func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, err error) {
+	if v.Status == "" {
+		warnings = append(warnings, "the servers have no beacon node: status, balance and withdrawal credentials of the validator were not checked on the beacon chain")
+	}
+	var warning string
+	switch op.GetKind() {
+	case fsmpb.StakeOperation_KIND_TOP_UP:
+		warning, err = checkTopUp(v, op.GetAmountGwei())
+	case fsmpb.StakeOperation_KIND_WITHDRAWAL:
+		warning, err = checkWithdrawal(v, op.GetAmountGwei())
+	case fsmpb.StakeOperation_KIND_CONSOLIDATION:
+		warning, err = checkConsolidation(v, target)
+	default:
+		err = v.checkCanLeave()
+	}
+	if warning != "" {
+		warnings = append(warnings, warning)
+	}
+	return warnings, err
+}
+
+func checkTopUp(v Validator, gwei uint64) (warning string, err error) {
+	if err := validator.CheckAmount(gwei, v.Credentials); err != nil {
+		return "", impossible("%v", err)
+	}
+	if !v.mayBeActive() && !strings.HasPrefix(v.Status, "pending_") {
+		return "", impossible("validator %s is %s: a top-up would earn nothing", v.PublicKey, v.Status)
+	}
+	return v.excessWarning(gwei), nil
+}
+
+func checkWithdrawal(v Validator, gwei uint64) (warning string, err error) {
+	if err := v.checkCanLeave(); err != nil {
+		return "", err
+	}
+	switch {
+	case !v.Credentials.Compounding():
+		return "", impossible("validator %s is not compounding (0x02): its balance above 32 ETH is withdrawn automatically", v.PublicKey)
+	case v.Status != "" && v.BalanceGwei <= validator.ActivationGwei:
+		return "", impossible("validator %s has %d gwei, and 32 ETH must stay: exit it to withdraw those", v.PublicKey, v.BalanceGwei)
+	case v.Status != "" && gwei > v.BalanceGwei-validator.ActivationGwei:
+		return fmt.Sprintf("32 ETH must stay: at most %d gwei are withdrawn", v.BalanceGwei-validator.ActivationGwei), nil
+	}
+	return "", nil
+}
+
+func checkConsolidation(v, target Validator) (warning string, err error) {
+	if v.PublicKey == target.PublicKey {
+		if v.Credentials.Compounding() {
+			return "", impossible("validator %s is already compounding", v.PublicKey)
+		}
+		return "", v.checkRequest()
+	}
+	if err := errors.Join(v.checkCanLeave(), target.checkRequest()); err != nil {
+		return "", err
+	}
+	switch {
+	case v.Owner() != target.Owner(): // the beacon chain would allow it
+		return "", impossible("the target's withdrawal address is %s, not %s: the stake would go to another owner", target.Owner(), v.Owner())
+	case !target.Credentials.Compounding():
+		return "", impossible("target %s is not compounding (0x02): run keysteward deposits compound for it first", target.PublicKey)
+	}
+	return target.excessWarning(v.BalanceGwei), nil
+}
+
+// Owner is the withdrawal address, if the credentials have one.
+func (v Validator) Owner() common.Address {
+	address, _ := v.Credentials.Address()
+	return address
+}
+
+func (v Validator) mayBeActive() bool { return v.Status == "" || v.Status == "active_ongoing" }
+
+// checkRequest checks what every request to a system contract needs.
+func (v Validator) checkRequest() error {
+	if _, ok := v.Credentials.Address(); !ok {
+		return impossible("validator %s has no withdrawal address: change its credentials from 0x00 to 0x01 first", v.PublicKey)
+	}
+	if !v.mayBeActive() {
+		return impossible("validator %s is %s, expected active_ongoing", v.PublicKey, v.Status)
+	}
+	return nil
+}
+
+// checkCanLeave checks that stake can leave the validator.
+func (v Validator) checkCanLeave() error {
+	if err := v.checkRequest(); err != nil {
+		return err
+	}
+	if v.Recent {
+		return impossible("validator %s was activated recently: wait until it has been active for 256 epochs (27 hours on mainnet)", v.PublicKey)
+	}
+	return nil
+}
+
+func (v Validator) excessWarning(addedGwei uint64) string {
+	if most := v.Credentials.MaxEffectiveGwei(); v.BalanceGwei+addedGwei > most {
+		return fmt.Sprintf("the balance above %d ETH earns nothing, and is paid out to the withdrawal address if there is one", most/validator.GweiPerETH)
+	}
+	return ""
+}

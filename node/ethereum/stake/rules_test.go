@@ -1,0 +1,66 @@
+package stake
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+func TestCheck(t *testing.T) {
+	t.Parallel()
+	const (
+		eth               = validator.GweiPerETH
+		topUp, withdraw   = fsmpb.StakeOperation_KIND_TOP_UP, fsmpb.StakeOperation_KIND_WITHDRAWAL
+		exit, consolidate = fsmpb.StakeOperation_KIND_EXIT, fsmpb.StakeOperation_KIND_CONSOLIDATION
+	)
+	plain := Validator{PublicKey: validator.PublicKey{1}, Credentials: validator.AddressCredentials([20]byte{1}), BalanceGwei: 32 * eth, Status: "active_ongoing"}
+	large := Validator{PublicKey: validator.PublicKey{2}, Credentials: validator.CompoundingCredentials([20]byte{1}), BalanceGwei: 40 * eth, Status: "active_ongoing"}
+	bls, recent, unchecked, queued, exiting, small, foreign := plain, plain, large, large, large, large, large
+	bls.Credentials, foreign.Credentials = validator.BLSCredentials(plain.PublicKey), validator.CompoundingCredentials([20]byte{2})
+	recent.Recent, small.BalanceGwei = true, 32*eth
+	unchecked.Status, queued.Status, exiting.Status = "", StatusQueued, "active_exiting"
+	for name, c := range map[string]struct {
+		kind             fsmpb.StakeOperation_Kind
+		gwei             uint64
+		v, target        Validator
+		warning, refusal string
+	}{
+		"top-up":                    {kind: topUp, gwei: 100 * eth, v: large},
+		"top-up in the queue":       {kind: topUp, gwei: eth, v: queued},
+		"top-up beyond 32 ETH":      {kind: topUp, gwei: eth, v: plain, warning: "above 32 ETH earns nothing"},
+		"top-up below 1 ETH":        {kind: topUp, gwei: eth - 1, v: large, refusal: "out of range"},
+		"top-up while exiting":      {kind: topUp, gwei: eth, v: exiting, refusal: "active_exiting"},
+		"withdrawal":                {kind: withdraw, gwei: 8 * eth, v: large},
+		"withdrawal of too much":    {kind: withdraw, gwei: 9 * eth, v: large, warning: "at most 8000000000 gwei"},
+		"withdrawal unchecked":      {kind: withdraw, gwei: 9 * eth, v: unchecked, warning: "no beacon node"},
+		"withdrawal from 32 ETH":    {kind: withdraw, gwei: 1, v: small, refusal: "must stay"},
+		"withdrawal with 0x01":      {kind: withdraw, gwei: 1, v: plain, refusal: "not compounding"},
+		"exit":                      {kind: exit, v: plain},
+		"exit with 0x00":            {kind: exit, v: bls, refusal: "no withdrawal address"},
+		"exit too early":            {kind: exit, v: recent, refusal: "recently"},
+		"exit in the queue":         {kind: exit, v: queued, refusal: "pending_deposit"},
+		"consolidation":             {kind: consolidate, v: plain, target: large},
+		"into 0x01":                 {kind: consolidate, v: large, target: plain, refusal: "not compounding"},
+		"into an exiting one":       {kind: consolidate, v: plain, target: exiting, refusal: "active_exiting"},
+		"into another owner's":      {kind: consolidate, v: plain, target: foreign, refusal: "another owner"},
+		"compounding":               {kind: consolidate, v: recent, target: recent},
+		"compounding a second time": {kind: consolidate, v: large, target: large, refusal: "already"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			warnings, err := Check(&fsmpb.StakeOperation{Kind: c.kind, AmountGwei: c.gwei}, c.v, c.target)
+			if c.refusal != "" {
+				require.ErrorIs(t, err, ErrImpossible)
+				require.ErrorContains(t, err, c.refusal)
+				return
+			}
+			require.NoError(t, err)
+			require.Equal(t, c.warning == "", len(warnings) == 0, warnings)
+			require.Contains(t, strings.Join(warnings, "\n"), c.warning)
+		})
+	}
+}

@@ -1,0 +1,129 @@
+package mnemonic
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+const (
+	// maxEdits bounds the distance of a suggestion.
+	maxEdits = 2
+	// maxLetters is more than any mistyped word has.
+	maxLetters = 16
+)
+
+// diagnose says why words are no mnemonic.
+func diagnose(typed []string) error {
+	l, wrong := closestList(typed)
+	// Text with many unknown words can be another secret, which a suggestion would reveal.
+	mistyped := len(wrong) > 0 && 3*len(wrong) <= len(typed)
+	count := fmt.Sprintf("%d words, expected 12, 15, 18, 21 or 24", len(typed))
+	switch {
+	case !validCount(len(typed)) && mistyped:
+		return fmt.Errorf("%s; word %d is not in the %s word list of BIP-39", count, wrong[0]+1, l.language)
+	case !validCount(len(typed)):
+		return errors.New(count)
+	case len(wrong) == 0:
+		return errors.New("wrong checksum: a word is wrong or in the wrong place; words in columns need their numbers")
+	case !mistyped:
+		return fmt.Errorf("%d of %d words are not in the closest word list of BIP-39: check that this is the right file", len(wrong), len(typed))
+	}
+	text := fmt.Sprintf("word %d is not in the %s word list of BIP-39", wrong[0]+1, l.language)
+	if likely := l.suggest(typed, wrong[0]); likely != "" {
+		text += fmt.Sprintf(", perhaps it is %q", norm.NFC.String(likely))
+	}
+	var others []string
+	for _, place := range wrong[1:] {
+		others = append(others, strconv.Itoa(place+1))
+	}
+	if len(others) > 0 {
+		text += " (also unknown: word " + strings.Join(others, ", ") + ")"
+	}
+	return errors.New(text + "; compare it with your written copy")
+}
+
+// closestList returns the list that has most of the words, and the places of the others.
+func closestList(typed []string) (closest *wordlist, wrong []int) {
+	for _, l := range lists() {
+		var places []int
+		for place, index := range l.indexes(typed) {
+			if index == unknown {
+				places = append(places, place)
+			}
+		}
+		if closest == nil || len(places) < len(wrong) {
+			closest, wrong = l, places
+		}
+	}
+	return closest, wrong
+}
+
+// suggest returns the one word that was most likely meant, or nothing. The checksum only decides
+// between similar words: one in 16 of all words can satisfy it.
+func (l *wordlist) suggest(typed []string, place int) string {
+	abbreviated := !slices.ContainsFunc(typed, func(word string) bool { return word != typed[place] && abbreviate(fold(word)) != fold(word) })
+	candidates := l.nearest(fold(typed[place]), abbreviated)
+	if len(candidates) > 1 {
+		indexes := l.indexes(typed)
+		candidates = slices.DeleteFunc(candidates, func(index int) bool {
+			indexes[place] = index
+			return !valid(indexes)
+		})
+	}
+	if len(candidates) != 1 {
+		return ""
+	}
+	return l.words[candidates[0]]
+}
+
+// nearest returns the indexes of the words with the fewest edits.
+func (l *wordlist) nearest(folded string, abbreviated bool) (indexes []int) {
+	letters := []rune(folded)
+	if len(letters) > maxLetters {
+		return nil
+	}
+	fewest := min(maxEdits, len(letters)/2)
+	for index, word := range l.folded {
+		count := edits(letters, []rune(word))
+		if abbreviated {
+			count = min(count, edits(letters, []rune(abbreviate(word))))
+		}
+		if count < fewest {
+			fewest, indexes = count, nil
+		}
+		if count == fewest {
+			indexes = append(indexes, index)
+		}
+	}
+	if index, found := l.byStart[abbreviate(folded)]; found && indexes == nil {
+		return []int{index}
+	}
+	return indexes
+}
+
+// edits counts added, missing, wrong and swapped letters (optimal string alignment).
+//
+//nolint:gosec // nearest bounds the lengths
+func edits(a, b []rune) int {
+	var d [maxLetters + 1][maxLetters + 1]int
+	for i := range len(a) + 1 {
+		for j := range len(b) + 1 {
+			switch {
+			case i == 0 || j == 0:
+				d[i][j] = i + j
+			case a[i-1] == b[j-1]:
+				d[i][j] = d[i-1][j-1]
+			case i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1]:
+				d[i][j] = 1 + min(d[i-1][j], d[i][j-1], d[i-2][j-2])
+			default:
+				d[i][j] = 1 + min(d[i-1][j], d[i][j-1], d[i-1][j-1])
+			}
+		}
+	}
+	return d[len(a)][len(b)]
+}

@@ -1,0 +1,112 @@
+package mnemonic
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+var (
+	invisible = regexp.MustCompile(`\p{Cf}`)
+	// heading matches the usual titles, and that of keysteward init. Other text is not skipped: it
+	// could be a passphrase.
+	heading = regexp.MustCompile(`^[^\pL\d]*(this mnemonic restores[^\r\n\d]*|(mnemonic|(mnemonic|seed|(secret )?recovery) (phrase|words)|words)"? *[:=])`)
+	// token matches a number, a Chinese word, a word with a mistyped digit in it, or another word.
+	token = regexp.MustCompile(`(\d+)(?:(?:st|nd|rd|th)(?:[^\pL\pM\d]|$))?|\p{Han}|[a-z]+\d[a-z]+|[\pL\pM]+`)
+	// unnumberedToken is for a text with few digits: those that touch a letter are typing errors.
+	unnumberedToken = regexp.MustCompile(`\d*[a-z][\pL\pM\d]*|` + token.String())
+	digits          = regexp.MustCompile(`\d+`)
+)
+
+// label is a number in the text.
+type label struct {
+	number int
+	next   int // index of the word that follows
+}
+
+// wordsOf returns the words in lower case and NFKD, in the order of their numbers if they have any.
+func wordsOf(text string) ([]string, error) {
+	text = strings.ToLower(norm.NFKD.String(text))
+	text = heading.ReplaceAllString(invisible.ReplaceAllString(text, ""), "")
+	var words []string
+	var labels []label
+	tokens := token
+	if len(digits.FindAllString(text, 3)) < 3 {
+		tokens = unnumberedToken
+	}
+	for _, match := range tokens.FindAllStringSubmatch(text, -1) {
+		if match[1] == "" {
+			words = append(words, match[0])
+			continue
+		}
+		number, err := strconv.Atoi(match[1])
+		if err != nil || number > 2*maxWords {
+			return nil, errors.New("a number is not the position of a word: keep only the words and their numbers in the file")
+		}
+		labels = append(labels, label{number, len(words)})
+	}
+	if len(labels) > 0 {
+		return ordered(withoutCaptions(words, labels), labels)
+	}
+	if len(words) < minWords {
+		if split := splitUnspaced(strings.Join(words, "")); len(split) > len(words) {
+			return split, nil
+		}
+	}
+	return words, nil
+}
+
+// withoutCaptions reads "Word 1: cable". "word" is in the English list, so it is a caption only if
+// it precedes every number.
+func withoutCaptions(words []string, labels []label) []string {
+	if len(words) != 2*len(labels) {
+		return words
+	}
+	var kept []string
+	for i, l := range labels {
+		if l.next != 2*i+1 || words[2*i] != "word" {
+			return words
+		}
+		kept = append(kept, words[l.next])
+	}
+	return kept
+}
+
+// ordered sorts words by their numbers, which count from 1 or 0. If every word has one, it can be
+// before, after or above the word. Otherwise a number belongs to the next word, and words without
+// one continue the count.
+func ordered(words []string, labels []label) ([]string, error) {
+	first := 1
+	if slices.ContainsFunc(labels, func(l label) bool { return l.number == 0 }) {
+		first = 0
+	}
+	numbers := make(map[int]int, len(labels))
+	for i, l := range labels {
+		if len(labels) == len(words) {
+			l.next = i
+		}
+		if _, taken := numbers[l.next]; taken || l.next == len(words) {
+			return nil, fmt.Errorf("a number has no word, after %d words: add the word or remove the number", l.next)
+		}
+		numbers[l.next] = l.number - first
+	}
+	sorted, place := make([]string, len(words)), 0
+	for i, word := range words {
+		if number, has := numbers[i]; has {
+			place = number
+		}
+		if place < len(sorted) {
+			sorted[place] = word
+		}
+		place++
+	}
+	if missing := slices.Index(sorted, ""); missing >= 0 {
+		return nil, fmt.Errorf("%d words, and none has number %d: number each word once, and remove other text", len(words), missing+first)
+	}
+	return sorted, nil
+}

@@ -1,0 +1,47 @@
+// Package mnemonic reads BIP-39 mnemonics as people write them down.
+//
+// The seed is derived from the text of the words, so a wrong reading gives other keys without an
+// error. Therefore a text is accepted only if it has one reading, and typing errors are reported
+// but never corrected.
+package mnemonic
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	minWords = 12
+	maxWords = 24
+)
+
+// Parse returns the sentence from which the seed is derived: whole words in NFKD, separated by
+// single spaces. An error contains nothing of the text, except at most one suggested word.
+func Parse(text string) (string, error) {
+	typed, err := wordsOf(text)
+	if err != nil {
+		return "", err
+	}
+	var readings, languages []string
+	for _, l := range lists() {
+		indexes := l.indexes(typed)
+		if !valid(indexes) {
+			continue
+		}
+		sentence := l.sentence(indexes)
+		if sentence == strings.Join(typed, " ") { // BIP-39 defines its seed, whatever else it could abbreviate
+			return sentence, nil
+		}
+		if !slices.Contains(readings, sentence) {
+			readings, languages = append(readings, sentence), append(languages, l.language)
+		}
+	}
+	switch len(readings) {
+	case 0:
+		return "", diagnose(typed)
+	case 1:
+		return readings[0], nil
+	}
+	return "", fmt.Errorf("ambiguous: it is valid in %s, with different keys: write the words in full, with their accents", strings.Join(languages, " and "))
+}
