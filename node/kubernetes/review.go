@@ -6,21 +6,17 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"golang.org/x/time/rate"
 	authentication "k8s.io/api/authentication/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
-
-	"golang.org/x/time/rate"
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
-	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
@@ -64,22 +60,11 @@ func Config(source string) (*rest.Config, error) {
 	return config, nil
 }
 
-// fromFile reads a kubeconfig. client-go's parser errors contain keys and tokens, so package
-// kubeconfig checks the file first.
-func fromFile(name string) (*rest.Config, error) {
-	if text, err := os.ReadFile(name); err == nil {
-		if _, err := kubeconfig.Load(text); err != nil {
-			return nil, err
-		}
-	}
-	return clientcmd.BuildConfigFromFlags("", name)
-}
-
 // requireTLS requires an authenticated server, except on loopback.
 func requireTLS(config *rest.Config) error {
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
-		return fmt.Errorf("server address: %w", err)
+		return errors.New("server address: expected https://HOST[:PORT]") // err can contain a password
 	}
 	address, err := netip.ParseAddr(server.Hostname())
 	loopback := server.Hostname() == "localhost" || err == nil && address.IsLoopback()

@@ -34,6 +34,9 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtest nee
 			"namespace missing": testNamespaceMissing, "stuck": testStuck, "drift check": testDriftCheck, "drift": testDrift,
 			"newer state": testNewerState, "renewal": testRenewal, "many": testMany, "sealed": testSealed, "cluster registered twice": testClusterRegisteredTwice,
 			"another cluster": testOtherCluster, "label taken": testLabelTaken, "two Keystewards": testTwoKeystewards, "another role": testOtherRole, "algorithms": testAlgorithms,
+			"several users": testSeveralUsers, "groups and roles": testGroupsAndRoles, "expiration": testExpirationChanges, "cluster taken out": testClusterTakenOut,
+			"reference renamed": testReferenceRenamed, "withdrawal does not wait": testWithdrawalDoesNotWait, "label drift": testLabelDrift,
+			"check": testCheck, "remarks": testRemarks, "catalog": testCatalog, "certificate rejected": testCertificateRejected,
 			"traced": testTraced, "result is logged": testResultIsLogged, "leader dies": testLeaderDies, "response lost": testAnswerLost, "leader paused": testLeaderPaused,
 		} {
 			t.Run(name, func(t *testing.T) {
@@ -43,7 +46,7 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtest nee
 		}
 		for name, test := range map[string]func(*testing.T, *scene){
 			"request deleted": testRequestDeleted, "deleted meanwhile": testDeletedMeanwhile, "denied": testDenied, "failed": testFailed, "silent signer": testSilentSigner, "other kubeconfig": testOtherKubeconfig,
-			"wrong certificates": testWrongCertificates,
+			"wrong certificates": testWrongCertificates, "tokens": testTokens,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()

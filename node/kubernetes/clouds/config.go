@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
+	"google.golang.org/grpc"
 
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/tracing"
@@ -30,7 +31,7 @@ type Config struct {
 	Origins *tracing.Origins
 	// Now is the clock for certificates; failpoint.Now by default.
 	Now func() time.Time
-	// DriftCheckEvery is the time between two drift checks of a cluster; 5 minutes by default,
+	// DriftCheckEvery is the time between two drift checks of a cluster; 20 seconds by default,
 	// varied by up to a quarter.
 	DriftCheckEvery time.Duration
 	// StuckAfter is the time until a failing removal of a cloud is reported as stuck; 60 seconds by
@@ -38,11 +39,14 @@ type Config struct {
 	StuckAfter time.Duration
 	// SilentAfter is the time until a signer without a response is reported; 10 seconds by default.
 	SilentAfter time.Duration
+	// FailAfter is the time until a user's first certificate fails without one; 2 minutes by default.
+	FailAfter time.Duration
 	// RetryMin and RetryMax bound the pause after a failure; 0.5 and 60 seconds by default.
 	RetryMin, RetryMax time.Duration
 
-	// wrap lets tests intercept requests.
-	wrap func(http.RoundTripper) http.RoundTripper
+	// These let tests intercept requests.
+	wrap        func(http.RoundTripper) http.RoundTripper
+	dialOptions []grpc.DialOption
 }
 
 func (c Config) complete() (Config, error) {
@@ -59,7 +63,8 @@ func (c Config) complete() (Config, error) {
 		c.Now = failpoint.Now
 	}
 	for value, standard := range map[*time.Duration]time.Duration{
-		&c.DriftCheckEvery: 5 * time.Minute, &c.StuckAfter: time.Minute, &c.SilentAfter: 10 * time.Second, &c.RetryMin: 500 * time.Millisecond, &c.RetryMax: time.Minute,
+		&c.DriftCheckEvery: 20 * time.Second, &c.FailAfter: 2 * time.Minute,
+		&c.StuckAfter: time.Minute, &c.SilentAfter: 10 * time.Second, &c.RetryMin: 500 * time.Millisecond, &c.RetryMax: time.Minute,
 	} {
 		if *value <= 0 {
 			*value = standard

@@ -18,9 +18,11 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
+	"github.com/keysteward/keysteward/node/kubernetes/apierror"
 	"github.com/keysteward/keysteward/node/kubernetes/certificate"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+	"github.com/keysteward/keysteward/node/kubernetes/monitor"
 )
 
 const (
@@ -38,6 +40,7 @@ type connection struct {
 	core     *kubeclient.Core
 	rbac     *kubeclient.RBAC
 	metadata metadata.Interface
+	monitor  *monitor.Client // nil if CSRs are watched
 
 	watched   *kubeclient.SigningRequests // without a timeout
 	selector  string
@@ -45,6 +48,7 @@ type connection struct {
 	transport http.RoundTripper
 	lifetime  context.Context
 	cluster   kubeconfig.Cluster
+	offered   catalogCache
 }
 
 // connect creates the clients without connecting. The caller still owns the kubeconfig.
@@ -116,6 +120,10 @@ func (c *connection) watch(ctx context.Context, retryMin, retryMax time.Duration
 			report(err)
 		}
 	}
+	if c.monitor != nil {
+		c.pollMonitor(ctx, reportUnlessEnded)
+		return
+	}
 	lister := &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 			o.LabelSelector = c.selector
@@ -129,7 +137,9 @@ func (c *connection) watch(ctx context.Context, retryMin, retryMax time.Duration
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 			o.LabelSelector = c.selector
 			w, err := c.watched.Watch(ctx, o)
-			reportUnlessEnded(err)
+			if !apierror.NoStreamingList(o, err) {
+				reportUnlessEnded(err)
+			}
 			return w, err
 		},
 	}

@@ -35,6 +35,10 @@ type Controller struct {
 
 type clusterKey struct{ provider, name string }
 
+func clusterOf(row *fsmpb.Certificate) clusterKey {
+	return clusterKey{row.GetProvider(), row.GetCluster()}
+}
+
 func (k clusterKey) String() string { return k.provider + "/" + k.name }
 
 // quiet stops client-go from logging to standard error.
@@ -116,13 +120,21 @@ func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
 	for cluster := range view.AllKubernetesClusters() {
 		key := clusterKey{cluster.GetProvider(), cluster.GetMetadata().GetName()}
 		registered[key] = true
-		w := c.workers[key]
+		w, viaRsync := c.workers[key], rsyncOf(view, key) != nil
+		if w != nil && w.viaRsync != viaRsync { // registered again since the last pass
+			w.cancel()
+			w = nil
+		}
 		if w == nil {
 			w = newWorker(r, key)
+			w.viaRsync = viaRsync
 			c.workers[key] = w
 			ctx, cancel := context.WithCancel(ctx)
 			w.cancel = cancel
-			r.owned.Go(func() { w.run(ctx) })
+			r.owned.Go(func() {
+				w.run(ctx)
+				c.metrics.up.DeleteLabelValues(key.provider, key.name)
+			})
 		}
 		w.update(due[key])
 	}
@@ -148,8 +160,48 @@ func (r *run) renewals(view *fsm.View) (due map[clusterKey][]rowKey, next time.D
 			next = min(next, left)
 			continue
 		}
-		key := clusterKey{row.GetProvider(), row.GetCluster()}
+		key := clusterOf(row)
 		due[key] = append(due[key], keyOf(row))
 	}
 	return due, max(next, renewSoonest)
+}
+
+// connection returns the connection to a cluster for a request of the API. It waits for the first
+// attempt to connect, but not for a cluster that is known to be unreachable.
+func (c *Controller) connection(ctx context.Context, key clusterKey) (*connection, *fsm.View, error) {
+	for {
+		w, err := c.worker(ctx, key)
+		if err != nil {
+			return nil, nil, err
+		}
+		conn, why := w.state()
+		switch {
+		case w.viaRsync:
+			return nil, nil, reasonErrorf(CodeUnreachable, "only rsync connects to cluster %s", key)
+		case conn != nil:
+			return conn, w.session.View(), nil
+		case why.code != "":
+			return nil, nil, &reasonError{reason: why}
+		case !sleep(ctx, pollEvery, nil):
+			return nil, nil, ctx.Err()
+		}
+	}
+}
+
+// pollEvery is the pause of requests of the API that wait for a moment.
+const pollEvery = 25 * time.Millisecond
+
+// worker waits for the worker of a cluster, which may just have been registered.
+func (c *Controller) worker(ctx context.Context, key clusterKey) (*worker, error) {
+	for {
+		c.mu.Lock()
+		w := c.workers[key]
+		c.mu.Unlock()
+		if w != nil {
+			return w, nil
+		}
+		if !sleep(ctx, pollEvery, nil) {
+			return nil, reasonErrorf(CodeInternal, "this node does not apply logical clouds now: it lost its leadership, or a restore is not confirmed")
+		}
+	}
 }

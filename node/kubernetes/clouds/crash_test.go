@@ -59,9 +59,9 @@ type tripper func(*http.Request) (*http.Response, error)
 
 func (f tripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// counts reports whether a request is a step: neither the watch nor a list of a drift check.
+// counts reports whether a request is a step: neither the watch nor a read of a periodic check.
 func counts(r *http.Request) bool {
-	return !strings.Contains(r.URL.RawQuery, "watch=") && !strings.Contains(r.URL.RawQuery, "limit=")
+	return !strings.Contains(r.URL.RawQuery, "watch=") && !strings.Contains(r.URL.RawQuery, "limit=") && strings.Count(r.URL.Path, "/") > 1
 }
 
 // before acts before a step, or instead of it.
@@ -121,6 +121,23 @@ var changesUnderTest = []struct {
 		stop()
 		s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)
 	}, (*scene).requireApplied},
+	{"replace the user", 3, func(s *scene) {
+		_, stop := s.lead()
+		s.crashScene()
+		s.awaitUp("c")
+		stop()
+		s.change(func(c *fsmpb.LogicalCloud) { c.User = "bob" })
+		s.act("c", fsmpb.ActOnCloud_ACTION_UPDATE)
+	}, (*scene).requireApplied},
+	{"tokens", 2, func(s *scene) {
+		s.propose(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{
+			Provider: provider, Cluster: clusterName(0), UserCredential: fsmpb.UserCredential_USER_CREDENTIAL_TOKEN,
+		}}})
+		s.crashScene()
+	}, func(s *scene) {
+		s.awaitUp("c")
+		require.Len(s.t, s.holdings(0), 7, "those of requireApplied, and a service account")
+	}},
 	{"terminate", 1, func(s *scene) {
 		_, stop := s.lead()
 		s.crashScene()
@@ -137,7 +154,7 @@ var changesUnderTest = []struct {
 func (s *scene) requireApplied() {
 	s.t.Helper()
 	s.awaitUp("c")
-	user := s.user("c", 0)
+	user := s.logInAs(s.get("c").GetUser())
 	s.eventually(func() bool { return mayList(s.t.Context(), user, s.namespace("c")) }, "c", "its user may")
 	s.eventually(func() bool {
 		n := 0

@@ -65,7 +65,7 @@ func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificat
 
 type csrTask struct {
 	*task
-	c       *connection
+	c       *connection // nil through rsync
 	row     *fsmpb.Certificate
 	cloud   *fsmpb.LogicalCloud
 	wanted  certificate.Wanted
@@ -87,19 +87,26 @@ func (t *task) obtain(ctx context.Context, c *connection, view *fsm.View, row *f
 	defer priorityTimer.Stop()
 	changed, stop := c.csrs.subscribe(row.GetRequestName())
 	defer stop()
-	r := &csrTask{task: t, c: c, row: row, cloud: cloud, changed: changed, priorityTimer: priorityTimer, wanted: certificate.Wanted{
-		Name: row.GetRequestName(), UID: types.UID(row.GetRequestUid()), Owner: owner(view, row),
-		Request: cloud.GetKey().GetRequest(), CommonName: cloud.GetKey().GetCommonName(), SPKI: cloud.GetKey().GetPublicKey(),
-		ExpirationSeconds: int32(cloud.GetExpirationSeconds()), //nolint:gosec // bounded by the API to ten years
-	}}
+	r := &csrTask{task: t, c: c, row: row, cloud: cloud, changed: changed, priorityTimer: priorityTimer, wanted: wantedRequest(view, row, cloud)}
 	if failpoint.Enabled {
 		failpoint.Reach(PointRequestRecorded)
+	}
+	if c.monitor != nil {
+		return r.obtainFromMonitor(ctx)
 	}
 	got, err := r.submit(ctx)
 	if err != nil {
 		return err
 	}
 	return r.follow(ctx, got)
+}
+
+func wantedRequest(view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) certificate.Wanted {
+	return certificate.Wanted{
+		Name: row.GetRequestName(), UID: types.UID(row.GetRequestUid()), Owner: owner(view, row),
+		Request: cloud.GetKey().GetRequest(), CommonName: cloud.GetKey().GetCommonName(), SPKI: cloud.GetKey().GetPublicKey(),
+		ExpirationSeconds: int32(cloud.GetExpirationSeconds()), //nolint:gosec // bounded by the API to ten years
+	}
 }
 
 // submit creates and approves the CSR unless that is done. The returned CSR is not pending.
@@ -195,16 +202,8 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 	r.setReason(reason{})
 	r.approvalRecorded = r.row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
 	for began := time.Now(); ; {
-		switch state, why := certificate.Progress(r.wanted, got); state {
-		case certificate.StateIssued:
-			return r.store(ctx, got)
-		case certificate.StateDenied:
-			return r.report(ctx, got, fsmpb.CertificateObservation_KIND_DENIED, reason{CodeDenied, why})
-		case certificate.StateFailed:
-			return r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, reason{CodeFailed, why})
-		case certificate.StateForeign:
-			return r.fail(ctx, reason{CodeForeignRequest, why})
-		case certificate.StatePending, certificate.StateApproved: // the watch may be behind the last read
+		if decided, err := r.conclude(ctx, got); decided {
+			return err
 		}
 		pause := resync
 		switch {
@@ -212,6 +211,10 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 			pause = approvedAfter - time.Since(began)
 		case !r.silent:
 			pause = r.worker.cfg.SilentAfter - time.Since(began)
+		case r.row.GetPem() == "": // a renewal keeps waiting: it must not need an operator
+			if pause = r.worker.cfg.FailAfter - time.Since(began); pause <= 0 {
+				return r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, r.neverSigned())
+			}
 		}
 		byTime := sleep(ctx, pause, r.changed)
 		if ctx.Err() != nil {
@@ -222,6 +225,30 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 			return err
 		}
 	}
+}
+
+// conclude records the result of the CSR if it has one.
+func (r *csrTask) conclude(ctx context.Context, got *certificates.CertificateSigningRequest) (decided bool, err error) {
+	if got == nil {
+		return false, nil
+	}
+	switch state, why := certificate.Progress(r.wanted, got); state {
+	case certificate.StateIssued:
+		return true, r.store(ctx, got)
+	case certificate.StateDenied:
+		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_DENIED, reason{CodeDenied, why})
+	case certificate.StateFailed:
+		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, reason{CodeFailed, why})
+	case certificate.StateForeign:
+		return true, r.fail(ctx, reason{CodeForeignRequest, why})
+	case certificate.StatePending, certificate.StateApproved: // the watch may be behind the last read
+	}
+	return false, nil
+}
+
+func (r *csrTask) neverSigned() reason {
+	return reason{CodeSignerSilent, fmt.Sprintf("signer %s issued no certificate within %s; some distributions, such as EKS, never do:"+
+		" to use tokens there, run keysteward clouds clusters check %s %s", certificate.Signer, r.worker.cfg.FailAfter, r.worker.key.provider, r.worker.key.name)}
 }
 
 // refresh returns the present CSR after an event or a pause. It reads it from the API server if the

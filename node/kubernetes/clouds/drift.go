@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -18,7 +20,7 @@ import (
 const (
 	// soonPart is the part of the interval after which a drift check runs when a session begins or
 	// a cloud was changed or removed.
-	soonPart = 30
+	soonPart = 4
 	// keepRequestsFor is how long finished CSRs are kept for inspection.
 	keepRequestsFor = 5 * time.Minute
 )
@@ -47,8 +49,9 @@ func (w *worker) checkDriftPeriodically(ctx context.Context) {
 			w.log.Warn("drift check interrupted", "error", err)
 		}
 		w.controller.metrics.driftChecks.WithLabelValues(result).Inc()
-		if !sleep(ctx, every*3/4+rand.N(every/2+1), w.driftDue) { //nolint:gosec // no secret
-			sleep(ctx, every/soonPart, nil)
+		next := time.Now().Add(every*3/4 + rand.N(every/2+1)) //nolint:gosec // no secret
+		if !sleep(ctx, time.Until(next), w.driftDue) {
+			sleep(ctx, min(every/soonPart, time.Until(next)), nil)
 		}
 	}
 }
@@ -56,18 +59,20 @@ func (w *worker) checkDriftPeriodically(ctx context.Context) {
 // checkDrift deletes unused objects, and has missing or changed ones applied again. It reads the
 // state after the cluster, so that new objects are not mistaken for old ones.
 func (w *worker) checkDrift(ctx context.Context, c *connection) error {
-	id := w.session.View().Meta().GetClusterId()
-	found, err := c.inventory(ctx, id)
+	before := w.session.View()
+	found, err := c.inventory(ctx, before.Meta().GetClusterId())
 	if err != nil {
 		return err
 	}
 	view := w.session.View()
 	s := &driftCheck{
-		worker: w, c: c, upTo: view.Meta().GetGeneration(), policyObjects: make(map[objectID]policyObject), rows: make(map[objectID]*fsmpb.Certificate),
+		worker: w, c: c, before: before, upTo: view.Meta().GetGeneration(), policyObjects: make(map[objectID]policyObject), rows: make(map[objectID]*fsmpb.Certificate),
 		requests: make(map[string]bool), live: make(map[string]bool), usedNamespaces: make(map[string]bool),
 	}
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) { s.want(view, row) })
 	s.reapplyDrifted(found)
+	s.checkClouds(ctx, view, found)
+	s.live[generationID(owner(view, nil).CloudID(), 0)] = true // CSRs of checks
 	return errors.Join(s.deleteUnused(ctx, found), s.deleteRequests(ctx, found), s.releaseNamespaces(ctx, found))
 }
 
@@ -75,7 +80,8 @@ func (w *worker) checkDrift(ctx context.Context, c *connection) error {
 type driftCheck struct {
 	worker         *worker
 	c              *connection
-	upTo           uint64 // generation
+	before         *fsm.View // the state before the cluster was read
+	upTo           uint64    // generation
 	policyObjects  map[objectID]policyObject
 	rows           map[objectID]*fsmpb.Certificate // by object
 	requests       map[string]bool                 // for which a certificate waits
@@ -83,10 +89,12 @@ type driftCheck struct {
 	usedNamespaces map[string]bool                 // namespaces in use, or being removed by a task
 }
 
-func cloudOf(cloudID string, generation uint64) string { return fmt.Sprint(cloudID, " ", generation) }
+func generationID(cloudID string, generation uint64) string {
+	return fmt.Sprint(cloudID, " ", generation)
+}
 
 func (s *driftCheck) want(view *fsm.View, row *fsmpb.Certificate) {
-	cloud := view.Cloud(row.GetProject(), row.GetCloud())
+	cloud := cloudOf(view, row)
 	if wantsRemoval(row) {
 		s.usedNamespaces[cloud.GetNamespace()] = true
 	}
@@ -95,16 +103,21 @@ func (s *driftCheck) want(view *fsm.View, row *fsmpb.Certificate) {
 	}
 	who := owner(view, row)
 	s.usedNamespaces[cloud.GetNamespace()] = true
-	s.live[cloudOf(who.CloudID(), row.GetGeneration())] = true
+	s.live[generationID(who.CloudID(), row.GetGeneration())] = true
 	if row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
 		s.requests[row.GetRequestName()] = true
 	}
-	list, err := policyObjects(who, cloud)
+	if row.GetUserOnly() || rsyncOf(view, clusterOf(row)) != nil {
+		return
+	}
+	list, err := policyObjects(who, cloud, tokenUsers(view, row, cloud)...)
 	if err != nil {
 		return // nothing of such a plan was applied
 	}
 	for _, p := range list {
-		s.policyObjects[p.objectID], s.rows[p.objectID] = p, row
+		if s.rows[p.objectID] == nil || clusterOf(row) == s.worker.key {
+			s.policyObjects[p.objectID], s.rows[p.objectID] = p, row
+		}
 	}
 }
 
@@ -112,12 +125,41 @@ func (s *driftCheck) want(view *fsm.View, row *fsmpb.Certificate) {
 func (s *driftCheck) reapplyDrifted(found *inventory) {
 	for id, p := range s.policyObjects {
 		row := s.rows[id]
-		if row.GetApplied() < row.GetWanted() || row.GetProvider() != s.worker.key.provider || row.GetCluster() != s.worker.key.name {
-			continue // a task or another worker takes care of it
+		if !s.wasApplied(row) {
+			continue
 		}
 		if o := found.policyObjects[id]; o == nil || !p.matches(o) {
 			s.worker.log.Warn("reapplying missing or changed object", "object", id.String(), "certificate", keyOf(row).String(), "missing", o == nil)
 			s.worker.controller.metrics.driftObjects.WithLabelValues("applied-again").Inc()
+			s.worker.scheduleReapply(row)
+		}
+	}
+}
+
+// wasApplied reports whether this worker had applied a row's plan before the cluster was read.
+func (s *driftCheck) wasApplied(row *fsmpb.Certificate) bool {
+	return row.GetWanted() != 0 && s.worker.rowIn(s.before, keyOf(row)).GetApplied() == row.GetWanted()
+}
+
+// checkClouds schedules plans to be applied again if labels of their namespace or their remarks
+// have changed.
+func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inventory) {
+	have := make(map[string]labels.Set)
+	for _, n := range found.namespaces {
+		have[n.Name] = n.Labels
+	}
+	for row := range view.CertificatesOn(s.worker.key.provider, s.worker.key.name) {
+		if !s.wasApplied(row) {
+			continue
+		}
+		cloud := cloudOf(view, row)
+		set, exists := have[cloud.GetNamespace()]
+		labeled := labels.ValidatedSetSelector(cloud.GetLabels()).Matches(set)
+		if !labeled { // another cloud in the namespace may set the same label
+			merged, _ := s.worker.namespaceLabels(view, cloud.GetNamespace())
+			labeled = labels.ValidatedSetSelector(merged).Matches(set)
+		}
+		if !exists || !labeled || !slices.Equal(s.c.remarks(ctx, view, row), row.GetRemarks()) {
 			s.worker.scheduleReapply(row)
 		}
 	}
@@ -191,7 +233,7 @@ func (s *driftCheck) deleteUnused(ctx context.Context, found *inventory) error {
 func (s *driftCheck) deleteRequests(ctx context.Context, found *inventory) error {
 	var errs []error
 	for _, r := range found.requests {
-		live := s.live[cloudOf(r.Labels[certificate.LabelCloud], generationOf(r))]
+		live := s.live[generationID(r.Labels[certificate.LabelCloud], generationOf(r))]
 		if s.requests[r.Name] || live && time.Since(r.CreationTimestamp.Time) < keepRequestsFor {
 			continue
 		}

@@ -4,33 +4,33 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	certificates "k8s.io/api/certificates/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/kubernetes/certificate"
-	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
 // store checks and records an issued certificate.
 func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSigningRequest) error {
-	authority := r.c.cluster.CA
+	authority := []byte(r.worker.registered().GetAuthority())
 	leaf, err := certificate.Check(certificate.Issued{
 		PEM: got.Status.Certificate, SPKI: r.wanted.SPKI, CommonName: r.wanted.CommonName,
 		Authority: authority, Now: r.worker.cfg.Now(),
 	})
-	if errors.Is(err, certificate.ErrOtherAuthority) || err == nil && len(authority) == 0 {
-		err = r.authenticate(ctx, leaf)
+	if r.c != nil && r.needsLogin(err, authority) {
+		err = r.worker.logIn(ctx, r.c, r.cloud, leaf.PEM)
 	}
 	switch {
 	case errors.Is(err, certificate.ErrExpired), errors.Is(err, certificate.ErrNotYetValid):
 		return r.fail(ctx, reason{CodeClock, fmt.Sprintf("the certificate from the signer of %s is not valid at this leader's time, %s: %v",
 			r.worker.key, r.worker.cfg.Now().UTC().Format("2006-01-02 15:04 UTC"), err)})
+	case errors.Is(err, certificate.ErrOtherAuthority):
+		return r.fail(ctx, reason{CodeRefused, err.Error() + ": if the cluster has a separate CA for clients, add it to the CA in the registered kubeconfig"})
 	case errors.Is(err, errNotAuthenticated), err != nil && isCheckError(err):
 		return r.fail(ctx, reason{CodeRefused, err.Error()})
 	case err != nil:
@@ -42,12 +42,21 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 	return r.issued(ctx, got, leaf)
 }
 
+// needsLogin reports whether only the API server can tell if a checked certificate works. A cluster
+// may sign client certificates with another CA than the registered one of its server.
+func (r *csrTask) needsLogin(checked error, authority []byte) bool {
+	return errors.Is(checked, certificate.ErrOtherAuthority) || checked == nil && (len(authority) == 0 || r.row.GetRejectedSerial() != "")
+}
+
 func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigningRequest, leaf certificate.Leaf) error {
 	why := r.otherReason()
 	o := newObservation(r.row, fsmpb.CertificateObservation_KIND_ISSUED, why)
 	o.RequestUid = string(got.UID)
 	o.Pem, o.Serial = string(leaf.PEM), leaf.Serial
 	o.NotBeforeWallMs, o.NotAfterWallMs = leaf.NotBefore.UnixMilli(), leaf.NotAfter.UnixMilli()
+	if fsm.LiveChanges(r.worker.session.View().Meta()) {
+		o.RenewWallMs = earliestRenewal(r.worker.cfg.Now(), leaf.NotAfter).UnixMilli()
+	}
 	attrs := r.logAttrs("user", r.wanted.CommonName, "serial", leaf.Serial, "until", leaf.NotAfter, "request", r.wanted.Name)
 	storing, span := r.startSpan(ctx, "certificate stored")
 	err := r.recordResult(storing, o)
@@ -77,48 +86,6 @@ func isCheckError(err error) bool {
 		}
 	}
 	return false
-}
-
-// errNotAuthenticated means that the API server does not know the user of a certificate.
-var errNotAuthenticated = errors.New("the API server does not authenticate the certificate's user")
-
-// authenticate asks the API server for the user of a certificate. A cluster may sign client
-// certificates with another CA than its server certificate, and only the latter CA is registered.
-func (r *csrTask) authenticate(ctx context.Context, leaf certificate.Leaf) error {
-	der, err := r.worker.cfg.Secrets.CloudKey(ctx, r.cloud)
-	if err != nil {
-		return err
-	}
-	defer clear(der)
-	key, err := certificate.ParseKey(der)
-	if err != nil {
-		return fmt.Errorf("key of %s: %w", r.key, err)
-	}
-	defer key.Zero()
-	config, err := r.c.cluster.Config()
-	if err != nil {
-		return fmt.Errorf("kubeconfig of %s: %w", r.worker.key, err)
-	}
-	setClientOptions(config)
-	config.Timeout, config.BearerToken = requestTimeout, ""
-	config.CertData, config.KeyData = leaf.PEM, key.PEM()
-	defer clear(config.KeyData)
-	client, err := kubeclient.NewReviews(config)
-	if err != nil {
-		return fmt.Errorf("client of %s: %w", r.key, err)
-	}
-	self, err := client.Self(ctx)
-	switch {
-	case apierrors.IsForbidden(err) && strings.Contains(err.Error(), r.wanted.CommonName):
-		return nil // the message names the right user
-	case apierrors.IsUnauthorized(err):
-		return fmt.Errorf("%w: 401", errNotAuthenticated)
-	case err != nil:
-		return fmt.Errorf("test certificate: %w", err)
-	case self.Username != r.wanted.CommonName:
-		return fmt.Errorf("%w: authenticated as %.80q", errNotAuthenticated, self.Username)
-	}
-	return nil
 }
 
 // wantedSince returns when the certificate or its renewal was requested.

@@ -52,8 +52,8 @@ func newKeyGenerator(c *Controller, s Session, owned *sync.WaitGroup) *keyGenera
 // generateMissing starts to generate missing keys.
 func (k *keyGenerator) generateMissing(ctx context.Context, view *fsm.View) {
 	for row := range view.AllOpenCertificates() {
-		cloud := view.Cloud(row.GetProject(), row.GetCloud())
-		if row.GetRemoving() || cloud.GetKey() != nil || !fsm.IsUp(cloud) {
+		cloud := cloudOf(view, row)
+		if row.GetRemoving() || cloud.GetKey() != nil || !fsm.IsUp(cloud) || row.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_WANTED {
 			continue
 		}
 		id := keyIDOf(cloud)
@@ -84,8 +84,8 @@ func (k *keyGenerator) run(ctx context.Context, id keyID) {
 		k.mu.Unlock()
 	}()
 	for failures := 1; ctx.Err() == nil; failures++ {
-		cloud := k.session.View().Cloud(id.project, id.cloud)
-		if !fsm.IsUp(cloud) || keyIDOf(cloud) != id || cloud.GetKey() != nil {
+		cloud := k.session.View().CloudFor(id.project, id.cloud, id.generation)
+		if !fsm.IsUp(cloud) || keyIDOf(cloud) != id || cloud.GetKey() != nil || cloud.GetUser() == "" {
 			return
 		}
 		err := k.generate(ctx, cloud)
@@ -133,7 +133,8 @@ func (k *keyGenerator) generate(ctx context.Context, cloud *fsmpb.LogicalCloud) 
 func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, key certificate.Key) error {
 	view := k.session.View()
 	var rows []*fsmpb.Certificate
-	for row := range view.Certificates(cloud.GetProject(), cloud.GetMetadata().GetName()) {
+	for _, reference := range cloud.GetPlan().GetReferences() {
+		row := view.CertificateFor(cloud.GetProject(), cloud.GetMetadata().GetName(), reference, cloud.GetGeneration())
 		if row.GetGeneration() == cloud.GetGeneration() {
 			rows = append(rows, row)
 		}

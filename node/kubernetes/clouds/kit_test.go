@@ -30,7 +30,7 @@ var errOutcomeUnknown = errors.New("outcome unknown")
 
 const (
 	// patience is the longest wait for something that should take a moment.
-	patience     = 30 * time.Second
+	patience     = 90 * time.Second
 	pollInterval = time.Millisecond
 
 	project  = "project"
@@ -62,6 +62,7 @@ func newScene(t testing.TB, kube ...*kubetest.Cluster) *scene {
 	t.Helper()
 	s := &scene{t: t, machine: fsm.New(), kube: kube, patience: patience}
 	s.begin(fmt.Sprintf("scene-%d", sceneCount.Add(1)))
+	s.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
 	path := filepath.Join(t.TempDir(), "kek")
 	require.NoError(t, os.WriteFile(path, []byte(hex.EncodeToString(bytes.Repeat([]byte{7}, seal.KeySize))), 0o600))
 	kek, err := seal.ParseKEK("file:" + path)

@@ -6,12 +6,14 @@ import (
 	"sync"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/monitor"
 )
 
 // link is the state of a worker's connection to its cluster.
 type link struct {
 	conn         *connection // nil before the first one
 	sealed       []byte      // kubeconfig of conn, encrypted
+	tried        []byte      // kubeconfig to which ready and unreachable refer
 	unreachable  reason      // why the cluster is unreachable; none while it is reachable
 	watchProblem reason      // why our CSRs cannot be watched
 	ready        bool
@@ -104,7 +106,11 @@ func (w *worker) open(ctx context.Context, cluster *fsmpb.KubernetesCluster) (*c
 		return nil, err
 	}
 	defer clear(canonical)
-	return connect(canonical, w.session.View().Meta().GetClusterId(), w.cfg.wrap)
+	c, err := connect(canonical, w.session.View().Meta().GetClusterId(), w.cfg.wrap)
+	if err == nil && cluster.GetMonitor() {
+		c.monitor = &monitor.Client{REST: c.core.REST()}
+	}
+	return c, err
 }
 
 // noteWatch records the result of an attempt to list or watch.
@@ -134,6 +140,7 @@ func (w *worker) noteWatch(c *connection, err error) {
 		w.checkDriftSoon() // what remained there meanwhile
 	}
 	w.link.ready, w.link.unreachable, w.link.watchProblem = true, reason{}, why
+	w.link.tried = w.link.sealed
 	w.controller.metrics.reach(w.key, true)
 	w.link.wakeAll()
 }
@@ -148,9 +155,18 @@ func (w *worker) setUnreachable(c *connection, why reason) {
 	if w.link.unreachable.code != why.code {
 		w.log.Warn("cluster unreachable", "code", why.code, "reason", why.detail)
 	}
-	w.link.ready, w.link.unreachable = false, why
+	w.link.ready, w.link.unreachable, w.link.tried = false, why, w.link.sealed
 	w.otherClusterSeen = w.otherClusterSeen || why.code == CodeOtherCluster
 	w.controller.metrics.reach(w.key, false)
+}
+
+// reconnectIfUnreachable ends the pause after a failed attempt to connect.
+func (w *worker) reconnectIfUnreachable() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.link.unreachable.code != "" {
+		w.link.reopen()
+	}
 }
 
 // connected waits until the cluster is reachable.
@@ -168,6 +184,21 @@ func (w *worker) connected(ctx context.Context) (*connection, error) {
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// state returns the connection with the registered kubeconfig, or why there is none. Both are
+// empty during the first attempt.
+func (w *worker) state() (*connection, reason) {
+	sealed := w.registered().GetSealed()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case !bytes.Equal(sealed, w.link.tried):
+		return nil, reason{}
+	case w.link.ready:
+		return w.link.conn, reason{}
+	}
+	return nil, w.link.unreachable
 }
 
 // called returns a channel that is closed to end pauses.

@@ -1,6 +1,7 @@
 package clouds
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -24,10 +25,12 @@ type metrics struct {
 }
 
 var (
-	descCertificates = gauge.Desc("cloud_certificates", "Certificates of logical clouds, by state, on the leader.", "state")
-	descClouds       = gauge.Desc("cloud_clouds", "Logical clouds, by state, on the leader.", "state")
-	descWaits        = gauge.Desc("cloud_waits", "Waiting certificates and objects of logical clouds, by reason, on the leader.", "code")
-	descExpiry       = gauge.Desc("cloud_certificate_first_expiry_timestamp_seconds", "Earliest expiry of a current certificate.")
+	descCertificates  = gauge.Desc("cloud_certificates", "Certificates of logical clouds, by state, on the leader.", "state")
+	descClouds        = gauge.Desc("cloud_clouds", "Logical clouds, by state, on the leader.", "state")
+	descWaits         = gauge.Desc("cloud_waits", "Waiting certificates and objects of logical clouds, by reason, on the leader.", "code")
+	descClusterState  = gauge.Desc("kubernetes_cluster_state", "1 for the state of a registered Kubernetes cluster: ready, or why not; on the leader.", "provider", "cluster", "state")
+	descClusterExpiry = gauge.Desc("kubernetes_cluster_credential_expiry_timestamp_seconds", "Expiry of the registered certificate or token, on the leader.", "provider", "cluster")
+	descExpiry        = gauge.Desc("cloud_certificate_first_expiry_timestamp_seconds", "Earliest expiry of a current certificate.")
 )
 
 func newMetrics(registry prometheus.Registerer, _ *Controller) (*metrics, error) {
@@ -77,7 +80,7 @@ func (m *metrics) reach(key clusterKey, up bool) {
 
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descCertificates, descClouds, descWaits, descExpiry} {
+	for _, d := range []*prometheus.Desc{descCertificates, descClouds, descWaits, descExpiry, descClusterState, descClusterExpiry} {
 		ch <- d
 	}
 }
@@ -91,6 +94,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	view := (*s).View()
 	states, waits, first := make(map[fsmpb.CertificateState]int), make(map[string]int), int64(0)
 	for c := range view.AllKubernetesClusters() {
+		collectHealth(ch, c)
 		for row := range view.CertificatesOn(c.GetProvider(), c.GetMetadata().GetName()) {
 			if row.GetRemoved() {
 				continue
@@ -123,6 +127,16 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
+func collectHealth(ch chan<- prometheus.Metric, c *fsmpb.KubernetesCluster) {
+	emit, health := gauge.To(ch), c.GetHealth()
+	if health != nil {
+		emit(descClusterState, 1, c.GetProvider(), c.GetMetadata().GetName(), cmp.Or(health.GetCode(), "ready"))
+	}
+	if ms := health.GetExpiresWallMs(); ms != 0 {
+		emit(descClusterExpiry, float64(time.UnixMilli(ms).Unix()), c.GetProvider(), c.GetMetadata().GetName())
+	}
+}
+
 // stateWord returns the label value of a certificate's state.
 func stateWord(s fsmpb.CertificateState) string {
 	switch s {
@@ -138,6 +152,8 @@ func stateWord(s fsmpb.CertificateState) string {
 		return "denied"
 	case fsmpb.CertificateState_CERTIFICATE_STATE_FAILED:
 		return "failed"
+	case fsmpb.CertificateState_CERTIFICATE_STATE_NOT_NEEDED:
+		return "not-needed"
 	case fsmpb.CertificateState_CERTIFICATE_STATE_UNSPECIFIED:
 	}
 	return "unknown"

@@ -44,7 +44,7 @@ func (w *worker) namespaceLabels(view *fsm.View, namespace string) (labels map[s
 			return
 		}
 		if used = true; k == same {
-			maps.Copy(labels, cloud.GetLabels())
+			maps.Copy(labels, fsm.PlannedSettings(cloud).GetLabels())
 		}
 	})
 	return labels, used

@@ -58,6 +58,7 @@ func generateKey(view *fsm.View, ring *seal.Keyring, algorithm certificate.Algor
 func nextGeneration(view *fsm.View, project, name string, action fsmpb.ActOnCloud_Action) (*fsmpb.LogicalCloud, []*fsmpb.Certificate) {
 	now := view.Cloud(project, name)
 	var references []string
+	user := now.GetUser()
 	switch {
 	case now == nil:
 		return nil, nil
@@ -66,13 +67,13 @@ func nextGeneration(view *fsm.View, project, name string, action fsmpb.ActOnClou
 			references = append(references, r.GetMetadata().GetName())
 		}
 	case action == fsmpb.ActOnCloud_ACTION_ROTATE_KEY && fsm.IsUp(now):
-		references = now.GetPlan().GetReferences()
+		references, user = now.GetPlan().GetReferences(), fsm.PlannedSettings(now).GetUsers()[0].GetName()
 	}
 	if len(references) == 0 {
 		return nil, nil
 	}
 	next := &fsmpb.LogicalCloud{
-		Project: project, Metadata: now.GetMetadata(), User: now.GetUser(), Algorithm: now.GetAlgorithm(),
+		Project: project, Metadata: now.GetMetadata(), User: user, Algorithm: now.GetAlgorithm(),
 		Generation: fsm.NextGeneration(view.Meta()),
 	}
 	rows := make([]*fsmpb.Certificate, len(references))

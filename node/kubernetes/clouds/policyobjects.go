@@ -13,15 +13,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/kubernetes/certificate"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
 // Kinds in the names of objects.
 const (
-	kindPermission = "permission"
-	kindQuota      = "quota"
+	kindPermission  = "permission"
+	kindQuota       = "quota"
+	kindClusterRole = "cluster-role"
+	kindUser        = "user"
 )
 
 // Resources of a cloud's objects. Those that grant access are first, and so deleted first.
@@ -32,7 +33,10 @@ var (
 	roles               = rbac.SchemeGroupVersion.WithResource("roles")
 	quotas              = core.SchemeGroupVersion.WithResource("resourcequotas")
 	requestsResource    = certificates.SchemeGroupVersion.WithResource("certificatesigningrequests")
-	resources           = []schema.GroupVersionResource{clusterRoleBindings, roleBindings, clusterRoles, roles, quotas}
+	serviceAccounts     = core.SchemeGroupVersion.WithResource("serviceaccounts")
+
+	accessResources = []schema.GroupVersionResource{clusterRoleBindings, roleBindings, clusterRoles, roles, serviceAccounts}
+	resources       = append(slices.Clone(accessResources), quotas)
 )
 
 // objectID identifies an object in a cluster.
@@ -51,42 +55,11 @@ func (p objectID) String() string {
 // policyObject is an object of a cloud in a cluster, other than its namespace.
 type policyObject struct {
 	objectID
-	owner certificate.Owner
-	rule  rbac.PolicyRule   // of roles
-	user  string            // of bindings
-	hard  core.ResourceList // of quotas
-}
-
-// policyObjects returns the objects of a cloud's plan: quotas, then roles, then bindings, so that
-// limits apply before access is granted.
-func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
-	var list, bindings []policyObject
-	for _, q := range cloud.GetPlan().GetQuotas() {
-		hard := core.ResourceList{}
-		for name, text := range q.GetHard() {
-			amount, err := resource.ParseQuantity(text)
-			if err != nil {
-				return nil, reasonErrorf(CodeApplyFailed, "quota %s: %s has the invalid quantity %.64q", q.GetMetadata().GetName(), name, text)
-			}
-			hard[core.ResourceName(name)] = amount
-		}
-		id := objectID{quotas, cloud.GetNamespace(), who.ObjectName(kindQuota, q.GetMetadata().GetName())}
-		list = append(list, policyObject{objectID: id, owner: who, hard: hard})
-	}
-	for _, p := range cloud.GetPlan().GetPermissions() {
-		rule := rbac.PolicyRule{APIGroups: p.GetApiGroups(), Resources: p.GetResources(), Verbs: p.GetVerbs()}
-		if len(rule.APIGroups) == 0 {
-			rule.APIGroups = []string{core.GroupName}
-		}
-		role, binding := roles, roleBindings
-		if p.GetNamespace() == "" {
-			role, binding = clusterRoles, clusterRoleBindings
-		}
-		name := who.ObjectName(kindPermission, p.GetMetadata().GetName())
-		list = append(list, policyObject{objectID: objectID{role, p.GetNamespace(), name}, owner: who, rule: rule})
-		bindings = append(bindings, policyObject{objectID: objectID{binding, p.GetNamespace(), name}, owner: who, user: who.CommonName(cloud.GetUser())})
-	}
-	return append(list, bindings...), nil
+	owner    certificate.Owner
+	rule     rbac.PolicyRule   // of roles
+	subjects []rbac.Subject    // of bindings
+	role     rbac.RoleRef      // of bindings
+	hard     core.ResourceList // of quotas
 }
 
 var applyOptions = metav1.ApplyOptions{FieldManager: certificate.FieldManager, Force: true}
@@ -97,6 +70,8 @@ func (p *policyObject) apply(ctx context.Context, c *connection) error {
 	switch configuration := p.configuration(); p.resource {
 	case quotas:
 		_, err = c.core.ResourceQuotas(p.namespace).Apply(ctx, configuration, applyOptions)
+	case serviceAccounts:
+		err = c.applyAccount(ctx, configuration)
 	case roles:
 		_, err = c.rbac.Roles(p.namespace).Apply(ctx, configuration, applyOptions)
 	case clusterRoles:
@@ -123,9 +98,9 @@ func (p *policyObject) configuration() *kubeclient.ApplyConfiguration {
 		role.Rules = []rbac.PolicyRule{p.rule}
 		return role
 	}
-	bind := func(kind, role string) *kubeclient.ApplyConfiguration {
-		binding, ref := of(kind), p.roleRef(role)
-		binding.Subjects, binding.RoleRef = []rbac.Subject{{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: p.user}}, &ref
+	bind := func(kind string) *kubeclient.ApplyConfiguration {
+		binding := of(kind)
+		binding.Subjects, binding.RoleRef = p.subjects, &p.role
 		return binding
 	}
 	switch p.resource {
@@ -133,14 +108,16 @@ func (p *policyObject) configuration() *kubeclient.ApplyConfiguration {
 		quota := of("ResourceQuota")
 		quota.Spec = &kubeclient.ApplyQuota{Hard: p.hard}
 		return quota
+	case serviceAccounts:
+		return of("ServiceAccount")
 	case roles:
 		return allow("Role")
 	case clusterRoles:
 		return allow("ClusterRole")
 	case roleBindings:
-		return bind("RoleBinding", "Role")
+		return bind("RoleBinding")
 	default:
-		return bind("ClusterRoleBinding", "ClusterRole")
+		return bind("ClusterRoleBinding")
 	}
 }
 
@@ -155,28 +132,21 @@ func (p *policyObject) matches(found metav1.Object) bool {
 	switch o := found.(type) {
 	case *core.ResourceQuota:
 		return maps.EqualFunc(o.Spec.Hard, p.hard, func(a, b resource.Quantity) bool { return a.Cmp(b) == 0 })
+	case *core.ServiceAccount:
+		return true
 	case *rbac.Role:
 		return p.matchesRule(o.Rules)
 	case *rbac.ClusterRole:
 		return p.matchesRule(o.Rules) && o.AggregationRule == nil
 	case *rbac.RoleBinding:
-		return p.matchesUser(o.Subjects) && o.RoleRef == p.roleRef("Role")
+		return slices.Equal(o.Subjects, p.subjects) && o.RoleRef == p.role
 	case *rbac.ClusterRoleBinding:
-		return p.matchesUser(o.Subjects) && o.RoleRef == p.roleRef("ClusterRole")
+		return slices.Equal(o.Subjects, p.subjects) && o.RoleRef == p.role
 	}
 	return false
 }
 
 func (p *policyObject) matchesRule(have []rbac.PolicyRule) bool {
 	return len(have) == 1 && slices.Equal(have[0].APIGroups, p.rule.APIGroups) && slices.Equal(have[0].Resources, p.rule.Resources) &&
-		slices.Equal(have[0].Verbs, p.rule.Verbs) && len(have[0].ResourceNames) == 0 && len(have[0].NonResourceURLs) == 0
-}
-
-// roleRef refers to the binding's role, which has the same name.
-func (p *policyObject) roleRef(kind string) rbac.RoleRef {
-	return rbac.RoleRef{APIGroup: rbac.GroupName, Kind: kind, Name: p.name}
-}
-
-func (p *policyObject) matchesUser(have []rbac.Subject) bool {
-	return len(have) == 1 && have[0].Kind == rbac.UserKind && have[0].Name == p.user
+		slices.Equal(have[0].Verbs, p.rule.Verbs) && slices.Equal(have[0].ResourceNames, p.rule.ResourceNames) && len(have[0].NonResourceURLs) == 0
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func planned(permissions []*fsmpb.UserPermission, hard map[string]string) *fsmpb.LogicalCloud {
-	return &fsmpb.LogicalCloud{Namespace: "ns", User: "user", Plan: &fsmpb.CloudPlan{
+	return &fsmpb.LogicalCloud{Generation: 7, Namespace: "ns", User: "user", Plan: &fsmpb.CloudPlan{
 		Permissions: permissions, Quotas: []*fsmpb.ClusterQuota{{Metadata: named("q"), Hard: hard}},
 	}}
 }
@@ -38,7 +38,7 @@ func TestPolicyObjects(t *testing.T) {
 	require.Len(t, names, 5)
 	require.Equal(t, []string{""}, list[1].rule.APIGroups, "no group is the core group")
 	require.Empty(t, list[2].namespace)
-	require.Equal(t, who.CommonName("user"), list[3].user)
+	require.Equal(t, who.CommonName("user"), list[3].subjects[0].Name)
 
 	_, err = policyObjects(who, planned(nil, map[string]string{"pods": "many"}))
 	require.Equal(t, CodeApplyFailed, explain(err).code)
@@ -54,10 +54,10 @@ func TestChangedObjectsDoNotMatch(t *testing.T) {
 	require.NoError(t, err)
 	quota, role, binding := list[0], list[1], list[2]
 	meta := metav1.ObjectMeta{Labels: who.Labels()}
-	user := rbac.Subject{Kind: rbac.UserKind, Name: binding.user}
+	user := binding.subjects[0]
 	require.True(t, quota.matches(&core.ResourceQuota{ObjectMeta: meta, Spec: core.ResourceQuotaSpec{Hard: quota.hard}}))
 	require.True(t, role.matches(&rbac.Role{ObjectMeta: meta, Rules: []rbac.PolicyRule{role.rule}}))
-	ref := binding.roleRef("Role")
+	ref := binding.role
 	require.True(t, binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{user}, RoleRef: ref}))
 	more := role.rule
 	more.Verbs = []string{"get", "delete"}
@@ -66,9 +66,9 @@ func TestChangedObjectsDoNotMatch(t *testing.T) {
 		"hard":          quota.matches(&core.ResourceQuota{ObjectMeta: meta}),
 		"verbs":         role.matches(&rbac.Role{ObjectMeta: meta, Rules: []rbac.PolicyRule{more}}),
 		"another rule":  role.matches(&rbac.Role{ObjectMeta: meta, Rules: []rbac.PolicyRule{role.rule, more}}),
-		"other subject": binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{{Kind: rbac.UserKind, Name: "x"}}, RoleRef: ref}),
-		"group":         binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{{Kind: rbac.GroupKind, Name: binding.user}}, RoleRef: ref}),
-		"other role":    binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{user}, RoleRef: binding.roleRef("ClusterRole")}),
+		"other subject": binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: "x"}}, RoleRef: ref}),
+		"group":         binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{{Kind: rbac.GroupKind, APIGroup: rbac.GroupName, Name: user.Name}}, RoleRef: ref}),
+		"other role":    binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{user}, RoleRef: rbac.RoleRef{APIGroup: ref.APIGroup, Kind: "ClusterRole", Name: ref.Name}}),
 		"other kind":    binding.matches(&core.Pod{ObjectMeta: meta}),
 	} {
 		require.False(t, is, name)
@@ -132,6 +132,6 @@ func TestConfig(t *testing.T) {
 	require.ErrorIs(t, err, ErrConfig)
 	cfg, err := Config{Secrets: NewSecrets(nil, nil)}.complete()
 	require.NoError(t, err)
-	require.Equal(t, 5*time.Minute, cfg.DriftCheckEvery)
+	require.Equal(t, 20*time.Second, cfg.DriftCheckEvery)
 	require.Equal(t, time.Minute, cfg.StuckAfter)
 }

@@ -38,6 +38,8 @@ const (
 	CodeRequestGone = "csr-gone"
 	// CodeRefused: the issued certificate does not match the CSR.
 	CodeRefused = "certificate-refused"
+	// CodeRejected: the API server no longer accepts a certificate; another one is requested.
+	CodeRejected = "certificate-rejected"
 	// CodeClock: the issued certificate is not valid at this leader's time.
 	CodeClock = "clock"
 	// CodeNamespaceTerminating: the namespace is still being deleted.
@@ -58,12 +60,27 @@ const (
 	CodeDenied = "denied"
 	// CodeFailed: the signer rejected the CSR, which is final.
 	CodeFailed = "failed"
+	// CodeRsync: EMCO's rsync or its etcd cannot be used.
+	CodeRsync = "rsync-unavailable"
+	// CodeMonitorSilent: EMCO's monitor does not report the CSR.
+	CodeMonitorSilent = "monitor-silent"
 )
 
 // maxDetail is the maximum length of a detail in the state, in bytes.
 const maxDetail = 1024
 
 type reason struct{ code, detail string }
+
+// Problem is why something does not work in a Kubernetes cluster: one of the codes, and words.
+type Problem struct{ Code, Detail string }
+
+// Error implements error.
+func (p *Problem) Error() string { return p.Code + ": " + p.Detail }
+
+func problemOf(err error) *Problem {
+	why := explain(err)
+	return &Problem{why.code, why.detail}
+}
 
 // reasonError is an error with a reason.
 type reasonError struct {
@@ -85,9 +102,11 @@ func reasonErrorf(code, format string, args ...any) error {
 // they are logged once.
 func explain(err error) reason {
 	r := reasonOf(err)
-	r.detail = strings.ToValidUTF8(r.detail[:min(len(r.detail), maxDetail)], "")
+	r.detail = shorten(r.detail)
 	return r
 }
+
+func shorten(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxDetail)], "") }
 
 func reasonOf(err error) reason {
 	var known *reasonError
@@ -132,4 +151,38 @@ func reasonOfStatus(err error, status apierrors.APIStatus) reason {
 // isUnreachable reports whether the reason concerns the whole cluster.
 func (r reason) isUnreachable() bool {
 	return r.code == CodeUnreachable || r.code == CodeAuthority || r.code == CodeUnauthorized || r.code == CodeOtherCluster
+}
+
+// mainError returns the first error, but prefers one that concerns the whole cluster.
+func mainError(errs []error) error {
+	var found error
+	for _, err := range errs {
+		if err != nil && (found == nil || explain(err).isUnreachable()) {
+			found = err
+		}
+	}
+	return found
+}
+
+// joinErrors joins errors: it has the code of the most important one and the texts of all.
+func joinErrors(errs []error) error {
+	main := mainError(errs)
+	if main == nil {
+		return nil
+	}
+	why := explain(main)
+	for _, err := range errs {
+		if detail := explain(err).detail; !why.isUnreachable() && !strings.Contains(why.detail, detail) {
+			why.detail += "; " + detail
+		}
+	}
+	return &reasonError{why, errors.Join(errs...)}
+}
+
+// isConnectionError reports whether there was no response from the API server, so that further
+// requests would fail, too.
+func isConnectionError(err error) bool {
+	var status apierrors.APIStatus
+	var known *reasonError
+	return err != nil && !errors.As(err, &status) && !errors.As(err, &known)
 }

@@ -6,20 +6,21 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/kubernetes/certificate"
 )
 
-// remove deletes all objects of a terminated cloud in the cluster, of all generations, and reports
+// remove deletes all objects of a cloud in the cluster, of all generations, and reports
 // success.
 func (t *task) remove(ctx context.Context, c *connection) error {
 	view, row, cloud, ok := t.current()
 	if !ok || !wantsRemoval(row) {
 		return nil
 	}
-	if !t.onlyNamespaceLeft {
-		release, err := acquire(ctx, t.worker.objects)
+	if !t.onlyNamespaceLeft && !t.worker.hasOtherReference(view, row) {
+		release, err := acquire(ctx, t.worker.withdrawals)
 		if err != nil {
 			return err
 		}
@@ -44,9 +45,21 @@ func (t *task) remove(ctx context.Context, c *connection) error {
 	return nil
 }
 
+// hasOtherReference reports whether a row's cloud stays in this cluster, as when its reference is
+// renamed.
+func (w *worker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate) bool {
+	matching := w.matchingClusters(view)
+	for other := range view.Certificates(row.GetProject(), row.GetCloud()) {
+		if !other.GetRemoving() && matching[clusterOf(other)] == same {
+			return true
+		}
+	}
+	return false
+}
+
 // removeAll deletes the cloud's objects and CSRs of generations that this state has used.
 func (t *task) removeAll(ctx context.Context, c *connection, upTo uint64) error {
-	err := t.eachObject(ctx, c, func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
+	err := t.eachObject(ctx, c, resources, func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
 		if generation > upTo {
 			t.worker.log.Warn("skipped: created by a newer cluster state", "object", id.String(), "generation", generation)
 			return nil
@@ -60,7 +73,7 @@ func (t *task) removeAll(ctx context.Context, c *connection, upTo uint64) error 
 	if !ok {
 		return nil
 	}
-	list, err := c.requests.List(ctx, metav1.ListOptions{LabelSelector: c.selector + "," + certificate.LabelCloud + "=" + owner(view, row).CloudID()})
+	list, err := c.listRequests(ctx, metav1.ListOptions{LabelSelector: c.selector + "," + certificate.LabelCloud + "=" + owner(view, row).CloudID()})
 	if err != nil {
 		return fmt.Errorf("list CSRs: %w", err)
 	}

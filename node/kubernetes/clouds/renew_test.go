@@ -29,10 +29,11 @@ func testRenewal(t *testing.T, s *scene) {
 	require.Positive(t, due)
 	require.Less(t, due, time.Until(end))
 
-	ahead.Store(int64(due - 3*time.Second))
+	ahead.Store(int64(time.Until(end) - 10*time.Minute))
 	s.eventually(func() bool { return s.row("c", 0).GetSerial() != first.GetSerial() }, "c", "it should be renewed")
 	second := s.row("c", 0)
-	require.GreaterOrEqual(t, second.GetRound(), uint64(2), "the next one may be due at once: each has a spread of its own")
+	require.EqualValues(t, 2, second.GetRound())
+	require.Greater(t, time.Until(renewAt(second)), time.Duration(ahead.Load()), "by this clock it was due when it arrived")
 	require.Equal(t, first.GetGeneration(), second.GetGeneration())
 	require.Equal(t, fsmpb.CloudState_CLOUD_STATE_INSTANTIATED, s.get("c").GetState())
 	requireUser(t, s.user("c", 0), s.get("c").GetKey().GetCommonName())

@@ -9,10 +9,22 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/certificate"
 )
 
-type rowKey struct{ project, cloud, reference string }
+type rowKey struct {
+	project, cloud, reference string
+	user                      uint64 // generation of a further user; 0 for the main row
+}
 
 func keyOf(row *fsmpb.Certificate) rowKey {
-	return rowKey{row.GetProject(), row.GetCloud(), row.GetReference()}
+	key := rowKey{project: row.GetProject(), cloud: row.GetCloud(), reference: row.GetReference()}
+	if row.GetUserOnly() {
+		key.user = row.GetGeneration()
+	}
+	return key
+}
+
+// cloudOf returns the cloud as it is planned for a row's user.
+func cloudOf(view *fsm.View, row *fsmpb.Certificate) *fsmpb.LogicalCloud {
+	return view.CloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
 }
 
 func (k rowKey) String() string { return k.project + "/" + k.cloud + "/" + k.reference }
@@ -47,9 +59,13 @@ func wantsCertificate(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now tim
 	case fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED:
 		return !now.Before(renewAt(row))
 	case fsmpb.CertificateState_CERTIFICATE_STATE_DENIED, fsmpb.CertificateState_CERTIFICATE_STATE_FAILED,
-		fsmpb.CertificateState_CERTIFICATE_STATE_UNSPECIFIED:
+		fsmpb.CertificateState_CERTIFICATE_STATE_UNSPECIFIED, fsmpb.CertificateState_CERTIFICATE_STATE_NOT_NEEDED:
 	}
 	return false
+}
+
+func isRefused(row *fsmpb.Certificate) bool {
+	return row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
 // wantsObjects reports whether the plan is not applied yet.
@@ -57,7 +73,7 @@ func wantsObjects(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) bool {
 	return !row.GetRemoving() && row.GetApplied() < row.GetWanted() && cloud.GetGeneration() == row.GetGeneration() && fsm.IsUp(cloud)
 }
 
-// wantsRemoval reports whether objects of a terminated cloud may remain.
+// wantsRemoval reports whether objects may remain in a cluster that a cloud no longer uses.
 func wantsRemoval(row *fsmpb.Certificate) bool { return row.GetRemoving() && !row.GetRemoved() }
 
 // renewAt returns when to renew a certificate: after two thirds of its lifetime, plus up to a
@@ -71,4 +87,13 @@ func renewAt(row *fsmpb.Certificate) time.Time {
 		later = int64(h.Sum64() % uint64(spread)) //nolint:gosec // less than spread
 	}
 	return time.UnixMilli(row.GetRenewWallMs() + later)
+}
+
+// minRenewalPause is the least time between a certificate's arrival and its renewal.
+const minRenewalPause = 30 * time.Second
+
+// earliestRenewal keeps a certificate that is due when it arrives from being renewed in a loop.
+// That happens if clocks differ, or if the signer's CA expires soon.
+func earliestRenewal(arrived, expires time.Time) time.Time {
+	return arrived.Add(max(minRenewalPause, expires.Sub(arrived)/2))
 }

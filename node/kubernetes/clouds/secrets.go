@@ -34,20 +34,35 @@ func NewSecrets(v seal.Opener, n seal.Proposer) *Secrets { return &Secrets{seale
 func (s *Secrets) PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error) {
 	cluster := put.GetObject().GetCluster()
 	id := seal.KubeconfigID(cluster.GetProvider(), cluster.GetMetadata().GetName())
+	return s.put(ctx, seal.KindKubeconfig, id, kubeconfig, func(sealed []byte) *fsmpb.Command {
+		cluster.Sealed = sealed
+		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}}
+	})
+}
+
+// PutProvider is PutCluster for a provider and the JSON of its rsync.Config.
+func (s *Secrets) PutProvider(ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error) {
+	provider := put.GetObject().GetProvider()
+	return s.put(ctx, seal.KindRsync, provider.GetMetadata().GetName(), config, func(sealed []byte) *fsmpb.Command {
+		provider.Rsync.Sealed = sealed
+		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}}
+	})
+}
+
+func (s *Secrets) put(ctx context.Context, kind, id string, secret []byte, command func(sealed []byte) *fsmpb.Command) (*fsmpb.Object, error) {
 	value, err := seal.ProposeSealed(ctx, s.sealer, s.node, func(ring *seal.Keyring) (*fsmpb.Command, error) {
-		sealed, err := ring.Seal(seal.KindKubeconfig, id, kubeconfig)
+		sealed, err := ring.Seal(kind, id, secret)
 		if err != nil {
 			return nil, err
 		}
-		cluster.Sealed = sealed
-		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}}, nil
+		return command(sealed), nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("register Kubernetes cluster %s: %w", id, err)
+		return nil, fmt.Errorf("register %s: %w", id, err)
 	}
 	object, ok := value.(*fsmpb.Object)
 	if !ok {
-		return nil, fmt.Errorf("register Kubernetes cluster %s: unexpected result %T of the state machine", id, value)
+		return nil, fmt.Errorf("register %s: unexpected result %T of the state machine", id, value)
 	}
 	return object, nil
 }

@@ -31,11 +31,13 @@ type task struct {
 	began             time.Time
 	onlyNamespaceLeft bool          // of a removal
 	planChanged       chan struct{} // ends a pause, because permissions may have to be withdrawn
+	request           rsyncRequest
 
 	// Guarded by the worker's mutex.
-	reason    reason // why it waits
-	recording bool   // its result is being recorded
-	wanted    uint64 // last seen revision of the plan
+	reason    reason             // why it waits
+	recording bool               // its result is being recorded
+	wanted    uint64             // last seen revision of the plan
+	interrupt context.CancelFunc // ends the current attempt
 }
 
 // run retries until nothing is left to do or ctx ends.
@@ -51,14 +53,18 @@ func (t *task) run(ctx context.Context) {
 		}
 		called := w.called()
 		with, done := context.WithCancel(ctx)
+		w.mu.Lock()
+		t.interrupt = done
+		w.mu.Unlock()
 		stop := context.AfterFunc(c.lifetime, done) //nolint:contextcheck // ends with either context
 		err = try(with, c)
+		interrupted := with.Err() != nil
 		stop()
 		done()
 		switch {
 		case ctx.Err() != nil, err == nil && !t.needed():
 			return
-		case c.lifetime.Err() != nil: // another kubeconfig was registered
+		case interrupted, c.lifetime.Err() != nil: // another plan, or another kubeconfig
 			failures = 0
 			continue
 		}
@@ -69,10 +75,18 @@ func (t *task) run(ctx context.Context) {
 		if explain(err).code == CodeNamespaceTerminating {
 			failures = min(failures, 2) // Kubernetes is still deleting it
 		}
-		if !t.pause(ctx, w.cfg.pauseAfter(failures), called) {
+		if !t.pause(ctx, t.pauseAfter(failures), called) {
 			failures = 0
 		}
 	}
+}
+
+func (t *task) pauseAfter(failures int) time.Duration {
+	pause := t.worker.cfg.pauseAfter(failures)
+	if t.key.kind == taskObjects { // drift checks leave its objects to this task
+		return min(pause, t.worker.cfg.DriftCheckEvery)
+	}
+	return pause
 }
 
 // pause is sleep that also ends when the plan changes.
@@ -89,12 +103,16 @@ func (t *task) pause(ctx context.Context, d time.Duration, called <-chan struct{
 	return false
 }
 
-// planChangedLocked ends the pause of a task whose plan changed.
+// planChangedLocked ends the pause of a task whose plan changed, and its attempt to apply the former
+// one.
 func (t *task) planChangedLocked(wanted uint64) {
 	if wanted <= t.wanted {
 		return
 	}
 	t.wanted = wanted
+	if t.key.kind == taskObjects && t.interrupt != nil && !t.recording {
+		t.interrupt()
+	}
 	select {
 	case t.planChanged <- struct{}{}:
 	default:

@@ -46,7 +46,10 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 		if _, lately := w.reportedAt[key]; lately {
 			return
 		}
-		cloud := view.Cloud(row.GetProject(), row.GetCloud())
+		if isRefused(row) {
+			return // its reason stays until an update
+		}
+		cloud := cloudOf(view, row)
 		kind, why, settled := w.waitReasonLocked(row, cloud, now)
 		if settled && (why.code != row.GetCode() || why.detail != row.GetDetail()) {
 			w.reportedAt[key] = now
@@ -61,7 +64,7 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 	}
 	w.otherClusterRowsLocked(view, add)
 	for key := range w.tasks {
-		if row := view.Certificate(key.project, key.cloud, key.reference); row != nil {
+		if row := w.rowIn(view, key.rowKey); row != nil {
 			add(row)
 		}
 	}

@@ -25,12 +25,14 @@ type worker struct {
 	observer   *observer
 	keys       *keyGenerator
 	key        clusterKey
+	viaRsync   bool
 	cancel     context.CancelFunc
 
-	wake     chan struct{} // something may have changed
-	driftDue chan struct{} // a drift check is due soon
-	requests chan struct{} // slots
-	objects  chan struct{} // slots
+	wake        chan struct{} // something may have changed
+	driftDue    chan struct{} // a drift check is due soon
+	requests    chan struct{} // slots
+	objects     chan struct{} // slots
+	withdrawals chan struct{} // slots of their own, so that they wait for nothing else
 
 	mu               sync.Mutex
 	renewing         []rowKey
@@ -51,7 +53,7 @@ func newWorker(r *run, key clusterKey) *worker {
 		controller: r.controller, cfg: &r.controller.cfg, session: r.session, observer: r.observer, keys: r.keys, key: key,
 		log:  r.controller.log.With("cluster", key.String()),
 		wake: make(chan struct{}, 1), driftDue: make(chan struct{}, 1),
-		requests: make(chan struct{}, requestSlots), objects: make(chan struct{}, objectSlots),
+		requests: make(chan struct{}, requestSlots), objects: make(chan struct{}, objectSlots), withdrawals: make(chan struct{}, objectSlots),
 		tasks: make(map[taskKey]*task), link: newLink(), idle: idle,
 		namespaceLocks: make(map[string]*sync.Mutex), reportedAt: make(map[rowKey]time.Time), otherClusterSeen: true, drifted: make(map[rowKey]uint64),
 	}
@@ -78,10 +80,15 @@ func (w *worker) registered() *fsmpb.KubernetesCluster {
 
 // run works until ctx ends, and returns after all its goroutines have ended.
 func (w *worker) run(ctx context.Context) {
+	if w.viaRsync {
+		w.runThroughRsync(ctx)
+		return
+	}
 	var owned sync.WaitGroup
 	defer owned.Wait()
 	owned.Go(func() { w.keepConnected(ctx) })
 	owned.Go(func() { w.reportReasons(ctx) })
+	owned.Go(func() { w.reportHealth(ctx) })
 	owned.Go(func() { w.checkDriftPeriodically(ctx) })
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -108,7 +115,7 @@ func (w *worker) assign(ctx context.Context, owned *sync.WaitGroup) {
 		}
 	}
 	for key := range wanted {
-		revision := view.Certificate(key.project, key.cloud, key.reference).GetWanted()
+		revision := w.rowIn(view, key.rowKey).GetWanted()
 		if t := w.tasks[key]; t != nil {
 			t.planChangedLocked(revision)
 			continue
@@ -127,7 +134,7 @@ func (w *worker) assign(ctx context.Context, owned *sync.WaitGroup) {
 func (w *worker) wantedLocked(view *fsm.View) map[taskKey]bool {
 	wanted, now := make(map[taskKey]bool), w.cfg.Now()
 	want := func(row *fsmpb.Certificate) {
-		cloud := view.Cloud(row.GetProject(), row.GetCloud())
+		cloud := cloudOf(view, row)
 		add := func(kind taskKind) { wanted[taskKey{keyOf(row), kind, row.GetGeneration()}] = true }
 		if wantsCertificate(row, cloud, now) {
 			add(taskCertificate)
@@ -143,12 +150,12 @@ func (w *worker) wantedLocked(view *fsm.View) map[taskKey]bool {
 		want(row)
 	}
 	for _, key := range w.renewing {
-		if row := view.Certificate(key.project, key.cloud, key.reference); row != nil {
+		if row := w.rowIn(view, key); row != nil {
 			want(row)
 		}
 	}
 	for key, generation := range w.drifted {
-		row := view.Certificate(key.project, key.cloud, key.reference)
+		row := w.rowIn(view, key)
 		if row.GetGeneration() != generation || row.GetRemoving() {
 			delete(w.drifted, key)
 			continue
@@ -194,5 +201,15 @@ func (w *worker) whenIdle() <-chan struct{} {
 // row reads a row and its cloud.
 func (w *worker) row(key rowKey) (*fsm.View, *fsmpb.Certificate, *fsmpb.LogicalCloud) {
 	view := w.session.View()
-	return view, view.Certificate(key.project, key.cloud, key.reference), view.Cloud(key.project, key.cloud)
+	row := w.rowIn(view, key)
+	return view, row, cloudOf(view, row)
+}
+
+// rowIn returns nil if the row was deleted, or its reference names another cluster now.
+func (w *worker) rowIn(view *fsm.View, key rowKey) *fsmpb.Certificate {
+	row := view.CertificateFor(key.project, key.cloud, key.reference, key.user)
+	if keyOf(row) != key || clusterOf(row) != w.key {
+		return nil
+	}
+	return row
 }

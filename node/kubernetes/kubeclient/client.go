@@ -8,6 +8,7 @@ import (
 
 	apps "k8s.io/api/apps/v1"
 	authentication "k8s.io/api/authentication/v1"
+	authorization "k8s.io/api/authorization/v1"
 	certificates "k8s.io/api/certificates/v1"
 	core "k8s.io/api/core/v1"
 	rbac "k8s.io/api/rbac/v1"
@@ -29,7 +30,7 @@ func newScheme() *runtime.Scheme {
 	scheme := runtime.NewScheme()
 	metav1.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"}) // errors have this version
 	for _, add := range []func(*runtime.Scheme) error{
-		apps.AddToScheme, authentication.AddToScheme, certificates.AddToScheme, core.AddToScheme, rbac.AddToScheme,
+		apps.AddToScheme, authentication.AddToScheme, authorization.AddToScheme, certificates.AddToScheme, core.AddToScheme, rbac.AddToScheme,
 	} {
 		utilruntime.Must(add(scheme))
 	}

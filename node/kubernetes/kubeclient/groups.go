@@ -1,6 +1,7 @@
 package kubeclient
 
 import (
+	"context"
 	"net/http"
 
 	apps "k8s.io/api/apps/v1"
@@ -20,6 +21,8 @@ type (
 	Events = Resource[*core.Event, *core.EventList]
 	// Secrets is the client of Secret objects.
 	Secrets = Resource[*core.Secret, *core.SecretList]
+	// ServiceAccounts is the client of ServiceAccount objects.
+	ServiceAccounts = Resource[*core.ServiceAccount, *core.ServiceAccountList]
 	// ResourceQuotas is the client of ResourceQuota objects.
 	ResourceQuotas = Resource[*core.ResourceQuota, *core.ResourceQuotaList]
 	// StatefulSets is the client of StatefulSet objects.
@@ -71,6 +74,19 @@ func (g *Core) Events(namespace string) *Events {
 func (g *Core) Secrets(namespace string) *Secrets {
 	return newResource[core.Secret, core.SecretList](g.client, "secrets", namespace)
 }
+
+// ServiceAccounts returns the client of serviceaccounts in a namespace, or in all if it is empty.
+func (g *Core) ServiceAccounts(namespace string) *ServiceAccounts {
+	return newResource[core.ServiceAccount, core.ServiceAccountList](g.client, "serviceaccounts", namespace)
+}
+
+// Read returns a document that is no resource, such as /version, in an accepted media type.
+func (g *Core) Read(ctx context.Context, path, accept string) ([]byte, error) {
+	return g.client.Get().AbsPath(path).SetHeader("Accept", accept).DoRaw(ctx)
+}
+
+// REST returns the client for requests with absolute paths.
+func (g *Core) REST() rest.Interface { return g.client }
 
 // ResourceQuotas returns the client of resourcequotas in a namespace, or in all if it is empty.
 func (g *Core) ResourceQuotas(namespace string) *ResourceQuotas {

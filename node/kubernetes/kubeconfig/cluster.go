@@ -52,12 +52,17 @@ func (c Cluster) Canonical() []byte {
 	return bytes.Clone((*c.secret).canonical)
 }
 
-// NotAfter returns when the client certificate expires, in UTC; zero without a certificate.
+// NotAfter returns when the client certificate or the token expires, whichever is first, in UTC.
+// It is zero for a token without a known expiry.
 func (c Cluster) NotAfter() time.Time {
 	if c.secret == nil {
 		return time.Time{}
 	}
-	return (*c.secret).notAfter
+	certificate := (*c.secret).notAfter
+	if _, token := TokenValidity((*c.secret).token); certificate.IsZero() || !token.IsZero() && token.Before(certificate) {
+		return token
+	}
+	return certificate
 }
 
 // Config returns the configuration for client-go. It depends only on the kubeconfig, not on the

@@ -4,38 +4,61 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
-	"unicode/utf8"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // MaxSize is the maximum size of a kubeconfig in bytes, before base64.
 const MaxSize = 256 << 10
 
-// Decode decodes a kubeconfig in base64 (RFC 4648, either alphabet, with or without padding and
-// line breaks) and returns any other unchanged. The error is a [*Refused]: empty, too large,
-// neither text nor base64.
+// Decode is [Unwrap] for a kubeconfig of at most [MaxSize].
 func Decode(data []byte) ([]byte, error) {
-	text := bytes.TrimSpace(data)
-	switch {
-	case len(text) == 0:
+	const widest = 4 // bytes of a character in UTF-32
+	if len(data) > widest*MaxSize*3/2 {
+		return nil, tooLarge()
+	}
+	text, err := Unwrap(data)
+	if len(text) > MaxSize {
+		clear(text)
+		return nil, tooLarge()
+	}
+	return text, err
+}
+
+// Unwrap returns the text of a kubeconfig in UTF-8. It may be in base64 (RFC 4648, either alphabet,
+// with or without padding and line breaks), or in the manifest of a Secret. The error is a [*Refused].
+func Unwrap(data []byte) ([]byte, error) {
+	text, err := decodeText(data)
+	if err != nil {
+		return nil, err
+	}
+	return fromSecret(text)
+}
+
+func decodeText(data []byte) ([]byte, error) {
+	text, err := textfile.Document(data)
+	if err != nil {
+		return nil, refuse("", err.Error())
+	}
+	switch content := bytes.TrimSpace(text); {
+	case len(content) == 0:
 		return nil, refuse("", "empty: provide the file that kubectl uses for the cluster")
-	case len(text) > MaxSize*3/2:
-		return nil, tooLarge()
+	case bytes.HasPrefix(content, []byte("-----BEGIN ")):
+		return nil, refuse("", "a certificate or key in PEM: provide the file that kubectl uses for the cluster")
+	case bytes.ContainsRune(content, ':'): // every kubeconfig has one, base64 has none
+		return bytes.TrimRight(text, " \t\n"), nil
 	}
-	// Every kubeconfig contains a colon, which base64 does not.
-	if !bytes.ContainsRune(text, ':') {
-		decoded, err := fromBase64(text)
-		if err != nil {
-			return nil, refuse("", "must be YAML or JSON, or base64 of either")
-		}
-		text = decoded
+	defer clear(text)
+	decoded, err := fromBase64(text)
+	if err != nil {
+		return nil, refuse("", "must be YAML or JSON, or base64 of either")
 	}
-	switch {
-	case len(text) > MaxSize:
-		return nil, tooLarge()
-	case !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0:
-		return nil, refuse("", "not UTF-8 text")
+	defer clear(decoded)
+	inner, err := textfile.Document(decoded)
+	if err != nil {
+		return nil, refuse("", "after base64: "+err.Error())
 	}
-	return text, nil
+	return inner, nil
 }
 
 func tooLarge() error {

@@ -17,6 +17,9 @@ as for "keysteward kubeconfig get". Or request a kubeconfig with an embedded cer
 type Plugin struct {
 	// Project and Cloud name the logical cloud.
 	Project, Cloud string
+	// User is passed as --user, which released versions of the command do not know; empty for the
+	// default user.
+	User string
 	// Args are further arguments, such as "--server" and a URL. They are stored in a file, so they
 	// must not contain secrets.
 	Args []string
@@ -31,6 +34,9 @@ func RenderExec(user, namespace string, plugin Plugin, entries []Entry) ([]byte,
 	}
 	return render(user, namespace, entries, func(e Entry) (*clientcmdapi.AuthInfo, error) {
 		args := []string{"credential", "--project", plugin.Project, "--cloud", plugin.Cloud, "--ref", e.Reference}
+		if plugin.User != "" {
+			args = append(args, "--user", plugin.User)
+		}
 		return &clientcmdapi.AuthInfo{Exec: &clientcmdapi.ExecConfig{
 			APIVersion:      ExecVersion,
 			Command:         "keysteward",

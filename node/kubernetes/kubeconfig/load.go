@@ -8,16 +8,29 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"sigs.k8s.io/yaml"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // lineNumber finds the position in a YAML parser's error. The rest of the error is dropped, because
 // it contains the input.
 var lineNumber = regexp.MustCompile(`line \d{1,7}`)
 
+// wrongType and wrongKind find the names in client-go's errors about a field and about a manifest.
+var (
+	wrongType = regexp.MustCompile(`cannot unmarshal (array|bool|number|object|string) into Go struct field \w*\.([-.\w]{1,80}) of type`)
+	wrongKind = regexp.MustCompile(`^no kind "([A-Z][A-Za-z]{1,24})" is registered`)
+)
+
 // Load parses a kubeconfig like kubectl. Its errors are [*Refused] and name a field, an entry or a
 // line. client-go's errors contain whole entries with private keys, so never use clientcmd.Load or
 // clientcmd.LoadFromFile where errors are shown.
-func Load(text []byte) (*clientcmdapi.Config, error) {
+func Load(raw []byte) (*clientcmdapi.Config, error) {
+	text, err := textfile.Document(raw)
+	if err != nil {
+		return nil, refuse("", err.Error())
+	}
+	defer clear(text)
 	config, err := clientcmd.Load(text)
 	if err == nil {
 		return config, nil
@@ -25,11 +38,17 @@ func Load(text []byte) (*clientcmdapi.Config, error) {
 	if found := findFault(text); found != nil {
 		return nil, found
 	}
+	if m := wrongType.FindStringSubmatch(err.Error()); m != nil {
+		return nil, refuse("", "cannot parse it as a kubeconfig: "+m[2]+": unexpected "+m[1]+": check indentation, dashes and quotes")
+	}
 	where := ""
+	if m := wrongKind.FindStringSubmatch(err.Error()); m != nil && m[1] != "Config" {
+		where = " (its kind is " + m[1] + ")"
+	}
 	if line := lineNumber.FindString(err.Error()); line != "" {
 		where = " (" + line + ")"
 	}
-	return nil, refuse("", "cannot parse it as a kubeconfig of kind Config, apiVersion v1"+where+": check it with kubectl --kubeconfig FILE config view")
+	return nil, refuse("", "cannot parse it as a kubeconfig of kind Config, apiVersion v1"+where+": check it with kubectl --kubeconfig FILE config view"+textfile.PasteHint(text))
 }
 
 // entry has the fields of a cluster, context or user that findFault checks.
@@ -65,7 +84,7 @@ func findFault(text []byte) error {
 			}
 			seen[e.Name] = true
 			if field := e.notBase64(); field != "" {
-				return refuse(field, fmt.Sprintf("not base64 (entry %.64q of %s)", e.Name, list.field))
+				return refuse(field, fmt.Sprintf("not base64 (entry %.64q of %s): expected the output of base64 -w0 FILE, not PEM or a file name", e.Name, list.field))
 			}
 		}
 	}

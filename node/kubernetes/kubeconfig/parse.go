@@ -1,10 +1,10 @@
 package kubeconfig
 
 import (
-	"fmt"
-
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // Parse reads the kubeconfig that an operator registers: YAML or JSON, or base64 of either
@@ -15,14 +15,16 @@ func Parse(data []byte) (Cluster, error) {
 	if err != nil {
 		return Cluster{}, err
 	}
+	defer clear(text)
 	config, err := Load(text)
 	if err != nil {
 		return Cluster{}, err
 	}
-	cluster, user, err := current(config)
+	cluster, user, err := Current(config, "kubectl config use-context NAME")
 	if err != nil {
 		return Cluster{}, err
 	}
+	DecodePEM(&cluster.CertificateAuthorityData, &user.ClientCertificateData, &user.ClientKeyData)
 	public, err := readCluster(cluster)
 	if err != nil {
 		return Cluster{}, err
@@ -37,24 +39,14 @@ func Parse(data []byte) (Cluster, error) {
 	return Cluster{Public: public, secret: &secret}, nil
 }
 
-// current returns the cluster and user of the current context.
-func current(config *clientcmdapi.Config) (*clientcmdapi.Cluster, *clientcmdapi.AuthInfo, error) {
-	name := config.CurrentContext
-	if name == "" {
-		return nil, nil, refuse("current-context", "missing: select one (kubectl config use-context NAME)")
+// DecodePEM converts embedded files to plain UTF-8: kubectl embeds them as they were saved. Invalid
+// ones stay, for their parser to reject.
+func DecodePEM(fields ...*[]byte) {
+	for _, field := range fields {
+		if text, err := textfile.PEM(*field); err == nil {
+			*field = text
+		}
 	}
-	context := config.Contexts[name]
-	if context == nil {
-		return nil, nil, refuse("current-context", fmt.Sprintf("context %.64q does not exist", name))
-	}
-	cluster, user := config.Clusters[context.Cluster], config.AuthInfos[context.AuthInfo]
-	switch {
-	case cluster == nil:
-		return nil, nil, refuse("context.cluster", fmt.Sprintf("cluster %.64q does not exist", context.Cluster))
-	case user == nil:
-		return nil, nil, refuse("context.user", fmt.Sprintf("user %.64q does not exist", context.AuthInfo))
-	}
-	return cluster, user, nil
 }
 
 // registered is the name of all entries in a canonical kubeconfig.

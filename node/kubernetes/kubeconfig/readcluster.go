@@ -23,7 +23,7 @@ func readCluster(c *clientcmdapi.Cluster) (Public, error) {
 	case c.ProxyURL != "":
 		return Public{}, refuse("cluster.proxy-url", "proxies are not supported: use an address that this server reaches directly")
 	}
-	if err := checkServer(c.Server); err != nil {
+	if err := CheckServer(c.Server); err != nil {
 		return Public{}, err
 	}
 	if err := checkServerName(c.TLSServerName); err != nil {
@@ -39,8 +39,9 @@ func readCluster(c *clientcmdapi.Cluster) (Public, error) {
 	return Public{Server: c.Server, TLSServerName: c.TLSServerName, CA: ca}, nil
 }
 
-// checkServer never repeats the URL, which may contain a password.
-func checkServer(server string) error {
+// CheckServer checks the URL of an API server. Its [*Refused] never repeats the URL,
+// which may contain a password.
+func CheckServer(server string) error {
 	const field = "cluster.server"
 	if server == "" {
 		return refuse(field, "missing: set the URL of the API server, such as https://10.0.0.1:6443")

@@ -15,8 +15,8 @@ func readUser(u *clientcmdapi.AuthInfo) (*credential, error) {
 		return nil, err
 	}
 	secret := &credential{token: strings.TrimSpace(u.Token)}
-	if strings.ContainsFunc(secret.token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return nil, refuse("user.token", "contains characters that are invalid in a token")
+	if err := checkToken(secret.token); err != nil {
+		return nil, err
 	}
 	switch hasCertificate, hasKey := len(u.ClientCertificateData) > 0, len(u.ClientKeyData) > 0; {
 	case hasCertificate && !hasKey:
@@ -39,7 +39,7 @@ func readUser(u *clientcmdapi.AuthInfo) (*credential, error) {
 // checkUser rejects settings that a server must not follow.
 func checkUser(u *clientcmdapi.AuthInfo) error {
 	const flatten = "embed it (kubectl config view --minify --flatten --raw)"
-	const instead = "create a service account token or a client certificate and embed it"
+	const instead = "embed a service account token or a client certificate, or use keysteward clouds clusters register --create-account"
 	for _, no := range []struct {
 		has           bool
 		field, reason string

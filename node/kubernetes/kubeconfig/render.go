@@ -22,6 +22,8 @@ type Entry struct {
 	// Certificate and Key are the user's, in PEM. [RenderExec] needs neither.
 	Certificate []byte
 	Key         []byte `json:"-"`
+	// Token replaces Certificate and Key in a cluster that signs no certificates.
+	Token string `json:"-"`
 }
 
 // LogValue redacts everything but the reference.
@@ -41,6 +43,9 @@ func (e Entry) Format(f fmt.State, _ rune) {
 // another certificate, or anything that clientcmd rejects.
 func Render(user, namespace string, entries []Entry) ([]byte, error) {
 	return render(user, namespace, entries, func(e Entry) (*clientcmdapi.AuthInfo, error) {
+		if e.Token != "" {
+			return &clientcmdapi.AuthInfo{Token: e.Token}, nil
+		}
 		certificate, key, _, err := pair(e.Certificate, e.Key)
 		if err != nil {
 			return nil, err

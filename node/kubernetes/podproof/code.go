@@ -36,6 +36,7 @@ type Holder struct {
 
 // EndedBy returns what would end a quarantine with this code, or let a pod that is being deleted
 // release its keys: the most likely first, and last the operator's confirmation, which always does.
+// That is not offered after a restore: the pod probably still signs.
 func EndedBy(code string, h Holder) (list []string) {
 	taint := ""
 	if h.Node != "" && h.NodeUID != "" {
@@ -45,7 +46,7 @@ func EndedBy(code string, h Holder) (list []string) {
 	case CodeReleased:
 		list = append(list, "proof from Kubernetes that all its containers terminated, after the pod is deleted")
 	case CodeRestored:
-		list = append(list, "the pod's next key request, after the restore is confirmed", "proof from Kubernetes that all its containers terminated, after the pod is deleted")
+		return []string{"the pod's next key request, after the restore is confirmed (restart the pod then)", "proof of its termination, if it no longer runs (runbook: Restore a backup)"}
 	case CodeNodeUnreachable:
 		list = append(list, "recovery of the Kubernetes node, which then stops the pod")
 	case CodeOtherKubernetes:

@@ -12,28 +12,35 @@ import (
 
 // keyEvents posts Events about changes of allocations, whatever caused them. It compares with the
 // previous pass. The first pass of a session posts only why pods wait for keys or still hold them,
-// because the previous leader posted the rest; a change in between may go unreported.
+// because the previous leader posted the rest; a change in between is reported in the next
+// eventPeriod, when Events about lasting states are repeated.
 type keyEvents struct {
 	w           *Watcher
 	pass        int
 	allocations map[podName]*keyState
 	waiting     map[podName]*keyState // pods that wait for keys of an earlier pod of the same name
-	unreachable map[string]bool       // UIDs of pods reported as on an unreachable Kubernetes node
+	unreachable map[string]int64      // period of the Event about an unreachable Kubernetes node, by pod UID
 }
 
 // keyState is the last seen state of an allocation or request.
 type keyState struct {
-	pass  int
-	uid   string
-	keys  int
-	fence uint64
-	state fsmpb.AllocationState
-	code  string
-	proof fsmpb.Proof_Kind
+	pass   int
+	uid    string
+	keys   int
+	fence  uint64
+	state  fsmpb.AllocationState
+	code   string
+	proof  fsmpb.Proof_Kind
+	period int64 // of its last Event
+}
+
+// reported reports whether the Event of the previous state still describes this one.
+func (e *keyEvents) reported(was, is *keyState) bool {
+	return was != nil && was.uid == is.uid && was.state == is.state && was.code == is.code && was.proof == is.proof && !e.w.repeats(was.period)
 }
 
 func newKeyEvents(w *Watcher) *keyEvents {
-	return &keyEvents{w: w, allocations: make(map[podName]*keyState), waiting: make(map[podName]*keyState), unreachable: make(map[string]bool)}
+	return &keyEvents{w: w, allocations: make(map[podName]*keyState), waiting: make(map[podName]*keyState), unreachable: make(map[string]int64)}
 }
 
 func (e *keyEvents) begin() { e.pass++ }
@@ -44,6 +51,7 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	name := podName{pod.GetNamespace(), pod.GetName()}
 	is := &keyState{
 		pass: e.pass, uid: pod.GetUid(), keys: len(a.GetKeys()), fence: a.GetFence(), state: a.GetState(), code: a.GetCode(), proof: a.GetProof().GetKind(),
+		period: e.w.period(),
 	}
 	was := e.allocations[name]
 	e.allocations[name] = is
@@ -53,8 +61,11 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	if is.state == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		e.postWaiting(view, name, is, a)
 	}
-	if e.pass == 1 || is.state != fsmpb.AllocationState_ALLOCATION_STATE_RESTING ||
-		was != nil && was.uid == is.uid && was.state == is.state && was.code == is.code && was.proof == is.proof {
+	if e.pass == 1 || is.state != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
+		return
+	}
+	if e.reported(was, is) {
+		is.period = was.period
 		return
 	}
 	switch {
@@ -124,7 +135,8 @@ func (e *keyEvents) postWaiting(view *fsm.View, name podName, is *keyState, a *f
 	now.uid = r.GetPod().GetUid()
 	was := e.waiting[name]
 	e.waiting[name] = &now
-	if was != nil && was.uid == now.uid && was.code == now.code && was.proof == now.proof {
+	if e.reported(was, &now) {
+		now.period = was.period
 		return
 	}
 	if now.proof != fsmpb.Proof_KIND_UNSPECIFIED {
@@ -142,8 +154,8 @@ func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) 
 		delete(e.unreachable, uid)
 		return
 	}
-	if !e.unreachable[uid] {
-		e.unreachable[uid] = true
+	if period, posted := e.unreachable[uid]; !posted || e.w.repeats(period) {
+		e.unreachable[uid] = e.w.period()
 		e.post(podName{a.GetPod().GetNamespace(), a.GetPod().GetName()}, uid, true, EventKeysHeld,
 			"the pod keeps its %d keys (%s): %s. What releases them: %s", len(a.GetKeys()), d.Code, d.Detail, strings.Join(podproof.EndedBy(d.Code, holder(a)), "; or "))
 	}

@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+
+	"github.com/keysteward/keysteward/node/kubernetes/apierror"
 )
 
 // maxRetrySteps is more than enough to double the shortest pause up to the longest.
@@ -106,6 +108,9 @@ func (l *listWatch) open(ctx context.Context, o metav1.ListOptions, begins bool)
 		return nil, apierrors.NewResourceExpired("the list is from another Kubernetes cluster")
 	}
 	w, err := l.watch(ctx, o)
+	if apierror.NoStreamingList(o, err) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, l.noteError(ctx, fmt.Errorf("watch %s: %w", l.name, err))
 	}

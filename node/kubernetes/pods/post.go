@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"sync"
 	"time"
 
@@ -48,6 +49,19 @@ const (
 	refusalsBurst  = 10
 )
 
+// eventPeriod is how often an Event is repeated while its state lasts. Kubernetes deletes Events
+// after an hour by default, so one repetition may be lost, as in a change of the leader.
+const eventPeriod = 20 * time.Minute
+
+// period numbers the present eventPeriod, equally on all nodes.
+func (w *Watcher) period() int64 { return w.cfg.now().Truncate(eventPeriod).Unix() }
+
+// repeats reports whether an Event of a period is to be posted again now. Repetitions leave half of
+// the queue to new Events.
+func (w *Watcher) repeats(period int64) bool {
+	return period != w.period() && len(w.poster.queue) < maxPosts/2
+}
+
 // poster posts Events on a best-effort basis: it drops those that fail, and never blocks callers.
 type poster struct {
 	w       *Watcher
@@ -62,13 +76,13 @@ func newPoster(w *Watcher, maxQueued, perSec, burst int) *poster {
 	return &poster{w: w, queue: make(chan *core.Event, maxQueued), limiter: rate.NewLimiter(rate.Limit(perSec), burst), posted: make(map[string]bool)}
 }
 
-// Post posts an Event of type Warning or Normal on a pod, at most once, without blocking. This node
-// remembers posted Events for a while, and equal Events of all nodes have the same name.
+// Post posts an Event of type Warning or Normal on a pod, at most once per period, without blocking.
+// This node remembers posted Events for a while, and equal Events of all nodes have the same name.
 func (w *Watcher) Post(namespace, name, uid string, warning bool, reason, message string) {
 	if len(message) > maxMessage {
 		message = message[:maxMessage]
 	}
-	sum := sha256.Sum256([]byte(uid + "\x00" + reason + "\x00" + message))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s\x00%s\x00%d", uid, reason, message, w.period()))
 	now := metav1.NewTime(w.cfg.now())
 	e := &core.Event{
 		ObjectMeta: metav1.ObjectMeta{

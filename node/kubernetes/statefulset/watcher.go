@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
+	"github.com/keysteward/keysteward/node/kubernetes/apierror"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
@@ -80,7 +82,9 @@ func (w *Watcher) lister() *cache.ListWatch {
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 			o.FieldSelector = only
 			seen, err := w.setWatches.Watch(ctx, o)
-			w.logProblem(ctx, err)
+			if !apierror.NoStreamingList(o, err) {
+				w.logProblem(ctx, err)
+			}
 			return seen, err
 		},
 	}
@@ -127,10 +131,8 @@ func (w *Watcher) Wanted(context.Context) (int, error) {
 	if !w.informer.HasSynced() {
 		return 0, fmt.Errorf("%s: %w", w, ErrUnknown)
 	}
-	for _, o := range w.informer.GetStore().List() {
-		if set, ok := o.(*apps.StatefulSet); ok {
-			return replicas(set), nil
-		}
+	if set := w.cached(); set != nil {
+		return replicas(set), nil
 	}
 	return 0, fmt.Errorf("%s does not exist: %w", w, ErrUnknown)
 }
@@ -140,6 +142,9 @@ func (w *Watcher) Confirmed(ctx context.Context) (int, error) {
 	set, err := w.sets.Get(ctx, w.cfg.Name, metav1.GetOptions{}) // without a resource version: a consistent read
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w: %s", w, ErrUnknown, reason(err))
+	}
+	if firstOrdinal(set) != firstOrdinal(w.cached()) {
+		return 0, fmt.Errorf("%s: %w: spec.ordinals.start has just changed", w, ErrUnknown)
 	}
 	return replicas(set), nil
 }
@@ -152,12 +157,33 @@ func replicas(set *apps.StatefulSet) int {
 	return int(*set.Spec.Replicas)
 }
 
-// Ordinal returns the ordinal of a pod by its name, and not ok for pods of others.
+// cached returns the last known StatefulSet, or nil.
+func (w *Watcher) cached() *apps.StatefulSet {
+	for _, o := range w.informer.GetStore().List() {
+		if set, ok := o.(*apps.StatefulSet); ok {
+			return set
+		}
+	}
+	return nil
+}
+
+func firstOrdinal(set *apps.StatefulSet) int {
+	if set == nil || set.Spec.Ordinals == nil {
+		return 0
+	}
+	return int(set.Spec.Ordinals.Start)
+}
+
+// Ordinal returns the position of a pod among the replicas, counted from spec.ordinals.start, and
+// not ok for pods of others. A pod before the start is beyond any number of replicas.
 func (w *Watcher) Ordinal(name string) (i int, ok bool) {
 	text, ok := strings.CutPrefix(name, w.cfg.Name+"-")
-	if !ok {
+	i, err := strconv.Atoi(text)
+	if !ok || err != nil || i < 0 || strconv.Itoa(i) != text {
 		return 0, false
 	}
-	i, err := strconv.Atoi(text)
-	return i, err == nil && i >= 0 && strconv.Itoa(i) == text
+	if i -= firstOrdinal(w.cached()); i < 0 {
+		return math.MaxInt, true
+	}
+	return i, true
 }

@@ -95,6 +95,18 @@ func TestReplicasAreWatched(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 5, n)
 
+	set, err = ours.Get(t.Context(), "ks", metav1.GetOptions{})
+	require.NoError(t, err)
+	set.Spec.Ordinals = &apps.StatefulSetOrdinals{Start: 10}
+	_, err = ours.Update(t.Context(), set, metav1.UpdateOptions{})
+	require.NoError(t, err)
+	require.Eventually(t, func() bool { _, err := w.Confirmed(t.Context()); return err == nil }, patience, 5*time.Millisecond)
+	for name, excess := range map[string]bool{"ks-0": true, "ks-9": true, "ks-10": false, "ks-14": false, "ks-15": true} {
+		i, ok := w.Ordinal(name)
+		require.True(t, ok)
+		require.Equal(t, excess, i >= n, name)
+	}
+
 	kube.Stop()
 	_, err = w.Confirmed(t.Context())
 	require.ErrorIs(t, err, ErrUnknown)

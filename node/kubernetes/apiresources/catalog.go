@@ -1,0 +1,71 @@
+// Package apiresources finds permissions and quotas that match nothing in a Kubernetes cluster.
+// Kubernetes accepts them without a warning, and the user is told Forbidden.
+package apiresources
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+)
+
+// Accept asks /api and /apis for all resources in one response (aggregated discovery).
+const Accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList," +
+	"application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList"
+
+// Catalog is what a cluster offers. It does not change after [Parse].
+type Catalog struct {
+	resources    []served
+	clusterRoles []string
+}
+
+// served is a resource in one version of an API group.
+type served struct {
+	group        string
+	Resource     string   `json:"resource"`
+	Singular     string   `json:"singularResource"`
+	ShortNames   []string `json:"shortNames"`
+	Scope        string   `json:"scope"`
+	Subresources []struct {
+		Name string `json:"subresource"`
+	} `json:"subresources"`
+}
+
+type discoveryList struct {
+	Kind  string `json:"kind"`
+	Items []struct {
+		Metadata struct {
+			Name string `json:"name"`
+		} `json:"metadata"`
+		Versions []struct {
+			Resources []served `json:"resources"`
+		} `json:"versions"`
+	} `json:"items"`
+}
+
+// Parse returns the catalog of a cluster from the names of its ClusterRoles and its responses to
+// [Accept].
+func Parse(clusterRoles []string, responses ...[]byte) (*Catalog, error) {
+	c := &Catalog{clusterRoles: clusterRoles}
+	for _, response := range responses {
+		var list discoveryList
+		if err := json.Unmarshal(response, &list); err != nil {
+			return nil, fmt.Errorf("parse API resources: %w", err)
+		}
+		if list.Kind != "APIGroupDiscoveryList" {
+			return nil, fmt.Errorf("parse API resources: unexpected kind %.64q", list.Kind)
+		}
+		for _, group := range list.Items {
+			for _, version := range group.Versions {
+				for _, r := range version.Resources {
+					r.group = group.Metadata.Name
+					c.resources = append(c.resources, r)
+				}
+			}
+		}
+	}
+	return c, nil
+}
+
+func (r served) isCalled(name string) bool {
+	return name == r.Resource || name == r.Singular || slices.Contains(r.ShortNames, name) || name == r.Resource+"."+r.group
+}

@@ -1,0 +1,112 @@
+package apiresources
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Mismatch is a name that matches nothing in a cluster.
+type Mismatch struct {
+	// Name is the name as it was given, Text what is wrong with it and what would match.
+	Name, Text string
+	// Permanent is false if something that is installed later may match.
+	Permanent bool
+}
+
+// onlyInRules are checked by authorizers, but not served.
+var onlyInRules = []string{"*", "users", "groups", "uids", "userextras", "signers", "podsecuritypolicies"}
+
+// checkedInNamespace are cluster-wide resources for which a Role can have an effect.
+var checkedInNamespace = []string{"namespaces", "clusterroles"}
+
+// Rule returns the resources of an RBAC rule that match in none of its API groups.
+func (c *Catalog) Rule(groups, resources []string, namespaced bool) []Mismatch {
+	var list []Mismatch
+	for _, name := range resources {
+		if text, permanent := c.match(groups, name, namespaced); text != "" {
+			list = append(list, Mismatch{name, text, permanent})
+		}
+	}
+	return list
+}
+
+func (c *Catalog) match(groups []string, name string, namespaced bool) (text string, permanent bool) {
+	base, sub, _ := strings.Cut(name, "/")
+	if slices.Contains(onlyInRules, base) {
+		return "", false
+	}
+	inGroups := func(r served) bool { return slices.Contains(groups, r.group) || slices.Contains(groups, "*") }
+	permanent = !slices.ContainsFunc(groups, isExtensible)
+	for _, r := range c.resources {
+		if r.Resource == base && inGroups(r) {
+			if text = r.mismatch(sub, namespaced); text == "" {
+				return "", false
+			}
+		}
+	}
+	if text != "" {
+		return text, permanent
+	}
+	text = fmt.Sprintf("API group %s has no resource %q", groupsText(groups...), base)
+	if i := slices.IndexFunc(c.resources, func(r served) bool { return r.isCalled(base) }); i >= 0 {
+		r := c.resources[i]
+		return fmt.Sprintf("%s: use %q in API group %s", text, r.Resource, groupsText(r.group)), permanent || inGroups(r)
+	}
+	return text + ": see kubectl api-resources", permanent
+}
+
+func (r served) mismatch(sub string, namespaced bool) string {
+	if isExtensible(r.group) && !strings.HasSuffix(r.group, ".k8s.io") {
+		return "" // its own webhooks may check any subresource, in any namespace
+	}
+	if namespaced && r.Scope == "Cluster" && !slices.Contains(checkedInNamespace, r.Resource) {
+		return fmt.Sprintf("resource %q is cluster-wide, so it matches nothing in a namespace", r.Resource)
+	}
+	var known []string
+	for _, s := range r.Subresources {
+		known = append(known, s.Name)
+	}
+	// The kubelet checks subresources of nodes that the API server does not list.
+	if sub == "" || sub == "finalizers" || r.Resource == "nodes" || slices.Contains(known, sub) {
+		return ""
+	}
+	return fmt.Sprintf("resource %q has no subresource %q, only %q", r.Resource, sub, known)
+}
+
+// isExtensible reports whether custom resources can be in an API group: they need a dot.
+func isExtensible(group string) bool { return group == "*" || strings.Contains(group, ".") }
+
+func groupsText(groups ...string) string {
+	names := make([]string, len(groups))
+	for i, group := range groups {
+		if names[i] = strconv.Quote(group); group == "" {
+			names[i] += " (core)"
+		}
+	}
+	return strings.Join(names, " or ")
+}
+
+// Quota returns the object counts of a quota (count/RESOURCE.GROUP) that count nothing.
+func (c *Catalog) Quota(hard map[string]string) []Mismatch {
+	var list []Mismatch
+	for _, name := range slices.Sorted(maps.Keys(hard)) {
+		if counted, isCount := strings.CutPrefix(name, "count/"); isCount {
+			base, group, _ := strings.Cut(counted, ".")
+			if text, permanent := c.match([]string{group}, base, true); text != "" {
+				list = append(list, Mismatch{name, name + " (count/RESOURCE.GROUP): " + text, permanent})
+			}
+		}
+	}
+	return list
+}
+
+// ClusterRole returns a mismatch if the ClusterRole does not exist.
+func (c *Catalog) ClusterRole(name string) []Mismatch {
+	if slices.Contains(c.clusterRoles, name) {
+		return nil
+	}
+	return []Mismatch{{name, fmt.Sprintf("ClusterRole %q does not exist: see kubectl get clusterroles", name), true}}
+}

@@ -1,0 +1,69 @@
+package apiresources
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+// verbs are those that Kubernetes itself checks.
+var verbs = []string{
+	"get", "list", "watch", "create", "update", "patch", "delete", "deletecollection", "*",
+	"use", "bind", "escalate", "impersonate", "approve", "sign", "attest", "proxy",
+}
+
+const commonVerbs = 9
+
+// CheckGroup returns why a name can be no API group in any cluster.
+func CheckGroup(group string) error {
+	name, _, versioned := strings.Cut(group, "/")
+	switch {
+	case group == "", group == "*":
+	case name == "core", name == "v1":
+		return fmt.Errorf("invalid API group %q: the core group is the empty string", group)
+	case versioned:
+		return fmt.Errorf("invalid API group %q: use %q, without a version", group, name)
+	case len(validation.IsDNS1123Subdomain(group)) > 0:
+		return fmt.Errorf("invalid API group %q: expected a lower-case name such as apps, or *", group)
+	}
+	return nil
+}
+
+// CheckResource returns why a name can be no resource in any cluster.
+func CheckResource(name string) error {
+	base, sub, _ := strings.Cut(name, "/")
+	if base != "*" && len(validation.IsDNS1123Subdomain(base)) > 0 || strings.Contains(sub, "*") {
+		return fmt.Errorf("invalid resource %q: expected a lower-case plural such as pods or pods/log, or *", name)
+	}
+	return nil
+}
+
+// CheckVerb returns why a verb is never checked in these API groups. Extensions, and features of
+// Kubernetes with verbs of several words, may have any in lower case.
+func CheckVerb(verb string, groups []string) error {
+	custom := slices.ContainsFunc(groups, isExtensible) || strings.ContainsAny(verb, "-:")
+	if slices.Contains(verbs, verb) || custom && verb == strings.ToLower(verb) && !strings.ContainsAny(verb, "*,") {
+		return nil
+	}
+	return fmt.Errorf("invalid verb %q: expected one of %s", verb, strings.Join(verbs[:commonVerbs], ", "))
+}
+
+// standardQuota matches the limits that Kubernetes accepts without a slash.
+var standardQuota = regexp.MustCompile(`^((requests\.|limits\.)?(cpu|memory|ephemeral-storage)|requests\.storage|(requests\.)?hugepages-.+|` +
+	`pods|services(\.nodeports|\.loadbalancers)?|replicationcontrollers|resourcequotas|secrets|configmaps|persistentvolumeclaims)$`)
+
+// CheckQuota returns why a name limits nothing in any cluster.
+func CheckQuota(name string) error {
+	prefix, _, qualified := strings.Cut(name, "/")
+	switch {
+	case !qualified && !standardQuota.MatchString(name):
+		return errors.New("not a limit of Kubernetes: expected a name such as pods, limits.cpu, requests.storage or count/deployments.apps")
+	case qualified && strings.HasPrefix(prefix, "limits."):
+		return fmt.Errorf("extended resources have no quota for limits: use requests.%s", strings.TrimPrefix(name, "limits."))
+	}
+	return nil
+}

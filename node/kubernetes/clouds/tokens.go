@@ -1,0 +1,75 @@
+package clouds
+
+import (
+	"cmp"
+	"context"
+
+	core "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
+)
+
+// AccountNamespace has the service accounts of users in clusters that sign no client certificates.
+// In a cloud's own namespace, a user who may create pods could act as any other.
+const AccountNamespace = "keysteward-users"
+
+// tokenSeconds is the lifetime of tokens of a cloud without an expiration.
+const tokenSeconds = 3600
+
+// Token returns a new token for the user of a row, which is not stored. The error is a [*Problem].
+func (c *Controller) Token(ctx context.Context, row *fsmpb.Certificate) (string, error) {
+	conn, view, err := c.connection(ctx, clusterOf(row))
+	if err != nil {
+		return "", problemOf(err)
+	}
+	cloud := cloudOf(view, row)
+	seconds := cmp.Or(int64(cloud.GetExpirationSeconds()), tokenSeconds)
+	token, err := conn.core.Token(ctx, AccountNamespace, owner(view, row).ObjectName(kindUser, cloud.GetUser()), seconds)
+	if err != nil {
+		return "", problemOf(err)
+	}
+	return token, nil
+}
+
+// tokenUsers returns the users who get tokens in the cluster of a main row.
+func tokenUsers(view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) []string {
+	var names []string
+	for _, u := range fsm.PlannedSettings(cloud).GetUsers() {
+		if view.CertificateFor(row.GetProject(), row.GetCloud(), row.GetReference(), u.GetGeneration()).GetAccountRevision() != 0 {
+			names = append(names, u.GetName())
+		}
+	}
+	return names
+}
+
+// applyAccount applies a service account. Its namespace is created with the first one, and stays.
+func (c *connection) applyAccount(ctx context.Context, account *kubeclient.ApplyConfiguration) error {
+	_, err := c.core.ServiceAccounts(AccountNamespace).Apply(ctx, account, applyOptions)
+	if !apierrors.IsNotFound(err) {
+		return err
+	}
+	_, err = c.core.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: AccountNamespace}}, metav1.CreateOptions{})
+	if err == nil || apierrors.IsAlreadyExists(err) {
+		_, err = c.core.ServiceAccounts(AccountNamespace).Apply(ctx, account, applyOptions)
+	}
+	return err
+}
+
+// namespaceOf returns where to list objects of a kind; empty for everywhere.
+func namespaceOf(kind schema.GroupVersionResource) string {
+	if kind == serviceAccounts {
+		return AccountNamespace
+	}
+	return ""
+}
+
+// hasNoAccounts reports whether a list failed because the registered credentials have no access to
+// service accounts, which they need only for tokens.
+func hasNoAccounts(kind schema.GroupVersionResource, err error) bool {
+	return kind == serviceAccounts && apierrors.IsForbidden(err)
+}

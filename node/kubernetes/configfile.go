@@ -1,0 +1,71 @@
+package kubernetes
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// mentionedField finds the field in client-go's errors. They also quote its value, which can be a
+// key in place of a file name, or a URL with a password.
+var mentionedField = regexp.MustCompile(`client-key|client-cert|certificate-authority|proxy-url|context|server|exec`)
+
+// fromFile reads the current context of a kubeconfig.
+func fromFile(name string) (*rest.Config, error) {
+	raw, err := textfile.ReadUpTo(name, textfile.MaxDocument)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(raw)
+	file, err := kubeconfig.Load(raw)
+	if err != nil {
+		return nil, err
+	}
+	for _, cluster := range file.Clusters {
+		cluster.LocationOfOrigin = name
+	}
+	for _, user := range file.AuthInfos {
+		user.LocationOfOrigin = name
+	}
+	if err := clientcmd.ResolveLocalPaths(file); err != nil {
+		return nil, err
+	}
+	config, err := clientcmd.NewDefaultClientConfig(*file, &clientcmd.ConfigOverrides{}).ClientConfig()
+	if unreadable, ok := errors.AsType[*os.PathError](err); ok {
+		return nil, fmt.Errorf("tokenFile: cannot read this file: %w", unreadable.Err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s is missing, invalid or unreadable: check it with kubectl --kubeconfig FILE version", cmp.Or(mentionedField.FindString(err.Error()), "current-context"))
+	}
+	embedMarked(&config.CAFile, &config.CAData)
+	embedMarked(&config.CertFile, &config.CertData)
+	embedMarked(&config.KeyFile, &config.KeyData)
+	kubeconfig.DecodePEM(&config.CAData, &config.CertData, &config.KeyData)
+	var token []byte
+	if embedMarked(&config.BearerTokenFile, &token); token != nil {
+		config.BearerToken = string(bytes.TrimSpace(token))
+	}
+	return config, nil
+}
+
+// embedMarked replaces a file with a byte-order mark, which client-go cannot read, by its text.
+// Other files stay, so that client-go reloads them.
+func embedMarked(name *string, data *[]byte) {
+	raw, err := textfile.ReadUpTo(*name, textfile.MaxDocument)
+	defer clear(raw)
+	if err != nil || !textfile.HasMark(raw) {
+		return
+	}
+	if text, err := textfile.Document(raw); err == nil {
+		*name, *data = "", text
+	}
+}

@@ -1,0 +1,132 @@
+// Package emcotest has fakes of EMCO's rsync and monitor for tests. They work on a real etcd and a
+// real API server, and share no code with EMCO or with the clients under test.
+package emcotest
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	certificates "k8s.io/api/certificates/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/yaml"
+)
+
+const label = "emco/deployment-id"
+
+var (
+	//go:embed crd.yaml
+	crd []byte
+
+	requests = certificates.SchemeGroupVersion.WithResource("certificatesigningrequests")
+)
+
+func bundles(kube dynamic.Interface) dynamic.ResourceInterface {
+	return kube.Resource(schema.GroupVersionResource{Group: "k8splugin.io", Version: "v1alpha1", Resource: "resourcebundlestates"}).Namespace("default")
+}
+
+// Monitor copies labeled CSRs into the status of their ResourceBundleState.
+type Monitor struct {
+	kube dynamic.Interface
+
+	mu    sync.Mutex
+	edits map[string]Edit
+}
+
+// Edit returns the entries to report in place of a CSR.
+type Edit func(*certificates.CertificateSigningRequest) []*certificates.CertificateSigningRequest
+
+// StartMonitor installs the CRD, and runs a monitor until the test ends.
+func StartMonitor(t testing.TB, admin *rest.Config) *Monitor {
+	t.Helper()
+	ctx, m := t.Context(), &Monitor{kube: dynamic.NewForConfigOrDie(admin), edits: make(map[string]Edit)}
+	var definition unstructured.Unstructured
+	require.NoError(t, yaml.Unmarshal(crd, &definition))
+	_, err := resourceOf(m.kube, &definition).Create(ctx, &definition, metav1.CreateOptions{})
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		_, err := bundles(m.kube).List(ctx, metav1.ListOptions{})
+		return err == nil
+	}, time.Minute, 20*time.Millisecond)
+	var owned sync.WaitGroup
+	t.Cleanup(owned.Wait)
+	for _, of := range []dynamic.ResourceInterface{bundles(m.kube), m.kube.Resource(requests)} {
+		owned.Go(func() {
+			follow(ctx, of, label, func(event watch.EventType, o *unstructured.Unstructured) bool {
+				if event == watch.Added || o.GetNamespace() == "" {
+					m.Report(ctx, o.GetLabels()[label])
+				}
+				return true
+			})
+		})
+	}
+	return m
+}
+
+// follow watches objects while do returns true.
+func follow(ctx context.Context, of dynamic.ResourceInterface, selector string, do func(watch.EventType, *unstructured.Unstructured) bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for ctx.Err() == nil {
+		w, err := of.Watch(ctx, metav1.ListOptions{LabelSelector: selector, ResourceVersion: "0"})
+		if err != nil {
+			continue
+		}
+		for event := range w.ResultChan() {
+			if o, ok := event.Object.(*unstructured.Unstructured); ok && !do(event.Type, o) {
+				cancel()
+			}
+		}
+	}
+}
+
+// SetEdit changes what is reported about the CSRs of a Keysteward cluster; nil ends that.
+func (m *Monitor) SetEdit(clusterID string, edit Edit) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.edits[clusterID] = edit
+}
+
+// Report writes the status of a ResourceBundleState, if it exists and has a CSR.
+func (m *Monitor) Report(ctx context.Context, name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	list, err := m.kube.Resource(requests).List(ctx, metav1.ListOptions{LabelSelector: label + "=" + name})
+	csr := &certificates.CertificateSigningRequest{}
+	if err != nil || len(list.Items) == 0 || runtime.DefaultUnstructuredConverter.FromUnstructured(list.Items[0].Object, csr) != nil {
+		return
+	}
+	entries := []*certificates.CertificateSigningRequest{csr}
+	if edit := m.edits[csr.Labels["keysteward.io/cluster-id"]]; edit != nil {
+		entries = edit(csr)
+	}
+	patch := encode(object{"status": object{"ready": false, "resourceCount": 0, "csrStatuses": entries}})
+	_, _ = bundles(m.kube).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldValidation: "Ignore"}, "status")
+}
+
+type object = map[string]any
+
+func encode(v any) []byte {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return text
+}
+
+func resourceOf(kube dynamic.Interface, o *unstructured.Unstructured) dynamic.ResourceInterface {
+	plural, _ := meta.UnsafeGuessKindToResource(o.GroupVersionKind())
+	return kube.Resource(plural).Namespace(o.GetNamespace())
+}

@@ -1,0 +1,35 @@
+package kubeconfig
+
+import (
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+)
+
+// ParseAddress is [Parse] for a cluster to which Keysteward does not connect. It discards the
+// credentials, which may be missing.
+func ParseAddress(data []byte) (Cluster, error) {
+	text, err := Decode(data)
+	if err != nil {
+		return Cluster{}, err
+	}
+	defer clear(text)
+	config, err := Load(text)
+	if err != nil {
+		return Cluster{}, err
+	}
+	config.AuthInfos = make(map[string]*clientcmdapi.AuthInfo)
+	for _, context := range config.Contexts {
+		config.AuthInfos[context.AuthInfo] = &clientcmdapi.AuthInfo{}
+	}
+	cluster, _, err := Current(config, "kubectl config use-context NAME")
+	if err != nil {
+		return Cluster{}, err
+	}
+	DecodePEM(&cluster.CertificateAuthorityData)
+	public, err := readCluster(cluster)
+	if err != nil {
+		return Cluster{}, err
+	}
+	none := &credential{}
+	none.canonical, err = canonical(public, none)
+	return Cluster{Public: public, secret: &none}, err
+}

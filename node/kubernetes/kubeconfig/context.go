@@ -1,0 +1,50 @@
+package kubeconfig
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+)
+
+// Current returns the cluster and user of the current context. If there is none, an only context
+// becomes the current one. The error is a [*Refused]; howToSelect is its advice on selecting a context.
+func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Cluster, *clientcmdapi.AuthInfo, error) {
+	names := slices.Sorted(maps.Keys(config.Contexts))
+	if config.CurrentContext == "" && len(names) == 1 {
+		config.CurrentContext = names[0]
+	}
+	context, choice := config.Contexts[config.CurrentContext], "choose one of "+listed(names)+" with "+howToSelect
+	switch {
+	case len(names) == 0:
+		return nil, nil, refuse("current-context", "missing, and the file has no contexts: provide the file that kubectl uses for the cluster")
+	case config.CurrentContext == "":
+		return nil, nil, refuse("current-context", "no current context: "+choice)
+	case context == nil:
+		return nil, nil, refuse("current-context", fmt.Sprintf("context %.64q does not exist: %s", config.CurrentContext, choice))
+	}
+	const join = "if it is in another file of KUBECONFIG, join them with kubectl config view --raw --minify --flatten"
+	cluster, user := config.Clusters[context.Cluster], config.AuthInfos[context.AuthInfo]
+	switch {
+	case cluster == nil:
+		return nil, nil, refuse("context.cluster", fmt.Sprintf("cluster %.64q does not exist: %s", context.Cluster, join))
+	case user == nil:
+		return nil, nil, refuse("context.user", fmt.Sprintf("user %.64q does not exist: %s", context.AuthInfo, join))
+	}
+	return cluster, user, checkRedacted(cluster, user)
+}
+
+// listed quotes the first names for an error.
+func listed(names []string) string {
+	const most = 10
+	var quoted []string
+	for _, name := range names[:min(len(names), most)] {
+		quoted = append(quoted, fmt.Sprintf("%.128q", name))
+	}
+	if len(names) > most {
+		quoted = append(quoted, fmt.Sprintf("%d more", len(names)-most))
+	}
+	return strings.Join(quoted, ", ")
+}

@@ -1,0 +1,23 @@
+package kubetest
+
+import (
+	"net"
+	"strconv"
+	"testing"
+)
+
+// StartEtcd starts an etcd of its own that stops with the test, and returns its host and port. The
+// scheme is http, or https with flags for TLS.
+func StartEtcd(t testing.TB, scheme string, flags ...string) string {
+	t.Helper()
+	address := "127.0.0.1:" + strconv.Itoa(reservePort(t))
+	start(t, t.TempDir(), "etcd", append([]string{
+		"--unsafe-no-fsync", "--log-level", "error", "--socket-reuse-port", "--bcrypt-cost", "4", "--enable-grpc-gateway=false",
+		"--listen-client-urls", scheme + "://" + address, "--advertise-client-urls", etcdNowhere,
+		"--listen-peer-urls", etcdPeers, "--initial-advertise-peer-urls", etcdNowhere, "--initial-cluster", "default=" + etcdNowhere,
+	}, flags...)...).await(t, func() bool {
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+		return err == nil && conn.Close() == nil
+	})
+	return address
+}

@@ -1,0 +1,146 @@
+package rsync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	etcd "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+const (
+	callTimeout = 15 * time.Second
+	dialTimeout = 3 * time.Second
+	maxResponse = 64 << 20
+
+	methodInstall   = "/installapp/InstallApp"
+	methodUninstall = "/installapp/UninstallApp"
+)
+
+// errRejected means that rsync works, but did not queue a context.
+var errRejected = errors.New("rsync rejects it")
+
+// Client is a connection to rsync and to one member of its etcd. Dial again after an error: that
+// finds another member and renews etcd's token.
+type Client struct {
+	rsync, etcd *grpc.ClientConn
+	token       string
+}
+
+// Dial connects, and returns an error unless both servers respond.
+func Dial(ctx context.Context, config *Config, options ...grpc.DialOption) (c *Client, err error) {
+	c = &Client{}
+	if c.rsync, err = dial(config.Address, config.TLS, options); err != nil {
+		return nil, err
+	}
+	for _, endpoint := range config.EtcdEndpoints {
+		if c.etcd, err = dial(endpoint, config.EtcdTLS, options); err != nil {
+			break
+		}
+		if err = c.logIn(ctx, config); err == nil {
+			break
+		}
+		_ = c.etcd.Close()
+	}
+	if err == nil {
+		err = c.Ping(ctx)
+	}
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func dial(address string, t *TLS, options []grpc.DialOption) (*grpc.ClientConn, error) {
+	config, err := t.config()
+	if err != nil {
+		return nil, err
+	}
+	transport := insecure.NewCredentials()
+	if config != nil {
+		transport = credentials.NewTLS(config)
+	}
+	// gRPC's own dialer would use proxies, and take the host "unix" for a socket.
+	tcp := func(ctx context.Context, _ string) (net.Conn, error) {
+		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
+	}
+	return grpc.NewClient(scheme+address, append(slices.Clone(options), grpc.WithTransportCredentials(transport), grpc.WithContextDialer(tcp),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)))...)
+}
+
+const scheme = "passthrough:///"
+
+// failure describes the error of a call; nil for nil.
+func failure(what string, conn *grpc.ClientConn, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s at %s: %.300q", what, strings.TrimPrefix(conn.Target(), scheme), status.Convert(err).Message())
+}
+
+func (c *Client) logIn(ctx context.Context, config *Config) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if config.EtcdUser != "" {
+		response, err := etcd.NewAuthClient(c.etcd).Authenticate(ctx, &etcd.AuthenticateRequest{Name: config.EtcdUser, Password: config.EtcdPassword})
+		if err != nil && status.Code(err) != codes.FailedPrecondition { // authentication is off
+			return failure("etcd", c.etcd, err)
+		}
+		c.token = response.GetToken()
+	}
+	_, err := c.txn(ctx, &etcd.TxnRequest{Success: []*etcd.RequestOp{get(ownKeys), get(contextKeys), get(activeKeys)}})
+	return err
+}
+
+// Ping returns an error unless a gRPC server responds at rsync's address.
+func (c *Client) Ping(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	err := c.rsync.Invoke(ctx, "/grpc.health.v1.Health/Check", &wrapperspb.StringValue{}, &wrapperspb.Int32Value{})
+	if status.Code(err) == codes.Unimplemented {
+		return nil
+	}
+	return failure("rsync", c.rsync, err)
+}
+
+// call queues a context. On the wire, rsync's messages begin like these wrappers.
+func (c *Client) call(ctx context.Context, method, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	var queued wrapperspb.BoolValue
+	err := c.rsync.Invoke(ctx, method, wrapperspb.String(id), &queued)
+	if status.Code(err) == codes.Unknown || err == nil && !queued.GetValue() {
+		return fmt.Errorf("%w (%.200q): check that it uses this etcd", errRejected, status.Convert(err).Message())
+	}
+	return failure("rsync", c.rsync, err)
+}
+
+func (c *Client) txn(ctx context.Context, request *etcd.TxnRequest) (*etcd.TxnResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if c.token != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, "token", c.token)
+	}
+	response, err := etcd.NewKVClient(c.etcd).Txn(ctx, request)
+	return response, failure("etcd", c.etcd, err)
+}
+
+// Close closes the connections.
+func (c *Client) Close() {
+	_ = c.rsync.Close()
+	if c.etcd != nil {
+		_ = c.etcd.Close()
+	}
+}

@@ -1,0 +1,130 @@
+package rsync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	etcd "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+var (
+	// ErrFenced means that the cluster was claimed again.
+	ErrFenced = errors.New("another leader writes to etcd now")
+	// errChanged means that rsync has begun to work on a context since it was read.
+	errChanged = errors.New("the context changed")
+)
+
+// Cluster has the contexts of one Keysteward cluster for one Kubernetes cluster. It is not safe for
+// concurrent use, and must not be used after an error.
+type Cluster struct {
+	// Pause is the time until a call is repeated after this many attempts.
+	Pause func(attempts int) time.Duration
+	// LastWrite is when a context was last written, retired or deleted.
+	LastWrite time.Time
+
+	client   *Client
+	name     string // in EMCO
+	prefix   string // of the claim and the records
+	claim    int64  // revision
+	contexts map[string]*tracked
+}
+
+// tracked is a context and what this leader has tried with it.
+type tracked struct {
+	Record
+
+	appliedAt                 time.Time // when it was last seen applied
+	problem                   string    // stays during retries
+	install, uninstall, empty attempts
+}
+
+type attempts struct {
+	count int
+	next  time.Time
+}
+
+// due counts an attempt if it is time for one.
+func (c *Cluster) due(a *attempts) bool {
+	if time.Now().Before(a.next) {
+		return false
+	}
+	a.count++
+	a.next = time.Now().Add(c.Pause(a.count))
+	return true
+}
+
+// Claim makes etcd reject all further writes under earlier claims, and reads the records. confirm
+// must fail unless the caller is the leader. It runs between reading and replacing the claim, so a
+// former leader cannot replace that of its successor, wherever it was paused.
+func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string, confirm func() error) (*Cluster, error) {
+	k := &Cluster{client: c, name: provider + "+" + cluster, contexts: make(map[string]*tracked), LastWrite: time.Now()}
+	k.prefix = ownKeys + clusterID + "/" + k.name + "/"
+	before, err := c.read(ctx, get(k.prefix))
+	if err != nil {
+		return nil, err
+	}
+	if err := confirm(); err != nil {
+		return nil, err
+	}
+	response, err := c.txn(ctx, &etcd.TxnRequest{
+		Compare: []*etcd.Compare{unchanged(k.prefix, before.revision(k.prefix))},
+		Success: []*etcd.RequestOp{put(k.prefix, "claimed"), getAll(k.prefix)},
+	})
+	if err != nil || !response.GetSucceeded() {
+		return nil, cmp.Or(err, ErrFenced)
+	}
+	found := entriesOf(response)
+	k.claim = found.revision(k.prefix)
+	for key := range found {
+		if r := value[Record](found, key); key == k.prefix+r.ID && len(r.Resources) > 0 {
+			k.contexts[r.ID] = &tracked{Record: r}
+		}
+	}
+	return k, nil
+}
+
+// Check returns an error unless both servers respond and the claim holds.
+func (c *Cluster) Check(ctx context.Context) error {
+	found, err := c.client.read(ctx, get(c.prefix))
+	if err != nil || found.revision(c.prefix) != c.claim {
+		return cmp.Or(err, ErrFenced)
+	}
+	return c.client.Ping(ctx)
+}
+
+// Records returns those of all contexts.
+func (c *Cluster) Records() []Record {
+	list := make([]Record, 0, len(c.contexts))
+	for _, id := range slices.Sorted(maps.Keys(c.contexts)) {
+		list = append(list, c.contexts[id].Record)
+	}
+	return list
+}
+
+func (c *Cluster) read(ctx context.Context, id string) (*state, error) {
+	l := layoutOf(id, c.name)
+	found, err := c.client.read(ctx, getAll(l.root), get(l.active), get(c.prefix))
+	if err != nil || found.revision(c.prefix) != c.claim {
+		return nil, cmp.Or(err, ErrFenced)
+	}
+	return &state{l, found}, nil
+}
+
+// commit writes if the claim holds and rsync has not touched the context. If the claim was lost, the
+// next read reports that.
+func (c *Cluster) commit(ctx context.Context, s *state, writes ...*etcd.RequestOp) error {
+	status := s.root + "status/"
+	response, err := c.client.txn(ctx, &etcd.TxnRequest{
+		Compare: []*etcd.Compare{unchanged(c.prefix, c.claim), unchanged(status, s.revision(status)), unchanged(s.active, s.revision(s.active))},
+		Success: writes,
+	})
+	if err != nil || !response.GetSucceeded() {
+		return cmp.Or(err, errChanged)
+	}
+	c.LastWrite = time.Now()
+	return nil
+}

@@ -1,0 +1,3 @@
+// Package rsync is a client of EMCO's resource synchronizer, which applies AppContexts from an etcd
+// to the Kubernetes clusters that it manages. See docs/rsync.md.
+package rsync

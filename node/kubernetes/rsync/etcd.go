@@ -1,0 +1,87 @@
+package rsync
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	etcd "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+)
+
+// Prefixes of keys.
+const (
+	ownKeys     = "/keysteward/"
+	contextKeys = "/context/"
+	activeKeys  = "/activecontext/" // what rsync has queued or is working on
+)
+
+// entries are keys as they were read together.
+type entries map[string]*mvccpb.KeyValue
+
+func entriesOf(response *etcd.TxnResponse) entries {
+	found := make(entries)
+	for _, r := range response.GetResponses() {
+		for _, kv := range r.GetResponseRange().GetKvs() {
+			found[string(kv.Key)] = kv
+		}
+	}
+	return found
+}
+
+func (c *Client) read(ctx context.Context, reads ...*etcd.RequestOp) (entries, error) {
+	response, err := c.txn(ctx, &etcd.TxnRequest{Success: reads})
+	return entriesOf(response), err
+}
+
+// revision is that of a key's last change, 0 if it does not exist.
+func (e entries) revision(key string) int64 {
+	if e[key] == nil {
+		return 0
+	}
+	return e[key].ModRevision
+}
+
+// value is zero if the key is missing or invalid.
+func value[T any](e entries, key string) (v T) {
+	if e[key] != nil {
+		_ = json.Unmarshal(e[key].Value, &v)
+	}
+	return v
+}
+
+func get(key string) *etcd.RequestOp {
+	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestRange{RequestRange: &etcd.RangeRequest{Key: []byte(key)}}}
+}
+
+// getAll reads the keys with a prefix that ends with a slash.
+func getAll(prefix string) *etcd.RequestOp {
+	op := get(prefix)
+	op.GetRequestRange().RangeEnd = endOf(prefix)
+	return op
+}
+
+func endOf(prefix string) []byte { return append([]byte(strings.TrimSuffix(prefix, "/")), '/'+1) }
+
+func put(key string, v any) *etcd.RequestOp {
+	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestPut{RequestPut: &etcd.PutRequest{Key: []byte(key), Value: []byte(jsonText(v))}}}
+}
+
+func drop(key string) *etcd.RequestOp {
+	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestDeleteRange{RequestDeleteRange: &etcd.DeleteRangeRequest{Key: []byte(key)}}}
+}
+
+func dropAll(prefix string) *etcd.RequestOp {
+	op := drop(prefix)
+	op.GetRequestDeleteRange().RangeEnd = endOf(prefix)
+	return op
+}
+
+func unchanged(key string, revision int64) *etcd.Compare {
+	return &etcd.Compare{Key: []byte(key), Target: etcd.Compare_MOD, TargetUnion: &etcd.Compare_ModRevision{ModRevision: revision}}
+}
+
+func jsonText(v any) string {
+	text, _ := json.Marshal(v) //nolint:errchkjson // only strings, maps and Kubernetes objects
+	return string(text)
+}

@@ -1,0 +1,80 @@
+package rsync
+
+import (
+	"cmp"
+	"context"
+)
+
+// Remove takes the next step to delete the objects of a context, and then the context.
+//
+// A context with a Namespace is never uninstalled, only deleted from etcd: rsync would delete the
+// namespace with its content, and does not tell whether it created it.
+func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
+	t := c.contexts[id]
+	s, err := c.read(ctx, id)
+	if err != nil {
+		return Progress{}, err
+	}
+	if t.Emptied {
+		t.problem = t.notDeleted()
+	}
+	if !t.finished(s) {
+		return t.progress(s, false, c.uninstall(ctx, s, t))
+	}
+	if err = c.commit(ctx, s, dropAll(s.root), drop(c.prefix+id)); err == nil {
+		delete(c.contexts, id)
+	}
+	return t.progress(s, true, err)
+}
+
+// finished reports whether the context can be deleted from etcd.
+func (t *tracked) finished(s *state) bool {
+	return !s.busy() && (t.Has(KindNamespace) || !s.started() && !t.Emptied || s.uninstalled() && s.removed(&t.Record))
+}
+
+func (t *tracked) notDeleted() string {
+	return "rsync cannot delete " + cmp.Or(t.Slot, t.Resources[0]) + ": its log has the reason; if the namespace was deleted, create it again"
+}
+
+func (c *Cluster) uninstall(ctx context.Context, s *state, t *tracked) error {
+	switch {
+	case t.Has(KindNamespace):
+		return nil
+	case s.busy():
+		if t.Emptied || !s.unreachable() || s.status() != instantiating {
+			return nil
+		}
+		// Interrupt rsync, or it would apply the context when the cluster returns.
+	case s.status() == terminated:
+		// The objects may remain, or may have been missing. rsync does not say which, and does not
+		// uninstall twice. Applying them without content withdraws access, and makes them exist.
+		if !c.due(&t.empty) {
+			return nil
+		}
+		return c.write(ctx, s, t, s.emptied(&t.Record))
+	case s.status() == terminateFailed:
+		t.problem = t.notDeleted()
+	case t.Emptied && !t.Retired && s.status() != instantiated:
+		return c.installAgain(ctx, s, t)
+	}
+	if err := c.retire(ctx, s, t); err != nil {
+		return err
+	}
+	return c.callIfDue(ctx, &t.uninstall, methodUninstall, t.ID)
+}
+
+// retire commits all later leaders to the removal, because calls to rsync cannot be fenced.
+func (c *Cluster) retire(ctx context.Context, s *state, t *tracked) error {
+	if t.Retired {
+		return nil
+	}
+	r := t.Record
+	r.Retired, r.Incomplete = true, !r.Emptied && !s.uninstalled() && !s.complete(&r)
+	if err := c.commit(ctx, s, put(c.prefix+r.ID, r)); err != nil {
+		return err
+	}
+	if t.Record = r; !r.Emptied {
+		t.problem = ""
+	}
+	return nil
+}
