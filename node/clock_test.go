@@ -29,6 +29,7 @@ func TestClusterTimeGrows(t *testing.T) {
 func answer(t *testing.T, s *Session, err error) time.Duration {
 	t.Helper()
 	p := <-s.queue
+	require.True(t, p.claim())
 	var cmd fsmpb.Command
 	require.NoError(t, proto.Unmarshal(p.cmd, &cmd))
 	p.done <- outcome{err: err}
@@ -90,7 +91,8 @@ func TestTickThatIsNeverAnswered(t *testing.T) {
 		go func() {
 			for {
 				select {
-				case <-s.queue:
+				case p := <-s.queue:
+					p.claim()
 				case <-t.Context().Done():
 					return
 				}

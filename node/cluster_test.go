@@ -128,6 +128,7 @@ func TestPartition(t *testing.T) {
 		t.Fatalf("neither unknown nor not leader: %v", err)
 	}
 	require.ErrorIs(t, old.Barrier(ctx), ErrNotLeader, "stale read")
+	require.ErrorIs(t, old.ReadBarrier(ctx), ErrNotLeader, "stale read")
 
 	fresh := c.leader(old)
 	_, err = fresh.Propose(ctx, write("won"))

@@ -98,6 +98,16 @@ func (c collector) collectDisk(tell gauge.Tell) {
 	}
 }
 
+// LastSnapshot returns when the newest snapshot was created, zero if there is none.
+func (n *Node) LastSnapshot() time.Time {
+	if list, err := n.snapshots.List(); err == nil && len(list) > 0 {
+		if at, ok := snapshotTime(list[0].ID); ok {
+			return at.UTC()
+		}
+	}
+	return time.Time{}
+}
+
 // snapshotTime reads the creation time from an ID, TERM-INDEX-MILLISECONDS.
 func snapshotTime(id string) (at time.Time, ok bool) {
 	ms, err := strconv.ParseInt(id[strings.LastIndexByte(id, '-')+1:], 10, 64)

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -64,10 +65,11 @@ type Config struct {
 	RequestLevel slog.Level
 
 	// For tests: free returns the free space, diskInterval is the time between two checks
-	// of it, and rpcTimeout is the time for another member's response.
+	// of it, rpcTimeout is the time for another member's response, and wrapLog delays writes.
 	free         func(folder string) (space, error)
 	diskInterval time.Duration
 	rpcTimeout   time.Duration
+	wrapLog      func(raft.LogStore) raft.LogStore
 }
 
 // Sealer tells whether this node has a usable key-encryption key.
@@ -112,9 +114,16 @@ func (c *Config) complete() error {
 	if c.free == nil {
 		c.free = statfs
 	}
+	if c.wrapLog == nil {
+		c.wrapLog = func(l raft.LogStore) raft.LogStore { return l }
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
+	return c.check()
+}
+
+func (c *Config) check() error {
 	switch {
 	case len(c.Name) > maxNameBytes || !nodeName.MatchString(c.Name):
 		return fmt.Errorf("node name %q: expected at most %d letters, digits, '-', '_' and '.'", c.Name, maxNameBytes)

@@ -86,6 +86,13 @@ func (d *Disk) refresh() {
 	d.last, d.low = s, s.free < mark
 }
 
+// Space returns the last measurement, in bytes.
+func (d *Disk) Space() (free, total uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.last.free, d.last.all
+}
+
 func (d *Disk) isLow() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

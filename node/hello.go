@@ -12,20 +12,21 @@ import (
 const (
 	protocolRaft byte = 'R'
 	protocolPeer byte = 'P'
+	protocolTerm byte = 'T'
 )
 
 const maxTarget = 255 // bytes of a node ID
 
 var errHello = errors.New("invalid hello")
 
-// encodeHello returns the first bytes of a connection: the protocol and, for Raft, the
+// encodeHello returns the first bytes of a connection: the protocol and, for Raft and terms, the
 // length and the ID of the intended node.
 //
 // Raft requests do not name their recipient. Without the ID, a node that lost its disk
 // would answer for its former self, and its vote, given with an empty log, could elect a
 // leader that lacks committed entries.
 func encodeHello(protocol byte, target string) ([]byte, error) {
-	if protocol != protocolRaft {
+	if protocol == protocolPeer {
 		return []byte{protocol}, nil
 	}
 	if target == "" || len(target) > maxTarget {
@@ -42,7 +43,7 @@ func readHello(r io.Reader) (protocol byte, target string, err error) {
 	switch protocol = b[0]; protocol {
 	case protocolPeer:
 		return protocol, "", nil
-	case protocolRaft:
+	case protocolRaft, protocolTerm:
 	default:
 		return 0, "", fmt.Errorf("%w: protocol %q", errHello, protocol)
 	}

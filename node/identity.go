@@ -37,6 +37,7 @@ type folder struct {
 	held *heldFiles
 	// cluster that the node belongs to.
 	belongs clusterRecord
+	restore reportedRestore
 }
 
 // openFolder locks the data folder, creates it with mode 0700 if necessary, and reads or
@@ -72,7 +73,7 @@ func openFolder(path, name string) (_ *folder, err error) {
 		return nil, err
 	}
 	f := &folder{path: path, nodeID: id, held: &heldFiles{}}
-	if err = errors.Join(f.held.add(path, filepath.Join(path, idFile)), f.readCluster()); err != nil {
+	if err = errors.Join(f.held.add(path, filepath.Join(path, idFile)), f.readCluster(), f.readRestore()); err != nil {
 		return nil, errors.Join(err, f.held.close())
 	}
 	f.held.files = append(f.held.files, lock)

@@ -38,6 +38,7 @@ type Link struct {
 	address  raft.ServerAddress
 	raft     *protocolListener
 	peer     *protocolListener
+	terms    *protocolListener
 	dialer   func(ctx context.Context, address string) (net.Conn, error)
 
 	ctx     context.Context // ends with the link and everything it dials
@@ -82,7 +83,7 @@ func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link,
 		d := net.Dialer{LocalAddr: from, Timeout: dialTimeout, Control: tcpUserTimeout(ackTimeout), KeepAliveConfig: keepAlive()}
 		return d.DialContext(ctx, "tcp", address)
 	}
-	k.raft, k.peer = newAccepted(k), newAccepted(k)
+	k.raft, k.peer, k.terms = newAccepted(k), newAccepted(k), newAccepted(k)
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	k.running.Go(k.accept)
 	return k, nil
@@ -189,8 +190,11 @@ func (k *Link) dispatch(c *linkConn) {
 	_ = c.SetDeadline(time.Time{})
 	c.target = target
 	to := k.peer
-	if protocol == protocolRaft {
+	switch protocol {
+	case protocolRaft:
 		to = k.raft
+	case protocolTerm:
+		to = k.terms
 	}
 	select {
 	case to.conns <- c:

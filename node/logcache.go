@@ -22,15 +22,7 @@ type logCache struct {
 	ring [cachedEntries]*raft.Log
 }
 
-var _ raft.MonotonicLogStore = (*logCache)(nil)
-
 func newLogCache(store raft.LogStore) *logCache { return &logCache{LogStore: store} }
-
-// IsMonotonic implements raft.MonotonicLogStore.
-func (c *logCache) IsMonotonic() bool {
-	m, ok := c.LogStore.(raft.MonotonicLogStore)
-	return ok && m.IsMonotonic()
-}
 
 // GetLog implements raft.LogStore.
 func (c *logCache) GetLog(index uint64, l *raft.Log) error {

@@ -30,14 +30,10 @@ func (f *failingLog) StoreLogs(logs []*raft.Log) error {
 	return f.InmemStore.StoreLogs(logs)
 }
 
-func (f *failingLog) IsMonotonic() bool { return true }
-
 func TestLogCache(t *testing.T) {
 	t.Parallel()
 	disk := &failingLog{InmemStore: raft.NewInmemStore()}
 	c := newLogCache(disk)
-	require.True(t, c.IsMonotonic())
-	require.False(t, newLogCache(raft.NewInmemStore()).IsMonotonic())
 	entry := func(index, term uint64, size int) *raft.Log {
 		return &raft.Log{Index: index, Term: term, Data: make([]byte, size)}
 	}

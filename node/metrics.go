@@ -17,6 +17,7 @@ type metrics struct {
 	snapshotTook  *prometheus.HistogramVec
 	candidacies   prometheus.Counter
 	leaderChanges prometheus.Counter
+	commits       commitTimes
 }
 
 func newMetrics() *metrics {
@@ -57,6 +58,7 @@ func (m *metrics) entry(commands int, way entryTiming) {
 	m.entryCommands.Observe(float64(commands))
 	if !way.began.IsZero() {
 		m.commitTook.Observe(way.began.Sub(way.enqueued).Seconds())
+		m.commits.observe(way.began, way.began.Sub(way.enqueued))
 		m.applyTook.Observe(way.ended.Sub(way.began).Seconds())
 	}
 }

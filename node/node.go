@@ -31,6 +31,7 @@ type Node struct {
 	replica   *replica
 	raft      *raft.Raft
 	store     *raftlog.Store
+	entries   *backgroundLog
 	stable    *stablestore.Store
 	disk      *Disk
 	metrics   *metrics
@@ -69,7 +70,7 @@ func Open(cfg Config, link *Link) (opened *Node, err error) {
 	cfg.RaftAdvertise = link.Advertised()
 	failpoint.SetNode(cfg.Name)
 	n := &Node{link: link, failed: make(chan error, 1), metrics: newMetrics()}
-	n.replica = &replica{machine: fsm.New(), fail: n.fail, metrics: n.metrics, dataDir: cfg.DataDir}
+	n.replica = &replica{machine: fsm.New(), fail: n.fail, metrics: n.metrics, dataDir: cfg.DataDir, advanced: make(chan struct{}, 1)}
 	n.close = sync.OnceValue(n.shutDown)
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	defer func() {
@@ -139,14 +140,17 @@ func (n *Node) startRaft() error {
 		return err
 	}
 	n.trans = newTransportWithin(n.link, n.ID(), n.cfg.rpcTimeout, logger, n.log)
+	n.entries = n.newBackgroundLog()
+	n.trans.awaitDisk = n.entries.await
 	c := n.raftConfig()
 	c.Logger = logger
-	n.raft, err = raft.NewRaft(c, n.replica, newLogCache(n.store), stableStore{n.stable}, n.snapshots, n.trans)
+	n.raft, err = raft.NewRaft(c, n.replica, newLogCache(n.entries), stableStore{n.stable, n.entries}, n.snapshots, n.trans)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
 	n.watchElections()
 	n.replica.live.Store(true)
+	n.link.running.Go(n.serveTerms)
 	if n.link.guard != nil {
 		n.link.guard.follow(n.memberAddresses)
 	}
@@ -265,6 +269,9 @@ func (n *Node) closeStores() error {
 		errs = append(errs, n.trans.Close())
 	}
 	errs = append(errs, n.link.Close())
+	if n.entries != nil {
+		_ = n.entries.awaitAll() // the store has reported the error
+	}
 	if n.stable != nil {
 		errs = append(errs, n.stable.Close())
 	}

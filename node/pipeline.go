@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -15,16 +16,42 @@ import (
 type pipeline struct {
 	raft.AppendPipeline
 
-	trans *transport
+	trans     *transport
+	responses chan raft.AppendFuture
+	stop      context.CancelFunc
 }
 
 func (t *transport) watched(p raft.AppendPipeline) *pipeline {
-	w := &pipeline{AppendPipeline: p, trans: t}
+	ctx, stop := context.WithCancel(context.Background())
+	w := &pipeline{AppendPipeline: p, trans: t, responses: make(chan raft.AppendFuture), stop: stop}
+	go w.forward(ctx)
 	t.mu.Lock()
 	t.pipelines[w] = true
 	t.mu.Unlock()
 	return w
 }
+
+// forward passes on each response when the leader has written the same entries.
+func (p *pipeline) forward(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case f := <-p.AppendPipeline.Consumer():
+			if p.trans.awaitOwnCopy(f.Request()) != nil {
+				_ = p.AppendPipeline.Close()
+				return
+			}
+			select {
+			case p.responses <- f:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// Consumer implements raft.AppendPipeline.
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
@@ -35,6 +62,7 @@ func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEnt
 
 // Close implements raft.AppendPipeline.
 func (p *pipeline) Close() error {
+	p.stop()
 	p.trans.mu.Lock()
 	delete(p.trans.pipelines, p)
 	p.trans.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,17 +22,22 @@ import (
 const MaxCommandBytes = 1 << 20
 
 const (
-	maxBatch       = 256       // commands in one log entry
-	maxBatchBytes  = 512 << 10 // of one log entry, unless a single command is larger
-	maxInFlight    = 2         // uncommitted log entries: more would be smaller and cost more
+	maxBatch       = 256          // commands in one log entry
+	maxBatchBytes  = 512 << 10    // of one log entry, unless a single command is larger
+	queueLength    = 2 * maxBatch // without a buffer, each proposer would be woken twice
 	enqueueTimeout = 5 * time.Second
 )
 
 // proposal is a command that waits for its outcome.
 type proposal struct {
-	cmd  []byte       // encoded by the proposer, so that invalid commands do not affect a shared entry
-	done chan outcome // buffered, because the proposer may have stopped waiting
+	cmd     []byte       // encoded by the proposer, so that invalid commands do not affect a shared entry
+	done    chan outcome // buffered, because the proposer may have stopped waiting
+	claimed atomic.Bool
 }
+
+// claim succeeds once: for a log entry, which then answers the proposal, or for the proposer, who
+// withdraws it.
+func (p *proposal) claim() bool { return p.claimed.CompareAndSwap(false, true) }
 
 type outcome struct {
 	value any
@@ -63,25 +69,37 @@ func (s *Session) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) 
 
 func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
 	cmd.Version, cmd.Session, cmd.WallMs = fsm.CommandVersion, s.term, failpoint.Now().UnixMilli()
-	if size := proto.Size(cmd); size > MaxCommandBytes {
-		return outcome{err: fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, size, MaxCommandBytes)}
-	}
-	if no := (*fsm.Refusal)(nil); errors.As(s.node.View().Accepts(cmd), &no) {
+	if no, ok := errors.AsType[*fsm.Refusal](s.node.View().Accepts(cmd)); ok {
 		return outcome{err: refused(no)}
 	}
 	encoded, err := proto.Marshal(cmd)
 	if err != nil {
 		return outcome{err: fmt.Errorf("encode command: %w", err)}
 	}
-	p := &proposal{cmd: encoded, done: make(chan outcome, 1)}
-	select {
-	case s.queue <- p:
-	case <-s.done:
-		return outcome{err: ErrNotLeader}
-	case <-ctx.Done():
-		return outcome{err: fmt.Errorf("command not proposed: %w", ctx.Err())}
+	if len(encoded) > MaxCommandBytes {
+		return outcome{err: fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, len(encoded), MaxCommandBytes)}
 	}
-	select { // coalesce answers every command that it took, also when the session ends
+	return s.submit(ctx, &proposal{cmd: encoded, done: make(chan outcome, 1)})
+}
+
+// submit queues a proposal and waits for its outcome.
+func (s *Session) submit(ctx context.Context, p *proposal) outcome {
+	if s.offer(ctx, p) {
+		select {
+		case o := <-p.done:
+			return o
+		case <-s.done:
+		case <-ctx.Done():
+		}
+	}
+	if p.claim() {
+		p.cmd = nil // it can stay in the queue for long
+		if ctx.Err() != nil {
+			return outcome{err: fmt.Errorf("command not proposed: %w", ctx.Err())}
+		}
+		return outcome{err: ErrNotLeader}
+	}
+	select { // coalesce answers every command that it claimed, also when the session ends
 	case o := <-p.done:
 		return o
 	case <-ctx.Done():
@@ -89,33 +107,29 @@ func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
 	}
 }
 
-// coalesce combines waiting commands into log entries, with at most two uncommitted
-// entries. It returns when the session ends and all its entries have an outcome.
+// offer waits for room in the queue.
+func (s *Session) offer(ctx context.Context, p *proposal) bool {
+	select {
+	case s.queue <- p:
+		return true
+	case <-s.done:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// coalesce combines waiting commands into log entries, one at a time. It returns when the session
+// ends and its last entry has an outcome.
 func (s *Session) coalesce(ctx context.Context) {
-	slots := make(chan struct{}, maxInFlight)
-	defer func() {
-		for range maxInFlight { // wait for pending entries
-			slots <- struct{}{}
-		}
-	}()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case slots <- struct{}{}:
-		}
-		select {
-		case <-ctx.Done():
-			<-slots
-			return
 		case first := <-s.queue:
-			batch := s.gather(first)
-			enqueued := time.Now()
-			future := s.enqueue(batch)
-			go func() { // ends with its future; the slot waits for it
-				defer func() { <-slots }()
-				s.node.metrics.entry(len(batch), deliver(batch, future, enqueued))
-			}()
+			if ctx.Err() == nil && first.claim() {
+				batch, enqueued := s.gather(first), time.Now()
+				s.node.metrics.entry(len(batch), deliver(batch, s.enqueue(batch), enqueued))
+			}
 		}
 	}
 }
@@ -126,7 +140,9 @@ func (s *Session) gather(first *proposal) []*proposal {
 	for len(batch) < maxBatch && size < maxBatchBytes {
 		select {
 		case p := <-s.queue:
-			batch, size = append(batch, p), size+len(p.cmd)
+			if p.claim() {
+				batch, size = append(batch, p), size+len(p.cmd)
+			}
 		default:
 			return batch
 		}
@@ -140,7 +156,11 @@ const PointEnqueue failpoint.Name = "enqueue"
 
 // enqueue passes an encoded [fsmpb.Batch] to Raft.
 func (s *Session) enqueue(batch []*proposal) raft.ApplyFuture {
-	var entry []byte
+	size := 0
+	for _, p := range batch {
+		size += protowire.SizeTag(batchCommands) + protowire.SizeBytes(len(p.cmd))
+	}
+	entry := make([]byte, 0, size)
 	for _, p := range batch {
 		entry = protowire.AppendTag(entry, batchCommands, protowire.BytesType)
 		entry = protowire.AppendBytes(entry, p.cmd)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -76,7 +77,7 @@ func TestContextEndsWhileWaiting(t *testing.T) {
 	defer end()
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		<-s.queue
+		(<-s.queue).claim()
 		cancel()
 	}()
 	_, err := s.Propose(ctx, write("x"))
@@ -105,6 +106,7 @@ func TestCommandCarriesItsSession(t *testing.T) {
 	before := time.Now().UnixMilli()
 	go func() { _, _ = s.Propose(t.Context(), write("x")) }()
 	p := <-s.queue
+	require.True(t, p.claim())
 	p.done <- outcome{}
 	var cmd fsmpb.Command
 	require.NoError(t, proto.Unmarshal(p.cmd, &cmd))
@@ -218,11 +220,11 @@ func TestBarrier(t *testing.T) {
 	var written, readers atomic.Int64
 	before := leader.raft.LastIndex()
 	var all sync.WaitGroup
-	for range 100 {
+	for _, barrier := range slices.Repeat([]func(context.Context) error{leader.Barrier, leader.ReadBarrier}, 50) {
 		all.Go(func() {
 			for range 3 {
 				seen := written.Load()
-				err := leader.Barrier(t.Context())
+				err := barrier(t.Context())
 				assertThat(t, err == nil, err)
 				view := leader.View()
 				for i := range seen {
@@ -244,4 +246,24 @@ func TestBarrier(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, leader.Barrier(ctx), context.Canceled)
+}
+
+func TestWithdrawnCommandsAreNotWritten(t *testing.T) {
+	t.Parallel()
+	c, leader, release := holdLeader(t, 1)
+	for _, id := range []string{"a", "b"} {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		_, err := leader.Propose(ctx, write(id))
+		cancel()
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.NotErrorIs(t, err, ErrUnknownOutcome)
+		// "a" is first in the queue, and "b" between two commands that are written.
+		queued := len(leader.session.Load().queue)
+		go func() { _, _ = leader.Propose(t.Context(), write("after "+id)) }()
+		eventually(t, "not queued", func() bool { return len(leader.session.Load().queue) > queued })
+	}
+	release()
+	c.done("later")
+	require.Nil(t, leader.View().Member("a"))
+	require.Nil(t, leader.View().Member("b"))
 }

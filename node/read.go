@@ -5,30 +5,42 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// Barrier returns once this node has applied everything that was committed before the call,
-// so that a View taken afterwards is linearizable. Concurrent callers share one log entry.
-// The error wraps [ErrNotLeader] if this node does not lead.
+// ReadBarrier returns once this node has applied everything that was committed before the call,
+// so that a View taken afterwards is linearizable. It usually writes nothing. The error wraps
+// [ErrNotLeader] if this node does not lead.
+func (n *Node) ReadBarrier(ctx context.Context) error {
+	return n.timedRound(ctx, func(s *Session) chan chan error { return s.readers })
+}
+
+// Barrier is [Node.ReadBarrier] for decisions: it also waits for the entries that are in the log
+// but not committed yet. Concurrent callers share one log entry.
 func (n *Node) Barrier(ctx context.Context) error {
+	return n.timedRound(ctx, func(s *Session) chan chan error { return s.barriers })
+}
+
+func (n *Node) timedRound(ctx context.Context, queue func(*Session) chan chan error) error {
 	began := time.Now()
 	ctx, span := tracing.Continue(ctx, n.cfg.Tracer, "barrier")
-	err := n.barrier(ctx)
+	err := n.awaitRound(ctx, queue)
 	n.metrics.barrierTook.Observe(time.Since(began).Seconds())
 	tracing.End(span, err, "no barrier")
 	return err
 }
 
-func (n *Node) barrier(ctx context.Context) error {
+func (n *Node) awaitRound(ctx context.Context, queue func(*Session) chan chan error) error {
 	s := n.session.Load()
 	if s == nil {
 		return ErrNotLeader
 	}
 	answer := make(chan error, 1)
 	select {
-	case s.readers <- answer:
+	case queue(s) <- answer:
 	case <-s.done:
 		return ErrNotLeader
 	case <-ctx.Done():
@@ -42,25 +54,25 @@ func (n *Node) barrier(ctx context.Context) error {
 	}
 }
 
-// serveReaders runs one barrier after another, each for the readers that came before it.
-func (s *Session) serveReaders(ctx context.Context) {
+// serveInRounds runs one round after another, each for the callers that came before it.
+func serveInRounds(ctx context.Context, queue <-chan chan error, round func() error) {
 	for {
 		var waiting []chan error
 		select {
 		case <-ctx.Done():
 			return
-		case r := <-s.readers:
+		case r := <-queue:
 			waiting = append(waiting, r)
 		}
 		for more := true; more; {
 			select {
-			case r := <-s.readers:
+			case r := <-queue:
 				waiting = append(waiting, r)
 			default:
 				more = false
 			}
 		}
-		err := s.barrier()
+		err := round()
 		for _, r := range waiting {
 			r <- err
 		}
@@ -69,11 +81,15 @@ func (s *Session) serveReaders(ctx context.Context) {
 
 func (s *Session) barrier() error {
 	failpoint.BeforeRaft()
-	err := s.node.raft.Barrier(enqueueTimeout).Error()
+	future := s.node.raft.Barrier(enqueueTimeout)
+	err := future.Error()
 	if err == nil && s.node.replica.broken.Load() {
 		err = errBroken // this node did not apply the whole log
 	}
 	if err == nil {
+		if entry, ok := future.(raft.IndexFuture); ok {
+			s.node.replica.advance(entry.Index()) // the state machine does not see barriers
+		}
 		return nil
 	}
 	// A failed read has no effect, whatever Raft's error.

@@ -50,7 +50,11 @@ func (n *Node) peer(server raft.Server, s Status) Peer {
 	if m := n.View().Member(p.ID); m != nil {
 		p.API, p.DepositSettings = m.GetApiUrl(), m.GetTerms()
 	}
+	if !s.IsLeader && (p.ID == s.NodeID || p.ID == s.ElectedID) {
+		p.Heard = n.raft.LastContact()
+	}
 	if heard, ok := n.lastReportOf(p.ID); ok && s.IsLeader {
+		p.Heard, p.LowDisk = heard.at, heard.LowDisk // a full disk may be why it is silent
 		if p.Silent = heard.silent; !heard.silent {
 			p.Sealed, p.FeatureLevel, p.Mark = heard.Sealed, heard.FeatureLevel, heard.Mark
 			p.Lag = int64(max(s.AppliedIndex, heard.Applied) - heard.Applied) //nolint:gosec // log entries fit
@@ -78,6 +82,7 @@ type MemberReport struct {
 type lastReport struct {
 	MemberReport
 
+	at     time.Time
 	silent bool
 }
 
@@ -98,7 +103,7 @@ func (n *Node) servers() []raft.Server {
 
 // RecordReport stores a member's answer. The leader derives the member's lag from it.
 func (n *Node) RecordReport(nodeID string, what MemberReport) {
-	n.indexes.Store(nodeID, lastReport{MemberReport: what})
+	n.indexes.Store(nodeID, lastReport{MemberReport: what, at: time.Now()})
 }
 
 // RecordNoAnswer stores that a member did not answer. The leader shows it as silent and
@@ -185,8 +190,11 @@ func (n *Node) leaderDetail(s Status) string {
 
 // caughtUpCheck succeeds once the node has applied everything that was committed when it
 // first heard from a leader. Its own commit index is no measure, since it never exceeds its
-// own log.
+// own log. It fails again while the node lacks a restore.
 func (n *Node) caughtUpCheck(s Status) Check {
+	if err := n.MissedRestore(); err != nil {
+		return Check{Name: "caught-up", Detail: err.Error()}
+	}
 	goal := n.trans.committed.Load()
 	if s.IsLeader || goal > 0 && s.AppliedIndex >= goal {
 		n.caught.Store(true)
@@ -201,6 +209,9 @@ func (n *Node) caughtUpCheck(s Status) Check {
 	}
 	return Check{Name: "caught-up", OK: ok, Detail: detail}
 }
+
+// CaughtUp returns the readiness check of that name.
+func (n *Node) CaughtUp() Check { return n.caughtUpCheck(n.Status()) }
 
 func pick(ok bool, yes, no string) string {
 	if ok {

@@ -81,7 +81,10 @@ func Recover(r Recovery) (done Recovered, err error) {
 	if done.Index, err = s.quarantineAll(done.Term, r); err != nil {
 		return done, err
 	}
-	return done, s.replaceData(done)
+	if err := s.replaceData(done); err != nil {
+		return done, err
+	}
+	return done, s.folder.forgetRestore()
 }
 
 // replaceData writes a snapshot with this node as the only member and empties the log.
@@ -145,7 +148,7 @@ func (s *stopped) copyData(now time.Time) (string, error) {
 }
 
 // recoveredParts are the files that a recovery changes, and those needed to undo it.
-var recoveredParts = []string{idFile, clusterFile, formatFile, stablestore.File, raftlog.Folder, snapshotsFolder}
+var recoveredParts = []string{idFile, clusterFile, restoreFile, formatFile, stablestore.File, raftlog.Folder, snapshotsFolder}
 
 // checkSpace checks that the copy and the new snapshot fit on the disk.
 func (s *stopped) checkSpace(folder string) error {

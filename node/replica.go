@@ -28,6 +28,9 @@ type replica struct {
 	// members is the index of the newest committed configuration, 0 if there was none since
 	// the start or the last restored snapshot.
 	members atomic.Uint64
+	// applied is an index up to which the log is applied; advanced wakes one goroutine when it grows.
+	applied  atomic.Uint64
+	advanced chan struct{}
 }
 
 var _ raft.BatchingFSM = (*replica)(nil)
@@ -67,8 +70,19 @@ func (r *replica) ApplyBatch(logs []*raft.Log) []any {
 			r.members.Store(l.Index)
 		default:
 		}
+		r.advance(l.Index)
 	}
 	return answers
+}
+
+func (r *replica) advance(index uint64) {
+	for old := r.applied.Load(); old < index && !r.applied.CompareAndSwap(old, index); {
+		old = r.applied.Load()
+	}
+	select {
+	case r.advanced <- struct{}{}:
+	default:
+	}
 }
 
 // Snapshot implements raft.FSM.

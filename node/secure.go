@@ -30,7 +30,7 @@ const (
 )
 
 func alpnOf(protocol byte) string {
-	if protocol == protocolRaft {
+	if protocol != protocolPeer {
 		return alpnRaft
 	}
 	return alpnPeer

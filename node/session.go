@@ -40,17 +40,17 @@ func (d controllerFunc) Run(ctx context.Context, s *Session) error { return d.ru
 
 // Session is one uninterrupted leadership of this node.
 type Session struct {
-	node *Node
-	term uint64
-	// The channels have no buffer: what was taken from them is answered, and what was not
-	// has no effect.
-	queue   chan *proposal
-	readers chan chan error
-	done    <-chan struct{}
+	node  *Node
+	term  uint64
+	queue chan *proposal
+	// These have no buffer: what was taken from them is answered.
+	readers  chan chan error
+	barriers chan chan error
+	done     <-chan struct{}
 }
 
 func newSession(n *Node, term uint64) *Session {
-	return &Session{node: n, term: term, queue: make(chan *proposal), readers: make(chan chan error)}
+	return &Session{node: n, term: term, queue: make(chan *proposal, queueLength), readers: make(chan chan error), barriers: make(chan chan error)}
 }
 
 // Number returns the term of the log entry that began the session.
@@ -66,6 +66,7 @@ func (s *Session) run(ctx context.Context) {
 	var workers sync.WaitGroup
 	workers.Go(func() { s.coalesce(ctx) })
 	workers.Go(func() { s.serveReaders(ctx) })
+	workers.Go(func() { serveInRounds(ctx, s.barriers, s.barrier) })
 	workers.Go(func() { s.tick(ctx) })
 	for _, d := range s.node.controllers {
 		workers.Go(func() { s.runController(ctx, d) })

@@ -49,6 +49,11 @@ type Peer struct {
 	Silent bool
 	// Sealed is true if this node leads and the peer reported that it is sealed.
 	Sealed bool
+	// LowDisk is true if this node leads and the peer last reported too little disk space.
+	LowDisk bool
+	// Heard is the time of the peer's last report to this leader; zero if unknown. A follower
+	// has that of its last message from a leader, for the leader and itself.
+	Heard time.Time
 	// FeatureLevel is the highest one that the peer's program supports; 0 if unknown or if
 	// this node does not lead.
 	FeatureLevel uint32

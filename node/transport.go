@@ -26,6 +26,7 @@ const (
 //     commands in a term that it never led.
 //   - It names the node that it wants to reach, and a node answers only for itself.
 //   - It records the first commit index that a leader sends.
+//   - It passes on the acknowledgement of an entry only when this node has written it, too.
 type transport struct {
 	*raft.NetworkTransport
 	rpcs    chan raft.RPC
@@ -36,6 +37,8 @@ type transport struct {
 	committed atomic.Uint64
 	// stuckAfter bounds the wait of a request in a pipeline.
 	stuckAfter time.Duration
+	// awaitDisk returns nil when the log is on disk up to an index.
+	awaitDisk func(index uint64) error
 
 	mu        sync.Mutex
 	pipelines map[*pipeline]bool // open ones
@@ -58,6 +61,7 @@ func newTransportWithin(k *Link, nodeID string, timeout time.Duration, logger hc
 			MaxPool: transportPool, Timeout: timeout, Logger: logger,
 		}),
 		rpcs: make(chan raft.RPC), closed: make(chan struct{}), stuckAfter: 2 * timeout, pipelines: make(map[*pipeline]bool),
+		awaitDisk: func(uint64) error { return nil },
 	}
 	t.running.Go(t.forward)
 	return t
@@ -116,7 +120,18 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 
 // AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	return t.NetworkTransport.AppendEntries(id, at(id, to), q, a)
+	if err := t.NetworkTransport.AppendEntries(id, at(id, to), q, a); err != nil {
+		return err
+	}
+	return t.awaitOwnCopy(q)
+}
+
+// awaitOwnCopy waits until the entries of a request are on this node's disk; see [backgroundLog].
+func (t *transport) awaitOwnCopy(q *raft.AppendEntriesRequest) error {
+	if len(q.Entries) == 0 {
+		return nil
+	}
+	return t.awaitDisk(q.Entries[len(q.Entries)-1].Index)
 }
 
 // RequestVote implements raft.Transport.

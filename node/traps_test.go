@@ -202,7 +202,7 @@ func staleReadTrial(t *testing.T) {
 	require.Equal(t, raft.Leader, old.raft.State(), "it does not know it yet")
 
 	before, answer, asked := old.raft.LastIndex(), make(chan error, 1), time.Now()
-	go func() { answer <- old.Barrier(t.Context()) }()
+	go func() { answer <- old.ReadBarrier(t.Context()) }()
 	// A barrier is visible in the leader's log. Other kinds of reads are not, so they get some time.
 	eventually(t, "it was asked", func() bool { return old.raft.LastIndex() > before || time.Since(asked) > 100*time.Millisecond })
 	for _, g := range gates {

@@ -11,7 +11,9 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/hashicorp/raft"
 )
@@ -36,19 +38,15 @@ func newestSnapshot(folder string, log *slog.Logger) (newest raft.SnapshotMeta, 
 		return newest, fmt.Errorf("snapshots: %w", err)
 	}
 	removed := raft.SnapshotMeta{}
-	var damaged []damagedSnapshot
-	for _, e := range entries {
-		if !e.IsDir() || strings.HasSuffix(e.Name(), tmpSuffix) {
-			continue // incomplete
-		}
-		meta, inPlace, err := readSnapshot(filepath.Join(folder, e.Name()))
-		switch {
+	var damaged []checkedSnapshot
+	for _, s := range readSnapshots(folder, entries) {
+		switch meta, err := s.meta, s.err; {
 		case errors.Is(err, errFilesMissing):
 			if newer(meta, removed) {
 				removed = meta
 			}
-		case err != nil && inPlace && errors.Is(err, ErrDamaged):
-			damaged = append(damaged, damagedSnapshot{meta, err})
+		case err != nil && s.inPlace && errors.Is(err, ErrDamaged):
+			damaged = append(damaged, s)
 		case err != nil:
 			return newest, err
 		case newer(meta, newest):
@@ -62,7 +60,7 @@ func newestSnapshot(folder string, log *slog.Logger) (newest raft.SnapshotMeta, 
 }
 
 // checkDamaged returns an error if a damaged snapshot is newer than the newest intact one.
-func checkDamaged(damaged []damagedSnapshot, newest raft.SnapshotMeta, log *slog.Logger) error {
+func checkDamaged(damaged []checkedSnapshot, newest raft.SnapshotMeta, log *slog.Logger) error {
 	for _, d := range damaged {
 		if !newer(newest, d.meta) {
 			return d.err
@@ -74,9 +72,23 @@ func checkDamaged(damaged []damagedSnapshot, newest raft.SnapshotMeta, log *slog
 	return nil
 }
 
-type damagedSnapshot struct {
-	meta raft.SnapshotMeta
-	err  error
+// checkedSnapshot is the result of [readSnapshot].
+type checkedSnapshot struct {
+	meta    raft.SnapshotMeta
+	inPlace bool
+	err     error
+}
+
+// readSnapshots checks all complete snapshots at the same time.
+func readSnapshots(folder string, entries []fs.DirEntry) []checkedSnapshot {
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !e.IsDir() || strings.HasSuffix(e.Name(), tmpSuffix) })
+	list := make([]checkedSnapshot, len(entries))
+	var all sync.WaitGroup
+	for i, e := range entries {
+		all.Go(func() { list[i].meta, list[i].inPlace, list[i].err = readSnapshot(filepath.Join(folder, e.Name())) })
+	}
+	all.Wait()
+	return list
 }
 
 // tmpSuffix ends the folder name of a snapshot that is being written.

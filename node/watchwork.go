@@ -62,7 +62,7 @@ const (
 )
 
 func outcomeOf(err error) string {
-	var refusal *fsm.Refusal
+	_, refused := errors.AsType[*fsm.Refusal](err)
 	switch {
 	case err == nil:
 		return outcomeDone
@@ -70,7 +70,7 @@ func outcomeOf(err error) string {
 		return outcomeUnknown
 	case errors.Is(err, ErrNotLeader):
 		return outcomeNever
-	case errors.As(err, &refusal):
+	case refused:
 		return outcomeRefused
 	}
 	return outcomeNever // too large, or the caller stopped waiting before it was taken

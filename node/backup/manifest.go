@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -83,6 +85,18 @@ func NewFileID() string {
 // name is the newest one.
 func (m *Manifest) Name() string {
 	return fmt.Sprintf("keysteward-%s-%s-%d%s", Lineage(m.ClusterID, m.History), m.MadeAt.UTC().Format(nameTime), m.Index, Suffix)
+}
+
+// KeyIDs returns the IDs of the key-encryption keys of which a restore needs one; none if the
+// keyring, which package seal defines, has an unknown format.
+func (m *Manifest) KeyIDs() []string {
+	var keyring struct {
+		Wraps map[string]json.RawMessage `json:"wraps"`
+	}
+	if json.Unmarshal(m.Keyring, &keyring) != nil {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(keyring.Wraps))
 }
 
 // HistoryOf returns the name of the history that began with a restore: 8 hex digits derived

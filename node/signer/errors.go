@@ -15,7 +15,8 @@ var (
 	// ErrRefused means that the pod must not sign the message: a repeat is useless. It wraps an
 	// [*fsm.Refusal] if the state machine decided.
 	ErrRefused = errors.New("signature refused")
-	// ErrUnavailable means that no decision was reached in time, or that this node is sealed.
+	// ErrUnavailable means that no decision was reached in time, or that this node is sealed or
+	// waits for a restore.
 	ErrUnavailable = errors.New("signer unavailable")
 )
 

@@ -89,6 +89,9 @@ func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Sig
 
 // propose runs on the leader. Messages beyond the next epoch by its clock are not proposed.
 func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
+	if err := l.node.MissedRestore(); err != nil { // the asking member may not know
+		return nil, err
+	}
 	now := failpoint.Now()
 	c.PresentSlot, c.SlotsPerEpoch = l.chain.slot(now), uint64(l.chain.SlotsPerEpoch) //nolint:gosec // positive
 	early := make(map[int]*fsm.Refusal)
@@ -189,6 +192,9 @@ func (l *leader) update(ctx context.Context) error {
 
 // holder runs on the leader.
 func (l *leader) holder(ctx context.Context, k *fsmpb.KeysOfPod) (answer, error) {
+	if err := l.node.MissedRestore(); err != nil {
+		return answer{}, err
+	}
 	if err := l.node.Barrier(ctx); err != nil {
 		return answer{}, fmt.Errorf("read the key's holder: %w", err)
 	}

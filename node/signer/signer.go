@@ -42,6 +42,7 @@ type Signer struct {
 	turns   *turns
 	timeout time.Duration
 	metrics *metrics
+	duties  duties
 }
 
 // New needs an open node. Decisions need [Signer.Run].
@@ -77,6 +78,7 @@ func (s *Signer) Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.Public
 	began := time.Now()
 	signature, err := s.sign(ctx, p, pubkey, m)
 	s.metrics.observe(m.Type, time.Since(began), err)
+	s.duties.observe(began, p, pubkey, m.Type, err)
 	return signature, err
 }
 
@@ -102,6 +104,9 @@ func (s *Signer) sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.Public
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}
 	defer leave()
+	if err := s.checkRestore(); err != nil { // again: the request may have waited for seconds
+		return validator.Signature{}, err
+	}
 	return s.secrets.sign(ctx, s.node.View(), pubkey, m.Root)
 }
 
@@ -115,11 +120,17 @@ func (s *Signer) Update(ctx context.Context) error {
 
 // Ready returns why this node signs nothing, nil if it does.
 func (s *Signer) Ready() error {
-	view := s.node.View()
 	if reason, sealed := s.secrets.keys.Sealed(); sealed {
 		return fmt.Errorf("%w: this node is sealed: %s", ErrUnavailable, reason)
 	}
-	if view.RestoreOpen() {
+	return s.checkRestore()
+}
+
+func (s *Signer) checkRestore() error {
+	if err := s.node.MissedRestore(); err != nil {
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	if s.node.View().RestoreOpen() {
 		return fmt.Errorf("%w: a backup was restored: confirm that with keysteward restore confirm", ErrUnavailable)
 	}
 	return nil
@@ -217,6 +228,9 @@ func (s *Signer) Healthy() error {
 	}
 	if silent := s.node.LastContact(); s.node.LeaderAddress() == "" || !s.node.Leads() && (silent < 0 || silent > maxSilence) {
 		return fmt.Errorf("%w: no leader", ErrUnavailable)
+	}
+	if check := s.node.CaughtUp(); !check.OK {
+		return fmt.Errorf("%w: this node has not caught up: %s", ErrUnavailable, check.Detail)
 	}
 	return nil
 }

@@ -228,6 +228,8 @@ func TestBackupUnderLoadAndBack(t *testing.T) {
 		follower = c.members[1]
 	}
 	files := [][]byte{c.backup(c.leader()), c.backup(follower)}
+	saved := keysOf(c.leader().View())
+	eventually(t, "keys after the backups", func() bool { return keysOf(c.leader().View()) > saved })
 	stop()
 	c.lives() // after the load's pending commands
 	h, err := backup.ReadHeader(bytes.NewReader(files[0]))

@@ -3,20 +3,20 @@ package schedule
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"path"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // BucketConfig configures an S3-compatible bucket.
@@ -88,13 +88,9 @@ func (c *BucketConfig) transport(secure bool) (*http.Transport, error) {
 	if c.CAFile == "" || !secure {
 		return t, nil
 	}
-	pem, err := os.ReadFile(c.CAFile)
+	t.TLSClientConfig.RootCAs, err = textfile.ReadAuthorities(c.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("certificate authorities of the bucket: %w", err)
-	}
-	t.TLSClientConfig.RootCAs = x509.NewCertPool()
-	if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("certificate authorities of the bucket: %w", errors.New(c.CAFile+" contains no PEM certificate"))
 	}
 	return t, nil
 }
@@ -118,7 +114,7 @@ const credentialsLife = 5 * time.Minute
 
 // Retrieve implements credentials.Provider.
 func (f *fileCredentials) Retrieve() (credentials.Value, error) {
-	v, err := (&credentials.FileAWSCredentials{Filename: f.path, Profile: f.profile}).RetrieveWithCredContext(nil)
+	v, err := readCredentials(f.path, f.profile)
 	if err != nil {
 		return v, fmt.Errorf("%w: credentials file %s: %w", ErrDenied, f.path, err)
 	}

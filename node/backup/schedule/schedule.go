@@ -80,6 +80,8 @@ type leadership struct {
 
 // Status of scheduled backups.
 type Status struct {
+	// Store is the destination, for [Files]; To is its name.
+	Store Store
 	To    string
 	Every time.Duration
 	Keep  int
@@ -104,7 +106,7 @@ func New(cfg Config) (*Schedule, error) {
 	}
 	s := &Schedule{
 		cfg: cfg, log: cfg.Logger, metrics: newMetrics(), begun: make(chan leadership), unproven: make(map[string]bool),
-		status: Status{To: cfg.Store.String(), Every: cfg.Every, Keep: cfg.Keep},
+		status: Status{Store: cfg.Store, To: cfg.Store.String(), Every: cfg.Every, Keep: cfg.Keep},
 	}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)

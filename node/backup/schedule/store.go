@@ -36,9 +36,13 @@ type Store interface {
 
 // ofLineage returns the backups of a [backup.Lineage], newest first.
 func ofLineage(all []Entry, lineage string) []Entry {
+	return matching(all, func(id string) bool { return id == lineage })
+}
+
+func matching(all []Entry, wanted func(lineage string) bool) []Entry {
 	var list []Entry
 	for _, e := range all {
-		if id, at, ok := backup.ParseName(e.Name); ok && id == lineage {
+		if id, at, ok := backup.ParseName(e.Name); ok && wanted(id) {
 			e.MadeAt = at
 			list = append(list, e)
 		}

@@ -1,0 +1,58 @@
+package schedule
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/keysteward/keysteward/node/backup"
+)
+
+// concurrentReads hides the latency of a bucket.
+const concurrentReads = 8
+
+// File is a backup with the IDs of the key-encryption keys that can decrypt it.
+type File struct {
+	Entry
+	Keys []string
+	// Err is why the keys are unknown.
+	Err error
+}
+
+// Files reads the manifests of a cluster's backups, also of those from before a restore, newest first.
+func Files(ctx context.Context, store Store, clusterID string) ([]File, error) {
+	all, err := store.List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list backups in %s: %w", store, err)
+	}
+	list := matching(all, func(lineage string) bool { return lineage == clusterID || strings.HasPrefix(lineage, clusterID+".") })
+	files := make([]File, len(list))
+	var reading errgroup.Group
+	reading.SetLimit(concurrentReads)
+	for i, e := range list {
+		reading.Go(func() error {
+			keys, err := keysOf(ctx, store, e.Name)
+			files[i] = File{e, keys, err}
+			return nil
+		})
+	}
+	return files, reading.Wait()
+}
+
+func keysOf(ctx context.Context, store Store, name string) ([]string, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	in, err := store.Open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = in.Close() }()
+	h, err := backup.ReadHeader(in)
+	if err != nil {
+		return nil, store.Reason(err)
+	}
+	return h.KeyIDs(), nil
+}

@@ -1,0 +1,94 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/keysteward/keysteward/node/atomicfile"
+)
+
+// restoreFile contains the highest number of a restore that the node heard of before it had
+// applied it. After a restart, the member that reported it may be unreachable.
+const restoreFile = "reported-restore"
+
+// ErrMissedRestore means that the node's state was replaced on other members, by a restore or a
+// recovery. Holders and signing histories in it may be wrong.
+var ErrMissedRestore = errors.New("this node missed a restore")
+
+// reportedRestore is the content of the restore file.
+type reportedRestore struct {
+	number atomic.Uint64
+
+	mu     sync.Mutex
+	stored uint64 // lower than number after a failed write
+}
+
+func (f *folder) readRestore() error {
+	path := filepath.Join(f.path, restoreFile)
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the number of the last restore: %w", err)
+	}
+	if f.restore.stored, err = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64); err != nil {
+		return fmt.Errorf("%w: %s does not contain a number", ErrDamaged, path)
+	}
+	f.restore.number.Store(f.restore.stored)
+	return nil
+}
+
+// forgetRestore is for a recovery, whose operator confirms that all other members are lost.
+func (f *folder) forgetRestore() error {
+	if err := os.Remove(filepath.Join(f.path, restoreFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("delete the number of the last restore: %w", err)
+	}
+	return atomicfile.SyncFolder(f.path)
+}
+
+func (n *Node) appliedRestore() uint64 { return n.View().Meta().GetRestore().GetNumber() }
+
+// LastRestore returns the highest number of a restore that this node has applied or heard of.
+func (n *Node) LastRestore() uint64 { return max(n.appliedRestore(), n.folder.restore.number.Load()) }
+
+// RecordRestore stores another member's [Node.LastRestore]. After an error the number counts until
+// the process ends, and the next call stores it.
+func (n *Node) RecordRestore(member string, number uint64) error {
+	r, applied := &n.folder.restore, n.appliedRestore()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if number <= max(applied, r.stored) {
+		return nil
+	}
+	if number > r.number.Load() {
+		r.number.Store(number)
+		n.log.Warn("signing stopped until restore is applied", "restore", number, "applied", applied, "member", member)
+	}
+	err := n.folder.held.check() // do not write into a new node's folder
+	if err == nil {
+		err = atomicfile.Write(filepath.Join(n.folder.path, restoreFile), fmt.Appendln(nil, r.number.Load()))
+	}
+	if err != nil {
+		return fmt.Errorf("store the number of the last restore: %w", err)
+	}
+	r.stored = r.number.Load()
+	return nil
+}
+
+// MissedRestore returns an error that wraps [ErrMissedRestore] until this node has applied the
+// last restore that another member reported.
+func (n *Node) MissedRestore() error {
+	if reported, applied := n.folder.restore.number.Load(), n.appliedRestore(); reported > applied {
+		return fmt.Errorf("%w: another member reports restore %d, this node has applied %d; if it does not catch up, stop it and see \"A node missed a restore\" in the runbook",
+			ErrMissedRestore, reported, applied)
+	}
+	return nil
+}

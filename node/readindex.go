@@ -1,0 +1,119 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/node/failpoint"
+)
+
+// askAllAfter is how long a read waits for the voters that answered first last time, before it
+// asks the others, too.
+const askAllAfter = 2 * time.Millisecond
+
+// readIndex confirms reads without a log entry (Ongaro's dissertation, section 6.4). A voter
+// stores a higher term before it votes in it. So if a majority still has the session's term, no
+// other leader was elected before they were asked, and the commit index covers everything that was
+// acknowledged by then. The session's first entry is committed, so that includes earlier terms.
+type readIndex struct {
+	*Session
+	servers []raft.Server
+	quorum  int           // answers needed from others
+	voters  []*termClient // the others, fastest first
+	stop    func()        // ends the clients and waits for them
+}
+
+// serveReaders falls back to a barrier for any doubt: a member of an older version, another term,
+// a late answer.
+func (s *Session) serveReaders(ctx context.Context) {
+	r := &readIndex{Session: s, stop: func() {}}
+	defer func() { r.stop() }()
+	serveInRounds(ctx, s.readers, func() error {
+		if r.confirm(ctx) {
+			return nil
+		}
+		return s.barrier()
+	})
+}
+
+func (r *readIndex) confirm(ctx context.Context) bool {
+	n := r.node
+	failpoint.BeforeRaft()
+	index := n.raft.CommitIndex()
+	if servers := n.servers(); !slices.Equal(servers, r.servers) {
+		r.connect(ctx, servers)
+	}
+	limit := time.NewTimer(n.cfg.LeaseTimeout)
+	defer limit.Stop()
+	if len(r.servers) == 0 || !r.majorityAgrees(limit.C) || n.raft.CurrentTerm() != r.term {
+		return false
+	}
+	for n.replica.applied.Load() < index {
+		select {
+		case <-n.replica.advanced:
+		case <-limit.C:
+			return false
+		}
+	}
+	return !n.replica.broken.Load()
+}
+
+// connect replaces the clients with those of a configuration's other voters.
+func (r *readIndex) connect(ctx context.Context, servers []raft.Server) {
+	r.stop()
+	var running sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	r.servers, r.voters, r.stop = servers, nil, func() { cancel(); running.Wait() }
+	own := 0
+	for _, server := range servers {
+		switch {
+		case server.Suffrage != raft.Voter:
+		case string(server.ID) == r.node.ID():
+			own = 1
+		default:
+			c := &termClient{link: r.node.link, server: server, questions: make(chan chan<- termAnswer, 1)}
+			r.voters = append(r.voters, c)
+			running.Go(func() { c.run(ctx) })
+		}
+	}
+	r.quorum = (len(r.voters)+own)/2 + 1 - own
+}
+
+// majorityAgrees asks for terms. Each round has a channel of its own, so that an answer to an
+// earlier question cannot count.
+func (r *readIndex) majorityAgrees(limit <-chan time.Time) bool {
+	answers, asked := make(chan termAnswer, len(r.voters)), 0
+	askFirst := func(n int) {
+		for ; asked < min(n, len(r.voters)); asked++ {
+			r.voters[asked].ask(answers)
+		}
+	}
+	askFirst(r.quorum)
+	slow := time.NewTimer(askAllAfter)
+	defer slow.Stop()
+	for agreed, possible := 0, len(r.voters); agreed < r.quorum; {
+		if possible < r.quorum {
+			return false
+		}
+		select {
+		case a := <-answers:
+			if a.term != r.term {
+				possible--
+				askFirst(len(r.voters))
+				continue
+			}
+			i := slices.Index(r.voters, a.from)
+			r.voters[agreed], r.voters[i] = r.voters[i], r.voters[agreed]
+			agreed++
+		case <-slow.C:
+			askFirst(len(r.voters))
+		case <-limit:
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,106 @@
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// In the term protocol, each byte is a question, and its answer is the node's Raft term in 8 bytes.
+
+// redialAfter is the pause after a failure, in which questions fail at once.
+const redialAfter = 100 * time.Millisecond
+
+// serveTerms answers until the link is closed. Like Raft, it answers only for this node's ID.
+func (n *Node) serveTerms() {
+	listener := &stream{protocolListener: n.link.terms, nodeID: n.ID(), log: n.log}
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		n.link.running.Go(func() {
+			defer conn.Close()
+			var b [8]byte
+			for {
+				if _, err := io.ReadFull(conn, b[:1]); err != nil {
+					return
+				}
+				binary.BigEndian.PutUint64(b[:], n.raft.CurrentTerm())
+				if _, err := conn.Write(b[:]); err != nil {
+					return
+				}
+			}
+		})
+	}
+}
+
+// termClient asks one member for its term, one question at a time.
+type termClient struct {
+	link      *Link
+	server    raft.Server
+	questions chan chan<- termAnswer // the next one
+}
+
+type termAnswer struct {
+	from *termClient
+	term uint64 // 0 after an error
+}
+
+// ask replaces a question that was not sent yet. It must not be called concurrently, and the
+// channel must have room for the answer.
+func (c *termClient) ask(answers chan<- termAnswer) {
+	select {
+	case <-c.questions:
+	default:
+	}
+	c.questions <- answers
+}
+
+// next returns nil when the context ends.
+func (c *termClient) next(ctx context.Context) chan<- termAnswer {
+	select {
+	case q := <-c.questions:
+		return q
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+func (c *termClient) run(ctx context.Context) {
+	var failed time.Time
+	for q := c.next(ctx); q != nil; q = c.next(ctx) {
+		if time.Since(failed) > redialAfter {
+			q = c.answerUntilFailure(ctx, q)
+			failed = time.Now()
+		}
+		if q != nil {
+			q <- termAnswer{from: c}
+		}
+	}
+}
+
+// answerUntilFailure uses one connection, and returns the question that it could not answer.
+func (c *termClient) answerUntilFailure(ctx context.Context, q chan<- termAnswer) chan<- termAnswer {
+	conn, err := c.link.dial(ctx, string(c.server.Address), protocolTerm, string(c.server.ID))
+	if err != nil {
+		return q
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	var b [8]byte
+	for ; q != nil; q = c.next(ctx) {
+		_ = conn.SetReadDeadline(time.Now().Add(ackTimeout))
+		if _, err := conn.Write(b[:1]); err != nil {
+			break
+		}
+		if _, err := io.ReadFull(conn, b[:]); err != nil {
+			break
+		}
+		q <- termAnswer{from: c, term: binary.BigEndian.Uint64(b[:])}
+	}
+	return q
+}
