@@ -13,8 +13,12 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/clouds"
+	"github.com/keysteward/keysteward/api/events"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/operation"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/page"
+	"github.com/keysteward/keysteward/api/signin"
 	"github.com/keysteward/keysteward/api/validators"
 )
 
@@ -32,7 +36,10 @@ type Config struct {
 	Access     access.Config
 	Validators validators.Config
 	Clouds     clouds.Secrets
+	Clusters   clouds.Clusters
 	Operation  operation.Config
+	Overview   overview.Config
+	OIDC       signin.OIDC
 }
 
 // New creates a server for all operations in openapi.yaml; its errors wrap [ErrConfig].
@@ -51,8 +58,8 @@ func NewWithHolders(cfg Config) (*httpserver.Server, *access.Holders, error) {
 }
 
 func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
-	if cfg.HTTP.Node == nil || cfg.Validators.Sealer == nil || cfg.Operation.Seal == nil || cfg.Clouds == nil {
-		return nil, nil, errors.New("node, sealer, seal and clouds are required")
+	if cfg.HTTP.Node == nil || cfg.Validators.Sealer == nil || cfg.Operation.Seal == nil || cfg.Clouds == nil || cfg.Clusters == nil {
+		return nil, nil, errors.New("node, sealer, seal, clouds and clusters are required")
 	}
 	cfg.HTTP.Sealed = cfg.Validators.Sealer.Sealed
 	if cfg.HTTP.Logger == nil {
@@ -73,8 +80,18 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	overview, err := overview.New(cfg.Overview, cfg.HTTP)
+	if err != nil {
+		return nil, nil, err
+	}
+	events, err := events.New(cfg.HTTP, overview.Summary)
+	if err != nil {
+		return nil, nil, err
+	}
 	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/openapi.yaml", httpserver.Public, httpserver.WithoutState, document)}
-	s, err := httpserver.New(cfg.HTTP, gate, slices.Concat(own, validators.Routes(), clouds.New(cfg.Clouds).Routes(), operation.Routes()))
+	page := page.New(page.Config{Overview: overview, Events: events, Validators: cfg.Validators})
+	own = slices.Concat(own, overview.Routes(), events.Routes(), page.Routes(), signin.Routes(cfg.OIDC, gate.Cookies()))
+	s, err := httpserver.New(cfg.HTTP, gate, slices.Concat(own, validators.Routes(), clouds.New(cfg.Clouds, cfg.Clusters).Routes(), operation.Routes()))
 	return s, gate, err
 }
 

@@ -14,11 +14,13 @@ info:
 
     Errors are problems (RFC 9457) with a stable `type`. Every answer has `X-Request-Id`.
     Answers with secrets have `Cache-Control: no-store`. Unknown body fields and query
-    parameters are rejected. HEAD works wherever GET does.
+    parameters are rejected. HEAD works wherever GET does. For the kubeconfig of one cluster
+    reference, its `ETag` has the serial number of the certificate.
 
     Callers authenticate with a bearer token, a client certificate, or a pod's projected
     service-account token. If both a token and a certificate are sent, the token counts.
-    Roles are admin, operator, viewer and pod. A caller that is limited to namespaces has no
+    Roles are admin, operator, viewer, pod and user. A user can get the kubeconfigs of one
+    user of one logical cloud, and the list of members. A caller that is limited to namespaces has no
     access to other namespaces or to the whole cluster. Lists show it only the keys that
     pods of its namespaces hold, request, or held before their quarantine, and retired keys.
     A pod can request and release its own keys only. Under `/v2`, a caller that is limited
@@ -27,10 +29,13 @@ info:
     Rate limits are answered 429 with `Retry-After`.
 
     Under `/v2`, an empty or invalid body is answered 400 with the name of the field, and
-    invalid JSON 422. Lists are complete and sorted by name.
+    invalid JSON 422. Lists are complete and sorted by name. Names of fields match in any
+    letter case, and with a bearer token a JSON body can have any Content-Type; both except
+    for access tokens.
 security:
   - bearer: []
   - certificate: []
+  - session: []
 tags:
   - name: allocations
     description: Validator keys of pods
@@ -40,6 +45,8 @@ tags:
     description: Deposits and their funding
   - name: clouds
     description: Logical clouds in Kubernetes clusters, and the kubeconfigs of their users
+  - name: page
+    description: The web page, for browsers only
   - name: seal
     description: Key-encryption keys and data keys
   - name: cluster
@@ -213,13 +220,23 @@ paths:
         A page (`text/html`), JSON, or lines of `pod=0x<public key>`, as requested with
         `Accept`; lines by default. Sorted by namespace and pod. Lines show held keys only;
         a pod outside of the namespace `default` is written `namespace/pod=0x<public key>`.
-        The page and JSON show quarantined keys too. Stale by default. Needs the role viewer
+        The page has 50 pods at a time. It and JSON show quarantined keys too.
+        Stale by default. Needs the role viewer
         unless the server runs with `--assignments-public`.
       parameters:
         - name: consistency
           in: query
           schema: {type: string, enum: [linearizable, stale], default: stale}
+        - &pageQ {name: q, in: query, schema: {type: string}, description: "Search text. For the web page only."}
+        - &pageNs {name: ns, in: query, schema: {type: string}, description: "Namespace. For the web page only."}
+        - &pageState {name: state, in: query, schema: {type: string}, description: "State. For the web page only."}
+        - &pageBy {name: by, in: query, schema: {type: string}, description: "`key` lists keys instead of pods. For the web page only."}
+        - &pageArea {name: area, in: query, schema: {type: string}, description: "Area of events. For the web page only."}
+        - &pageOpen {name: open, in: query, schema: {type: string}, description: "Pods whose keys are shown. For the web page only."}
+        - &pageAfter {name: after, in: query, schema: {type: string}, description: "Position in the list. For the web page only."}
+        - &pageDone {name: done, in: query, schema: {type: string}, description: "The action that was completed. For the web page only."}
       responses:
+        "303": &toSignIn {description: A browser has to sign in.}
         "200":
           description: The assignments.
           headers: *readHeaders
@@ -230,18 +247,39 @@ paths:
               schema: {type: string}
             text/html:
               schema: {type: string}
-        default: {$ref: "#/components/responses/Problem"}
+        default: &pageOrProblem
+          description: A problem; a page for browsers.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+            text/html:
+              schema: {type: string}
   /allocations:
     get:
       <<: *assignments
       operationId: assignmentsToo
       summary: Same as /assignments
+  /assignments.csv:
+    get:
+      operationId: assignmentsCSV
+      tags: [allocations]
+      summary: List keys and their pods as CSV
+      description: "Stale. Roles: admin, operator, viewer."
+      parameters: [*pageQ, *pageNs, *pageState]
+      responses:
+        "200":
+          description: A header and a line per key.
+          content: {text/csv: {schema: {type: string}}}
+        "303": *toSignIn
+        default: *pageOrProblem
   /v1/keys:
     get:
       operationId: listKeys
       tags: [keys]
       summary: List keys by public key
-      description: "Roles: admin, operator, viewer."
+      description: "A cursor is the public key after which the page begins; it need not exist. Roles: admin, operator, viewer."
       parameters:
         - name: state
           in: query
@@ -286,8 +324,9 @@ paths:
         per key: the public key, then the secret key, big endian. If a secret key does not
         match its public key, none is imported. The keys are quarantined until an operator
         confirms that no other validator uses them. Known keys are not changed, so repeating
-        is safe. 409 `stale-recipient` if the leader has changed since the GET. Roles:
-        admin.
+        is safe; keys that are `reimportable` return into quarantine. The answer waits up to
+        three seconds for the search for the keys' deposits. 409 `stale-recipient` if the leader
+        has changed since the GET. Roles: admin.
       requestBody:
         required: true
         content:
@@ -301,6 +340,54 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/ImportedKeys"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/missing-deposits:
+    post:
+      operationId: missingDeposits
+      tags: [keys]
+      summary: Find out before an import which keys have no deposit
+      description: |
+        Looks up 1 to 1,000 public keys, and changes nothing. Servers without an execution client
+        check no imports, and list none. 409 `wrong-state` while the leader cannot tell. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PublicKeys"}
+      responses:
+        "200":
+          description: The keys without a deposit on the cluster's chain.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PublicKeys"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/export:
+    post:
+      operationId: exportKeys
+      tags: [keys]
+      summary: Retire keys and disclose their secrets, to run them elsewhere
+      description: |
+        Retires all keys with the reason `exported`, or none. A key must be free, or with `force`
+        be held through the remote signer (409 `key-in-use`). Repeating the request with the same
+        `exportId` is safe; with another one it needs `again` (409 `wrong-state`). The secrets
+        have the format of an allocation's, with `keysteward/v1/export-keys`, the cluster ID and
+        `exportId` as info. Get the keys' slashing protection from `/v1/keys/export-history`
+        afterwards. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyExport"}
+      responses:
+        "200":
+          description: The keys are retired.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ExportedKeys"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/import-history:
     post:
@@ -471,6 +558,92 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/DepositPage"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/stake-changes:
+    get:
+      operationId: listStakeChanges
+      tags: [deposits]
+      summary: List top-ups, withdrawals and consolidations by ID
+      description: "Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Cursor"}
+        - {$ref: "#/components/parameters/Limit"}
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: One page.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StakeChangePage"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/stake-changes/{id}:
+    parameters:
+      - name: id
+        in: path
+        required: true
+        description: "Chosen by the caller: 1 to 100 letters, digits, dots, hyphens and underscores; the first is a letter or digit."
+        schema: {type: string}
+    get:
+      operationId: getStakeChange
+      tags: [deposits]
+      summary: Show a top-up, withdrawal or consolidation
+      description: "Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The stake change.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StakeChange"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: changeStake
+      tags: [deposits]
+      summary: Top up, withdraw or consolidate with the funding account
+      description: |
+        The leader logs the transaction before it sends it. Each ID is executed at most once, so
+        repeating is safe; only a change that failed before it was signed starts again. 409
+        `exists` if the ID belongs to another operation, `in-use` while the key has an unfinished
+        change, `wrong-state` if the validator does not allow it or the funding account is not
+        its withdrawal address. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StakeOperation"}
+      responses:
+        "200":
+          description: The stake change is planned, or already existed.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StakeChange"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/stake-preview:
+    post:
+      operationId: previewStakeChange
+      tags: [deposits]
+      summary: Check a top-up, withdrawal or consolidation, and get its transaction
+      description: |
+        Changes nothing. The transaction is for the wallet of the validator's owner. 409
+        `wrong-state` if the validator does not allow the operation. Roles: admin, operator.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StakeOperation"}
+      responses:
+        "200":
+          description: The operation is possible.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StakePreview"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/deposits/resume:
     post:
       operationId: resumeDeposits
@@ -511,6 +684,150 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Deposit"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/attention:
+    get:
+      operationId: getAttention
+      tags: [cluster]
+      summary: List what needs a person
+      description: |
+        Every node answers, also without a leader. Limited callers get the items of their
+        namespaces and projects, and those that stop the whole cluster. Roles: admin,
+        operator, viewer.
+      responses:
+        "200":
+          description: The list; empty if the cluster is healthy.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Attention"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/overview:
+    get:
+      operationId: getOverview
+      tags: [cluster]
+      summary: Get the attention list and the cluster's main figures
+      description: |
+        Every node answers, also without a leader. Limited callers get the figures of their
+        namespaces and projects. Roles: admin, operator, viewer.
+      responses:
+        "200":
+          description: The overview.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Overview"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/events:
+    get:
+      operationId: followEvents
+      tags: [audit]
+      summary: Follow changes as server-sent events
+      description: |
+        Every node sends the same events with the same IDs, from its own state, so a stream
+        outlasts a change of leader and can be resumed on another node.
+
+        | event | data | when |
+        | --- | --- | --- |
+        | `change` | Event | for each audit record that the caller can see |
+        | `heartbeat` | Heartbeat | at the start and every 2 seconds |
+        | `reset` | `{}` | the events after the given ID are not kept, or a backup was restored: read the state again |
+        | `end` | Problem | the credential was revoked or has expired; the stream ends |
+
+        Only admins see events about tokens, key-encryption keys and the seed. Limited callers
+        see those of their namespaces and projects, and changes of leader. A node serves 2,000
+        streams (503 `overloaded`), and closes one that is not read for 10 seconds. Roles:
+        admin, operator, viewer.
+      parameters:
+        - name: Last-Event-ID
+          in: header
+          description: Continue after this ID. It overrides `after`.
+          schema: {type: string, maxLength: 64}
+        - name: after
+          in: query
+          description: Begin after this ID or sequence number; 0 is the oldest kept event. By default only new events are sent.
+          schema: {type: string, maxLength: 64}
+        - name: follow
+          in: query
+          description: With `false` the stream ends after the present events.
+          schema: {type: boolean, default: true}
+      responses:
+        "200":
+          description: The stream.
+          headers: *readHeaders
+          content:
+            text/event-stream:
+              schema: {type: string}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/session:
+    get:
+      operationId: getSession
+      tags: [cluster]
+      summary: Describe the caller
+      description: "Works with every kind of credential, and for every role."
+      responses:
+        "200":
+          description: The caller.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Session"}
+        default: {$ref: "#/components/responses/Problem"}
+    post:
+      operationId: signIn
+      tags: [cluster]
+      summary: Begin a browser session
+      description: |
+        Exchanges the request's access token or client certificate for a cookie (HttpOnly,
+        SameSite=Strict) that every node accepts. It ends after `--session-duration`, or with its
+        credential. Followers forward its requests to the leader and do not redirect them. A
+        session cannot create tokens or sessions, allocate or export keys, download or restore
+        backups, set the seed, or add members or key-encryption keys. Requests without a bearer
+        token that change something are rejected (403) if `Sec-Fetch-Site` or `Origin` shows
+        another origin. Roles: admin, operator, viewer.
+      responses:
+        "204":
+          description: The cookie is in `Set-Cookie`.
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: signOut
+      tags: [cluster]
+      summary: Remove the session's cookie from the browser
+      security: []
+      responses:
+        "204":
+          description: Done.
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/session/oidc:
+    get:
+      operationId: startOIDC
+      tags: [cluster]
+      summary: Send a browser to the OIDC provider
+      description: Begins the authorization code flow with PKCE. 404 without `--oidc-issuer`.
+      security: []
+      parameters:
+        - name: next
+          in: query
+          description: Path to open afterwards, of up to 1,000 characters; anything else means `/`.
+          schema: {type: string}
+      responses:
+        "303":
+          description: To the provider, or to `/sign-in?error=oidc-unavailable`.
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/session/oidc/callback:
+    get:
+      operationId: finishOIDC
+      tags: [cluster]
+      summary: Begin a browser session for a user of the OIDC provider
+      description: Takes the parameters of RFC 6749, section 4.1.2, within 10 minutes of the start, on any node.
+      security: []
+      responses:
+        "200":
+          description: Sets the cookie, and opens `next`.
+          content:
+            text/html:
+              schema: {type: string}
+        "303":
+          description: To `/sign-in` with `error=oidc-failed` or `error=oidc-no-role`. The node's log has the reason.
         default: {$ref: "#/components/responses/Problem"}
   /v1/audit:
     get:
@@ -887,6 +1204,11 @@ paths:
       tags: [backups]
       summary: Get the status of scheduled backups
       description: "The leader makes the backups. Roles: admin, operator, viewer."
+      parameters:
+        - name: files
+          in: query
+          description: List the backups of this cluster at the destination. The leader reads the beginning of each.
+          schema: {type: boolean}
       responses:
         "200":
           description: The schedule and the last attempts.
@@ -1127,6 +1449,25 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/ClusterProvider"}
         default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putClusterProvider
+      tags: [clouds]
+      summary: Change a cluster provider
+      description: "Not for limited callers. Roles: admin, operator."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ClusterProvider"}
+      responses:
+        "200":
+          description: The updated object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterProvider"}
+        default: {$ref: "#/components/responses/Problem"}
     delete:
       operationId: deleteClusterProvider
       tags: [clouds]
@@ -1175,6 +1516,8 @@ paths:
       description: "Limited callers see no `status`. Roles: admin, operator, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
+        - {name: label, in: query, schema: {type: string}, description: "Changes the answer to an array of strings: the names of the clusters with this label."}
+        - {name: withLabels, in: query, schema: {type: boolean}, description: "Return `metadata` and `labels`."}
       responses:
         "200":
           description: The complete list.
@@ -1234,6 +1577,387 @@ paths:
       description: |
         409 `in-use` while a cluster reference names it, or a logical cloud has pending work
         there. Not for limited callers. Roles: admin, operator.
+      responses:
+        "204":
+          description: Deleted.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/check:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+    post:
+      operationId: checkKubernetesCluster
+      tags: [clouds]
+      summary: Test a Kubernetes cluster
+      description: |
+        The leader connects, checks its permissions, and logs in with a certificate of ten
+        minutes for a user without permissions. If the cluster issues none, clouds use
+        service-account tokens there from their next `instantiate` or `update`. Takes up to
+        20 seconds. Not for limited callers. Roles: admin, operator.
+      responses:
+        "200":
+          description: The result, also if the cluster is not usable.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterCheck"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/labels:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+    post:
+      operationId: createClusterLabel
+      tags: [clouds]
+      summary: Create a cluster's label
+      description: "It is stored and returned, and has no other effect. Not for limited callers. Roles: admin, operator."
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ClusterLabel"}
+      responses:
+        "201":
+          description: The created object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterLabel"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: listClusterLabels
+      tags: [clouds]
+      summary: List a cluster's labels
+      description: "Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The complete list.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/ClusterLabel"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/labels/{label}:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+      - {$ref: "#/components/parameters/LabelName"}
+    get:
+      operationId: getClusterLabel
+      tags: [clouds]
+      summary: Get a cluster's label
+      description: "Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The object.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterLabel"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putClusterLabel
+      tags: [clouds]
+      summary: Create or change a cluster's label
+      description: "Not for limited callers. Roles: admin, operator."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ClusterLabel"}
+      responses:
+        "201":
+          description: The stored object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterLabel"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteClusterLabel
+      tags: [clouds]
+      summary: Delete a cluster's label
+      description: "Not for limited callers. Roles: admin, operator."
+      responses:
+        "204":
+          description: Deleted.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/kv-pairs:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+    post:
+      operationId: createClusterKeyValues
+      tags: [clouds]
+      summary: Create a cluster's key-values
+      description: "They are stored and returned, and have no other effect. Not for limited callers. Roles: admin, operator."
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyValues"}
+      responses:
+        "201":
+          description: The created object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyValues"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: listClusterKeyValues
+      tags: [clouds]
+      summary: List a cluster's key-values
+      description: "Not for limited callers. Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The complete list.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/KeyValues"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/kv-pairs/{keyValuesName}:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+      - {$ref: "#/components/parameters/KeyValuesName"}
+    get:
+      operationId: getClusterKeyValues
+      tags: [clouds]
+      summary: Get a cluster's key-values
+      description: "Not for limited callers. Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+        - {name: key, in: query, schema: {type: string}, description: "Return only the first value of this key; 404 without one."}
+      responses:
+        "200":
+          description: The object.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {x-go-type: json.RawMessage, oneOf: [{$ref: "#/components/schemas/KeyValues"}, {$ref: "#/components/schemas/KeyValue"}]}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putClusterKeyValues
+      tags: [clouds]
+      summary: Change a cluster's key-values
+      description: "Not for limited callers. Roles: admin, operator."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyValues"}
+      responses:
+        "200":
+          description: The updated object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyValues"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteClusterKeyValues
+      tags: [clouds]
+      summary: Delete a cluster's key-values
+      description: "Not for limited callers. Roles: admin, operator."
+      responses:
+        "204":
+          description: Deleted.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/controllers:
+    post:
+      operationId: createController
+      tags: [clouds]
+      summary: Create a controller of EMCO
+      description: "It is stored and returned, and has no other effect. Not for limited callers. Roles: admin, operator."
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          description: The created object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: listControllers
+      tags: [clouds]
+      summary: List controllers of EMCO
+      description: "Not for limited callers. Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The complete list.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/controllers/{controller}:
+    parameters:
+      - {$ref: "#/components/parameters/ControllerName"}
+    get:
+      operationId: getController
+      tags: [clouds]
+      summary: Get a controller of EMCO
+      description: "Not for limited callers. Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The object.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putController
+      tags: [clouds]
+      summary: Create or change a controller of EMCO
+      description: "Not for limited callers. Roles: admin, operator."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          description: The stored object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteController
+      tags: [clouds]
+      summary: Delete a controller of EMCO
+      description: "Not for limited callers. Roles: admin, operator."
+      responses:
+        "204":
+          description: Deleted.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/dtc-controllers:
+    post:
+      operationId: createTrafficController
+      tags: [clouds]
+      summary: Create a traffic controller of EMCO
+      description: "It is stored and returned, and has no other effect. Not for limited callers. Roles: admin, operator."
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          description: The created object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: listTrafficControllers
+      tags: [clouds]
+      summary: List traffic controllers of EMCO
+      description: "Not for limited callers. Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The complete list.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/dtc-controllers/{controller}:
+    parameters:
+      - {$ref: "#/components/parameters/ControllerName"}
+    get:
+      operationId: getTrafficController
+      tags: [clouds]
+      summary: Get a traffic controller of EMCO
+      description: "Not for limited callers. Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The object.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putTrafficController
+      tags: [clouds]
+      summary: Create or change a traffic controller of EMCO
+      description: "Not for limited callers. Roles: admin, operator."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          description: The stored object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteTrafficController
+      tags: [clouds]
+      summary: Delete a traffic controller of EMCO
+      description: "Not for limited callers. Roles: admin, operator."
       responses:
         "204":
           description: Deleted.
@@ -1308,8 +2032,8 @@ paths:
       tags: [clouds]
       summary: Change a logical cloud
       description: |
-        Only its metadata can change unless it is Created, Terminated or TerminateFailed; 409
-        `wrong-state` otherwise. Roles: admin, operator.
+        Changes of a live cloud take effect with `update`. Its namespace and key algorithm
+        cannot change: 409 `wrong-state`. Roles: admin, operator.
       requestBody:
         required: true
         content:
@@ -1348,6 +2072,13 @@ paths:
       description: "Roles: admin, operator, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
+        - {name: status, in: query, schema: {type: string, enum: [ready, deployed], x-go-type: string}, description: "Which status the resources and counts have; `ready` by default."}
+        - {name: output, in: query, schema: {type: string, enum: [all, summary, detail], x-go-type: string}, description: "`summary` leaves `clusters` empty. `detail` is the same as `all`."}
+        - {name: instance, in: query, schema: {type: string}, description: "An instance in `states.actions`. Former ones are Terminated, without clusters."}
+        - {name: cluster, in: query, schema: {type: array, items: {type: string}, x-go-type-skip-optional-pointer: false}, description: "Only these clusters, as PROVIDER+CLUSTER."}
+        - {name: resource, in: query, schema: {type: array, items: {type: string}, x-go-type-skip-optional-pointer: false}, description: "Only resources with these names."}
+        - {name: clusters, in: query, schema: {type: string}, description: "Adds `clustersByApp`; needs no value."}
+        - {name: resources, in: query, schema: {type: string}, description: "Adds `resourcesByApp`; needs no value."}
       responses:
         "200":
           description: The object.
@@ -1377,6 +2108,46 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/LogicalCloudStatus"}
         default: {$ref: "#/components/responses/Problem"}
+  /v2/projects/{project}/logical-clouds/{cloud}/apply:
+    parameters:
+      - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/CloudName"}
+    post:
+      operationId: applyLogicalCloud
+      tags: [clouds]
+      summary: The same as instantiate
+      description: |
+        Its name in EMCO's first releases. Roles: admin, operator.
+      responses:
+        "202":
+          description: Accepted; the present status.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LogicalCloudStatus"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/projects/{project}/logical-clouds/{cloud}/stop:
+    parameters:
+      - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/CloudName"}
+    post:
+      operationId: stopLogicalCloud
+      tags: [clouds]
+      summary: Stop waiting for the clusters
+      description: |
+        Instantiating becomes InstantiateFailed, and Terminating becomes TerminateFailed, in
+        which the cloud can be deleted. The leader keeps trying. 409 `wrong-state` if the
+        cloud is Created or its last action was a stop. Roles: admin, operator.
+      responses:
+        "200":
+          description: The present status.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LogicalCloudStatus"}
+        default: {$ref: "#/components/responses/Problem"}
   /v2/projects/{project}/logical-clouds/{cloud}/update:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
@@ -1386,8 +2157,9 @@ paths:
       tags: [clouds]
       summary: Apply changes to the clusters
       description: |
-        Applies new references, permissions and quotas. Key and certificates stay; denied
-        and failed certificates are requested again. 409 `wrong-state` from other states.
+        Applies the `pendingChanges` of the status. Key and certificates stay; denied
+        and failed certificates are requested again. Does nothing if the cloud is Created or
+        Terminated; 409 `wrong-state` during a termination.
         Roles: admin, operator.
       responses:
         "202":
@@ -1408,8 +2180,9 @@ paths:
       summary: Remove a logical cloud from its clusters
       description: |
         Key and certificates are deleted at once, then the objects in the clusters. Also
-        retries after TerminateFailed. 409 `wrong-state` from other states. Roles: admin,
-        operator.
+        retries after TerminateFailed. Does nothing if the cloud is Created; 409
+        `wrong-state` if it is Terminating or Terminated. A DELETE of the cloud or a reference
+        waits up to 45 seconds for a termination in healthy clusters. Roles: admin, operator.
       responses:
         "202":
           description: Accepted; the present status.
@@ -1461,6 +2234,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/KubeconfigWait"}
         - {$ref: "#/components/parameters/KubeconfigExec"}
+        - {$ref: "#/components/parameters/KubeconfigUser"}
       responses:
         "200":
           description: The kubeconfig.
@@ -1548,7 +2322,8 @@ paths:
       tags: [clouds]
       summary: Change a cluster reference
       description: |
-        409 `wrong-state` unless the cloud is Created, Terminated or TerminateFailed. Roles:
+        Takes effect with `update`, which removes the cloud from the former cluster as
+        `terminate` would. 409 `wrong-state` while the cloud is Terminating. Roles:
         admin, operator.
       requestBody:
         required: true
@@ -1569,7 +2344,8 @@ paths:
       tags: [clouds]
       summary: Delete a cluster reference
       description: |
-        409 `wrong-state` unless the cloud is Created, Terminated or TerminateFailed. Roles:
+        Takes effect with `update`, which removes the cloud from the former cluster as
+        `terminate` would. 409 `wrong-state` while the cloud is Terminating. Roles:
         admin, operator.
       responses:
         "204":
@@ -1599,6 +2375,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/KubeconfigWait"}
         - {$ref: "#/components/parameters/KubeconfigExec"}
+        - {$ref: "#/components/parameters/KubeconfigUser"}
       responses:
         "200":
           description: The kubeconfig.
@@ -1804,6 +2581,62 @@ paths:
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
+  /v2/projects/{project}/logical-clouds/{cloud}/tokens:
+    parameters:
+      - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/CloudName"}
+    get:
+      operationId: listCloudTokens
+      tags: [clouds]
+      summary: List the access tokens of a cloud's users
+      description: "Roles: admin, operator."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The tokens, without their secrets.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TokenList"}
+        default: {$ref: "#/components/responses/Problem"}
+    post:
+      operationId: createCloudToken
+      tags: [clouds]
+      summary: Create an access token for a user of a cloud
+      description: |
+        As `POST /v1/tokens`, with the role user and without `projects` and `cloud`. A user's
+        33rd token revokes the oldest. Needs feature level 4. Roles: admin, operator.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/NewToken"}
+      responses:
+        "200":
+          description: The token was created, or existed.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Token"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/projects/{project}/logical-clouds/{cloud}/tokens/{id}:
+    parameters:
+      - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/CloudName"}
+      - {name: id, in: path, required: true, description: 16 hex digits., schema: {type: string}}
+    delete:
+      operationId: revokeCloudToken
+      tags: [clouds]
+      summary: Revoke the access token of a cloud's user
+      description: "Certificates that it fetched stay valid. Roles: admin, operator."
+      responses:
+        "204":
+          description: The token is revoked.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
   /v2/projects/{project}/logical-clouds/{cloud}/kv-pairs:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
@@ -1989,11 +2822,77 @@ paths:
           content:
             application/yaml:
               schema: {type: string}
+  /ui/{view}:
+    get:
+      operationId: pageView
+      tags: [page]
+      summary: Show a view of the web page
+      description: "Roles: admin, operator, viewer."
+      parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pageState, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
+      responses: &pageResponses
+        "200":
+          description: HTML for people. Its structure can change with any version.
+          content: {text/html: {schema: {type: string}}}
+        "303": {description: The browser continues at another page.}
+        default: *pageOrProblem
+  /actions/{action}:
+    get:
+      operationId: pageDialog
+      tags: [page]
+      summary: Show a dialog
+      description: "Roles: those of the operation that the dialog calls."
+      parameters: &dialogParameters
+        - {name: action, in: path, required: true, schema: {type: string}}
+        - {name: object, in: query, schema: {type: string}}
+      responses: *pageResponses
+    post:
+      operationId: pageSubmit
+      tags: [page]
+      summary: Submit a dialog
+      parameters: *dialogParameters
+      requestBody: &pageForm
+        content: {application/x-www-form-urlencoded: {schema: {type: object}}}
+      responses: *pageResponses
+  /sign-in:
+    get:
+      operationId: pageSignInForm
+      tags: [page]
+      summary: Show the sign-in form
+      security: []
+      parameters:
+        - {name: next, in: query, schema: {type: string}}
+        - {name: error, in: query, schema: {type: string}}
+      responses: *pageResponses
+    post:
+      operationId: pageSignIn
+      tags: [page]
+      summary: Submit the sign-in form
+      security: []
+      requestBody: *pageForm
+      responses: *pageResponses
+  /sign-out:
+    post:
+      operationId: pageSignOut
+      tags: [page]
+      summary: Sign out and go to the sign-in form
+      security: []
+      requestBody: *pageForm
+      responses: *pageResponses
+  /static/{file}:
+    get:
+      operationId: pageFile
+      tags: [page]
+      summary: Get a style, script or license of the web page
+      security: []
+      parameters: [{name: file, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200": {description: The file.}
+        default: *pageOrProblem
   /:
     get:
       operationId: home
       tags: [cluster]
-      summary: Redirect to the page of assignments
+      summary: Redirect browsers to the overview, others to /assignments
       security: []
       responses:
         "302":
@@ -2009,6 +2908,11 @@ components:
       in: header
       name: TLS client certificate
       description: Issued by a CA in --tls-client-ca. OpenAPI 3.0 has no type for mutual TLS.
+    session:
+      type: apiKey
+      in: cookie
+      name: __Host-keysteward-session
+      description: From `POST /v1/session`. Without TLS the name has no prefix `__Host-`.
   headers:
     RequestId:
       description: ID of this request in logs and audit records.
@@ -2092,6 +2996,12 @@ components:
     KeyValuesName:
       <<: *objectName
       name: keyValuesName
+    LabelName:
+      <<: *objectName
+      name: label
+    ControllerName:
+      <<: *objectName
+      name: controller
     KubeconfigWait:
       name: wait
       in: query
@@ -2099,6 +3009,13 @@ components:
         How long to hold the request while the certificate is pending, at most 60s (a Go
         duration). The answer comes earlier if the certificate is ready or has failed.
       schema: {type: string, example: 30s}
+    KubeconfigUser:
+      name: user
+      in: query
+      description: |
+        A user of the cloud; `spec.user` by default. In a cluster that does not sign client
+        certificates, each answer has a new service-account token instead.
+      schema: {type: string}
     KubeconfigExec:
       name: exec
       in: query
@@ -2280,6 +3197,13 @@ components:
         secondsPerSlot: {type: integer, format: int64}
         slotsPerEpoch: {type: integer, format: int64}
         slot: {type: integer, format: int64, description: "No earlier holder signed with these keys for a later slot; 0 if there was none."}
+        sourceEpoch:
+          type: integer
+          format: int64
+          x-go-type-skip-optional-pointer: false
+          description: |
+            No earlier holder attested with a later source: usually the justified epoch. If it
+            is missing, use the epoch before that of the low watermark.
     PendingAllocation:
       type: object
       additionalProperties: false
@@ -2343,10 +3267,13 @@ components:
         fence: {type: integer, format: int64}
         imported: {type: boolean, description: "The key was created outside the cluster."}
         adopted: {$ref: "#/components/schemas/Stake"}
+        noDeposit: {type: boolean, description: "The chain has no final deposit for this imported key. It is not allocated until there is one, or an operator allows it."}
+        returned: {type: boolean, description: "The key was retired, and imported again."}
+        reimportable: {type: boolean, description: "The key is retired, and returns if its keystore is imported."}
         restsUntil: {type: string, description: "What ends the quarantine of an imported or adopted key."}
         holder: {$ref: "#/components/schemas/Pod"}
         reservedBy: {type: string, description: "namespace/pod of the request that reserves the key."}
-        retiredReason: {type: string, description: "exited, slashed, withdrawn, foreign (third-party deposit), operator, or restored (its deposit was lost after a restore)."}
+        retiredReason: {type: string, description: "exited, slashed, withdrawn, foreign (third-party deposit), operator, exported, or restored (its deposit was lost after a restore)."}
         retiredDetail: {type: string, description: Details of the reason.}
         validatorStatus: {type: string, description: "Validator status on the beacon chain, such as active_ongoing; absent if it does not know the validator."}
         validatorIndex: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "From the beacon chain, with validatorStatus."}
@@ -2355,7 +3282,9 @@ components:
       type: object
       description: |
         The deposit that was found on the chain for an adopted key. The cluster did not
-        make it, and makes none for this key.
+        make it, and makes none for this key. If it was found in the beacon state, `txHash` is
+        all zeros, `blockNumber` is that of the state, and `amountGwei` is the effective balance
+        once there is a validator.
       additionalProperties: false
       required: [txHash, blockNumber, withdrawalCredentials, amountGwei]
       properties:
@@ -2365,7 +3294,7 @@ components:
         amountGwei: {type: integer, format: int64}
     TokenRole:
       type: string
-      enum: [admin, operator, viewer]
+      enum: [admin, operator, viewer, user]
     NewToken:
       type: object
       additionalProperties: false
@@ -2382,6 +3311,8 @@ components:
           type: array
           maxItems: 100
           items: {type: string}
+        cloud: {type: string, description: "For the role user, which needs exactly one project: its logical cloud. Without it, the token's first request for a kubeconfig decides, permanently."}
+        user: {type: string, description: "With `cloud`: one of its users; `spec.user` by default."}
         sha256: {type: string, description: "SHA-256 of the token as sent in the header, 64 hex digits."}
         expires: {type: string, format: date-time, description: Expiry; never if absent.}
     Token:
@@ -2401,6 +3332,8 @@ components:
         created: {type: string, format: date-time}
         createdBy: {type: string}
         expires: {type: string, format: date-time}
+        cloud: {type: string, description: Of the role user.}
+        user: {type: string, description: Of the role user.}
         expired: {type: boolean, description: By the clock of the answering node.}
         suspended: {type: boolean, description: "The token comes from a restored backup and is rejected until it is confirmed."}
     Restore:
@@ -2636,8 +3569,7 @@ components:
       required: [chainId, account, balanceWei, gasPriceWei, inFlightWei, waiting, waitingWei, missingWei, block, at]
       description: |
         The funding account as last seen by the leader. Amounts are decimal numbers in
-        wei. They are updated at most every 30 seconds, and every ten minutes if only the
-        gas price has changed.
+        wei. They can be 30 seconds old, or ten minutes if only the gas price has changed.
       properties:
         chainId: {type: integer, format: int64}
         account: {type: string}
@@ -2700,6 +3632,7 @@ components:
       properties:
         pubkey: {type: string}
         result: {$ref: "#/components/schemas/ImportResult"}
+        noDeposit: {type: boolean, description: "The chain has no final deposit for this imported key. It is not allocated until there is one, or an operator allows it."}
     ImportResult:
       type: string
       description: "`known` keys are not changed."
@@ -2756,7 +3689,7 @@ components:
       properties:
         pubkey: {type: string}
         result: {$ref: "#/components/schemas/HistoryResult"}
-        reason: {type: string, description: Why the key was rejected.}
+        reason: {type: string, description: Why the key was rejected or would be if it were known.}
     HistoryResult:
       type: string
       description: "`unknown`: the cluster does not have the key."
@@ -2807,6 +3740,89 @@ components:
       required: [fence]
       properties:
         fence: {type: integer, format: int64, minimum: 1, description: Fencing token of the key.}
+        withoutDeposit: {type: boolean, description: Allocate an imported key even if no deposit is found for it.}
+    StakeOperation:
+      type: object
+      additionalProperties: false
+      required: [kind, pubkey]
+      properties:
+        kind: {type: string, enum: [top-up, withdrawal, exit, consolidation]}
+        pubkey: {type: string}
+        amountGwei: {type: integer, format: int64, description: Of a top-up or withdrawal.}
+        target: {type: string, description: "Key that gets the stake in a consolidation. If it is `pubkey`, that validator becomes compounding."}
+    StakeChange:
+      type: object
+      additionalProperties: false
+      required: [id, operation, state, chainId, account, plannedAt, attempts]
+      properties:
+        id: {type: string}
+        operation: {$ref: "#/components/schemas/StakeOperation"}
+        state:
+          type: string
+          enum: [planned, pending, final, failed, unknown]
+          description: "`final`: the transaction succeeded in a finalized block; the beacon chain processes it later. `unknown`: it may have been executed."
+        reason: {type: string, description: "Why it failed, or why its outcome is unknown."}
+        chainId: {type: integer, format: int64}
+        account: {type: string}
+        plannedAt: {type: string, format: date-time}
+        attempts: {type: array, items: {$ref: "#/components/schemas/Attempt"}}
+        txHash: {type: string, description: "The finalized transaction, else the newest attempt."}
+        blockNumber: {type: integer, format: int64}
+    StakeChangePage:
+      type: object
+      additionalProperties: false
+      required: [changes]
+      properties:
+        changes: {type: array, items: {$ref: "#/components/schemas/StakeChange"}}
+        nextCursor: {type: string}
+    StakePreview:
+      type: object
+      additionalProperties: false
+      required: [withdrawalCredentials, byCluster, transaction]
+      properties:
+        withdrawalCredentials: {type: string}
+        status: {type: string, description: "Of the validator, if the beacon chain was asked and knows it."}
+        balanceGwei: {type: integer, format: int64, description: With status.}
+        warnings: {type: array, items: {type: string}}
+        byCluster: {type: boolean, description: The funding account can send the transaction.}
+        transaction: {$ref: "#/components/schemas/WalletTransaction"}
+    WalletTransaction:
+      type: object
+      description: Parameter of eth_sendTransaction. Numbers are hexadecimal.
+      additionalProperties: false
+      required: [chainId, to, value, data, gas]
+      properties:
+        chainId: {type: string}
+        from: {type: string, description: "The beacon chain ignores the request of any other sender. Absent for a top-up."}
+        to: {type: string}
+        value: {type: string}
+        data: {type: string}
+        gas: {type: string}
+    PublicKeys:
+      type: object
+      additionalProperties: false
+      required: [pubkeys]
+      properties:
+        pubkeys: {type: array, items: {type: string}}
+    KeyExport:
+      type: object
+      additionalProperties: false
+      required: [pubkeys, exportId, recipient]
+      properties:
+        pubkeys:
+          type: array
+          description: 1 to 1,000 public keys.
+          items: {type: string}
+        exportId: {type: string, description: "A new UUID. Store it before the request, so that you can repeat it."}
+        recipient: {$ref: "#/components/schemas/Recipient"}
+        force: {type: boolean, description: Take keys from pods that use the remote signer.}
+        again: {type: boolean, description: "Confirms that the copy of an earlier export is destroyed. If it still signs, the key is slashed."}
+    ExportedKeys:
+      type: object
+      additionalProperties: false
+      required: [secrets]
+      properties:
+        secrets: {$ref: "#/components/schemas/Sealed"}
     SealedSeed:
       type: object
       additionalProperties: false
@@ -2829,6 +3845,21 @@ components:
         last: {$ref: "#/components/schemas/ScheduledBackup"}
         failures: {type: integer, format: int64, description: Consecutive failed attempts.}
         reason: {$ref: "#/components/schemas/Reason"}
+        files:
+          type: array
+          x-go-type-skip-optional-pointer: false # Backups stays comparable in Go
+          description: With `?files=true`, newest first.
+          items: {$ref: "#/components/schemas/BackupFile"}
+        filesError: {type: string, description: "Why `files` is missing or incomplete."}
+    BackupFile:
+      type: object
+      additionalProperties: false
+      required: [name, madeAt]
+      properties:
+        name: {type: string}
+        madeAt: {type: string, format: date-time}
+        keys: {type: array, items: {type: string}, description: IDs of key-encryption keys. A restore needs one of them.}
+        error: {type: string, description: Why the file cannot be read.}
     RestoredBackup:
       type: object
       additionalProperties: false
@@ -2957,6 +3988,8 @@ components:
             The node's deposit settings: network, contract, amount and withdrawals. Absent
             if it makes no deposits or has not announced them.
         depositEvents: {$ref: "#/components/schemas/DepositEvents"}
+        lowDisk: {type: boolean, description: "The node's free disk space is below `--min-free-disk`. Only the leader reports this."}
+        ageMs: {type: integer, format: int64, description: "Time since the answering node last heard from this one, at least 1: the age of `lag`, `sealed` and `lowDisk`. A follower reports it only for itself and the leader. Absent if unknown."}
     MemberAddress:
       type: object
       additionalProperties: false
@@ -3021,6 +4054,46 @@ components:
       required: [metadata]
       properties:
         metadata: {$ref: "#/components/schemas/ObjectMetadata"}
+        spec: {$ref: "#/components/schemas/ClusterProviderSpec"}
+        status: {$ref: "#/components/schemas/ClusterProviderStatus"}
+    ClusterProviderSpec:
+      type: object
+      additionalProperties: false
+      properties:
+        rsync: {$ref: "#/components/schemas/RsyncConnection"}
+    ClusterProviderStatus:
+      type: object
+      additionalProperties: false
+      x-go-type-skip-optional-pointer: false
+      required: [rsync, etcdEndpoints]
+      description: Present if the clusters are reached through EMCO's rsync.
+      properties:
+        rsync: {type: string, description: Address of rsync.}
+        etcdEndpoints: {type: array, items: {type: string}}
+    RsyncConnection:
+      type: object
+      additionalProperties: false
+      x-go-type-skip-optional-pointer: false
+      required: [address, etcdEndpoints]
+      description: |
+        The rsync of EMCO through which the clusters are reached. Stored encrypted and never
+        returned. A PUT replaces all of it; a PUT without it keeps it.
+      properties:
+        address: {type: string, description: Host and port of rsync's gRPC server.}
+        tls: {$ref: "#/components/schemas/ConnectionTLS"}
+        etcdEndpoints: {type: array, items: {type: string}, description: "Hosts and ports of rsync's etcd, at most 9."}
+        etcdTls: {$ref: "#/components/schemas/ConnectionTLS"}
+        etcdUser: {type: string}
+        etcdPassword: {type: string}
+    ConnectionTLS:
+      type: object
+      additionalProperties: false
+      x-go-type-skip-optional-pointer: false
+      description: Turns TLS on. Each text is PEM of at most 64 KiB.
+      properties:
+        ca: {type: string, x-go-name: CA, description: The system's CAs by default.}
+        certificate: {type: string, description: Client certificate.}
+        key: {type: string, description: Its private key.}
     KubernetesClusterForm:
       type: object
       additionalProperties: false
@@ -3034,23 +4107,56 @@ components:
       required: [metadata]
       properties:
         metadata: {$ref: "#/components/schemas/ObjectMetadata"}
+        spec: {$ref: "#/components/schemas/KubernetesClusterSpec"}
+    KubernetesClusterSpec:
+      type: object
+      additionalProperties: false
+      properties:
+        csrStatus:
+          type: string
+          x-go-name: CSRStatus
+          description: "Source of the status of CSRs: `watch` (the default), or `monitor` for EMCO's ResourceBundleStates. A PUT without it keeps it."
+        userEndpoint:
+          type: string
+          x-go-type-skip-optional-pointer: false
+          description: "URL of the API server in users' kubeconfigs; empty for the registered one. A PUT without it keeps it."
     KubernetesCluster:
       type: object
       additionalProperties: false
       required: [metadata]
       properties:
         metadata: {$ref: "#/components/schemas/ObjectMetadata"}
+        spec: {$ref: "#/components/schemas/KubernetesClusterSpec"}
         status: {$ref: "#/components/schemas/KubernetesClusterStatus"}
+        labels: {type: array, x-go-type-skip-optional-pointer: false, description: "Only with `withLabels`.", items: {$ref: "#/components/schemas/ClusterLabel"}}
     KubernetesClusterStatus:
       type: object
       additionalProperties: false
       required: [server, authority]
-      description: Public parts of the kubeconfig.
+      description: Public parts of the kubeconfig, and what the leader saw with it.
       properties:
         server: {type: string, description: URL of the API server.}
         authority: {type: boolean, description: Whether the kubeconfig has its own CA; otherwise public CAs are used.}
         tlsServerName: {type: string, description: "Name in the server's certificate, if it differs from the URL."}
         created: {type: string, format: date-time}
+        state: {type: string, description: "`ready`, `unknown` before the leader's first attempt, or the code of `reason`."}
+        reason: {$ref: "#/components/schemas/WaitReason"}
+        version: {type: string, description: Version of the API server.}
+        credentialExpires: {type: string, format: date-time, description: Expiry of the registered certificate or token; absent if it has none.}
+        userCredential: {type: string, description: "What users get, by the last check: `certificate` or `token`."}
+    ClusterCheck:
+      type: object
+      additionalProperties: false
+      required: [usable, problems, notes]
+      properties:
+        usable: {type: boolean, description: Whether there are no problems.}
+        version: {type: string, description: Version of the API server.}
+        userCredential: {type: string, description: "`certificate`, or `token` if the cluster does not sign client certificates; absent if that is unknown."}
+        problems:
+          type: array
+          description: "What keeps logical clouds from working, such as each missing permission."
+          items: {$ref: "#/components/schemas/WaitReason"}
+        notes: {type: array, items: {type: string}}
     LogicalCloud:
       type: object
       additionalProperties: false
@@ -3065,12 +4171,18 @@ components:
       required: [namespace, user]
       properties:
         namespace: {type: string, maxLength: 63, description: "The cloud's primary namespace in each cluster: an RFC 1123 label without the prefix `kube-`."}
-        level: {type: string, default: "1", description: "\"1\" only."}
+        level: {type: string, default: "1", description: "A cloud of level \"0\" only names clusters: it changes nothing in them, and has no user, quotas or kubeconfig. The level cannot be changed."}
         labels:
           type: object
-          description: "Kubernetes labels of the namespace, not in `kubernetes.io` or `keysteward.io`."
+          description: "Kubernetes labels of the namespace, not in `kubernetes.io` or `keysteward.io`, except those of `pod-security.kubernetes.io`."
           additionalProperties: {type: string}
         user: {$ref: "#/components/schemas/CloudUser"}
+        users: {type: array, maxItems: 64, items: {type: string}, description: "Names of further users. Each has its own key and certificates."}
+        groups: {type: array, maxItems: 64, items: {type: string}, description: "Groups that the clusters authenticate themselves, for example by OIDC. They get permissions, but no kubeconfig."}
+        clusterRoles:
+          type: array
+          maxItems: 64
+          items: {$ref: "#/components/schemas/CloudClusterRole"}
         keyAlgorithm: {$ref: "#/components/schemas/KeyAlgorithm"}
         expirationSeconds:
           type: integer
@@ -3081,6 +4193,15 @@ components:
       enum: [ECDSA-P256, RSA-4096, Ed25519]
       default: ECDSA-P256
       description: "Algorithm of the private key, which all clusters of the cloud share."
+    CloudClusterRole:
+      type: object
+      additionalProperties: false
+      required: [name]
+      description: "An existing ClusterRole, such as `view` or `edit`, granted in the cloud's namespace."
+      properties:
+        name: {type: string}
+        users: {type: array, maxItems: 64, items: {type: string}, description: "Users of the cloud who get it. Without `users` and `groups`, all users and groups do."}
+        groups: {type: array, maxItems: 64, items: {type: string}, description: Groups of the cloud that get it.}
     CloudUser:
       type: object
       additionalProperties: false
@@ -3118,12 +4239,88 @@ components:
           type: array
           description: "Cluster references, sorted by name."
           items: {$ref: "#/components/schemas/CloudClusterStatus"}
+        pendingChanges:
+          type: array
+          description: "What was changed in a live cloud and reaches its clusters only with `update`."
+          items: {$ref: "#/components/schemas/CloudChange"}
+        name: {type: string, description: "The same as `cloud`. This and the following fields are EMCO's, and absent in the answers to actions."}
+        states: {$ref: "#/components/schemas/CloudStates"}
+        deployedStatus: {$ref: "#/components/schemas/CloudState"}
+        readyStatus: {type: string, description: "Ready, NotReady or NotPresent."}
+        readyCounts: {type: object, additionalProperties: {type: integer}, description: "Number of resources by `readyStatus`."}
+        deployedCounts: {type: object, additionalProperties: {type: integer}, description: "Number of resources by `deployedStatus`."}
+        clustersByApp: {type: array, items: {$ref: "#/components/schemas/AppClusters"}}
+        resourcesByApp: {type: array, items: {$ref: "#/components/schemas/AppResources"}}
+    CloudStates:
+      type: object
+      additionalProperties: false
+      required: [statusctxid, actions]
+      properties:
+        statusctxid: {type: string, description: "The present instance."}
+        actions: {type: array, items: {$ref: "#/components/schemas/CloudStateChange"}}
+    CloudStateChange:
+      type: object
+      additionalProperties: false
+      required: [state, instance, time, revision]
+      properties:
+        state: {type: string, description: "What was requested: Created, Instantiated, Updated, Terminated, InstantiateStopped or TerminateStopped."}
+        instance: {type: string, description: "The generation."}
+        time: {type: string, format: date-time}
+        revision: {type: integer, format: int64}
+    AppClusters:
+      type: object
+      additionalProperties: false
+      required: [app, clusters]
+      properties:
+        app: {type: string}
+        clusters: {type: array, items: {$ref: "#/components/schemas/AppCluster"}}
+    AppCluster:
+      type: object
+      additionalProperties: false
+      required: [clusterProvider, cluster]
+      properties:
+        clusterProvider: {type: string}
+        cluster: {type: string}
+    AppResources:
+      type: object
+      additionalProperties: false
+      required: [app, clusterProvider, cluster, resources]
+      properties:
+        app: {type: string}
+        clusterProvider: {type: string}
+        cluster: {type: string}
+        resources: {type: array, items: {$ref: "#/components/schemas/CloudResource"}}
+    CloudResource:
+      type: object
+      additionalProperties: false
+      required: [GVK, name]
+      properties:
+        GVK: {$ref: "#/components/schemas/GroupVersionKind"}
+        name: {type: string}
+        readyStatus: {type: string, description: "Ready, NotReady or NotPresent."}
+        deployedStatus: {type: string, description: "Pending, Retrying, Failed, Applied or Deleted."}
+    GroupVersionKind:
+      type: object
+      additionalProperties: false
+      required: [Group, Version, Kind]
+      properties:
+        Group: {type: string}
+        Version: {type: string}
+        Kind: {type: string}
+    CloudChange:
+      type: object
+      additionalProperties: false
+      required: [kind, change]
+      properties:
+        kind: {type: string, description: "`reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `expiration` or `default-user`."}
+        name: {type: string}
+        change: {type: string, description: "`added`, `changed` or `removed`."}
     CloudAction:
       type: object
       additionalProperties: false
       required: [action, time, revision, generation, by]
       properties:
-        action: {type: string, description: "instantiate, update, terminate or rotate-key."}
+        action: {type: string, description: "instantiate, update, terminate, rotate-key or stop."}
         time: {type: string, format: date-time}
         revision: {type: integer, format: int64}
         generation: {type: integer, format: int64}
@@ -3148,7 +4345,30 @@ components:
         reference: {type: string}
         clusterProvider: {type: string}
         cluster: {type: string}
-        ready: {type: boolean, description: "Whether there is a valid certificate and everything else is applied."}
+        ready: {type: boolean, description: "Whether all users have a valid credential, everything is applied, and the API server answers."}
+        step: {$ref: "#/components/schemas/CloudStep"}
+        reason: {$ref: "#/components/schemas/WaitReason"}
+        certificate: {$ref: "#/components/schemas/CertificateStatus"}
+        users:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          description: "All users, the default user first. `certificate` is that of the default user."
+          items: {$ref: "#/components/schemas/CloudUserStatus"}
+        remarks:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          description: "What does not work although nothing waits: permissions that match no resource, kubeconfigs that no longer log in."
+          items: {type: string}
+        connectivity: {type: string, description: "Available, Retrying or Unknown."}
+        resources: {type: array, x-go-type-skip-optional-pointer: false, items: {$ref: "#/components/schemas/CloudResource"}}
+    CloudUserStatus:
+      type: object
+      additionalProperties: false
+      required: [userName, credential, ready, step]
+      properties:
+        userName: {type: string}
+        credential: {type: string, description: "`certificate` or `token`."}
+        ready: {type: boolean, description: Whether the user can get a kubeconfig.}
         step: {$ref: "#/components/schemas/CloudStep"}
         reason: {$ref: "#/components/schemas/WaitReason"}
         certificate: {$ref: "#/components/schemas/CertificateStatus"}
@@ -3165,7 +4385,8 @@ components:
             `forbidden`, `sealed`, `csr-pending-approval`, `signer-silent`, `foreign-csr`,
             `csr-gone`, `certificate-refused`, `clock`, `namespace-terminating`,
             `namespace-missing`, `apply-failed`, `stuck`, `kubeconfig-invalid`, `denied`,
-            `failed`, `expired`.
+            `failed`, `expired`, `other-cluster`, `label-taken`, `internal`,
+            `certificate-rejected`, `rsync-unavailable`, `monitor-silent`.
         message: {type: string, description: Description of the reason.}
         since: {type: string, format: date-time}
     CertificateStatus:
@@ -3226,6 +4447,9 @@ components:
         apiGroups: {type: array, maxItems: 64, items: {type: string}, description: "\"\" is the core group, which is also the default."}
         resources: {type: array, minItems: 1, maxItems: 64, items: {type: string}}
         verbs: {type: array, minItems: 1, maxItems: 64, items: {type: string}}
+        resourceNames: {type: array, maxItems: 64, items: {type: string}, description: Limits the rule to objects with these names.}
+        users: {type: array, maxItems: 64, items: {type: string}, description: "Users of the cloud who get it. Without `users` and `groups`, all users and groups do."}
+        groups: {type: array, maxItems: 64, items: {type: string}, description: Groups of the cloud that get it.}
     ClusterQuota:
       type: object
       additionalProperties: false
@@ -3243,6 +4467,34 @@ components:
       properties:
         metadata: {$ref: "#/components/schemas/ObjectMetadata"}
         spec: {$ref: "#/components/schemas/KeyValuesSpec"}
+    KeyValue:
+      type: object
+      additionalProperties: false
+      required: [value]
+      properties:
+        value: {nullable: true, x-go-type: json.RawMessage, x-go-type-skip-optional-pointer: true}
+    ClusterLabel:
+      type: object
+      additionalProperties: false
+      required: [clusterLabel]
+      properties:
+        clusterLabel: {$ref: "#/components/schemas/ObjectName"}
+    Controller:
+      type: object
+      additionalProperties: false
+      required: [metadata, spec]
+      properties:
+        metadata: {$ref: "#/components/schemas/ObjectMetadata"}
+        spec: {$ref: "#/components/schemas/ControllerSpec"}
+    ControllerSpec:
+      type: object
+      additionalProperties: false
+      required: [host, port, type, priority]
+      properties:
+        host: {type: string, maxLength: 253}
+        port: {type: integer, format: int64}
+        type: {type: string, maxLength: 253}
+        priority: {type: integer, format: int64}
     KeyValuesSpec:
       type: object
       additionalProperties: false
@@ -3270,3 +4522,202 @@ components:
               name: {type: string}
               ok: {type: boolean}
               detail: {type: string}
+    Severity:
+      type: string
+      enum: [critical, warning]
+    Area:
+      type: string
+      enum: [keys, deposits, clouds, cluster]
+    Attention:
+      type: object
+      additionalProperties: false
+      required: [items, total]
+      properties:
+        items: {type: array, items: {$ref: "#/components/schemas/AttentionItem"}, description: "Critical ones first, then the oldest. At most 20 of each code."}
+        total: {type: integer, description: "Number of items, including omitted ones."}
+    AttentionItem:
+      type: object
+      additionalProperties: false
+      required: [code, severity, area, title, text, since, action]
+      description: "Something that needs a person."
+      properties:
+        code: {type: string, description: "Stable. docs/monitoring.md lists the codes."}
+        severity: {$ref: "#/components/schemas/Severity"}
+        area: {$ref: "#/components/schemas/Area"}
+        title: {type: string, description: "A few words."}
+        text: {type: string, description: "What is wrong and what it means."}
+        since: {type: string, format: date-time, description: "From the state if it has the time, else when the answering node first saw it."}
+        object: {type: string, description: "NAMESPACE/POD, PROJECT/CLOUD, PROVIDER/CLUSTER, a node ID or an account; absent for the whole cluster."}
+        action: {type: string, description: "What to do."}
+        command: {type: string, description: "A shell command for the action."}
+    Overview:
+      type: object
+      additionalProperties: false
+      required: [at, node, ageMs, seeded, attention, keys, deposits, clouds, cluster]
+      properties:
+        at: {type: string, format: date-time, description: "Time of the figures."}
+        node: {type: string, description: "ID of the answering node."}
+        ageMs: {type: integer, format: int64, description: "Time since its last contact with a leader; -1 if there was none."}
+        network: {type: string, description: "The server's --network."}
+        seeded: {type: boolean, description: "Whether the cluster has a seed."}
+        attention: {$ref: "#/components/schemas/Attention"}
+        keys: {$ref: "#/components/schemas/KeyFigures"}
+        deposits: {$ref: "#/components/schemas/DepositFigures"}
+        money: {$ref: "#/components/schemas/Money"}
+        duties: {$ref: "#/components/schemas/Duties"}
+        clouds: {$ref: "#/components/schemas/CloudFigures"}
+        cluster: {$ref: "#/components/schemas/ClusterFigures"}
+    KeyFigures:
+      type: object
+      additionalProperties: false
+      required: [counts, pods, waitingPods, namespaces]
+      properties:
+        counts: {type: object, additionalProperties: {type: integer, format: int64}, description: "Keys by state."}
+        pods: {type: integer, description: "Pods that hold keys."}
+        waitingPods: {type: integer, description: "Pods with a pending request."}
+        namespaces: {type: array, items: {$ref: "#/components/schemas/NamespaceFigures"}, description: "The 100 with the most keys, in that order."}
+    NamespaceFigures:
+      type: object
+      additionalProperties: false
+      required: [name, pods, keys]
+      properties:
+        name: {type: string}
+        pods: {type: integer}
+        keys: {type: integer, description: "Held keys."}
+    DepositFigures:
+      type: object
+      additionalProperties: false
+      required: [counts, pending]
+      properties:
+        counts: {type: object, additionalProperties: {type: integer, format: int64}, description: "Deposits that are not final, by state."}
+        pending: {type: integer, format: int64, description: "Their sum."}
+        waiting: {$ref: "#/components/schemas/Reason"}
+    Money:
+      type: object
+      additionalProperties: false
+      required: [account, balanceWei, inFlightWei, waitingWei, missingWei, leftWei, keysLeft, gasPriceWei, at]
+      description: "The funding account, in wei. Absent for limited callers, and before the leader has seen the account."
+      properties:
+        account: {type: string}
+        balanceWei: {type: string}
+        inFlightWei: {type: string, description: "Maximum cost of signed deposits."}
+        waitingWei: {type: string, description: "Cost of planned deposits."}
+        missingWei: {type: string, description: "Amount that the balance lacks for both."}
+        leftWei: {type: string, description: "Balance minus inFlightWei, at least 0."}
+        keysLeft: {type: integer, format: int64, description: "Further deposits that the balance pays after the signed and planned ones, at the present gas price."}
+        gasPriceWei: {type: string}
+        maxFeeWei: {type: string, description: "The answering node's --max-fee-gwei."}
+        at: {type: string, format: date-time}
+    Duties:
+      type: object
+      additionalProperties: false
+      required: [signed, missed, hours]
+      description: "Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. A member counts from its start. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer."
+      properties:
+        signed: {type: integer, format: int64}
+        missed: {type: integer, format: int64, description: "Requests without a signature."}
+        hours: {type: array, items: {$ref: "#/components/schemas/DutyHour"}, description: "24 hours, oldest first."}
+    DutyHour:
+      type: object
+      additionalProperties: false
+      required: [start, signed, missed]
+      properties:
+        start: {type: string, format: date-time}
+        signed: {type: integer, format: int64}
+        missed: {type: integer, format: int64}
+    CloudFigures:
+      type: object
+      additionalProperties: false
+      required: [counts, kubeconfigs, ready]
+      properties:
+        counts: {type: object, additionalProperties: {type: integer, format: int64}, description: "Logical clouds by CloudState."}
+        kubeconfigs: {type: integer, description: "Pairs of an instantiated cloud and a Kubernetes cluster."}
+        ready: {type: integer, description: "Those with a valid certificate."}
+    ClusterFigures:
+      type: object
+      additionalProperties: false
+      required: [leader, term, failureTolerance, members]
+      properties:
+        leader: {type: string, description: "Node ID; empty without a leader."}
+        term: {type: integer, format: int64}
+        failureTolerance: {type: integer, description: "Voters that can fail; unreachable ones are not counted."}
+        members: {type: array, items: {$ref: "#/components/schemas/MemberFigures"}}
+        leaders: {type: array, items: {$ref: "#/components/schemas/Leadership"}, description: "The last 10 in the audit records, newest first."}
+        commits: {type: array, items: {$ref: "#/components/schemas/CommitMinute"}, description: "Minutes of the last hour that had commits, oldest first. Absent for limited callers."}
+        backups: {$ref: "#/components/schemas/Backups"}
+    MemberState:
+      type: string
+      enum: [leader, in-sync, lagging, joining, sealed, no-leader, unreachable, unknown]
+    MemberFigures:
+      type: object
+      additionalProperties: false
+      required: [id, name, voter, state, lag]
+      description: "A member as it last described itself to the answering node. Limited callers get the required fields only."
+      properties:
+        id: {type: string}
+        name: {type: string}
+        voter: {type: boolean}
+        state: {$ref: "#/components/schemas/MemberState"}
+        lag: {type: integer, format: int64, description: "Missing log entries; -1 if unknown."}
+        heard: {type: string, format: date-time, description: "Time of its last answer."}
+        version: {type: string}
+        diskFreeBytes: {type: integer, format: int64}
+        diskTotalBytes: {type: integer, format: int64}
+        snapshotAt: {type: string, format: date-time}
+        certificateExpires: {type: string, format: date-time, description: "The first expiry among its TLS certificates."}
+    Leadership:
+      type: object
+      additionalProperties: false
+      required: [node, name, term, since]
+      properties:
+        node: {type: string, description: "Node ID."}
+        name: {type: string}
+        term: {type: integer, format: int64}
+        since: {type: string, format: date-time}
+    CommitMinute:
+      type: object
+      additionalProperties: false
+      required: [start, entries, medianMs, p99Ms]
+      description: "Time from writing a log entry to its commit, within 10 %."
+      properties:
+        start: {type: string, format: date-time}
+        entries: {type: integer, format: int64}
+        medianMs: {type: number, format: double}
+        p99Ms: {type: number, format: double}
+    Event:
+      type: object
+      additionalProperties: false
+      required: [id, seq, at, area, action, title, object]
+      description: "An audit record, without hash, addresses and credentials."
+      properties:
+        id: {type: string, description: "For Last-Event-ID."}
+        seq: {type: integer, format: int64, description: "Sequence number of the audit record."}
+        at: {type: string, format: date-time}
+        area: {$ref: "#/components/schemas/Area"}
+        action: {type: string}
+        title: {type: string, description: "The action in words."}
+        object: {type: string}
+        detail: {type: string}
+        by: {type: string, description: "Name of the caller or controller."}
+        refused: {type: string, description: "Code of the refusal; absent for a change."}
+    Heartbeat:
+      type: object
+      additionalProperties: false
+      required: [at, node, leader, ageMs, attention]
+      properties:
+        at: {type: string, format: date-time}
+        node: {type: string}
+        leader: {type: string, description: "Node ID; empty without a leader."}
+        ageMs: {type: integer, format: int64, description: "Time since the last contact with a leader; -1 if there was none."}
+        attention: {type: integer, description: "Number of items that need the caller's attention."}
+    Session:
+      type: object
+      additionalProperties: false
+      required: [name, role, method]
+      properties:
+        name: {type: string}
+        role: {type: string}
+        method: {type: string, description: "token, token-file, certificate or oidc."}
+        namespaces: {type: array, items: {type: string}}
+        projects: {type: array, items: {type: string}}
+        expires: {type: string, format: date-time, description: "End of the browser session; absent without one."}

@@ -15,16 +15,24 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// authenticate identifies the caller by the bearer token, if there is one, else by the client
-// certificate.
+// authenticate identifies the caller by the bearer token, if there is one, else by the session's
+// cookie, else by the client certificate.
 func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, error) {
 	if token, given := bearer(r); given {
 		return g.authenticateToken(r.Context(), token, remote, rule)
 	}
+	if s, valid := g.sessionOf(r); valid {
+		caller, _, err := g.callerOfSession(s, remote)
+		return caller, err
+	}
 	certificate := certificateOf(r)
 	if certificate == nil {
-		return Caller{}, g.Deny(remote, "no-credentials", challenge("", "send the header Authorization: Bearer <token>"))
+		return Caller{}, g.Deny(remote, "no-credentials", challenge("", "send the header Authorization: Bearer <token>; most HTTP clients drop it after a redirect to the leader: use curl --location-trusted, or ask the leader directly"))
 	}
+	return g.callerOfCertificate(certificate, remote)
+}
+
+func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string) (Caller, error) {
 	caller, err := g.cfg.Certificates.Lookup(certificate, failpoint.Now())
 	if err != nil {
 		return Caller{}, g.Deny(remote, "certificate", problem.New(problem.Forbidden, "%v", err))
@@ -37,12 +45,8 @@ func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, 
 func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
 	caller, expires, suspended, known := g.ownerOf(token)
 	switch {
-	case suspended:
-		return Caller{}, g.Deny(remote, "suspended-token", challenge(`, error="invalid_token"`, "the token is suspended after a restore: an admin can reactivate it with keysteward tokens confirm, or create another"))
-	case known && !expires.IsZero() && !failpoint.Now().Before(expires):
-		return Caller{}, g.Deny(remote, "expired-token", challenge(`, error="invalid_token"`, "the token has expired"))
 	case known:
-		return caller, nil
+		return caller, g.checkToken(remote, expires, suspended)
 	case g.cfg.PodTokens == nil || !podtoken.IsJWT(token):
 		return Caller{}, g.wrongToken(remote, "unknown-token", "unknown token")
 	}
@@ -52,10 +56,23 @@ func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule
 	return g.authenticatePod(ctx, token, remote, rule)
 }
 
+func (g *Gate) checkToken(remote string, expires time.Time, suspended bool) error {
+	switch {
+	case suspended:
+		return g.Deny(remote, "suspended-token", challenge(`, error="invalid_token"`, "the token is suspended after a restore: an admin can reactivate it with keysteward tokens confirm, or create another"))
+	case !expires.IsZero() && !failpoint.Now().Before(expires):
+		return g.Deny(remote, "expired-token", challenge(`, error="invalid_token"`, "the token has expired"))
+	}
+	return nil
+}
+
 // ownerOf finds the token's caller in the server's file or the state of this node. It compares
 // hashes, so its timing reveals nothing about tokens.
 func (g *Gate) ownerOf(token string) (caller Caller, expires time.Time, suspended, known bool) {
-	hash := sha256.Sum256([]byte(token))
+	return g.ownerOfHash(sha256.Sum256([]byte(token)))
+}
+
+func (g *Gate) ownerOfHash(hash [sha256.Size]byte) (caller Caller, expires time.Time, suspended, known bool) {
 	if caller, expires, known = g.cfg.Tokens.lookup(hash); known {
 		return caller, expires, false, true
 	}
@@ -87,6 +104,12 @@ func callerOf(t *fsmpb.Token) Caller {
 		Name: t.GetName(), Role: Role(t.GetRole()), Namespaces: t.GetNamespaces(), Projects: t.GetProjects(),
 		Method: byToken, Credential: t.GetId(),
 	}
+}
+
+// HasBearer reports whether a request has a bearer token. No other credential counts then.
+func HasBearer(r *http.Request) bool {
+	_, given := bearer(r)
+	return given
 }
 
 // bearer returns the token of the request (RFC 6750).

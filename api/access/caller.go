@@ -15,15 +15,16 @@ import (
 type Role string
 
 // An admin can do everything, an operator manages allocations, a viewer reads what is not secret. A
-// pod manages its own allocation.
+// pod manages its own allocation. A user gets its own credential of one logical cloud.
 const (
 	RoleAdmin    Role = "admin"
 	RoleOperator Role = "operator"
 	RoleViewer   Role = "viewer"
 	RolePod      Role = "pod"
+	RoleUser     Role = "user"
 )
 
-// givenRoles are those that tokens and certificates can have.
+// givenRoles are those that certificates and tokens of a file can have.
 var givenRoles = []Role{RoleAdmin, RoleOperator, RoleViewer}
 
 // How callers authenticate, as audit records name it.

@@ -9,7 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // ErrCertificateRoles is wrapped by every error about a certificate roles file.
@@ -66,9 +69,9 @@ func parseCertificateRoles(data []byte) ([]certificateEntry, error) {
 		case e.CommonName+e.Organization+e.DNSName+e.Email+e.URI == "":
 			return nil, fmt.Errorf("certificate %d: matches every certificate: set commonName, organization, dnsName, email or uri", i+1)
 		case e.Name != "" && !TokenName.MatchString(e.Name):
-			return nil, fmt.Errorf("certificate %d: invalid name %q", i+1, e.Name)
+			return nil, fmt.Errorf("certificate %d: invalid name %s", i+1, textfile.Quote(e.Name))
 		case !slices.Contains(givenRoles, e.Role):
-			return nil, fmt.Errorf("certificate %d: role %q must be admin, operator or viewer", i+1, e.Role)
+			return nil, fmt.Errorf("certificate %d: role %s must be admin, operator or viewer", i+1, textfile.Quote(string(e.Role)))
 		case limits != nil:
 			return nil, fmt.Errorf("certificate %d: %w", i+1, limits)
 		}
@@ -100,7 +103,9 @@ func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, e
 }
 
 func (e certificateEntry) fits(c *x509.Certificate) bool {
-	has := func(want string, all []string) bool { return want == "" || slices.Contains(all, want) }
+	has := func(want string, all []string) bool { // an editor may have decomposed accents
+		return want == "" || slices.Contains(all, want) || slices.Contains(all, norm.NFC.String(want))
+	}
 	uris := make([]string, len(c.URIs))
 	for i, u := range c.URIs {
 		uris[i] = u.String()

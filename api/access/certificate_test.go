@@ -135,3 +135,13 @@ func FuzzRoleFile(f *testing.F) {
 		require.Empty(t, caller)
 	})
 }
+
+func TestRolesFileWithDecomposedAccents(t *testing.T) {
+	t.Parallel()
+	roles, err := roleFile(t, "{\"certificates\":[{\"organization\":\"Bu\u0308ro\",\"role\":\"viewer\"}]}")
+	require.NoError(t, err)
+	_, err = roles.Lookup(certificateFor("jane", "B\u00fcro"), time.Now())
+	require.NoError(t, err)
+	_, err = roles.Lookup(certificateFor("jane", "Buro"), time.Now())
+	require.Error(t, err)
+}

@@ -1,6 +1,7 @@
 // Package access authenticates and authorizes callers: access tokens (tokenfile.go), client
 // certificates (certificate.go), pod tokens (podtoken.go, podrules.go), roles and limits
-// (permit.go, caller.go), and limits on wrong tokens (logins.go). Every request passes the [Gate].
+// (permit.go, caller.go), browser sessions (session.go), and limits on wrong tokens (logins.go).
+// Every request passes the [Gate].
 package access
 
 import (
@@ -49,6 +50,13 @@ type Config struct {
 	// RateLimit is the number of requests per second of one caller, with a burst of four seconds; 0
 	// is no limit.
 	RateLimit int
+	// SessionKey returns 32 secret bytes that all members share. If it is nil or fails, sessions are
+	// valid on this node only.
+	SessionKey func() ([]byte, error)
+	// SessionDuration is the life of browser sessions; 0 is [DefaultSessionDuration].
+	SessionDuration time.Duration
+	// Users maps users of the OIDC provider to callers; nil without one.
+	Users *UserRoles
 }
 
 func (c Config) check() error {
@@ -73,6 +81,9 @@ type Gate struct {
 	// lines limits the log messages about denied requests; unlogged counts the omitted ones.
 	lines    *rate.Limiter
 	unlogged atomic.Int64
+
+	cookies *Cookies
+	origins http.CrossOriginProtection
 }
 
 // NewGate creates a gate that uses the tokens of the file and of the state.
@@ -81,7 +92,7 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 		return nil, err
 	}
 	g := &Gate{
-		cfg: cfg, state: state, logins: newLogins(), lines: rate.NewLimiter(rate.Every(time.Second), 10),
+		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLogins(), lines: rate.NewLimiter(rate.Every(time.Second), 10),
 		denied: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_refused_callers_total", Help: "Requests denied because of their caller or rate, by reason.",
 		}, []string{"reason"}),
@@ -95,9 +106,9 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 // Admit authenticates the caller and checks its role and, unless unpaced, its rate limit. Routes for
 // probes and scrapers are unpaced.
 func (g *Gate) Admit(r *http.Request, rule Rule, unpaced bool) (Caller, error) {
-	remote, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		remote = r.RemoteAddr
+	remote := remoteOf(r)
+	if err := g.checkOrigin(r, remote); err != nil {
+		return Caller{}, err
 	}
 	if rule.Open != nil && rule.Open(r) {
 		caller := Caller{Name: "anonymous", Remote: remote}
@@ -115,6 +126,13 @@ func (g *Gate) Admit(r *http.Request, rule Rule, unpaced bool) (Caller, error) {
 		return Caller{}, err
 	}
 	return caller, g.inRole(caller, rule)
+}
+
+func remoteOf(r *http.Request) string {
+	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
+		return host
+	}
+	return r.RemoteAddr
 }
 
 // AdmitAgain checks a held request again: its token may have been revoked, its certificate expired,

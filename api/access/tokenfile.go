@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // ErrTokens is wrapped by every error about a token file.
@@ -86,7 +87,7 @@ func decodeFile(data []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return fmt.Errorf("invalid JSON: %w", err)
+		return textfile.JSONError(err, data)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return errors.New("unexpected data after the JSON")
@@ -108,9 +109,9 @@ func parseTokens(data []byte) (map[[sha256.Size]byte]fileToken, error) {
 		case err != nil || len(hash) != sha256.Size:
 			return nil, fmt.Errorf("token %d: sha256 must have 64 hex digits", i+1)
 		case !TokenName.MatchString(e.Name) || names[e.Name]:
-			return nil, fmt.Errorf("token %d: invalid or duplicate name %q", i+1, e.Name)
+			return nil, fmt.Errorf("token %d: invalid or duplicate name %s", i+1, textfile.Quote(e.Name))
 		case !slices.Contains(givenRoles, e.Role):
-			return nil, fmt.Errorf("token %d: role %q must be admin, operator or viewer", i+1, e.Role)
+			return nil, fmt.Errorf("token %d: role %s must be admin, operator or viewer", i+1, textfile.Quote(string(e.Role)))
 		case limits != nil:
 			return nil, fmt.Errorf("token %d: %w", i+1, limits)
 		}

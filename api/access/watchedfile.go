@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // watchedAgain is the minimum time between two checks of a file.
@@ -100,7 +102,10 @@ func (w *watched[T]) read() (value T, info fs.FileInfo, err error) {
 	if len(data) > maxWatched {
 		return value, nil, fmt.Errorf("%s: larger than %d bytes", w.path, maxWatched)
 	}
-	if value, err = w.parse(data); err != nil {
+	if data, err = textfile.Document(data); err == nil {
+		value, err = w.parse(data)
+	}
+	if err != nil {
 		return value, nil, fmt.Errorf("%s: %w", w.path, err)
 	}
 	return value, info, nil

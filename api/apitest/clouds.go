@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/apiresources"
+	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
 )
 
 // Mask replaces encryption; applied twice, it returns the secret.
@@ -25,6 +27,14 @@ type CloudSecrets struct {
 // PutCluster proposes a Kubernetes cluster with its kubeconfig.
 func (s CloudSecrets) PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error) {
 	put.Object.GetCluster().Sealed = Mask(kubeconfig)
+	value, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}})
+	o, _ := value.(*fsmpb.Object)
+	return o, err
+}
+
+// PutProvider proposes a cluster provider with its connection to rsync.
+func (s CloudSecrets) PutProvider(ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error) {
+	put.Object.GetProvider().Rsync.Sealed = Mask(config)
 	value, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}})
 	o, _ := value.(*fsmpb.Object)
 	return o, err
@@ -75,4 +85,22 @@ func (s *State) ObserveCertificate(project, cloud, reference string, kind fsmpb.
 	s.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCertificates{ObserveCertificates: &fsmpb.ObserveCertificates{
 		Observations: []*fsmpb.CertificateObservation{o},
 	}}})
+}
+
+// NoClusters replaces the leader's connections: no Kubernetes cluster is reachable.
+type NoClusters struct{}
+
+var errUnreachable = &controller.Problem{Code: controller.CodeUnreachable, Detail: "connection refused"}
+
+// Check reports the cluster as unreachable.
+func (NoClusters) Check(context.Context, string, string) controller.Report {
+	return controller.Report{Problems: []*controller.Problem{errUnreachable}}
+}
+
+// Catalog is unknown.
+func (NoClusters) Catalog(context.Context, string, string, bool) *apiresources.Catalog { return nil }
+
+// Token fails.
+func (NoClusters) Token(context.Context, *fsmpb.Certificate) (string, error) {
+	return "", errUnreachable
 }

@@ -25,7 +25,7 @@ type State struct {
 	wallMs int64
 }
 
-// NewState returns the state of a new cluster. wallMs is its fixed wall clock in Unix milliseconds.
+// NewState returns the state of a new cluster. wallMs is its wall clock in Unix milliseconds.
 func NewState(nodeID, clusterID string, wallMs int64) *State {
 	s := &State{Machine: fsm.New(), wallMs: wallMs}
 	s.Must(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{
@@ -75,4 +75,11 @@ func (s *State) Must(cmd *fsmpb.Command) {
 // RaiseFeatureLevel allows all commands.
 func (s *State) RaiseFeatureLevel() {
 	s.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+}
+
+// SetClock sets the wall clock of later commands, in Unix milliseconds.
+func (s *State) SetClock(wallMs int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wallMs = wallMs
 }

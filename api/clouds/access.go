@@ -3,6 +3,8 @@ package clouds
 import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // whatProjectsShare is for names that all projects can use, and for lists that contain only the
@@ -28,4 +30,35 @@ func projectOfBody(c *httpserver.Call) (access.Object, error) {
 	}
 	name := metadataIn(body.Object("metadata")).GetName()
 	return access.Object{Clouds: true, Project: name}, body.Finish(false)
+}
+
+// kubeconfigReaders include the role user.
+var kubeconfigReaders = httpserver.Access{
+	Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleUser}},
+	Object: ownKubeconfig,
+}
+
+// ownKubeconfig limits the role user to the cloud of its token, and sets the request's user to that
+// of the token. The first request binds a token without a cloud.
+func ownKubeconfig(c *httpserver.Call) (access.Object, error) {
+	o, err := projectOfPath(c)
+	if err != nil || c.Caller.Role != access.RoleUser || !c.Caller.SeesProject(o.Project) {
+		return o, err // the gate denies other projects
+	}
+	names, err := pathNames(c, cloudParam)
+	if err != nil {
+		return o, err
+	}
+	t := c.Node().View().Token(c.Caller.Credential)
+	if t.GetCloud() == "" {
+		bind := &fsmpb.CreateToken{Bind: true, Token: &fsmpb.Token{Id: c.Caller.Credential, Cloud: names[0]}}
+		if t, err = httpserver.ProposeFor[*fsmpb.Token](c, &fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: bind}}); err != nil {
+			return o, err
+		}
+	}
+	if user := c.Query.Get("user"); t.GetCloud() != names[0] || user != "" && user != t.GetUser() {
+		return o, c.Deny("limits", problem.New(problem.Forbidden, "%s is limited to the user %s of logical cloud %s/%s", c.Caller.Name, t.GetUser(), o.Project, t.GetCloud()))
+	}
+	c.Query.Set("user", t.GetUser())
+	return o, nil
 }

@@ -2,24 +2,55 @@ package clouds
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // act handles an action on a logical cloud. The leader's controller applies it to the clusters.
-func (s *Service) act(action fsmpb.ActOnCloud_Action) func(*httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) act(action fsmpb.ActOnCloud_Action) handler {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
 		names, err := pathNames(c, ofCloud...)
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
-		if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: &fsmpb.ActOnCloud{
-			Project: names[0], Cloud: names[1], Action: action, Key: s.secrets.NextKey(names[0], names[1], action),
-		}}}); err != nil {
+		idle, err := cloudIf(c, func(k *fsmpb.LogicalCloud) bool { return slices.Contains(nothingToDo[action], cloudState(k)) })
+		if err == nil && idle == nil {
+			_, err = c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: &fsmpb.ActOnCloud{
+				Project: names[0], Cloud: names[1], Action: action, Key: s.secrets.NextKey(names[0], names[1], action),
+			}}})
+		}
+		if err != nil {
 			return httpserver.Answer{}, err
 		}
 		status, err := cloudStatus(c.Node().View(), names[0], names[1])
+		if action == fsmpb.ActOnCloud_ACTION_STOP {
+			return httpserver.OK(status), err
+		}
 		return httpserver.Answer{Status: http.StatusAccepted, Body: status}, err
 	}
+}
+
+// nothingToDo are the states in which EMCO accepts an action without an effect.
+var nothingToDo = map[fsmpb.ActOnCloud_Action][]wire.CloudState{
+	fsmpb.ActOnCloud_ACTION_TERMINATE: {wire.CloudStateCreated},
+	fsmpb.ActOnCloud_ACTION_UPDATE:    {wire.CloudStateCreated, wire.CloudStateTerminated},
+}
+
+// cloudIf returns the cloud of the path if a condition holds for it, else nil. It confirms the
+// leadership in that case: a former leader may have old state.
+func cloudIf(c *httpserver.Call, holds func(*fsmpb.LogicalCloud) bool) (*fsmpb.LogicalCloud, error) {
+	find := func() *fsmpb.LogicalCloud {
+		if k := c.Node().View().Cloud(c.Param(projectParam), c.Param(cloudParam)); holds(k) {
+			return k
+		}
+		return nil
+	}
+	if find() == nil {
+		return nil, nil
+	}
+	err := c.Barrier()
+	return find(), err
 }

@@ -4,16 +4,11 @@ package clouds
 
 import (
 	"context"
-	"fmt"
 	"iter"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/validation"
-
-	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/naming"
@@ -21,7 +16,9 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/apiresources"
 	"github.com/keysteward/keysteward/node/kubernetes/certificate"
+	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
 )
 
 // Secrets encrypts and decrypts secrets of logical clouds. Errors are [node.ErrSealed] on a sealed
@@ -30,11 +27,23 @@ type Secrets interface {
 	// PutCluster encrypts a kubeconfig into the Kubernetes cluster of put, proposes it for the
 	// caller, and returns the stored object. It does not clear the kubeconfig.
 	PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
+	// PutProvider does the same for a cluster provider and its connection to rsync.
+	PutProvider(ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
 	// NextKey generates the key for the generation that an action begins, so that one log entry has
 	// both. If it is nil, the leader's controller generates the key later.
 	NextKey(project, cloud string, action fsmpb.ActOnCloud_Action) *fsmpb.InstallCloudKey
 	// CloudKey decrypts the private key of a cloud (PKCS#8, DER). The caller clears it.
 	CloudKey(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte, error)
+}
+
+// Clusters are the leader's connections to Kubernetes clusters; see [controller.Controller].
+type Clusters interface {
+	// Check tests the connection, the permissions and the signer.
+	Check(ctx context.Context, provider, cluster string) controller.Report
+	// Catalog returns what a cluster serves, nil if it does not answer.
+	Catalog(ctx context.Context, provider, cluster string, fresh bool) *apiresources.Catalog
+	// Token requests a token for the service account of a row's user.
+	Token(ctx context.Context, row *fsmpb.Certificate) (string, error)
 }
 
 // Limits of a cloud's certificates. 600 seconds is the minimum of Kubernetes; the maximum is ten
@@ -46,7 +55,7 @@ const (
 )
 
 var clouds = objects[*fsmpb.LogicalCloud, wire.LogicalCloud]{
-	what: "logical cloud", above: []string{projectParam}, own: cloudParam, guarded: true,
+	what: "logical cloud", above: []string{projectParam}, own: cloudParam, guarded: true, awaitsTermination: true,
 	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.LogicalCloud] { return v.Clouds(above[0]) },
 	one: func(v *fsm.View, above []string, name string) *fsmpb.LogicalCloud { return v.Cloud(above[0], name) },
 	of:  (*fsmpb.Object).GetCloud,
@@ -54,7 +63,7 @@ var clouds = objects[*fsmpb.LogicalCloud, wire.LogicalCloud]{
 		return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{Project: above[0], Metadata: m}}}
 	},
 	spec: readCloud,
-	show: func(_ access.Caller, k *fsmpb.LogicalCloud) wire.LogicalCloud {
+	show: func(_ *httpserver.Call, k *fsmpb.LogicalCloud) wire.LogicalCloud {
 		w := cloudOf(k)
 		w.Status = wire.LogicalCloudSummary{State: cloudState(k), Generation: httpserver.Int(k.GetGeneration())}
 		return w
@@ -63,10 +72,14 @@ var clouds = objects[*fsmpb.LogicalCloud, wire.LogicalCloud]{
 }
 
 func cloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
+	if k.GetAdmin() {
+		return adminCloudOf(k)
+	}
 	return wire.LogicalCloud{Metadata: metadataOf(k.GetMetadata()), Spec: wire.LogicalCloudSpec{
 		Namespace: k.GetNamespace(), Level: "1", Labels: k.GetLabels(),
 		User:         wire.CloudUser{UserName: k.GetUser(), Type: "certificate"},
 		KeyAlgorithm: wire.KeyAlgorithm(k.GetAlgorithm()), ExpirationSeconds: int64(k.GetExpirationSeconds()),
+		Users: k.GetUsers(), Groups: k.GetGroups(), ClusterRoles: clusterRolesOf(k),
 	}}
 }
 
@@ -78,8 +91,12 @@ func cloudState(k *fsmpb.LogicalCloud) wire.CloudState {
 func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud) error {
 	body.Take("status") // read only: clients may send back what they read
 	spec := body.Object("spec")
-	if level := spec.Text("level"); level != "" && level != "1" {
-		spec.Fail("level", "%s is not supported: the level must be \"1\"", problem.Quote(level))
+	switch level := spec.Text("level"); level {
+	case "", "1":
+	case "0":
+		return readAdminCloud(spec, k)
+	default:
+		spec.Fail("level", `%s is not supported: the level must be "0" or "1"`, problem.Quote(level))
 	}
 	k.Namespace = spec.Text("namespace")
 	checkCloudNamespace(spec, k.GetNamespace())
@@ -92,6 +109,7 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 		user.Fail("type", "%s is not supported: the type must be \"certificate\"", problem.Quote(kind))
 	}
 	_ = user.Finish(true)
+	readMembers(spec, k)
 	k.Labels = labels(spec)
 	algorithm, err := certificate.ParseAlgorithm(spec.Text("keyAlgorithm"))
 	if err != nil {
@@ -107,7 +125,10 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	if err := spec.Finish(true); err != nil {
 		return err
 	}
-	return mayHaveNamespace(c, k)
+	if err := mayHaveNamespace(c, k); err != nil {
+		return err
+	}
+	return maySetPodSecurity(c, k)
 }
 
 // checkCloudNamespace rejects namespaces that a cloud cannot have.
@@ -115,6 +136,8 @@ func checkCloudNamespace(o *jsonbody.Object, namespace string) {
 	switch {
 	case !naming.DNSLabel.MatchString(namespace):
 		o.Fail("namespace", "expected an RFC 1123 label: 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit")
+	case namespace == controller.AccountNamespace:
+		o.Fail("namespace", "%s is reserved for the service accounts of users", namespace)
 	case strings.HasPrefix(namespace, "kube-"):
 		o.Fail("namespace", "names with the prefix kube- are reserved by Kubernetes")
 	}
@@ -132,40 +155,6 @@ func mayHaveNamespace(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	old := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	if old != nil && old.GetNamespace() != k.GetNamespace() && c.Request().Method == http.MethodPut {
 		return c.Deny("limits", problem.New(problem.Forbidden, "%s is limited %s and cannot move a cloud out of namespace %s: delete and create it again", c.Caller.Name, c.Caller.Limits(), old.GetNamespace()))
-	}
-	return nil
-}
-
-// labels reads the labels of a cloud's namespace.
-func labels(o *jsonbody.Object) map[string]string {
-	inner := o.Object("labels")
-	all := inner.TextMap()
-	if len(all) > maxLabels {
-		o.Fail("labels", "%d entries: expected at most %d", len(all), maxLabels)
-	}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if err := checkLabel(name, all[name]); err != nil {
-			inner.Fail(problem.QuoteName(name), "%v", err)
-		}
-	}
-	return all
-}
-
-func checkLabel(name, value string) error {
-	if wrong := validation.IsQualifiedName(name); len(wrong) > 0 {
-		return fmt.Errorf("invalid label name: %s", wrong[0])
-	}
-	if wrong := validation.IsValidLabelValue(value); len(wrong) > 0 {
-		return fmt.Errorf("invalid label value: %s", wrong[0])
-	}
-	prefix, _, _ := strings.Cut(name, "/")
-	if !strings.Contains(name, "/") {
-		return nil
-	}
-	for _, taken := range []string{"kubernetes.io", "k8s.io", "keysteward.io"} {
-		if prefix == taken || strings.HasSuffix(prefix, "."+taken) {
-			return fmt.Errorf("labels in %s are reserved", taken)
-		}
 	}
 	return nil
 }

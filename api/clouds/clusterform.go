@@ -88,7 +88,7 @@ func readParts(parts *multipart.Reader) (form clusterForm, err error) {
 	case metadata == nil:
 		return form, problem.BadField("metadata", "missing part: expected the metadata as JSON")
 	case form.file == nil:
-		return form, problem.BadField("file", "missing part: expected a kubeconfig")
+		return form, problem.BadField("file", "missing part: expected a kubeconfig; GitOps clusters without one are not supported")
 	}
 	form.metadata, err = metadataPart(metadata)
 	return form, err
@@ -103,7 +103,7 @@ func metadataPart(text []byte) (*jsonbody.Object, error) {
 	if o.Has("metadata") {
 		return o, nil
 	}
-	return jsonbody.Parse(slices.Concat([]byte(`{"metadata":`), text, []byte(`}`)))
+	return jsonbody.Parse(slices.Concat([]byte(`{"metadata":`), jsonbody.Unmarked(text), []byte(`}`)))
 }
 
 // readPart does not return nil without an error.

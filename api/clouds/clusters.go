@@ -1,12 +1,15 @@
 package clouds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
+	"net/url"
+	"strings"
 
-	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -15,7 +18,7 @@ import (
 )
 
 var kubernetesClusters = objects[*fsmpb.KubernetesCluster, wire.KubernetesCluster]{
-	what: "Kubernetes cluster", above: []string{providerParam}, own: "cluster",
+	what: "Kubernetes cluster", above: []string{providerParam}, own: clusterParam,
 	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.KubernetesCluster] {
 		return v.KubernetesClusters(above[0])
 	},
@@ -26,20 +29,92 @@ var kubernetesClusters = objects[*fsmpb.KubernetesCluster, wire.KubernetesCluste
 	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
 		return &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: above[0], Metadata: m}}}
 	},
-	show: func(by access.Caller, k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
-		if by.Limited() { // they need the name for cluster references
+	show: func(c *httpserver.Call, k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
+		if c.Caller.Limited() { // they need the name for cluster references
 			return wire.KubernetesCluster{Metadata: metadataOf(k.GetMetadata())}
 		}
-		return kubernetesClusterOf(k)
+		w := kubernetesClusterOf(k)
+		w.Status.Created = httpserver.Time(c.View.RegisteredAt(k.GetProvider(), k.GetMetadata().GetName()))
+		return w
 	},
 	echo: kubernetesClusterOf,
 }
 
 // kubernetesClusterOf omits the kubeconfig.
 func kubernetesClusterOf(k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
-	return wire.KubernetesCluster{Metadata: metadataOf(k.GetMetadata()), Status: wire.KubernetesClusterStatus{
+	w := wire.KubernetesCluster{Metadata: metadataOf(k.GetMetadata()), Status: wire.KubernetesClusterStatus{
 		Server: k.GetServer(), Authority: k.GetAuthority() != "", TLSServerName: k.GetTlsServerName(),
+		State: "unknown", Reason: healthReason(k), UserCredential: fsm.UserCredentialText(k.GetUserCredential()),
 	}}
+	if h := k.GetHealth(); h != nil {
+		w.Status.State, w.Status.Version, w.Status.CredentialExpires = cmp.Or(h.GetCode(), "ready"), h.GetVersion(), httpserver.Time(h.GetExpiresWallMs())
+	}
+	if k.GetMonitor() {
+		w.Spec.CSRStatus = statusFromMonitor
+	}
+	if k.GetUserEndpoint() != "" {
+		w.Spec.UserEndpoint = new(k.GetUserEndpoint())
+	}
+	return w
+}
+
+// healthReason is why the leader cannot use a cluster, else zero.
+func healthReason(k *fsmpb.KubernetesCluster) wire.WaitReason {
+	h := k.GetHealth()
+	if h.GetCode() == "" {
+		return wire.WaitReason{}
+	}
+	return wire.WaitReason{Code: h.GetCode(), Message: h.GetDetail(), Since: httpserver.Time(h.GetSinceWallMs())}
+}
+
+// readClusterSpec keeps the user endpoint of a registered cluster unless the spec has one.
+func readClusterSpec(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.KubernetesCluster) {
+	const maxURL = 2048
+	k.UserEndpoint = c.Node().View().KubernetesCluster(k.GetProvider(), k.GetMetadata().GetName()).GetUserEndpoint()
+	readCSRStatus(c, spec, k)
+	if spec.Has("userEndpoint") {
+		k.UserEndpoint = spec.Text("userEndpoint")
+	}
+	if text := k.GetUserEndpoint(); text != "" {
+		u, err := url.Parse(text)
+		if err != nil || len(text) > maxURL || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(text, "?# ") {
+			spec.Fail("userEndpoint", "expected a URL such as https://kubernetes.example.com:6443, without user or query")
+		}
+	}
+	checkGitOps(spec.Object("gitOps"))
+	_ = spec.Finish(true)
+}
+
+// checkGitOps accepts the empty fields that EMCO has for a cluster with a kubeconfig.
+func checkGitOps(o *jsonbody.Object) {
+	for _, field := range []string{"gitOpsType", "gitOpsReferenceObject", "gitOpsResourceObject"} {
+		if o.Text(field) != "" {
+			o.Fail(field, "GitOps clusters are not supported: register the cluster with a kubeconfig and without gitOps")
+		}
+	}
+	_ = o.Finish(true)
+}
+
+func (s *Service) checkCluster(c *httpserver.Call) (httpserver.Answer, error) {
+	above, name, err := kubernetesClusters.names(c, true)
+	if err == nil {
+		err = c.Barrier()
+	}
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if c.Node().View().KubernetesCluster(above[0], name) == nil {
+		return httpserver.Answer{}, problem.New(problem.NotFound, "Kubernetes cluster %s does not exist", name)
+	}
+	r := s.clusters.Check(c.Context(), above[0], name)
+	w := wire.ClusterCheck{
+		Usable: len(r.Problems) == 0, Version: r.Version, UserCredential: fsm.UserCredentialText(r.Credential),
+		Problems: []wire.WaitReason{}, Notes: append([]string{}, r.Notes...),
+	}
+	for _, p := range r.Problems {
+		w.Problems = append(w.Problems, wire.WaitReason{Code: p.Code, Message: p.Detail})
+	}
+	return httpserver.OK(w), nil
 }
 
 func (s *Service) createCluster(c *httpserver.Call) (httpserver.Answer, error) {
@@ -61,10 +136,11 @@ func (s *Service) putCluster(c *httpserver.Call, replace bool) (httpserver.Answe
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	readClusterSpec(c, form.metadata.Object("spec"), o.GetCluster())
 	if err := form.metadata.Finish(true); err != nil {
 		return httpserver.Answer{}, err
 	}
-	registered, err := kubeconfig.Parse(form.file)
+	registered, err := parseKubeconfig(c, o.GetCluster(), form.file)
 	if err != nil {
 		return httpserver.Answer{}, badKubeconfig(err)
 	}

@@ -2,22 +2,29 @@ package clouds
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/kubernetes/certificate"
+	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
 // Limits how often a caller can get the same kubeconfig: each disclosure is an audit record, and a
 // loop would displace the others.
 const disclosuresPerSecond, disclosuresBurst = 1, 300
+
+// tokenTimeout limits the requests for all tokens of a kubeconfig.
+const tokenTimeout = 10 * time.Second
 
 // answerKubeconfig answers with the kubeconfig. If the request was held, the caller's access is
 // checked again.
@@ -56,6 +63,9 @@ func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest,
 		return httpserver.Answer{}, err
 	}
 	text, err := s.renderKubeconfig(c.Context(), now)
+	if p := (*pendingTokenError)(nil); errors.As(err, &p) {
+		return stillPending(&p.PendingKubeconfig), nil
+	}
 	return yamlAnswer(text), err
 }
 
@@ -76,25 +86,64 @@ func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfig
 	return now, nil
 }
 
-// renderKubeconfig decrypts the key, and clears it afterwards.
+// renderKubeconfig decrypts the key or requests tokens, and clears the key afterwards.
 func (s *Service) renderKubeconfig(ctx context.Context, got kubeconfigState) ([]byte, error) {
-	pkcs8, err := s.secrets.CloudKey(ctx, got.cloud)
+	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
+	defer cancel()
+	name := got.cloud.GetProject() + "/" + got.cloud.GetMetadata().GetName()
+	key, err := s.keyPEM(ctx, got.cloud)
 	if err != nil {
-		return nil, fmt.Errorf("key of logical cloud %s/%s: %w", got.cloud.GetProject(), got.cloud.GetMetadata().GetName(), err)
+		return nil, fmt.Errorf("key of logical cloud %s: %w", name, err)
+	}
+	defer clear(key)
+	entries := got.entries(key)
+	for i, row := range got.rows {
+		if row.GetAccountRevision() == 0 {
+			continue
+		}
+		if entries[i].Token, err = s.clusters.Token(ctx, row); err != nil {
+			return nil, pendingToken(row.GetReference(), err)
+		}
+	}
+	yaml, err := kubeconfig.Render(got.cloud.GetUser(), got.cloud.GetNamespace(), entries)
+	if err != nil { // for example a certificate for another key: it must not be disclosed
+		return nil, fmt.Errorf("kubeconfig of logical cloud %s: %w", name, err)
+	}
+	return yaml, nil
+}
+
+// pendingTokenError means that a cluster gives no token now.
+type pendingTokenError struct{ wire.PendingKubeconfig }
+
+// Error implements error.
+func (e *pendingTokenError) Error() string { return e.Message }
+
+func pendingToken(reference string, err error) error {
+	var why *controller.Problem
+	if !errors.As(err, &why) {
+		return err
+	}
+	return &pendingTokenError{wire.PendingKubeconfig{
+		Reference: reference, Waiting: []string{reference}, Step: wire.CloudStepRequest, Reason: why.Code, Message: "cannot get a token: " + why.Detail,
+	}}
+}
+
+// keyPEM is nil for a user who has only tokens.
+func (s *Service) keyPEM(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte, error) {
+	if cloud.GetKey() == nil {
+		return nil, nil
+	}
+	pkcs8, err := s.secrets.CloudKey(ctx, cloud)
+	if err != nil {
+		return nil, err
 	}
 	defer clear(pkcs8)
 	key, err := certificate.ParseKey(pkcs8)
 	if err != nil {
-		return nil, fmt.Errorf("key of logical cloud %s/%s: %w", got.cloud.GetProject(), got.cloud.GetMetadata().GetName(), err)
+		return nil, err
 	}
 	defer key.Zero()
-	text := key.PEM()
-	defer clear(text)
-	yaml, err := kubeconfig.Render(got.cloud.GetUser(), got.cloud.GetNamespace(), got.entries(text))
-	if err != nil { // for example a certificate for another key: it must not be disclosed
-		return nil, fmt.Errorf("kubeconfig of logical cloud %s/%s: %w", got.cloud.GetProject(), got.cloud.GetMetadata().GetName(), err)
-	}
-	return yaml, nil
+	return key.PEM(), nil
 }
 
 // entries are the references with their certificates, or without key for the exec plugin.
@@ -104,7 +153,7 @@ func (got kubeconfigState) entries(key []byte) []kubeconfig.Entry {
 		k := got.clusters[i]
 		entries[i] = kubeconfig.Entry{
 			Reference: row.GetReference(),
-			Cluster:   kubeconfig.Public{Server: k.GetServer(), TLSServerName: k.GetTlsServerName(), CA: []byte(k.GetAuthority())},
+			Cluster:   kubeconfig.Public{Server: fsm.UserEndpoint(k), TLSServerName: k.GetTlsServerName(), CA: []byte(k.GetAuthority())},
 		}
 		if key != nil {
 			entries[i].Certificate, entries[i].Key = []byte(row.GetPem()), key
@@ -116,9 +165,13 @@ func (got kubeconfigState) entries(key []byte) []kubeconfig.Entry {
 // withoutKey answers HEAD, or with a kubeconfig for the exec plugin.
 func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (httpserver.Answer, error) {
 	if !want.exec {
-		return yamlAnswer(nil), nil
+		a := yamlAnswer(nil)
+		if len(got.rows) == 1 && got.rows[0].GetSerial() != "" { // for the cache of the exec plugin
+			a.Header.Set("ETag", `W/"`+got.rows[0].GetSerial()+`"`)
+		}
+		return a, nil
 	}
-	plugin := kubeconfig.Plugin{Project: want.project, Cloud: want.cloud}
+	plugin := kubeconfig.Plugin{Project: want.project, Cloud: want.cloud, User: want.user}
 	if servers := servers(c.Node()); servers != "" {
 		plugin.Args = []string{"--server", servers}
 	}

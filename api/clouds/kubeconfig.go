@@ -20,6 +20,8 @@ type kubeconfigRequest struct {
 	project, cloud string
 	// reference is empty for all references of the cloud.
 	reference string
+	// user is empty for the default user.
+	user string
 	// exec: use the exec plugin instead of a key.
 	exec bool
 	// discloses: the answer contains a key.
@@ -28,7 +30,7 @@ type kubeconfigRequest struct {
 
 // kubeconfigState is the result: the kubeconfig is ready, unless something is pending.
 type kubeconfigState struct {
-	cloud    *fsmpb.LogicalCloud
+	cloud    *fsmpb.LogicalCloud // as planned for the user
 	rows     []*fsmpb.Certificate
 	clusters []*fsmpb.KubernetesCluster
 	pending  *wire.PendingKubeconfig
@@ -80,10 +82,14 @@ func readKubeconfigRequest(c *httpserver.Call, params []string) (want kubeconfig
 	if len(names) > len(ofCloud) {
 		want.reference = names[2]
 	}
+	want.user = requestedUser(c)
 	want.exec, err = c.Flag("exec")
 	want.discloses = !want.exec && c.Request().Method != http.MethodHead
 	return want, err
 }
+
+// requestedUser is empty for the default user. It reads c.Query, where ownKubeconfig sets it.
+func requestedUser(c *httpserver.Call) string { return c.Query.Get("user") }
 
 // findKubeconfig uses the state of this node. For a disclosure, the command that records it proves
 // the leadership; all other answers are repeated after a Barrier, because a former leader may have
@@ -120,7 +126,12 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	if want.reference != "" {
 		wanted = []string{want.reference}
 	}
-	got := kubeconfigState{cloud: k}
+	users := fsm.PlannedSettings(k).GetUsers()
+	i := slices.IndexFunc(users, func(u *fsmpb.CloudUser) bool { return want.user == "" || u.GetName() == want.user })
+	if i < 0 {
+		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s has no user %s in its clusters: add the user, then update the cloud", want.project, want.cloud, problem.Quote(want.user))
+	}
+	got := kubeconfigState{cloud: v.CloudFor(want.project, want.cloud, users[i].GetGeneration())}
 	for _, reference := range wanted {
 		if err := got.add(v, want, reference, now); err != nil {
 			return kubeconfigState{}, err
@@ -131,28 +142,28 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 
 // add evaluates one reference of the plan.
 func (got *kubeconfigState) add(v *fsm.View, want kubeconfigRequest, reference string, now time.Time) error {
-	row := v.Certificate(want.project, want.cloud, reference)
+	row := v.CertificateFor(want.project, want.cloud, reference, got.cloud.GetGeneration())
 	cluster := v.KubernetesCluster(row.GetProvider(), row.GetCluster())
 	if row == nil || cluster == nil {
 		return fmt.Errorf("reference %s of logical cloud %s/%s has no certificate or cluster", reference, want.project, want.cloud)
 	}
 	got.rows, got.clusters = append(got.rows, row), append(got.clusters, cluster)
 	switch {
-	case want.exec, isValid(row, now):
+	case want.exec, isValid(row, now), hasAccount(v, row):
 		return nil
 	case isRefused(row):
 		reason := reasonOf(row, now)
 		return problem.New(problem.CertificateRefused, "cluster reference %s: %s (%s): update the logical cloud to request a new certificate", reference, reason.Message, reason.Code)
 	case got.pending == nil:
-		got.pending = pendingKubeconfig(got.cloud, row, now)
+		got.pending = pendingKubeconfig(userStatus(v, row, now), row)
 	}
 	got.pending.Waiting = append(got.pending.Waiting, reference)
 	return nil
 }
 
 // pendingKubeconfig describes what the certificate of a reference waits for.
-func pendingKubeconfig(k *fsmpb.LogicalCloud, row *fsmpb.Certificate, now time.Time) *wire.PendingKubeconfig {
-	step, reason := nextStep(k, row), reasonOf(row, now)
+func pendingKubeconfig(user wire.CloudUserStatus, row *fsmpb.Certificate) *wire.PendingKubeconfig {
+	step, reason := user.Step, user.Reason
 	if reason.Code == "" {
 		reason = wire.WaitReason{Code: string(step), Message: stepTexts[step], Since: httpserver.Time(row.GetSinceWallMs())}
 	}

@@ -1,14 +1,9 @@
 package clouds
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
 	"iter"
 	"net/http"
-	"strings"
 
-	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/naming"
@@ -40,11 +35,24 @@ type objects[P described, W any] struct {
 	row func(above []string, m *fsmpb.Metadata) *fsmpb.Object
 	// spec reads the body except for the metadata.
 	spec func(c *httpserver.Call, body *jsonbody.Object, o P) error
+	// check compares a valid object with the Kubernetes clusters; may be nil.
+	check func(c *httpserver.Call, o P) error
 	// show is the answer to reads, echo the answer to changes.
-	show func(by access.Caller, o P) W
+	show func(c *httpserver.Call, o P) W
 	echo func(o P) W
 	// guarded: the limits of callers depend on the state.
 	guarded bool
+	// awaitsTermination: the object cannot be deleted while its cloud is Terminating.
+	awaitsTermination bool
+	// putCreates: a PUT also creates the object, and always answers 201, as in EMCO.
+	putCreates bool
+	// metadata reads the name of objects that have it outside of "metadata"; may be nil.
+	metadata func(body *jsonbody.Object) *fsmpb.Metadata
+}
+
+func (k objects[P, W]) checkedBy(check func(*httpserver.Call, P) error) objects[P, W] {
+	k.check = check
+	return k
 }
 
 // names are the names in the path. With an invalid name, the object cannot exist.
@@ -69,24 +77,29 @@ func pathNames(c *httpserver.Call, params ...string) ([]string, error) {
 	return names, nil
 }
 
-var aboveTexts = map[string]string{"project": "project", "provider": "cluster provider", "cloud": "logical cloud", "reference": "cluster reference"}
+var aboveTexts = map[string]string{"project": "project", "provider": "cluster provider", "cloud": "logical cloud", "reference": "cluster reference", "cluster": "Kubernetes cluster"}
 
 // list answers with all objects of a parent.
 func (k objects[P, W]) list(c *httpserver.Call) (httpserver.Answer, error) {
+	list, err := k.shown(c)
+	return httpserver.OK(list), err
+}
+
+func (k objects[P, W]) shown(c *httpserver.Call) ([]W, error) {
 	above, _, err := k.names(c, false)
 	if err != nil {
-		return httpserver.Answer{}, err
+		return nil, err
 	}
 	if err := requireParent(c.View, k.above, above); err != nil {
-		return httpserver.Answer{}, err
+		return nil, err
 	}
 	list := make([]W, 0)
 	for o := range k.all(c.View, above) {
 		if len(above) > 0 || k.own != projectParam || c.Caller.SeesProject(o.GetMetadata().GetName()) {
-			list = append(list, k.show(c.Caller, o))
+			list = append(list, k.show(c, o))
 		}
 	}
-	return httpserver.OK(list), nil
+	return list, nil
 }
 
 // requireParent answers 404 for lists below an object that does not exist.
@@ -96,7 +109,7 @@ func requireParent(v *fsm.View, params, names []string) error {
 	case 1:
 		there = params[0] == projectParam && v.Project(names[0]) != nil || params[0] == providerParam && v.ClusterProvider(names[0]) != nil
 	case 2:
-		there = v.Cloud(names[0], names[1]) != nil
+		there = params[1] == cloudParam && v.Cloud(names[0], names[1]) != nil || params[1] == clusterParam && v.KubernetesCluster(names[0], names[1]) != nil
 	}
 	if !there {
 		return problem.New(problem.NotFound, "%s %s does not exist", aboveTexts[params[len(params)-1]], names[len(names)-1])
@@ -114,7 +127,7 @@ func (k objects[P, W]) get(c *httpserver.Call) (httpserver.Answer, error) {
 	if o == none {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "%s %s does not exist", k.what, name)
 	}
-	return httpserver.OK(k.show(c.Caller, o)), nil
+	return httpserver.OK(k.show(c, o)), nil
 }
 
 func (k objects[P, W]) create(c *httpserver.Call) (httpserver.Answer, error) {
@@ -147,17 +160,30 @@ func (k objects[P, W]) put(c *httpserver.Call, replace bool) (httpserver.Answer,
 	if err := body.Finish(true); err != nil {
 		return httpserver.Answer{}, err
 	}
-	kept, err := httpserver.ProposeFor[*fsmpb.Object](c, &fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: &fsmpb.PutObject{Object: o, Replace: replace}}})
+	if k.check != nil {
+		if err := k.check(c, k.of(o)); err != nil {
+			return httpserver.Answer{}, err
+		}
+	}
+	kept, err := httpserver.ProposeFor[*fsmpb.Object](c, &fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: &fsmpb.PutObject{
+		Object: o, Replace: replace && (!k.putCreates || k.exists(c)),
+	}}})
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	return k.kept(kept, replace), nil
 }
 
+func (k objects[P, W]) exists(c *httpserver.Call) bool {
+	var none P
+	above, name, err := k.names(c, true)
+	return err == nil && k.one(c.Node().View(), above, name) != none
+}
+
 // kept answers with the stored object.
 func (k objects[P, W]) kept(o *fsmpb.Object, replace bool) httpserver.Answer {
 	a := httpserver.OK(k.echo(k.of(o)))
-	if !replace {
+	if !replace || k.putCreates {
 		a.Status = http.StatusCreated
 	}
 	return a
@@ -169,7 +195,12 @@ func (k objects[P, W]) described(c *httpserver.Call, body *jsonbody.Object, repl
 	if err != nil {
 		return nil, err
 	}
-	m := metadataIn(body.Object("metadata"))
+	var m *fsmpb.Metadata
+	if k.metadata != nil {
+		m = k.metadata(body)
+	} else {
+		m = metadataIn(body.Object("metadata"))
+	}
 	if err := body.Finish(false); err != nil {
 		return nil, err
 	}
@@ -183,32 +214,12 @@ func (k objects[P, W]) described(c *httpserver.Call, body *jsonbody.Object, repl
 	return o, err
 }
 
-// printableKey reads the Idempotency-Key, "" without one.
-func printableKey(r *http.Request) (string, error) {
-	const name, most = "Idempotency-Key", 255
-	values := r.Header.Values(name)
-	if len(values) == 0 {
-		return "", nil
-	}
-	key := values[0]
-	odd := strings.ContainsFunc(key, func(c rune) bool { return c < ' ' || c > '~' })
-	if len(values) > 1 || key == "" || len(key) > most || odd {
-		return "", problem.BadField(name, "expected once, with 1 to %d printable characters", most)
-	}
-	return key, nil
-}
-
-// createdWith identifies repeated creations, "" without an Idempotency-Key.
-func createdWith(c *httpserver.Call) (string, error) {
-	key, err := printableKey(c.Request())
-	if key == "" || err != nil {
-		return "", err
-	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d:%s%s", len(c.Caller.Name), c.Caller.Name, key))
-	return hex.EncodeToString(sum[:]), nil
-}
-
 func (k objects[P, W]) remove(c *httpserver.Call) (httpserver.Answer, error) {
+	if k.awaitsTermination {
+		if err := awaitTermination(c); err != nil {
+			return httpserver.Answer{}, err
+		}
+	}
 	if k.guarded {
 		release, err := c.Guard()
 		if err != nil {

@@ -10,20 +10,20 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/apiresources"
 )
 
 // ofCloud are the path parameters of objects below a logical cloud.
 var ofCloud = []string{projectParam, cloudParam}
 
 var references = objects[*fsmpb.ClusterReference, wire.ClusterReference]{
-	what: "cluster reference", above: ofCloud, own: referenceParam,
+	what: "cluster reference", above: ofCloud, own: referenceParam, awaitsTermination: true,
 	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.ClusterReference] {
 		return v.ClusterReferences(above[0], above[1])
 	},
@@ -35,7 +35,7 @@ var references = objects[*fsmpb.ClusterReference, wire.ClusterReference]{
 		return &fsmpb.Object{Kind: &fsmpb.Object_Reference{Reference: &fsmpb.ClusterReference{Project: above[0], Cloud: above[1], Metadata: m}}}
 	},
 	spec: readReference,
-	show: func(_ access.Caller, r *fsmpb.ClusterReference) wire.ClusterReference { return referenceOf(r) },
+	show: func(_ *httpserver.Call, r *fsmpb.ClusterReference) wire.ClusterReference { return referenceOf(r) },
 	echo: referenceOf,
 }
 
@@ -51,6 +51,9 @@ func readReference(_ *httpserver.Call, body *jsonbody.Object, r *fsmpb.ClusterRe
 	checkName(spec, "clusterProvider", r.GetProvider())
 	r.Cluster = spec.Text("cluster", "cluster-name")
 	checkName(spec, "cluster", r.GetCluster())
+	if spec.Text("certificate") != "" {
+		spec.Fail("certificate", "must be empty: only certificates that Keysteward requested are used")
+	}
 	r.LoadBalancerIp = spec.Text("loadBalancerIP", "loadbalancer-ip")
 	if ip := r.GetLoadBalancerIp(); ip != "" {
 		if _, err := netip.ParseAddr(ip); err != nil {
@@ -73,7 +76,7 @@ var quotas = objects[*fsmpb.ClusterQuota, wire.ClusterQuota]{
 		return &fsmpb.Object{Kind: &fsmpb.Object_Quota{Quota: &fsmpb.ClusterQuota{Project: above[0], Cloud: above[1], Metadata: m}}}
 	},
 	spec: readQuota,
-	show: func(_ access.Caller, q *fsmpb.ClusterQuota) wire.ClusterQuota { return quotaOf(q) },
+	show: func(_ *httpserver.Call, q *fsmpb.ClusterQuota) wire.ClusterQuota { return quotaOf(q) },
 	echo: quotaOf,
 }
 
@@ -81,8 +84,7 @@ func quotaOf(q *fsmpb.ClusterQuota) wire.ClusterQuota {
 	return wire.ClusterQuota{Metadata: metadataOf(q.GetMetadata()), Spec: q.GetHard()}
 }
 
-// readQuota reads the hard limits of a ResourceQuota. Kubernetes checks the names of resources,
-// which differ between clusters.
+// readQuota reads the hard limits of a ResourceQuota.
 func readQuota(_ *httpserver.Call, body *jsonbody.Object, q *fsmpb.ClusterQuota) error {
 	spec := body.Object("spec")
 	q.Hard = spec.TextMap()
@@ -92,6 +94,9 @@ func readQuota(_ *httpserver.Call, body *jsonbody.Object, q *fsmpb.ClusterQuota)
 	for _, name := range slices.Sorted(maps.Keys(q.GetHard())) {
 		if wrong := validation.IsQualifiedName(name); len(wrong) > 0 {
 			spec.Fail(problem.QuoteName(name), "invalid resource name: %s", wrong[0])
+		}
+		if err := apiresources.CheckQuota(name); err != nil {
+			spec.Fail(problem.QuoteName(name), "%v", err)
 		}
 		amount, err := resource.ParseQuantity(q.GetHard()[name])
 		switch {
@@ -121,11 +126,17 @@ var keyValues = objects[*fsmpb.KeyValues, wire.KeyValues]{
 		kv.Pairs = spec.Objects("kv")
 		return spec.Finish(true)
 	},
-	show: func(_ access.Caller, kv *fsmpb.KeyValues) wire.KeyValues { return keyValuesOf(kv) },
-	echo: keyValuesOf,
+	show: func(_ *httpserver.Call, kv *fsmpb.KeyValues) wire.KeyValues { return keyValuesOf(kv) },
+	echo: keyValuesOf[*fsmpb.KeyValues],
 }
 
-func keyValuesOf(kv *fsmpb.KeyValues) wire.KeyValues {
+// withPairs are key-values of a cloud or a Kubernetes cluster.
+type withPairs interface {
+	described
+	GetPairs() []string
+}
+
+func keyValuesOf[P withPairs](kv P) wire.KeyValues {
 	w := wire.KeyValues{Metadata: metadataOf(kv.GetMetadata()), Spec: wire.KeyValuesSpec{Kv: []json.RawMessage{}}}
 	for _, pair := range kv.GetPairs() {
 		w.Spec.Kv = append(w.Spec.Kv, json.RawMessage(pair))

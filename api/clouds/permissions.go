@@ -2,10 +2,10 @@ package clouds
 
 import (
 	"iter"
+	"slices"
 	"strings"
 	"unicode"
 
-	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/naming"
@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/apiresources"
 )
 
 // Limits of a permission's lists.
@@ -34,13 +35,14 @@ var permissions = objects[*fsmpb.UserPermission, wire.UserPermission]{
 		return &fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{Project: above[0], Cloud: above[1], Metadata: m}}}
 	},
 	spec: readPermission,
-	show: func(_ access.Caller, p *fsmpb.UserPermission) wire.UserPermission { return permissionOf(p) },
+	show: func(_ *httpserver.Call, p *fsmpb.UserPermission) wire.UserPermission { return permissionOf(p) },
 	echo: permissionOf,
 }
 
 func permissionOf(p *fsmpb.UserPermission) wire.UserPermission {
 	return wire.UserPermission{Metadata: metadataOf(p.GetMetadata()), Spec: wire.UserPermissionSpec{
 		Namespace: p.GetNamespace(), APIGroups: p.GetApiGroups(), Resources: p.GetResources(), Verbs: p.GetVerbs(),
+		ResourceNames: p.GetResourceNames(), Users: p.GetUsers(), Groups: p.GetGroups(),
 	}}
 }
 
@@ -58,10 +60,35 @@ func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPerm
 	checkEntries(spec, "apiGroups", p.GetApiGroups(), true)
 	checkEntries(spec, "resources", p.GetResources(), false)
 	checkEntries(spec, "verbs", p.GetVerbs(), false)
+	if p.ResourceNames = spec.Texts("resourceNames"); len(p.GetResourceNames()) > 0 {
+		checkEntries(spec, "resourceNames", p.GetResourceNames(), false)
+	}
+	if err := spec.Finish(false); err != nil {
+		return err
+	}
+	checkRule(spec, p)
+	p.Users, p.Groups = readSubjects(spec, c.Node().View().Cloud(p.GetProject(), p.GetCloud()))
 	if err := spec.Finish(true); err != nil {
 		return err
 	}
 	return mayPermit(c, p)
+}
+
+// checkRule rejects names that Kubernetes accepts, but that match nothing in any cluster.
+func checkRule(spec *jsonbody.Object, p *fsmpb.UserPermission) {
+	each := func(field string, names []string, check func(string) error) {
+		for _, name := range names {
+			if err := check(name); err != nil {
+				spec.Fail(field, "%v", err)
+			}
+		}
+	}
+	each("apiGroups", p.GetApiGroups(), apiresources.CheckGroup)
+	each("resources", p.GetResources(), apiresources.CheckResource)
+	each("verbs", p.GetVerbs(), func(verb string) error { return apiresources.CheckVerb(verb, p.GetApiGroups()) })
+	if slices.Contains(p.GetResourceNames(), "*") {
+		spec.Fail("resourceNames", "* is no wildcard here: omit resourceNames to allow all objects")
+	}
 }
 
 // checkEntries rejects lists that Kubernetes would reject in a rule.
@@ -86,7 +113,7 @@ func mayPermit(c *httpserver.Call, p *fsmpb.UserPermission) error {
 	switch {
 	case cloud == nil:
 		return problem.New(problem.NotFound, "logical cloud %s/%s does not exist", p.GetProject(), p.GetCloud())
-	case p.GetNamespace() == cloud.GetNamespace():
+	case p.GetNamespace() == cloud.GetNamespace() && !cloud.GetAdmin():
 		return nil
 	}
 	what := "namespace " + p.GetNamespace()

@@ -3,7 +3,6 @@ package clouds
 import (
 	"iter"
 
-	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/wire"
@@ -15,6 +14,7 @@ import (
 const (
 	projectParam   = "project"
 	providerParam  = "provider"
+	clusterParam   = "cluster"
 	cloudParam     = "cloud"
 	referenceParam = "reference"
 )
@@ -28,7 +28,7 @@ var projects = objects[*fsmpb.Project, wire.Project]{
 		return &fsmpb.Object{Kind: &fsmpb.Object_Project{Project: &fsmpb.Project{Metadata: m}}}
 	},
 	spec: noSpec[*fsmpb.Project],
-	show: func(_ access.Caller, p *fsmpb.Project) wire.Project { return projectOf(p) },
+	show: func(_ *httpserver.Call, p *fsmpb.Project) wire.Project { return projectOf(p) },
 	echo: projectOf,
 }
 
@@ -44,13 +44,8 @@ var providers = objects[*fsmpb.ClusterProvider, wire.ClusterProvider]{
 	row: func(_ []string, m *fsmpb.Metadata) *fsmpb.Object {
 		return &fsmpb.Object{Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: m}}}
 	},
-	spec: noSpec[*fsmpb.ClusterProvider],
-	show: func(_ access.Caller, p *fsmpb.ClusterProvider) wire.ClusterProvider { return providerOf(p) },
+	show: showProvider,
 	echo: providerOf,
-}
-
-func providerOf(p *fsmpb.ClusterProvider) wire.ClusterProvider {
-	return wire.ClusterProvider{Metadata: metadataOf(p.GetMetadata())}
 }
 
 // noSpec is for objects that have only metadata.

@@ -13,6 +13,7 @@ import (
 const (
 	projectPath  = "/v2/projects/{project}"
 	providerPath = "/v2/cluster-providers/{provider}"
+	clusterPath  = providerPath + "/clusters/{cluster}"
 	cloudPath    = projectPath + "/logical-clouds/{cloud}"
 )
 
@@ -24,16 +25,25 @@ var (
 	sharedReaders   = httpserver.Access{Rule: access.Readers, Object: whatProjectsShare}
 )
 
+// Access for callers without limits.
+var (
+	changers = httpserver.Access{Rule: access.Changers}
+	readers  = httpserver.Access{Rule: access.Readers}
+)
+
+type handler = func(*httpserver.Call) (httpserver.Answer, error)
+
 // Service has the handlers of /v2.
 type Service struct {
-	secrets Secrets
+	secrets  Secrets
+	clusters Clusters
 	// disclosures limits how often a caller can get the same kubeconfig.
 	disclosures *ratelimit.Buckets
 }
 
 // New creates the [Service].
-func New(secrets Secrets) *Service {
-	return &Service{secrets: secrets, disclosures: ratelimit.New(disclosuresPerSecond, disclosuresBurst)}
+func New(secrets Secrets, clusters Clusters) *Service {
+	return &Service{secrets: secrets, clusters: clusters, disclosures: ratelimit.New(disclosuresPerSecond, disclosuresBurst)}
 }
 
 // Routes are the operations under /v2.
@@ -41,7 +51,6 @@ func (s *Service) Routes() []httpserver.Route {
 	const get, post, put, del = http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
 	op := httpserver.NewRoute
 	const onLeader, reads = httpserver.OnLeader, httpserver.Reads
-	changers := httpserver.Access{Rule: access.Changers}
 	return slices.Concat(
 		[]httpserver.Route{
 			op(post, "/v2/projects", projectMakers, onLeader, projects.create),
@@ -49,41 +58,65 @@ func (s *Service) Routes() []httpserver.Route {
 			op(get, projectPath, projectReaders, reads, projects.get),
 			op(put, projectPath, projectChangers, onLeader, projects.replace),
 			op(del, projectPath, projectChangers, onLeader, projects.remove),
-			op(post, "/v2/cluster-providers", changers, onLeader, providers.create),
+			op(post, "/v2/cluster-providers", changers, onLeader, s.createProvider),
 			op(get, "/v2/cluster-providers", sharedReaders, reads, providers.list),
 			op(get, providerPath, sharedReaders, reads, providers.get),
+			op(put, providerPath, changers, onLeader, s.replaceProvider),
 			op(del, providerPath, changers, onLeader, providers.remove),
 			op(post, providerPath+"/clusters", changers, onLeader, s.createCluster),
-			op(get, providerPath+"/clusters", sharedReaders, reads, kubernetesClusters.list),
-			op(get, providerPath+"/clusters/{cluster}", sharedReaders, reads, kubernetesClusters.get),
-			op(put, providerPath+"/clusters/{cluster}", changers, onLeader, s.replaceCluster),
-			op(del, providerPath+"/clusters/{cluster}", changers, onLeader, kubernetesClusters.remove),
+			op(get, providerPath+"/clusters", sharedReaders, reads, listClusters, "label", "withLabels"),
+			op(get, clusterPath, sharedReaders, reads, kubernetesClusters.get),
+			op(put, clusterPath, changers, onLeader, s.replaceCluster),
+			op(post, clusterPath+"/check", changers, onLeader, s.checkCluster),
+			op(del, clusterPath, changers, onLeader, kubernetesClusters.remove),
 			op(post, cloudPath+"/instantiate", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
 			op(post, cloudPath+"/update", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_UPDATE)),
 			op(post, cloudPath+"/terminate", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_TERMINATE)),
 			op(post, cloudPath+"/rotate-key", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_ROTATE_KEY)),
-			op(get, cloudPath+"/status", projectReaders, reads, getCloudStatus),
-			op(get, cloudPath+"/kubeconfig", projectChangers, onLeader, s.getKubeconfig(ofCloud...), "wait", "exec"),
-			op(get, cloudPath+"/cluster-references/{reference}/kubeconfig", projectChangers, onLeader, s.getKubeconfig(projectParam, cloudParam, referenceParam), "wait", "exec"),
+			op(get, cloudPath+"/status", projectReaders, reads, getCloudStatus, "status", "output", "instance", "clusters", "resources").WithLists("cluster", "resource"),
+			op(get, cloudPath+"/kubeconfig", kubeconfigReaders, onLeader, notAtLevel0(s.getKubeconfig(ofCloud...)), "wait", "exec", "user"),
+			op(get, cloudPath+"/cluster-references/{reference}/kubeconfig", kubeconfigReaders, onLeader, notAtLevel0(s.getKubeconfig(projectParam, cloudParam, referenceParam)), "wait", "exec", "user"),
 		},
-		clouds.routes(projectPath+"/logical-clouds"),
-		references.routes(cloudPath+"/cluster-references"),
-		permissions.routes(cloudPath+"/user-permissions"),
-		quotas.routes(cloudPath+"/cluster-quotas"),
-		keyValues.routes(cloudPath+"/kv-pairs"),
+		clouds.checkedBy(s.matchClusterRoles).routes(projectPath+"/logical-clouds", projectChangers, projectReaders),
+		references.routes(cloudPath+"/cluster-references", projectChangers, projectReaders),
+		permissions.checkedBy(s.matchPermission).routes(cloudPath+"/user-permissions", projectChangers, projectReaders),
+		quotas.checkedBy(s.matchQuota).routes(cloudPath+"/cluster-quotas", projectChangers, projectReaders),
+		keyValues.routes(cloudPath+"/kv-pairs", projectChangers, projectReaders),
+		s.emcoRoutes(),
 	)
 }
 
-// routes has the operations of a kind of object below a project.
-func (k objects[P, W]) routes(path string) []httpserver.Route {
+// emcoRoutes are the operations that only EMCO's scripts need.
+func (s *Service) emcoRoutes() []httpserver.Route {
+	op := httpserver.NewRoute
+	const onLeader, reads = httpserver.OnLeader, httpserver.Reads
+	const pairs, pair = clusterPath + "/kv-pairs", clusterPath + "/kv-pairs/{keyValuesName}"
+	return slices.Concat(
+		[]httpserver.Route{
+			op(http.MethodPost, cloudPath+"/apply", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
+			op(http.MethodPost, cloudPath+"/stop", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_STOP)),
+			op(http.MethodPost, pairs, changers, onLeader, clusterKeyValues.create),
+			op(http.MethodGet, pairs, readers, reads, clusterKeyValues.list),
+			op(http.MethodGet, pair, readers, reads, getClusterKeyValues, "key"),
+			op(http.MethodPut, pair, changers, onLeader, clusterKeyValues.replace),
+			op(http.MethodDelete, pair, changers, onLeader, clusterKeyValues.remove),
+		},
+		clusterLabels.routes(clusterPath+"/labels", changers, sharedReaders),
+		controllers("controllers").routes("/v2/controllers", changers, readers),
+		controllers("dtc-controllers").routes("/v2/dtc-controllers", changers, readers),
+	)
+}
+
+// routes has the operations of a kind of object.
+func (k objects[P, W]) routes(path string, change, read httpserver.Access) []httpserver.Route {
 	op := httpserver.NewRoute
 	const onLeader, reads = httpserver.OnLeader, httpserver.Reads
 	own := path + "/{" + k.own + "}"
 	return []httpserver.Route{
-		op(http.MethodPost, path, projectChangers, onLeader, k.create),
-		op(http.MethodGet, path, projectReaders, reads, k.list),
-		op(http.MethodGet, own, projectReaders, reads, k.get),
-		op(http.MethodPut, own, projectChangers, onLeader, k.replace),
-		op(http.MethodDelete, own, projectChangers, onLeader, k.remove),
+		op(http.MethodPost, path, change, onLeader, k.create),
+		op(http.MethodGet, path, read, reads, k.list),
+		op(http.MethodGet, own, read, reads, k.get),
+		op(http.MethodPut, own, change, onLeader, k.replace),
+		op(http.MethodDelete, own, change, onLeader, k.remove),
 	}
 }

@@ -1,6 +1,8 @@
 package clouds
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/failpoint"
+	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
 )
 
 func getCloudStatus(c *httpserver.Call) (httpserver.Answer, error) {
@@ -19,7 +22,14 @@ func getCloudStatus(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	query, err := readStatusQuery(c.Query)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
 	status, err := cloudStatus(c.View, names[0], names[1])
+	if err == nil {
+		err = query.complete(c.View, &status)
+	}
 	return httpserver.OK(status), err
 }
 
@@ -31,7 +41,8 @@ func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, er
 	}
 	w := wire.LogicalCloudStatus{
 		Project: project, Cloud: name, State: cloudState(k),
-		Generation: httpserver.Int(k.GetGeneration()), Revision: httpserver.Int(k.GetPlan().GetRevision()), CommonName: k.GetKey().GetCommonName(),
+		Generation: httpserver.Int(k.GetGeneration()), Revision: httpserver.Int(k.GetPlan().GetRevision()),
+		CommonName: v.CloudFor(project, name, fsm.PlannedSettings(k).GetUsers()[0].GetGeneration()).GetKey().GetCommonName(), PendingChanges: pendingChanges(v, k),
 		Actions: make([]wire.CloudAction, 0, len(k.GetActions())), Clusters: clusterStatuses(v, k),
 	}
 	for _, a := range k.GetActions() {
@@ -50,112 +61,84 @@ func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStat
 	for r := range v.ClusterReferences(project, name) {
 		reference := r.GetMetadata().GetName()
 		all[reference] = wire.CloudClusterStatus{
-			Reference: reference, ClusterProvider: r.GetProvider(), Cluster: r.GetCluster(), Step: nextStep(k, nil),
+			Reference: reference, ClusterProvider: r.GetProvider(), Cluster: r.GetCluster(), Step: nextStep(k, nil), Ready: k.GetAdmin() && fsm.IsUp(k),
 		}
 	}
 	for row := range v.Certificates(project, name) {
 		if _, there := all[row.GetReference()]; there || !row.GetRemoved() {
-			all[row.GetReference()] = clusterStatus(k, row, failpoint.Now())
+			all[row.GetReference()] = clusterStatus(v, k, row, failpoint.Now())
 		}
 	}
-	return slices.SortedFunc(maps.Values(all), func(a, b wire.CloudClusterStatus) int { return strings.Compare(a.Reference, b.Reference) })
+	list := slices.AppendSeq([]wire.CloudClusterStatus{}, maps.Values(all))
+	slices.SortFunc(list, func(a, b wire.CloudClusterStatus) int { return strings.Compare(a.Reference, b.Reference) })
+	return list
 }
 
-func clusterStatus(k *fsmpb.LogicalCloud, row *fsmpb.Certificate, now time.Time) wire.CloudClusterStatus {
+// clusterStatus has the step and the reason of the first user who waits, or else of the objects.
+func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, now time.Time) wire.CloudClusterStatus {
 	w := wire.CloudClusterStatus{
-		Reference: row.GetReference(), ClusterProvider: row.GetProvider(), Cluster: row.GetCluster(),
-		Ready: !row.GetRemoving() && isValid(row, now) && row.GetApplied() >= row.GetWanted(),
-		Step:  nextStep(k, row), Reason: reasonOf(row, now),
+		Reference: main.GetReference(), ClusterProvider: main.GetProvider(), Cluster: main.GetCluster(),
+		Step: nextStep(k, main), Reason: reasonOf(main, now),
 	}
-	if !row.GetRemoving() {
-		w.Certificate = wire.CertificateStatus{
+	if main.GetRemoving() {
+		return w
+	}
+	cluster := v.KubernetesCluster(main.GetProvider(), main.GetCluster())
+	remarks := slices.Concat(main.GetRemarks(), movedRemark(k, cluster))
+	var users []wire.CloudUserStatus
+	for _, u := range fsm.PlannedSettings(k).GetUsers() {
+		row := v.CertificateFor(main.GetProject(), main.GetCloud(), main.GetReference(), u.GetGeneration())
+		users = append(users, userStatus(v, row, now))
+		if at := row.GetRejectedWallMs(); at != 0 {
+			remarks = append(remarks, fmt.Sprintf("kubeconfigs of %s from before %s no longer log in (certificate %s): get new ones",
+				u.GetName(), httpserver.Time(at).Format(time.RFC3339), row.GetRejectedSerial()))
+		}
+	}
+	waiting := slices.IndexFunc(users, func(u wire.CloudUserStatus) bool { return !u.Ready })
+	if waiting >= 0 {
+		w.Step, w.Reason = users[waiting].Step, cmp.Or(users[waiting].Reason, w.Reason)
+	}
+	w.Ready = waiting < 0 && main.GetApplied() >= main.GetWanted() && !slices.Contains(locksOutUsers, cluster.GetHealth().GetCode())
+	w.Reason, w.Certificate, w.Users = cmp.Or(w.Reason, healthReason(cluster)), users[0].Certificate, &users
+	if len(remarks) > 0 {
+		w.Remarks = &remarks
+	}
+	return w
+}
+
+// locksOutUsers are the states of a cluster that concern users, not only the registered credentials.
+var locksOutUsers = []string{controller.CodeUnreachable, controller.CodeAuthority, controller.CodeOtherCluster}
+
+func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUserStatus {
+	k := v.CloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
+	if row.GetAccountRevision() != 0 {
+		main := v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference())
+		health := healthReason(v.KubernetesCluster(row.GetProvider(), row.GetCluster()))
+		return wire.CloudUserStatus{
+			UserName: k.GetUser(), Credential: "token", Ready: hasAccount(v, row) && health.Code == "",
+			Step: nextStep(k, main), Reason: cmp.Or(reasonOf(main, now), health),
+		}
+	}
+	return wire.CloudUserStatus{
+		UserName: k.GetUser(), Credential: "certificate", Ready: isValid(row, now), Step: nextStep(k, row), Reason: reasonOf(row, now),
+		Certificate: wire.CertificateStatus{
 			State: certificateState(row.GetState()), RequestName: row.GetRequestName(), Serial: row.GetSerial(),
 			NotBefore: httpserver.Time(row.GetNotBeforeWallMs()), NotAfter: httpserver.Time(row.GetNotAfterWallMs()), RenewAt: httpserver.Time(row.GetRenewWallMs()),
+		},
+	}
+}
+
+// movedRemark says if a cluster got another CA or address during the cloud's present generation.
+func movedRemark(k *fsmpb.LogicalCloud, cluster *fsmpb.KubernetesCluster) []string {
+	for _, a := range k.GetActions() {
+		if at := cluster.GetMovedWallMs(); a.GetGeneration() == k.GetGeneration() && a.GetWallMs() < at {
+			return []string{"kubeconfigs from before " + httpserver.Time(at).Format(time.RFC3339) + " have the cluster's former CA or address: get new ones"}
 		}
 	}
-	return w
+	return nil
 }
 
-func certificateState(s fsmpb.CertificateState) wire.CertificateState {
-	return wire.CertificateState(strings.ToLower(strings.TrimPrefix(s.String(), "CERTIFICATE_STATE_")))
-}
-
-// isValid reports whether there is a certificate that has not expired.
-func isValid(row *fsmpb.Certificate, now time.Time) bool {
-	return row.GetPem() != "" && now.Before(time.UnixMilli(row.GetNotAfterWallMs()))
-}
-
-// isRefused reports whether an operator must act before there can be a certificate.
-func isRefused(row *fsmpb.Certificate) bool {
-	return row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
-}
-
-// reasonOf is why a cluster waits or has failed, else zero.
-func reasonOf(row *fsmpb.Certificate, now time.Time) wire.WaitReason {
-	w := wire.WaitReason{Code: row.GetCode(), Message: row.GetDetail(), Since: httpserver.Time(row.GetSinceWallMs())}
-	expired := row.GetPem() != "" && !isValid(row, now)
-	switch state := certificateState(row.GetState()); {
-	case w.Code == "" && isRefused(row):
-		w.Code = string(state)
-	case w.Code == "" && expired:
-		w.Code, w.Since = "expired", httpserver.Time(row.GetNotAfterWallMs())
-	case w.Code == "":
-		return wire.WaitReason{}
-	}
-	if w.Message == "" {
-		w.Message = stepTexts[wire.CloudStep(w.Code)]
-	}
-	if expired {
-		w.Message = strings.TrimPrefix(w.Message+"; the last certificate expired at "+httpserver.Time(row.GetNotAfterWallMs()).Format(time.RFC3339), "; ")
-	}
-	return w
-}
-
-// nextStep is the pending step in a cluster; row is nil for a reference that was never applied.
-func nextStep(k *fsmpb.LogicalCloud, row *fsmpb.Certificate) wire.CloudStep {
-	switch {
-	case row == nil && fsm.IsUp(k):
-		return wire.CloudStepUpdate
-	case row == nil:
-		return wire.CloudStepInstantiate
-	case row.GetRemoved():
-		return wire.CloudStepRemoved
-	case row.GetRemoving():
-		return wire.CloudStepRemove
-	}
-	switch row.GetState() {
-	case fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED:
-		if row.GetRequestUid() != "" {
-			return wire.CloudStepApproval
-		}
-		return wire.CloudStepRequest
-	case fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED:
-		return wire.CloudStepCertificate
-	case fsmpb.CertificateState_CERTIFICATE_STATE_DENIED:
-		return wire.CloudStepDenied
-	case fsmpb.CertificateState_CERTIFICATE_STATE_FAILED:
-		return wire.CloudStepFailed
-	case fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED:
-		if row.GetApplied() < row.GetWanted() {
-			return wire.CloudStepApply
-		}
-		return wire.CloudStepReady
-	case fsmpb.CertificateState_CERTIFICATE_STATE_WANTED, fsmpb.CertificateState_CERTIFICATE_STATE_UNSPECIFIED:
-	}
-	if k.GetKey() == nil {
-		return wire.CloudStepKey
-	}
-	return wire.CloudStepRequest
-}
-
-// stepTexts describe what a kubeconfig waits for.
-var stepTexts = map[wire.CloudStep]string{
-	wire.CloudStepKey:         "the leader is generating the cloud's private key",
-	wire.CloudStepRequest:     "the leader is creating the CSR in the cluster",
-	wire.CloudStepApproval:    "the CSR is not approved yet",
-	wire.CloudStepCertificate: "the CSR is approved, but the cluster's signer has not issued the certificate yet",
-	wire.CloudStepDenied:      "the CSR was denied",
-	wire.CloudStepFailed:      "the cluster's signer failed to issue the certificate",
-	wire.CloudStepApply:       "the certificate has expired",
-	wire.CloudStepReady:       "the certificate has expired",
+// hasAccount reports whether a row's user has a service account.
+func hasAccount(v *fsm.View, row *fsmpb.Certificate) bool {
+	return row.GetAccountRevision() != 0 && v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference()).GetApplied() >= row.GetAccountRevision()
 }

@@ -76,7 +76,7 @@ func (a Answer) send(e echo.Context) error {
 	if err != nil {
 		return fmt.Errorf("encode the answer: %w", err)
 	}
-	h.Set(echo.HeaderContentType, echo.MIMEApplicationJSON)
+	h[echo.HeaderContentType] = jsonContent
 	e.Response().WriteHeader(a.Status)
 	_, err = e.Response().Write(append(body, '\n'))
 	return err

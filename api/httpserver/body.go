@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/problem"
 )
@@ -55,14 +56,17 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 		p.Field = "Content-Type"
 		return nil, p
 	}
+	return readAll(w, r)
+}
+
+func readAll(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
 	if err == nil {
 		// The read deadline of connections.watch would end a held request. After an error it stays,
 		// because net/http reads the rest of the body before it answers.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	}
-	var tooLarge *http.MaxBytesError
-	if errors.As(err, &tooLarge) {
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, problem.New(problem.BodyTooLarge, "the body is larger than %d bytes", tooLarge.Limit)
 	}
 	if err != nil {
@@ -84,15 +88,21 @@ func isJSON(contentType string) bool {
 // RawBody returns the JSON body for handlers with a decoder of their own.
 func RawBody(c *Call) ([]byte, error) { return readBody(c.Response(), c.Request()) }
 
-// JSONBody parses the body as one object, again in each call.
+// JSONBody parses the body as one object, again in each call. With a bearer token it may have any
+// Content-Type, as in EMCO. A browser adds cookies and client certificates to the forms of other
+// sites, but no token.
 func JSONBody(c *Call) (*jsonbody.Object, error) {
 	data, read := c.body.([]byte)
 	if !read {
 		if c.Request().ContentLength == 0 {
 			return nil, jsonbody.EmptyBody()
 		}
+		receive := readBody
+		if access.HasBearer(c.Request()) {
+			receive = readAll
+		}
 		var err error
-		if data, err = readBody(c.Response(), c.Request()); err != nil {
+		if data, err = receive(c.Response(), c.Request()); err != nil {
 			return nil, err
 		}
 		c.body = data

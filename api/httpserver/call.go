@@ -25,8 +25,12 @@ const proposeTimeout = 30 * time.Second
 type Call struct {
 	server *Server
 	echo   echo.Context
-	Caller access.Caller
-	Query  url.Values
+	route  *Route
+	id     string
+	// admitted is the caller's name for the access log.
+	admitted string
+	Caller   access.Caller
+	Query    url.Values
 	// Object is what the caller was permitted to access; zero for the whole cluster.
 	Object access.Object
 	// body is the result of [Body], nil before.
@@ -39,6 +43,13 @@ type Call struct {
 // Context ends when the client disconnects.
 func (c *Call) Context() context.Context { return c.echo.Request().Context() }
 
+// UntilShutdown is [Call.Context] for answers without an end: it also ends when the server stops.
+func (c *Call) UntilShutdown() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(c.Context())
+	forget := context.AfterFunc(c.server.holds.stopping, cancel)
+	return ctx, func() { forget(); cancel() }
+}
+
 // Request is the HTTP request.
 func (c *Call) Request() *http.Request { return c.echo.Request() }
 
@@ -46,7 +57,7 @@ func (c *Call) Request() *http.Request { return c.echo.Request() }
 func (c *Call) Response() http.ResponseWriter { return c.echo.Response().Writer }
 
 // RequestID is the client's, or a new one.
-func (c *Call) RequestID() string { return requestID(c.echo) }
+func (c *Call) RequestID() string { return c.id }
 
 // Param is a path parameter.
 func (c *Call) Param(name string) string { return c.echo.Param(name) }
@@ -57,7 +68,7 @@ func (c *Call) Node() Node { return c.server.cfg.Node }
 // Log adds the request and its caller to messages.
 func (c *Call) Log() *slog.Logger {
 	return c.server.cfg.Logger.With("caller", c.Caller.Name, "remote", c.Caller.Remote, "method", c.Request().Method,
-		"route", routeOf(c.echo).Path, "request_id", c.RequestID())
+		"route", c.route.Path, "request_id", c.RequestID())
 }
 
 // permit is the only source of [Call].Object, so handlers cannot use an object that was not
@@ -75,7 +86,7 @@ func (c *Call) permit(a Access) (err error) {
 
 // AdmitAgain checks the caller of a held request again.
 func (c *Call) AdmitAgain() (err error) {
-	a := routeOf(c.echo).access
+	a := c.route.access
 	if c.Caller, err = c.server.gate.AdmitAgain(c.Request(), a.Rule, c.Caller); err != nil {
 		return err
 	}

@@ -50,6 +50,7 @@ func refusalProblem(r *fsm.Refusal) *problem.Problem {
 		fsm.PoolShort: problem.PoolShort, fsm.TokenExists: problem.TokenExists, fsm.TooManyTokens: problem.TooManyTokens, fsm.CustodyFixed: problem.CustodyFixed,
 		fsm.Exists: problem.Exists, fsm.InUse: problem.InUse, fsm.WrongState: problem.WrongState, fsm.Incomplete: problem.Incomplete, fsm.TooMany: problem.TooMany,
 		fsm.StaleGeneration:    problem.StaleGeneration,
+		fsm.AccountStopped:     problem.WrongState,
 		fsm.FeatureRefused:     problem.FeatureLevel,
 		fsm.RestoreUnconfirmed: problem.RestoreUnconfirmed, fsm.RestoreIncomplete: problem.RestoreIncomplete, fsm.DamagedBackup: problem.DamagedBackup,
 	}
@@ -80,20 +81,26 @@ func (s *Server) sealedProblem() *problem.Problem {
 	return p
 }
 
-// fail answers with an error; it is echo's HTTPErrorHandler.
-func (s *Server) fail(err error, e echo.Context) {
+// fail answers with an error.
+func (c *Call) fail(err error) {
+	s, e := c.server, c.echo
 	if e.Response().Committed {
-		s.cfg.Logger.Warn("response aborted", "request_id", requestID(e), "route", routeOf(e).Path, "error", err)
+		s.cfg.Logger.Warn("response aborted", "request_id", c.id, "route", c.route.Path, "error", err)
 		return
 	}
 	p := s.problemOf(err, e.Request())
-	s.gate.LogDenied(err, requestID(e), s.cfg.Logger)
+	c.logFailure(err, p)
 	if errors.Is(e.Request().Context().Err(), context.Canceled) {
 		e.Response().WriteHeader(statusClientGone)
 		return
 	}
-	if p.Kind == problem.Internal {
-		s.cfg.Logger.Error("request failed", "request_id", requestID(e), "route", routeOf(e).Path, "error", err)
+	p.Write(e.Response(), c.id)
+}
+
+func (c *Call) logFailure(err error, p *problem.Problem) {
+	s := c.server
+	s.gate.LogDenied(err, c.id, s.cfg.Logger)
+	if p.Kind == problem.Internal && !errors.Is(c.Context().Err(), context.Canceled) {
+		s.cfg.Logger.Error("request failed", "request_id", c.id, "route", c.route.Path, "error", err)
 	}
-	p.Write(e.Response(), requestID(e))
 }

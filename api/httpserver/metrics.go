@@ -3,15 +3,16 @@ package httpserver
 import (
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
-	"github.com/labstack/echo/v4"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
 type metrics struct {
 	requests *prometheus.CounterVec
 	duration *prometheus.HistogramVec
+	series   sync.Map // seriesKey → series: saves checking and hashing the labels
 }
 
 func newMetrics(s *Server) (*metrics, error) {
@@ -38,10 +39,23 @@ func newMetrics(s *Server) (*metrics, error) {
 	return m, nil
 }
 
-// request counts a request. Unknown paths and methods are counted together, because callers could
-// fill the memory with them.
-func (m *metrics) request(e echo.Context, took time.Duration) {
-	r := routeOf(e)
-	m.requests.WithLabelValues(r.Path, r.Method, strconv.Itoa(e.Response().Status)).Inc()
-	m.duration.WithLabelValues(r.Path, r.Method).Observe(took.Seconds())
+type seriesKey struct {
+	route  *Route
+	status int
+}
+
+type series struct {
+	requests prometheus.Counter
+	duration prometheus.Observer
+}
+
+func (m *metrics) request(r *Route, status int, took time.Duration) {
+	found, ok := m.series.Load(seriesKey{r, status})
+	if !ok {
+		found = series{m.requests.WithLabelValues(r.Path, r.Method, strconv.Itoa(status)), m.duration.WithLabelValues(r.Path, r.Method)}
+		m.series.Store(seriesKey{r, status}, found)
+	}
+	s := found.(series)
+	s.requests.Inc()
+	s.duration.Observe(took.Seconds())
 }

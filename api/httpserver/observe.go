@@ -14,28 +14,23 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-const callerKey = "keysteward.caller"
-
 // observe measures, traces and logs the request. It also sends errors, because it needs their
 // status.
-func (s *Server) observe(next echo.HandlerFunc) echo.HandlerFunc {
-	return func(e echo.Context) error {
-		start := time.Now()
-		span := s.beginSpan(e)
-		if err := next(e); err != nil {
-			s.fail(err, e)
-		}
-		took := time.Since(start)
-		s.metrics.request(e, took)
-		s.logRequest(e, took)
-		endSpan(e, span)
-		return nil
+func (c *Call) observe(answer func(*Call) error) {
+	start := time.Now()
+	span := c.server.beginSpan(c.echo)
+	if err := c.recovered(answer); err != nil {
+		c.fail(err)
 	}
+	took := time.Since(start)
+	c.server.metrics.request(c.route, c.echo.Response().Status, took)
+	c.logRequest(took)
+	c.endSpan(span)
 }
 
 // logRequest writes the access log, without path and query: they can contain secrets by mistake.
-func (s *Server) logRequest(e echo.Context, took time.Duration) {
-	request, r := e.Request(), routeOf(e)
+func (c *Call) logRequest(took time.Duration) {
+	s, request, r := c.server, c.Request(), c.route
 	level := s.cfg.RequestLevel
 	if r.servedBy == WithoutState {
 		level = min(level, slog.LevelDebug) // probes and scrapers are frequent
@@ -43,10 +38,9 @@ func (s *Server) logRequest(e echo.Context, took time.Duration) {
 	if !s.cfg.Logger.Enabled(request.Context(), level) {
 		return
 	}
-	caller, _ := e.Get(callerKey).(string)
 	attributes := []slog.Attr{
-		slog.String("request_id", requestID(e)), slog.String("method", r.Method), slog.String("route", r.Path),
-		slog.Int("code", e.Response().Status), slog.Duration("took", took), slog.String("caller", caller),
+		slog.String("request_id", c.id), slog.String("method", r.Method), slog.String("route", r.Path),
+		slog.Int("code", c.echo.Response().Status), slog.Duration("took", took), slog.String("caller", c.admitted),
 	}
 	if id := tracing.TraceID(request.Context()); id != "" {
 		attributes = append(attributes, slog.String("trace_id", id))
@@ -67,18 +61,18 @@ func (s *Server) beginSpan(e echo.Context) trace.Span {
 }
 
 // endSpan follows the OpenTelemetry conventions for HTTP.
-func endSpan(e echo.Context, span trace.Span) {
+func (c *Call) endSpan(span trace.Span) {
 	if span == nil {
 		return
 	}
-	r, status := routeOf(e), e.Response().Status
+	r, status := c.route, c.echo.Response().Status
 	span.SetName(r.Method + " " + r.Path)
 	span.SetAttributes(
 		attribute.String("http.request.method", r.Method), attribute.String("http.route", r.Path),
-		attribute.Int("http.response.status_code", status), attribute.String("keysteward.request_id", requestID(e)),
+		attribute.Int("http.response.status_code", status), attribute.String("keysteward.request_id", c.id),
 	)
-	if caller, _ := e.Get(callerKey).(string); caller != "" {
-		span.SetAttributes(attribute.String("keysteward.caller", caller))
+	if c.admitted != "" {
+		span.SetAttributes(attribute.String("keysteward.caller", c.admitted))
 	}
 	if status >= http.StatusInternalServerError {
 		span.SetStatus(codes.Error, http.StatusText(status))

@@ -19,7 +19,7 @@ const (
 
 // knownQuery rejects unknown and repeated parameters: a misspelled `confirmStopped` must not be
 // ignored.
-func knownQuery(u *url.URL, known []string) (url.Values, error) {
+func knownQuery(u *url.URL, known, lists []string) (url.Values, error) {
 	query, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
 		return nil, problem.New(problem.InvalidField, "malformed query")
@@ -28,7 +28,7 @@ func knownQuery(u *url.URL, known []string) (url.Values, error) {
 		if !slices.Contains(known, name) {
 			return nil, problem.BadField(problem.QuoteName(name), "unknown parameter")
 		}
-		if len(values) != 1 {
+		if len(values) != 1 && !slices.Contains(lists, name) {
 			return nil, problem.BadField(name, "given %d times: expected once", len(values))
 		}
 	}

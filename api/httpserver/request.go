@@ -13,48 +13,41 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-const requestIDKey = "keysteward.requestId"
-
 var saneRequestID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
-// identify sets the request ID, the client's own if it is valid, and the common headers.
-func (s *Server) identify(next echo.HandlerFunc) echo.HandlerFunc {
-	return func(e echo.Context) error {
-		id := e.Request().Header.Get(echo.HeaderXRequestID)
-		if id == "" || !saneRequestID.MatchString(id) {
-			id = rand.Text()
-		}
-		e.Set(requestIDKey, id)
-		h := e.Response().Header()
-		h.Set(echo.HeaderXRequestID, id)
-		h.Set(echo.HeaderXContentTypeOptions, "nosniff")
-		return next(e)
+// Values of common headers, shared by all answers.
+var (
+	noSniff     = []string{"nosniff"}
+	jsonContent = []string{JSONType}
+)
+
+// newCall sets the request ID, the client's own if it is valid, and the common headers.
+func (s *Server) newCall(e echo.Context, r *Route) *Call {
+	id := e.Request().Header.Get(echo.HeaderXRequestID)
+	if id == "" || !saneRequestID.MatchString(id) {
+		id = rand.Text()
 	}
+	h := e.Response().Header()
+	h[echo.HeaderXRequestID], h[echo.HeaderXContentTypeOptions] = []string{id}, noSniff
+	return &Call{server: s, echo: e, route: r, id: id}
 }
 
-func requestID(e echo.Context) string {
-	id, _ := e.Get(requestIDKey).(string)
-	return id
-}
-
-// recover turns a panic into an internal error. Of values other than errors and strings only the
+// recovered turns a panic into an internal error. Of values other than errors and strings only the
 // type is logged, because they may contain secrets.
-func (s *Server) recover(next echo.HandlerFunc) echo.HandlerFunc {
-	return func(e echo.Context) (err error) {
-		defer func() {
-			v := recover()
-			if v == nil {
-				return
-			}
-			if e, isError := v.(error); isError && errors.Is(e, http.ErrAbortHandler) {
-				panic(v)
-			}
-			s.cfg.Logger.Error("handler panicked", "request_id", requestID(e), "route", routeOf(e).Path,
-				"panic", panicText(v), "stack", string(debug.Stack()))
-			err = problem.New(problem.Internal, "internal error: search the server logs for the request ID")
-		}()
-		return next(e)
-	}
+func (c *Call) recovered(answer func(*Call) error) (err error) {
+	defer func() {
+		v := recover()
+		if v == nil {
+			return
+		}
+		if e, isError := v.(error); isError && errors.Is(e, http.ErrAbortHandler) {
+			panic(v)
+		}
+		c.server.cfg.Logger.Error("handler panicked", "request_id", c.id, "route", c.route.Path,
+			"panic", panicText(v), "stack", string(debug.Stack()))
+		err = problem.New(problem.Internal, "internal error: search the server logs for the request ID")
+	}()
+	return answer(c)
 }
 
 func panicText(v any) string {

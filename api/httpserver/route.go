@@ -1,12 +1,16 @@
 package httpserver
 
 import (
+	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/labstack/echo/v4"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/node"
 )
 
 // Route is an operation of openapi.yaml.
@@ -16,7 +20,9 @@ type Route struct {
 	access   Access
 	servedBy servedBy
 	Query    []string
+	lists    []string
 	handle   func(*Call) (Answer, error)
+	onError  func(*Call, *problem.Problem) (Answer, error)
 }
 
 // NewRoute adds the parameter `consistency` to reads.
@@ -25,6 +31,19 @@ func NewRoute(method, path string, who Access, by servedBy, handle func(*Call) (
 		query = append(query, consistencyParam)
 	}
 	return Route{Method: method, Path: path, access: who, servedBy: by, Query: query, handle: handle}
+}
+
+// WithLists adds query parameters that can be repeated.
+func (r Route) WithLists(names ...string) Route {
+	r.Query, r.lists = slices.Concat(r.Query, names), names
+	return r
+}
+
+// OnError lets the route answer errors itself, such as with a page. The call may have neither caller
+// nor state. An error that answer returns is sent as a problem.
+func (r Route) OnError(answer func(*Call, *problem.Problem) (Answer, error)) Route {
+	r.onError = answer
+	return r
 }
 
 // Access defines which callers may use a route; the zero value denies all requests.
@@ -48,54 +67,83 @@ func (r Route) echoPath() string {
 
 func (s *Server) router(routes []Route) *echo.Echo {
 	e := echo.New()
-	e.HTTPErrorHandler = s.fail
-	e.Use(s.identify, s.observe, s.recover)
+	// Only the router's own errors arrive here. Unknown paths and methods are counted together, because
+	// callers could fill the memory with them.
+	none := &Route{Method: "none", Path: "none"}
+	e.HTTPErrorHandler = func(err error, e echo.Context) {
+		s.newCall(e, none).observe(func(*Call) error { return err })
+	}
+	add := func(r Route) {
+		e.Add(r.Method, r.echoPath(), func(e echo.Context) error {
+			s.newCall(e, &r).observe((*Call).answer)
+			return nil
+		})
+	}
 	for _, r := range routes {
-		e.Add(r.Method, r.echoPath(), s.serve(r))
+		add(r)
 		if r.Method == http.MethodGet { // for probes of load balancers (RFC 9110, section 9.3.2)
 			r.Method = http.MethodHead
-			e.Add(r.Method, r.echoPath(), s.serve(r))
+			add(r)
 		}
 	}
+	e.Use(func(next echo.HandlerFunc) echo.HandlerFunc {
+		return func(e echo.Context) error {
+			if e.Request().Method != http.MethodOptions {
+				return next(e)
+			}
+			s.newCall(e, none).observe(func(*Call) error { return next(e) }) // the router answers it
+			return nil
+		}
+	})
 	return e
 }
 
-const routeKey = "keysteward.route"
-
-// routeOf returns the route of the request, or one named "none".
-func routeOf(e echo.Context) Route {
-	if r, ok := e.Get(routeKey).(Route); ok {
-		return r
+// answer is serve with the route's own answers to errors.
+func (c *Call) answer() error {
+	err := c.serve()
+	if err == nil || c.route.onError == nil || c.echo.Response().Committed {
+		return err
 	}
-	return Route{Method: "none", Path: "none"}
+	p := c.server.problemOf(err, c.Request())
+	a, unanswered := c.route.onError(c, p)
+	switch {
+	case errors.Is(unanswered, p):
+		return err
+	case unanswered != nil:
+		return unanswered
+	}
+	c.logFailure(err, p)
+	return a.send(c.echo)
 }
 
 // serve handles every request.
-func (s *Server) serve(r Route) echo.HandlerFunc {
-	kept := any(r) // allocated once, not per request
-	return func(e echo.Context) error {
-		e.Set(routeKey, kept)
-		caller, err := s.gate.Admit(e.Request(), r.access.Rule, r.servedBy == WithoutState)
-		if err != nil {
-			return err
-		}
-		e.Set(callerKey, caller.Name)
-		c := &Call{server: s, echo: e, Caller: caller}
-		if r.servedBy != WithoutState { // probes and scrapers may send any parameters
-			if c.Query, err = knownQuery(e.Request().URL, r.Query); err != nil {
-				return err
-			}
-		}
-		if err := c.prepareRead(r.servedBy); err != nil {
-			return err
-		}
-		if err := c.permit(r.access); err != nil {
-			return err
-		}
-		a, err := r.handle(c)
-		if err != nil {
-			return err
-		}
-		return a.send(e)
+func (c *Call) serve() error {
+	r := c.route
+	caller, err := c.admit(r)
+	if err != nil {
+		return err
 	}
+	c.Caller, c.admitted = caller, caller.Name
+	if err := c.checkSession(r); err != nil {
+		return err
+	}
+	if r.servedBy != WithoutState { // probes and scrapers may send any parameters
+		if c.Query, err = knownQuery(c.Request().URL, r.Query, r.lists); err != nil {
+			return err
+		}
+	}
+	if err := c.prepareRead(r.servedBy); err != nil {
+		if errors.Is(err, node.ErrNotLeader) && c.forwards() {
+			return c.forward()
+		}
+		return err
+	}
+	if err := c.permit(r.access); err != nil {
+		return err
+	}
+	a, err := r.handle(c)
+	if err != nil {
+		return err
+	}
+	return a.send(c.echo)
 }

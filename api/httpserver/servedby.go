@@ -69,7 +69,7 @@ func (c *Call) read(byDefault string) error {
 		c.readStale()
 		return nil
 	case "linearizable":
-		if err := c.Barrier(); err != nil {
+		if err := c.confirm(Node.ReadBarrier); err != nil {
 			return err
 		}
 		c.use(c.Node().View(), 0)
@@ -80,11 +80,16 @@ func (c *Call) read(byDefault string) error {
 
 // readStale determines the age before the state, so that the state is never older than reported.
 func (c *Call) readStale() {
-	age := int64(-1)
-	if contact := c.Node().LastContact(); contact >= 0 {
-		age = contact.Milliseconds()
-	}
+	age := AgeMs(c.Node())
 	c.use(c.Node().View(), age)
+}
+
+// AgeMs is the time since the node's last contact with a leader, -1 if there was none.
+func AgeMs(n Node) int64 {
+	if contact := n.LastContact(); contact >= 0 {
+		return contact.Milliseconds()
+	}
+	return -1
 }
 
 func (c *Call) use(view *fsm.View, ageMs int64) {
@@ -95,10 +100,12 @@ func (c *Call) use(view *fsm.View, ageMs int64) {
 }
 
 // Barrier confirms the leadership, within a time limit.
-func (c *Call) Barrier() error {
+func (c *Call) Barrier() error { return c.confirm(Node.Barrier) }
+
+func (c *Call) confirm(barrier func(Node, context.Context) error) error {
 	bounded, cancel := context.WithTimeout(c.Context(), barrierTimeout)
 	defer cancel()
-	err := c.Node().Barrier(bounded)
+	err := barrier(c.Node(), bounded)
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		return problem.New(problem.NoLeader, "this node could not confirm its leadership within %s", barrierTimeout)
 	}

@@ -41,6 +41,8 @@ type Config struct {
 	Tracer trace.Tracer
 	// Registry receives the metrics of the API.
 	Registry *prometheus.Registry
+	// Members reaches the ports of other members. Without it, browsers are redirected to the leader.
+	Members http.RoundTripper
 }
 
 // Node is a member of the cluster.
@@ -53,8 +55,10 @@ type Node interface {
 	LastContact() time.Duration
 	// View is the applied state of this node.
 	View() *fsm.View
-	// Barrier returns after everything that was committed before the call is applied here;
+	// ReadBarrier returns after everything that was committed before the call is applied here;
 	// [node.ErrNotLeader] if this node does not lead.
+	ReadBarrier(ctx context.Context) error
+	// Barrier also waits for entries that are not committed yet.
 	Barrier(ctx context.Context) error
 	// Propose sets version, session and wall clock of the command and returns its value. Errors
 	// wrap [fsm.Refusal], or are [node.ErrNotLeader], [node.ErrUnknownOutcome] or

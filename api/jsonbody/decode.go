@@ -10,10 +10,12 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // Decode reads a body of type T.
 func Decode[T any](data []byte) (*T, error) {
+	data = Unmarked(data)
 	body := new(T)
 	wrong := json.Unmarshal(data, body)
 	if wrong != nil {
@@ -34,6 +36,17 @@ func Decode[T any](data []byte) (*T, error) {
 	return body, nil
 }
 
+// Unmarked converts a file that was saved with a byte-order mark to plain UTF-8 (RFC 8259, section
+// 8.1). Other data is returned as it is.
+func Unmarked(data []byte) []byte {
+	if textfile.HasMark(data) {
+		if text, err := textfile.Document(data); err == nil {
+			return text
+		}
+	}
+	return data
+}
+
 // EmptyBody is the problem of a missing body.
 func EmptyBody() error {
 	return problem.New(problem.MalformedBody, "empty body: expected a JSON object")
@@ -50,7 +63,7 @@ func wellFormed(data []byte, kind problem.Kind) error {
 		return problem.New(kind, "incomplete JSON")
 	}
 	if err != nil {
-		return problem.New(kind, "invalid JSON: %v", err)
+		return problem.New(kind, "%v", textfile.JSONError(err, data))
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return problem.New(kind, "unexpected data after the JSON object")
@@ -62,7 +75,7 @@ func wellFormed(data []byte, kind problem.Kind) error {
 func wrongType(err error) error {
 	var wrong *json.UnmarshalTypeError
 	if !errors.As(err, &wrong) {
-		return problem.New(problem.MalformedBody, "unexpected body: %v", err)
+		return problem.New(problem.MalformedBody, "unexpected body: %v", textfile.JSONError(err, nil))
 	}
 	// The decoder adds the Go names of embedded structs. They begin with a capital, the API's names do not.
 	path := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool {
@@ -77,5 +90,9 @@ func wrongType(err error) error {
 	case reflect.Struct:
 		want = "an object"
 	}
-	return problem.BadField(strings.Join(path, "."), "unexpected %s: expected %s", wrong.Value, want)
+	kind := wrong.Value
+	if len(kind) > len("number -1234567.89") { // more digits could be a secret
+		kind = "number"
+	}
+	return problem.BadField(strings.Join(path, "."), "unexpected %s: expected %s", kind, want)
 }

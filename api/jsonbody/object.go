@@ -1,5 +1,5 @@
-// Package jsonbody reads JSON bodies strictly: exact names, each once, and no others. The standard
-// decoder alone would accept KEYS for keys, and the last of two values.
+// Package jsonbody reads JSON bodies strictly: known names, each once, and no others. The standard
+// decoder alone would accept misspelled names, and the last of two values.
 package jsonbody
 
 import (
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/keysteward/keysteward/api/problem"
@@ -15,7 +16,7 @@ import (
 
 // Object is an object of a body under /v2. Reading a member removes it; the remaining ones are
 // unknown. The first error is kept for [Object.Finish], so that readers need not check each member.
-// null counts as absent, because some clients send it so.
+// null counts as absent, because some clients send it so. Names match in any letter case, as in EMCO.
 type Object struct {
 	path    string // prefix for members: "" or ending with a dot
 	members map[string]json.RawMessage
@@ -24,6 +25,7 @@ type Object struct {
 
 // Parse reads a text with one JSON object.
 func Parse(data []byte) (*Object, error) {
+	data = Unmarked(data)
 	if err := wellFormed(data, problem.MalformedJSON); err != nil {
 		return nil, err
 	}
@@ -75,16 +77,28 @@ func (o *Object) Finish(strict bool) error {
 }
 
 // Has reports whether there is a member of this name.
-func (o *Object) Has(name string) bool { _, has := o.members[name]; return has }
+func (o *Object) Has(name string) bool { return len(o.spellings(name)) > 0 }
+
+// spellings returns the members that have one of these names.
+func (o *Object) spellings(names ...string) []string {
+	var found []string
+	for _, name := range names {
+		first := len(found)
+		for member := range o.members {
+			if strings.EqualFold(member, name) {
+				found = append(found, member)
+			}
+		}
+		slices.Sort(found[first:])
+	}
+	return found
+}
 
 // Take removes the member with one of these names, which are synonyms.
 func (o *Object) Take(names ...string) (name string, raw json.RawMessage) {
 	name = names[0]
-	for _, n := range names {
-		value, there := o.members[n]
-		if !there {
-			continue
-		}
+	for _, n := range o.spellings(names...) {
+		value := o.members[n]
 		delete(o.members, n)
 		if raw != nil {
 			o.Fail(n, "same as %s: use only one", name)
@@ -142,6 +156,21 @@ func (o *Object) Object(name string) *Object {
 		o.Fail(name, "expected an object")
 	}
 	return inner
+}
+
+// List is an array of at most this many objects.
+func (o *Object) List(name string, most int) []*Object {
+	texts := o.Objects(name)
+	if len(texts) > most {
+		o.Fail(name, "%d entries: expected at most %d", len(texts), most)
+		return nil
+	}
+	list := make([]*Object, len(texts))
+	for i, text := range texts {
+		list[i] = &Object{path: fmt.Sprintf("%s%s[%d].", o.path, name, i), wrong: o.wrong}
+		list[i].open(json.RawMessage(text))
+	}
+	return list
 }
 
 // Objects is an array of objects, each as compact JSON.

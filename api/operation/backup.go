@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/backup/create"
+	"github.com/keysteward/keysteward/node/backup/schedule"
 )
 
 const (
@@ -23,6 +25,8 @@ const (
 	maxSnapshots = 2
 	// stallTimeout limits the time without progress of a backup or restore.
 	stallTimeout = time.Minute
+	// listTimeout limits the time to read manifests, so that clients get a partial answer.
+	listTimeout = 20 * time.Second
 )
 
 // getSnapshot streams a backup. The audit record comes before the first byte. Secrets in a backup
@@ -85,16 +89,47 @@ func (p *deadlineWriter) Write(b []byte) (int, error) {
 }
 
 func (s *Service) getBackups(c *httpserver.Call) (httpserver.Answer, error) {
+	withFiles, err := c.Flag("files")
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
 	w := wire.Backups{Node: c.Node().Status().NodeID}
 	if s.cfg.Backups == nil {
 		return httpserver.OK(w), nil
 	}
 	st := s.cfg.Backups()
+	w = BackupsOf(w.Node, st)
+	if withFiles {
+		w.Files, w.FilesError = backupFiles(c.Context(), st.Store, c.Node().View().Meta().GetClusterId())
+	}
+	return httpserver.OK(w), nil
+}
+
+// BackupsOf describes the schedule of a node.
+func BackupsOf(nodeID string, st schedule.Status) wire.Backups {
+	w := wire.Backups{Node: nodeID}
 	w.Scheduled, w.To, w.EverySeconds, w.Keep = true, st.To, int64(st.Every/time.Second), int64(st.Keep)
 	w.Next, w.Failures = st.Next, int64(st.Failures)
 	w.Reason = wire.Reason{Code: st.Code, Detail: st.Detail}
 	if st.Last.Name != "" {
 		w.Last = wire.ScheduledBackup{Name: st.Last.Name, MadeAt: st.Last.MadeAt, Bytes: st.Last.Bytes}
 	}
-	return httpserver.OK(w), nil
+	return w
+}
+
+func backupFiles(ctx context.Context, store schedule.Store, clusterID string) (_ *[]wire.BackupFile, failure string) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	files, err := schedule.Files(ctx, store, clusterID)
+	if err != nil {
+		return nil, err.Error()
+	}
+	list := make([]wire.BackupFile, len(files))
+	for i, f := range files {
+		list[i] = wire.BackupFile{Name: f.Name, MadeAt: f.MadeAt, Keys: f.Keys}
+		if f.Err != nil {
+			list[i].Error = f.Err.Error()
+		}
+	}
+	return &list, ""
 }

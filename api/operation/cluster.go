@@ -3,6 +3,7 @@ package operation
 import (
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
@@ -25,7 +26,10 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 	for _, p := range st.Peers {
 		n := wire.Node{
 			ID: p.ID, API: p.API, Raft: p.Raft, Voter: p.Voter, Role: wire.NodeRoleNonvoter,
-			Waiting: p.Waiting(), Lag: max(p.Lag, -1), Terms: p.DepositSettings, Silent: p.Silent, Sealed: p.Sealed,
+			Waiting: p.Waiting(), Lag: max(p.Lag, -1), Terms: p.DepositSettings, Silent: p.Silent, Sealed: p.Sealed, LowDisk: p.LowDisk,
+		}
+		if !p.Heard.IsZero() {
+			n.AgeMs = max(1, time.Since(p.Heard).Milliseconds())
 		}
 		if p.Voter {
 			n.Role = wire.NodeRoleVoter

@@ -103,8 +103,8 @@ func (s *Service) Routes() []httpserver.Route {
 	op := httpserver.NewRoute
 	const onLeader, reads, localState, withoutState = httpserver.OnLeader, httpserver.Reads, httpserver.LocalState, httpserver.WithoutState
 	admins, changers, readers := httpserver.Access{Rule: access.Admins}, httpserver.Access{Rule: access.Changers}, httpserver.Access{Rule: access.Readers}
-	clusterReaders := httpserver.Access{Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod}}, Object: httpserver.OwnOnly}
-	return []httpserver.Route{
+	clusterReaders := httpserver.Access{Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod, access.RoleUser}}, Object: httpserver.OwnOnly}
+	return append([]httpserver.Route{
 		op(get, "/v1/audit", admins, reads, s.listAudit, "from", "limit", "action", "caller", "object"),
 		op(get, "/v1/tokens", admins, reads, s.listTokens),
 		op(post, "/v1/tokens", admins, onLeader, httpserver.WithBody(s.createToken)),
@@ -119,7 +119,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(del, "/v1/seal/keys/{id}", admins, onLeader, s.removeSealKey, "force"),
 		op(get, "/v1/snapshot", admins, reads, s.getSnapshot),
 		op(put, "/v1/snapshot", admins, onLeader, s.putSnapshot, "replaceCluster", "forceOlder"),
-		op(get, "/v1/backups", readers, onLeader, s.getBackups),
+		op(get, "/v1/backups", readers, onLeader, s.getBackups, "files"),
 		op(get, "/v1/cluster", clusterReaders, localState, s.getCluster),
 		op(post, "/v1/cluster/members", admins, onLeader, httpserver.WithBody(s.addMember)),
 		op(del, "/v1/cluster/members/{id}", admins, onLeader, s.removeMember, "force"),
@@ -130,5 +130,5 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/metrics", metricsReaders, withoutState, s.showMetrics),
 		op(get, "/debug/pprof/", admins, withoutState, s.profiles),
 		op(get, "/debug/pprof/{profile}", admins, withoutState, s.profile),
-	}
+	}, s.userTokenRoutes()...)
 }

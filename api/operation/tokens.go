@@ -34,13 +34,17 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 		return httpserver.Answer{}, problem.BadField("name", "expected 1 to 128 of A-Z a-z 0-9 . _ : @ / -")
 	}
 	if !body.Role.Valid() {
-		return httpserver.Answer{}, problem.BadField("role", "%s must be admin, operator or viewer", problem.Quote(string(body.Role)))
+		return httpserver.Answer{}, problem.BadField("role", "%s must be admin, operator, viewer or user", problem.Quote(string(body.Role)))
 	}
 	if err := access.CheckLimits(body.Namespaces, body.Projects); err != nil {
 		return httpserver.Answer{}, err
 	}
+	if err := checkUserToken(c, body); err != nil {
+		return httpserver.Answer{}, err
+	}
 	token := &fsmpb.Token{
 		Name: body.Name, Role: string(body.Role), Namespaces: body.Namespaces, Projects: body.Projects, Sha256: hash,
+		Cloud: body.Cloud, User: body.User,
 	}
 	if !body.Expires.IsZero() {
 		if !body.Expires.After(failpoint.Now()) {
@@ -86,7 +90,7 @@ func tokenOf(t *fsmpb.Token) wire.Token {
 	expires := httpserver.Time(t.GetExpiresWallMs())
 	return wire.Token{
 		ID: t.GetId(), Name: t.GetName(), Role: wire.TokenRole(t.GetRole()),
-		Namespaces: t.GetNamespaces(), Projects: t.GetProjects(),
+		Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Cloud: t.GetCloud(), User: t.GetUser(),
 		Created: httpserver.Time(t.GetCreatedWallMs()), CreatedBy: t.GetCreatedBy(),
 		Expires: expires, Expired: !expires.IsZero() && !failpoint.Now().Before(expires),
 		Suspended: t.GetSuspended(),

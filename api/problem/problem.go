@@ -127,6 +127,14 @@ func BadField(field, format string, args ...any) *Problem {
 	return p
 }
 
+// Body is the problem as callers get it.
+func (p *Problem) Body(requestID string) wire.Problem {
+	return wire.Problem{
+		Type: p.Kind.Name, Title: p.Kind.title, Status: p.Kind.Status,
+		Detail: p.Detail, Field: p.Field, RequestID: requestID,
+	}
+}
+
 // Write sends the problem.
 func (p *Problem) Write(w http.ResponseWriter, requestID string) {
 	h := w.Header()
@@ -141,10 +149,7 @@ func (p *Problem) Write(w http.ResponseWriter, requestID string) {
 	if p.Challenge != "" {
 		h.Set("WWW-Authenticate", p.Challenge)
 	}
-	body, err := json.Marshal(wire.Problem{
-		Type: p.Kind.Name, Title: p.Kind.title, Status: p.Kind.Status,
-		Detail: p.Detail, Field: p.Field, RequestID: requestID,
-	})
+	body, err := json.Marshal(p.Body(requestID))
 	if err != nil {
 		panic(fmt.Sprintf("a problem does not encode: %v", err))
 	}

@@ -32,6 +32,14 @@ const (
 
 // routeRights repeats the table of routes on purpose: a change must be made in both.
 var routeRights = map[string]rights{
+	"GET /v1/attention":                            {"admin operator viewer", shown, nothing},
+	"GET /v1/overview":                             {"admin operator viewer", shown, nothing},
+	"GET /v1/events":                               {"admin operator viewer", shown, nothing},
+	"POST /v1/session":                             {"admin operator viewer", shown, nothing},
+	"GET /v1/session":                              {"admin operator viewer", shown, shown},
+	"DELETE /v1/session":                           {"anyone", nothing, nothing},
+	"GET /v1/session/oidc":                         {"anyone", nothing, nothing},
+	"GET /v1/session/oidc/callback":                {"anyone", nothing, nothing},
 	"POST /v1/allocations":                         {"admin operator", own, own},
 	"GET /v1/allocations":                          {"admin operator viewer", shown, nothing},
 	"GET /v1/allocations/{namespace}/{pod}":        {"admin operator viewer", own, own},
@@ -43,12 +51,18 @@ var routeRights = map[string]rights{
 	"GET /v1/keys/{pubkey}":                        {"admin operator viewer", shown, shown},
 	"POST /v1/keys/import":                         {"admin", nothing, nothing},
 	"POST /v1/keys/import-history":                 {"admin operator", nothing, nothing},
+	"POST /v1/keys/export":                         {"admin", nothing, nothing},
+	"POST /v1/keys/missing-deposits":               {"admin", nothing, nothing},
 	"POST /v1/keys/export-history":                 {"admin operator", nothing, nothing},
 	"POST /v1/keys/{pubkey}/confirm-stopped":       {"admin operator", nothing, nothing},
 	"GET /v1/keys/{pubkey}/exit":                   {"admin operator", nothing, nothing},
 	"POST /v1/keys/{pubkey}/exit":                  {"admin operator", nothing, nothing},
 	"POST /v1/keys/{pubkey}/retire":                {"admin operator", nothing, nothing},
 	"GET /v1/deposits":                             {"admin operator viewer", shown, nothing},
+	"GET /v1/stake-changes":                        {"admin operator viewer", shown, nothing},
+	"GET /v1/stake-changes/{id}":                   {"admin operator viewer", shown, nothing},
+	"PUT /v1/stake-changes/{id}":                   {"admin", nothing, nothing},
+	"POST /v1/stake-preview":                       {"admin operator", nothing, nothing},
 	"GET /v1/deposits/{pubkey}":                    {"admin operator viewer", shown, nothing},
 	"POST /v1/deposits/resume":                     {"admin operator", nothing, nothing},
 	"GET /v1/audit":                                {"admin", nothing, nothing},
@@ -73,6 +87,14 @@ var routeRights = map[string]rights{
 	"DELETE /v1/cluster/members/{id}":              {"admin", nothing, nothing},
 	"POST /v1/cluster/members/{id}/promote":        {"admin", nothing, nothing},
 	"POST /v1/cluster/transfer":                    {"admin", nothing, nothing},
+	"GET /assignments.csv":                         {"admin operator viewer", shown, nothing},
+	"GET /ui/{view}":                               {"admin operator viewer", shown, nothing},
+	"GET /actions/{action}":                        {"admin operator", shown, nothing},
+	"POST /actions/{action}":                       {"admin operator", shown, nothing},
+	"GET /sign-in":                                 {"anyone", nothing, nothing},
+	"POST /sign-in":                                {"anyone", nothing, nothing},
+	"POST /sign-out":                               {"anyone", nothing, nothing},
+	"GET /static/{file}":                           {"anyone", nothing, nothing},
 	"GET /livez":                                   {"anyone", nothing, nothing},
 	"GET /readyz":                                  {"anyone", nothing, nothing},
 	"GET /metrics":                                 {"admin operator viewer", nothing, nothing},
@@ -92,11 +114,12 @@ var cloudRights = func() map[string]rights {
 		"DELETE /v2/projects/{project}": {roles: change, limited: own},
 		"POST /v2/cluster-providers":    {roles: change}, "GET /v2/cluster-providers": {roles: read, limited: shown},
 		"GET /v2/cluster-providers/{provider}": {roles: read, limited: shown}, "DELETE /v2/cluster-providers/{provider}": {roles: change},
-		"POST /v2/cluster-providers/{provider}/clusters":             {roles: change},
-		"GET /v2/cluster-providers/{provider}/clusters":              {roles: read, limited: shown},
-		"GET /v2/cluster-providers/{provider}/clusters/{cluster}":    {roles: read, limited: shown},
-		"PUT /v2/cluster-providers/{provider}/clusters/{cluster}":    {roles: change},
-		"DELETE /v2/cluster-providers/{provider}/clusters/{cluster}": {roles: change},
+		"POST /v2/cluster-providers/{provider}/clusters":                 {roles: change},
+		"GET /v2/cluster-providers/{provider}/clusters":                  {roles: read, limited: shown},
+		"GET /v2/cluster-providers/{provider}/clusters/{cluster}":        {roles: read, limited: shown},
+		"PUT /v2/cluster-providers/{provider}/clusters/{cluster}":        {roles: change},
+		"POST /v2/cluster-providers/{provider}/clusters/{cluster}/check": {roles: change},
+		"DELETE /v2/cluster-providers/{provider}/clusters/{cluster}":     {roles: change},
 	}
 	const cloud = "/v2/projects/{project}/logical-clouds/{cloud}"
 	for path, name := range map[string]string{
@@ -107,9 +130,22 @@ var cloudRights = func() map[string]rights {
 		one := path + "/{" + name + "}"
 		all["GET "+one], all["PUT "+one], all["DELETE "+one] = rights{roles: read, limited: own}, rights{roles: change, limited: own}, rights{roles: change, limited: own}
 	}
-	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key"} {
+	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key", "apply", "stop"} {
 		all["POST "+cloud+"/"+action] = rights{roles: change, limited: own}
 	}
+	for _, route := range []string{"GET " + cloud + "/tokens", "POST " + cloud + "/tokens", "DELETE " + cloud + "/tokens/{id}"} {
+		all[route] = rights{roles: change, limited: own}
+	}
+	const cluster = "/v2/cluster-providers/{provider}/clusters/{cluster}"
+	for one, readers := range map[string]rights{
+		"/v2/controllers/{controller}": {roles: read}, "/v2/dtc-controllers/{controller}": {roles: read},
+		cluster + "/kv-pairs/{keyValuesName}": {roles: read}, cluster + "/labels/{label}": {roles: read, limited: shown},
+	} {
+		list := one[:strings.LastIndex(one, "/")]
+		all["GET "+list], all["GET "+one] = readers, readers
+		all["POST "+list], all["PUT "+one], all["DELETE "+one] = rights{roles: change}, rights{roles: change}, rights{roles: change}
+	}
+	all["PUT /v2/cluster-providers/{provider}"] = rights{roles: change}
 	all["GET "+cloud+"/status"] = rights{roles: read, limited: own}
 	all["GET "+cloud+"/kubeconfig"] = rights{roles: change, limited: own}
 	all["GET "+cloud+"/cluster-references/{reference}/kubeconfig"] = rights{roles: change, limited: own}
@@ -126,6 +162,9 @@ func (h *harness) callRoute(r httpserver.Route, namespace string, as requestOpti
 		"{namespace}", namespace, "{pod}", "web", "{pubkey}", "0x"+strings.Repeat("ab", 48), "{id}", "0123456789abcdef",
 		"{project}", namespace, "{profile}", "heap", "{", "", "}", "",
 	).Replace(r.Path)
+	if r.Path == "/v1/events" {
+		path += "?follow=false"
+	}
 	body := ""
 	if r.Path == "/v2/projects" && r.Method == http.MethodPost {
 		body = fmt.Sprintf(`{"metadata":{"name":%q}}`, namespace)

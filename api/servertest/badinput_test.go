@@ -150,7 +150,7 @@ func TestMessagesForInvalidBodies(t *testing.T) {
 	for i := 1; i < len(good); i++ {
 		require.Contains(t, detail(good[:i]), "incomplete JSON", good[:i])
 	}
-	require.Contains(t, detail("keys=1"), "invalid JSON: invalid character 'k'")
+	require.Contains(t, detail("keys=1"), "invalid JSON: unexpected character at line 1, column 1")
 	require.Contains(t, detail(`{"keys" 1}`), "invalid JSON: ")
 	require.Contains(t, detail(`{"keys":1]`), "invalid JSON: ")
 }

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -60,6 +61,15 @@ func TestClusterShowsDepositIndex(t *testing.T) {
 	require.Empty(t, nodes[1].DepositEvents)
 }
 
+func TestClusterShowsFullDisksAndAges(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.node.status.Peers[1].LowDisk, h.node.status.Peers[1].Heard = true, time.Now().Add(-time.Hour)
+	n := read[wire.Cluster](t, h.get("/v1/cluster")).Nodes[1]
+	require.True(t, n.LowDisk)
+	require.InEpsilon(t, time.Hour.Milliseconds(), n.AgeMs, 0.1)
+}
+
 func TestClusterShowsDepositSettings(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
@@ -97,6 +107,7 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 	a := h.held("web-0", "uid-1", 1)
 	h.withCloud()
 	h.made(cloudUnderTest+"/kv-pairs", `{"metadata":{"name":"kv"},"spec":{"kv":[{"a":1}]}}`)
+	h.withObjectsOfEMCO()
 	h.ready()
 	served := httptest.NewServer(h.server.Handler())
 	defer served.Close()
@@ -112,10 +123,11 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 		require.Equal(t, method == http.MethodHead, len(body) == 0 && resp.StatusCode != http.StatusFound, path)
 		return resp.StatusCode, resp.Header
 	}
-	fill := strings.NewReplacer("{namespace}", "default", "{pod}", "web-0", "{pubkey}", a.Keys[0], "{profile}", "heap",
-		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}", "one", "{permission}", "view", "{quota}", "q", "{keyValuesName}", "kv")
+	fill := strings.NewReplacer("/v1/events", "/v1/events?follow=false", "{view}", "overview", "{action}", "release?object=default/web-0",
+		"{namespace}", "default", "{pod}", "web-0", "{pubkey}", a.Keys[0], "{profile}", "heap",
+		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}", "one", "{permission}", "view", "{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync")
 	for _, r := range routes() {
-		if r.Method != http.MethodGet || r.Path == "/" || r.Path == "/v1/snapshot" { // which needs a keyring, and has a test
+		if r.Method != http.MethodGet || r.Path == "/" || r.Path == "/v1/snapshot" || strings.Contains(r.Path, "/oidc") || r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" { // in tests of their own
 			continue
 		}
 		status, want := ask(http.MethodGet, fill.Replace(r.Path))

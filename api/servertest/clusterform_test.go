@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"iter"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,10 +38,11 @@ func TestRegisteringAKubernetesCluster(t *testing.T) {
 			h.made("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
 			w := h.form(access.RoleOperator, http.MethodPost, clustersPath, parts)
 			require.Equal(t, http.StatusCreated, w.Code, w.Body)
-			const shown = `{"metadata":{"name":"x","description":"a cluster"},"status":{"server":"` + testServer + `","authority":true}}`
+			const shown = `{"metadata":{"name":"x","description":"a cluster"},"status":{"server":"` + testServer + `","authority":true,"state":"unknown"}}`
 			require.JSONEq(t, shown, w.Body.String())
-			require.JSONEq(t, shown, h.get(clustersPath+"/x").Body.String())
-			require.JSONEq(t, "["+shown+"]", h.get(clustersPath).Body.String())
+			created := regexp.MustCompile(`"created":"[^"]+",`)
+			require.JSONEq(t, shown, created.ReplaceAllString(h.get(clustersPath+"/x").Body.String(), ""))
+			require.JSONEq(t, "["+shown+"]", created.ReplaceAllString(h.get(clustersPath).Body.String(), ""))
 			kept, err := clientcmd.Load([]byte(h.opened("cp", "x")))
 			require.NoError(t, err)
 			require.Equal(t, testToken, kept.AuthInfos["registered"].Token, "the canonical kubeconfig is encrypted")
@@ -98,7 +100,7 @@ func TestInvalidClusterFormsAreRejected(t *testing.T) {
 		"empty metadata":        {metadata(""), http.StatusBadRequest, problem.MalformedBody, ""},
 		"metadata of YAML":      {metadata("name: x"), http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
 		"metadata without name": {metadata("{}"), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-		"unknown in metadata":   {metadata(`{"metadata":{"name":"x"},"spec":{}}`), http.StatusBadRequest, problem.InvalidField, "spec"},
+		"unknown in metadata":   {metadata(`{"metadata":{"name":"x"},"other":{}}`), http.StatusBadRequest, problem.InvalidField, "other"},
 		"unknown beside name":   {metadata(`{"name":"x","color":1}`), http.StatusBadRequest, problem.InvalidField, "metadata.color"},
 		"large metadata":        {metadata(`{"name":"x","description":"` + strings.Repeat("d", 32<<10) + `"}`), http.StatusRequestEntityTooLarge, problem.BodyTooLarge, "metadata"},
 		"empty file":            {[]formPart{good[0], {"file", "", ""}}, http.StatusBadRequest, problem.InvalidField, "file"},

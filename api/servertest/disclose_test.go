@@ -123,7 +123,7 @@ func TestKeysOfAnotherSeedAreNotDisclosed(t *testing.T) {
 	_, recipient := newRecipient(t, wire.KEMX25519)
 	w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, Recipient: recipient}, "")
 	requireProblem(t, w, 500, problem.Internal, "")
-	require.Contains(t, h.log.String(), "not the key of the allocation")
+	require.Contains(t, h.log.String(), ", not key ")
 }
 
 func TestPanicsRevealNothing(t *testing.T) {

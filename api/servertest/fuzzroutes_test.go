@@ -154,13 +154,29 @@ func (h *harness) requireSound(r *http.Request, caller access.Role) {
 	}
 }
 
+// clusterFormStart precedes the kubeconfig in a form with the boundary x.
+const clusterFormStart = "--x\r\nContent-Disposition: form-data; name=\"metadata\"\r\n\r\n{\"name\":\"one\"}\r\n--x\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\n"
+
+// fillPath replaces the parameters of a route.
+func fillPath(path string) string {
+	return strings.NewReplacer("{namespace}", "default", "{pod}", "web-0", "{pubkey}", fmt.Sprintf("0x%x", pubkeys(0, 1)[0]), "{id}", "file:00",
+		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}", "one", "{permission}", "view", "{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync").Replace(path)
+}
+
 // addCloudBodies adds valid bodies for routes under /v2.
 func addCloudBodies(bodies map[string]string) {
-	const form = "--x\r\nContent-Disposition: form-data; name=\"metadata\"\r\n\r\n{\"name\":\"one\"}\r\n--x\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\n"
 	file := testKubeconfig() + "\r\n--x--\r\n"
-	bodies["POST "+"/v2/cluster-providers/{provider}/clusters"], bodies["PUT "+"/v2/cluster-providers/{provider}/clusters/{cluster}"] = form+file, form+file
+	bodies["POST "+"/v2/cluster-providers/{provider}/clusters"], bodies["PUT "+"/v2/cluster-providers/{provider}/clusters/{cluster}"] = clusterFormStart+file, clusterFormStart+file
+	bodies["POST /v2/projects/{project}/logical-clouds/{cloud}/tokens"] = `{"name":"u","role":"user","sha256":"` + strings.Repeat("ab", 32) + `"}`
+	const cluster, controller = "/v2/cluster-providers/{provider}/clusters/{cluster}", `{"metadata":{"name":"rsync"},"spec":{"host":"h","port":1}}`
+	for one, body := range map[string]string{
+		"/v2/controllers/{controller}": controller, "/v2/dtc-controllers/{controller}": controller,
+		cluster + "/labels/{label}": `{"clusterLabel":"edge"}`, cluster + "/kv-pairs/{keyValuesName}": `{"metadata":{"name":"kv"},"spec":{"kv":[{"a":1}]}}`,
+	} {
+		bodies["PUT "+one], bodies["POST "+one[:strings.LastIndex(one, "/")]] = body, body
+	}
 	for name, own := range map[string][2]string{
-		"project": {"p", "{project}"}, "provider": {"cp", ""}, "cloud": {"c", "{cloud}"}, "reference": {"r1", "{reference}"},
+		"project": {"p", "{project}"}, "provider": {"cp", "{provider}"}, "cloud": {"c", "{cloud}"}, "reference": {"r1", "{reference}"},
 		"permission": {"view", "{permission}"}, "quota": {"q", "{quota}"}, "key-values": {"kv", "{keyValuesName}"},
 	} {
 		path := strings.NewReplacer("/p/", "/{project}/", "/c/", "/{cloud}/").Replace(jsonKinds[name].path)
@@ -177,6 +193,10 @@ func routeSeeds(f *testing.F) (seeds []string) {
 		"POST /v1/allocations":                   body(nil),
 		"POST /v1/keys/import":                   sealedBody,
 		"POST /v1/keys/import-history":           `{"metadata":{"interchange_format_version":"5","genesis_validators_root":"0x` + strings.Repeat("00", 32) + `"},"data":[]}`,
+		"PUT /v1/stake-changes/{id}":             `{"kind":"top-up","amountGwei":1000000000,"pubkey":"0x` + strings.Repeat("ab", 48) + `"}`,
+		"POST /v1/stake-preview":                 `{"kind":"exit","pubkey":"0x` + strings.Repeat("ab", 48) + `"}`,
+		"POST /v1/keys/export":                   `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"],"exportId":"0b2f6f0e-54c1-4c63-9d5e-3f1a7c9e2b44","recipient":{"kem":32,"key":"CQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}}`,
+		"POST /v1/keys/missing-deposits":         `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/export-history":           `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/{pubkey}/confirm-stopped": `{"fence":1}`,
 		"POST /v1/keys/{pubkey}/exit":            `{"validatorIndex":1}`,
@@ -188,10 +208,8 @@ func routeSeeds(f *testing.F) (seeds []string) {
 		"POST /v1/seal/keys":                     `{"id":"file:0123456789abcdef"}`,
 	}
 	addCloudBodies(bodies)
-	fill := strings.NewReplacer("{namespace}", "default", "{pod}", "web-0", "{pubkey}", fmt.Sprintf("0x%x", pubkeys(0, 1)[0]), "{id}", "file:00",
-		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}", "one", "{permission}", "view", "{quota}", "q", "{keyValuesName}", "kv")
 	for _, r := range routes() {
-		target := []string{fill.Replace(r.Path)}
+		target := []string{fillPath(r.Path)}
 		media := "application/json"
 		if strings.HasPrefix(bodies[r.Method+" "+r.Path], "--") {
 			media = "multipart/form-data; boundary=x"
@@ -205,6 +223,9 @@ func routeSeeds(f *testing.F) (seeds []string) {
 	}
 	require.NotEmpty(f, seeds)
 	return append(seeds,
+		"GET /assignments?q=0xa&by=key&after=00&ns=default HTTP/1.1\r\nHost: a\r\nAccept: text/html\r\n\r\n",
+		"GET /ui/clouds?q=c&after=0 HTTP/1.1\r\nHost: a\r\n\r\n",
+		"POST /actions/withdraw?object=default/web-0 HTTP/1.1\r\nHost: a\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 8\r\n\r\nseen=u-1",
 		"DELETE /v1/allocations/default/web-0?fence=1&podUid=u-1&confirmStopped=true HTTP/1.1\r\nHost: a\r\n\r\n",
 		"GET http://b.example/../v1//keys?x=%zz HTTP/1.0\r\nX-Request-Id: \"<b>\"\r\nForwarded: for=\"[::1]\"\r\nX-Forwarded-For: 127.0.0.1\r\n\r\n",
 		"POST /v1/allocations?wait=60s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json;charset=\"utf-8\"\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n{\"a\":\r\n0\r\n\r\n",

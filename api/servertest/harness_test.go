@@ -72,6 +72,7 @@ func newHarness(t *testing.T, change ...func(*api.Config)) *harness {
 		Access:     access.Config{Tokens: h.tokenFile()},
 		Validators: validators.Config{Sealer: h.sealer, Witness: validators.WitnessNone, MaxKeysPerPod: 100},
 		Clouds:     &fakeClouds{CloudSecrets: apitest.CloudSecrets{Propose: h.node.Propose}, sealer: h.sealer},
+		Clusters:   apitest.NoClusters{},
 		Operation:  operation.Config{Seal: seal.NewSealer(nil), Version: "v-test"},
 	}
 	h.change(change...)
@@ -234,7 +235,7 @@ var routes = sync.OnceValue(func() []httpserver.Route {
 	n := newFakeNode()
 	s, err := api.New(api.Config{
 		HTTP: httpserver.Config{Node: n}, Validators: validators.Config{Sealer: &fakeSealer{}, Witness: validators.WitnessNone},
-		Clouds: &fakeClouds{}, Operation: operation.Config{Seal: seal.NewSealer(nil)},
+		Clouds: &fakeClouds{}, Clusters: apitest.NoClusters{}, Operation: operation.Config{Seal: seal.NewSealer(nil)},
 	})
 	if err != nil {
 		panic(err)

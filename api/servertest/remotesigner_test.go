@@ -55,7 +55,7 @@ func TestKeysForTheRemoteSigner(t *testing.T) {
 	require.Len(t, list, 2)
 	require.True(t, list[0].RemoteSigner)
 	require.False(t, list[1].RemoteSigner)
-	require.Equal(t, 2, bytes.Count(h.get("/assignments", header("Accept", "text/html")).Body.Bytes(), []byte("remote signer")))
+	require.Equal(t, 1, bytes.Count(h.get("/assignments", header("Accept", "text/html")).Body.Bytes(), []byte("Remote signer")))
 	text := h.get("/assignments").Body.String()
 	require.Equal(t, "web-0="+a.Keys[0]+"\nweb-0="+a.Keys[1]+"\nweb-1="+list[1].Keys[0]+"\n", text, "programs read these lines")
 

@@ -108,4 +108,10 @@ func TestKeysAfterARestore(t *testing.T) {
 	require.Equal(t, podproof.CodeRestored, a.Rest.Code)
 	require.Equal(t, fsm.CodeRestored, a.Rest.Code)
 	require.Contains(t, a.RestsUntil, "after the restore is confirmed")
+	require.Contains(t, a.RestsUntil, "restart the pod")
+	page := h.get("/assignments", header("Accept", browser)).Body.String()
+	require.Contains(t, page, "stop only validators that run outside the pods below")
+	for _, text := range append(a.Rest.EndedBy, page) {
+		require.NotContains(t, text, "confirm-stopped", "the pod probably still signs")
+	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/operation"
 	"github.com/keysteward/keysteward/api/validators"
@@ -133,7 +134,7 @@ func TestInvalidConfigurationsAreRejected(t *testing.T) {
 	n := newFakeNode()
 	good := api.Config{
 		HTTP: httpserver.Config{Node: n}, Validators: validators.Config{Sealer: &fakeSealer{}, Witness: validators.WitnessNone},
-		Clouds: &fakeClouds{}, Operation: operation.Config{Seal: seal.NewSealer(nil)},
+		Clouds: &fakeClouds{}, Clusters: apitest.NoClusters{}, Operation: operation.Config{Seal: seal.NewSealer(nil)},
 	}
 	_, err := api.New(good)
 	require.NoError(t, err)

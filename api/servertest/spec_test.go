@@ -28,6 +28,7 @@ type contract struct {
 
 var theContract = sync.OnceValue(func() contract {
 	openapi3filter.RegisterBodyDecoder("text/html", openapi3filter.PlainBodyDecoder)
+	openapi3filter.RegisterBodyDecoder("text/event-stream", openapi3filter.PlainBodyDecoder)
 	openapi3filter.RegisterBodyDecoder("application/yaml", openapi3filter.PlainBodyDecoder)
 	openapi3filter.RegisterBodyDecoder(backup.MediaType, openapi3filter.FileBodyDecoder)
 	doc, err := openapi3.NewLoader().LoadFromData(api.Document)
@@ -57,6 +58,8 @@ func requireConforms(t *testing.T, r *http.Request, w *httptest.ResponseRecorder
 		Body:    io.NopCloser(bytes.NewReader(w.Body.Bytes())),
 		Options: &openapi3filter.Options{IncludeResponseStatus: true, MultiError: true},
 	}
+	// OpenAPI cannot make a schema depend on a parameter.
+	input.Options.ExcludeResponseBody = route.Operation.OperationID == "listKubernetesClusters" && r.URL.Query().Has("label")
 	err = openapi3filter.ValidateResponse(context.WithoutCancel(r.Context()), input)
 	require.NoError(t, err, "%s %s answered %d against openapi.yaml: %s", r.Method, r.URL, w.Code, w.Body)
 }
@@ -68,10 +71,11 @@ func TestRoutesMatchDocument(t *testing.T) {
 		query        []string
 		body         bool
 	}
-	bodiless := []string{"/v1/seal/verify", "/v1/seal/rotate", "/v1/allocations/{namespace}/{pod}/lease", "/v1/tokens/{id}/confirm", "/v1/cluster/members/{id}/promote"} // all parameters are in the path
-	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key"} {
+	bodiless := []string{"/v1/session", "/v1/seal/verify", "/v1/seal/rotate", "/v1/allocations/{namespace}/{pod}/lease", "/v1/tokens/{id}/confirm", "/v1/cluster/members/{id}/promote"} // all parameters are in the path
+	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key", "apply", "stop"} {
 		bodiless = append(bodiless, "/v2/projects/{project}/logical-clouds/{cloud}/"+action)
 	}
+	bodiless = append(bodiless, "/v2/cluster-providers/{provider}/clusters/{cluster}/check")
 	var want, have []row
 	for path, item := range theContract().doc.Paths.Map() {
 		for method, op := range item.Operations() {

@@ -158,7 +158,7 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, a *fsmp
 	view := c.Node().View()
 	granted := allocationOf(view.Meta(), a)
 	if body.SlashingProtection {
-		granted.SlashingProtection = s.watermarks(view, a)
+		granted.SlashingProtection = s.watermarks(c.Context(), view, a)
 	}
 	if body.Recipient == nil {
 		return httpserver.OK(granted), nil

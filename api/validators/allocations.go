@@ -29,7 +29,7 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 		status.Allocation = allocationOf(view.Meta(), a)
 	}
 	if r != nil {
-		status.Pending = pendingOf(view, r)
+		status.Pending = PendingOf(view, r)
 	}
 	return httpserver.OK(status), nil
 }

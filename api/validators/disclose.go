@@ -14,15 +14,22 @@ import (
 // disclose encrypts the secrets of an allocation for the recipient. The disclosure must have been
 // recorded.
 func (s *Service) disclose(ctx context.Context, view *fsm.View, to wire.Recipient, a *fsmpb.Allocation) (wire.Sealed, error) {
-	named := make([]*fsmpb.Key, len(a.GetKeys()))
-	for i, pubkey := range a.GetKeys() {
+	p := a.GetPod()
+	info := wire.AllocationInfo(view.Meta().GetClusterId(), p.GetNamespace(), p.GetName(), p.GetUid())
+	return s.encryptKeys(ctx, view, to, info, a.GetKeys(), a.GetFence())
+}
+
+// encryptKeys encrypts the secrets of keys for the recipient, with info for HPKE.
+func (s *Service) encryptKeys(ctx context.Context, view *fsm.View, to wire.Recipient, info []byte, pubkeys [][]byte, fence uint64) (wire.Sealed, error) {
+	named := make([]*fsmpb.Key, len(pubkeys))
+	for i, pubkey := range pubkeys {
 		if named[i] = view.Key(pubkey); named[i] == nil {
-			return wire.Sealed{}, fmt.Errorf("key %x of an allocation is not in the state", pubkey)
+			return wire.Sealed{}, fmt.Errorf("key %x is not in the state", pubkey)
 		}
 	}
 	keys, err := s.cfg.Sealer.Secrets(ctx, named)
 	if err != nil {
-		return wire.Sealed{}, fmt.Errorf("decrypt secrets of an allocation: %w", err)
+		return wire.Sealed{}, fmt.Errorf("decrypt secret keys: %w", err)
 	}
 	defer func() {
 		for _, k := range keys {
@@ -30,27 +37,27 @@ func (s *Service) disclose(ctx context.Context, view *fsm.View, to wire.Recipien
 		}
 	}()
 	if len(keys) != len(named) {
-		return wire.Sealed{}, fmt.Errorf("secrets of an allocation: %d for %d keys", len(keys), len(named))
+		return wire.Sealed{}, fmt.Errorf("%d secrets for %d keys", len(keys), len(named))
 	}
-	secrets := wire.AllocationSecrets{Fence: httpserver.Int(a.GetFence()), Keys: make([]wire.KeySecret, 0, len(keys))}
+	secrets := wire.AllocationSecrets{Fence: httpserver.Int(fence), Keys: make([]wire.KeySecret, 0, len(keys))}
 	defer func() { secrets.Zero() }()
 	for i, key := range keys {
 		public := key.PublicKey()
-		if !bytes.Equal(public[:], a.GetKeys()[i]) {
-			return wire.Sealed{}, fmt.Errorf("index %d (imported: %t) gives %s, not the key of the allocation, %x", named[i].GetIndex(), named[i].GetImported(), public, a.GetKeys()[i])
+		if !bytes.Equal(public[:], pubkeys[i]) {
+			return wire.Sealed{}, fmt.Errorf("index %d (imported: %t) gives %s, not key %x", named[i].GetIndex(), named[i].GetImported(), public, pubkeys[i])
 		}
 		secrets.Keys = append(secrets.Keys, wire.KeySecret{Pubkey: public.String(), Path: pathOf(named[i]), Secret: key.Bytes()})
 	}
-	return encryptFor(to, view.Meta().GetClusterId(), a.GetPod(), secrets)
+	return encryptFor(to, info, secrets)
 }
 
-func encryptFor(to wire.Recipient, clusterID string, p *fsmpb.Pod, secrets wire.AllocationSecrets) (wire.Sealed, error) {
+func encryptFor(to wire.Recipient, info []byte, secrets wire.AllocationSecrets) (wire.Sealed, error) {
 	plaintext, err := secrets.Encode()
 	if err != nil {
 		return wire.Sealed{}, fmt.Errorf("encode secrets: %w", err)
 	}
 	defer clear(plaintext)
-	sealed, err := to.Seal(wire.AllocationInfo(clusterID, p.GetNamespace(), p.GetName(), p.GetUid()), plaintext)
+	sealed, err := to.Seal(info, plaintext)
 	if err != nil {
 		return wire.Sealed{}, fmt.Errorf("encrypt secrets for the caller: %w", err)
 	}

@@ -20,8 +20,8 @@ func fundsOf(f *fsmpb.Funds) wire.Funds {
 	}
 }
 
-// paceOf returns the leader's limits on new deposits, and how much of them is used.
-func paceOf(view *fsm.View) wire.Pace {
+// PaceOf returns the leader's limits on new deposits, and how much of them is used.
+func PaceOf(view *fsm.View) wire.Pace {
 	f := view.DepositStatus().GetFunds()
 	p := wire.Pace{Off: f.GetDepositsOff(), MaxPerDay: int64(f.GetMaxPerDay())}
 	for range view.SignedToday() {

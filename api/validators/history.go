@@ -90,7 +90,7 @@ func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []cl
 		r := wire.ImportedHistory{Pubkey: k.PublicKey.String(), Result: wire.HistoryResultImported}
 		known := view.Key(k.PublicKey[:])
 		if known == nil {
-			r.Result = wire.HistoryResultUnknown
+			r.Result, r.Reason = wire.HistoryResultUnknown, c.rejectHistory(view, nil, k, clocks)
 		} else if r.Reason = c.rejectHistory(view, known, k, clocks); r.Reason != "" {
 			r.Result = wire.HistoryResultRejected
 		} else {
@@ -134,8 +134,9 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if n := len(body.Pubkeys); n < 1 || n > maxExportedKeys {
-		return httpserver.Answer{}, problem.BadField("pubkeys", "%d public keys: expected 1 to %d", n, maxExportedKeys)
+	pubkeys, err := pubkeyList(body.Pubkeys)
+	if err != nil {
+		return httpserver.Answer{}, err
 	}
 	if err := c.Barrier(); err != nil {
 		return httpserver.Answer{}, err
@@ -143,11 +144,7 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 	view := c.Node().View()
 	present := uint64(chain.slotAt(time.Now())) //nolint:gosec // not negative
 	file := &signinghistory.File{GenesisValidatorsRoot: chain.GenesisValidatorsRoot}
-	for _, text := range body.Pubkeys {
-		pubkey, err := pubkeyField("pubkeys", text)
-		if err != nil {
-			return httpserver.Answer{}, err
-		}
+	for _, pubkey := range pubkeys {
 		k := view.Key(pubkey)
 		if k == nil {
 			return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))

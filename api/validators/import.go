@@ -41,9 +41,10 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	if len(fresh) != len(pubkeys) {
 		return httpserver.Answer{}, fmt.Errorf("import of %d keys returned %d results", len(pubkeys), len(fresh))
 	}
+	view := awaitDepositCheck(c, pubkeys)
 	list := wire.ImportedKeys{Keys: make([]wire.ImportedKey, len(pubkeys))}
 	for i, public := range pubkeys {
-		list.Keys[i] = wire.ImportedKey{Pubkey: public.String(), Result: wire.ImportResultKnown}
+		list.Keys[i] = wire.ImportedKey{Pubkey: public.String(), Result: wire.ImportResultKnown, NoDeposit: hasNoDeposit(view.Key(public[:]))}
 		if fresh[i] {
 			list.Keys[i].Result = wire.ImportResultImported
 		}
@@ -88,11 +89,17 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 	if body.Fence < 1 {
 		return httpserver.Answer{}, problem.BadField("fence", "%d is not the fencing token of a key: expected a number from 1", body.Fence)
 	}
-	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
-		Pubkey: pubkey, Fence: uint64(body.Fence),
+	fence := uint64(body.Fence)
+	confirm := &fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		Pubkey: pubkey, Fence: fence,
 		Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name},
 		WaitMs: uint64(s.cfg.RestAfterProof.Milliseconds()), //nolint:gosec // not negative
-	}}})
+	}}}
+	answer, err := c.Change(confirm)
+	if err != nil || !body.WithoutDeposit || !fsm.WaitsForDeposit(c.Node().View().Key(pubkey)) {
+		return answer, err
+	}
+	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_WaiveDeposit{WaiveDeposit: &fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: fence}}})
 }
 
 // pathOf is the EIP-2334 path, empty for imported keys.
@@ -103,28 +110,33 @@ func pathOf(k *fsmpb.Key) string {
 	return validator.SigningPath(k.GetIndex())
 }
 
-// showImported adds the fields of imported and adopted keys.
+// showImported adds the fields of keys that came from outside the cluster.
 func showImported(w *wire.Key, k *fsmpb.Key) {
-	if fsm.IsQuarantinedWithoutPod(k) && k.GetRestored() {
-		if w.RestsUntil = "until the restore is confirmed: run keysteward restore status"; k.GetProof() != nil {
-			w.RestsUntil = "until the wait after the restore confirmation ends"
-		}
-	}
-	if !fsm.IsImportedOrAdopted(k) {
-		return
-	}
-	w.Imported = k.GetImported()
+	w.Imported, w.Returned, w.Reimportable, w.NoDeposit = k.GetImported(), k.GetReturned(), fsm.CanReturn(k), hasNoDeposit(k)
 	if s := k.GetAdopted(); s != nil {
 		w.Adopted = wire.Stake{
 			TxHash: httpserver.Hex(s.GetTxHash()), BlockNumber: httpserver.Int(s.GetBlockNumber()),
 			WithdrawalCredentials: httpserver.Hex(s.GetCredentials()), AmountGwei: httpserver.Int(s.GetAmountGwei()),
 		}
 	}
-	switch {
-	case !fsm.IsQuarantinedSinceImport(k):
-	case k.GetProof() == nil:
-		w.RestsUntil = "until an operator confirms that no other validator uses it: run keysteward keys confirm-stopped"
-	default:
-		w.RestsUntil = fmt.Sprintf("until the wait after the confirmation by %s ends", k.GetProof().GetBy())
+	if !fsm.IsQuarantinedWithoutPod(k) {
+		return
 	}
+	w.RestsUntil = quarantineEnd(k)
+	if fsm.WaitsForDeposit(k) {
+		w.RestsUntil += "; and until a final deposit for it is found on the chain, or you run keysteward keys confirm-stopped --without-deposit"
+	}
+}
+
+// quarantineEnd says what ends the quarantine of a key without an allocation.
+func quarantineEnd(k *fsmpb.Key) string {
+	switch {
+	case k.GetRestored() && k.GetProof() == nil:
+		return "until the restore is confirmed: run keysteward restore status"
+	case k.GetRestored():
+		return "until the wait after the restore confirmation ends"
+	case k.GetProof() == nil:
+		return "until an operator confirms that no other validator uses it: run keysteward keys confirm-stopped"
+	}
+	return fmt.Sprintf("until the wait after the confirmation by %s ends", k.GetProof().GetBy())
 }

@@ -63,7 +63,7 @@ func listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	if (reading{c}).seesAll() { // funds belong to the whole cluster
 		answered.Accounts, answered.Spares = accountsOf(view.Accounts()), sparesOf(view.Spares())
-		answered.Funds, answered.Pace = fundsOf(view.DepositStatus().GetFunds()), paceOf(view)
+		answered.Funds, answered.Pace = fundsOf(view.DepositStatus().GetFunds()), PaceOf(view)
 	}
 	return httpserver.OK(answered), nil
 }

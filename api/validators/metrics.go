@@ -53,7 +53,7 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 	for state, n := range map[string]int{"wanted": spares.Wanted, "free": spares.Free, "on-their-way": spares.OnTheirWay, "planned": spares.Planned} {
 		send(descSpares, float64(n), state)
 	}
-	send(descToday, float64(paceOf(view).SignedToday))
+	send(descToday, float64(PaceOf(view).SignedToday))
 	now := c.count(view, time.Now())
 	send(descAllocated, float64(now.held), "held")
 	send(descAllocated, float64(now.resting), "resting")

@@ -26,11 +26,11 @@ func pending(view *fsm.View, body allocationBody) wire.PendingAllocation {
 	if r.GetPod().GetUid() != body.PodUID {
 		return superseded(view, body, r)
 	}
-	return pendingOf(view, r)
+	return PendingOf(view, r)
 }
 
-// pendingOf describes a request of the state.
-func pendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
+// PendingOf describes a request of the state.
+func PendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
 	pod := r.GetPod()
 	p := wire.PendingAllocation{
 		ClusterID: view.Meta().GetClusterId(),
@@ -117,7 +117,7 @@ func reasonFor(view *fsm.View, r *fsmpb.Request, a *fsmpb.Allocation, p wire.Pen
 
 func otherUID(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
-		return fmt.Sprintf("the keys of this pod's earlier UID %s are quarantined until %s", a.GetPod().GetUid(), restsUntil(m, a))
+		return fmt.Sprintf("the keys of this pod's earlier UID %s are quarantined until %s", a.GetPod().GetUid(), RestsUntil(m, a))
 	}
 	return fmt.Sprintf("this pod's earlier UID %s still holds %s: release them first", a.GetPod().GetUid(), httpserver.Plural(len(a.GetKeys()), "key", "keys"))
 }

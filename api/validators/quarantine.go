@@ -34,8 +34,11 @@ func deletionOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Rest {
 	return wire.Rest{Code: a.GetCode(), Detail: a.GetDetail(), EndedBy: endings(m, a)}
 }
 
-// restsUntil describes what ends the quarantine of an allocation, to follow "until".
-func restsUntil(m *fsmpb.Meta, a *fsmpb.Allocation) string {
+// RestsUntil describes what ends the quarantine of an allocation, to follow "until".
+func RestsUntil(m *fsmpb.Meta, a *fsmpb.Allocation) string {
+	if a.GetProof() == nil && a.GetCode() == podproof.CodeRestored {
+		return strings.Join(endings(m, a), ", or ")
+	}
 	if a.GetProof() == nil {
 		return "there is proof of termination, such as " + strings.Join(endings(m, a), ", or ")
 	}
@@ -50,6 +53,9 @@ func endings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 	}
 	if a.GetProof() != nil {
 		return []string{fmt.Sprintf("%s more of cluster time", left(a.GetFreeAtMs()))}
+	}
+	if a.GetRemote() && a.GetCode() == podproof.CodeRestored {
+		return []string{"the confirmation of the restore"}
 	}
 	p := a.GetPod()
 	h := podproof.Holder{Namespace: p.GetNamespace(), Name: p.GetName(), UID: p.GetUid(), Node: a.GetNode(), NodeUID: a.GetNodeUid()}

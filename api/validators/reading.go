@@ -30,12 +30,6 @@ func (r reading) allocations() iter.Seq[*fsmpb.Allocation] {
 	})
 }
 
-func (r reading) requests() iter.Seq[*fsmpb.Request] {
-	return filter(r.View.Requests(), func(q *fsmpb.Request) bool {
-		return r.Caller.Sees(q.GetPod().GetNamespace(), q.GetPod().GetName())
-	})
-}
-
 func (r reading) keys(from []byte) iter.Seq[*fsmpb.Key] {
 	return filter(r.View.Keys(from), r.Caller.SeesKey)
 }

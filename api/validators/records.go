@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"cmp"
 	"iter"
 	"strings"
 
@@ -29,7 +30,7 @@ func allocationOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Allocation {
 	}
 	if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		w.State = wire.AllocationStateResting
-		w.RestsUntil, w.Rest = restsUntil(m, a), restOf(m, a)
+		w.RestsUntil, w.Rest = RestsUntil(m, a), restOf(m, a)
 	} else {
 		w.Holder = deletionOf(m, a)
 	}
@@ -90,17 +91,10 @@ func depositOf(d *fsmpb.Deposit) wire.Deposit {
 		AmountGwei: httpserver.Int(d.GetAmountGwei()), WithdrawalCredentials: httpserver.Hex(d.GetCredentials()), Signature: httpserver.Hex(d.GetSignature()),
 		ChainID: httpserver.Int(d.GetChainId()), Account: httpserver.Hex(d.GetAccount()),
 		TxHash: httpserver.Hex(d.GetTxHash()), BlockNumber: httpserver.Int(d.GetBlockNumber()), BlockHash: httpserver.Hex(d.GetBlockHash()),
-		Attempts: make([]wire.Attempt, 0, len(d.GetAttempts())),
+		Attempts: attemptsOf(d.GetAttempts()),
 	}
-	for _, a := range d.GetAttempts() {
-		w.Nonce = httpserver.Int(a.GetNonce())
-		w.Attempts = append(w.Attempts, wire.Attempt{
-			Nonce: w.Nonce, TxHash: httpserver.Hex(a.GetTxHash()),
-			FeeCapWei: httpserver.Int(a.GetFeeCapWei()), TipWei: httpserver.Int(a.GetTipWei()),
-		})
-	}
-	if n := len(w.Attempts); n > 0 && w.TxHash == "" {
-		w.TxHash = w.Attempts[n-1].TxHash
+	if n := len(w.Attempts); n > 0 {
+		w.Nonce, w.TxHash = w.Attempts[n-1].Nonce, cmp.Or(w.TxHash, w.Attempts[n-1].TxHash)
 	}
 	for _, l := range d.GetLosses() {
 		w.Losses = append(w.Losses, wire.Loss{
@@ -109,6 +103,17 @@ func depositOf(d *fsmpb.Deposit) wire.Deposit {
 		})
 	}
 	return w
+}
+
+func attemptsOf(attempts []*fsmpb.Attempt) []wire.Attempt {
+	list := make([]wire.Attempt, len(attempts))
+	for i, a := range attempts {
+		list[i] = wire.Attempt{
+			Nonce: httpserver.Int(a.GetNonce()), TxHash: httpserver.Hex(a.GetTxHash()),
+			FeeCapWei: httpserver.Int(a.GetFeeCapWei()), TipWei: httpserver.Int(a.GetTipWei()),
+		}
+	}
+	return list
 }
 
 func accountsOf(accounts iter.Seq[*fsmpb.Account]) []wire.FundingAccount {

@@ -36,8 +36,8 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 	return httpserver.OK(keyOf(c.Node().View().Key(pubkey))), nil
 }
 
-// checkCopies refuses to retire a key whose secret the mnemonic cannot restore. A key is imported
-// from its first log entry or never, so the result of this check stays valid until the command is
+// checkCopies refuses to retire a key whose secret the mnemonic cannot restore. Such a key is
+// imported from its first log entry on, so the result of this check stays valid until the command is
 // applied. The state machine does not check it, because older members would decide differently.
 func checkCopies(c *httpserver.Call, pubkey []byte) error {
 	if err := c.Barrier(); err != nil {
@@ -55,5 +55,5 @@ func checkCopies(c *httpserver.Call, pubkey []byte) error {
 		also = "; the key is also " + keyState(k.GetState()) + " and may be in use"
 	}
 	return problem.New(problem.OnlyCopy, "key 0x%x was imported: the mnemonic cannot restore its secret, and without it the validator can neither attest nor exit. "+
-		"Use force only if you have its keystore elsewhere%s", pubkey, also)
+		"Use force only if you have its keystore elsewhere; keysteward keys export writes one%s", pubkey, also)
 }

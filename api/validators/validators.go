@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -75,6 +76,13 @@ type Config struct {
 	Chain *Chain
 	// Beacon submits voluntary exits; nil without a beacon node.
 	Beacon BeaconNode
+	// JustifiedEpoch returns the source of attestations in the epoch that begins with a slot. It is
+	// nil without a beacon node.
+	JustifiedEpoch func(ctx context.Context, firstSlot uint64) (uint64, error)
+	// MissingDeposits returns the keys without a deposit; nil without an execution client.
+	MissingDeposits func(context.Context, []validator.PublicKey) ([]validator.PublicKey, error)
+	// Stakes checks top-ups, withdrawals and consolidations; nil without an execution client.
+	Stakes *stake.Planner
 	// AssignmentsPublic allows requests to /assignments without authentication.
 	AssignmentsPublic bool
 }

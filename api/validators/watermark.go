@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -55,7 +56,7 @@ func (s *Service) signedRecently(view *fsm.View, body allocationBody, a *fsmpb.A
 }
 
 // watermarks are the low watermarks that the holder must import before it signs.
-func (s *Service) watermarks(view *fsm.View, a *fsmpb.Allocation) wire.SlashingProtection {
+func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Allocation) wire.SlashingProtection {
 	chain := s.cfg.Chain
 	w := wire.SlashingProtection{
 		GenesisValidatorsRoot: httpserver.Hex(chain.GenesisValidatorsRoot[:]), GenesisTime: chain.GenesisTime.Unix(),
@@ -67,5 +68,28 @@ func (s *Service) watermarks(view *fsm.View, a *fsmpb.Allocation) wire.SlashingP
 			w.Slot = max(w.Slot, chain.slotAt(time.UnixMilli(ms))+watermarkMargin)
 		}
 	}
+	w.SourceEpoch = s.sourceEpoch(ctx, view, a, max(w.Slot, chain.slotAt(time.Now())))
 	return w
+}
+
+// justifiedTimeout limits how long a beacon node delays an allocation.
+const justifiedTimeout = 2 * time.Second
+
+// sourceEpoch returns the highest source that earlier holders signed up to a slot: the justified epoch,
+// or one in the keys' histories. It is nil if that is unknown; the holder then assumes the highest
+// possible one, which is safe, but stops its attestations while the chain justifies no epoch.
+func (s *Service) sourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.Allocation, slot int64) *int64 {
+	if s.cfg.JustifiedEpoch == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, justifiedTimeout)
+	defer cancel()
+	source, err := s.cfg.JustifiedEpoch(ctx, uint64(slot-slot%s.cfg.Chain.SlotsPerEpoch)) //nolint:gosec // not negative
+	if err != nil {
+		return nil // the controller for exits logs and measures failures of the beacon node
+	}
+	for _, pubkey := range a.GetKeys() {
+		source = max(source, view.SigningHistory(pubkey).GetAttestation().GetSource())
+	}
+	return new(httpserver.Int(source))
 }

@@ -78,6 +78,11 @@ func AllocationInfo(clusterID, namespace, pod, podUID string) []byte {
 	return lengthPrefixed("keysteward/v1/allocation-secrets", clusterID, namespace, pod, podUID)
 }
 
+// ExportInfo is the HPKE info for the secrets of exported keys.
+func ExportInfo(clusterID, exportID string) []byte {
+	return lengthPrefixed("keysteward/v1/export-keys", clusterID, exportID)
+}
+
 // SeedInfo is the HPKE info for a seed.
 func SeedInfo(clusterID string) []byte {
 	return lengthPrefixed("keysteward/v1/seed", clusterID)

@@ -26,6 +26,30 @@ func (e AllocationState) Valid() bool {
 	}
 }
 
+// Defines values for Area.
+const (
+	AreaClouds   Area = "clouds"
+	AreaCluster  Area = "cluster"
+	AreaDeposits Area = "deposits"
+	AreaKeys     Area = "keys"
+)
+
+// Valid indicates whether the value is a known member of the Area enum.
+func (e Area) Valid() bool {
+	switch e {
+	case AreaClouds:
+		return true
+	case AreaCluster:
+		return true
+	case AreaDeposits:
+		return true
+	case AreaKeys:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for CertificateState.
 const (
 	CertificateStateApproved  CertificateState = "approved"
@@ -254,6 +278,42 @@ func (e KeyState) Valid() bool {
 	}
 }
 
+// Defines values for MemberState.
+const (
+	MemberStateInSync      MemberState = "in-sync"
+	MemberStateJoining     MemberState = "joining"
+	MemberStateLagging     MemberState = "lagging"
+	MemberStateLeader      MemberState = "leader"
+	MemberStateNoLeader    MemberState = "no-leader"
+	MemberStateSealed      MemberState = "sealed"
+	MemberStateUnknown     MemberState = "unknown"
+	MemberStateUnreachable MemberState = "unreachable"
+)
+
+// Valid indicates whether the value is a known member of the MemberState enum.
+func (e MemberState) Valid() bool {
+	switch e {
+	case MemberStateInSync:
+		return true
+	case MemberStateJoining:
+		return true
+	case MemberStateLagging:
+		return true
+	case MemberStateLeader:
+		return true
+	case MemberStateNoLeader:
+		return true
+	case MemberStateSealed:
+		return true
+	case MemberStateUnknown:
+		return true
+	case MemberStateUnreachable:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for NodeRole.
 const (
 	NodeRoleNonvoter NodeRole = "nonvoter"
@@ -317,10 +377,80 @@ func (e RecipientKem) Valid() bool {
 	}
 }
 
+// Defines values for Severity.
+const (
+	SeverityCritical Severity = "critical"
+	SeverityWarning  Severity = "warning"
+)
+
+// Valid indicates whether the value is a known member of the Severity enum.
+func (e Severity) Valid() bool {
+	switch e {
+	case SeverityCritical:
+		return true
+	case SeverityWarning:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for StakeChangeState.
+const (
+	StakeChangeStateFailed  StakeChangeState = "failed"
+	StakeChangeStateFinal   StakeChangeState = "final"
+	StakeChangeStatePending StakeChangeState = "pending"
+	StakeChangeStatePlanned StakeChangeState = "planned"
+	StakeChangeStateUnknown StakeChangeState = "unknown"
+)
+
+// Valid indicates whether the value is a known member of the StakeChangeState enum.
+func (e StakeChangeState) Valid() bool {
+	switch e {
+	case StakeChangeStateFailed:
+		return true
+	case StakeChangeStateFinal:
+		return true
+	case StakeChangeStatePending:
+		return true
+	case StakeChangeStatePlanned:
+		return true
+	case StakeChangeStateUnknown:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for StakeOperationKind.
+const (
+	StakeOperationKindConsolidation StakeOperationKind = "consolidation"
+	StakeOperationKindExit          StakeOperationKind = "exit"
+	StakeOperationKindTopUp         StakeOperationKind = "top-up"
+	StakeOperationKindWithdrawal    StakeOperationKind = "withdrawal"
+)
+
+// Valid indicates whether the value is a known member of the StakeOperationKind enum.
+func (e StakeOperationKind) Valid() bool {
+	switch e {
+	case StakeOperationKindConsolidation:
+		return true
+	case StakeOperationKindExit:
+		return true
+	case StakeOperationKindTopUp:
+		return true
+	case StakeOperationKindWithdrawal:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for TokenRole.
 const (
 	TokenRoleAdmin    TokenRole = "admin"
 	TokenRoleOperator TokenRole = "operator"
+	TokenRoleUser     TokenRole = "user"
 	TokenRoleViewer   TokenRole = "viewer"
 )
 
@@ -330,6 +460,8 @@ func (e TokenRole) Valid() bool {
 	case TokenRoleAdmin:
 		return true
 	case TokenRoleOperator:
+		return true
+	case TokenRoleUser:
 		return true
 	case TokenRoleViewer:
 		return true
@@ -626,6 +758,42 @@ func (e GetSnapshotParamsConsistency) Valid() bool {
 	}
 }
 
+// Defines values for ListStakeChangesParamsConsistency.
+const (
+	ListStakeChangesParamsConsistencyLinearizable ListStakeChangesParamsConsistency = "linearizable"
+	ListStakeChangesParamsConsistencyStale        ListStakeChangesParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListStakeChangesParamsConsistency enum.
+func (e ListStakeChangesParamsConsistency) Valid() bool {
+	switch e {
+	case ListStakeChangesParamsConsistencyLinearizable:
+		return true
+	case ListStakeChangesParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for GetStakeChangeParamsConsistency.
+const (
+	GetStakeChangeParamsConsistencyLinearizable GetStakeChangeParamsConsistency = "linearizable"
+	GetStakeChangeParamsConsistencyStale        GetStakeChangeParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the GetStakeChangeParamsConsistency enum.
+func (e GetStakeChangeParamsConsistency) Valid() bool {
+	switch e {
+	case GetStakeChangeParamsConsistencyLinearizable:
+		return true
+	case GetStakeChangeParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for ListTokensParamsConsistency.
 const (
 	ListTokensParamsConsistencyLinearizable ListTokensParamsConsistency = "linearizable"
@@ -710,6 +878,150 @@ func (e GetKubernetesClusterParamsConsistency) Valid() bool {
 	case GetKubernetesClusterParamsConsistencyLinearizable:
 		return true
 	case GetKubernetesClusterParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for ListClusterKeyValuesParamsConsistency.
+const (
+	ListClusterKeyValuesParamsConsistencyLinearizable ListClusterKeyValuesParamsConsistency = "linearizable"
+	ListClusterKeyValuesParamsConsistencyStale        ListClusterKeyValuesParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListClusterKeyValuesParamsConsistency enum.
+func (e ListClusterKeyValuesParamsConsistency) Valid() bool {
+	switch e {
+	case ListClusterKeyValuesParamsConsistencyLinearizable:
+		return true
+	case ListClusterKeyValuesParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for GetClusterKeyValuesParamsConsistency.
+const (
+	GetClusterKeyValuesParamsConsistencyLinearizable GetClusterKeyValuesParamsConsistency = "linearizable"
+	GetClusterKeyValuesParamsConsistencyStale        GetClusterKeyValuesParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the GetClusterKeyValuesParamsConsistency enum.
+func (e GetClusterKeyValuesParamsConsistency) Valid() bool {
+	switch e {
+	case GetClusterKeyValuesParamsConsistencyLinearizable:
+		return true
+	case GetClusterKeyValuesParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for ListClusterLabelsParamsConsistency.
+const (
+	ListClusterLabelsParamsConsistencyLinearizable ListClusterLabelsParamsConsistency = "linearizable"
+	ListClusterLabelsParamsConsistencyStale        ListClusterLabelsParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListClusterLabelsParamsConsistency enum.
+func (e ListClusterLabelsParamsConsistency) Valid() bool {
+	switch e {
+	case ListClusterLabelsParamsConsistencyLinearizable:
+		return true
+	case ListClusterLabelsParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for GetClusterLabelParamsConsistency.
+const (
+	GetClusterLabelParamsConsistencyLinearizable GetClusterLabelParamsConsistency = "linearizable"
+	GetClusterLabelParamsConsistencyStale        GetClusterLabelParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the GetClusterLabelParamsConsistency enum.
+func (e GetClusterLabelParamsConsistency) Valid() bool {
+	switch e {
+	case GetClusterLabelParamsConsistencyLinearizable:
+		return true
+	case GetClusterLabelParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for ListControllersParamsConsistency.
+const (
+	ListControllersParamsConsistencyLinearizable ListControllersParamsConsistency = "linearizable"
+	ListControllersParamsConsistencyStale        ListControllersParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListControllersParamsConsistency enum.
+func (e ListControllersParamsConsistency) Valid() bool {
+	switch e {
+	case ListControllersParamsConsistencyLinearizable:
+		return true
+	case ListControllersParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for GetControllerParamsConsistency.
+const (
+	GetControllerParamsConsistencyLinearizable GetControllerParamsConsistency = "linearizable"
+	GetControllerParamsConsistencyStale        GetControllerParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the GetControllerParamsConsistency enum.
+func (e GetControllerParamsConsistency) Valid() bool {
+	switch e {
+	case GetControllerParamsConsistencyLinearizable:
+		return true
+	case GetControllerParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for ListTrafficControllersParamsConsistency.
+const (
+	ListTrafficControllersParamsConsistencyLinearizable ListTrafficControllersParamsConsistency = "linearizable"
+	ListTrafficControllersParamsConsistencyStale        ListTrafficControllersParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListTrafficControllersParamsConsistency enum.
+func (e ListTrafficControllersParamsConsistency) Valid() bool {
+	switch e {
+	case ListTrafficControllersParamsConsistencyLinearizable:
+		return true
+	case ListTrafficControllersParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for GetTrafficControllerParamsConsistency.
+const (
+	GetTrafficControllerParamsConsistencyLinearizable GetTrafficControllerParamsConsistency = "linearizable"
+	GetTrafficControllerParamsConsistencyStale        GetTrafficControllerParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the GetTrafficControllerParamsConsistency enum.
+func (e GetTrafficControllerParamsConsistency) Valid() bool {
+	switch e {
+	case GetTrafficControllerParamsConsistencyLinearizable:
+		return true
+	case GetTrafficControllerParamsConsistencyStale:
 		return true
 	default:
 		return false
@@ -914,6 +1226,24 @@ func (e GetLogicalCloudStatusParamsConsistency) Valid() bool {
 	}
 }
 
+// Defines values for ListCloudTokensParamsConsistency.
+const (
+	ListCloudTokensParamsConsistencyLinearizable ListCloudTokensParamsConsistency = "linearizable"
+	ListCloudTokensParamsConsistencyStale        ListCloudTokensParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListCloudTokensParamsConsistency enum.
+func (e ListCloudTokensParamsConsistency) Valid() bool {
+	switch e {
+	case ListCloudTokensParamsConsistencyLinearizable:
+		return true
+	case ListCloudTokensParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for ListUserPermissionsParamsConsistency.
 const (
 	ListUserPermissionsParamsConsistencyLinearizable ListUserPermissionsParamsConsistency = "linearizable"
@@ -1032,6 +1362,29 @@ type AllocationRequest struct {
 // AllocationState defines model for AllocationState.
 type AllocationState string
 
+// AppCluster defines model for AppCluster.
+type AppCluster struct {
+	Cluster         string `json:"cluster"`
+	ClusterProvider string `json:"clusterProvider"`
+}
+
+// AppClusters defines model for AppClusters.
+type AppClusters struct {
+	App      string       `json:"app"`
+	Clusters []AppCluster `json:"clusters"`
+}
+
+// AppResources defines model for AppResources.
+type AppResources struct {
+	App             string          `json:"app"`
+	Cluster         string          `json:"cluster"`
+	ClusterProvider string          `json:"clusterProvider"`
+	Resources       []CloudResource `json:"resources"`
+}
+
+// Area defines model for Area.
+type Area string
+
 // Assignments defines model for Assignments.
 type Assignments struct {
 	AgeMs        int64        `json:"ageMs"`
@@ -1046,6 +1399,41 @@ type Attempt struct {
 	Nonce     int64  `json:"nonce"`
 	TipWei    int64  `json:"tipWei"`
 	TxHash    string `json:"txHash"`
+}
+
+// Attention defines model for Attention.
+type Attention struct {
+	// Items Critical ones first, then the oldest. At most 20 of each code.
+	Items []AttentionItem `json:"items"`
+
+	// Total Number of items, including omitted ones.
+	Total int `json:"total"`
+}
+
+// AttentionItem Something that needs a person.
+type AttentionItem struct {
+	// Action What to do.
+	Action string `json:"action"`
+	Area   Area   `json:"area"`
+
+	// Code Stable. docs/monitoring.md lists the codes.
+	Code string `json:"code"`
+
+	// Command A shell command for the action.
+	Command string `json:"command,omitempty,omitzero"`
+
+	// Object NAMESPACE/POD, PROJECT/CLOUD, PROVIDER/CLUSTER, a node ID or an account; absent for the whole cluster.
+	Object   string   `json:"object,omitempty,omitzero"`
+	Severity Severity `json:"severity"`
+
+	// Since From the state if it has the time, else when the answering node first saw it.
+	Since time.Time `json:"since"`
+
+	// Text What is wrong and what it means.
+	Text string `json:"text"`
+
+	// Title A few words.
+	Title string `json:"title"`
 }
 
 // AuditHead Sequence number and hash of a record.
@@ -1102,12 +1490,29 @@ type AuditRecord struct {
 	WallMs int64 `json:"wallMs"`
 }
 
+// BackupFile defines model for BackupFile.
+type BackupFile struct {
+	// Error Why the file cannot be read.
+	Error string `json:"error,omitempty,omitzero"`
+
+	// Keys IDs of key-encryption keys. A restore needs one of them.
+	Keys   []string  `json:"keys,omitempty,omitzero"`
+	MadeAt time.Time `json:"madeAt"`
+	Name   string    `json:"name"`
+}
+
 // Backups Status of scheduled backups on the leader.
 type Backups struct {
 	EverySeconds int64 `json:"everySeconds,omitempty,omitzero"`
 
 	// Failures Consecutive failed attempts.
 	Failures int64 `json:"failures,omitempty,omitzero"`
+
+	// Files With `?files=true`, newest first.
+	Files *[]BackupFile `json:"files,omitempty"`
+
+	// FilesError Why `files` is missing or incomplete.
+	FilesError string `json:"filesError,omitempty,omitzero"`
 
 	// Keep Number of backups to keep; 0 keeps all.
 	Keep int64 `json:"keep,omitempty,omitzero"`
@@ -1150,7 +1555,7 @@ type CertificateStatus struct {
 
 // CloudAction defines model for CloudAction.
 type CloudAction struct {
-	// Action instantiate, update, terminate or rotate-key.
+	// Action instantiate, update, terminate, rotate-key or stop.
 	Action string `json:"action"`
 
 	// By The caller's name.
@@ -1160,6 +1565,26 @@ type CloudAction struct {
 	Time       time.Time `json:"time"`
 }
 
+// CloudChange defines model for CloudChange.
+type CloudChange struct {
+	// Change `added`, `changed` or `removed`.
+	Change string `json:"change"`
+
+	// Kind `reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `expiration` or `default-user`.
+	Kind string `json:"kind"`
+	Name string `json:"name,omitempty,omitzero"`
+}
+
+// CloudClusterRole An existing ClusterRole, such as `view` or `edit`, granted in the cloud's namespace.
+type CloudClusterRole struct {
+	// Groups Groups of the cloud that get it.
+	Groups []string `json:"groups,omitempty,omitzero"`
+	Name   string   `json:"name"`
+
+	// Users Users of the cloud who get it. Without `users` and `groups`, all users and groups do.
+	Users []string `json:"users,omitempty,omitzero"`
+}
+
 // CloudClusterStatus defines model for CloudClusterStatus.
 type CloudClusterStatus struct {
 	// Certificate State of the present generation. `serial` and times belong to the newest stored certificate.
@@ -1167,12 +1592,19 @@ type CloudClusterStatus struct {
 	Cluster         string            `json:"cluster"`
 	ClusterProvider string            `json:"clusterProvider"`
 
-	// Ready Whether there is a valid certificate and everything else is applied.
+	// Connectivity Available, Retrying or Unknown.
+	Connectivity string `json:"connectivity,omitempty,omitzero"`
+
+	// Ready Whether all users have a valid credential, everything is applied, and the API server answers.
 	Ready bool `json:"ready"`
 
 	// Reason Why the cluster waits or failed.
 	Reason    WaitReason `json:"reason,omitempty,omitzero"`
 	Reference string     `json:"reference"`
+
+	// Remarks What does not work although nothing waits: permissions that match no resource, kubeconfigs that no longer log in.
+	Remarks   *[]string        `json:"remarks,omitempty"`
+	Resources *[]CloudResource `json:"resources,omitempty"`
 
 	// Step The next step in one cluster. An operator must `instantiate` or `update` the cloud.
 	// The leader then generates the `key`, creates the `request`, approves it
@@ -1180,10 +1612,56 @@ type CloudClusterStatus struct {
 	// roles and bindings until the cluster is `ready`. `denied` and `failed` are final
 	// until an `update`. A terminated cloud is at `remove`, then `removed`.
 	Step CloudStep `json:"step"`
+
+	// Users All users, the default user first. `certificate` is that of the default user.
+	Users *[]CloudUserStatus `json:"users,omitempty"`
+}
+
+// CloudFigures defines model for CloudFigures.
+type CloudFigures struct {
+	// Counts Logical clouds by CloudState.
+	Counts map[string]int64 `json:"counts"`
+
+	// Kubeconfigs Pairs of an instantiated cloud and a Kubernetes cluster.
+	Kubeconfigs int `json:"kubeconfigs"`
+
+	// Ready Those with a valid certificate.
+	Ready int `json:"ready"`
+}
+
+// CloudResource defines model for CloudResource.
+type CloudResource struct {
+	GVK GroupVersionKind `json:"GVK"`
+
+	// DeployedStatus Pending, Retrying, Failed, Applied or Deleted.
+	DeployedStatus string `json:"deployedStatus,omitempty,omitzero"`
+	Name           string `json:"name"`
+
+	// ReadyStatus Ready, NotReady or NotPresent.
+	ReadyStatus string `json:"readyStatus,omitempty,omitzero"`
 }
 
 // CloudState defines model for CloudState.
 type CloudState string
+
+// CloudStateChange defines model for CloudStateChange.
+type CloudStateChange struct {
+	// Instance The generation.
+	Instance string `json:"instance"`
+	Revision int64  `json:"revision"`
+
+	// State What was requested: Created, Instantiated, Updated, Terminated, InstantiateStopped or TerminateStopped.
+	State string    `json:"state"`
+	Time  time.Time `json:"time"`
+}
+
+// CloudStates defines model for CloudStates.
+type CloudStates struct {
+	Actions []CloudStateChange `json:"actions"`
+
+	// Statusctxid The present instance.
+	Statusctxid string `json:"statusctxid"`
+}
 
 // CloudStep The next step in one cluster. An operator must `instantiate` or `update` the cloud.
 // The leader then generates the `key`, creates the `request`, approves it
@@ -1199,6 +1677,29 @@ type CloudUser struct {
 
 	// UserName No control characters, and not the prefix `system:`, which Kubernetes reserves.
 	UserName string `json:"userName"`
+}
+
+// CloudUserStatus defines model for CloudUserStatus.
+type CloudUserStatus struct {
+	// Certificate State of the present generation. `serial` and times belong to the newest stored certificate.
+	Certificate CertificateStatus `json:"certificate,omitempty,omitzero"`
+
+	// Credential `certificate` or `token`.
+	Credential string `json:"credential"`
+
+	// Ready Whether the user can get a kubeconfig.
+	Ready bool `json:"ready"`
+
+	// Reason Why the cluster waits or failed.
+	Reason WaitReason `json:"reason,omitempty,omitzero"`
+
+	// Step The next step in one cluster. An operator must `instantiate` or `update` the cloud.
+	// The leader then generates the `key`, creates the `request`, approves it
+	// (`approval`), waits for the `certificate`, and applies (`apply`) namespace, quotas,
+	// roles and bindings until the cluster is `ready`. `denied` and `failed` are final
+	// until an `update`. A terminated cloud is at `remove`, then `removed`.
+	Step     CloudStep `json:"step"`
+	UserName string    `json:"userName"`
 }
 
 // Cluster defines model for Cluster.
@@ -1221,14 +1722,76 @@ type Cluster struct {
 	Term    int64   `json:"term"`
 }
 
+// ClusterCheck defines model for ClusterCheck.
+type ClusterCheck struct {
+	Notes []string `json:"notes"`
+
+	// Problems What keeps logical clouds from working, such as each missing permission.
+	Problems []WaitReason `json:"problems"`
+
+	// Usable Whether there are no problems.
+	Usable bool `json:"usable"`
+
+	// UserCredential `certificate`, or `token` if the cluster does not sign client certificates; absent if that is unknown.
+	UserCredential string `json:"userCredential,omitempty,omitzero"`
+
+	// Version Version of the API server.
+	Version string `json:"version,omitempty,omitzero"`
+}
+
 // ClusterDescription defines model for ClusterDescription.
 type ClusterDescription struct {
-	Metadata ObjectMetadata `json:"metadata"`
+	Metadata ObjectMetadata        `json:"metadata"`
+	Spec     KubernetesClusterSpec `json:"spec,omitempty,omitzero"`
+}
+
+// ClusterFigures defines model for ClusterFigures.
+type ClusterFigures struct {
+	// Backups Status of scheduled backups on the leader.
+	Backups Backups `json:"backups,omitempty,omitzero"`
+
+	// Commits Minutes of the last hour that had commits, oldest first. Absent for limited callers.
+	Commits []CommitMinute `json:"commits,omitempty,omitzero"`
+
+	// FailureTolerance Voters that can fail; unreachable ones are not counted.
+	FailureTolerance int `json:"failureTolerance"`
+
+	// Leader Node ID; empty without a leader.
+	Leader string `json:"leader"`
+
+	// Leaders The last 10 in the audit records, newest first.
+	Leaders []Leadership    `json:"leaders,omitempty,omitzero"`
+	Members []MemberFigures `json:"members"`
+	Term    int64           `json:"term"`
+}
+
+// ClusterLabel defines model for ClusterLabel.
+type ClusterLabel struct {
+	ClusterLabel ObjectName `json:"clusterLabel"`
 }
 
 // ClusterProvider defines model for ClusterProvider.
 type ClusterProvider struct {
-	Metadata ObjectMetadata `json:"metadata"`
+	Metadata ObjectMetadata      `json:"metadata"`
+	Spec     ClusterProviderSpec `json:"spec,omitempty,omitzero"`
+
+	// Status Present if the clusters are reached through EMCO's rsync.
+	Status *ClusterProviderStatus `json:"status,omitempty"`
+}
+
+// ClusterProviderSpec defines model for ClusterProviderSpec.
+type ClusterProviderSpec struct {
+	// Rsync The rsync of EMCO through which the clusters are reached. Stored encrypted and never
+	// returned. A PUT replaces all of it; a PUT without it keeps it.
+	Rsync *RsyncConnection `json:"rsync,omitempty"`
+}
+
+// ClusterProviderStatus Present if the clusters are reached through EMCO's rsync.
+type ClusterProviderStatus struct {
+	EtcdEndpoints []string `json:"etcdEndpoints"`
+
+	// Rsync Address of rsync.
+	Rsync string `json:"rsync"`
 }
 
 // ClusterQuota defines model for ClusterQuota.
@@ -1252,6 +1815,40 @@ type ClusterReferenceSpec struct {
 
 	// LoadBalancerIP An IP address; stored without other effect.
 	LoadBalancerIP string `json:"loadBalancerIP,omitempty,omitzero"`
+}
+
+// CommitMinute Time from writing a log entry to its commit, within 10 %.
+type CommitMinute struct {
+	Entries  int64     `json:"entries"`
+	MedianMs float64   `json:"medianMs"`
+	P99Ms    float64   `json:"p99Ms"`
+	Start    time.Time `json:"start"`
+}
+
+// ConnectionTLS Turns TLS on. Each text is PEM of at most 64 KiB.
+type ConnectionTLS struct {
+	// CA The system's CAs by default.
+	CA string `json:"ca,omitempty,omitzero"`
+
+	// Certificate Client certificate.
+	Certificate string `json:"certificate,omitempty,omitzero"`
+
+	// Key Its private key.
+	Key string `json:"key,omitempty,omitzero"`
+}
+
+// Controller defines model for Controller.
+type Controller struct {
+	Metadata ObjectMetadata `json:"metadata"`
+	Spec     ControllerSpec `json:"spec"`
+}
+
+// ControllerSpec defines model for ControllerSpec.
+type ControllerSpec struct {
+	Host     string `json:"host"`
+	Port     int64  `json:"port"`
+	Priority int64  `json:"priority"`
+	Type     string `json:"type"`
 }
 
 // Deposit defines model for Deposit.
@@ -1296,6 +1893,18 @@ type DepositEvents struct {
 	Waiting Reason `json:"waiting,omitempty,omitzero"`
 }
 
+// DepositFigures defines model for DepositFigures.
+type DepositFigures struct {
+	// Counts Deposits that are not final, by state.
+	Counts map[string]int64 `json:"counts"`
+
+	// Pending Their sum.
+	Pending int64 `json:"pending"`
+
+	// Waiting Why something waits.
+	Waiting Reason `json:"waiting,omitempty,omitzero"`
+}
+
 // DepositPage defines model for DepositPage.
 type DepositPage struct {
 	// Accounts All funding accounts ever used, on each page.
@@ -1304,8 +1913,7 @@ type DepositPage struct {
 	Deposits []Deposit        `json:"deposits"`
 
 	// Funds The funding account as last seen by the leader. Amounts are decimal numbers in
-	// wei. They are updated at most every 30 seconds, and every ten minutes if only the
-	// gas price has changed.
+	// wei. They can be 30 seconds old, or ten minutes if only the gas price has changed.
 	Funds      Funds  `json:"funds,omitempty,omitzero"`
 	NextCursor string `json:"nextCursor,omitempty,omitzero"`
 
@@ -1321,6 +1929,47 @@ type DepositPage struct {
 
 // DepositState defines model for DepositState.
 type DepositState string
+
+// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. A member counts from its start. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
+type Duties struct {
+	// Hours 24 hours, oldest first.
+	Hours []DutyHour `json:"hours"`
+
+	// Missed Requests without a signature.
+	Missed int64 `json:"missed"`
+	Signed int64 `json:"signed"`
+}
+
+// DutyHour defines model for DutyHour.
+type DutyHour struct {
+	Missed int64     `json:"missed"`
+	Signed int64     `json:"signed"`
+	Start  time.Time `json:"start"`
+}
+
+// Event An audit record, without hash, addresses and credentials.
+type Event struct {
+	Action string    `json:"action"`
+	Area   Area      `json:"area"`
+	At     time.Time `json:"at"`
+
+	// By Name of the caller or controller.
+	By     string `json:"by,omitempty,omitzero"`
+	Detail string `json:"detail,omitempty,omitzero"`
+
+	// ID For Last-Event-ID.
+	ID     string `json:"id"`
+	Object string `json:"object"`
+
+	// Refused Code of the refusal; absent for a change.
+	Refused string `json:"refused,omitempty,omitzero"`
+
+	// Seq Sequence number of the audit record.
+	Seq int64 `json:"seq"`
+
+	// Title The action in words.
+	Title string `json:"title"`
+}
 
 // ExitPreview defines model for ExitPreview.
 type ExitPreview struct {
@@ -1354,6 +2003,12 @@ type ExitRequest struct {
 	ValidatorIndex *int64 `json:"validatorIndex,omitempty"`
 }
 
+// ExportedKeys defines model for ExportedKeys.
+type ExportedKeys struct {
+	// Secrets HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
+	Secrets Sealed `json:"secrets"`
+}
+
 // FundingAccount Each nonce from firstNonce up to, but not including, nextNonce belongs to an attempt
 // or loss of a deposit, or is in givenUp.
 type FundingAccount struct {
@@ -1377,8 +2032,7 @@ type FundingAccount struct {
 }
 
 // Funds The funding account as last seen by the leader. Amounts are decimal numbers in
-// wei. They are updated at most every 30 seconds, and every ten minutes if only the
-// gas price has changed.
+// wei. They can be 30 seconds old, or ten minutes if only the gas price has changed.
 type Funds struct {
 	Account string `json:"account"`
 
@@ -1402,6 +2056,27 @@ type Funds struct {
 
 	// WaitingWei Cost of the planned deposits: stake, and gas at the present fee cap.
 	WaitingWei string `json:"waitingWei"`
+}
+
+// GroupVersionKind defines model for GroupVersionKind.
+type GroupVersionKind struct {
+	Group   string `json:"Group"`
+	Kind    string `json:"Kind"`
+	Version string `json:"Version"`
+}
+
+// Heartbeat defines model for Heartbeat.
+type Heartbeat struct {
+	// AgeMs Time since the last contact with a leader; -1 if there was none.
+	AgeMs int64     `json:"ageMs"`
+	At    time.Time `json:"at"`
+
+	// Attention Number of items that need the caller's attention.
+	Attention int `json:"attention"`
+
+	// Leader Node ID; empty without a leader.
+	Leader string `json:"leader"`
+	Node   string `json:"node"`
 }
 
 // HistoryExport defines model for HistoryExport.
@@ -1429,7 +2104,7 @@ type ImportedHistories struct {
 type ImportedHistory struct {
 	Pubkey string `json:"pubkey"`
 
-	// Reason Why the key was rejected.
+	// Reason Why the key was rejected or would be if it were known.
 	Reason string `json:"reason,omitempty,omitzero"`
 
 	// Result `unknown`: the cluster does not have the key.
@@ -1438,7 +2113,9 @@ type ImportedHistory struct {
 
 // ImportedKey defines model for ImportedKey.
 type ImportedKey struct {
-	Pubkey string `json:"pubkey"`
+	// NoDeposit The chain has no final deposit for this imported key. It is not allocated until there is one, or an operator allows it.
+	NoDeposit bool   `json:"noDeposit,omitempty,omitzero"`
+	Pubkey    string `json:"pubkey"`
 
 	// Result `known` keys are not changed.
 	Result ImportResult `json:"result"`
@@ -1453,7 +2130,9 @@ type ImportedKeys struct {
 // Key defines model for Key.
 type Key struct {
 	// Adopted The deposit that was found on the chain for an adopted key. The cluster did not
-	// make it, and makes none for this key.
+	// make it, and makes none for this key. If it was found in the beacon state, `txHash` is
+	// all zeros, `blockNumber` is that of the state, and `amountGwei` is the effective balance
+	// once there is a validator.
 	Adopted Stake `json:"adopted,omitempty,omitzero"`
 
 	// EffectiveBalanceGwei From the beacon chain, with validatorStatus.
@@ -1467,9 +2146,15 @@ type Key struct {
 	// Index Derivation index of the seed; 0 for an imported key.
 	Index int64 `json:"index"`
 
+	// NoDeposit The chain has no final deposit for this imported key. It is not allocated until there is one, or an operator allows it.
+	NoDeposit bool `json:"noDeposit,omitempty,omitzero"`
+
 	// Path EIP-2334 path of the signing key; empty for an imported key.
 	Path   string `json:"path"`
 	Pubkey string `json:"pubkey"`
+
+	// Reimportable The key is retired, and returns if its keystore is imported.
+	Reimportable bool `json:"reimportable,omitempty,omitzero"`
 
 	// ReservedBy namespace/pod of the request that reserves the key.
 	ReservedBy string `json:"reservedBy,omitempty,omitzero"`
@@ -1480,9 +2165,12 @@ type Key struct {
 	// RetiredDetail Details of the reason.
 	RetiredDetail string `json:"retiredDetail,omitempty,omitzero"`
 
-	// RetiredReason exited, slashed, withdrawn, foreign (third-party deposit), operator, or restored (its deposit was lost after a restore).
-	RetiredReason string   `json:"retiredReason,omitempty,omitzero"`
-	State         KeyState `json:"state"`
+	// RetiredReason exited, slashed, withdrawn, foreign (third-party deposit), operator, exported, or restored (its deposit was lost after a restore).
+	RetiredReason string `json:"retiredReason,omitempty,omitzero"`
+
+	// Returned The key was retired, and imported again.
+	Returned bool     `json:"returned,omitempty,omitzero"`
+	State    KeyState `json:"state"`
 
 	// ValidatorIndex From the beacon chain, with validatorStatus.
 	ValidatorIndex *int64 `json:"validatorIndex,omitempty"`
@@ -1493,6 +2181,39 @@ type Key struct {
 
 // KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share.
 type KeyAlgorithm string
+
+// KeyExport defines model for KeyExport.
+type KeyExport struct {
+	// Again Confirms that the copy of an earlier export is destroyed. If it still signs, the key is slashed.
+	Again bool `json:"again,omitempty,omitzero"`
+
+	// ExportID A new UUID. Store it before the request, so that you can repeat it.
+	ExportID string `json:"exportId"`
+
+	// Force Take keys from pods that use the remote signer.
+	Force bool `json:"force,omitempty,omitzero"`
+
+	// Pubkeys 1 to 1,000 public keys.
+	Pubkeys []string `json:"pubkeys"`
+
+	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
+	Recipient Recipient `json:"recipient"`
+}
+
+// KeyFigures defines model for KeyFigures.
+type KeyFigures struct {
+	// Counts Keys by state.
+	Counts map[string]int64 `json:"counts"`
+
+	// Namespaces The 100 with the most keys, in that order.
+	Namespaces []NamespaceFigures `json:"namespaces"`
+
+	// Pods Pods that hold keys.
+	Pods int `json:"pods"`
+
+	// WaitingPods Pods with a pending request.
+	WaitingPods int `json:"waitingPods"`
+}
 
 // KeyPage defines model for KeyPage.
 type KeyPage struct {
@@ -1507,6 +2228,11 @@ type KeyPage struct {
 // KeyState defines model for KeyState.
 type KeyState string
 
+// KeyValue defines model for KeyValue.
+type KeyValue struct {
+	Value json.RawMessage `json:"value"`
+}
+
 // KeyValues defines model for KeyValues.
 type KeyValues struct {
 	Metadata ObjectMetadata `json:"metadata"`
@@ -1520,9 +2246,12 @@ type KeyValuesSpec struct {
 
 // KubernetesCluster defines model for KubernetesCluster.
 type KubernetesCluster struct {
-	Metadata ObjectMetadata `json:"metadata"`
+	// Labels Only with `withLabels`.
+	Labels   *[]ClusterLabel       `json:"labels,omitempty"`
+	Metadata ObjectMetadata        `json:"metadata"`
+	Spec     KubernetesClusterSpec `json:"spec,omitempty,omitzero"`
 
-	// Status Public parts of the kubeconfig.
+	// Status Public parts of the kubeconfig, and what the leader saw with it.
 	Status KubernetesClusterStatus `json:"status,omitempty,omitzero"`
 }
 
@@ -1533,17 +2262,51 @@ type KubernetesClusterForm struct {
 	Metadata ClusterDescription `json:"metadata"`
 }
 
-// KubernetesClusterStatus Public parts of the kubeconfig.
+// KubernetesClusterSpec defines model for KubernetesClusterSpec.
+type KubernetesClusterSpec struct {
+	// CSRStatus Source of the status of CSRs: `watch` (the default), or `monitor` for EMCO's ResourceBundleStates. A PUT without it keeps it.
+	CSRStatus string `json:"csrStatus,omitempty,omitzero"`
+
+	// UserEndpoint URL of the API server in users' kubeconfigs; empty for the registered one. A PUT without it keeps it.
+	UserEndpoint *string `json:"userEndpoint,omitempty"`
+}
+
+// KubernetesClusterStatus Public parts of the kubeconfig, and what the leader saw with it.
 type KubernetesClusterStatus struct {
 	// Authority Whether the kubeconfig has its own CA; otherwise public CAs are used.
 	Authority bool      `json:"authority"`
 	Created   time.Time `json:"created,omitempty,omitzero"`
 
+	// CredentialExpires Expiry of the registered certificate or token; absent if it has none.
+	CredentialExpires time.Time `json:"credentialExpires,omitempty,omitzero"`
+
+	// Reason Why the cluster waits or failed.
+	Reason WaitReason `json:"reason,omitempty,omitzero"`
+
 	// Server URL of the API server.
 	Server string `json:"server"`
 
+	// State `ready`, `unknown` before the leader's first attempt, or the code of `reason`.
+	State string `json:"state,omitempty,omitzero"`
+
 	// TLSServerName Name in the server's certificate, if it differs from the URL.
 	TLSServerName string `json:"tlsServerName,omitempty,omitzero"`
+
+	// UserCredential What users get, by the last check: `certificate` or `token`.
+	UserCredential string `json:"userCredential,omitempty,omitzero"`
+
+	// Version Version of the API server.
+	Version string `json:"version,omitempty,omitzero"`
+}
+
+// Leadership defines model for Leadership.
+type Leadership struct {
+	Name string `json:"name"`
+
+	// Node Node ID.
+	Node  string    `json:"node"`
+	Since time.Time `json:"since"`
+	Term  int64     `json:"term"`
 }
 
 // Lease defines model for Lease.
@@ -1568,21 +2331,29 @@ type LogicalCloud struct {
 
 // LogicalCloudSpec defines model for LogicalCloudSpec.
 type LogicalCloudSpec struct {
+	ClusterRoles []CloudClusterRole `json:"clusterRoles,omitempty,omitzero"`
+
 	// ExpirationSeconds Lifetime of the certificates, 600 to 315360000 (ten years); the signer decides if absent or 0.
 	ExpirationSeconds int64 `json:"expirationSeconds,omitempty,omitzero"`
+
+	// Groups Groups that the clusters authenticate themselves, for example by OIDC. They get permissions, but no kubeconfig.
+	Groups []string `json:"groups,omitempty,omitzero"`
 
 	// KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share.
 	KeyAlgorithm KeyAlgorithm `json:"keyAlgorithm,omitempty,omitzero"`
 
-	// Labels Kubernetes labels of the namespace, not in `kubernetes.io` or `keysteward.io`.
+	// Labels Kubernetes labels of the namespace, not in `kubernetes.io` or `keysteward.io`, except those of `pod-security.kubernetes.io`.
 	Labels map[string]string `json:"labels,omitempty,omitzero"`
 
-	// Level "1" only.
+	// Level A cloud of level "0" only names clusters: it changes nothing in them, and has no user, quotas or kubeconfig. The level cannot be changed.
 	Level string `json:"level,omitempty,omitzero"`
 
 	// Namespace The cloud's primary namespace in each cluster: an RFC 1123 label without the prefix `kube-`.
 	Namespace string    `json:"namespace"`
 	User      CloudUser `json:"user"`
+
+	// Users Names of further users. Each has its own key and certificates.
+	Users []string `json:"users,omitempty,omitzero"`
 }
 
 // LogicalCloudStatus defines model for LogicalCloudStatus.
@@ -1592,18 +2363,37 @@ type LogicalCloudStatus struct {
 	Cloud   string        `json:"cloud"`
 
 	// Clusters Cluster references, sorted by name.
-	Clusters []CloudClusterStatus `json:"clusters"`
+	Clusters      []CloudClusterStatus `json:"clusters"`
+	ClustersByApp []AppClusters        `json:"clustersByApp,omitempty,omitzero"`
 
 	// CommonName Common name of the user's certificates; absent before there is a key.
 	CommonName string `json:"commonName,omitempty,omitzero"`
 
+	// DeployedCounts Number of resources by `deployedStatus`.
+	DeployedCounts map[string]int `json:"deployedCounts,omitempty,omitzero"`
+	DeployedStatus CloudState     `json:"deployedStatus,omitempty,omitzero"`
+
 	// Generation Grows with `instantiate` and `rotate-key`; 0 before the first.
-	Generation int64  `json:"generation"`
-	Project    string `json:"project"`
+	Generation int64 `json:"generation"`
+
+	// Name The same as `cloud`. This and the following fields are EMCO's, and absent in the answers to actions.
+	Name string `json:"name,omitempty,omitzero"`
+
+	// PendingChanges What was changed in a live cloud and reaches its clusters only with `update`.
+	PendingChanges []CloudChange `json:"pendingChanges,omitempty,omitzero"`
+	Project        string        `json:"project"`
+
+	// ReadyCounts Number of resources by `readyStatus`.
+	ReadyCounts map[string]int `json:"readyCounts,omitempty,omitzero"`
+
+	// ReadyStatus Ready, NotReady or NotPresent.
+	ReadyStatus    string         `json:"readyStatus,omitempty,omitzero"`
+	ResourcesByApp []AppResources `json:"resourcesByApp,omitempty,omitzero"`
 
 	// Revision Revision of the wanted state; grows with every action; 0 before the first.
-	Revision int64      `json:"revision"`
-	State    CloudState `json:"state"`
+	Revision int64       `json:"revision"`
+	State    CloudState  `json:"state"`
+	States   CloudStates `json:"states,omitempty,omitzero"`
 }
 
 // LogicalCloudSummary Read only; ignored in requests.
@@ -1639,8 +2429,68 @@ type MemberAddress struct {
 	Raft string `json:"raft"`
 }
 
+// MemberFigures A member as it last described itself to the answering node. Limited callers get the required fields only.
+type MemberFigures struct {
+	// CertificateExpires The first expiry among its TLS certificates.
+	CertificateExpires time.Time `json:"certificateExpires,omitempty,omitzero"`
+	DiskFreeBytes      int64     `json:"diskFreeBytes,omitempty,omitzero"`
+	DiskTotalBytes     int64     `json:"diskTotalBytes,omitempty,omitzero"`
+
+	// Heard Time of its last answer.
+	Heard time.Time `json:"heard,omitempty,omitzero"`
+	ID    string    `json:"id"`
+
+	// Lag Missing log entries; -1 if unknown.
+	Lag        int64       `json:"lag"`
+	Name       string      `json:"name"`
+	SnapshotAt time.Time   `json:"snapshotAt,omitempty,omitzero"`
+	State      MemberState `json:"state"`
+	Version    string      `json:"version,omitempty,omitzero"`
+	Voter      bool        `json:"voter"`
+}
+
+// MemberState defines model for MemberState.
+type MemberState string
+
+// Money The funding account, in wei. Absent for limited callers, and before the leader has seen the account.
+type Money struct {
+	Account     string    `json:"account"`
+	At          time.Time `json:"at"`
+	BalanceWei  string    `json:"balanceWei"`
+	GasPriceWei string    `json:"gasPriceWei"`
+
+	// InFlightWei Maximum cost of signed deposits.
+	InFlightWei string `json:"inFlightWei"`
+
+	// KeysLeft Further deposits that the balance pays after the signed and planned ones, at the present gas price.
+	KeysLeft int64 `json:"keysLeft"`
+
+	// LeftWei Balance minus inFlightWei, at least 0.
+	LeftWei string `json:"leftWei"`
+
+	// MaxFeeWei The answering node's --max-fee-gwei.
+	MaxFeeWei string `json:"maxFeeWei,omitempty,omitzero"`
+
+	// MissingWei Amount that the balance lacks for both.
+	MissingWei string `json:"missingWei"`
+
+	// WaitingWei Cost of planned deposits.
+	WaitingWei string `json:"waitingWei"`
+}
+
+// NamespaceFigures defines model for NamespaceFigures.
+type NamespaceFigures struct {
+	// Keys Held keys.
+	Keys int    `json:"keys"`
+	Name string `json:"name"`
+	Pods int    `json:"pods"`
+}
+
 // NewToken defines model for NewToken.
 type NewToken struct {
+	// Cloud For the role user, which needs exactly one project: its logical cloud. Without it, the token's first request for a kubeconfig decides, permanently.
+	Cloud string `json:"cloud,omitempty,omitzero"`
+
 	// Expires Expiry; never if absent.
 	Expires time.Time `json:"expires,omitempty,omitzero"`
 
@@ -1654,10 +2504,16 @@ type NewToken struct {
 
 	// Sha256 SHA-256 of the token as sent in the header, 64 hex digits.
 	Sha256 string `json:"sha256"`
+
+	// User With `cloud`: one of its users; `spec.user` by default.
+	User string `json:"user,omitempty,omitzero"`
 }
 
 // Node defines model for Node.
 type Node struct {
+	// AgeMs Time since the answering node last heard from this one, at least 1: the age of `lag`, `sealed` and `lowDisk`. A follower reports it only for itself and the leader. Absent if unknown.
+	AgeMs int64 `json:"ageMs,omitempty,omitzero"`
+
 	// API URL of the node's API; empty until the node has announced it.
 	API string `json:"api"`
 
@@ -1667,8 +2523,11 @@ type Node struct {
 	ID            string        `json:"id"`
 
 	// Lag Missing log entries; -1 if unknown.
-	Lag  int64  `json:"lag"`
-	Raft string `json:"raft"`
+	Lag int64 `json:"lag"`
+
+	// LowDisk The node's free disk space is below `--min-free-disk`. Only the leader reports this.
+	LowDisk bool   `json:"lowDisk,omitempty,omitzero"`
+	Raft    string `json:"raft"`
 
 	// Role An added node is a `nonvoter` until it has caught up.
 	Role NodeRole `json:"role"`
@@ -1707,6 +2566,35 @@ type ObjectMetadata struct {
 
 // ObjectName defines model for ObjectName.
 type ObjectName = string
+
+// Overview defines model for Overview.
+type Overview struct {
+	// AgeMs Time since its last contact with a leader; -1 if there was none.
+	AgeMs int64 `json:"ageMs"`
+
+	// At Time of the figures.
+	At        time.Time      `json:"at"`
+	Attention Attention      `json:"attention"`
+	Clouds    CloudFigures   `json:"clouds"`
+	Cluster   ClusterFigures `json:"cluster"`
+	Deposits  DepositFigures `json:"deposits"`
+
+	// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. A member counts from its start. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
+	Duties Duties     `json:"duties,omitempty,omitzero"`
+	Keys   KeyFigures `json:"keys"`
+
+	// Money The funding account, in wei. Absent for limited callers, and before the leader has seen the account.
+	Money Money `json:"money,omitempty,omitzero"`
+
+	// Network The server's --network.
+	Network string `json:"network,omitempty,omitzero"`
+
+	// Node ID of the answering node.
+	Node string `json:"node"`
+
+	// Seeded Whether the cluster has a seed.
+	Seeded bool `json:"seeded"`
+}
 
 // Pace The leader's limits on new deposits.
 type Pace struct {
@@ -1811,6 +2699,11 @@ type Proof struct {
 
 // ProofKind defines model for Proof.Kind.
 type ProofKind string
+
+// PublicKeys defines model for PublicKeys.
+type PublicKeys struct {
+	Pubkeys []string `json:"pubkeys"`
+}
 
 // Readiness defines model for Readiness.
 type Readiness struct {
@@ -1947,6 +2840,24 @@ type Retirement struct {
 	Reason string `json:"reason"`
 }
 
+// RsyncConnection The rsync of EMCO through which the clusters are reached. Stored encrypted and never
+// returned. A PUT replaces all of it; a PUT without it keeps it.
+type RsyncConnection struct {
+	// Address Host and port of rsync's gRPC server.
+	Address string `json:"address"`
+
+	// EtcdEndpoints Hosts and ports of rsync's etcd, at most 9.
+	EtcdEndpoints []string `json:"etcdEndpoints"`
+	EtcdPassword  string   `json:"etcdPassword,omitempty,omitzero"`
+
+	// EtcdTLS Turns TLS on. Each text is PEM of at most 64 KiB.
+	EtcdTLS  *ConnectionTLS `json:"etcdTls,omitempty"`
+	EtcdUser string         `json:"etcdUser,omitempty,omitzero"`
+
+	// TLS Turns TLS on. Each text is PEM of at most 64 KiB.
+	TLS *ConnectionTLS `json:"tls,omitempty"`
+}
+
 // ScheduledBackup The newest existing backup of this cluster.
 type ScheduledBackup struct {
 	Bytes  int64     `json:"bytes,omitempty,omitzero"`
@@ -2081,6 +2992,22 @@ type SeenStop struct {
 	Nonce int64 `json:"nonce"`
 }
 
+// Session defines model for Session.
+type Session struct {
+	// Expires End of the browser session; absent without one.
+	Expires time.Time `json:"expires,omitempty,omitzero"`
+
+	// Method token, token-file, certificate or oidc.
+	Method     string   `json:"method"`
+	Name       string   `json:"name"`
+	Namespaces []string `json:"namespaces,omitempty,omitzero"`
+	Projects   []string `json:"projects,omitempty,omitzero"`
+	Role       string   `json:"role"`
+}
+
+// Severity defines model for Severity.
+type Severity string
+
 // SignedByKey defines model for SignedByKey.
 type SignedByKey struct {
 	Pubkey             string `json:"pubkey"`
@@ -2115,6 +3042,10 @@ type SlashingProtection struct {
 	// Slot No earlier holder signed with these keys for a later slot; 0 if there was none.
 	Slot          int64 `json:"slot"`
 	SlotsPerEpoch int64 `json:"slotsPerEpoch"`
+
+	// SourceEpoch No earlier holder attested with a later source: usually the justified epoch. If it
+	// is missing, use the epoch before that of the low watermark.
+	SourceEpoch *int64 `json:"sourceEpoch,omitempty"`
 }
 
 // SlashingProtectionFile EIP-3076. Unknown fields are ignored; slots and epochs can also be numbers.
@@ -2143,12 +3074,74 @@ type Spares struct {
 }
 
 // Stake The deposit that was found on the chain for an adopted key. The cluster did not
-// make it, and makes none for this key.
+// make it, and makes none for this key. If it was found in the beacon state, `txHash` is
+// all zeros, `blockNumber` is that of the state, and `amountGwei` is the effective balance
+// once there is a validator.
 type Stake struct {
 	AmountGwei            int64  `json:"amountGwei"`
 	BlockNumber           int64  `json:"blockNumber"`
 	TxHash                string `json:"txHash"`
 	WithdrawalCredentials string `json:"withdrawalCredentials"`
+}
+
+// StakeChange defines model for StakeChange.
+type StakeChange struct {
+	Account     string         `json:"account"`
+	Attempts    []Attempt      `json:"attempts"`
+	BlockNumber int64          `json:"blockNumber,omitempty,omitzero"`
+	ChainID     int64          `json:"chainId"`
+	ID          string         `json:"id"`
+	Operation   StakeOperation `json:"operation"`
+	PlannedAt   time.Time      `json:"plannedAt"`
+
+	// Reason Why it failed, or why its outcome is unknown.
+	Reason string `json:"reason,omitempty,omitzero"`
+
+	// State `final`: the transaction succeeded in a finalized block; the beacon chain processes it later. `unknown`: it may have been executed.
+	State StakeChangeState `json:"state"`
+
+	// TxHash The finalized transaction, else the newest attempt.
+	TxHash string `json:"txHash,omitempty,omitzero"`
+}
+
+// StakeChangeState `final`: the transaction succeeded in a finalized block; the beacon chain processes it later. `unknown`: it may have been executed.
+type StakeChangeState string
+
+// StakeChangePage defines model for StakeChangePage.
+type StakeChangePage struct {
+	Changes    []StakeChange `json:"changes"`
+	NextCursor string        `json:"nextCursor,omitempty,omitzero"`
+}
+
+// StakeOperation defines model for StakeOperation.
+type StakeOperation struct {
+	// AmountGwei Of a top-up or withdrawal.
+	AmountGwei int64              `json:"amountGwei,omitempty,omitzero"`
+	Kind       StakeOperationKind `json:"kind"`
+	Pubkey     string             `json:"pubkey"`
+
+	// Target Key that gets the stake in a consolidation. If it is `pubkey`, that validator becomes compounding.
+	Target string `json:"target,omitempty,omitzero"`
+}
+
+// StakeOperationKind defines model for StakeOperation.Kind.
+type StakeOperationKind string
+
+// StakePreview defines model for StakePreview.
+type StakePreview struct {
+	// BalanceGwei With status.
+	BalanceGwei int64 `json:"balanceGwei,omitempty,omitzero"`
+
+	// ByCluster The funding account can send the transaction.
+	ByCluster bool `json:"byCluster"`
+
+	// Status Of the validator, if the beacon chain was asked and knows it.
+	Status string `json:"status,omitempty,omitzero"`
+
+	// Transaction Parameter of eth_sendTransaction. Numbers are hexadecimal.
+	Transaction           WalletTransaction `json:"transaction"`
+	Warnings              []string          `json:"warnings,omitempty,omitzero"`
+	WithdrawalCredentials string            `json:"withdrawalCredentials"`
 }
 
 // Stop Why the account makes no deposits until an operator resumes them.
@@ -2163,10 +3156,15 @@ type Stop struct {
 type StoppedKey struct {
 	// Fence Fencing token of the key.
 	Fence int64 `json:"fence"`
+
+	// WithoutDeposit Allocate an imported key even if no deposit is found for it.
+	WithoutDeposit bool `json:"withoutDeposit,omitempty,omitzero"`
 }
 
 // Token defines model for Token.
 type Token struct {
+	// Cloud Of the role user.
+	Cloud     string    `json:"cloud,omitempty,omitzero"`
 	Created   time.Time `json:"created"`
 	CreatedBy string    `json:"createdBy"`
 
@@ -2181,6 +3179,9 @@ type Token struct {
 
 	// Suspended The token comes from a restored backup and is rejected until it is confirmed.
 	Suspended bool `json:"suspended,omitempty,omitzero"`
+
+	// User Of the role user.
+	User string `json:"user,omitempty,omitzero"`
 }
 
 // TokenList defines model for TokenList.
@@ -2216,10 +3217,19 @@ type UserPermissionSpec struct {
 	// APIGroups "" is the core group, which is also the default.
 	APIGroups []string `json:"apiGroups"`
 
+	// Groups Groups of the cloud that get it.
+	Groups []string `json:"groups,omitempty,omitzero"`
+
 	// Namespace Empty or absent means cluster-wide.
-	Namespace string   `json:"namespace"`
-	Resources []string `json:"resources"`
-	Verbs     []string `json:"verbs"`
+	Namespace string `json:"namespace"`
+
+	// ResourceNames Limits the rule to objects with these names.
+	ResourceNames []string `json:"resourceNames,omitempty,omitzero"`
+	Resources     []string `json:"resources"`
+
+	// Users Users of the cloud who get it. Without `users` and `groups`, all users and groups do.
+	Users []string `json:"users,omitempty,omitzero"`
+	Verbs []string `json:"verbs"`
 }
 
 // WaitReason Why the cluster waits or failed.
@@ -2228,12 +3238,25 @@ type WaitReason struct {
 	// `forbidden`, `sealed`, `csr-pending-approval`, `signer-silent`, `foreign-csr`,
 	// `csr-gone`, `certificate-refused`, `clock`, `namespace-terminating`,
 	// `namespace-missing`, `apply-failed`, `stuck`, `kubeconfig-invalid`, `denied`,
-	// `failed`, `expired`.
+	// `failed`, `expired`, `other-cluster`, `label-taken`, `internal`,
+	// `certificate-rejected`, `rsync-unavailable`, `monitor-silent`.
 	Code string `json:"code"`
 
 	// Message Description of the reason.
 	Message string    `json:"message"`
 	Since   time.Time `json:"since,omitempty,omitzero"`
+}
+
+// WalletTransaction Parameter of eth_sendTransaction. Numbers are hexadecimal.
+type WalletTransaction struct {
+	ChainID string `json:"chainId"`
+	Data    string `json:"data"`
+
+	// From The beacon chain ignores the request of any other sender. Absent for a top-up.
+	From  string `json:"from,omitempty,omitzero"`
+	Gas   string `json:"gas"`
+	To    string `json:"to"`
+	Value string `json:"value"`
 }
 
 // CloudName defines model for CloudName.
@@ -2244,6 +3267,9 @@ type ClusterName = ObjectName
 
 // Consistency defines model for Consistency.
 type Consistency string
+
+// ControllerName defines model for ControllerName.
+type ControllerName = ObjectName
 
 // Cursor defines model for Cursor.
 type Cursor = string
@@ -2257,8 +3283,14 @@ type KeyValuesName = ObjectName
 // KubeconfigExec defines model for KubeconfigExec.
 type KubeconfigExec = bool
 
+// KubeconfigUser defines model for KubeconfigUser.
+type KubeconfigUser = string
+
 // KubeconfigWait Example: 30s
 type KubeconfigWait = string
+
+// LabelName defines model for LabelName.
+type LabelName = ObjectName
 
 // Limit defines model for Limit.
 type Limit = int
@@ -2293,6 +3325,30 @@ type ReferenceName = ObjectName
 // AssignmentsTooParams defines parameters for AssignmentsToo.
 type AssignmentsTooParams struct {
 	Consistency AssignmentsTooParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+
+	// Q Search text. For the web page only.
+	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
+
+	// Ns Namespace. For the web page only.
+	Ns string `form:"ns,omitempty" json:"ns,omitempty,omitzero"`
+
+	// State State. For the web page only.
+	State string `form:"state,omitempty" json:"state,omitempty,omitzero"`
+
+	// By `key` lists keys instead of pods. For the web page only.
+	By string `form:"by,omitempty" json:"by,omitempty,omitzero"`
+
+	// Area Area of events. For the web page only.
+	Area string `form:"area,omitempty" json:"area,omitempty,omitzero"`
+
+	// Open Pods whose keys are shown. For the web page only.
+	Open string `form:"open,omitempty" json:"open,omitempty,omitzero"`
+
+	// After Position in the list. For the web page only.
+	After string `form:"after,omitempty" json:"after,omitempty,omitzero"`
+
+	// Done The action that was completed. For the web page only.
+	Done string `form:"done,omitempty" json:"done,omitempty,omitzero"`
 }
 
 // AssignmentsTooParamsConsistency defines parameters for AssignmentsToo.
@@ -2301,10 +3357,46 @@ type AssignmentsTooParamsConsistency string
 // AssignmentsParams defines parameters for Assignments.
 type AssignmentsParams struct {
 	Consistency AssignmentsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+
+	// Q Search text. For the web page only.
+	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
+
+	// Ns Namespace. For the web page only.
+	Ns string `form:"ns,omitempty" json:"ns,omitempty,omitzero"`
+
+	// State State. For the web page only.
+	State string `form:"state,omitempty" json:"state,omitempty,omitzero"`
+
+	// By `key` lists keys instead of pods. For the web page only.
+	By string `form:"by,omitempty" json:"by,omitempty,omitzero"`
+
+	// Area Area of events. For the web page only.
+	Area string `form:"area,omitempty" json:"area,omitempty,omitzero"`
+
+	// Open Pods whose keys are shown. For the web page only.
+	Open string `form:"open,omitempty" json:"open,omitempty,omitzero"`
+
+	// After Position in the list. For the web page only.
+	After string `form:"after,omitempty" json:"after,omitempty,omitzero"`
+
+	// Done The action that was completed. For the web page only.
+	Done string `form:"done,omitempty" json:"done,omitempty,omitzero"`
 }
 
 // AssignmentsParamsConsistency defines parameters for Assignments.
 type AssignmentsParamsConsistency string
+
+// AssignmentsCSVParams defines parameters for AssignmentsCSV.
+type AssignmentsCSVParams struct {
+	// Q Search text. For the web page only.
+	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
+
+	// Ns Namespace. For the web page only.
+	Ns string `form:"ns,omitempty" json:"ns,omitempty,omitzero"`
+
+	// State State. For the web page only.
+	State string `form:"state,omitempty" json:"state,omitempty,omitzero"`
+}
 
 // GetProfileParamsProfile defines parameters for GetProfile.
 type GetProfileParamsProfile string
@@ -2377,6 +3469,12 @@ type ListAuditParams struct {
 // ListAuditParamsConsistency defines parameters for ListAudit.
 type ListAuditParamsConsistency string
 
+// GetBackupsParams defines parameters for GetBackups.
+type GetBackupsParams struct {
+	// Files List the backups of this cluster at the destination. The leader reads the beginning of each.
+	Files bool `form:"files,omitempty" json:"files,omitempty,omitzero"`
+}
+
 // RemoveMemberParams defines parameters for RemoveMember.
 type RemoveMemberParams struct {
 	// Force true: even if the cluster then tolerates fewer failures.
@@ -2406,6 +3504,18 @@ type GetDepositParams struct {
 
 // GetDepositParamsConsistency defines parameters for GetDeposit.
 type GetDepositParamsConsistency string
+
+// FollowEventsParams defines parameters for FollowEvents.
+type FollowEventsParams struct {
+	// After Begin after this ID or sequence number; 0 is the oldest kept event. By default only new events are sent.
+	After string `form:"after,omitempty" json:"after,omitempty,omitzero"`
+
+	// Follow With `false` the stream ends after the present events.
+	Follow bool `form:"follow,omitempty" json:"follow,omitempty,omitzero"`
+
+	// LastEventID Continue after this ID. It overrides `after`.
+	LastEventID string `json:"Last-Event-ID,omitempty,omitzero"`
+}
 
 // ListKeysParams defines parameters for ListKeys.
 type ListKeysParams struct {
@@ -2451,6 +3561,12 @@ type RemoveSealKeyParams struct {
 // RemoveSealKeyParamsForce defines parameters for RemoveSealKey.
 type RemoveSealKeyParamsForce string
 
+// StartOIDCParams defines parameters for StartOIDC.
+type StartOIDCParams struct {
+	// Next Path to open afterwards, of up to 1,000 characters; anything else means `/`.
+	Next string `form:"next,omitempty" json:"next,omitempty,omitzero"`
+}
+
 // GetSnapshotParams defines parameters for GetSnapshot.
 type GetSnapshotParams struct {
 	Consistency GetSnapshotParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
@@ -2468,6 +3584,25 @@ type PutSnapshotParams struct {
 	// ForceOlder Discard what this cluster did after the backup.
 	ForceOlder bool `form:"forceOlder,omitempty" json:"forceOlder,omitempty,omitzero"`
 }
+
+// ListStakeChangesParams defines parameters for ListStakeChanges.
+type ListStakeChangesParams struct {
+	// Cursor `nextCursor` of the previous page.
+	Cursor      Cursor                            `form:"cursor,omitempty" json:"cursor,omitempty,omitzero"`
+	Limit       Limit                             `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
+	Consistency ListStakeChangesParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListStakeChangesParamsConsistency defines parameters for ListStakeChanges.
+type ListStakeChangesParamsConsistency string
+
+// GetStakeChangeParams defines parameters for GetStakeChange.
+type GetStakeChangeParams struct {
+	Consistency GetStakeChangeParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// GetStakeChangeParamsConsistency defines parameters for GetStakeChange.
+type GetStakeChangeParamsConsistency string
 
 // ListTokensParams defines parameters for ListTokens.
 type ListTokensParams struct {
@@ -2504,6 +3639,12 @@ type GetClusterProviderParamsConsistency string
 // ListKubernetesClustersParams defines parameters for ListKubernetesClusters.
 type ListKubernetesClustersParams struct {
 	Consistency ListKubernetesClustersParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+
+	// Label Changes the answer to an array of strings: the names of the clusters with this label.
+	Label string `form:"label,omitempty" json:"label,omitempty,omitzero"`
+
+	// WithLabels Return `metadata` and `labels`.
+	WithLabels bool `form:"withLabels,omitempty" json:"withLabels,omitempty,omitzero"`
 }
 
 // ListKubernetesClustersParamsConsistency defines parameters for ListKubernetesClusters.
@@ -2524,6 +3665,105 @@ type GetKubernetesClusterParams struct {
 
 // GetKubernetesClusterParamsConsistency defines parameters for GetKubernetesCluster.
 type GetKubernetesClusterParamsConsistency string
+
+// ListClusterKeyValuesParams defines parameters for ListClusterKeyValues.
+type ListClusterKeyValuesParams struct {
+	Consistency ListClusterKeyValuesParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListClusterKeyValuesParamsConsistency defines parameters for ListClusterKeyValues.
+type ListClusterKeyValuesParamsConsistency string
+
+// CreateClusterKeyValuesParams defines parameters for CreateClusterKeyValues.
+type CreateClusterKeyValuesParams struct {
+	// IdempotencyKey 1 to 255 printable characters, new for each creation. If the same caller repeats
+	// a request with the same key and body, the answer is the created object; without
+	// a key it is 409 `exists`.
+	IdempotencyKey IdempotencyKey `json:"Idempotency-Key,omitempty,omitzero"`
+}
+
+// GetClusterKeyValuesParams defines parameters for GetClusterKeyValues.
+type GetClusterKeyValuesParams struct {
+	Consistency GetClusterKeyValuesParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+
+	// Key Return only the first value of this key; 404 without one.
+	Key string `form:"key,omitempty" json:"key,omitempty,omitzero"`
+}
+
+// GetClusterKeyValuesParamsConsistency defines parameters for GetClusterKeyValues.
+type GetClusterKeyValuesParamsConsistency string
+
+// ListClusterLabelsParams defines parameters for ListClusterLabels.
+type ListClusterLabelsParams struct {
+	Consistency ListClusterLabelsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListClusterLabelsParamsConsistency defines parameters for ListClusterLabels.
+type ListClusterLabelsParamsConsistency string
+
+// CreateClusterLabelParams defines parameters for CreateClusterLabel.
+type CreateClusterLabelParams struct {
+	// IdempotencyKey 1 to 255 printable characters, new for each creation. If the same caller repeats
+	// a request with the same key and body, the answer is the created object; without
+	// a key it is 409 `exists`.
+	IdempotencyKey IdempotencyKey `json:"Idempotency-Key,omitempty,omitzero"`
+}
+
+// GetClusterLabelParams defines parameters for GetClusterLabel.
+type GetClusterLabelParams struct {
+	Consistency GetClusterLabelParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// GetClusterLabelParamsConsistency defines parameters for GetClusterLabel.
+type GetClusterLabelParamsConsistency string
+
+// ListControllersParams defines parameters for ListControllers.
+type ListControllersParams struct {
+	Consistency ListControllersParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListControllersParamsConsistency defines parameters for ListControllers.
+type ListControllersParamsConsistency string
+
+// CreateControllerParams defines parameters for CreateController.
+type CreateControllerParams struct {
+	// IdempotencyKey 1 to 255 printable characters, new for each creation. If the same caller repeats
+	// a request with the same key and body, the answer is the created object; without
+	// a key it is 409 `exists`.
+	IdempotencyKey IdempotencyKey `json:"Idempotency-Key,omitempty,omitzero"`
+}
+
+// GetControllerParams defines parameters for GetController.
+type GetControllerParams struct {
+	Consistency GetControllerParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// GetControllerParamsConsistency defines parameters for GetController.
+type GetControllerParamsConsistency string
+
+// ListTrafficControllersParams defines parameters for ListTrafficControllers.
+type ListTrafficControllersParams struct {
+	Consistency ListTrafficControllersParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListTrafficControllersParamsConsistency defines parameters for ListTrafficControllers.
+type ListTrafficControllersParamsConsistency string
+
+// CreateTrafficControllerParams defines parameters for CreateTrafficController.
+type CreateTrafficControllerParams struct {
+	// IdempotencyKey 1 to 255 printable characters, new for each creation. If the same caller repeats
+	// a request with the same key and body, the answer is the created object; without
+	// a key it is 409 `exists`.
+	IdempotencyKey IdempotencyKey `json:"Idempotency-Key,omitempty,omitzero"`
+}
+
+// GetTrafficControllerParams defines parameters for GetTrafficController.
+type GetTrafficControllerParams struct {
+	Consistency GetTrafficControllerParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// GetTrafficControllerParamsConsistency defines parameters for GetTrafficController.
+type GetTrafficControllerParamsConsistency string
 
 // ListProjectsParams defines parameters for ListProjects.
 type ListProjectsParams struct {
@@ -2629,6 +3869,10 @@ type GetKubeconfigParams struct {
 
 	// Exec Return a kubeconfig that runs `keysteward credential` instead of containing a key.
 	Exec KubeconfigExec `form:"exec,omitempty" json:"exec,omitempty,omitzero"`
+
+	// User A user of the cloud; `spec.user` by default. In a cluster that does not sign client
+	// certificates, each answer has a new service-account token instead.
+	User KubeconfigUser `form:"user,omitempty" json:"user,omitempty,omitzero"`
 }
 
 // GetCloudKubeconfigParams defines parameters for GetCloudKubeconfig.
@@ -2639,6 +3883,10 @@ type GetCloudKubeconfigParams struct {
 
 	// Exec Return a kubeconfig that runs `keysteward credential` instead of containing a key.
 	Exec KubeconfigExec `form:"exec,omitempty" json:"exec,omitempty,omitzero"`
+
+	// User A user of the cloud; `spec.user` by default. In a cluster that does not sign client
+	// certificates, each answer has a new service-account token instead.
+	User KubeconfigUser `form:"user,omitempty" json:"user,omitempty,omitzero"`
 }
 
 // ListKeyValuesParams defines parameters for ListKeyValues.
@@ -2668,10 +3916,39 @@ type GetKeyValuesParamsConsistency string
 // GetLogicalCloudStatusParams defines parameters for GetLogicalCloudStatus.
 type GetLogicalCloudStatusParams struct {
 	Consistency GetLogicalCloudStatusParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+
+	// Status Which status the resources and counts have; `ready` by default.
+	Status string `form:"status,omitempty" json:"status,omitempty,omitzero"`
+
+	// Output `summary` leaves `clusters` empty. `detail` is the same as `all`.
+	Output string `form:"output,omitempty" json:"output,omitempty,omitzero"`
+
+	// Instance An instance in `states.actions`. Former ones are Terminated, without clusters.
+	Instance string `form:"instance,omitempty" json:"instance,omitempty,omitzero"`
+
+	// Cluster Only these clusters, as PROVIDER+CLUSTER.
+	Cluster *[]string `form:"cluster,omitempty" json:"cluster,omitempty"`
+
+	// Resource Only resources with these names.
+	Resource *[]string `form:"resource,omitempty" json:"resource,omitempty"`
+
+	// Clusters Adds `clustersByApp`; needs no value.
+	Clusters string `form:"clusters,omitempty" json:"clusters,omitempty,omitzero"`
+
+	// Resources Adds `resourcesByApp`; needs no value.
+	Resources string `form:"resources,omitempty" json:"resources,omitempty,omitzero"`
 }
 
 // GetLogicalCloudStatusParamsConsistency defines parameters for GetLogicalCloudStatus.
 type GetLogicalCloudStatusParamsConsistency string
+
+// ListCloudTokensParams defines parameters for ListCloudTokens.
+type ListCloudTokensParams struct {
+	Consistency ListCloudTokensParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListCloudTokensParamsConsistency defines parameters for ListCloudTokens.
+type ListCloudTokensParamsConsistency string
 
 // ListUserPermissionsParams defines parameters for ListUserPermissions.
 type ListUserPermissionsParams struct {
@@ -2709,6 +3986,9 @@ type TransferLeadershipJSONRequestBody = Transfer
 // ResumeDepositsJSONRequestBody defines body for ResumeDeposits for application/json ContentType.
 type ResumeDepositsJSONRequestBody = SeenStop
 
+// ExportKeysJSONRequestBody defines body for ExportKeys for application/json ContentType.
+type ExportKeysJSONRequestBody = KeyExport
+
 // ExportHistoryJSONRequestBody defines body for ExportHistory for application/json ContentType.
 type ExportHistoryJSONRequestBody = HistoryExport
 
@@ -2717,6 +3997,9 @@ type ImportKeysJSONRequestBody = SealedKeys
 
 // ImportHistoryJSONRequestBody defines body for ImportHistory for application/json ContentType.
 type ImportHistoryJSONRequestBody = SlashingProtectionFile
+
+// MissingDepositsJSONRequestBody defines body for MissingDeposits for application/json ContentType.
+type MissingDepositsJSONRequestBody = PublicKeys
 
 // ConfirmStoppedJSONRequestBody defines body for ConfirmStopped for application/json ContentType.
 type ConfirmStoppedJSONRequestBody = StoppedKey
@@ -2736,17 +4019,50 @@ type AddSealKeyJSONRequestBody = SealKeyID
 // PutSeedJSONRequestBody defines body for PutSeed for application/json ContentType.
 type PutSeedJSONRequestBody = SealedSeed
 
+// ChangeStakeJSONRequestBody defines body for ChangeStake for application/json ContentType.
+type ChangeStakeJSONRequestBody = StakeOperation
+
+// PreviewStakeChangeJSONRequestBody defines body for PreviewStakeChange for application/json ContentType.
+type PreviewStakeChangeJSONRequestBody = StakeOperation
+
 // CreateTokenJSONRequestBody defines body for CreateToken for application/json ContentType.
 type CreateTokenJSONRequestBody = NewToken
 
 // CreateClusterProviderJSONRequestBody defines body for CreateClusterProvider for application/json ContentType.
 type CreateClusterProviderJSONRequestBody = ClusterProvider
 
+// PutClusterProviderJSONRequestBody defines body for PutClusterProvider for application/json ContentType.
+type PutClusterProviderJSONRequestBody = ClusterProvider
+
 // CreateKubernetesClusterMultipartRequestBody defines body for CreateKubernetesCluster for multipart/form-data ContentType.
 type CreateKubernetesClusterMultipartRequestBody = KubernetesClusterForm
 
 // PutKubernetesClusterMultipartRequestBody defines body for PutKubernetesCluster for multipart/form-data ContentType.
 type PutKubernetesClusterMultipartRequestBody = KubernetesClusterForm
+
+// CreateClusterKeyValuesJSONRequestBody defines body for CreateClusterKeyValues for application/json ContentType.
+type CreateClusterKeyValuesJSONRequestBody = KeyValues
+
+// PutClusterKeyValuesJSONRequestBody defines body for PutClusterKeyValues for application/json ContentType.
+type PutClusterKeyValuesJSONRequestBody = KeyValues
+
+// CreateClusterLabelJSONRequestBody defines body for CreateClusterLabel for application/json ContentType.
+type CreateClusterLabelJSONRequestBody = ClusterLabel
+
+// PutClusterLabelJSONRequestBody defines body for PutClusterLabel for application/json ContentType.
+type PutClusterLabelJSONRequestBody = ClusterLabel
+
+// CreateControllerJSONRequestBody defines body for CreateController for application/json ContentType.
+type CreateControllerJSONRequestBody = Controller
+
+// PutControllerJSONRequestBody defines body for PutController for application/json ContentType.
+type PutControllerJSONRequestBody = Controller
+
+// CreateTrafficControllerJSONRequestBody defines body for CreateTrafficController for application/json ContentType.
+type CreateTrafficControllerJSONRequestBody = Controller
+
+// PutTrafficControllerJSONRequestBody defines body for PutTrafficController for application/json ContentType.
+type PutTrafficControllerJSONRequestBody = Controller
 
 // CreateProjectJSONRequestBody defines body for CreateProject for application/json ContentType.
 type CreateProjectJSONRequestBody = Project
@@ -2777,6 +4093,9 @@ type CreateKeyValuesJSONRequestBody = KeyValues
 
 // PutKeyValuesJSONRequestBody defines body for PutKeyValues for application/json ContentType.
 type PutKeyValuesJSONRequestBody = KeyValues
+
+// CreateCloudTokenJSONRequestBody defines body for CreateCloudToken for application/json ContentType.
+type CreateCloudTokenJSONRequestBody = NewToken
 
 // CreateUserPermissionJSONRequestBody defines body for CreateUserPermission for application/json ContentType.
 type CreateUserPermissionJSONRequestBody = UserPermission

@@ -1,0 +1,119 @@
+package access
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/keysteward/keysteward/api/problem"
+)
+
+// Cookies encrypts values that browsers keep (AES-256-GCM). All unsealed members have the same key,
+// so a cookie needs no replicated state and works without a leader.
+type Cookies struct {
+	shared func() ([]byte, error) // can be nil
+	// own is used while the node is sealed: an operator must be able to sign in and see why.
+	own []byte
+}
+
+// Nonces are not needed: each value has its own key, derived with a random salt. Anybody can have
+// values encrypted by starting a sign-in, which must not use up one key.
+const keyBytes, saltBytes, nonceBytes = 32, 24, 12
+
+// maxCookie is what browsers keep of a value, in bytes.
+const maxCookie = 4000
+
+func newCookies(shared func() ([]byte, error)) *Cookies {
+	c := &Cookies{shared: shared, own: make([]byte, keyBytes)}
+	_, _ = rand.Read(c.own)
+	return c
+}
+
+// keys returns the key to encrypt with first.
+func (c *Cookies) keys() [][]byte {
+	if c.shared != nil {
+		if key, err := c.shared(); err == nil {
+			return [][]byte{key, c.own}
+		}
+	}
+	return [][]byte{c.own}
+}
+
+func cookieCipher(key, salt []byte, purpose string) (cipher.AEAD, error) {
+	derived, err := hkdf.Expand(sha256.New, key, string(salt)+purpose, keyBytes)
+	if err != nil {
+		return nil, err
+	}
+	block, err := aes.NewCipher(derived)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCM(block)
+}
+
+func (c *Cookies) encrypt(purpose string, value any) (string, error) {
+	plain, err := json.Marshal(value)
+	if err != nil {
+		return "", fmt.Errorf("encode %s: %w", purpose, err)
+	}
+	salt := make([]byte, saltBytes)
+	_, _ = rand.Read(salt)
+	aead, err := cookieCipher(c.keys()[0], salt, purpose)
+	if err != nil {
+		return "", fmt.Errorf("encrypt %s: %w", purpose, err)
+	}
+	return base64.RawURLEncoding.EncodeToString(aead.Seal(salt, make([]byte, nonceBytes), plain, nil)), nil
+}
+
+func (c *Cookies) decrypt(purpose, text string, into any) bool {
+	data, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(data) < saltBytes {
+		return false
+	}
+	for _, key := range c.keys() {
+		aead, err := cookieCipher(key, data[:saltBytes], purpose)
+		if err != nil {
+			return false
+		}
+		if plain, err := aead.Open(nil, make([]byte, nonceBytes), data[saltBytes:], nil); err == nil {
+			return json.Unmarshal(plain, into) == nil
+		}
+	}
+	return false
+}
+
+// New returns a cookie with the encrypted value. The value must contain its own expiry.
+func (c *Cookies) New(r *http.Request, name string, value any, life time.Duration) (*http.Cookie, error) {
+	text, err := c.encrypt(name, value)
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > maxCookie {
+		return nil, problem.New(problem.TooMany, "the caller's names need a cookie of %d bytes, browsers keep %d: sign in with a token", len(text), maxCookie)
+	}
+	cookie := ExpiredCookie(r, name) //nolint:gosec // it has the attributes
+	cookie.Value, cookie.MaxAge = text, max(1, int(life.Seconds()))
+	return cookie, nil
+}
+
+// Read reports whether the request has a cookie that [Cookies.New] created.
+func (c *Cookies) Read(r *http.Request, name string, into any) bool {
+	cookie, err := r.Cookie(ExpiredCookie(r, name).Name)
+	return err == nil && c.decrypt(name, cookie.Value, into)
+}
+
+// ExpiredCookie removes a cookie from the browser.
+func ExpiredCookie(r *http.Request, name string) *http.Cookie {
+	secure := r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
+	if secure {
+		name = "__Host-" + name // other hosts of the domain cannot set it
+	}
+	return &http.Cookie{Name: name, Path: "/", MaxAge: -1, HttpOnly: true, Secure: secure, SameSite: http.SameSiteStrictMode} //nolint:gosec // plain HTTP is for loopback only
+}

@@ -1,0 +1,109 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+const byOIDC = "oidc"
+
+// User is a person whom the OIDC provider has authenticated.
+type User struct {
+	Subject string `json:"sub"`
+	// Email is empty unless the provider has verified it.
+	Email  string   `json:"email,omitempty"`
+	Groups []string `json:"groups,omitempty"`
+}
+
+var notInUserName = regexp.MustCompile(`[^A-Za-z0-9._:@/+|-]`)
+
+// name is safe for logs and audit records.
+func (u User) name() string {
+	const most = 128
+	name := notInUserName.ReplaceAllString(cmp.Or(u.Email, u.Subject), "_")
+	return name[:min(len(name), most)]
+}
+
+// UserRoles maps users of the OIDC provider to callers:
+//
+//	{"users":[{"email":"ada@example.org","role":"admin"},
+//	          {"group":"staking","role":"operator","namespaces":["staging"]}]}
+//
+// An entry has at least one of subject, email and group, and matches users who have all of them. The
+// first matching entry counts. The file is reloaded like that of [Tokens]. A nil UserRoles matches
+// nobody.
+type UserRoles struct {
+	file *watched[[]userEntry]
+}
+
+type userEntry struct {
+	Subject    string   `json:"subject"`
+	Email      string   `json:"email"`
+	Group      string   `json:"group"`
+	Role       Role     `json:"role"`
+	Namespaces []string `json:"namespaces"`
+	Projects   []string `json:"projects"`
+}
+
+// OpenUserRoles reads the file.
+func OpenUserRoles(path string, log *slog.Logger) (*UserRoles, error) {
+	file, err := watch("OIDC roles file", path, log, parseUserRoles)
+	if err != nil {
+		return nil, fmt.Errorf("invalid OIDC roles file: %w", err)
+	}
+	return &UserRoles{file: file}, nil
+}
+
+func parseUserRoles(data []byte) ([]userEntry, error) {
+	var file struct {
+		Users []userEntry `json:"users"`
+	}
+	if err := decodeFile(data, &file); err != nil {
+		return nil, err
+	}
+	for i, e := range file.Users {
+		switch limits := CheckLimits(e.Namespaces, e.Projects); {
+		case e.Subject+e.Email+e.Group == "":
+			return nil, fmt.Errorf("user %d: matches everybody: set subject, email or group", i+1)
+		case slices.ContainsFunc([]string{e.Subject, e.Email, e.Group}, func(s string) bool { return s != strings.TrimSpace(s) }):
+			return nil, fmt.Errorf("user %d: remove the spaces around subject, email or group", i+1)
+		case !slices.Contains(Readers.Roles, e.Role):
+			return nil, fmt.Errorf("user %d: role %s must be admin, operator or viewer", i+1, textfile.Quote(string(e.Role)))
+		case limits != nil:
+			return nil, fmt.Errorf("user %d: %w", i+1, limits)
+		}
+	}
+	return file.Users, nil
+}
+
+func (r *UserRoles) entries() []userEntry {
+	if r == nil {
+		return nil
+	}
+	return r.file.current()
+}
+
+func (r *UserRoles) lookup(u User) (_ Caller, found bool) {
+	for _, e := range r.entries() {
+		// Equal lengths keep Unicode's folding, such as the Kelvin sign to k, from matching another address.
+		sameEmail := len(e.Email) == len(u.Email) && strings.EqualFold(e.Email, u.Email)
+		if (e.Subject == "" || e.Subject == u.Subject) && (e.Email == "" || sameEmail) && (e.Group == "" || slices.Contains(u.Groups, e.Group)) {
+			return Caller{Name: u.name(), Role: e.Role, Namespaces: e.Namespaces, Projects: e.Projects, Method: byOIDC, Credential: u.Subject}, true
+		}
+	}
+	return Caller{}, false
+}
+
+// knownGroups returns the groups that the file names.
+func (r *UserRoles) knownGroups(groups []string) []string {
+	entries := r.entries()
+	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {
+		return !slices.ContainsFunc(entries, func(e userEntry) bool { return e.Group == group })
+	})
+}

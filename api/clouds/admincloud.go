@@ -1,0 +1,42 @@
+package clouds
+
+import (
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/jsonbody"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// readAdminCloud reads a cloud of level 0, which only names the clusters that a project uses. EMCO
+// ignores its namespace, user and labels.
+func readAdminCloud(spec *jsonbody.Object, k *fsmpb.LogicalCloud) error {
+	k.Admin = true
+	spec.Text("namespace")
+	spec.Object("user")
+	spec.Object("labels")
+	return spec.Finish(true)
+}
+
+func adminCloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
+	w := wire.LogicalCloud{Metadata: metadataOf(k.GetMetadata()), Spec: wire.LogicalCloudSpec{Level: "0"}}
+	if k.GetGeneration() != 0 {
+		w.Spec.Namespace = "default" // in EMCO, that of the registered kubeconfig
+	}
+	return w
+}
+
+// notAtLevel0 refuses to give out credentials of a cloud that has none.
+func notAtLevel0(handle handler) handler {
+	return func(c *httpserver.Call) (httpserver.Answer, error) {
+		k, err := cloudIf(c, (*fsmpb.LogicalCloud).GetAdmin)
+		switch {
+		case err != nil:
+			return httpserver.Answer{}, err
+		case k == nil:
+			return handle(c)
+		}
+		return httpserver.Answer{}, problem.New(problem.WrongState,
+			"logical cloud %s/%s has level 0 and thus no user and no kubeconfig: use a cloud of level 1", k.GetProject(), nameOf(k))
+	}
+}

@@ -1,0 +1,94 @@
+package clouds
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// pendingChanges lists what differs between a live cloud and the plan that its clusters follow.
+func pendingChanges(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudChange {
+	if !fsm.IsUp(k) || k.GetAdmin() {
+		return nil
+	}
+	project, name, plan := k.GetProject(), k.GetMetadata().GetName(), k.GetPlan()
+	plannedAt, wantedAt := make(map[string]string), make(map[string]string)
+	for _, reference := range plan.GetReferences() {
+		row := v.Certificate(project, name, reference)
+		plannedAt[reference] = row.GetProvider() + "/" + row.GetCluster()
+	}
+	for r := range v.ClusterReferences(project, name) {
+		wantedAt[nameOf(r)] = r.GetProvider() + "/" + r.GetCluster()
+	}
+	return slices.Concat(
+		compare("reference", plannedAt, wantedAt, equal),
+		compare("permission", byName(slices.Values(plan.GetPermissions()), nameOf), byName(v.UserPermissions(project, name), nameOf), equalMessages),
+		compare("quota", byName(slices.Values(plan.GetQuotas()), nameOf), byName(v.ClusterQuotas(project, name), nameOf), equalMessages),
+		changedSettings(fsm.PlannedSettings(k), fsm.WantedSettings(k)),
+	)
+}
+
+func changedSettings(planned, wanted *fsmpb.CloudSettings) []wire.CloudChange {
+	users := func(s *fsmpb.CloudSettings) map[string]*fsmpb.CloudUser {
+		return byName(slices.Values(s.GetUsers()), (*fsmpb.CloudUser).GetName)
+	}
+	groups := func(s *fsmpb.CloudSettings) map[string]string {
+		return byName(slices.Values(s.GetGroups()), strings.Clone)
+	}
+	roles := func(s *fsmpb.CloudSettings) map[string]*fsmpb.ClusterRoleGrant {
+		return byName(slices.Values(s.GetClusterRoles()), (*fsmpb.ClusterRoleGrant).GetName)
+	}
+	list := slices.Concat(
+		compare("user", users(planned), users(wanted), func(_, _ *fsmpb.CloudUser) bool { return true }),
+		compare("group", groups(planned), groups(wanted), equal),
+		compare("cluster-role", roles(planned), roles(wanted), equalMessages),
+		compare("label", planned.GetLabels(), wanted.GetLabels(), equal),
+	)
+	if planned.GetExpirationSeconds() != wanted.GetExpirationSeconds() {
+		list = append(list, wire.CloudChange{Kind: "expiration", Change: "changed"})
+	}
+	if planned.GetUsers()[0].GetName() != wanted.GetUsers()[0].GetName() {
+		list = append(list, wire.CloudChange{Kind: "default-user", Change: "changed"})
+	}
+	return list
+}
+
+// compare returns the differences by name, removals first.
+func compare[T any](kind string, planned, wanted map[string]T, same func(T, T) bool) []wire.CloudChange {
+	var list []wire.CloudChange
+	for _, name := range slices.Sorted(maps.Keys(planned)) {
+		if _, stays := wanted[name]; !stays {
+			list = append(list, wire.CloudChange{Kind: kind, Name: name, Change: "removed"})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		switch old, existed := planned[name]; {
+		case !existed:
+			list = append(list, wire.CloudChange{Kind: kind, Name: name, Change: "added"})
+		case !same(old, wanted[name]):
+			list = append(list, wire.CloudChange{Kind: kind, Name: name, Change: "changed"})
+		}
+	}
+	return list
+}
+
+func byName[T any](all iter.Seq[T], name func(T) string) map[string]T {
+	m := make(map[string]T)
+	for o := range all {
+		m[name(o)] = o
+	}
+	return m
+}
+
+func nameOf[P described](o P) string { return o.GetMetadata().GetName() }
+
+func equal(a, b string) bool { return a == b }
+
+func equalMessages[T proto.Message](a, b T) bool { return proto.Equal(a, b) }

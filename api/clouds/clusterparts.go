@@ -1,0 +1,111 @@
+package clouds
+
+import (
+	"encoding/json"
+	"iter"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/jsonbody"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// ofCluster are the path parameters of objects below a Kubernetes cluster.
+var ofCluster = []string{providerParam, clusterParam}
+
+var clusterLabels = objects[*fsmpb.ClusterLabel, wire.ClusterLabel]{
+	what: "cluster label", above: ofCluster, own: "label",
+	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.ClusterLabel] {
+		return v.ClusterLabels(above[0], above[1])
+	},
+	one: func(v *fsm.View, above []string, name string) *fsmpb.ClusterLabel {
+		return v.ClusterLabel(above[0], above[1], name)
+	},
+	of: (*fsmpb.Object).GetClusterLabel,
+	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
+		return &fsmpb.Object{Kind: &fsmpb.Object_ClusterLabel{ClusterLabel: &fsmpb.ClusterLabel{Provider: above[0], Cluster: above[1], Metadata: m}}}
+	},
+	putCreates: true,
+	metadata: func(body *jsonbody.Object) *fsmpb.Metadata {
+		body.Object("metadata") // emcoctl sends an empty one
+		name := body.Text("clusterLabel", "label-name")
+		checkName(body, "clusterLabel", name)
+		return &fsmpb.Metadata{Name: name}
+	},
+	spec: noSpec[*fsmpb.ClusterLabel],
+	show: func(_ *httpserver.Call, l *fsmpb.ClusterLabel) wire.ClusterLabel { return clusterLabelOf(l) },
+	echo: clusterLabelOf,
+}
+
+func clusterLabelOf(l *fsmpb.ClusterLabel) wire.ClusterLabel {
+	return wire.ClusterLabel{ClusterLabel: nameOf(l)}
+}
+
+// listClusters answers ?label with names only, as EMCO does.
+func listClusters(c *httpserver.Call) (httpserver.Answer, error) {
+	withLabels, err := c.Flag("withLabels")
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	list, err := kubernetesClusters.shown(c)
+	provider := c.Param(providerParam)
+	if label := c.Query.Get("label"); label != "" {
+		names := []string{}
+		for _, k := range list {
+			if c.View.ClusterLabel(provider, k.Metadata.Name, label) != nil {
+				names = append(names, k.Metadata.Name)
+			}
+		}
+		return httpserver.OK(names), err
+	}
+	if withLabels {
+		for i, k := range list {
+			all := []wire.ClusterLabel{}
+			for l := range c.View.ClusterLabels(provider, k.Metadata.Name) {
+				all = append(all, clusterLabelOf(l))
+			}
+			list[i] = wire.KubernetesCluster{Metadata: k.Metadata, Labels: &all}
+		}
+	}
+	return httpserver.OK(list), err
+}
+
+var clusterKeyValues = objects[*fsmpb.ClusterKeyValues, wire.KeyValues]{
+	what: "key-values", above: ofCluster, own: "keyValuesName",
+	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.ClusterKeyValues] {
+		return v.AllClusterKeyValues(above[0], above[1])
+	},
+	one: func(v *fsm.View, above []string, name string) *fsmpb.ClusterKeyValues {
+		return v.ClusterKeyValues(above[0], above[1], name)
+	},
+	of: (*fsmpb.Object).GetClusterKeyValues,
+	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
+		return &fsmpb.Object{Kind: &fsmpb.Object_ClusterKeyValues{ClusterKeyValues: &fsmpb.ClusterKeyValues{Provider: above[0], Cluster: above[1], Metadata: m}}}
+	},
+	spec: func(_ *httpserver.Call, body *jsonbody.Object, kv *fsmpb.ClusterKeyValues) error {
+		spec := body.Object("spec")
+		kv.Pairs = spec.Objects("kv")
+		return spec.Finish(true)
+	},
+	show: func(_ *httpserver.Call, kv *fsmpb.ClusterKeyValues) wire.KeyValues { return keyValuesOf(kv) },
+	echo: keyValuesOf[*fsmpb.ClusterKeyValues],
+}
+
+// getClusterKeyValues answers ?key with the first value of that key.
+func getClusterKeyValues(c *httpserver.Call) (httpserver.Answer, error) {
+	answer, err := clusterKeyValues.get(c)
+	all, found := answer.Body.(wire.KeyValues)
+	key := c.Query.Get("key")
+	if !found || key == "" {
+		return answer, err
+	}
+	for _, pair := range all.Spec.Kv {
+		var values map[string]json.RawMessage
+		if json.Unmarshal(pair, &values) == nil && values[key] != nil {
+			return httpserver.OK(wire.KeyValue{Value: values[key]}), nil
+		}
+	}
+	return httpserver.Answer{}, problem.New(problem.NotFound, "key-values %s have no key %s", all.Metadata.Name, problem.Quote(key))
+}

@@ -1,0 +1,51 @@
+package clouds
+
+import (
+	"iter"
+	"math"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/jsonbody"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// controllers are the services that EMCO's files register first. Nothing connects to them.
+func controllers(collection string) objects[*fsmpb.Controller, wire.Controller] {
+	return objects[*fsmpb.Controller, wire.Controller]{
+		what: "controller", own: "controller", putCreates: true,
+		all: func(v *fsm.View, _ []string) iter.Seq[*fsmpb.Controller] { return v.Controllers(collection) },
+		one: func(v *fsm.View, _ []string, name string) *fsmpb.Controller { return v.Controller(collection, name) },
+		of:  (*fsmpb.Object).GetController,
+		row: func(_ []string, m *fsmpb.Metadata) *fsmpb.Object {
+			return &fsmpb.Object{Kind: &fsmpb.Object_Controller{Controller: &fsmpb.Controller{Collection: collection, Metadata: m}}}
+		},
+		spec: readController,
+		show: func(_ *httpserver.Call, k *fsmpb.Controller) wire.Controller { return controllerOf(k) },
+		echo: controllerOf,
+	}
+}
+
+func readController(_ *httpserver.Call, body *jsonbody.Object, k *fsmpb.Controller) error {
+	const maxText = 253
+	spec := body.Object("spec")
+	text := func(field string) string {
+		value := spec.Text(field)
+		if len(value) > maxText {
+			spec.Fail(field, "%d bytes: expected at most %d", len(value), maxText)
+		}
+		return value
+	}
+	k.Host, k.Port, k.Type, k.Priority = text("host"), spec.Number("port"), text("type"), spec.Number("priority")
+	if k.GetPort() < 0 || k.GetPort() > math.MaxUint16 {
+		spec.Fail("port", "%d must be between 0 and %d", k.GetPort(), math.MaxUint16)
+	}
+	return spec.Finish(true)
+}
+
+func controllerOf(k *fsmpb.Controller) wire.Controller {
+	return wire.Controller{Metadata: metadataOf(k.GetMetadata()), Spec: wire.ControllerSpec{
+		Host: k.GetHost(), Port: k.GetPort(), Type: k.GetType(), Priority: k.GetPriority(),
+	}}
+}

@@ -1,0 +1,37 @@
+package clouds
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+)
+
+// printableKey reads the Idempotency-Key, "" without one.
+func printableKey(r *http.Request) (string, error) {
+	const name, most = "Idempotency-Key", 255
+	values := r.Header.Values(name)
+	if len(values) == 0 {
+		return "", nil
+	}
+	key := values[0]
+	odd := strings.ContainsFunc(key, func(c rune) bool { return c < ' ' || c > '~' })
+	if len(values) > 1 || key == "" || len(key) > most || odd {
+		return "", problem.BadField(name, "expected once, with 1 to %d printable characters", most)
+	}
+	return key, nil
+}
+
+// createdWith identifies repeated creations, "" without an Idempotency-Key.
+func createdWith(c *httpserver.Call) (string, error) {
+	key, err := printableKey(c.Request())
+	if key == "" || err != nil {
+		return "", err
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d:%s%s", len(c.Caller.Name), c.Caller.Name, key))
+	return hex.EncodeToString(sum[:]), nil
+}

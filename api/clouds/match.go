@@ -1,0 +1,104 @@
+package clouds
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/apiresources"
+)
+
+const (
+	// matchTimeout is how long a change waits for clusters. Without their answer it is accepted, and
+	// the cloud's status has a remark later.
+	matchTimeout = 2 * time.Second
+	// samples is how many registered clusters are asked for a cloud without references.
+	samples = 3
+)
+
+type matcher func(*apiresources.Catalog) []apiresources.Mismatch
+
+func (s *Service) matchPermission(c *httpserver.Call, p *fsmpb.UserPermission) error {
+	return s.match(c, p.GetProject(), p.GetCloud(), "spec.resources", func(in *apiresources.Catalog) []apiresources.Mismatch {
+		return in.Rule(p.GetApiGroups(), p.GetResources(), p.GetNamespace() != "")
+	})
+}
+
+// matchQuota accepts counts in the former API group extensions, which the quotas of EMCO's examples
+// have. The cloud's status has a remark.
+func (s *Service) matchQuota(c *httpserver.Call, q *fsmpb.ClusterQuota) error {
+	return s.match(c, q.GetProject(), q.GetCloud(), "spec", func(in *apiresources.Catalog) []apiresources.Mismatch {
+		return slices.DeleteFunc(in.Quota(q.GetHard()), func(m apiresources.Mismatch) bool { return strings.HasSuffix(m.Name, ".extensions") })
+	})
+}
+
+// matchClusterRoles checks only new ones, so that a deleted ClusterRole does not keep a user from
+// being removed, and only in the cloud's own clusters, since they differ.
+func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
+	project, name := k.GetProject(), k.GetMetadata().GetName()
+	old := byName(slices.Values(c.Node().View().Cloud(project, name).GetClusterRoles()), (*fsmpb.ClusterRoleGrant).GetName)
+	if len(k.GetClusterRoles()) == 0 || len(referencedClusters(c.Node().View(), project, name)) == 0 {
+		return nil
+	}
+	return s.match(c, project, name, "spec.clusterRoles", func(in *apiresources.Catalog) (list []apiresources.Mismatch) {
+		for _, r := range k.GetClusterRoles() {
+			if old[r.GetName()] == nil {
+				list = append(list, in.ClusterRole(r.GetName())...)
+			}
+		}
+		return list
+	})
+}
+
+// match refuses a name that can never match in any reachable cluster of a cloud.
+func (s *Service) match(c *httpserver.Call, project, cloud, field string, find matcher) error {
+	ctx, cancel := context.WithTimeout(c.Context(), matchTimeout)
+	defer cancel()
+	view := c.Node().View()
+	clusters := referencedClusters(view, project, cloud)
+	if len(clusters) == 0 {
+		clusters = slices.DeleteFunc(slices.Collect(view.AllKubernetesClusters()), isUnhealthy)
+		clusters = clusters[:min(len(clusters), samples)]
+	}
+	clusters = slices.DeleteFunc(clusters, isUnhealthy)
+	if len(s.mismatches(ctx, clusters, find, false)) == 0 {
+		return nil
+	}
+	if list := s.mismatches(ctx, clusters, find, true); len(list) > 0 {
+		return problem.BadField(field, "%s", list[0].Text)
+	}
+	return nil
+}
+
+func isUnhealthy(k *fsmpb.KubernetesCluster) bool { return k.GetHealth().GetCode() != "" }
+
+func referencedClusters(v *fsm.View, project, cloud string) []*fsmpb.KubernetesCluster {
+	var list []*fsmpb.KubernetesCluster
+	for r := range v.ClusterReferences(project, cloud) {
+		list = append(list, v.KubernetesCluster(r.GetProvider(), r.GetCluster()))
+	}
+	return list
+}
+
+// mismatches returns the permanent mismatches that all answering clusters have.
+func (s *Service) mismatches(ctx context.Context, clusters []*fsmpb.KubernetesCluster, find matcher, fresh bool) []apiresources.Mismatch {
+	var common []apiresources.Mismatch
+	for _, k := range clusters {
+		catalog := s.clusters.Catalog(ctx, k.GetProvider(), k.GetMetadata().GetName(), fresh)
+		if catalog == nil {
+			continue
+		}
+		common = slices.DeleteFunc(find(catalog), func(m apiresources.Mismatch) bool {
+			return !m.Permanent || common != nil && !slices.ContainsFunc(common, func(o apiresources.Mismatch) bool { return o.Name == m.Name })
+		})
+		if len(common) == 0 {
+			break
+		}
+	}
+	return common
+}

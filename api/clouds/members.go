@@ -1,0 +1,73 @@
+package clouds
+
+import (
+	"slices"
+
+	"github.com/keysteward/keysteward/api/jsonbody"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/certificate"
+)
+
+// maxMembers limits the further users, the groups and the ClusterRoles of a cloud, each.
+const maxMembers = 64
+
+// readMembers reads the further users, the groups and their ClusterRoles.
+func readMembers(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
+	k.Users, k.Groups = memberNames(spec, "users"), memberNames(spec, "groups")
+	if slices.Contains(k.GetUsers(), k.GetUser()) {
+		spec.Fail("users", "%s is already the cloud's user", problem.Quote(k.GetUser()))
+	}
+	seen := make(map[string]bool)
+	for _, role := range spec.List("clusterRoles", maxMembers) {
+		grant := &fsmpb.ClusterRoleGrant{Name: role.Text("name")}
+		checkEntries(role, "name", []string{grant.GetName()}, false)
+		if seen[grant.GetName()] {
+			role.Fail("name", "duplicate ClusterRole %s", problem.Quote(grant.GetName()))
+		}
+		seen[grant.GetName()] = true
+		grant.Users, grant.Groups = readSubjects(role, k)
+		_ = role.Finish(true)
+		k.ClusterRoles = append(k.ClusterRoles, grant)
+	}
+}
+
+func memberNames(o *jsonbody.Object, field string) []string {
+	names := o.Texts(field)
+	if len(names) > maxMembers {
+		o.Fail(field, "%d entries: expected at most %d", len(names), maxMembers)
+		return nil
+	}
+	for i, name := range names {
+		if err := certificate.CheckUser(name); err != nil {
+			o.Fail(field, "%s: %v", problem.Quote(name), err)
+		}
+		if slices.Contains(names[:i], name) {
+			o.Fail(field, "duplicate %s", problem.Quote(name))
+		}
+	}
+	return names
+}
+
+// readSubjects reads which members of a cloud get something. The cloud may be nil.
+func readSubjects(o *jsonbody.Object, k *fsmpb.LogicalCloud) (users, groups []string) {
+	read := func(field string, members []string) []string {
+		names := memberNames(o, field)
+		for _, name := range names {
+			if k != nil && !slices.Contains(members, name) {
+				o.Fail(field, "%s is not among the cloud's %s: add it to the cloud first", problem.Quote(name), field)
+			}
+		}
+		return names
+	}
+	return read("users", append([]string{k.GetUser()}, k.GetUsers()...)), read("groups", k.GetGroups())
+}
+
+func clusterRolesOf(k *fsmpb.LogicalCloud) []wire.CloudClusterRole {
+	var list []wire.CloudClusterRole
+	for _, r := range k.GetClusterRoles() {
+		list = append(list, wire.CloudClusterRole{Name: r.GetName(), Users: r.GetUsers(), Groups: r.GetGroups()})
+	}
+	return list
+}

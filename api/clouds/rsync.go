@@ -1,0 +1,122 @@
+package clouds
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/jsonbody"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+	"github.com/keysteward/keysteward/node/kubernetes/rsync"
+)
+
+const statusFromMonitor = "monitor"
+
+func showProvider(c *httpserver.Call, p *fsmpb.ClusterProvider) wire.ClusterProvider {
+	w := providerOf(p)
+	if c.Caller.Limited() {
+		w.Status = nil
+	}
+	return w
+}
+
+func providerOf(p *fsmpb.ClusterProvider) wire.ClusterProvider {
+	w := wire.ClusterProvider{Metadata: metadataOf(p.GetMetadata())}
+	if r := p.GetRsync(); r != nil {
+		w.Status = &wire.ClusterProviderStatus{Rsync: r.GetAddress(), EtcdEndpoints: r.GetEtcdEndpoints()}
+	}
+	return w
+}
+
+func (s *Service) createProvider(c *httpserver.Call) (httpserver.Answer, error) {
+	return s.putProvider(c, false)
+}
+
+func (s *Service) replaceProvider(c *httpserver.Call) (httpserver.Answer, error) {
+	return s.putProvider(c, true)
+}
+
+func (s *Service) putProvider(c *httpserver.Call, replace bool) (httpserver.Answer, error) {
+	body, err := httpserver.JSONBody(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	o, err := providers.described(c, body, replace)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	body.Take("status") // read only: clients may send back what they read
+	var config *rsync.Config
+	spec := body.Object("spec")
+	if spec.Has("rsync") {
+		config = readRsync(spec.Object("rsync"))
+	}
+	if err := cmp.Or(spec.Finish(true), body.Finish(true)); err != nil {
+		return httpserver.Answer{}, err
+	}
+	if o, err = s.storeProvider(c, &fsmpb.PutObject{Object: o, Replace: replace}, config); err != nil {
+		return httpserver.Answer{}, err
+	}
+	return providers.kept(o, replace), nil
+}
+
+func (s *Service) storeProvider(c *httpserver.Call, put *fsmpb.PutObject, config *rsync.Config) (*fsmpb.Object, error) {
+	if config == nil {
+		return httpserver.ProposeFor[*fsmpb.Object](c, &fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: put}})
+	}
+	put.GetObject().GetProvider().Rsync = &fsmpb.Rsync{Address: config.Address, EtcdEndpoints: config.EtcdEndpoints}
+	return httpserver.Await(c, func(ctx context.Context) (*fsmpb.Object, error) {
+		secret, err := json.Marshal(config)
+		if err != nil {
+			return nil, err
+		}
+		defer clear(secret)
+		return s.secrets.PutProvider(ctx, put, secret, c.Caller.Proto(), c.RequestID())
+	})
+}
+
+func readRsync(o *jsonbody.Object) *rsync.Config {
+	config := &rsync.Config{
+		Address: o.Text("address"), TLS: readTLS(o, "tls"), EtcdEndpoints: o.Texts("etcdEndpoints"), EtcdTLS: readTLS(o, "etcdTls"),
+		EtcdUser: o.Text("etcdUser"), EtcdPassword: o.Text("etcdPassword"),
+	}
+	_ = o.Finish(true)
+	if field, err := config.Check(); err != nil {
+		o.Fail(field, "%v", err)
+	}
+	return config
+}
+
+func readTLS(parent *jsonbody.Object, name string) *rsync.TLS {
+	if !parent.Has(name) {
+		return nil
+	}
+	o := parent.Object(name)
+	t := &rsync.TLS{CA: o.Text("ca"), Certificate: o.Text("certificate"), Key: o.Text("key")}
+	_ = o.Finish(true)
+	return t
+}
+
+// parseKubeconfig discards the credentials for a cluster that rsync reaches with its own.
+func parseKubeconfig(c *httpserver.Call, k *fsmpb.KubernetesCluster, file []byte) (kubeconfig.Cluster, error) {
+	if c.Node().View().ClusterProvider(k.GetProvider()).GetRsync() != nil {
+		return kubeconfig.ParseAddress(file)
+	}
+	return kubeconfig.Parse(file)
+}
+
+// readCSRStatus keeps the setting of a registered cluster unless the spec has one.
+func readCSRStatus(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.KubernetesCluster) {
+	switch source := spec.Text("csrStatus"); source {
+	case "":
+		k.Monitor = c.Node().View().KubernetesCluster(k.GetProvider(), k.GetMetadata().GetName()).GetMonitor()
+	case "watch", statusFromMonitor:
+		k.Monitor = source == statusFromMonitor
+	default:
+		spec.Fail("csrStatus", "%s is unknown: expected watch or monitor", problem.Quote(source))
+	}
+}

@@ -1,0 +1,106 @@
+package clouds
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/naming"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+// statusQuery has EMCO's parameters of a cloud's status.
+type statusQuery struct {
+	deployed, summary           bool
+	listClusters, listResources bool
+	instance                    string
+	// Empty filters select all.
+	clusters, resources []string
+}
+
+func readStatusQuery(values url.Values) (statusQuery, error) {
+	q := statusQuery{
+		deployed: values.Get("status") == "deployed", summary: values.Get("output") == "summary",
+		listClusters: values.Has("clusters"), listResources: values.Has("resources"),
+		instance: values.Get("instance"), clusters: values["cluster"], resources: values["resource"],
+	}
+	oneOf := func(name string, allowed ...string) error {
+		if values.Has(name) && !slices.Contains(allowed, values.Get(name)) {
+			return problem.BadField(name, "%s must be %s", problem.Quote(values.Get(name)), strings.Join(allowed, " or "))
+		}
+		return nil
+	}
+	for _, name := range q.clusters {
+		if provider, cluster, _ := strings.Cut(name, "+"); !naming.Object.MatchString(provider) || !naming.Object.MatchString(cluster) {
+			return q, problem.BadField("cluster", "invalid cluster %s: expected PROVIDER%%2BCLUSTER", problem.Quote(name))
+		}
+	}
+	return q, cmp.Or(oneOf("status", "ready", "deployed"), oneOf("output", "all", "summary", "detail"))
+}
+
+func excludes(filter []string, name string) bool {
+	return len(filter) > 0 && !slices.Contains(filter, name)
+}
+
+// complete filters a status and adds EMCO's fields to it.
+func (q statusQuery) complete(v *fsm.View, w *wire.LogicalCloudStatus) error {
+	w.Name, w.States = w.Cloud, stateHistory(v, w)
+	w.Clusters = slices.DeleteFunc(w.Clusters, func(c wire.CloudClusterStatus) bool { return excludes(q.clusters, c.ClusterProvider+"+"+c.Cluster) })
+	switch {
+	case !slices.ContainsFunc(w.States.Actions, func(a wire.CloudStateChange) bool { return a.Instance == q.instance }):
+		return problem.BadField("instance", "%s is not an instance in states.actions", problem.Quote(q.instance))
+	case q.instance != "" && q.instance != w.States.Statusctxid: // nothing is kept of former generations
+		w.DeployedStatus, w.Clusters = wire.CloudStateTerminated, nil
+	case w.State != wire.CloudStateCreated:
+		w.DeployedStatus = w.State
+		q.addResources(v, w)
+	}
+	q.addLists(w)
+	if q.summary || w.Clusters == nil {
+		w.Clusters = []wire.CloudClusterStatus{}
+	}
+	return nil
+}
+
+// emcoApp is the only application in EMCO's status of a logical cloud.
+const emcoApp = "logical-cloud"
+
+func (q statusQuery) addLists(w *wire.LogicalCloudStatus) {
+	all := wire.AppClusters{App: emcoApp, Clusters: []wire.AppCluster{}}
+	for _, c := range w.Clusters {
+		all.Clusters = append(all.Clusters, wire.AppCluster{ClusterProvider: c.ClusterProvider, Cluster: c.Cluster})
+		if q.listResources && c.Resources != nil {
+			w.ResourcesByApp = append(w.ResourcesByApp, wire.AppResources{App: emcoApp, ClusterProvider: c.ClusterProvider, Cluster: c.Cluster, Resources: *c.Resources})
+		}
+	}
+	if q.listClusters {
+		w.ClustersByApp = []wire.AppClusters{all}
+	}
+}
+
+// stateHistory has the actions in EMCO's words. An instance is a generation.
+func stateHistory(v *fsm.View, w *wire.LogicalCloudStatus) wire.CloudStates {
+	last := wire.CloudStateChange{State: "Created", Time: httpserver.Time(v.CloudCreatedAt(w.Project, w.Cloud))}
+	list := []wire.CloudStateChange{last}
+	for _, a := range w.Actions {
+		state := "Updated"
+		switch {
+		case a.Action == "instantiate":
+			state = "Instantiated"
+		case a.Action == "terminate":
+			state = "Terminated"
+		case a.Action == "stop" && last.State == "Terminated":
+			state = "TerminateStopped"
+		case a.Action == "stop":
+			state = "InstantiateStopped"
+		}
+		last = wire.CloudStateChange{State: state, Instance: strconv.FormatInt(a.Generation, 10), Time: a.Time, Revision: a.Revision}
+		list = append(list, last)
+	}
+	return wire.CloudStates{Statusctxid: last.Instance, Actions: list}
+}

@@ -1,0 +1,119 @@
+package clouds
+
+import (
+	"cmp"
+	"slices"
+
+	certificates "k8s.io/api/certificates/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
+)
+
+// progress is the state of an object in a cluster in EMCO's words.
+type progress struct{ deployed, ready string }
+
+var (
+	objectApplied  = progress{"Applied", "Ready"}
+	objectPending  = progress{"Pending", "NotReady"}
+	objectRetrying = progress{"Retrying", "NotReady"}
+	objectFailed   = progress{"Failed", "NotReady"}
+	objectDeleted  = progress{"Deleted", "NotPresent"}
+)
+
+// addResources lists and counts the objects in each cluster.
+func (q statusQuery) addResources(v *fsm.View, w *wire.LogicalCloudStatus) {
+	counts := make(map[string]int)
+	for i, c := range w.Clusters {
+		list := slices.DeleteFunc(q.resourcesIn(v, v.Certificate(w.Project, w.Cloud, c.Reference), c),
+			func(r wire.CloudResource) bool { return excludes(q.resources, r.Name) })
+		for _, r := range list {
+			counts[cmp.Or(r.DeployedStatus, r.ReadyStatus)]++
+		}
+		w.Clusters[i].Resources, w.Clusters[i].Connectivity = &list, connectivity(v.KubernetesCluster(c.ClusterProvider, c.Cluster))
+	}
+	if q.deployed {
+		w.DeployedCounts = counts
+	} else {
+		w.ReadyStatus, w.ReadyCounts = readyStatus(w), counts
+	}
+}
+
+// readyStatus ignores clusters that the cloud is leaving, or enters only with the next update.
+func readyStatus(w *wire.LogicalCloudStatus) string {
+	waits := func(c wire.CloudClusterStatus) bool {
+		return !c.Ready && c.Step != wire.CloudStepUpdate && c.Step != wire.CloudStepRemove
+	}
+	switch {
+	case w.State == wire.CloudStateTerminated:
+		return objectDeleted.ready
+	case w.State == wire.CloudStateTerminating, w.State == wire.CloudStateTerminateFailed, slices.ContainsFunc(w.Clusters, waits):
+		return objectPending.ready
+	}
+	return objectApplied.ready
+}
+
+// resourcesIn returns the objects of a main row, which may be nil, and the CSRs of its users.
+func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.CloudClusterStatus) []wire.CloudResource {
+	list := []wire.CloudResource{}
+	add := func(kind schema.GroupVersionKind, name string, p progress) {
+		r := wire.CloudResource{GVK: wire.GroupVersionKind{Group: kind.Group, Version: kind.Version, Kind: kind.Kind}, Name: name, ReadyStatus: p.ready}
+		if q.deployed {
+			r.ReadyStatus, r.DeployedStatus = "", p.deployed
+		}
+		list = append(list, r)
+	}
+	if row == nil {
+		return list
+	}
+	for _, o := range controller.PlannedObjects(v, row) {
+		add(o.Kind, o.Name, objectProgress(row))
+	}
+	if c.Users == nil {
+		return list
+	}
+	for _, u := range *c.Users {
+		if u.Certificate.RequestName != "" {
+			add(certificates.SchemeGroupVersion.WithKind("CertificateSigningRequest"), u.Certificate.RequestName, requestProgress(u))
+		}
+	}
+	return list
+}
+
+// objectProgress is the same for all objects of a row: the leader reports them together.
+func objectProgress(row *fsmpb.Certificate) progress {
+	switch {
+	case row.GetRemoved():
+		return objectDeleted
+	case !row.GetRemoving() && row.GetApplied() >= row.GetWanted():
+		return objectApplied
+	case row.GetCode() != "":
+		return objectRetrying
+	}
+	return objectPending
+}
+
+func requestProgress(u wire.CloudUserStatus) progress {
+	switch {
+	case u.Ready:
+		return objectApplied
+	case u.Step == wire.CloudStepDenied, u.Step == wire.CloudStepFailed:
+		return objectFailed
+	case u.Reason.Code != "":
+		return objectRetrying
+	}
+	return objectPending
+}
+
+func connectivity(k *fsmpb.KubernetesCluster) string {
+	switch {
+	case k.GetHealth() == nil:
+		return "Unknown"
+	case isUnhealthy(k):
+		return "Retrying"
+	}
+	return "Available"
+}

@@ -1,0 +1,50 @@
+package clouds
+
+import (
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
+)
+
+// terminationWait is longer than Kubernetes usually takes to delete a namespace with pods, and
+// shorter than the minute that proxies wait.
+const terminationWait = 45 * time.Second
+
+// awaitTermination holds a deletion while the cloud of the path is being removed from healthy
+// clusters. `emcoctl delete` sends it right after terminate.
+func awaitTermination(c *httpserver.Call) error {
+	if strings.HasPrefix(c.Request().UserAgent(), "keysteward") {
+		return nil // released clients give up after 10 seconds, and would report an unknown outcome
+	}
+	slot := c.HoldSlot()
+	defer slot.Leave()
+	for deadline := time.Now().Add(terminationWait); time.Now().Before(deadline); {
+		view := c.Node().View()
+		if !terminatesSoon(view, c.Param(projectParam), c.Param(cloudParam)) {
+			break
+		}
+		changed, err := slot.Hold(c.Context(), view.WatchClouds(), time.Until(deadline))
+		if err == nil {
+			err = c.AdmitAgain()
+		}
+		if err != nil || !changed {
+			return err
+		}
+	}
+	return nil
+}
+
+func terminatesSoon(v *fsm.View, project, cloud string) bool {
+	for row := range v.Certificates(project, cloud) {
+		health := v.KubernetesCluster(row.GetProvider(), row.GetCluster()).GetHealth()
+		waits := row.GetCode() != "" && row.GetCode() != controller.CodeNamespaceTerminating
+		if !row.GetRemoved() && (waits || health == nil || health.GetCode() != "") {
+			return false
+		}
+	}
+	return cloudState(v.Cloud(project, cloud)) == wire.CloudStateTerminating
+}

@@ -1,0 +1,109 @@
+// Package events shows audit records to all roles, as a list and as server-sent events.
+//
+// Records are replicated, so every node has the same events with the same IDs. A stream is a position
+// in them and has no queue.
+package events
+
+import (
+	"cmp"
+	"encoding/hex"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/refusaltext"
+)
+
+// audience is who sees an event, besides admins of the whole cluster.
+type audience int
+
+const (
+	admins    audience = iota // also of actions that this version does not know
+	unlimited                 // callers with access to the whole cluster
+	ofPod                     // and those who see the pod that is the object
+	ofKey                     // and those who see the pod that holds or requests the key now
+	ofProject                 // and those who see the project with which the object begins
+	everybody
+)
+
+// topics are by the part of an action before the dot.
+var topics = map[string]struct {
+	area wire.Area
+	audience
+}{
+	"allocation": {wire.AreaKeys, ofPod}, "lease": {wire.AreaKeys, ofPod}, "key": {wire.AreaKeys, ofKey}, "keys": {wire.AreaKeys, unlimited},
+	"deposit": {wire.AreaDeposits, ofKey}, "stake": {wire.AreaDeposits, ofKey}, "deposits": {wire.AreaDeposits, unlimited},
+	"account": {wire.AreaDeposits, unlimited}, "spare-keys": {wire.AreaDeposits, unlimited},
+	"project": {wire.AreaClouds, ofProject}, "cloud": {wire.AreaClouds, ofProject}, "reference": {wire.AreaClouds, ofProject},
+	"permission": {wire.AreaClouds, ofProject}, "quota": {wire.AreaClouds, ofProject}, "key-values": {wire.AreaClouds, ofProject},
+	"certificate": {wire.AreaClouds, ofProject}, "kubeconfig": {wire.AreaClouds, ofProject},
+	"provider": {wire.AreaClouds, unlimited}, "cluster": {wire.AreaClouds, unlimited},
+	"session": {wire.AreaCluster, everybody}, "leadership": {wire.AreaCluster, unlimited}, "member": {wire.AreaCluster, unlimited},
+	"feature-level": {wire.AreaCluster, unlimited}, "backup": {wire.AreaCluster, unlimited}, "restore": {wire.AreaCluster, unlimited},
+}
+
+func topicOf(a *fsmpb.Audit) (wire.Area, audience) {
+	if a.GetAction() == "key.disclose" {
+		return wire.AreaKeys, ofPod
+	}
+	name, _, _ := strings.Cut(a.GetAction(), ".")
+	t := topics[name]
+	return cmp.Or(t.area, wire.AreaCluster), t.audience
+}
+
+// sees reports whether the caller gets an event for the record.
+func sees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
+	_, who := topicOf(a)
+	if !c.Limited() {
+		return who != admins || c.Role == access.RoleAdmin
+	}
+	first, rest, _ := strings.Cut(a.GetObject(), "/")
+	switch who {
+	case ofPod:
+		return c.Sees(first, rest)
+	case ofProject:
+		return c.SeesProject(first)
+	case ofKey:
+		pubkey, _ := hex.DecodeString(strings.TrimPrefix(first, "0x"))
+		k := view.Key(pubkey)
+		return k != nil && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && c.SeesKey(k)
+	default:
+		return who == everybody
+	}
+}
+
+// hidesDetail reports whether caller and detail of a record can name what is outside the caller's
+// limits, such as an earlier holder of a key.
+func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
+	if !c.Limited() {
+		return false
+	}
+	_, who := topicOf(a)
+	return who == ofKey || refusalOf(a) != ""
+}
+
+func refusalOf(a *fsmpb.Audit) string {
+	if code, refused := strings.CutPrefix(a.GetOutcome(), audit.Refused("")); refused {
+		return code
+	}
+	return ""
+}
+
+func eventOf(history string, a *fsmpb.Audit, hideDetail bool) wire.Event {
+	area, _ := topicOf(a)
+	e := wire.Event{
+		ID: position{history, a.GetSeq()}.String(), Seq: httpserver.Int(a.GetSeq()), At: httpserver.Time(a.GetWallMs()),
+		Area: area, Action: a.GetAction(), Title: titleOf(a), Object: a.GetObject(), Refused: refusalOf(a),
+	}
+	if !hideDetail {
+		e.By, e.Detail = a.GetCaller().GetName(), a.GetDetail()
+		if e.Refused != "" {
+			e.Detail = refusaltext.Of(e.Detail)
+		}
+	}
+	return e
+}

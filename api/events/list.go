@@ -1,0 +1,78 @@
+package events
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const defaultLimit = 100
+
+// Filter selects events; zero fields select all.
+type Filter struct {
+	// Before is the sequence number after the newest one to list.
+	Before uint64
+	Area   wire.Area
+	// Search is a part of title, action, object, detail or caller, in any case.
+	Search string
+	// Limit is 100 by default.
+	Limit int
+}
+
+// List returns the events that the caller can see, newest first, and Before of the next page, 0 on
+// the last one.
+func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, nextBefore uint64) {
+	head, search := headOf(view), strings.ToLower(f.Search)
+	for a := range newestFirst(view, min(head.seq+1, cmp.Or(f.Before, head.seq+1))) {
+		if area, _ := topicOf(a); f.Area != "" && area != f.Area {
+			continue
+		}
+		hide := hidesDetail(&caller, a)
+		found := search == "" || contains(search, a.GetAction(), a.GetObject(), titleOf(a)) || !hide && contains(search, a.GetDetail(), a.GetCaller().GetName())
+		if !found || !sees(view, &caller, a) {
+			continue
+		}
+		if len(list) == cmp.Or(f.Limit, defaultLimit) {
+			return list, a.GetSeq() + 1
+		}
+		list = append(list, eventOf(head.history, a, hide))
+	}
+	return list, 0
+}
+
+// newestFirst reads blocks of records, because the state iterates forward only.
+func newestFirst(view *fsm.View, before uint64) iter.Seq[*fsmpb.Audit] {
+	const size = 256
+	return func(yield func(*fsmpb.Audit) bool) {
+		block := make([]*fsmpb.Audit, 0, size)
+		for end := before; end > view.AuditAnchor().Seq+1; end -= min(end, size) {
+			block = block[:0]
+			for a := range view.Audit(end - min(end, size)) {
+				if a.GetSeq() >= end {
+					break
+				}
+				block = append(block, a)
+			}
+			for _, a := range slices.Backward(block) {
+				if !yield(a) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func contains(lowerCase string, texts ...string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool {
+		if !strings.HasPrefix(text, "0x") || strings.Contains(text, " ") { // keys and hashes are in lower case
+			text = strings.ToLower(text)
+		}
+		return strings.Contains(text, lowerCase)
+	})
+}

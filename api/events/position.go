@@ -1,0 +1,48 @@
+package events
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+// position is the place after a record. Its text is the ID of an event.
+type position struct {
+	// history differs between clusters and after each restore, which uses sequence numbers again. It
+	// is empty in a state without a cluster, and for a position in whatever history the node has.
+	history string
+	seq     uint64
+}
+
+// String implements fmt.Stringer.
+func (p position) String() string {
+	return strings.TrimPrefix(p.history+"-", "-") + strconv.FormatUint(p.seq, 10)
+}
+
+var positionText = regexp.MustCompile(`^(?:([0-9a-f]{8})-)?([0-9]{1,18})$`)
+
+func parsePosition(field, text string) (position, error) {
+	parts := positionText.FindStringSubmatch(text)
+	if parts == nil {
+		return position{}, problem.BadField(field, "%s is not the ID of an event or a sequence number", problem.Quote(text))
+	}
+	seq, err := strconv.ParseUint(parts[2], 10, 64)
+	return position{parts[1], seq}, err
+}
+
+func headOf(view *fsm.View) position {
+	m := view.Meta()
+	if m.GetClusterId() == "" {
+		return position{}
+	}
+	sum := sha256.Sum256(strconv.AppendUint([]byte(m.GetClusterId()+m.GetRestore().GetId()), m.GetRestore().GetNumber(), 10))
+	return position{hex.EncodeToString(sum[:4]), m.GetNextAudit()}
+}
+
+// LastID is where a stream continues for a caller that has read this state.
+func LastID(view *fsm.View) string { return headOf(view).String() }

@@ -1,0 +1,108 @@
+package events
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const maxStreams = 2000
+
+// Service serves streams of events.
+type Service struct {
+	attention func(access.Caller) (leader string, items int)
+	nodeID    func() string
+	streams   atomic.Int64
+	// recent has the newest events, so that each is encoded once for all streams.
+	recent [1024]atomic.Pointer[encoded]
+}
+
+type encoded struct {
+	record *fsmpb.Audit
+	frame  []byte
+}
+
+// New also registers the metric of streams. attention is called for every heartbeat.
+func New(server httpserver.Config, attention func(access.Caller) (leader string, items int)) (*Service, error) {
+	s := &Service{attention: attention, nodeID: sync.OnceValue(func() string { return server.Node.Status().NodeID })}
+	return s, server.Registry.Register(prometheus.NewGaugeFunc(
+		prometheus.GaugeOpts{Name: "keysteward_event_streams", Help: "Open streams of /v1/events."},
+		func() float64 { return float64(s.streams.Load()) },
+	))
+}
+
+// Routes are the operations on events.
+func (s *Service) Routes() []httpserver.Route {
+	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
+	return []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/v1/events", readers, httpserver.LocalState, s.open, "after", "follow")}
+}
+
+func (s *Service) open(c *httpserver.Call) (httpserver.Answer, error) {
+	follow, err := c.Flag("follow")
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	from, err := start(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	// X-Accel-Buffering keeps nginx from collecting events.
+	answer := httpserver.Answer{Status: http.StatusOK, Header: http.Header{
+		"Content-Type": {"text/event-stream"}, "Cache-Control": {"no-store"}, "X-Accel-Buffering": {"no"},
+	}}
+	if c.Request().Method == http.MethodHead {
+		return answer, nil
+	}
+	if s.streams.Add(1) > maxStreams {
+		s.streams.Add(-1)
+		return httpserver.Answer{}, problem.New(problem.Overloaded, "this node serves %d event streams: use another node, or repeat later", maxStreams)
+	}
+	ctx, cancel := c.UntilShutdown()
+	answer.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		defer s.streams.Add(-1)
+		defer cancel()
+		(&stream{service: s, call: c, w: w, at: from}).run(ctx, follow || !c.Query.Has("follow"))
+	})
+	return answer, nil
+}
+
+func start(c *httpserver.Call) (position, error) {
+	const header = "Last-Event-ID"
+	if id := c.Request().Header.Get(header); id != "" {
+		return parsePosition(header, id)
+	}
+	if c.Query.Has("after") {
+		return parsePosition("after", c.Query.Get("after"))
+	}
+	return headOf(c.View), nil
+}
+
+func (s *Service) change(history string, a *fsmpb.Audit, hideDetail bool) []byte {
+	slot := &s.recent[a.GetSeq()%uint64(len(s.recent))]
+	if e := slot.Load(); !hideDetail && e != nil && e.record == a {
+		return e.frame
+	}
+	f := frame("change", position{history, a.GetSeq()}, eventOf(history, a, hideDetail))
+	if !hideDetail {
+		slot.Store(&encoded{a, f})
+	}
+	return f
+}
+
+// frame gives every event an ID, so that a client that got only heartbeats can resume too.
+func frame(name string, at position, data any) []byte {
+	line, err := json.Marshal(data)
+	if err != nil { // a time beyond the year 9999
+		name, line = "reset", []byte("{}")
+	}
+	return fmt.Appendf(nil, "event: %s\nid: %s\ndata: %s\n\n", name, at, line)
+}

@@ -1,0 +1,118 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+const (
+	heartbeatInterval = 2 * time.Second
+	// writeInterval collects the events of a busy cluster: each write costs a system call per stream.
+	writeInterval = 300 * time.Millisecond
+	writeTimeout  = 10 * time.Second
+	// writeBytes ends a write, so that a long history is not encoded at once.
+	writeBytes = 32 << 10
+)
+
+// stream is the answer to one request.
+type stream struct {
+	service *Service
+	call    *httpserver.Call
+	w       http.ResponseWriter
+	at      position
+	pending []byte
+}
+
+func (s *stream) run(ctx context.Context, follow bool) {
+	s.pending = []byte("retry: 1000\n") // milliseconds until a browser reconnects
+	var heartbeat time.Time
+	for ctx.Err() == nil {
+		view := s.call.Node().View() // before the check, so that it has nothing from after a revocation
+		if err := s.call.AdmitAgain(); err != nil {
+			s.end(err)
+			return
+		}
+		complete, now := s.addChanges(view), time.Now()
+		if complete && !now.Before(heartbeat) {
+			s.addHeartbeat(now)
+			heartbeat = now.Add(heartbeatInterval)
+		}
+		if s.write() != nil || complete && !follow {
+			return
+		}
+		if complete {
+			wait(ctx, view.WatchAudit(), heartbeat)
+		}
+	}
+}
+
+func wait(ctx context.Context, changes fsm.Changes, until time.Time) {
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	now := time.Now()
+	select { // all streams wake together, which is cheaper than one by one
+	case <-time.After(now.Truncate(writeInterval).Add(writeInterval).Sub(now)):
+		changes.Wait(ctx.Done())
+	case <-ctx.Done():
+	}
+}
+
+// addChanges reports whether it reached the newest record. A position beyond that is from a node that
+// is ahead of this one, and stays.
+func (s *stream) addChanges(view *fsm.View) (complete bool) {
+	head, oldest := headOf(view), view.AuditAnchor().Seq
+	if head.history == "" { // the node has just started
+		return true
+	}
+	if s.at.history == "" {
+		s.at = position{head.history, cmp.Or(s.at.seq, oldest)}
+	}
+	if s.at.history != head.history || s.at.seq < oldest {
+		s.at = head
+		s.pending = append(s.pending, frame("reset", s.at, struct{}{})...)
+	}
+	caller := &s.call.Caller
+	for a := range view.Audit(s.at.seq + 1) {
+		if len(s.pending) >= writeBytes {
+			return false
+		}
+		if s.at.seq = a.GetSeq(); sees(view, caller, a) {
+			s.pending = append(s.pending, s.service.change(head.history, a, hidesDetail(caller, a))...)
+		}
+	}
+	return true
+}
+
+func (s *stream) addHeartbeat(now time.Time) {
+	h := wire.Heartbeat{At: now.UTC(), Node: s.service.nodeID(), AgeMs: httpserver.AgeMs(s.call.Node())}
+	h.Leader, h.Attention = s.service.attention(s.call.Caller)
+	s.pending = append(s.pending, frame("heartbeat", s.at, h)...)
+}
+
+func (s *stream) end(err error) {
+	if p, ok := errors.AsType[*problem.Problem](err); ok {
+		s.pending = append(s.pending, frame("end", s.at, p.Body(s.call.RequestID()))...)
+		_ = s.write()
+	}
+}
+
+func (s *stream) write() error {
+	if len(s.pending) == 0 {
+		return nil
+	}
+	control := http.NewResponseController(s.call.Response())
+	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
+	if _, err := s.w.Write(s.pending); err != nil {
+		return err
+	}
+	s.pending = s.pending[:0]
+	return control.Flush()
+}

@@ -1,0 +1,112 @@
+package events
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+func titleOf(a *fsmpb.Audit) string {
+	action := a.GetAction()
+	switch {
+	case action == "key.sign": // only refusals are recorded
+		return "Signature refused"
+	case refusalOf(a) != "":
+		return "Request rejected"
+	case titles[action] != "":
+		return titles[action]
+	}
+	if noun, verb, _ := strings.Cut(action, "."); nouns[noun] != "" && slices.Contains([]string{"create", "change", "delete"}, verb) {
+		return nouns[noun] + " " + verb + "d"
+	}
+	return action
+}
+
+var nouns = map[string]string{
+	"project": "Project", "provider": "Cluster provider", "cluster": "Kubernetes cluster", "cloud": "Cloud",
+	"reference": "Cluster reference", "permission": "Permission", "quota": "Quota", "key-values": "Key-value pairs",
+}
+
+var titles = map[string]string{ //nolint:gosec // no credentials
+	"account.advance":       "Nonces used by another party",
+	"account.open":          "Funding account added",
+	"account.settle":        "Next nonce found",
+	"account.stop":          "Deposits stopped",
+	"allocation.free":       "Keys returned to the pool",
+	"allocation.grant":      "Keys assigned",
+	"allocation.holder":     "Pod status changed",
+	"allocation.node":       "Kubernetes node recorded",
+	"allocation.proof":      "Termination proven",
+	"allocation.request":    "Keys requested",
+	"allocation.rest":       "Keys quarantined",
+	"allocation.wake":       "Keys assigned again",
+	"allocation.withdraw":   "Request withdrawn",
+	"backup.make":           "Backup created",
+	"certificate.approve":   "CSR approved",
+	"certificate.denied":    "CSR denied",
+	"certificate.failed":    "Certificate failed",
+	"certificate.issue":     "Certificate issued",
+	"certificate.lost":      "CSR lost",
+	"certificate.request":   "CSR planned",
+	"certificate.requested": "CSR created",
+	"cloud.apply":           "Cloud applied",
+	"cloud.instantiate":     "Cloud instantiation started",
+	"cloud.key":             "Cloud key created",
+	"cloud.remove":          "Cloud removed from a cluster",
+	"cloud.rotate-key":      "Cloud key rotated",
+	"cloud.state":           "Cloud state changed",
+	"cloud.terminate":       "Cloud termination started",
+	"cloud.update":          "Cloud updated",
+	"cluster.identify":      "Kubernetes cluster identified",
+	"deposit.final":         "Deposit final",
+	"deposit.lost":          "Deposit transaction lost",
+	"deposit.replace":       "Deposit fee raised",
+	"deposit.sign":          "Deposit signed",
+	"deposit.unmined":       "Deposit removed by a reorg",
+	"deposits.mined":        "Deposits included",
+	"deposits.resume":       "Deposits resumed",
+	"deposits.sent":         "Deposits sent",
+	"feature-level.raise":   "Feature level raised",
+	"key.adopt":             "Key adopted",
+	"key.deposit-found":     "Deposit found",
+	"key.deposit-missing":   "Deposit missing",
+	"key.disclose":          "Keystores downloaded",
+	"key.exit":              "Exit signed",
+	"key.export":            "Key exported",
+	"key.free":              "Key added to the pool",
+	"key.history":           "Signing history imported",
+	"key.import":            "Key imported",
+	"key.proof":             "Stop confirmed",
+	"key.retire":            "Key retired",
+	"key.skip":              "Seed index skipped",
+	"key.waive-deposit":     "Key accepted without a deposit",
+	"keyring.add":           "Key-encryption key added",
+	"keyring.install":       "Keyring created",
+	"keyring.prune":         "Old data keys deleted",
+	"keyring.remove":        "Key-encryption key removed",
+	"keyring.reseal":        "Secrets re-encrypted",
+	"keyring.rewrap":        "Root key re-encrypted",
+	"keyring.rotate":        "Data key rotated",
+	"keys.generate":         "Keys generated",
+	"kubeconfig.disclose":   "Kubeconfig downloaded",
+	"leadership.transfer":   "Leadership transfer started",
+	"lease.begin":           "Lease started",
+	"member.promote":        "Member promoted",
+	"member.remove":         "Member removed",
+	"member.set":            "Member announced",
+	"restore.abandon":       "Restore abandoned",
+	"restore.confirm":       "Restore confirmed",
+	"restore.finish":        "Backup restored",
+	"restore.stage":         "Backup upload started",
+	"seed.install":          "Seed set",
+	"seed.search":           "Seed checked for deposits",
+	"session.begin":         "Leader elected",
+	"spare-keys.set":        "Spare keys set",
+	"stake.finish":          "Stake change finished",
+	"stake.plan":            "Stake change planned",
+	"stake.sign":            "Stake change signed",
+	"token.confirm":         "Access token reactivated",
+	"token.create":          "Access token created",
+	"token.revoke":          "Access token revoked",
+}

@@ -1,0 +1,108 @@
+package httpserver
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/node"
+)
+
+// ForwardPath is where [Server.ServeForwarded] answers on the members' port.
+const ForwardPath = "/peer/v1/api"
+
+// Headers of a forwarded request, which is always a POST.
+const (
+	methodHeader = "Keysteward-Method"
+	targetHeader = "Keysteward-Target"
+	callerHeader = "Keysteward-Caller"
+)
+
+// forwards reports whether the leader's answer is fetched for the caller. A browser cannot follow a
+// redirect to the leader: that has another origin, and is often unreachable from outside.
+func (c *Call) forwards() bool {
+	return c.server.cfg.Members != nil && !access.IsDelegated(c.Request()) && (c.Context().Value(invokedKey{}) != nil || c.inSession())
+}
+
+// forward answers with the leader's answer.
+func (c *Call) forward() error {
+	st := c.Node().Status()
+	i := slices.IndexFunc(st.Peers, func(p node.Peer) bool { return p.ID == st.LeaderID && p.ID != st.NodeID })
+	if i < 0 {
+		return problem.New(problem.NoLeader, "no leader is ready")
+	}
+	if err := c.RequireUnsealed(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), writeTimeout)
+	defer cancel()
+	request, err := c.forwarded(ctx, st.Peers[i].Raft)
+	if err != nil {
+		return err
+	}
+	answer, err := c.server.cfg.Members.RoundTrip(request)
+	if err != nil {
+		return problem.New(problem.OutcomeUnknown, "leader %s did not answer: a change may have been applied; repeating it is safe", st.LeaderID)
+	}
+	defer answer.Body.Close()
+	switch {
+	case answer.Header.Get(echo.HeaderXRequestID) == "":
+		return problem.New(problem.NoLeader, "leader %s rejected the forwarded request: upgrade it, check the nodes' clocks, or open the page on the leader", st.LeaderID)
+	case answer.StatusCode == http.StatusTemporaryRedirect:
+		return problem.New(problem.NoLeader, "the leader has just changed: repeat the request")
+	}
+	w := c.echo.Response()
+	maps.Copy(w.Header(), answer.Header)
+	w.WriteHeader(answer.StatusCode)
+	_, err = io.Copy(w, answer.Body)
+	return err
+}
+
+func (c *Call) forwarded(ctx context.Context, address string) (*http.Request, error) {
+	in := c.Request()
+	caller, err := c.server.gate.Delegate(in)
+	if err != nil {
+		return nil, err
+	}
+	body, err := readAll(c.Response(), in)
+	if err != nil {
+		return nil, err
+	}
+	out, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+ForwardPath, bytes.NewReader(body))
+	if err != nil {
+		return nil, fmt.Errorf("forward to %s: %w", address, err)
+	}
+	out.Header = http.Header{
+		methodHeader: {in.Method}, targetHeader: {in.URL.RequestURI()}, callerHeader: {caller}, echo.HeaderXRequestID: {c.RequestID()},
+	}
+	for _, name := range []string{"Accept", "Content-Type", "Idempotency-Key"} {
+		if value := in.Header.Get(name); value != "" {
+			out.Header.Set(name, value)
+		}
+	}
+	return out, nil
+}
+
+// ServeForwarded answers a request that a follower has forwarded. It passes all checks again.
+func (s *Server) ServeForwarded(w http.ResponseWriter, r *http.Request) {
+	target, err := url.ParseRequestURI(r.Header.Get(targetHeader))
+	inner, valid := s.gate.Delegated(r, r.Header.Get(callerHeader))
+	if err != nil || !valid {
+		http.Error(w, "invalid forwarded request", http.StatusForbidden)
+		return
+	}
+	control, deadline := http.NewResponseController(w), time.Now().Add(writeTimeout) // the port's own limits are seconds
+	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)
+	inner.Method, inner.URL = r.Header.Get(methodHeader), target
+	s.echo.ServeHTTP(w, inner)
+}

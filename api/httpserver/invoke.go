@@ -1,0 +1,82 @@
+package httpserver
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// invokedKey is the context key of the caller that uses [Call.Invoke].
+type invokedKey struct{}
+
+// admit counts a request once for the rate limit, however many reads it invokes.
+func (c *Call) admit(r *Route) (access.Caller, error) {
+	if outer, invoked := c.Context().Value(invokedKey{}).(access.Caller); invoked && r.Method == http.MethodGet && r.access.Open == nil {
+		return c.server.gate.AdmitAgain(c.Request(), r.access.Rule, outer)
+	}
+	return c.server.gate.Admit(c.Request(), r.access.Rule, r.servedBy == WithoutState)
+}
+
+// Invoke runs an operation of the API with the caller's credentials, on the leader if it needs one.
+// body and into are JSON values, or nil. The operation's errors are of type *[problem.Problem].
+func (c *Call) Invoke(method, target string, body, into any) (err error) {
+	var data []byte
+	if body != nil {
+		if data, err = json.Marshal(body); err != nil {
+			return fmt.Errorf("encode the request: %w", err)
+		}
+	}
+	outer := c.Request()
+	r, err := http.NewRequestWithContext(context.WithValue(c.Context(), invokedKey{}, c.Caller), method, target, bytes.NewReader(data))
+	if err != nil {
+		return problem.New(problem.NotFound, "no such path")
+	}
+	r.Host, r.RemoteAddr, r.TLS, r.Header = outer.Host, outer.RemoteAddr, outer.TLS, outer.Header.Clone()
+	r.Header.Set("Accept", JSONType)
+	r.Header.Set("Content-Type", JSONType)
+	r.Header.Set("X-Request-Id", c.RequestID())
+	answer := &bufferedAnswer{header: make(http.Header)}
+	c.server.echo.ServeHTTP(answer, r)
+	if answer.status >= http.StatusMultipleChoices {
+		return answer.problem()
+	}
+	if into == nil || answer.Len() == 0 {
+		return nil
+	}
+	return json.Unmarshal(answer.Bytes(), into)
+}
+
+type bufferedAnswer struct {
+	bytes.Buffer
+	header http.Header
+	status int
+}
+
+// Header implements http.ResponseWriter.
+func (a *bufferedAnswer) Header() http.Header { return a.header }
+
+// WriteHeader implements http.ResponseWriter.
+func (a *bufferedAnswer) WriteHeader(status int) { a.status = status }
+
+func (a *bufferedAnswer) problem() *problem.Problem {
+	var w wire.Problem
+	_ = json.Unmarshal(a.Bytes(), &w) // an empty type is unknown
+	i := slices.IndexFunc(problem.All, func(k problem.Kind) bool { return k.Name == w.Type })
+	if i < 0 {
+		return problem.New(problem.Internal, "status %d: %s", a.status, w.Detail)
+	}
+	kind := problem.All[i]
+	if kind == problem.NotLeader { // its address is not that of the caller's request
+		kind = problem.NoLeader
+	}
+	p := problem.New(kind, "%s", w.Detail)
+	p.Field = w.Field
+	return p
+}

@@ -1,0 +1,69 @@
+package httpserver
+
+import (
+	"net/http"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// SignIn begins a browser session; see [access.Gate.SignIn]. The call then has its caller.
+func (c *Call) SignIn(token string) error {
+	return c.beginSession(c.server.gate.SignIn(c.Request(), token))
+}
+
+// SignInUser is [Call.SignIn] for a user of the OIDC provider.
+func (c *Call) SignInUser(u access.User) error {
+	return c.beginSession(c.server.gate.SignInUser(c.Request(), u))
+}
+
+func (c *Call) beginSession(caller access.Caller, cookie *http.Cookie, err error) error {
+	if err != nil {
+		return err
+	}
+	c.Caller = caller
+	c.SetCookie(cookie)
+	c.Log().Info("signed in", "role", caller.Role, "with", caller.Method)
+	return nil
+}
+
+// SignOut removes the session's cookie from the browser.
+func (c *Call) SignOut() { c.SetCookie(access.ExpiredCookie(c.Request(), access.SessionCookie)) }
+
+// SetCookie adds a cookie to the answer.
+func (c *Call) SetCookie(cookie *http.Cookie) {
+	c.echo.Response().Header().Set("Cache-Control", "no-store")
+	c.echo.SetCookie(cookie)
+}
+
+// Session describes the caller.
+func (c *Call) Session() wire.Session {
+	return wire.Session{
+		Name: c.Caller.Name, Role: string(c.Caller.Role), Method: c.Caller.Method, Namespaces: c.Caller.Namespaces, Projects: c.Caller.Projects,
+		Expires: c.server.gate.SessionEnd(c.Request()).UTC(),
+	}
+}
+
+// OffersOIDC reports whether /v1/session/oidc is configured.
+func (c *Call) OffersOIDC() bool { return c.server.gate.OffersOIDC() }
+
+func (c *Call) inSession() bool { return !c.server.gate.SessionEnd(c.Request()).IsZero() }
+
+// notForSessions are operations that give lasting access to the cluster or its validator keys, or
+// move stakes. No page needs them, so a stolen cookie must not be enough.
+var notForSessions = map[[2]string]bool{
+	{http.MethodPost, "/v1/tokens"}: true, {http.MethodPost, "/v1/allocations"}: true, {http.MethodPost, "/v1/keys/export"}: true,
+	{http.MethodGet, "/v1/snapshot"}: true, {http.MethodPut, "/v1/snapshot"}: true, {http.MethodPut, "/v1/seed"}: true,
+	{http.MethodPost, "/v1/cluster/members"}: true, {http.MethodPost, "/v1/seal/keys"}: true,
+	{http.MethodPut, "/v1/stake-changes/{id}"}: true, {http.MethodPost, "/v1/keys/{pubkey}/exit"}: true,
+	{http.MethodPost, "/v1/keys/import"}: true, {http.MethodPost, "/v1/keys/import-history"}: true,
+	{http.MethodPost, "/v2/projects/{project}/logical-clouds/{cloud}/tokens"}: true,
+}
+
+func (c *Call) checkSession(r *Route) error {
+	if notForSessions[[2]string{r.Method, r.Path}] && c.inSession() {
+		return c.Deny("session", problem.New(problem.Forbidden, "a browser session does not permit this: use an access token or a client certificate"))
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package operation
+
+import (
+	"net/http"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/naming"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+// userTokenRoutes are for operators too: these tokens get only kubeconfigs that they can get.
+func (s *Service) userTokenRoutes() []httpserver.Route {
+	const path = "/v2/projects/{project}/logical-clouds/{cloud}/tokens"
+	who := httpserver.Access{Rule: access.Changers, Object: func(c *httpserver.Call) (access.Object, error) {
+		if !naming.Object.MatchString(c.Param("project")) || !naming.Object.MatchString(c.Param("cloud")) {
+			return access.Object{}, problem.New(problem.NotFound, "no logical cloud has this name")
+		}
+		return access.Object{Clouds: true, Project: c.Param("project")}, nil
+	}}
+	return []httpserver.Route{
+		httpserver.NewRoute(http.MethodGet, path, who, httpserver.Reads, listUserTokens),
+		httpserver.NewRoute(http.MethodPost, path, who, httpserver.OnLeader, httpserver.WithBody(s.createUserToken)),
+		httpserver.NewRoute(http.MethodDelete, path+"/{id}", who, httpserver.OnLeader, s.revokeUserToken),
+	}
+}
+
+func listUserTokens(c *httpserver.Call) (httpserver.Answer, error) {
+	project, cloud := c.Param("project"), c.Param("cloud")
+	if c.View.Cloud(project, cloud) == nil {
+		return httpserver.Answer{}, problem.New(problem.NotFound, "logical cloud %s/%s does not exist", project, cloud)
+	}
+	list := wire.TokenList{Tokens: []wire.Token{}}
+	for t := range c.View.Tokens("") {
+		if fsm.IsTokenOf(t, project, cloud) {
+			list.Tokens = append(list.Tokens, tokenOf(t))
+		}
+	}
+	return httpserver.OK(list), nil
+}
+
+func (s *Service) createUserToken(c *httpserver.Call, body wire.NewToken) (httpserver.Answer, error) {
+	switch {
+	case body.Role != wire.TokenRoleUser:
+		return httpserver.Answer{}, problem.BadField("role", "%s must be user", problem.Quote(string(body.Role)))
+	case len(body.Projects) > 0 || body.Cloud != "":
+		return httpserver.Answer{}, problem.BadField("cloud", "omit projects and cloud: the path names them")
+	}
+	body.Projects, body.Cloud = []string{c.Param("project")}, c.Param("cloud")
+	return s.createToken(c, body)
+}
+
+func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error) {
+	id, err := pathTokenID(c)
+	if err == nil {
+		err = c.Barrier() // a former leader may not know the token
+	}
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if project, cloud := c.Param("project"), c.Param("cloud"); !fsm.IsTokenOf(c.Node().View().Token(id), project, cloud) {
+		return httpserver.Answer{}, problem.New(problem.NotFound, "logical cloud %s/%s has no token %s", project, cloud, id)
+	}
+	return s.revokeToken(c)
+}
+
+// checkUserToken checks the fields that depend on the role user.
+func checkUserToken(c *httpserver.Call, body wire.NewToken) error {
+	switch level := c.Node().View().Meta().GetFeatureLevel(); {
+	case body.Role != wire.TokenRoleUser && body.Cloud+body.User != "":
+		return problem.BadField("cloud", "only the role user can be limited to a cloud and its user")
+	case body.Role != wire.TokenRoleUser:
+	case len(body.Projects) != 1 || len(body.Namespaces) > 0:
+		return problem.BadField("projects", "the role user needs exactly one project, and no namespaces")
+	case body.Cloud+body.User != "" && !naming.Object.MatchString(body.Cloud):
+		return problem.BadField("cloud", "invalid name %s", problem.Quote(body.Cloud))
+	case level < fsm.UserTokenLevel:
+		return problem.New(problem.FeatureLevel, "the role user needs feature level %d, the cluster has %d: upgrade all members", fsm.UserTokenLevel, level)
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+package overview
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const (
+	// censusLife is how late an item can appear if only time passes.
+	censusLife = 10 * time.Second
+	// A census of more than freeRows is reused for reusePerRow times the rest, even if the state
+	// changes. That bounds its share of the processor.
+	freeRows    = 5000
+	reusePerRow = 20 * time.Microsecond
+	rowsPerItem = 10
+)
+
+// census is what needs a scan: of pods, pending deposits and clouds, but not of all keys.
+type census struct {
+	taken      time.Time
+	index      uint64
+	rows       int
+	namespaces map[string]*namespaceCounts
+	byKeys     []*namespaceCounts
+	projects   map[string]*wire.CloudFigures
+	found      []item // oldest first
+	// unconfirmed counts imported and adopted keys without an operator confirmation.
+	unconfirmed int
+}
+
+type namespaceCounts struct {
+	name              string
+	pods, waitingPods int
+	keys              [fsmpb.KeyState_KEY_STATE_RETIRED + 1]uint64
+	deposits          [fsmpb.DepositState_DEPOSIT_STATE_FINAL]uint64
+}
+
+const held = fsmpb.KeyState_KEY_STATE_HELD
+
+func (c *census) outdated(view *fsm.View, now time.Time) bool {
+	age := now.Sub(c.taken)
+	return age >= time.Duration(c.rows-freeRows)*reusePerRow && (age >= censusLife || view.Meta().GetAppliedIndex() != c.index)
+}
+
+func takeCensus(view *fsm.View, now time.Time) *census {
+	c := &census{
+		taken: now, index: view.Meta().GetAppliedIndex(),
+		namespaces: make(map[string]*namespaceCounts), projects: make(map[string]*wire.CloudFigures),
+	}
+	c.countAllocations(view)
+	c.countRequests(view)
+	c.countClouds(view)
+	c.countUnconfirmedKeys(view)
+	c.checkKubernetesClusters(view)
+	c.byKeys = slices.SortedFunc(maps.Values(c.namespaces), func(a, b *namespaceCounts) int {
+		return cmp.Or(cmp.Compare(b.keys[held], a.keys[held]), cmp.Compare(a.name, b.name))
+	})
+	slices.SortStableFunc(c.found, func(a, b item) int { return a.since.Compare(b.since) })
+	c.rows += rowsPerItem * len(c.found)
+	return c
+}
+
+func (c *census) namespace(name string) *namespaceCounts {
+	c.rows++
+	n := c.namespaces[name]
+	if n == nil {
+		n = &namespaceCounts{name: name}
+		c.namespaces[name] = n
+	}
+	return n
+}
+
+// lasted reports whether the duration has passed since a time of the state.
+func (c *census) lasted(wallMs int64, d time.Duration) bool {
+	return c.taken.Sub(time.UnixMilli(wallMs)) >= d
+}
+
+func (c *census) countAllocations(view *fsm.View) {
+	restoring := view.RestoreOpen() // its own item covers all pods
+	for a := range view.Allocations() {
+		n, state := c.namespace(a.GetPod().GetNamespace()), fsmpb.KeyState_KEY_STATE_RESTING
+		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD {
+			state = held
+			n.pods++
+		}
+		n.keys[state] += uint64(len(a.GetKeys()))
+		if !restoring {
+			c.checkQuarantine(a)
+		}
+	}
+}
+
+func (c *census) countRequests(view *fsm.View) {
+	for r := range view.Requests() {
+		n := c.namespace(r.GetPod().GetNamespace())
+		n.waitingPods++
+		c.rows += 2 * len(r.GetReserved())
+		for _, pubkey := range r.GetReserved() {
+			state := view.Key(pubkey).GetState()
+			if n.keys[state]++; state != fsmpb.KeyState_KEY_STATE_FREE {
+				if step := view.Deposit(pubkey).GetState(); int(step) < len(n.deposits) {
+					n.deposits[step]++
+				}
+			}
+		}
+		c.checkRequest(r)
+	}
+}
+
+func (c *census) countUnconfirmedKeys(view *fsm.View) {
+	for k := range view.QuarantinedWithoutPod() {
+		if c.rows++; fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
+			c.unconfirmed++
+		}
+	}
+}
+
+var cloudStates = map[fsmpb.CloudState]wire.CloudState{
+	fsmpb.CloudState_CLOUD_STATE_CREATED:            wire.CloudStateCreated,
+	fsmpb.CloudState_CLOUD_STATE_INSTANTIATING:      wire.CloudStateInstantiating,
+	fsmpb.CloudState_CLOUD_STATE_INSTANTIATED:       wire.CloudStateInstantiated,
+	fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED: wire.CloudStateInstantiateFailed,
+	fsmpb.CloudState_CLOUD_STATE_TERMINATING:        wire.CloudStateTerminating,
+	fsmpb.CloudState_CLOUD_STATE_TERMINATED:         wire.CloudStateTerminated,
+	fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED:   wire.CloudStateTerminateFailed,
+}
+
+func (c *census) countClouds(view *fsm.View) {
+	for k := range view.AllClouds() {
+		p := c.projects[k.GetProject()]
+		if p == nil {
+			p = &wire.CloudFigures{Counts: make(map[string]int64)}
+			c.projects[k.GetProject()] = p
+		}
+		p.Counts[string(cloudStates[k.GetState()])]++
+		c.rows++
+		for row := range view.Certificates(k.GetProject(), k.GetMetadata().GetName()) {
+			c.rows++
+			if row.GetRemoving() {
+				continue
+			}
+			p.Kubeconfigs++
+			tokens := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_NOT_NEEDED
+			if row.GetApplied() >= row.GetWanted() && (tokens || !c.lasted(row.GetNotAfterWallMs(), 0)) {
+				p.Ready++
+			}
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package overview
+
+import (
+	"cmp"
+	"iter"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const (
+	// cloudGrace is longer than the restart of a Kubernetes API server.
+	cloudGrace = time.Minute
+	// credentialNotice is how long before its expiry a registered credential is listed.
+	credentialNotice = 14 * 24 * time.Hour
+)
+
+// checkClouds lists a cloud once for a cluster, however many of its users are affected.
+func (c *census) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
+	listed := make(map[string]bool)
+	for row := range rows {
+		c.rows++
+		if it, due := c.cloudItem(row); due && !listed[it.title] {
+			listed[it.title], c.found = true, append(c.found, it)
+		}
+	}
+}
+
+func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
+	failed := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
+	failed = failed && !row.GetRemoving()
+	if row.GetRemoved() || !failed && (row.GetCode() == "" || !c.lasted(row.GetSinceWallMs(), cloudGrace)) {
+		return item{}, false
+	}
+	name := row.GetProject() + "/" + row.GetCloud()
+	it := item{
+		code: "cloud-waiting", object: name, title: "Cloud " + name + " waits in " + row.GetCluster(), since: cmp.Or(httpserver.Time(row.GetSinceWallMs()), c.taken),
+		text: withReason("Reason "+row.GetCode(), row.GetDetail()), action: "Remove the cause. The leader retries automatically.",
+		command:  "keysteward clouds status " + shell(row.GetProject(), row.GetCloud()),
+		concerns: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
+	}
+	if failed {
+		it.code, it.title = "cloud-failed", "Cloud "+name+" has failed in "+row.GetCluster()
+		it.text, it.action = withReason("The Kubernetes cluster issued no certificate", row.GetDetail()), "Remove the cause, then request another one."
+		it.command = "keysteward clouds update " + shell(row.GetProject(), row.GetCloud())
+	}
+	return it, true
+}
+
+func (c *census) checkKubernetesClusters(view *fsm.View) {
+	for k := range view.AllKubernetesClusters() {
+		c.rows++
+		h, provider, cluster := k.GetHealth(), k.GetProvider(), k.GetMetadata().GetName()
+		c.checkClouds(view.CertificatesOn(provider, cluster))
+		name, expires := provider+"/"+cluster, httpserver.Time(h.GetExpiresWallMs())
+		switch {
+		case h.GetCode() != "" && c.lasted(h.GetSinceWallMs(), cloudGrace):
+			c.found = append(c.found, item{
+				code: "kubernetes-cluster", object: name, title: "Kubernetes cluster " + name + " is not usable", since: httpserver.Time(h.GetSinceWallMs()),
+				text:   withReason("Its clouds are not updated and their certificates not renewed", cmp.Or(h.GetDetail(), h.GetCode())),
+				action: "Repair the cluster, or replace its kubeconfig.", command: "keysteward clouds clusters check " + shell(provider, cluster),
+			})
+		case !expires.IsZero() && expires.Sub(c.taken) < credentialNotice:
+			c.found = append(c.found, item{
+				code: "kubernetes-credential", object: name, title: "Credential of " + name + " expires", since: expires.Add(-credentialNotice),
+				text:   "After " + expires.Format("2 January 15:04 MST") + " its clouds are not updated and their certificates not renewed.",
+				action: "Replace its kubeconfig.", command: "keysteward clouds clusters update " + shell(provider, cluster) + " --kubeconfig FILE",
+			})
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node"
+)
+
+const (
+	// electionGrace is longer than a change of leader.
+	electionGrace = 5 * time.Second
+	// memberGrace is longer than the start of a node.
+	memberGrace = 30 * time.Second
+)
+
+const clusterStatus = "keysteward cluster status"
+
+func (s *snapshot) leaderItems(status node.Status) []item {
+	if status.LeaderID != "" {
+		return nil
+	}
+	it := item{
+		code: "no-leader", title: "No leader", concerns: everybody, command: clusterStatus,
+		text:   "Nothing can be changed, and the remote signer signs no blocks or attestations. A majority of the nodes must reach each other.",
+		action: "Start the stopped nodes, or repair the network between them.",
+	}
+	if status.LastContact >= 0 {
+		it.age, it.grace = status.LastContact, electionGrace
+	}
+	var unreachable []string
+	for _, m := range s.cluster.Members {
+		if m.State == wire.MemberStateUnreachable {
+			unreachable = append(unreachable, m.Name)
+		}
+	}
+	if len(unreachable) > 0 {
+		it.text += " Unreachable: " + strings.Join(unreachable, ", ") + "."
+	} else {
+		it.action = "Check that all nodes run and are unsealed: /readyz of each says what it waits for."
+	}
+	return []item{it}
+}
+
+func (s *snapshot) memberItems() (items []item) {
+	for _, m := range s.cluster.Members {
+		if m.State == wire.MemberStateUnreachable {
+			items = append(items, s.unreachableItem(m))
+			continue
+		}
+		if m.Lag > maxLag {
+			items = append(items, item{
+				code: "member-lagging", object: m.ID, title: m.Name + " lags behind", grace: memberGrace,
+				text:   fmt.Sprintf("It lacks %d log entries and cannot lead until it has caught up.", m.Lag),
+				action: "Check its disk, processor and network.", command: clusterStatus,
+			})
+		}
+		r := s.reports[m.ID]
+		if r.CertificateWarning != "" {
+			items = append(items, item{
+				code: "certificate-expiring", object: m.ID, title: m.Name + " needs a new certificate", grace: memberGrace,
+				text: withReason("Nobody can connect to a node whose certificate has expired", r.CertificateWarning), action: "Replace the files. The node reloads them.",
+			})
+		}
+		for name, detail := range r.Failing {
+			followsFromNoLeader := s.cluster.Leader == "" && slices.Contains([]string{"leader", "caught-up", "cluster"}, name)
+			if !followsFromNoLeader && !strings.HasPrefix(name, "tls-") {
+				items = append(items, checkItem(m, name, detail))
+			}
+		}
+	}
+	return items
+}
+
+func (s *snapshot) unreachableItem(m wire.MemberFigures) item {
+	it := item{
+		code: "member-unreachable", object: m.ID, title: m.Name + " is unreachable", since: m.Heard, grace: electionGrace,
+		text: "The cluster stops if another node fails.", action: "Start the node, or repair its network.", command: clusterStatus,
+	}
+	if n := s.cluster.FailureTolerance; s.cluster.Leader == "" {
+		it.text = "It cannot help to elect a leader."
+	} else if n > 0 {
+		it.text = "The cluster can lose " + httpserver.Plural(n, "more node", "more nodes") + "."
+	}
+	return it
+}
+
+func checkItem(m wire.MemberFigures, name, detail string) item {
+	switch name {
+	case unsealedCheck:
+		return item{
+			code: "member-sealed", object: m.ID, title: m.Name + " is sealed", grace: electionGrace, text: withReason("It cannot lead or sign", detail),
+			action: "Make one of its key-encryption keys available.", command: "keysteward seal verify",
+		}
+	case diskCheck:
+		return item{
+			code: "member-disk", object: m.ID, title: m.Name + " has a disk problem", text: withReason("It is not ready", detail),
+			action: "Enlarge the disk or free space. Delete nothing in the data folder.",
+		}
+	}
+	return item{
+		code: "member-check", object: m.ID, title: m.Name + " fails the check " + name, grace: memberGrace,
+		text: withReason("Its /readyz reports", detail), action: "Read the node's log.",
+	}
+}
+
+func (s *snapshot) backupItems() []item {
+	b := s.cluster.Backups
+	if b.Failures == 0 {
+		return nil
+	}
+	return []item{{
+		code: "backup-failing", title: "Backups fail", text: withReason("The last backup to "+b.To+" failed", b.Reason.Detail),
+		action: "Repair the destination. The leader retries automatically.", command: "keysteward backup status",
+	}}
+}
+
+func restoreItems(view *fsm.View) []item {
+	if !view.RestoreOpen() {
+		return nil
+	}
+	return []item{{
+		code: "restore-unconfirmed", title: "Restore is not confirmed", since: httpserver.Time(view.Meta().GetRestore().GetWallMs()), concerns: everybody,
+		text:    "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
+		action:  "Stop the old cluster and every validator that the assignments do not list, then confirm. A key that signs in two places is slashed.",
+		command: "keysteward restore status",
+	}}
+}
+
+// withReason ends a sentence with a detail, which is worded like an error.
+func withReason(sentence, detail string) string {
+	if detail == "" {
+		return sentence + "."
+	}
+	return sentence + ": " + strings.TrimSuffix(detail, ".") + "."
+}

@@ -1,0 +1,90 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"math/big"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+const depositsList = "keysteward deposits list"
+
+// depositAdvice has the reasons that differ from the default in [census.waitingItem].
+var depositAdvice = map[waiting.Code]struct {
+	grace  time.Duration
+	action string
+	// intended reasons matter only while pods wait.
+	intended bool
+}{
+	waiting.Unconfigured:     {intended: true, action: "Set --execution-rpc on the servers, or import keys."},
+	waiting.DepositsOff:      {intended: true, action: "Remove --deposits off from the servers, or import keys."},
+	waiting.DailyLimit:       {intended: true, action: "Wait, or raise the servers' --max-deposits-per-day."},
+	waiting.FeeCapReached:    {action: "Wait for lower fees, or raise the servers' --max-fee-gwei."},
+	waiting.ChainUnreachable: {action: "Check the execution client of --execution-rpc."},
+	waiting.ChainSyncing:     {grace: 15 * time.Minute, action: "Wait, or add a synced client to --execution-rpc."},
+	waiting.BeaconSyncing:    {grace: 30 * time.Minute, action: "Check the beacon node of --beacon-api."},
+	waiting.IndexingEvents:   {grace: time.Hour},
+	waiting.SearchingSeed:    {grace: time.Hour},
+}
+
+func (c *census) podsWait(caller *access.Caller) bool {
+	return slices.ContainsFunc(c.byKeys, func(n *namespaceCounts) bool { return n.waitingPods > 0 && caller.Sees(n.name, "") })
+}
+
+func (c *census) depositItems(view *fsm.View) (items []item) {
+	for a := range view.Accounts() {
+		if stop := a.GetStop(); stop != nil {
+			items = append(items, item{
+				code: "deposits-stopped", object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped", since: httpserver.Time(stop.GetSinceWallMs()),
+				text: withReason("Another program used the funding account", stop.GetReason()), concerns: c.podsWait,
+				action: "Find out who has the account's key and stop them, then resume. A second cluster with the same seed pays deposits twice.", command: "keysteward deposits resume",
+			})
+		}
+	}
+	status, podsWait := view.DepositStatus(), c.podsWait(&access.Caller{})
+	switch code := waiting.Code(status.GetCode()); {
+	case view.RestoreOpen(), code == waiting.Stopped:
+	case view.Secret(fsm.SecretSeed) == nil && view.Shortfall() > 0:
+		items = append(items, item{
+			code: "seed-missing", title: "The cluster has no seed", text: "Pods wait for keys, which are derived from the seed.", concerns: c.podsWait,
+			action: "Set the seed and keep its mnemonic, or import keys.", command: "keysteward init",
+		})
+	case code == "", code == waiting.SeedMissing, depositAdvice[code].intended && !podsWait:
+	default:
+		items = append(items, c.waitingItem(status))
+	}
+	return items
+}
+
+func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
+	code, f := waiting.Code(status.GetCode()), status.GetFunds()
+	it := item{
+		code: "deposits-waiting", title: "Deposits wait", since: httpserver.Time(status.GetSinceWallMs()), concerns: c.podsWait,
+		text: withReason("Reason "+string(code), status.GetDetail()), grace: cmp.Or(depositAdvice[code].grace, 30*time.Second),
+		action: cmp.Or(depositAdvice[code].action, "Remove the cause. Deposits then continue automatically."), command: depositsList,
+	}
+	if code != waiting.InsufficientFunds {
+		return it
+	}
+	it.code, it.object, it.title, it.grace = "funds-low", httpserver.Hex(f.GetAccount()), "Funding account is low", 0
+	it.action = "Send ETH to the funding account. Deposits then continue automatically."
+	if missing := wei(f.GetMissingWei()); missing.Sign() > 0 { // the figures can be older than the reason
+		it.text = httpserver.Plural(int(httpserver.Int(f.GetWaiting())), "deposit waits", "deposits wait") + " for money."
+		it.action = fmt.Sprintf("Send at least %s ETH to %s. Deposits then continue automatically.", etherRoundedUp(missing), it.object)
+		it.command = ""
+	}
+	return it
+}
+
+func etherRoundedUp(amountWei *big.Int) string {
+	const hundredth = 1e16
+	n := new(big.Int).Add(amountWei, big.NewInt(hundredth-1))
+	return new(big.Rat).SetFrac(n.Div(n, big.NewInt(hundredth)), big.NewInt(100)).FloatString(2)
+}

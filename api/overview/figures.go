@@ -1,0 +1,145 @@
+package overview
+
+import (
+	"maps"
+	"math"
+	"math/big"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const maxNamespaces = 100
+
+// Names of states, by their number minus one.
+var (
+	keyStates = []wire.KeyState{
+		wire.KeyStateGenerated, wire.KeyStateDepositing, wire.KeyStateFree, wire.KeyStateHeld, wire.KeyStateResting, wire.KeyStateRetired,
+	}
+	pendingStates = []wire.DepositState{wire.DepositStatePlanned, wire.DepositStateSigned, wire.DepositStateSent, wire.DepositStateMined}
+)
+
+func addCounts[S ~string](to map[string]int64, names []S, counts []uint64) {
+	for i, name := range names {
+		n := uint64(0)
+		if i+1 < len(counts) {
+			n = counts[i+1]
+		}
+		to[string(name)] += httpserver.Int(n)
+	}
+}
+
+func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigures, wire.DepositFigures) {
+	k := wire.KeyFigures{Counts: make(map[string]int64), Namespaces: []wire.NamespaceFigures{}}
+	d := wire.DepositFigures{Counts: make(map[string]int64)}
+	add := func(keys, deposits []uint64) {
+		addCounts(k.Counts, keyStates, keys)
+		addCounts(d.Counts, pendingStates, deposits)
+	}
+	if add(nil, nil); !caller.Limited() {
+		add(view.Meta().GetKeyCounts(), view.Meta().GetDepositCounts())
+	}
+	for _, n := range c.byKeys {
+		if !caller.Sees(n.name, "") {
+			continue
+		}
+		if caller.Limited() {
+			add(n.keys[:], n.deposits[:])
+		}
+		k.Pods, k.WaitingPods = k.Pods+n.pods, k.WaitingPods+n.waitingPods
+		if n.pods > 0 && len(k.Namespaces) < maxNamespaces {
+			k.Namespaces = append(k.Namespaces, wire.NamespaceFigures{Name: n.name, Pods: n.pods, Keys: int(httpserver.Int(n.keys[held]))})
+		}
+	}
+	for _, n := range d.Counts {
+		d.Pending += n
+	}
+	if s := view.DepositStatus(); s.GetCode() != "" && (!caller.Limited() || k.WaitingPods > 0) {
+		d.Waiting = wire.Reason{Code: s.GetCode(), Detail: s.GetDetail(), Since: httpserver.Time(s.GetSinceWallMs())}
+	}
+	return k, d
+}
+
+func (c *census) cloudFigures(caller *access.Caller) wire.CloudFigures {
+	sum := wire.CloudFigures{Counts: make(map[string]int64)}
+	for name, p := range c.projects {
+		if !caller.SeesProject(name) {
+			continue
+		}
+		sum.Kubeconfigs, sum.Ready = sum.Kubeconfigs+p.Kubeconfigs, sum.Ready+p.Ready
+		for state, n := range p.Counts {
+			sum.Counts[state] += n
+		}
+	}
+	return sum
+}
+
+func wei(decimal string) *big.Int {
+	if n, ok := new(big.Int).SetString(decimal, 10); ok {
+		return n
+	}
+	return new(big.Int)
+}
+
+func (s *Service) money(f *fsmpb.Funds) wire.Money {
+	if len(f.GetAccount()) == 0 {
+		return wire.Money{}
+	}
+	left := new(big.Int).Sub(wei(f.GetBalanceWei()), wei(f.GetInFlightWei()))
+	if left.Sign() < 0 {
+		left.SetInt64(0)
+	}
+	m := wire.Money{
+		Account: httpserver.Hex(f.GetAccount()), BalanceWei: f.GetBalanceWei(), InFlightWei: f.GetInFlightWei(), WaitingWei: f.GetWaitingWei(),
+		MissingWei: f.GetMissingWei(), LeftWei: left.String(), GasPriceWei: f.GetGasPriceWei(), At: httpserver.Time(f.GetWallMs()),
+	}
+	if s.cfg.KeyCost == nil {
+		return m
+	}
+	m.MaxFeeWei = strconv.FormatUint(s.cfg.MaxFeeWei, 10)
+	if left.Sub(left, wei(f.GetWaitingWei())).Sign() > 0 {
+		m.KeysLeft = math.MaxInt64 // test chains have any balance
+		if left.Div(left, s.cfg.KeyCost(wei(f.GetGasPriceWei()))).IsInt64() {
+			m.KeysLeft = left.Int64()
+		}
+	}
+	return m
+}
+
+func (s *snapshot) duties() (d wire.Duties) {
+	const hours = 24
+	first := s.at.UTC().Truncate(time.Hour).Add(-(hours - 1) * time.Hour)
+	for _, r := range s.reports {
+		for i := len(d.Hours); r.Signer && i < hours; i++ {
+			d.Hours = append(d.Hours, wire.DutyHour{Start: first.Add(time.Duration(i) * time.Hour)})
+		}
+		for _, h := range r.Duties {
+			if i := int(h.Start.Sub(first) / time.Hour); i >= 0 && i < len(d.Hours) {
+				d.Signed, d.Missed = d.Signed+h.Signed, d.Missed+h.Missed
+				d.Hours[i].Signed += h.Signed
+				d.Hours[i].Missed += h.Missed
+			}
+		}
+	}
+	return d
+}
+
+// commits uses the slower times for a minute that had two leaders.
+func (s *snapshot) commits() []wire.CommitMinute {
+	minutes := make(map[int64]wire.CommitMinute)
+	for _, r := range s.reports {
+		for _, m := range r.Commits {
+			if other := minutes[m.Start.Unix()]; s.at.Sub(m.Start) < time.Hour {
+				m.Entries, m.MedianMs, m.P99Ms = m.Entries+other.Entries, max(m.MedianMs, other.MedianMs), max(m.P99Ms, other.P99Ms)
+				minutes[m.Start.Unix()] = m
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(minutes), func(a, b wire.CommitMinute) int { return a.Start.Compare(b.Start) })
+}

@@ -1,0 +1,54 @@
+package overview
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/audit"
+)
+
+const (
+	maxLeaders = 10
+	// slashedShown ends the item of a slashed validator, which no command can solve.
+	slashedShown = 24 * time.Hour
+)
+
+// history is what only audit records have. It reads each record once.
+type history struct {
+	cluster string
+	restore uint64
+	next    uint64
+	leaders []wire.Leadership // newest first, without names
+	slashed []item
+}
+
+func (h *history) read(view *fsm.View, now time.Time) {
+	if m := view.Meta(); m.GetClusterId() != h.cluster || m.GetRestore().GetNumber() != h.restore {
+		*h = history{cluster: m.GetClusterId(), restore: m.GetRestore().GetNumber()}
+	}
+	for a := range view.Audit(h.next) {
+		h.next = a.GetSeq() + 1
+		switch {
+		case a.GetOutcome() != audit.OutcomeDone:
+		case a.GetAction() == "session.begin":
+			l := wire.Leadership{Node: a.GetObject(), Term: httpserver.Int(a.GetTerm()), Since: httpserver.Time(a.GetWallMs())}
+			h.leaders = slices.Insert(h.leaders[:min(len(h.leaders), maxLeaders-1)], 0, l)
+		case a.GetAction() == "key.retire" && strings.HasPrefix(a.GetDetail(), fsm.RetiredSlashed+":"):
+			h.slashed = append(h.slashed, slashedItem(a))
+		}
+	}
+	h.slashed = slices.DeleteFunc(h.slashed, func(it item) bool { return now.Sub(it.since) > slashedShown })
+}
+
+// namedLeaders looks names up late: the first leader announces its own after the election.
+func (h *history) namedLeaders(view *fsm.View) []wire.Leadership {
+	list := slices.Clone(h.leaders)
+	for i := range list {
+		list[i].Name = nameOf(view, list[i].Node)
+	}
+	return list
+}

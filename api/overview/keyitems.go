@@ -1,0 +1,121 @@
+package overview
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/podproof"
+)
+
+const (
+	// quarantineGrace is longer than a pod needs to terminate.
+	quarantineGrace = 2 * time.Minute
+	// requestGrace is longer than a deposit needs to become final.
+	requestGrace = time.Hour
+	// conflictGrace lets a pod that is being deleted ask with its former keys.
+	conflictGrace = time.Minute
+)
+
+func podItem(code string, p *fsmpb.Pod, since time.Time) item {
+	return item{code: code, object: p.GetNamespace() + "/" + p.GetName(), since: since, concerns: seesPod(p.GetNamespace(), p.GetName())}
+}
+
+func (c *census) checkQuarantine(a *fsmpb.Allocation) {
+	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING || a.GetProof() != nil || !c.lasted(a.GetSinceWallMs(), quarantineGrace) {
+		return
+	}
+	p := a.GetPod()
+	it := podItem("quarantine-unproven", p, httpserver.Time(a.GetSinceWallMs()))
+	it.title = "Keys of " + it.object + " stay in quarantine"
+	it.text = withReason(httpserver.Plural(len(a.GetKeys()), "key", "keys")+" cannot be reassigned without proof that the pod has terminated", a.GetDetail())
+	if a.GetCode() == podproof.CodeRestored {
+		it.action = "Restart the pod: its next request ends the quarantine. If it no longer runs, see the runbook: Restore a backup."
+	} else {
+		it.action = "Stop the validator permanently, then confirm it. If it still runs, its keys are slashed."
+		it.command = "keysteward release --confirm-stopped " + shell("--namespace", p.GetNamespace(), "--pod", p.GetName(), "--pod-uid", p.GetUid())
+	}
+	c.found = append(c.found, it)
+}
+
+func (c *census) checkRequest(r *fsmpb.Request) {
+	if !c.lasted(r.GetSinceWallMs(), requestGrace) {
+		return
+	}
+	it := podItem("pod-waiting", r.GetPod(), httpserver.Time(r.GetSinceWallMs()))
+	it.title = it.object + " waits for keys"
+	it.text, it.action, it.command = fmt.Sprintf("Keys ready: %d of %d.", r.GetReady(), r.GetWant()), "Check why deposits wait.", depositsList
+	if r.GetBlocked() {
+		it.text, it.action, it.command = "An earlier pod of this name may still sign with its keys.", "Check what ends their quarantine.", "keysteward assignments"
+	}
+	c.found = append(c.found, it)
+}
+
+func (c *census) unconfirmedItems() []item {
+	if c.unconfirmed == 0 {
+		return nil
+	}
+	return []item{{
+		code: "keys-unconfirmed", title: "Keys wait for a confirmation",
+		text:    httpserver.Plural(c.unconfirmed, "imported or adopted key", "imported or adopted keys") + " cannot be assigned: another validator may still sign.",
+		action:  "Stop that validator permanently, then run keysteward keys confirm-stopped. If it still runs, the keys are slashed.",
+		command: "keysteward keys list --state resting",
+	}}
+}
+
+func slashedItem(a *fsmpb.Audit) item {
+	it := item{
+		code: "validator-slashed", object: a.GetObject(), title: "A validator was slashed", since: httpserver.Time(a.GetWallMs()),
+		text:   withReason("Key "+a.GetObject()+" is retired", a.GetDetail()),
+		action: "Find and stop the second validator client: it may have more of your keys.", command: "keysteward keys list --state retired",
+	}
+	if _, holder, found := strings.Cut(a.GetDetail(), "; held by "); found { // texts of records never change
+		namespace, _, _ := strings.Cut(holder, "/")
+		it.concerns = seesPod(namespace, "")
+	}
+	return it
+}
+
+// conflictItems has one item for a pod, whichever members it asks.
+func (s *snapshot) conflictItems() (items []item) {
+	pods := make(map[string]Conflict)
+	for _, m := range s.cluster.Members {
+		if m.State == wire.MemberStateUnreachable { // its conflicts would never expire
+			continue
+		}
+		for _, c := range s.reports[m.ID].Conflicts {
+			if other, known := pods[c.UID]; known {
+				times := []time.Time{c.First, c.Last, other.First, other.Last}
+				if other.Slashable {
+					c = other
+				}
+				c.First, c.Last = slices.MinFunc(times, time.Time.Compare), slices.MaxFunc(times, time.Time.Compare)
+			}
+			pods[c.UID] = c
+		}
+	}
+	for _, uid := range slices.Sorted(maps.Keys(pods)) {
+		if c := pods[uid]; c.Slashable || c.Last.Sub(c.First) >= conflictGrace {
+			items = append(items, conflictItem(c))
+		}
+	}
+	return items
+}
+
+func conflictItem(c Conflict) item {
+	it := podItem("signature-refused", &fsmpb.Pod{Namespace: c.Namespace, Name: c.Pod}, c.First)
+	if c.Pod == "" { // it has no allocation, and gave only its UID
+		it.object = c.UID
+	}
+	it.text = "Its requests with key " + c.Key + " were refused. Nothing was signed twice."
+	it.title, it.action = it.object+" uses a key that it does not hold", "Stop the pod, or give it keys of its own."
+	if c.Slashable {
+		it.title, it.action = it.object+" asked for a slashable signature", "Check that only one validator client has its credentials, and check its clock and beacon node."
+	}
+	return it
+}

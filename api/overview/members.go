@@ -1,0 +1,75 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node"
+)
+
+// maxLag is the number of log entries that a healthy member can lack under load.
+const maxLag = 1000
+
+// Names of readiness checks.
+const unsealedCheck, diskCheck = "unsealed", "disk"
+
+func nameOf(view *fsm.View, id string) string { return cmp.Or(view.Member(id).GetName(), id) }
+
+func clusterFigures(view *fsm.View, status node.Status, reports map[string]received) wire.ClusterFigures {
+	f := wire.ClusterFigures{
+		Leader: status.LeaderID, Term: httpserver.Int(status.Term), Members: []wire.MemberFigures{}, Backups: reports[status.LeaderID].Backups,
+	}
+	newest := uint64(0)
+	for _, r := range reports {
+		newest = max(newest, r.Applied)
+	}
+	status.Peers = slices.Clone(status.Peers)
+	for i := range status.Peers {
+		p := &status.Peers[i]
+		r := reports[p.ID]
+		if p.Silent = p.Silent || r.unreachable; p.Silent {
+			p.Lag = -1
+		} else if r.ID != "" {
+			p.Lag, p.Sealed = httpserver.Int(newest-r.Applied), r.Failing[unsealedCheck] != ""
+		}
+		f.Members = append(f.Members, wire.MemberFigures{
+			ID: p.ID, Name: nameOf(view, p.ID), Voter: p.Voter, State: stateOf(*p, status.LeaderID), Lag: p.Lag, Heard: r.at, Version: r.Version,
+			DiskFreeBytes: httpserver.Int(r.DiskFree), DiskTotalBytes: httpserver.Int(r.DiskTotal), SnapshotAt: r.Snapshot, CertificateExpires: r.CertificateExpires,
+		})
+	}
+	slices.SortFunc(f.Members, func(a, b wire.MemberFigures) int { return cmp.Compare(a.Name, b.Name) })
+	f.FailureTolerance = status.FailureTolerance()
+	return f
+}
+
+func stateOf(p node.Peer, leader string) wire.MemberState {
+	switch {
+	case p.ID == leader:
+		return wire.MemberStateLeader
+	case p.Silent:
+		return wire.MemberStateUnreachable
+	case p.Sealed:
+		return wire.MemberStateSealed
+	case !p.Voter:
+		return wire.MemberStateJoining
+	case leader == "":
+		return wire.MemberStateNoLeader
+	case p.Lag < 0:
+		return wire.MemberStateUnknown
+	case p.Lag > maxLag:
+		return wire.MemberStateLagging
+	}
+	return wire.MemberStateInSync
+}
+
+// withoutDetails has what /v1/cluster shows to limited callers.
+func withoutDetails(f wire.ClusterFigures) wire.ClusterFigures {
+	f.Backups, f.Members = wire.Backups{}, slices.Clone(f.Members)
+	for i, m := range f.Members {
+		f.Members[i] = wire.MemberFigures{ID: m.ID, Name: m.Name, Voter: m.Voter, State: m.State, Lag: m.Lag}
+	}
+	return f
+}

@@ -1,0 +1,122 @@
+// Package overview has the list of what needs a person, and the cluster's main figures. The page,
+// keysteward status and the alerts all use it.
+//
+// It needs no leader: its sources are this node's state (census.go, history.go) and what members
+// report about themselves (reports.go). The files *items.go have the rules of the list.
+package overview
+
+import (
+	"math/big"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+// Config configures the [Service]. All fields are optional.
+type Config struct {
+	// Network is the name of the chain.
+	Network string
+	// KeyCost returns the balance in wei that one more deposit needs at a gas price in wei.
+	KeyCost   func(gasPrice *big.Int) *big.Int
+	MaxFeeWei uint64
+	Reports   *Reports
+}
+
+// Service has the overview of one node.
+type Service struct {
+	cfg  Config
+	node httpserver.Node
+
+	mu      sync.Mutex
+	last    *snapshot
+	history history
+	seen    map[itemKey]time.Time // when items without a time of their own first appeared
+}
+
+// snapshot is shared by all callers and never changes.
+type snapshot struct {
+	*census
+	at      time.Time
+	nodeID  string
+	cluster wire.ClusterFigures
+	reports map[string]received
+	items   []item // besides those of the census
+}
+
+// New also registers the metric of the attention list.
+func New(cfg Config, server httpserver.Config) (*Service, error) {
+	s := &Service{cfg: cfg, node: server.Node, last: &snapshot{census: &census{}}}
+	if cfg.Reports != nil { // times of first appearance must not depend on callers
+		cfg.Reports.collected = func() { s.snapshot(0) }
+	}
+	return s, server.Registry.Register(collector{s})
+}
+
+// Routes are the operations of the overview.
+func (s *Service) Routes() []httpserver.Route {
+	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
+	return []httpserver.Route{
+		httpserver.NewRoute(http.MethodGet, "/v1/attention", readers, httpserver.LocalState, func(c *httpserver.Call) (httpserver.Answer, error) {
+			return httpserver.OK(s.Attention(c.Caller)), nil
+		}),
+		httpserver.NewRoute(http.MethodGet, "/v1/overview", readers, httpserver.LocalState, func(c *httpserver.Call) (httpserver.Answer, error) {
+			return httpserver.OK(s.Overview(c.Caller)), nil
+		}),
+	}
+}
+
+func (s *Service) snapshot(maxAge time.Duration) *snapshot {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	if now.Sub(s.last.at) < maxAge {
+		return s.last
+	}
+	view, status := s.node.View(), s.node.Status()
+	next := &snapshot{census: s.last.census, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all()}
+	if next.outdated(view, now) {
+		next.census = takeCensus(view, now)
+	}
+	s.history.read(view, now)
+	next.cluster = clusterFigures(view, status, next.reports)
+	next.cluster.Leaders = s.history.namedLeaders(view)
+	next.items = s.due(now, slices.Concat(
+		next.leaderItems(status), next.memberItems(), next.backupItems(), restoreItems(view),
+		next.depositItems(view), next.conflictItems(), next.unconfirmedItems(), s.history.slashed,
+	))
+	s.last = next
+	return next
+}
+
+// Attention lists what needs the caller's attention.
+func (s *Service) Attention(c access.Caller) wire.Attention { return s.snapshot(0).attention(&c) }
+
+// Summary is for frequent callers: it can be a second old.
+func (s *Service) Summary(c access.Caller) (leader string, items int) {
+	last := s.snapshot(time.Second)
+	last.eachItem(&c, func(*item) { items++ })
+	return last.cluster.Leader, items
+}
+
+// Overview returns the figures that the caller can see. Callers share its lists and must not change
+// them.
+func (s *Service) Overview(c access.Caller) wire.Overview {
+	last, view := s.snapshot(0), s.node.View()
+	o := wire.Overview{
+		At: last.at.UTC(), Node: last.nodeID, AgeMs: httpserver.AgeMs(s.node), Network: s.cfg.Network, Seeded: view.Secret(fsm.SecretSeed) != nil,
+		Attention: last.attention(&c), Clouds: last.cloudFigures(&c), Cluster: last.cluster,
+	}
+	o.Keys, o.Deposits = last.keyFigures(view, &c)
+	if c.Limited() {
+		o.Cluster = withoutDetails(o.Cluster)
+		return o
+	}
+	o.Money, o.Duties, o.Cluster.Commits = s.money(view.DepositStatus().GetFunds()), last.duties(), last.commits()
+	return o
+}

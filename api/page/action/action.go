@@ -1,0 +1,112 @@
+// Package action has the dialogs of the web page: what each says about its consequences, and the API
+// operation that it calls. The API authorizes that call and records it like any other.
+package action
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// Request asks for a dialog.
+type Request struct {
+	*httpserver.Call
+
+	// Object is a pod, key, account or logical cloud.
+	Object  string
+	Cluster wire.ClusterFigures
+	// ReleaseIsProof: released keys are assigned again without proof of termination.
+	ReleaseIsProof bool
+}
+
+// Dialog is a form that changes something.
+type Dialog struct {
+	Title, Text, Button string
+	// Choices are the values of the field `choice`, the safest first.
+	Choices []Choice
+	// Reason adds the field `reason`.
+	Reason bool
+	// Danger is nil if neither money nor slashing is at stake.
+	Danger *Danger
+	// Seen identifies the state that the dialog describes. The form returns it, so that a confirmation
+	// does not apply to anything else.
+	Seen string
+	// Back is the path of the view that shows the result.
+	Back string
+
+	run func(form url.Values) error
+}
+
+// Choice is a radio button.
+type Choice struct {
+	Value, Label, Text string
+	Disabled           bool
+}
+
+// Danger is a consequence that a person confirms by typing a name.
+type Danger struct {
+	Title, Text, Name, Button string
+	// Optional: it applies to the choice "confirmed" only.
+	Optional bool
+}
+
+const confirmed = "confirmed"
+
+var actions = map[string]struct {
+	open func(Request) (*Dialog, error)
+	// who and wholeCluster repeat the API's rules, to hide buttons that would fail.
+	who          access.Rule
+	wholeCluster bool
+	back, done   string
+}{
+	"release":  {release, access.Changers, false, "/assignments", "The keys were released."},
+	"withdraw": {withdraw, access.Changers, false, "/assignments", "The request was withdrawn."},
+	"retire":   {retire, access.Changers, true, "/assignments", "The key was retired."},
+	"resume":   {resume, access.Changers, true, "/ui/deposits", "Deposits were resumed."},
+	"update":   {update, access.Changers, false, "/ui/clouds", "The logical cloud is being updated."},
+	"transfer": {transfer, access.Admins, true, "/ui/cluster", "Leadership was transferred."},
+	"restore":  {restore, access.Admins, true, "/ui/cluster", "The restore was confirmed."},
+}
+
+// Offered reports whether the caller's role permits an action.
+func Offered(name string, c access.Caller) bool {
+	a := actions[name]
+	return slices.Contains(a.who.Roles, c.Role) && (!a.wholeCluster || !c.Limited())
+}
+
+// Done is the message after an action; empty for an unknown one.
+func Done(name string) string { return actions[name].done }
+
+// Open describes an action in the present state.
+func Open(name string, r Request) (*Dialog, error) {
+	a, known := actions[name]
+	switch {
+	case !known:
+		return nil, problem.New(problem.NotFound, "no such action")
+	case !Offered(name, r.Caller):
+		return nil, r.Deny("role", problem.New(problem.Forbidden, "the role or the limits of %s do not permit this", r.Caller.Name))
+	}
+	d, err := a.open(r)
+	if err != nil {
+		return nil, err
+	}
+	d.Back = a.back
+	return d, nil
+}
+
+// Submit checks the form and makes the change.
+func (d *Dialog) Submit(form url.Values) error {
+	if form.Get("seen") != d.Seen {
+		return problem.New(problem.WrongState, "nothing was done, because the state changed while the dialog was open: read it again")
+	}
+	dangerous := d.Danger != nil && (!d.Danger.Optional || form.Get("choice") == confirmed)
+	if dangerous && strings.TrimSpace(form.Get("name")) != d.Danger.Name {
+		return problem.New(problem.InvalidField, "nothing was done: type %s to confirm", d.Danger.Name)
+	}
+	return d.run(form)
+}

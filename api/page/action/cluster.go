@@ -1,0 +1,52 @@
+package action
+
+import (
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+func transfer(r Request) (*Dialog, error) {
+	d := &Dialog{
+		Title: "Transfer leadership", Button: "Transfer leadership", Seen: r.Cluster.Leader,
+		Text: "Changes and signatures pause briefly. Pending deposits continue.",
+		run: func(form url.Values) error {
+			return r.Invoke(http.MethodPost, "/v1/cluster/transfer", wire.Transfer{To: form.Get("choice")}, nil)
+		},
+	}
+	var others []Choice
+	for _, m := range r.Cluster.Members {
+		switch {
+		case m.ID == r.Cluster.Leader:
+			d.Title += " from " + m.Name
+		case m.Voter && m.State == wire.MemberStateInSync:
+			d.Choices = append(d.Choices, Choice{Value: m.ID, Label: m.Name, Text: "In sync"})
+		default:
+			others = append(others, Choice{Value: m.ID, Label: m.Name, Text: "Cannot lead: " + string(m.State), Disabled: true})
+		}
+	}
+	d.Choices = append(d.Choices, others...)
+	return d, nil
+}
+
+func restore(r Request) (*Dialog, error) {
+	if !r.View.RestoreOpen() {
+		return nil, problem.New(problem.NotFound, "no restore waits for confirmation")
+	}
+	number := httpserver.Int(r.View.Meta().GetRestore().GetNumber())
+	return &Dialog{
+		Title: "Confirm the restore", Seen: strconv.FormatInt(number, 10),
+		Text: "The cluster does not know what happened after the backup. Once you confirm, it assigns keys, signs deposits and changes logical clouds again.",
+		Danger: &Danger{
+			Title: "A key that signs in two places is slashed", Name: "validators stopped", Button: "Confirm restore",
+			Text: "You confirm that validators with this cluster's keys run only in the pods under Assignments, and only with the keys listed there. First stop all others permanently.",
+		},
+		run: func(url.Values) error {
+			return r.Invoke(http.MethodPost, "/v1/restore/confirm", wire.RestoreWord{Number: number, ValidatorsStopped: true}, nil)
+		},
+	}, nil
+}

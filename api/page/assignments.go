@@ -1,0 +1,123 @@
+package page
+
+import (
+	"cmp"
+	"encoding/hex"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const (
+	pageRows = 50
+	// pageKeys ends a page of pods early, because a row sums up all keys of its pod.
+	pageKeys = 5000
+	// fewKeys is the number of keys up to which all pods are open at first.
+	fewKeys = 12
+)
+
+type assignmentList struct {
+	Namespaces []string
+	Pods       []podRow
+	Keys       []keyRow
+	// Matches is the number of pods on all pages.
+	Matches int
+	Next    string
+}
+
+// group sums up the matching pods of a namespace.
+type group struct {
+	Name                string
+	Pods, Keys, Waiting int
+}
+
+func (v *visit) assignments() (any, error) {
+	s := v.search()
+	visible, named := s.visiblePods(), s.namedKeys()
+	list := &assignmentList{Namespaces: slices.Sorted(maps.Keys(groupsOf(visible)))}
+	if v.Param("by") != "key" {
+		// A key without a pod is found here, too.
+		if pods := s.pods(visible, named); len(pods) > 0 || len(named) == 0 {
+			v.listPods(list, s, pods)
+			return list, nil
+		}
+	}
+	from, err := hex.DecodeString(v.Param("after"))
+	if err != nil {
+		return nil, problem.BadField("after", "expected hex digits")
+	}
+	for k := range s.keys(visible, named, from) {
+		if len(list.Keys) == pageRows {
+			list.Next = hex.EncodeToString(k.GetPubkey())
+			break
+		}
+		list.Keys = append(list.Keys, v.keyRow(k))
+	}
+	return list, nil
+}
+
+func groupsOf(pods []pod) map[string]*group {
+	groups := make(map[string]*group)
+	for _, p := range pods {
+		g := groups[p.GetNamespace()]
+		if g == nil {
+			g = &group{Name: p.GetNamespace()}
+			groups[g.Name] = g
+		}
+		g.Pods++
+		g.Keys += len(p.allocation.GetKeys())
+		if p.request != nil {
+			g.Waiting++
+		}
+	}
+	return groups
+}
+
+func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
+	list.Matches = len(pods)
+	groups := groupsOf(pods)
+	namespace, name, _ := strings.Cut(v.Param("after"), "/")
+	first, _ := slices.BinarySearchFunc(pods, pod{Pod: &fsmpb.Pod{Namespace: namespace, Name: name}}, pod.compare)
+	pods = pods[first:]
+	keys := 0
+	for i, p := range pods {
+		if i == pageRows || keys >= pageKeys {
+			list.Next, pods = podName(p.Pod), pods[:i]
+			break
+		}
+		keys += len(p.allocation.GetKeys())
+	}
+	open := v.openPods(s, pods, keys)
+	for _, p := range pods {
+		row := v.podRow(s, p, slices.Contains(open, podName(p.Pod)))
+		row.Toggle = v.Link("open", toggled(open, row.FullName))
+		row.Group = groups[p.GetNamespace()]
+		delete(groups, p.GetNamespace())
+		list.Pods = append(list.Pods, row)
+	}
+}
+
+// maxOpen keeps the parameter `open` below maxParameter.
+const maxOpen = 12
+
+func (v *visit) openPods(s *search, pods []pod, keys int) (open []string) {
+	chosen := strings.Split(v.Param("open"), ",")
+	for _, p := range pods {
+		byDefault := v.Param("open") == "" && (keys <= fewKeys || len(pods) == 1 || !s.namesPod(p))
+		if name := podName(p.Pod); len(open) < maxOpen && (byDefault || slices.Contains(chosen, name)) {
+			open = append(open, name)
+		}
+	}
+	return open
+}
+
+func toggled(open []string, name string) string {
+	others := slices.DeleteFunc(slices.Clone(open), func(n string) bool { return n == name })
+	if len(others) == len(open) {
+		others = append(others[max(0, len(others)+1-maxOpen):], name)
+	}
+	return cmp.Or(strings.Join(others, ","), "none")
+}

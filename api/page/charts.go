@@ -1,0 +1,38 @@
+package page
+
+import (
+	"encoding/json"
+	"strconv"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// chartData is JSON for charts.js: Unix seconds, then the values of each series.
+func chartData(columns ...[]float64) (string, error) {
+	data, err := json.Marshal(columns)
+	return string(data), err
+}
+
+func (v *visit) DutyChart() (string, error) {
+	var times, missed []float64
+	for _, h := range v.Duties.Hours {
+		times, missed = append(times, float64(h.Start.Unix())), append(missed, float64(h.Missed))
+	}
+	return chartData(times, missed)
+}
+
+// SignedShare rounds down, so that 100 % means all.
+func (v *visit) SignedShare() string {
+	hundredths := v.Duties.Signed * 10_000 / max(1, v.Duties.Signed+v.Duties.Missed)
+	return strconv.FormatFloat(float64(hundredths)/100, 'f', -1, 64) + " %"
+}
+
+func (v *visit) CommitChart() (string, error) {
+	var times, slow, median []float64
+	for _, m := range v.Cluster.Commits {
+		times, slow, median = append(times, float64(m.Start.Unix())), append(slow, m.P99Ms), append(median, m.MedianMs)
+	}
+	return chartData(times, slow, median)
+}
+
+func (v *visit) LastCommits() wire.CommitMinute { return v.Cluster.Commits[len(v.Cluster.Commits)-1] }

@@ -1,0 +1,139 @@
+package page
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const cloudRows = 25
+
+type cloudList struct {
+	// Columns are the clusters of the listed clouds, as PROVIDER/CLUSTER.
+	Columns  []string
+	Rows     []cloudRow
+	Next     uint64
+	Clusters []clusterRow
+}
+
+type cloudRow struct {
+	Name, Path, Namespace, State string
+	Users                        []string
+	Changes                      int
+	Cells                        map[string][]cloudCell
+	MayDownload, MayUpdate       bool
+}
+
+type cloudCell struct {
+	wire.CloudClusterStatus
+
+	Status      status
+	MayDownload bool
+}
+
+type clusterRow struct {
+	Name, Server, Version, Detail string
+	Status                        status
+	Expires                       time.Time
+}
+
+var cloudSteps = map[wire.CloudStep]status{
+	wire.CloudStepInstantiate: {"", "Not instantiated"}, wire.CloudStepUpdate: {"warn", "Needs update"},
+	wire.CloudStepKey: {"wait", "Wanted"}, wire.CloudStepRequest: {"wait", "Wanted"},
+	wire.CloudStepApproval: {"wait", "Requested"}, wire.CloudStepCertificate: {"wait", "Approved"},
+	wire.CloudStepApply: {"wait", "Issued"}, wire.CloudStepReady: {"", "Ready"},
+	wire.CloudStepDenied: {"bad", "Denied"}, wire.CloudStepFailed: {"bad", "Failed"},
+	wire.CloudStepRemove: {"wait", "Removing"}, wire.CloudStepRemoved: {"", "Removed"},
+}
+
+func (v *visit) clouds() (any, error) {
+	skip, err := v.position()
+	if err != nil {
+		return nil, err
+	}
+	list, text, matches := &cloudList{Clusters: v.clusterRows()}, strings.ToLower(strings.TrimSpace(v.Param("q"))), uint64(0)
+	for k := range v.state.AllClouds() {
+		words := fmt.Sprint(k.GetProject(), "/", k.GetMetadata().GetName(), " ", k.GetNamespace(), " ", k.GetUser(), k.GetUsers())
+		if !v.call.Caller.SeesProject(k.GetProject()) || !strings.Contains(strings.ToLower(words), text) {
+			continue
+		}
+		if matches++; matches <= skip {
+			continue
+		}
+		if len(list.Rows) == cloudRows {
+			list.Next = skip + cloudRows
+			break
+		}
+		row, err := v.cloudRow(k)
+		if err != nil {
+			return nil, err
+		}
+		list.Rows, list.Columns = append(list.Rows, row), slices.AppendSeq(list.Columns, maps.Keys(row.Cells))
+	}
+	slices.Sort(list.Columns)
+	list.Columns = slices.Compact(list.Columns)
+	return list, nil
+}
+
+func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
+	project, name := k.GetProject(), k.GetMetadata().GetName()
+	row := cloudRow{
+		Name: project + "/" + name, Path: "/v2/projects/" + project + "/logical-clouds/" + name, Namespace: k.GetNamespace(),
+		Users: append([]string{k.GetUser()}, k.GetUsers()...), Cells: make(map[string][]cloudCell),
+	}
+	var s wire.LogicalCloudStatus
+	if err := v.call.Invoke(http.MethodGet, row.Path+"/status?consistency=stale", nil, &s); err != nil {
+		return row, err
+	}
+	row.State, row.Changes = string(s.State), len(s.PendingChanges)
+	mayDownload := v.May("update") && !k.GetAdmin() // kubeconfigs need the roles of an update
+	ready, failed := len(s.Clusters) > 0, false
+	for _, c := range s.Clusters {
+		cell := cloudCell{c, cellStatus(c), mayDownload && c.Ready}
+		column := c.ClusterProvider + "/" + c.Cluster
+		row.Cells[column] = append(row.Cells[column], cell)
+		ready, failed = ready && c.Ready, failed || cell.Status.Shape == "bad"
+	}
+	row.MayDownload, row.MayUpdate = mayDownload && ready, v.May("update") && fsm.IsUp(k) && (failed || row.Changes > 0)
+	return row, nil
+}
+
+func cellStatus(c wire.CloudClusterStatus) status {
+	s := cmp.Or(cloudSteps[c.Step], status{"wait", capital(string(c.Step))})
+	switch {
+	case c.Step == wire.CloudStepReady && !c.Ready, c.Reason.Code == "expired":
+		return status{"bad", words(c.Reason.Code)}
+	case c.Reason.Code != "" && s.Shape != "bad":
+		s.Shape = "warn"
+	}
+	return s
+}
+
+func (v *visit) clusterRows() (rows []clusterRow) {
+	if v.Limited() && len(v.call.Caller.Projects) == 0 {
+		return nil
+	}
+	for c := range v.state.AllKubernetesClusters() {
+		h := c.GetHealth()
+		row := clusterRow{
+			Name: c.GetProvider() + "/" + c.GetMetadata().GetName(), Server: c.GetServer(), Status: status{"", "Reachable"},
+			Version: h.GetVersion(), Detail: h.GetDetail(), Expires: httpserver.Time(h.GetExpiresWallMs()),
+		}
+		if h == nil {
+			row.Status = status{"wait", "Not checked yet"}
+		} else if h.GetCode() != "" {
+			row.Status = status{"bad", words(h.GetCode())}
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}

@@ -1,0 +1,46 @@
+package page
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// cluster adds the key-encryption keys to the figures of the overview.
+func (v *visit) cluster() (any, error) {
+	var seal wire.Seal
+	if v.Limited() {
+		return seal, nil
+	}
+	err := v.call.Invoke(http.MethodGet, "/v1/seal", nil, &seal)
+	return seal, err
+}
+
+var memberStatuses = map[wire.MemberState]status{
+	wire.MemberStateLeader: {"lead", "Leader"}, wire.MemberStateInSync: {"", "In sync"},
+	wire.MemberStateLagging: {"warn", "Lags"}, wire.MemberStateJoining: {"wait", "Joining"},
+	wire.MemberStateSealed: {"bad", "Sealed"}, wire.MemberStateNoLeader: {"warn", "No leader"},
+	wire.MemberStateUnreachable: {"bad", "Unreachable"},
+}
+
+func memberStatus(state wire.MemberState) status {
+	return cmp.Or(memberStatuses[state], status{"wait", "Unknown"})
+}
+
+// OtherNodes has the addresses of the other members by name, for when this one fails.
+func (v *visit) OtherNodes() map[string]string {
+	others := make(map[string]string)
+	for _, m := range v.Cluster.Members {
+		if address := v.state.Member(m.ID).GetApiUrl(); m.ID != v.Node && address != "" {
+			others[m.Name] = address
+		}
+	}
+	return others
+}
+
+// Degraded reports a state that becomes an attention item if it lasts.
+func (v *visit) Degraded() bool {
+	return v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, func(m wire.MemberFigures) bool { return memberStatus(m.State).Shape == "bad" })
+}

@@ -1,0 +1,57 @@
+package page
+
+import (
+	"encoding/csv"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// downloadCSV lists the matching keys of all pages.
+func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
+	v := s.newVisit(c)
+	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {
+		w, found := csv.NewWriter(out), v.search()
+		waiting := found.status == "waiting" // a state of pods, not of keys
+		if waiting {
+			found.status = ""
+		}
+		_ = w.Write([]string{ // Error reports a failure
+			"pubkey", "state", "namespace", "pod", "node", "validator_index", "validator_status", "effective_balance_gwei", "last_signed_epoch",
+		})
+		for k := range found.keys(found.visiblePods(), found.namedKeys(), nil) {
+			if (!waiting || k.GetReservedBy() != "") && w.Write(v.csvRecord(k)) != nil {
+				break
+			}
+		}
+		w.Flush()
+		return w.Error()
+	})
+	a.Header = http.Header{"Content-Disposition": {`attachment; filename="assignments.csv"`}, "Cache-Control": {"no-store"}}
+	return a, nil
+}
+
+func (v *visit) csvRecord(k *fsmpb.Key) []string {
+	namespace, name, _ := strings.Cut(owner(k), "/")
+	var index, balance, signed string
+	if k.GetValidatorStatus() != "" {
+		index, balance = strconv.FormatUint(k.GetValidatorIndex(), 10), strconv.FormatUint(k.GetEffectiveBalanceGwei(), 10)
+	}
+	if epoch := v.signedEpoch(k.GetPubkey()); epoch >= 0 {
+		signed = strconv.FormatInt(epoch, 10)
+	}
+	record := []string{
+		httpserver.Hex(k.GetPubkey()), keyStates[k.GetState()].filter, namespace, name, v.state.Allocation(namespace, name).GetNode(),
+		index, k.GetValidatorStatus(), balance, signed,
+	}
+	for i, field := range record {
+		if strings.IndexAny(field, "=+-@\t\r") == 0 { // a spreadsheet would run it as a formula
+			record[i] = "'" + field
+		}
+	}
+	return record
+}

@@ -1,0 +1,144 @@
+package page
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+type depositList struct {
+	Pending, Final []depositRow
+	// NextPending and NextFinal are positions of the following pages; 0 if there is none.
+	NextPending, NextFinal uint64
+	Pace                   wire.Pace
+	Spares                 fsm.Spares
+}
+
+type depositRow struct {
+	Pubkey, Pod, Fee, Waits, Transaction, Explorer string
+	Attempts                                       int
+	Steps                                          []step
+	Replaced                                       time.Time
+}
+
+// step is a column of the timeline. Its time is zero if an older version made the step.
+type step struct {
+	Name, Class string
+	Reached     bool
+	At          time.Time
+}
+
+func (v *visit) deposits() (any, error) {
+	after, err := v.position()
+	if err != nil {
+		return nil, err
+	}
+	list := &depositList{}
+	if !v.Limited() {
+		list.Pace, list.Spares = validators.PaceOf(v.state), v.state.Spares()
+	}
+	switch v.Param("state") {
+	case "pending":
+		v.listPending(list, after)
+	case "final":
+		v.listFinal(list, after)
+	default:
+		v.listPending(list, 0)
+		v.listFinal(list, 0)
+	}
+	return list, nil
+}
+
+// listPending lists the oldest first, so that a row keeps its place from step to step.
+func (v *visit) listPending(list *depositList, from uint64) {
+	var pending []*fsmpb.Deposit
+	for state := fsmpb.DepositState_DEPOSIT_STATE_PLANNED; state < fsmpb.DepositState_DEPOSIT_STATE_FINAL; state++ {
+		for d := range v.state.DepositsIn(state) {
+			if d.GetSeq() >= from && (!v.Limited() || v.call.Caller.SeesKey(v.state.Key(d.GetPubkey()))) {
+				pending = append(pending, d)
+			}
+		}
+	}
+	slices.SortFunc(pending, func(a, b *fsmpb.Deposit) int { return cmp.Compare(a.GetSeq(), b.GetSeq()) })
+	if len(pending) > pageRows {
+		list.NextPending, pending = pending[pageRows].GetSeq(), pending[:pageRows]
+	}
+	for _, d := range pending {
+		list.Pending = append(list.Pending, v.depositRow(d))
+	}
+}
+
+func (v *visit) depositRow(d *fsmpb.Deposit) depositRow {
+	k, times := v.state.Key(d.GetPubkey()), v.cfg.Events.DepositSteps(v.state, d.GetPubkey())
+	row := depositRow{
+		Pubkey: httpserver.Hex(d.GetPubkey()), Pod: owner(k), Attempts: len(d.GetAttempts()) + len(d.GetLosses()), Replaced: times.Replaced,
+		Steps: []step{
+			{Name: "Planned", At: times.Planned},
+			{Name: "Signed", At: times.Signed},
+			{Name: "Sent", At: times.Sent},
+			{Name: "Included", At: times.Included},
+			{Name: "Final", At: times.Final},
+		},
+	}
+	for _, a := range d.GetAttempts() {
+		row.Fee, row.Transaction = billions(a.GetFeeCapWei()), httpserver.Hex(a.GetTxHash())
+		if bytes.Equal(a.GetTxHash(), d.GetTxHash()) {
+			break
+		}
+	}
+	row.Explorer = v.Explorer("tx", row.Transaction)
+	waits := v.WaitsFor(d.GetState())
+	row.Waits = waits.Word
+	present := int(d.GetState() - fsmpb.DepositState_DEPOSIT_STATE_PLANNED)
+	for i := range row.Steps {
+		row.Steps[i].Reached = i <= present
+		if i > present {
+			row.Steps[i].Class = "next"
+		} else if i == present && row.Waits != "" {
+			row.Steps[i].Class = "now " + waits.Shape
+		}
+	}
+	return row
+}
+
+// WaitsFor says why deposits in a state do not advance.
+func (v *visit) WaitsFor(state fsmpb.DepositState) status {
+	code := waiting.Code(v.state.DepositStatus().GetCode())
+	signed := state != fsmpb.DepositState_DEPOSIT_STATE_PLANNED
+	beforeSigning := code == waiting.InsufficientFunds || code == waiting.DailyLimit || code == waiting.DepositsOff
+	switch {
+	case state == fsmpb.DepositState_DEPOSIT_STATE_FINAL:
+		return status{}
+	case state == fsmpb.DepositState_DEPOSIT_STATE_MINED:
+		return status{"wait", "Not finalized yet"}
+	case code != "" && (!signed || !beforeSigning):
+		return status{"warn", words(string(code))}
+	case signed:
+		return status{"wait", "Not in a block yet"}
+	}
+	return status{"wait", "Not signed yet"}
+}
+
+type stepCount struct {
+	Name  string
+	Waits status
+	Count int64
+}
+
+// PendingSteps counts the pending deposits for the overview.
+func (v *visit) PendingSteps() []stepCount {
+	n := v.Deposits.Counts
+	return []stepCount{
+		{"Planned", v.WaitsFor(fsmpb.DepositState_DEPOSIT_STATE_PLANNED), n["planned"]},
+		{"Signed, sent", v.WaitsFor(fsmpb.DepositState_DEPOSIT_STATE_SENT), n["signed"] + n["sent"]},
+		{"Included", v.WaitsFor(fsmpb.DepositState_DEPOSIT_STATE_MINED), n["mined"]},
+	}
+}

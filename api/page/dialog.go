@@ -1,0 +1,50 @@
+package page
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/page/action"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/validators"
+)
+
+type dialogForm struct {
+	*action.Dialog
+
+	Address, Error string
+	Form           url.Values
+}
+
+func (s *Service) openDialog(c *httpserver.Call) (*action.Dialog, error) {
+	return action.Open(c.Param("action"), action.Request{
+		Call: c, Object: c.Query.Get("object"), Cluster: s.cfg.Overview.Overview(c.Caller).Cluster,
+		ReleaseIsProof: s.cfg.Validators.Witness == validators.WitnessNone,
+	})
+}
+
+func (s *Service) showDialog(c *httpserver.Call) (httpserver.Answer, error) {
+	d, err := s.openDialog(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	return sendPage(c, http.StatusOK, "dialog", dialogForm{Dialog: d, Address: c.Request().URL.RequestURI()})
+}
+
+func (s *Service) submitDialog(c *httpserver.Call) (httpserver.Answer, error) {
+	form, err := readForm(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	d, err := s.openDialog(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	err = d.Submit(form)
+	if p, failed := errors.AsType[*problem.Problem](err); failed {
+		return sendPage(c, p.Kind.Status, "dialog", dialogForm{Dialog: d, Address: c.Request().URL.RequestURI(), Error: p.Detail, Form: form})
+	}
+	return seeOther(d.Back + "?done=" + c.Param("action")), err
+}

@@ -1,0 +1,60 @@
+package page
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const finalRows = 20
+
+// finalPage has the keys of a page of final deposits.
+type finalPage struct {
+	of   finalQuery
+	keys []*fsmpb.Key
+}
+
+// finalQuery determines the page of a caller without limits: only a restore removes final deposits.
+type finalQuery struct {
+	before, finals uint64
+	restoredMs     int64
+}
+
+func (v *visit) listFinal(list *depositList, before uint64) {
+	m := v.state.Meta()
+	query := finalQuery{before, m.GetDepositCounts()[fsmpb.DepositState_DEPOSIT_STATE_FINAL], m.GetRestore().GetWallMs()}
+	page := v.lastFinal.Load()
+	if page == nil || page.of != query || v.Limited() {
+		page = &finalPage{query, v.newestFinal(before)}
+	}
+	if !v.Limited() {
+		v.lastFinal.Store(page)
+	}
+	for i, k := range page.keys {
+		if i == finalRows {
+			list.NextFinal = page.keys[i-1].GetOrdinal()
+			break
+		}
+		list.Final = append(list.Final, v.depositRow(v.state.Deposit(k.GetPubkey())))
+	}
+}
+
+// newestFinal returns one key more than a page has. It scans keys, because final deposits are stored
+// encoded and without an index.
+func (v *visit) newestFinal(before uint64) (newest []*fsmpb.Key) {
+	oldest, before := uint64(0), cmp.Or(before, math.MaxUint64)
+	for k := range v.state.Keys(nil) {
+		if k.GetOrdinal() < oldest || k.GetOrdinal() >= before || k.GetImported() || !v.call.Caller.SeesKey(k) ||
+			v.state.Deposit(k.GetPubkey()).GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL {
+			continue
+		}
+		i, _ := slices.BinarySearchFunc(newest, k, func(a, b *fsmpb.Key) int { return cmp.Compare(b.GetOrdinal(), a.GetOrdinal()) })
+		if newest = slices.Insert(newest, i, k); len(newest) > finalRows {
+			newest = newest[:finalRows+1]
+			oldest = newest[finalRows].GetOrdinal()
+		}
+	}
+	return newest
+}

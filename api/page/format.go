@@ -1,0 +1,124 @@
+package page
+
+import (
+	"fmt"
+	"html/template"
+	"math/big"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/keysteward/keysteward/api/page/static"
+)
+
+var formats = template.FuncMap{
+	"static": func(name string) string { return "/static/" + name + "?" + static.Version() },
+	"number": number, "count": count, "short": short, "capital": capital, "size": size,
+	"eth":     func(wei string) string { return decimal(wei, 1e18, false) },
+	"owed":    func(wei string) string { return decimal(wei, 1e18, true) },
+	"gwei":    func(wei string) string { return decimal(wei, 1e9, false) },
+	"time":    func(t time.Time) template.HTML { return timeElement(t, "") },
+	"exact":   func(t time.Time) template.HTML { return timeElement(t, " data-seconds") },
+	"seconds": func(n int64) time.Duration { return time.Duration(n) * time.Second },
+	"age":     func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
+	"join":    strings.Join, "list": func(s ...string) []string { return s },
+	"words":  words,
+	"member": memberStatus, "parts": parts,
+}
+
+// status is a word with a shape: "" (healthy), wait, lead, warn or bad.
+type status struct{ Shape, Word string }
+
+// number groups the digits of a natural number.
+func number(n any) string {
+	digits := fmt.Sprint(n)
+	for i := len(digits) - 3; i > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	return digits
+}
+
+func count(n any, one, many string) string {
+	if text := number(n); text != "1" {
+		return text + " " + many
+	}
+	return "1 " + one
+}
+
+// decimal shows an amount in a larger unit, with two decimals. An amount to pay is rounded up.
+func decimal(amount string, unit int64, roundUp bool) string {
+	n, valid := new(big.Int).SetString(amount, 10)
+	if !valid {
+		return ""
+	}
+	hundredths, rest := n.QuoRem(n, big.NewInt(unit/100), new(big.Int))
+	switch {
+	case rest.Sign() > 0 && roundUp:
+		hundredths.Add(hundredths, big.NewInt(1))
+	case rest.Sign() > 0 && hundredths.Sign() == 0:
+		return "< 0.01"
+	}
+	whole, fraction := hundredths.QuoRem(hundredths, big.NewInt(100), rest)
+	return fmt.Sprintf("%s.%02d", number(whole), fraction.Int64())
+}
+
+// billions shows gwei as ETH and wei as gwei; 0 is empty.
+func billions(n uint64) string {
+	if n == 0 {
+		return ""
+	}
+	return decimal(strconv.FormatUint(n, 10), 1e9, false)
+}
+
+func size(n int64) string {
+	value, units := float64(n)/1000, []string{"kB", "MB", "GB", "TB"}
+	for value >= 1000 && len(units) > 1 {
+		value, units = value/1000, units[1:]
+	}
+	return fmt.Sprintf("%.1f %s", value, units[0])
+}
+
+// short abbreviates a public key, hash or address.
+func short(value string) string {
+	if len(value) < 20 {
+		return value
+	}
+	return value[:8] + "…" + value[len(value)-6:]
+}
+
+func capital(text string) string {
+	_, n := utf8.DecodeRuneInString(text)
+	return strings.ToUpper(text[:n]) + text[n:]
+}
+
+var wordEnd = regexp.MustCompile(`([a-z])(?:-|([A-Z]))`)
+
+// words converts a code such as daily-limit or InstantiateFailed.
+func words(code string) string {
+	return capital(strings.ToLower(wordEnd.ReplaceAllString(code, "$1 $2")))
+}
+
+// timeElement is in UTC; the browser converts it.
+func timeElement(t time.Time, attribute string) template.HTML {
+	if t.IsZero() {
+		return ""
+	}
+	t = t.UTC()
+	return template.HTML(`<time datetime="` + t.Format(time.RFC3339) + `"` + attribute + `>` + t.Format("2006-01-02 15:04 MST") + `</time>`) //nolint:gosec // no user text
+}
+
+// part is text, followed by a value to copy or by nothing.
+type part struct{ Text, Value string }
+
+var longHex = regexp.MustCompile(`0x[0-9a-fA-F]{40,}`)
+
+// parts finds public keys, hashes and addresses in a text.
+func parts(text string) (all []part) {
+	from := 0
+	for _, at := range longHex.FindAllStringIndex(text, -1) {
+		all, from = append(all, part{text[from:at[0]], text[at[0]:at[1]]}), at[1]
+	}
+	return append(all, part{Text: text[from:]})
+}

@@ -1,0 +1,76 @@
+package page
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+type keyRow struct {
+	Pubkey, Pod, Detail                         string
+	Status                                      status
+	Index, Validator, Explorer, Balance, Signed string
+	MayRetire                                   bool
+}
+
+var keyStates = [...]struct{ shape, filter string }{
+	fsmpb.KeyState_KEY_STATE_GENERATED:  {"wait", "generated"},
+	fsmpb.KeyState_KEY_STATE_DEPOSITING: {"wait", "depositing"},
+	fsmpb.KeyState_KEY_STATE_FREE:       {"", "free"},
+	fsmpb.KeyState_KEY_STATE_HELD:       {"", "assigned"},
+	fsmpb.KeyState_KEY_STATE_RESTING:    {"wait", "quarantined"},
+	fsmpb.KeyState_KEY_STATE_RETIRED:    {"", "retired"},
+}
+
+func (v *visit) keyRow(k *fsmpb.Key) keyRow {
+	state := keyStates[k.GetState()]
+	row := keyRow{
+		Pubkey: httpserver.Hex(k.GetPubkey()), Pod: owner(k), Status: status{state.shape, capital(state.filter)},
+		Detail:    strings.TrimSuffix(k.GetRetiredReason()+": "+k.GetRetiredDetail(), ": "),
+		Validator: validatorStatus(k.GetValidatorStatus()), Balance: billions(k.GetEffectiveBalanceGwei()),
+		Signed:    v.epochText(v.signedEpoch(k.GetPubkey())),
+		MayRetire: k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && v.May("retire"),
+	}
+	if row.Validator != "" {
+		row.Index = strconv.FormatUint(k.GetValidatorIndex(), 10)
+	}
+	row.Explorer = v.Explorer("validator", cmp.Or(row.Index, row.Pubkey))
+	return row
+}
+
+// validatorStatus converts a status of the Beacon API to words.
+func validatorStatus(name string) string {
+	return strings.ReplaceAll(strings.TrimSuffix(name, "_ongoing"), "_", " ")
+}
+
+// signedEpoch is that of the key's last block or attestation, -1 without one. Entries without a
+// signing root are low watermarks, not signatures.
+func (v *visit) signedEpoch(pubkey []byte) int64 {
+	h, epoch := v.state.SigningHistory(pubkey), int64(-1)
+	if a := h.GetAttestation(); len(a.GetSigningRoot()) > 0 {
+		epoch = httpserver.Int(a.GetTarget())
+	}
+	if b, chain := h.GetBlock(), v.cfg.Validators.Chain; len(b.GetSigningRoot()) > 0 && chain != nil {
+		epoch = max(epoch, httpserver.Int(b.GetSlot())/chain.SlotsPerEpoch)
+	}
+	return epoch
+}
+
+func (v *visit) epochText(epoch int64) string {
+	chain := v.cfg.Validators.Chain
+	switch {
+	case epoch < 0:
+		return ""
+	case chain == nil:
+		return "Epoch " + number(epoch)
+	}
+	present := int64(time.Since(chain.GenesisTime).Seconds()) / chain.SecondsPerSlot / chain.SlotsPerEpoch
+	if epoch >= present {
+		return "This epoch"
+	}
+	return count(present-epoch, "epoch ago", "epochs ago")
+}

@@ -1,0 +1,111 @@
+// Package page is the web page. Each node renders it from its own state, so it works without a leader
+// and without JavaScript. With JavaScript, the browser follows /v1/events, fetches its view again after
+// a change, and merges it into the document.
+//
+// A view is a function here and a template of the same name. Views show only what the caller can read
+// in the API; changes are API operations (package action).
+package page
+
+import (
+	"net/http"
+	"sync/atomic"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/events"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/page/static"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/validators"
+)
+
+// Config has the sources of the page.
+type Config struct {
+	Overview   *overview.Service
+	Events     *events.Service
+	Validators validators.Config
+}
+
+// Service has the handlers of the page.
+type Service struct {
+	cfg       Config
+	refreshes refreshCache
+	lastFinal atomic.Pointer[finalPage]
+}
+
+// New creates the [Service].
+func New(cfg Config) *Service { return &Service{cfg: cfg} }
+
+const home = "/ui/overview"
+
+// maxParameter limits each query parameter of a view, in bytes.
+const maxParameter = 8192
+
+var viewParameters = []string{"q", "by", "ns", "state", "area", "open", "after", "done"}
+
+// Routes are those of the page, and /assignments in all its formats.
+func (s *Service) Routes() []httpserver.Route {
+	const get, post = http.MethodGet, http.MethodPost
+	const localState, withoutState = httpserver.LocalState, httpserver.WithoutState
+	op := httpserver.NewRoute
+	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
+	changers := httpserver.Access{Rule: access.Changers, Object: httpserver.OwnOnly}
+	assignmentReaders := readers
+	assignmentReaders.Open = func(r *http.Request) bool {
+		return s.cfg.Validators.AssignmentsPublic && (!validators.WantsHTML(r) || !access.HasSession(r))
+	}
+	routes := []httpserver.Route{
+		op(get, "/", httpserver.Public, withoutState, redirectHome),
+		op(get, "/assignments", assignmentReaders, httpserver.StaleReads, s.anyFormat, viewParameters...),
+		op(get, "/allocations", assignmentReaders, httpserver.StaleReads, s.anyFormat, viewParameters...),
+		op(get, "/assignments.csv", readers, localState, s.downloadCSV, "q", "ns", "state"),
+		op(get, "/ui/{view}", readers, localState, s.namedView, viewParameters...),
+		op(get, "/actions/{action}", changers, localState, s.showDialog, "object"),
+		op(post, "/actions/{action}", changers, localState, s.submitDialog, "object"),
+		op(get, "/static/{file}", httpserver.Public, withoutState, staticFile),
+		op(get, "/sign-in", httpserver.Public, localState, showSignIn, "next", "error"),
+		op(post, "/sign-in", httpserver.Public, localState, signIn),
+		op(post, "/sign-out", httpserver.Public, localState, signOut),
+	}
+	for i, r := range routes {
+		routes[i] = r.OnError(showError)
+	}
+	return routes
+}
+
+func redirectHome(c *httpserver.Call) (httpserver.Answer, error) {
+	to := "/assignments"
+	if validators.WantsHTML(c.Request()) {
+		to = home
+	}
+	return httpserver.Answer{Status: http.StatusFound, Header: http.Header{"Location": {to}, "Vary": {"Accept"}}}, nil
+}
+
+func (s *Service) anyFormat(c *httpserver.Call) (httpserver.Answer, error) {
+	if validators.WantsHTML(c.Request()) {
+		return s.show(c, "assignments")
+	}
+	for _, name := range viewParameters {
+		if c.Query.Has(name) {
+			return httpserver.Answer{}, problem.BadField(name, "only for Accept: text/html")
+		}
+	}
+	return validators.Assignments(c), nil
+}
+
+func (s *Service) namedView(c *httpserver.Call) (httpserver.Answer, error) {
+	return s.show(c, c.Param("view"))
+}
+
+func staticFile(c *httpserver.Call) (httpserver.Answer, error) {
+	f, found := static.Lookup(c.Param("file"))
+	if !found {
+		return httpserver.Answer{}, problem.New(problem.NotFound, "no such file")
+	}
+	a := send(c, http.StatusOK, f)
+	// During an upgrade, a load balancer can pass the request to a node with other files.
+	if c.Request().URL.RawQuery == static.Version() {
+		a.Header.Set("Cache-Control", "max-age=31536000, immutable")
+	}
+	return a, nil
+}

@@ -1,0 +1,106 @@
+package page
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+type podRow struct {
+	// Group is set in the first row of a namespace.
+	Group                              *group
+	Name, FullName, UID, Node, Toggle  string
+	Status                             status
+	Validators, Balance, Signed, Signs string
+	Since                              time.Time
+
+	Open bool
+	Keys []keyRow
+	// More is the number of keys that are not shown.
+	More                    int
+	Holding, Waiting        string
+	MayRelease, MayWithdraw bool
+}
+
+func (v *visit) podRow(s *search, p pod, open bool) podRow {
+	a := p.allocation
+	row := podRow{
+		Name: p.GetName(), FullName: podName(p.Pod), UID: p.GetUid(), Node: a.GetNode(), Status: podStatus(p), Open: open,
+		Signs: "Keystores", Since: httpserver.Time(cmp.Or(a.GetSinceWallMs(), p.request.GetSinceWallMs())),
+	}
+	if a.GetRemote() || a == nil && p.request.GetRemote() {
+		row.Signs = "Remote signer"
+	}
+	var balance uint64
+	epoch, statuses, all := int64(-1), make(map[string]int), s.namesPod(p)
+	for _, pubkey := range a.GetKeys() {
+		k := v.state.Key(pubkey)
+		balance += k.GetEffectiveBalanceGwei()
+		statuses[k.GetValidatorStatus()]++
+		if a.GetRemote() {
+			epoch = max(epoch, v.signedEpoch(pubkey))
+		}
+		if open && len(row.Keys) < pageRows && (all || s.namesKey(k)) {
+			row.Keys = append(row.Keys, v.keyRow(k))
+		}
+	}
+	row.Validators, row.Balance, row.Signed = validatorCounts(statuses), billions(balance), v.epochText(epoch)
+	if open {
+		row.More = len(a.GetKeys()) - len(row.Keys)
+		v.explain(&row, p)
+	}
+	return row
+}
+
+func podStatus(p pod) status {
+	switch a := p.allocation; {
+	case p.is("quarantined") && a.GetProof() == nil:
+		return status{"warn", "Quarantined"}
+	case p.is("quarantined"):
+		return status{"wait", "Quarantined"}
+	case p.request != nil:
+		return status{"wait", "Waits for keys"}
+	case a.GetCode() != "":
+		return status{"warn", "Terminating"}
+	}
+	return status{"", "Assigned"}
+}
+
+func (v *visit) explain(row *podRow, p pod) {
+	a := p.allocation
+	switch {
+	case a == nil:
+	case p.is("quarantined"):
+		row.Holding = "Quarantined until " + validators.RestsUntil(v.state.Meta(), a) + "."
+	case a.GetRemote():
+		row.Holding = "The cluster signs for this pod."
+	default:
+		row.Holding = "The pod has the keys as files; the cluster does not see its signatures."
+	}
+	if a.GetDetail() != "" {
+		row.Holding += " Reason: " + a.GetCode() + ", " + a.GetDetail()
+	}
+	// After a restore the pod probably still signs.
+	row.MayRelease = a != nil && a.GetProof() == nil && a.GetCode() != fsm.CodeRestored && v.May("release")
+	if p.request != nil {
+		w := validators.PendingOf(v.state, p.request)
+		row.Waiting = fmt.Sprintf("Requests %s, %d ready: %s", count(w.Keys, "key", "keys"), w.Held+w.Ready, w.Reason.Detail)
+		row.MayWithdraw = v.May("withdraw")
+	}
+}
+
+func validatorCounts(statuses map[string]int) string {
+	var counts []string
+	for _, name := range slices.Sorted(maps.Keys(statuses)) {
+		word := validatorStatus(name)
+		counts = append(counts, count(statuses[name], cmp.Or(word, "key"), cmp.Or(word, "keys")))
+	}
+	return strings.Join(counts, ", ")
+}

@@ -1,0 +1,209 @@
+package page
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"iter"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// search selects pods and keys by the parameters q, ns and state.
+type search struct {
+	state                   *fsm.View
+	caller                  access.Caller
+	text, namespace, status string
+	// digits is the start of a public key, empty if the text is none.
+	digits []byte
+	// index is a validator index, -1 if the text is none.
+	index int64
+}
+
+// Without 0x, short texts are more likely part of a name, and numbers an index.
+var keyStart = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:….*)?$`)
+
+func (v *visit) search() *search {
+	s := &search{
+		state: v.state, caller: v.call.Caller, index: -1,
+		text: strings.ToLower(strings.TrimSpace(v.Param("q"))), namespace: v.Param("ns"), status: v.Param("state"),
+	}
+	if m := keyStart.FindStringSubmatch(s.text); m != nil {
+		s.digits = []byte(m[1] + m[2])
+	}
+	if n, err := strconv.ParseUint(s.text, 10, 63); err == nil {
+		s.index = httpserver.Int(n)
+	}
+	return s
+}
+
+// pod has an allocation, a pending request, or both.
+type pod struct {
+	*fsmpb.Pod
+
+	allocation *fsmpb.Allocation
+	request    *fsmpb.Request
+}
+
+func podName(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }
+
+// compare puts web-2 before web-10.
+func (p pod) compare(q pod) int {
+	if order := strings.Compare(p.GetNamespace(), q.GetNamespace()); order != 0 {
+		return order
+	}
+	a, b := p.GetName(), q.GetName()
+	return cmp.Or(strings.Compare(withoutOrdinal(a), withoutOrdinal(b)), len(a)-len(b), strings.Compare(a, b))
+}
+
+func withoutOrdinal(name string) string {
+	for name != "" && name[len(name)-1]-'0' <= 9 {
+		name = name[:len(name)-1]
+	}
+	return name
+}
+
+func (p pod) is(state string) bool {
+	switch state {
+	case "assigned":
+		return p.allocation.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+	case "quarantined":
+		return p.allocation.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING
+	case "waiting":
+		return p.request != nil
+	}
+	return state == ""
+}
+
+// visiblePods are sorted by namespace and name.
+func (s *search) visiblePods() []pod {
+	var all []pod
+	for a := range s.state.Allocations() {
+		all = append(all, pod{Pod: a.GetPod(), allocation: a})
+	}
+	slices.SortFunc(all, pod.compare)
+	holders := len(all)
+	for r := range s.state.Requests() {
+		waiting := pod{Pod: r.GetPod(), request: r}
+		if i, found := slices.BinarySearchFunc(all[:holders], waiting, pod.compare); found {
+			all[i].request = r
+		} else {
+			all = append(all, waiting)
+		}
+	}
+	slices.SortFunc(all, pod.compare)
+	return slices.DeleteFunc(all, func(p pod) bool { return !s.caller.Sees(p.GetNamespace(), p.GetName()) })
+}
+
+func (s *search) inNamespace(namespace string) bool {
+	return s.namespace == "" || s.namespace == namespace
+}
+
+func (s *search) namesPod(p pod) bool {
+	return s.text == "" || strings.Contains(podName(p.Pod), s.text) || strings.EqualFold(p.GetUid(), s.text) ||
+		strings.Contains(strings.ToLower(p.allocation.GetNode()), s.text)
+}
+
+func (s *search) startsKey(pubkey []byte) bool {
+	var digits [2 * fsm.PubkeyLength]byte
+	return len(s.digits) > 0 && bytes.HasPrefix(hex.AppendEncode(digits[:0], pubkey[:min(len(pubkey), len(s.digits)/2+1)]), s.digits)
+}
+
+func (s *search) namesKey(k *fsmpb.Key) bool {
+	return s.index >= 0 && httpserver.Int(k.GetValidatorIndex()) == s.index && k.GetValidatorStatus() != "" || s.startsKey(k.GetPubkey())
+}
+
+// namedKeys are those whose public key or validator index matches. Only an index needs a scan.
+func (s *search) namedKeys() (named []*fsmpb.Key) {
+	var from []byte
+	if s.index < 0 {
+		from, _ = hex.DecodeString(string(s.digits) + strings.Repeat("0", len(s.digits)%2))
+	}
+	for k := range s.state.Keys(from) {
+		if s.namesKey(k) {
+			named = append(named, k)
+		} else if s.index < 0 {
+			break
+		}
+	}
+	return named
+}
+
+// owner is the pod that holds or waits for a key; empty if there is none.
+func owner(k *fsmpb.Key) string {
+	if h := k.GetHolder(); h != nil {
+		return podName(h)
+	}
+	return k.GetReservedBy()
+}
+
+// pods returns the matching ones of the visible pods.
+func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
+	owners := make(map[string]bool)
+	for _, k := range named {
+		owners[owner(k)] = true
+	}
+	return slices.DeleteFunc(slices.Clone(visible), func(p pod) bool {
+		return !s.inNamespace(p.GetNamespace()) || !p.is(s.status) || !s.namesPod(p) && !owners[podName(p.Pod)]
+	})
+}
+
+// keys returns the matching keys by public key, from one on.
+func (s *search) keys(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
+	candidates := s.state.Keys(from)
+	if s.text != "" || s.namespace != "" {
+		candidates = s.keysOf(visible, named, from)
+	}
+	return func(yield func(*fsmpb.Key) bool) {
+		for k := range candidates {
+			if (s.status == "" || s.status == keyStates[k.GetState()].filter) && s.sees(k) && !yield(k) {
+				return
+			}
+		}
+	}
+}
+
+// sees shows only the keys of pods to anonymous callers.
+func (s *search) sees(k *fsmpb.Key) bool {
+	return s.caller.SeesKey(k) && (s.caller.Role != "" || k.GetHolder() != nil)
+}
+
+// keysOf returns the named keys and those of named pods.
+func (s *search) keysOf(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
+	// Only the buckets that a page reaches are sorted.
+	var buckets [256][][]byte
+	add := func(namespace string, pubkeys ...[]byte) {
+		for _, pubkey := range pubkeys {
+			if s.inNamespace(namespace) && bytes.Compare(pubkey, from) >= 0 {
+				buckets[pubkey[0]] = append(buckets[pubkey[0]], pubkey)
+			}
+		}
+	}
+	for _, k := range named {
+		namespace, _, _ := strings.Cut(owner(k), "/")
+		add(namespace, k.GetPubkey())
+	}
+	for _, p := range visible {
+		if s.namesPod(p) {
+			add(p.GetNamespace(), p.allocation.GetKeys()...)
+			add(p.GetNamespace(), p.request.GetReserved()...)
+		}
+	}
+	return func(yield func(*fsmpb.Key) bool) {
+		for _, bucket := range &buckets {
+			slices.SortFunc(bucket, bytes.Compare)
+			for _, pubkey := range slices.CompactFunc(bucket, bytes.Equal) {
+				if !yield(s.state.Key(pubkey)) {
+					return
+				}
+			}
+		}
+	}
+}

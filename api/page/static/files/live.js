@@ -1,0 +1,128 @@
+// Follows /v1/events, fetches the view again when it has changed, and shows the age of old data.
+"use strict";
+
+const minimumPause = 1000; // between two refreshes, in milliseconds
+const maximumPause = 10000; // signatures, balances and lag change without an event
+const staleAfter = 5000;
+
+const view = () => find("#main").dataset;
+const signedIn = "event" in view();
+let stream, timer;
+let connectedAt = 0; // all times are from this browser's clock
+let refreshedAt = Date.now() - minimumPause;
+let heardAt, currentAt; // the node's last answer, and its last contact with a leader
+let failedAt = 0; // the first of the refreshes that failed in a row
+let started = 0, finished = 0;
+let requested = false;
+
+function heard(ageMs) {
+  heardAt = Date.now();
+  currentAt = ageMs < 0 ? 0 : heardAt - ageMs;
+  showAge();
+}
+
+async function refresh() {
+  clearTimeout(timer);
+  timer = undefined;
+  refreshedAt = Date.now();
+  const number = ++started;
+  const address = location.href;
+  const next = await load(address, { "X-Keysteward-Refresh": "1" }).then((page) => page.querySelector("#main"), () => null);
+  if (number < finished || address !== location.href) return;
+  finished = number;
+  failedAt = next ? 0 : failedAt || Date.now();
+  if (!next) return;
+  if (signedIn !== "event" in next.dataset) return location.reload();
+  const electing = view().leader && !next.dataset.leader && next.dataset.age >= 0 && next.dataset.age < staleAfter;
+  if (electing && !requested) return refreshSoon();
+  render(next, requested);
+  requested = false;
+  if (Date.now() - heardAt > staleAfter / 2) heard(Number(view().age)); // a heartbeat is more exact
+  showAge();
+}
+
+function refreshSoon() {
+  timer ??= setTimeout(refresh, refreshedAt + minimumPause - Date.now());
+}
+
+function show(address) {
+  history.replaceState(null, "", address);
+  requested = true;
+  refresh();
+}
+
+function connect() {
+  stream?.close();
+  connectedAt = Date.now();
+  if (!signedIn || document.hidden) return; // over HTTP/1.1, all tabs share six connections
+  stream = new EventSource("/v1/events?" + new URLSearchParams({ after: view().event }));
+  stream.addEventListener("change", ({ data }) => {
+    if (view().follows.includes(JSON.parse(data).area)) refreshSoon();
+  });
+  stream.addEventListener("heartbeat", ({ data }) => {
+    const beat = JSON.parse(data);
+    connectedAt = Date.now();
+    heard(beat.ageMs);
+    const otherLeader = beat.leader && beat.leader !== view().leader;
+    if (failedAt || otherLeader || beat.attention !== Number(view().attention)) refreshSoon();
+  });
+  stream.addEventListener("reset", refreshSoon);
+  stream.addEventListener("end", () => {
+    stream.close();
+    refresh();
+  });
+}
+
+function duration(ms) {
+  const seconds = Math.round(ms / 1000);
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
+}
+
+function showAge() {
+  const limit = signedIn ? staleAfter : staleAfter + maximumPause;
+  const age = Date.now() - Math.min(currentAt, failedAt || Infinity);
+  const stale = age > limit;
+  const old = currentAt ? `${duration(age)} old` : "Age unknown";
+  Object.assign(find("#live"), { className: stale ? "s warn" : "s", textContent: stale || !signedIn ? old : "Live" });
+  find("#stale").hidden = !stale;
+  find("#why").textContent = failedAt || Date.now() - heardAt > limit - 1000
+    ? "This node does not answer. The page keeps trying."
+    : "This node has no contact with a leader. Changes are disabled.";
+  for (const link of document.querySelectorAll("[data-dialog]")) link.ariaDisabled = stale ? "true" : null;
+}
+
+setInterval(() => {
+  // A hidden tab only keeps the count in its title current.
+  if (Date.now() - refreshedAt > maximumPause * (document.hidden ? 6 : 1)) refresh();
+  if (document.hidden) return;
+  if (Date.now() - connectedAt > staleAfter) connect();
+  showAge();
+}, 1000);
+
+document.addEventListener("visibilitychange", async () => {
+  if (!document.hidden) await refresh();
+  connect();
+});
+
+let typing;
+document.addEventListener("input", ({ target: { form } }) => {
+  if (form?.id !== "filters") return;
+  clearTimeout(typing);
+  typing = setTimeout(() => show("?" + new URLSearchParams([...new FormData(form)].filter(([, value]) => value))), 100);
+});
+
+document.addEventListener("click", (event) => {
+  const control = event.target.closest("a.open, #reveal");
+  if (!control || event.ctrlKey || event.metaKey) return;
+  event.preventDefault();
+  show(control.href ?? location.href);
+});
+
+// A reload must not repeat the message after an action.
+const ownAddress = new URL(location);
+ownAddress.searchParams.delete("done");
+history.replaceState(null, "", ownAddress);
+
+heard(Number(view().age));
+connect();

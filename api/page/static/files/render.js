@@ -1,0 +1,91 @@
+// Merges a new version of the view into the document, without moving what a person reads.
+"use strict";
+
+const title = document.title;
+const timeFormats = new Map();
+
+function formatTime(date, options) {
+  const key = JSON.stringify(options);
+  if (!timeFormats.has(key)) timeFormats.set(key, new Intl.DateTimeFormat(undefined, options));
+  return timeFormats.get(key).format(date);
+}
+
+function localizeTimes(part) {
+  const now = new Date();
+  for (const element of part.querySelectorAll("time")) {
+    const date = new Date(element.dateTime);
+    const exact = "seconds" in element.dataset;
+    const options = { hourCycle: "h23" };
+    if (date.toDateString() !== now.toDateString()) Object.assign(options, { day: "numeric", month: "short" });
+    if (date.getFullYear() !== now.getFullYear()) options.year = "numeric";
+    if (exact || !options.year) Object.assign(options, { hour: "2-digit", minute: "2-digit" });
+    if (exact) options.second = "2-digit";
+    element.textContent = formatTime(date, options);
+    element.title = formatTime(date, { dateStyle: "medium", timeStyle: "long" });
+  }
+}
+
+function isBeingRead(table) {
+  const selection = getSelection();
+  return table.matches(":hover, :focus-within") || table.getBoundingClientRect().top < 0 ||
+    (!selection.isCollapsed && table.contains(selection.anchorNode));
+}
+
+// keepRows gives the next table the rows and order of the shown one. It returns the label of the
+// button that shows the rest, or nothing.
+function keepRows(shown, next) {
+  const order = (table) => [...table.tBodies].map((row) => row.id).join();
+  if (order(shown) === order(next)) return "";
+  const added = new Map([...next.tBodies].map((row) => [row.id, row]));
+  for (const row of added.values()) row.remove();
+  for (const row of shown.tBodies) {
+    const kept = added.get(row.id) ?? row.cloneNode(true);
+    if (!added.delete(row.id) && shown.id !== "events") kept.className = "unlisted";
+    next.append(kept);
+  }
+  return added.size ? `Show ${added.size} new` : "Update the list";
+}
+
+// render shows the next view; requested is true if the person asked for it.
+function render(next, requested) {
+  localizeTimes(next);
+  const shown = find("[data-rows]");
+  const table = next.querySelector("[data-rows]");
+  const comparable = !requested && shown && table && shown.tHead.textContent === table.tHead.textContent;
+  const reading = comparable && isBeingRead(shown);
+  const top = reading && shown.getBoundingClientRect().top;
+  const label = reading ? keepRows(shown, table) : "";
+  Object.assign(find("#reveal"), { textContent: label, hidden: !label });
+
+  const state = (row) => row && (row.querySelector(".s, .now")?.textContent ?? "");
+  const changed = comparable ? [...table.tBodies].filter((row) => state(row) !== state(document.getElementById(row.id))) : [];
+  Idiomorph.morph(find("#main"), next, {
+    callbacks: {
+      beforeNodeMorphed(old, fresh) {
+        if (old.dataset?.chart) {
+          old.dataset.series = fresh.dataset.series;
+          old.ariaLabel = fresh.ariaLabel;
+        }
+        return !old.matches?.("[data-chart], input, select:focus, .done") && !old.isEqualNode(fresh);
+      },
+      beforeAttributeUpdated: (name) => name !== "open",
+    },
+  });
+  if (reading) scrollBy(0, shown.getBoundingClientRect().top - top); // the attention list can change its height
+  if (!matchMedia("(prefers-reduced-motion: reduce)").matches) {
+    for (const { id } of changed) document.getElementById(id).animate({ background: ["#4678eb22", "transparent"] }, 3000);
+  }
+  document.dispatchEvent(new Event("rendered"));
+}
+
+document.addEventListener("rendered", () => {
+  const count = Number(find("#main").dataset.attention);
+  document.title = count ? `(${count}) ${title}` : title;
+  const badge = find("#attention");
+  if ((parseInt(badge.textContent) || 0) === count) return; // screen readers announce every change
+  const words = Object.assign(document.createElement("span"), { className: "sr", textContent: count ? " to check" : "Nothing to check" });
+  badge.replaceChildren(count || "", words);
+});
+
+localizeTimes(document);
+document.dispatchEvent(new Event("rendered"));

@@ -1,0 +1,150 @@
+package page
+
+import (
+	"cmp"
+	"html/template"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/events"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/page/action"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+type view struct {
+	Name, Title, Path string
+	// Area selects the attention items; empty for none.
+	Area wire.Area
+	// Follows lists the areas whose events change the view.
+	Follows string
+	content func(*visit) (any, error)
+}
+
+const allAreas = "keys deposits clouds cluster"
+
+var views = []view{
+	{"overview", "Overview", home, "", allAreas, nil},
+	{"assignments", "Assignments", "/assignments", wire.AreaKeys, "keys deposits cluster", (*visit).assignments},
+	{"deposits", "Deposits", "/ui/deposits", wire.AreaDeposits, "keys deposits cluster", (*visit).deposits},
+	{"clouds", "Clouds", "/ui/clouds", wire.AreaClouds, "clouds cluster", (*visit).clouds},
+	{"cluster", "Cluster", "/ui/cluster", wire.AreaCluster, "cluster", (*visit).cluster},
+	{"activity", "Activity", "/ui/activity", "", allAreas, (*visit).activity},
+}
+
+// visit is one request for a view, and the data of its template.
+type visit struct {
+	*Service
+	wire.Overview
+
+	View    view
+	Content any
+
+	call  *httpserver.Call
+	state *fsm.View
+}
+
+// document is a view with what surrounds it.
+type document struct {
+	Visit   *visit
+	Views   []view
+	Session wire.Session
+	Done    string
+	Main    template.HTML
+}
+
+// refreshHeader asks for the view alone.
+const refreshHeader = "X-Keysteward-Refresh"
+
+func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, error) {
+	i := slices.IndexFunc(views, func(v view) bool { return v.Name == name })
+	if i < 0 {
+		return httpserver.Answer{}, problem.New(problem.NotFound, "no such view")
+	}
+	for name := range c.Query {
+		if len(c.Query.Get(name)) > maxParameter {
+			return httpserver.Answer{}, problem.BadField(name, "longer than %d bytes", maxParameter)
+		}
+	}
+	if c.Request().Header.Get(refreshHeader) != "" {
+		f, err := s.refreshes.get(s.cacheKey(c), func() ([]byte, error) { return s.newVisit(c).render(views[i]) })
+		return send(c, http.StatusOK, f), err
+	}
+	v := s.newVisit(c)
+	main, err := v.render(views[i])
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	return sendPage(c, http.StatusOK, "document", document{
+		Visit: v, Views: views, Session: c.Session(), Done: action.Done(c.Query.Get("done")),
+		Main: template.HTML(main), //nolint:gosec // the output of a template
+	})
+}
+
+func (s *Service) newVisit(c *httpserver.Call) *visit {
+	v := &visit{Overview: s.cfg.Overview.Overview(c.Caller), Service: s, call: c, state: c.View}
+	if !v.SignedIn() { // --assignments-public does not cover the rest
+		v.Overview = wire.Overview{At: v.At, Network: v.Network, Keys: v.Keys, Cluster: wire.ClusterFigures{Leader: v.Cluster.Leader}}
+	}
+	v.AgeMs = c.AgeMs
+	return v
+}
+
+func (v *visit) render(shown view) (main []byte, err error) {
+	v.View = shown
+	if v.View.content != nil {
+		if v.Content, err = v.View.content(v); err != nil {
+			return nil, err
+		}
+	}
+	return execute(v.View.Name, v)
+}
+
+func (v *visit) SignedIn() bool           { return v.call.Caller.Role != "" }
+func (v *visit) Limited() bool            { return v.call.Caller.Limited() }
+func (v *visit) May(name string) bool     { return action.Offered(name, v.call.Caller) }
+func (v *visit) Param(name string) string { return v.call.Query.Get(name) }
+func (v *visit) LastEvent() string        { return events.LastID(v.state) }
+func (v *visit) RestoreOpen() bool        { return v.state.RestoreOpen() }
+
+// staleAfter is longer than a usual change of the leader. live.js has the same value.
+const staleAfter = 5 * time.Second
+
+// Stale reports whether the node has lost contact with the leader.
+func (v *visit) Stale() bool { return v.AgeMs < 0 || v.AgeMs > staleAfter.Milliseconds() }
+
+// Link is the address of this view with some parameters replaced, given as names and values.
+func (v *visit) Link(pairs ...string) string {
+	query := maps.Clone(v.call.Query)
+	query.Del("done")
+	for pair := range slices.Chunk(pairs, 2) {
+		query.Set(pair[0], pair[1])
+	}
+	maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
+	return strings.TrimSuffix(v.View.Path+"?"+query.Encode(), "?")
+}
+
+// NodeName returns the name of a member, or else its ID.
+func (v *visit) NodeName(id string) string {
+	for _, m := range v.Cluster.Members {
+		if m.ID == id {
+			return m.Name
+		}
+	}
+	return id
+}
+
+// position is the parameter `after` of lists that are ordered by a number; 0 on the first page.
+func (v *visit) position() (uint64, error) {
+	n, err := strconv.ParseUint(cmp.Or(v.Param("after"), "0"), 10, 63)
+	if err != nil {
+		return 0, problem.BadField("after", "%s is not a number", problem.Quote(v.Param("after")))
+	}
+	return n, nil
+}

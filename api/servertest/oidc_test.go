@@ -1,0 +1,125 @@
+package servertest
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oauth2-proxy/mockoidc"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/signin"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// oidcTest has a provider on a loopback address.
+type oidcTest struct {
+	*harness
+	provider  *mockoidc.MockOIDC
+	transport *http.Transport
+	roles     string
+}
+
+func newOIDCTest(t *testing.T) *oidcTest {
+	t.Helper()
+	provider, err := mockoidc.Run()
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = provider.Shutdown() })
+	o := &oidcTest{provider: provider, transport: &http.Transport{DisableKeepAlives: true}, roles: filepath.Join(t.TempDir(), "roles.json")}
+	require.NoError(t, os.WriteFile(o.roles, []byte(`{"users":[{"email":"kim@example.org","role":"admin"},
+		{"group":"staking","role":"operator","namespaces":["team"]},{"subject":"s-3","role":"viewer"}]}`), 0o600))
+	users, err := access.OpenUserRoles(o.roles, nil)
+	require.NoError(t, err)
+	o.harness = newHarness(t, sharedKey, func(c *api.Config) {
+		c.Access.Users = users
+		c.OIDC = signin.OIDC{
+			Issuer: provider.Issuer(), ClientID: provider.ClientID, ClientSecret: provider.ClientSecret, Transport: o.transport,
+			RedirectURL: "http://127.0.0.1" + signin.CallbackPath, Scopes: []string{"email", "groups"}, GroupsClaim: "groups",
+		}
+	})
+	return o
+}
+
+// visit signs in at the provider, after replacing texts in its URL, and returns the callback's answer.
+func (o *oidcTest) visit(user mockoidc.MockUser, next string, replace ...string) *httptest.ResponseRecorder {
+	o.Helper()
+	o.provider.QueueUser(&user)
+	start := o.do("", http.MethodGet, "/v1/session/oidc?next="+url.QueryEscape(next), "")
+	require.Contains(o, start.Header().Get("Set-Cookie"), "SameSite=Lax")
+	r, err := http.NewRequest(http.MethodGet, strings.NewReplacer(replace...).Replace(start.Header().Get("Location")), nil)
+	require.NoError(o, err)
+	answer, err := o.transport.RoundTrip(r)
+	require.NoError(o, err)
+	defer answer.Body.Close()
+	back, err := answer.Location()
+	require.NoError(o, err)
+	o.change() // another node
+	return o.do("", http.MethodGet, back.RequestURI()+"&session_state=x", "", cookiesOf(start))
+}
+
+func TestOIDCUsersGetRolesOfTheFile(t *testing.T) {
+	t.Parallel()
+	o := newOIDCTest(t)
+	groups := []string{"staking"}
+	for i := range 500 {
+		groups = append(groups, "another-group-"+strconv.Itoa(i))
+	}
+	var session requestOption
+	for want, user := range map[string]mockoidc.MockUser{
+		"Kim@example.org admin []":  {Subject: "s-1", Email: "Kim@example.org", EmailVerified: true, Groups: groups},
+		"s-2 operator [team]":       {Subject: "s-2", Email: "kim@example.org", Groups: groups},
+		"_im@example.org viewer []": {Subject: "s-3", Email: "\u212aim@example.org", EmailVerified: true},
+	} {
+		w := o.visit(user, "/assignments?q=a&by=key")
+		require.Contains(t, w.Body.String(), `url=/assignments?q=a&amp;by=key"`, o.log)
+		session = cookiesOf(w)
+		s := read[wire.Session](t, o.get("/v1/session", session))
+		require.Equal(t, want, fmt.Sprint(s.Name, " ", s.Role, " ", s.Namespaces))
+	}
+	for _, next := range []string{"//example.org", `/\example.org`, "/\t/example.org", "https://example.org", ""} {
+		require.Contains(t, o.visit(mockoidc.MockUser{Subject: "s-3"}, next).Body.String(), `url=/"`, next)
+	}
+	require.NoError(t, os.WriteFile(o.roles, []byte(`{"users":[]}`), 0o600))
+	require.Eventually(t, func() bool { return o.get("/v1/session", session).Code == 401 }, time.Minute, 100*time.Millisecond)
+}
+
+func TestFailedOIDCSignInIsExplained(t *testing.T) {
+	t.Parallel()
+	o, known := newOIDCTest(t), mockoidc.MockUser{Subject: "s-3"}
+	fails := func(w *httptest.ResponseRecorder, code, logged string) {
+		t.Helper()
+		require.Equal(t, "/sign-in?error="+code, w.Header().Get("Location"))
+		require.Contains(t, o.log.String(), logged)
+		require.Equal(t, 401, o.get("/v1/session", cookiesOf(w)).Code)
+	}
+	fails(o.visit(mockoidc.MockUser{Subject: "stranger"}, "/"), "oidc-no-role", "matches the user stranger")
+	fails(o.visit(known, "/", "state=", "state=x"), "oidc-failed", "did not begin in this browser")
+	fails(o.do("", http.MethodGet, signin.CallbackPath, ""), "oidc-failed", "")
+	fails(o.visit(known, "/", "nonce=", "nonce=x"), "oidc-failed", "wrong nonce")
+	fails(o.visit(known, "/", "code_challenge=", "code_challenge=x"), "oidc-failed", "invalid_grant")
+	o.provider.FastForward(-time.Hour)
+	fails(o.visit(known, "/"), "oidc-failed", "token is expired")
+	o.cfg.OIDC.ClientSecret = "mistyped-secret"
+	fails(o.visit(known, "/"), "oidc-failed", "invalid_client")
+	require.NotContains(t, o.log.String(), "mistyped-secret")
+	o.change(func(c *api.Config) { c.OIDC.Issuer += "/other" })
+	fails(o.do("", http.MethodGet, "/v1/session/oidc", ""), "oidc-unavailable", "discover --oidc-issuer")
+
+	for text, want := range map[string]string{
+		`{"role":"admin"}`: "matches everybody", `{"group":"g","role":"pod"}`: "must be admin", `{"group":"g","role":"admin","namespace":["a"]}`: "namespace",
+		`{"group":"g ","role":"admin"}`: "remove the spaces",
+	} {
+		require.NoError(t, os.WriteFile(o.roles, []byte(`{"users":[`+text+`]}`), 0o600))
+		_, err := access.OpenUserRoles(o.roles, nil)
+		require.ErrorContains(t, err, want)
+	}
+}

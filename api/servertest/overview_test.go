@@ -1,0 +1,203 @@
+package servertest
+
+import (
+	"fmt"
+	"maps"
+	"math/big"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/apitest"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+func (h *harness) overview(as ...requestOption) wire.Overview {
+	return read[wire.Overview](h.T, h.get("/v1/overview", as...))
+}
+
+// needs checks the codes of the attention list, in order, and that overview and metric agree with it.
+func (h *harness) needs(codes string, as ...requestOption) []wire.AttentionItem {
+	h.Helper()
+	list := read[wire.Attention](h.T, h.get("/v1/attention", as...))
+	var have []string
+	for _, it := range list.Items {
+		have = append(have, it.Code)
+		require.NotContains(h, []string{it.Title, it.Text, it.Action}, "", it.Code)
+		require.NotZero(h, it.Since, it.Code)
+		require.Positive(h, h.metric("attention", it.Code))
+	}
+	require.Equal(h, codes, strings.Join(slices.Compact(have), " "))
+	require.Equal(h, list, h.overview(as...).Attention)
+	return list.Items
+}
+
+func (h *harness) setFunds(code string, f *fsmpb.Funds) {
+	f.Account, f.ChainId, f.GasPriceWei = apitest.Account[:], apitest.ChainID, "1"
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_SetDepositStatus{SetDepositStatus: &fsmpb.SetDepositStatus{Code: code, Funds: f}}})
+}
+
+func TestOverviewOfKeysAndMoney(t *testing.T) {
+	t.Parallel()
+	h := seeded(t, func(c *api.Config) { c.Overview.KeyCost = func(*big.Int) *big.Int { return big.NewInt(32) } })
+	h.held("web", "u1", 3)
+	h.post(wire.AllocationRequest{Namespace: "team", Pod: "a", PodUID: "u2", Keys: 2}, "")
+	h.node.generate()
+	h.setFunds("", &fsmpb.Funds{BalanceWei: "223", InFlightWei: "32", WaitingWei: "64", MissingWei: "0"})
+	all := h.overview()
+	require.Equal(t, read[wire.KeyPage](t, h.get("/v1/keys")).Counts, all.Keys.Counts)
+	require.Equal(t, []wire.NamespaceFigures{{Name: "default", Pods: 1, Keys: 3}}, all.Keys.Namespaces)
+	require.Equal(t, []any{"191", int64(3), int64(2)}, []any{all.Money.LeftWei, all.Money.KeysLeft, all.Deposits.Pending})
+	for namespace, pending := range map[string]int64{"default": 0, "team": 2, "other": 0} {
+		as := h.limited(access.RoleAdmin, []string{namespace}, nil)
+		own := h.overview(as)
+		maps.DeleteFunc(own.Keys.Counts, func(_ string, n int64) bool { return n == 0 })
+		require.Equal(t, read[wire.KeyPage](t, h.get("/v1/keys", as)).Counts, own.Keys.Counts, namespace)
+		require.Equal(t, pending, own.Deposits.Counts["planned"])
+		require.Equal(t, namespace == "default", len(own.Keys.Namespaces) > 0)
+		require.Zero(t, own.Money)
+	}
+}
+
+func TestAttentionToDeposits(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.node.deposit("deposits-off", "off")
+		h.pass(time.Minute)
+		h.needs("")
+		for i := range 25 {
+			h.allocate("web-"+strconv.Itoa(i), "u"+strconv.Itoa(i), 1, "")
+		}
+		h.needs("deposits-waiting")
+		h.node.deposit("chain-unreachable", "for a moment")
+		h.needs("")
+		h.setFunds("insufficient-funds", &fsmpb.Funds{BalanceWei: "0", InFlightWei: "0", WaitingWei: "1", Waiting: 25, MissingWei: "118820000000000000001"})
+		require.Contains(h, h.needs("funds-low")[0].Action, "118.83 ETH to 0xa3f44f")
+		h.pass(time.Hour)
+		require.Len(h, h.needs("funds-low pod-waiting", h.limited(access.RoleViewer, []string{"default"}, nil)), 21)
+		require.Equal(h, 26, h.overview().Attention.Total)
+		h.needs("", h.limited(access.RoleViewer, []string{"other"}, nil))
+		h.node.finish()
+		h.node.deposit("", "")
+		h.needs("")
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_StopAccount{StopAccount: &fsmpb.StopAccount{
+			ChainId: apitest.ChainID, Account: apitest.Account[:], Stop: &fsmpb.Stop{Reason: "foreign transaction", Nonce: 30},
+		}}})
+		h.needs("deposits-stopped")
+
+		empty := newHarness(h.T)
+		empty.needs("")
+		empty.allocate("web", "u", 1, "")
+		empty.needs("seed-missing")
+	})
+}
+
+func TestAttentionToKeys(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		own, other := h.limited(access.RoleViewer, []string{"default"}, nil), h.limited(access.RoleViewer, []string{"other"}, nil)
+		a := h.held("web", "u1", 2)
+		require.Equal(h, 204, h.do(access.RoleOperator, http.MethodDelete, fmt.Sprint("/v1/allocations/default/web?fence=", a.Fence), "").Code)
+		h.needs("")
+		h.pass(2 * time.Minute)
+		require.Equal(h, "keysteward release --confirm-stopped --namespace default --pod web --pod-uid u1", h.needs("quarantine-unproven")[0].Command)
+		h.node.AdoptKey(testSeed(), 9)
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{Pubkeys: pubkeys(0, 1), Reason: fsm.RetiredSlashed, Detail: "seen", Force: true}}})
+		h.pass(2 * time.Minute) // the allocation has changed
+		h.needs("validator-slashed quarantine-unproven keys-unconfirmed")
+		h.needs("validator-slashed quarantine-unproven", own)
+		h.needs("", other)
+		h.pass(25 * time.Hour)
+		h.node.restored()
+		h.needs("restore-unconfirmed keys-unconfirmed")
+	}, func(c *api.Config) { c.Validators.Witness = validators.WitnessOperator })
+}
+
+func TestAttentionToClouds(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.withCloud()
+		h.act("instantiate")
+		key := h.install()
+		h.request("r1")
+		h.issue("r1", key, time.Hour)
+		h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_APPLIED)
+		h.request("r2")
+		require.Equal(h, wire.CloudFigures{Counts: map[string]int64{"Instantiating": 1}, Kubeconfigs: 2, Ready: 1}, h.overview().Clouds)
+		h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_WAITING, because("unreachable", "no route"))
+		h.needs("")
+		h.pass(time.Minute)
+		h.needs("cloud-waiting")
+		h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_DENIED, because("denied", "by policy"))
+		failed := h.needs("cloud-failed")
+		for cluster, health := range map[string]*fsmpb.ClusterHealth{"one": {Code: "unreachable"}, "two": {ExpiresWallMs: time.Now().Add(time.Hour).UnixMilli()}} {
+			h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{Provider: "cp", Cluster: cluster, Health: health}}})
+		}
+		h.pass(time.Minute)
+		h.needs("kubernetes-credential cloud-failed kubernetes-cluster")
+		require.Equal(h, failed, h.needs("cloud-failed", h.limited(access.RoleViewer, nil, []string{"p"})))
+		other := h.limited(access.RoleViewer, nil, []string{"other"})
+		h.needs("", other)
+		require.Empty(h, h.overview(other).Clouds.Counts)
+	})
+}
+
+func TestAttentionToMembers(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		began := time.Now().UTC()
+		own := overview.Report{
+			ID: "node-a", Applied: 5000, Signer: true, Duties: []wire.DutyHour{{Start: began, Signed: 5, Missed: 1}},
+			Conflicts: []overview.Conflict{{Namespace: "team", Pod: "debug", UID: "u", First: began, Last: began}},
+		}
+		var second atomic.Pointer[overview.Report]
+		second.Store(&overview.Report{ID: "node-b", Version: "v2", Applied: 4990, Signer: true, Duties: own.Duties})
+		reports := overview.NewReports(func() overview.Report { return own }, inProcess(func(w http.ResponseWriter, r *http.Request) {
+			if report := second.Load(); r.Host == "c:7500" {
+				http.NotFound(w, r) // an older version
+			} else if report != nil {
+				overview.NewReports(func() overview.Report { return *report }, nil).ServeHTTP(w, r)
+			}
+		}))
+		h.change(func(c *api.Config) { c.Overview.Reports = reports })
+		go reports.Run(h.Context(), h.node.Status)
+		h.pass(time.Minute)
+		h.needs("")
+		o, limited := h.overview(), h.limited(access.RoleViewer, []string{"team"}, nil)
+		require.Equal(h, wire.DutyHour{Start: began, Signed: 10, Missed: 2}, o.Duties.Hours[23])
+		require.Equal(h, []any{1, "v2", wire.MemberStateUnknown}, []any{o.Cluster.FailureTolerance, o.Cluster.Members[1].Version, o.Cluster.Members[2].State})
+		require.Equal(h, wire.MemberFigures{ID: "node-b", Name: "node-b", Voter: true, State: wire.MemberStateInSync, Lag: 10}, h.overview(limited).Cluster.Members[1])
+
+		h.node.follow("node-b", "https://b.example:7400")
+		second.Store(&overview.Report{
+			ID: "node-b", CertificateWarning: "tomorrow", Failing: map[string]string{"unsealed": "no key", "disk": "full", "audit-file": "read-only"},
+			Backups: wire.Backups{Failures: 1}, Conflicts: []overview.Conflict{{Namespace: "team", Pod: "debug", UID: "u", First: time.Now(), Last: time.Now()}},
+		})
+		h.pass(3 * time.Second)
+		h.needs("signature-refused backup-failing member-disk")
+		h.pass(time.Minute)
+		h.needs("signature-refused backup-failing member-check member-disk member-sealed member-lagging certificate-expiring")
+		h.needs("signature-refused", limited)
+
+		second.Store(nil)
+		h.node.follow("", "")
+		h.pass(2 * time.Second)
+		h.needs("")
+		h.pass(5 * time.Second)
+		require.Contains(h, h.needs("no-leader member-unreachable")[0].Text, "Unreachable: node-b.")
+		h.needs("no-leader", limited)
+		require.Zero(h, h.overview().Cluster.FailureTolerance)
+	})
+}

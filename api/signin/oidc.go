@@ -1,0 +1,119 @@
+package signin
+
+import (
+	"crypto/rand"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"html"
+	"io"
+	"net/http"
+	"regexp"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+)
+
+// CallbackPath is where the provider sends the browser back to.
+const CallbackPath = startPath + "/callback"
+
+const (
+	startPath     = "/v1/session/oidc"
+	attemptCookie = "keysteward-sign-in"
+	attemptLife   = 10 * time.Minute
+)
+
+// attempt is one authorization code flow with PKCE. It is in a cookie, so that any node can finish it,
+// but only for the browser that began it.
+type attempt struct {
+	State    string    `json:"state"`
+	Nonce    string    `json:"nonce"`
+	Verifier string    `json:"verifier"`
+	Next     string    `json:"next"`
+	Expires  time.Time `json:"expires"`
+}
+
+// ownPath matches paths that no browser reads as the address of another site.
+var ownPath = regexp.MustCompile(`^/([\w?][\w/.~%?&=+:@,*-]{0,1000})?$`)
+
+func (s *service) requireOIDC() error {
+	if s.provider.Issuer == "" {
+		return problem.New(problem.NotFound, "OIDC is not configured: set --oidc-issuer on the servers")
+	}
+	return nil
+}
+
+func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
+	if err := s.requireOIDC(); err != nil {
+		return httpserver.Answer{}, err
+	}
+	_, client, err := s.provider.discover(c.Context())
+	if err != nil {
+		return s.failed(c, "oidc-unavailable", err), nil
+	}
+	a := attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Next: "/", Expires: time.Now().Add(attemptLife)}
+	if next := c.Query.Get("next"); ownPath.MatchString(next) {
+		a.Next = next
+	}
+	cookie, err := s.cookies.New(c.Request(), attemptCookie, a, attemptLife)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	cookie.SameSite = http.SameSiteLaxMode // the browser returns from another site
+	c.SetCookie(cookie)
+	return seeOther(client.AuthCodeURL(a.State, oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier))), nil
+}
+
+func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
+	if err := s.requireOIDC(); err != nil {
+		return httpserver.Answer{}, err
+	}
+	var a attempt
+	query := c.Request().URL.Query()
+	if !s.cookies.Read(c.Request(), attemptCookie, &a) || time.Now().After(a.Expires) || subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1 {
+		return s.failed(c, "oidc-failed", errors.New("the sign-in expired, or did not begin in this browser at the host of --oidc-redirect-url")), nil
+	}
+	c.SetCookie(access.ExpiredCookie(c.Request(), attemptCookie))
+	if query.Has("error") {
+		return s.failed(c, "oidc-failed", fmt.Errorf("the provider answered %s", problem.Quote(query.Get("error")))), nil
+	}
+	if wait := s.exchanges.Take(c.Caller.Key(), time.Now()); wait > 0 {
+		return httpserver.Answer{}, c.DenyRepeat(wait, "too many sign-ins from this address")
+	}
+	user, err := s.provider.user(c.Context(), query.Get("code"), a)
+	if err != nil {
+		return s.failed(c, "oidc-failed", err), nil
+	}
+	if err := c.SignInUser(user); err != nil {
+		return s.failed(c, "oidc-no-role", err), nil
+	}
+	return continueAt(a.Next), nil
+}
+
+// continueAt is a page, not a redirect: that would still count as coming from the provider's site, and
+// the browser would omit the session's cookie.
+func continueAt(path string) httpserver.Answer {
+	answer := httpserver.Stream(httpserver.HTMLType, func(w io.Writer) error {
+		_, err := fmt.Fprintf(w, `<!doctype html><html lang="en"><meta name="color-scheme" content="light dark"><title>Signed in</title>`+
+			`<meta http-equiv="refresh" content="0;url=%[1]s"><a href="%[1]s">Continue</a></html>`, html.EscapeString(path))
+		return err
+	})
+	answer.Header = http.Header{"Content-Security-Policy": {"default-src 'none'; frame-ancestors 'none'"}, "Referrer-Policy": {"no-referrer"}}
+	return answer
+}
+
+func (s *service) failed(c *httpserver.Call, code string, err error) httpserver.Answer {
+	if s.logLines.Take("", time.Now()) == 0 {
+		c.Log().Warn("OIDC sign-in failed", "error", err)
+	}
+	return seeOther("/sign-in?error=" + code)
+}
+
+func seeOther(location string) httpserver.Answer {
+	return httpserver.Answer{Status: http.StatusSeeOther, Header: http.Header{"Location": {location}}}
+}

@@ -1,0 +1,43 @@
+// Package signin has the handlers that begin and end browser sessions. Package access checks them.
+package signin
+
+import (
+	"net/http"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/ratelimit"
+)
+
+type service struct {
+	provider provider
+	cookies  *access.Cookies
+	// Anonymous callers must not flood the provider or the log.
+	exchanges, logLines *ratelimit.Buckets
+}
+
+// Routes are the operations on sessions. The zero OIDC is no provider.
+func Routes(cfg OIDC, cookies *access.Cookies) []httpserver.Route {
+	s := &service{provider: provider{OIDC: cfg}, cookies: cookies, exchanges: ratelimit.New(2, 50), logLines: ratelimit.New(1, 10)}
+	op := httpserver.NewRoute
+	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
+	all := httpserver.Access{Rule: access.Rule{Roles: append([]access.Role{access.RolePod, access.RoleUser}, access.Readers.Roles...)}, Object: httpserver.OwnOnly}
+	return []httpserver.Route{
+		op(http.MethodGet, "/v1/session", all, httpserver.LocalState, describe),
+		op(http.MethodPost, "/v1/session", readers, httpserver.LocalState, begin),
+		op(http.MethodDelete, "/v1/session", httpserver.Public, httpserver.LocalState, end),
+		op(http.MethodGet, startPath, httpserver.Public, httpserver.LocalState, s.startOIDC, "next"),
+		op(http.MethodGet, CallbackPath, httpserver.Public, httpserver.WithoutState, s.finishOIDC), // providers add parameters
+	}
+}
+
+func describe(c *httpserver.Call) (httpserver.Answer, error) { return httpserver.OK(c.Session()), nil }
+
+func begin(c *httpserver.Call) (httpserver.Answer, error) {
+	return httpserver.Answer{Status: http.StatusNoContent}, c.SignIn("")
+}
+
+func end(c *httpserver.Call) (httpserver.Answer, error) {
+	c.SignOut()
+	return httpserver.Answer{Status: http.StatusNoContent}, nil
+}

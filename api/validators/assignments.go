@@ -1,0 +1,43 @@
+package validators
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// WantsHTML reports whether the request prefers HTML to the formats of [Assignments].
+func WantsHTML(r *http.Request) bool { return negotiate(r.Header.Get("Accept")) == httpserver.HTMLType }
+
+// Assignments lists which pod holds which public key, as lines or JSON.
+func Assignments(c *httpserver.Call) httpserver.Answer {
+	a := httpserver.Stream(httpserver.TextType, reading{c}.writeLines)
+	if negotiate(c.Request().Header.Get("Accept")) == httpserver.JSONType {
+		a = httpserver.Stream(httpserver.JSONType, reading{c}.writeJSON)
+	}
+	a.Header = http.Header{"Vary": {"Accept"}, "Cache-Control": {"no-cache"}}
+	return a
+}
+
+// writeLines writes a line per held key. Pods outside of the namespace default have their namespace
+// in front, so that a line does not depend on other pods.
+func (r reading) writeLines(w io.Writer) error {
+	for a := range r.allocations() {
+		if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD {
+			continue
+		}
+		name := a.GetPod().GetName()
+		if namespace := a.GetPod().GetNamespace(); namespace != "default" {
+			name = namespace + "/" + name
+		}
+		for _, pubkey := range a.GetKeys() {
+			if _, err := fmt.Fprintf(w, "%s=0x%x\n", name, pubkey); err != nil {
+				return fmt.Errorf("write: %w", err)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+package validators
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// missingDeposits looks up keys that are not imported yet.
+func (s *Service) missingDeposits(c *httpserver.Call, body wire.PublicKeys) (httpserver.Answer, error) {
+	answer := wire.PublicKeys{Pubkeys: []string{}}
+	pubkeys, err := pubkeyList(body.Pubkeys)
+	if err != nil || s.cfg.MissingDeposits == nil {
+		return httpserver.OK(answer), err
+	}
+	keys := make([]validator.PublicKey, len(pubkeys))
+	for i, pubkey := range pubkeys {
+		keys[i] = validator.PublicKey(pubkey)
+	}
+	missing, err := s.cfg.MissingDeposits(c.Context(), keys)
+	if err != nil {
+		return httpserver.Answer{}, problem.New(problem.WrongState, "cannot look up deposits: %v", err)
+	}
+	for _, key := range missing {
+		answer.Pubkeys = append(answer.Pubkeys, key.String())
+	}
+	return httpserver.OK(answer), nil
+}
+
+// depositCheckWait limits how long an import waits for the search for its keys' deposits.
+const depositCheckWait = 3 * time.Second
+
+// awaitDepositCheck returns the state once the deposit controller has looked up the keys, or after
+// depositCheckWait. The keys are not allocated meanwhile.
+func awaitDepositCheck(c *httpserver.Call, pubkeys []validator.PublicKey) *fsm.View {
+	ctx, cancel := context.WithTimeout(c.Context(), depositCheckWait)
+	defer cancel()
+	for {
+		view := c.Node().View()
+		pending := slices.ContainsFunc(pubkeys, func(key validator.PublicKey) bool {
+			return view.Key(key[:]).GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
+		})
+		if !pending || !view.WatchKeys().Wait(ctx.Done()) {
+			return view
+		}
+	}
+}
+
+func hasNoDeposit(k *fsmpb.Key) bool {
+	return k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING || k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED
+}

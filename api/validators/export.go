@@ -1,0 +1,51 @@
+package validators
+
+import (
+	"net/http"
+
+	"github.com/google/uuid"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// exportKeys discloses secrets only after the state machine has retired their keys and recorded it.
+func (s *Service) exportKeys(c *httpserver.Call, body wire.KeyExport) (httpserver.Answer, error) {
+	pubkeys, err := pubkeyList(body.Pubkeys)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if uuid.Validate(body.ExportID) != nil {
+		return httpserver.Answer{}, problem.BadField("exportId", "%s is not a UUID", problem.Quote(body.ExportID))
+	}
+	if err := checkRecipient(body.Recipient); err != nil {
+		return httpserver.Answer{}, err
+	}
+	if err := c.RequireUnsealed(); err != nil {
+		return httpserver.Answer{}, err
+	}
+	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ExportKeys{ExportKeys: &fsmpb.ExportKeys{
+		Pubkeys: pubkeys, ExportId: body.ExportID, Force: body.Force, Again: body.Again,
+	}}}); err != nil {
+		return httpserver.Answer{}, err
+	}
+	view := c.Node().View()
+	secrets, err := s.encryptKeys(c.Context(), view, body.Recipient, wire.ExportInfo(view.Meta().GetClusterId(), body.ExportID), pubkeys, 0)
+	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: wire.ExportedKeys{Secrets: secrets}}, err
+}
+
+// pubkeyList parses the field pubkeys of a request.
+func pubkeyList(texts []string) (pubkeys [][]byte, err error) {
+	if n := len(texts); n < 1 || n > maxExportedKeys {
+		return nil, problem.BadField("pubkeys", "%d public keys: expected 1 to %d", n, maxExportedKeys)
+	}
+	pubkeys = make([][]byte, len(texts))
+	for i, text := range texts {
+		if pubkeys[i], err = pubkeyField("pubkeys", text); err != nil {
+			return nil, err
+		}
+	}
+	return pubkeys, nil
+}

@@ -1,0 +1,99 @@
+package validators
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+var stakeChangeID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
+
+// changeStake plans a top-up, withdrawal or consolidation, which the deposit controller then signs.
+func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (httpserver.Answer, error) {
+	id := c.Param("id")
+	if !stakeChangeID.MatchString(id) {
+		return httpserver.Answer{}, problem.BadField("id", "expected 1 to 100 letters, digits, dots, hyphens and underscores, of which the first is a letter or digit")
+	}
+	op, err := parseOperation(body)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if err := c.Barrier(); err != nil {
+		return httpserver.Answer{}, err
+	}
+	// A repeat is not checked again: the first request may have changed the validator.
+	if old := c.Node().View().StakeChange(id); !fsm.CanPlanAgain(old) && operationOf(old.GetOperation()) == operationOf(op) {
+		return httpserver.OK(stakeChangeOf(old)), nil
+	}
+	v, _, err := s.checkStake(c, op)
+	if err != nil {
+		return httpserver.Answer{}, stakeProblem(err)
+	}
+	planner := s.cfg.Stakes
+	if !planner.CanSend(op, v) {
+		return httpserver.Answer{}, problem.New(problem.WrongState, "only the withdrawal address %s can ask for this, not the funding account %s: get the transaction for its wallet from /v1/stake-preview", v.Owner(), planner.Account)
+	}
+	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_PlanStakeChange{PlanStakeChange: &fsmpb.PlanStakeChange{
+		Id: id, Operation: op, ChainId: planner.Network.ChainID, Account: planner.Account[:], Credentials: v.Credentials[:],
+	}}}); err != nil {
+		return httpserver.Answer{}, err
+	}
+	return httpserver.OK(stakeChangeOf(c.Node().View().StakeChange(id))), nil
+}
+
+func getStakeChange(c *httpserver.Call) (httpserver.Answer, error) {
+	change := c.View.StakeChange(c.Param("id"))
+	if change == nil || !(reading{c}).seesChange(change) {
+		return httpserver.Answer{}, problem.New(problem.NotFound, "stake change %s does not exist", problem.Quote(c.Param("id")))
+	}
+	return httpserver.OK(stakeChangeOf(change)), nil
+}
+
+func listStakeChanges(c *httpserver.Call) (httpserver.Answer, error) {
+	limit, err := c.Limit()
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	list := wire.StakeChangePage{Changes: []wire.StakeChange{}}
+	for change := range filter(c.View.StakeChanges(c.Query.Get("cursor")), reading{c}.seesChange) {
+		if len(list.Changes) == limit {
+			list.NextCursor = change.GetId()
+			break
+		}
+		list.Changes = append(list.Changes, stakeChangeOf(change))
+	}
+	return httpserver.OK(list), nil
+}
+
+func (r reading) seesChange(s *fsmpb.StakeChange) bool {
+	return r.seesAll() || r.key(s.GetOperation().GetPubkey()) != nil
+}
+
+func stakeChangeOf(s *fsmpb.StakeChange) wire.StakeChange {
+	w := wire.StakeChange{
+		ID: s.GetId(), Operation: operationOf(s.GetOperation()), Reason: s.GetReason(),
+		State:   wire.StakeChangeState(strings.ToLower(strings.TrimPrefix(s.GetState().String(), "STATE_"))),
+		ChainID: httpserver.Int(s.GetChainId()), Account: httpserver.Hex(s.GetAccount()), PlannedAt: httpserver.Time(s.GetPlannedWallMs()),
+		Attempts: attemptsOf(s.GetAttempts()), TxHash: httpserver.Hex(s.GetTxHash()), BlockNumber: httpserver.Int(s.GetBlockNumber()),
+	}
+	if n := len(w.Attempts); n > 0 {
+		w.TxHash = cmp.Or(w.TxHash, w.Attempts[n-1].TxHash)
+	}
+	return w
+}
+
+func operationOf(op *fsmpb.StakeOperation) wire.StakeOperation {
+	w := wire.StakeOperation{Pubkey: httpserver.Hex(op.GetPubkey()), Target: httpserver.Hex(op.GetTarget()), AmountGwei: httpserver.Int(op.GetAmountGwei())}
+	for name, kind := range stakeKinds {
+		if kind == op.GetKind() {
+			w.Kind = name
+		}
+	}
+	return w
+}

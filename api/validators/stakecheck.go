@@ -1,0 +1,122 @@
+package validators
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/stake"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+var stakeKinds = map[wire.StakeOperationKind]fsmpb.StakeOperation_Kind{
+	wire.StakeOperationKindTopUp:         fsmpb.StakeOperation_KIND_TOP_UP,
+	wire.StakeOperationKindWithdrawal:    fsmpb.StakeOperation_KIND_WITHDRAWAL,
+	wire.StakeOperationKindExit:          fsmpb.StakeOperation_KIND_EXIT,
+	wire.StakeOperationKindConsolidation: fsmpb.StakeOperation_KIND_CONSOLIDATION,
+}
+
+// previewStake answers with what an operation means, and its transaction for a wallet.
+func (s *Service) previewStake(c *httpserver.Call, body wire.StakeOperation) (httpserver.Answer, error) {
+	op, err := parseOperation(body)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if err := c.Barrier(); err != nil {
+		return httpserver.Answer{}, err
+	}
+	v, warnings, err := s.checkStake(c, op)
+	if err != nil {
+		return httpserver.Answer{}, stakeProblem(err)
+	}
+	call, err := s.cfg.Stakes.Call(c.Context(), op, v)
+	if err != nil {
+		return httpserver.Answer{}, problem.New(problem.WrongState, "%v", err)
+	}
+	p := wire.StakePreview{
+		WithdrawalCredentials: v.Credentials.String(), Warnings: warnings, ByCluster: s.cfg.Stakes.CanSend(op, v),
+		Transaction: wire.WalletTransaction{
+			ChainID: fmt.Sprintf("%#x", s.cfg.Stakes.Network.ChainID), To: call.To.Hex(), Value: fmt.Sprintf("%#x", call.Wei),
+			Data: httpserver.Hex(call.Input), Gas: fmt.Sprintf("%#x", stake.GasLimit),
+		},
+	}
+	if v.Status != "" {
+		p.Status, p.BalanceGwei = v.Status, httpserver.Int(v.BalanceGwei)
+	}
+	if body.Kind != wire.StakeOperationKindTopUp {
+		p.Transaction.From = v.Owner().Hex()
+	}
+	return httpserver.OK(p), nil
+}
+
+func parseOperation(body wire.StakeOperation) (op *fsmpb.StakeOperation, err error) {
+	needsAmount := body.Kind == wire.StakeOperationKindTopUp || body.Kind == wire.StakeOperationKindWithdrawal
+	switch {
+	case !body.Kind.Valid():
+		return nil, problem.BadField("kind", "must be top-up, withdrawal, exit or consolidation")
+	case body.AmountGwei < 0 || needsAmount != (body.AmountGwei > 0):
+		return nil, problem.BadField("amountGwei", "%d: a top-up or withdrawal needs a positive amount, other kinds have none", body.AmountGwei)
+	case (body.Kind == wire.StakeOperationKindConsolidation) != (body.Target != ""):
+		return nil, problem.BadField("target", "a consolidation needs it, other kinds have none")
+	}
+	op = &fsmpb.StakeOperation{Kind: stakeKinds[body.Kind], AmountGwei: uint64(body.AmountGwei)}
+	if op.Pubkey, err = pubkeyField("pubkey", body.Pubkey); err == nil && body.Target != "" {
+		op.Target, err = pubkeyField("target", body.Target)
+	}
+	return op, err
+}
+
+// checkStake returns the validator of an operation that is possible.
+func (s *Service) checkStake(c *httpserver.Call, op *fsmpb.StakeOperation) (v stake.Validator, warnings []string, err error) {
+	if s.cfg.Stakes == nil {
+		return v, nil, problem.New(problem.WrongState, "the servers have no execution client: start them with --execution-rpc")
+	}
+	var target stake.Validator
+	if v, err = s.stakeOf(c, op.GetPubkey()); err == nil && op.GetTarget() != nil {
+		target, err = s.stakeOf(c, op.GetTarget())
+	}
+	if err != nil {
+		return v, nil, err
+	}
+	warnings, err = stake.Check(op, v, target)
+	return v, warnings, err
+}
+
+// stakeOf returns the validator of a key by the beacon chain, else by the cluster's records.
+func (s *Service) stakeOf(c *httpserver.Call, key []byte) (stake.Validator, error) {
+	view, pubkey := c.Node().View(), validator.PublicKey(key)
+	if view.Key(key) == nil {
+		return stake.Validator{}, problem.New(problem.NotFound, "key %s does not exist", pubkey)
+	}
+	if s.cfg.Beacon == nil {
+		return s.cfg.Stakes.Recorded(view, pubkey)
+	}
+	found, err := s.cfg.Beacon.Validator(c.Context(), pubkey)
+	if err != nil {
+		return stake.Validator{}, beaconProblem(err)
+	}
+	if found == nil {
+		v, err := s.cfg.Stakes.Recorded(view, pubkey)
+		v.Status = stake.StatusQueued
+		return v, err
+	}
+	rules, err := s.cfg.Beacon.Rules(c.Context())
+	if err != nil {
+		return stake.Validator{}, beaconProblem(err)
+	}
+	return stake.Validator{
+		PublicKey: pubkey, Credentials: found.WithdrawalCredentials, BalanceGwei: found.BalanceGwei, Status: found.Status,
+		Recent: s.cfg.Chain != nil && found.ActivationEpoch+rules.MinActiveEpochs > s.cfg.Chain.epochAt(time.Now()),
+	}, nil
+}
+
+func stakeProblem(err error) error {
+	if errors.Is(err, stake.ErrImpossible) {
+		return problem.New(problem.WrongState, "%v", err)
+	}
+	return err
+}
