@@ -101,3 +101,13 @@ func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 	}
 	return b, nil
 }
+
+// BackupsWithFiles is Backups with the list of files and their key-encryption keys.
+func (c *Client) BackupsWithFiles(ctx context.Context) (wire.Backups, error) {
+	const readTime = 20 * time.Second // the server's limit
+	b, err := get[wire.Backups](ctx, c, call{method: http.MethodGet, path: pathBackups, query: url.Values{"files": {"true"}}, wait: readTime})
+	if err != nil {
+		return b, fmt.Errorf("list backups: %w", err)
+	}
+	return b, nil
+}

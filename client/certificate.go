@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // ErrCertificate is wrapped by errors about a client certificate or its key.
@@ -29,7 +31,7 @@ func (c Config) checkCertificate(servers []*url.URL) error {
 }
 
 func readCertificate(cert, key string) (tls.Certificate, error) {
-	pair, err := tls.LoadX509KeyPair(cert, key)
+	pair, err := textfile.ReadKeyPair(cert, key)
 	if err != nil {
 		return pair, fmt.Errorf("%w: %s and %s: %w", ErrCertificate, cert, key, err)
 	}

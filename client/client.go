@@ -7,9 +7,10 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // Client calls the API of one cluster. It is safe for concurrent use. Close it.
@@ -72,7 +73,7 @@ func (c *Client) Close() { c.transport.CloseIdleConnections() }
 
 // newTransport uses no proxy, which would learn where keys come from.
 func newTransport(config Config) (*http.Transport, error) {
-	roots, err := readRoots(config.CAFile)
+	roots, err := readRoots(config.CAFile, config.CA)
 	if err != nil {
 		return nil, err
 	}
@@ -98,18 +99,21 @@ func newTransport(config Config) (*http.Transport, error) {
 	}, nil
 }
 
-// readRoots returns nil, which means the system's roots, without a file.
-func readRoots(file string) (*x509.CertPool, error) {
+// readRoots returns nil, which means the system's roots, without a file or text.
+func readRoots(file string, text []byte) (*x509.CertPool, error) {
+	if len(text) > 0 {
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%w: its CA is not a certificate in PEM", ErrServer)
+		}
+		return roots, nil
+	}
 	if file == "" {
 		return nil, nil
 	}
-	pem, err := os.ReadFile(file)
+	roots, err := textfile.ReadAuthorities(file)
 	if err != nil {
 		return nil, fmt.Errorf("read CA file: %w", err)
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("read CA file: %s contains no PEM certificate", file)
 	}
 	return roots, nil
 }

@@ -72,6 +72,10 @@ var errNotStarted = errors.New("the status shows that it did not start")
 // actOnce sends an action once. After a lost answer it reads the status.
 func (c *Client) actOnce(ctx context.Context, project, cloud string, action CloudAction, after int64) (wire.LogicalCloudStatus, error) {
 	now, lost := get[wire.LogicalCloudStatus](ctx, c, call{method: http.MethodPost, path: cloudPath(project, cloud) + "/" + string(action), once: true})
+	// Servers accept some actions without an effect, for EMCO's scripts.
+	if lost == nil && (now.State == wire.CloudStateCreated || action == Update && now.State == wire.CloudStateTerminated) {
+		return now, &Problem{Status: http.StatusConflict, Type: TypeWrongState, Detail: fmt.Sprintf("it is %s: instantiate it first", now.State)}
+	}
 	if lost == nil || !errors.Is(lost, ErrOutcomeUnknown) || ctx.Err() != nil {
 		return now, lost
 	}

@@ -18,6 +18,8 @@ type Config struct {
 	TokenFile string
 	// CAFile contains the PEM certificates of the members' CAs; the system's if empty.
 	CAFile string
+	// CA has these certificates themselves, and overrides CAFile.
+	CA []byte
 	// CertFile and KeyFile contain a client certificate, with intermediate ones, and its
 	// private key, PEM. They are read for every connection, because short-lived ones are
 	// replaced. They need https Servers.

@@ -32,20 +32,8 @@ func indexes(n wire.Node) bool { return n.DepositEvents != wire.DepositEvents{} 
 
 // eventsOf asks a member for its deposit index; the zero value if it is unreachable.
 func (c *Client) eventsOf(ctx context.Context, clusterID string, node wire.Node) (none wire.DepositEvents) {
-	target, err := parseServer(node.API)
-	if err != nil {
-		return none
-	}
-	// Credentials go to members only, and never from https to http.
-	target = c.member(origin(target))
-	if target == nil || target.Scheme != schemeHTTPS && slices.ContainsFunc(c.servers, func(u *url.URL) bool { return u.Scheme == schemeHTTPS }) {
-		return none
-	}
-	limited, cancel := context.WithTimeout(ctx, leaderPatience)
-	defer cancel()
-	q := call{method: http.MethodGet, path: pathCluster}
-	r, err := c.send(limited, requestURL(target, q), q)
-	if err != nil || r.status != http.StatusOK {
+	r, ok := c.askMember(ctx, node, pathCluster)
+	if !ok || r.status != http.StatusOK {
 		return none
 	}
 	own, err := decode[wire.Cluster](r)
@@ -58,4 +46,44 @@ func (c *Client) eventsOf(ctx context.Context, clusterID string, node wire.Node)
 		}
 	}
 	return none
+}
+
+// ReadinessOfAll returns the readiness of the members that answer, by their IDs.
+func (c *Client) ReadinessOfAll(ctx context.Context, cluster wire.Cluster) map[string]wire.Readiness {
+	all := make(map[string]wire.Readiness)
+	var mu sync.Mutex
+	var wait sync.WaitGroup
+	for _, node := range cluster.Nodes {
+		wait.Go(func() {
+			r, ok := c.askMember(ctx, node, pathReady)
+			if !ok {
+				return
+			}
+			if own, err := decode[wire.Readiness](r); err == nil && own.Node == node.ID {
+				mu.Lock()
+				defer mu.Unlock()
+				all[node.ID] = own
+			}
+		})
+	}
+	wait.Wait()
+	return all
+}
+
+// askMember sends one GET request to a member, and reports whether it answered.
+func (c *Client) askMember(ctx context.Context, node wire.Node, path string) (_ reply, ok bool) {
+	target, err := parseServer(node.API)
+	if err != nil {
+		return reply{}, false
+	}
+	// Credentials go to members only, and never from https to http.
+	target = c.member(origin(target))
+	if target == nil || target.Scheme != schemeHTTPS && slices.ContainsFunc(c.servers, func(u *url.URL) bool { return u.Scheme == schemeHTTPS }) {
+		return reply{}, false
+	}
+	limited, cancel := context.WithTimeout(ctx, leaderPatience)
+	defer cancel()
+	q := call{method: http.MethodGet, path: path}
+	r, err := c.send(limited, requestURL(target, q), q)
+	return r, err == nil
 }

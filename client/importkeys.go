@@ -99,12 +99,33 @@ func checkImported(pubkeys []string, results []wire.ImportedKey) error {
 	return nil
 }
 
+// MissingDeposits returns those of 1 to 1,000 public keys ("0x…") that have no deposit on the
+// cluster's chain. A Problem of type wrong-state means that the leader cannot tell yet.
+func (c *Client) MissingDeposits(ctx context.Context, pubkeys []string) ([]string, error) {
+	body, err := encode(wire.PublicKeys{Pubkeys: pubkeys})
+	if err != nil {
+		return nil, err
+	}
+	answer, err := get[wire.PublicKeys](ctx, c, call{method: http.MethodPost, path: pathKeys + "/missing-deposits", body: body})
+	return answer.Pubkeys, err
+}
+
 // ConfirmStopped confirms that no other validator uses an imported or adopted key. Fence
 // is the key's fencing token when the caller checked this. Repeating is safe. A Problem of
 // type not-found means that the key is not in such a quarantine, stale-fence that it has
 // changed.
 func (c *Client) ConfirmStopped(ctx context.Context, pubkey validator.PublicKey, fence int64) error {
-	body, err := encode(wire.StoppedKey{Fence: fence})
+	return c.confirmStopped(ctx, pubkey, wire.StoppedKey{Fence: fence})
+}
+
+// ConfirmStoppedWithoutDeposit is ConfirmStopped, and allows pods to get an imported key even if the
+// chain has no deposit for it.
+func (c *Client) ConfirmStoppedWithoutDeposit(ctx context.Context, pubkey validator.PublicKey, fence int64) error {
+	return c.confirmStopped(ctx, pubkey, wire.StoppedKey{Fence: fence, WithoutDeposit: true})
+}
+
+func (c *Client) confirmStopped(ctx context.Context, pubkey validator.PublicKey, stopped wire.StoppedKey) error {
+	body, err := encode(stopped)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -37,6 +38,8 @@ type KubeconfigOptions struct {
 	Project, Cloud string
 	// Reference is one cluster of the cloud; all of them if empty.
 	Reference string
+	// User is one user of the cloud; its default user, or that of the caller's token, if empty.
+	User string
 	// Exec requests a kubeconfig without a private key, with which kubectl runs
 	// "keysteward credential".
 	Exec bool
@@ -54,6 +57,9 @@ func (o KubeconfigOptions) call() (call, error) {
 		return call{}, err
 	}
 	q := call{method: http.MethodGet, path: path + "/kubeconfig", query: url.Values{}, accept: mediaYAML + ", " + mediaJSON}
+	if o.User != "" {
+		q.query.Set("user", o.User)
+	}
 	if o.Exec {
 		q.query.Set("exec", strconv.FormatBool(true))
 	}
@@ -104,6 +110,23 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 		return nil, 0, fmt.Errorf("%s: %w: status %d with %d bytes of %q", o.text(), ErrAnswer, r.status, len(r.body), media)
 	}
 	return r.body, 0, nil
+}
+
+// CertificateSerial returns the serial number of the certificate in the kubeconfig of one
+// reference, without an audit record. It is empty if there is no certificate, or if the server is
+// of an earlier version.
+func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (string, error) {
+	o.Hold = -1
+	q, err := o.call()
+	if err != nil {
+		return "", err
+	}
+	q.method = http.MethodHead
+	r, err := c.do(ctx, q)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", o.text(), err)
+	}
+	return strings.Trim(strings.TrimPrefix(r.header.Get("ETag"), "W/"), `"`), nil
 }
 
 // AwaitKubeconfig requests a kubeconfig until the certificate is issued. Progress may be

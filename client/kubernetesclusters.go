@@ -9,6 +9,7 @@ import (
 	"mime/multipart"
 	"net/http"
 	"net/textproto"
+	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
 )
@@ -16,11 +17,12 @@ import (
 // KubernetesClusters are the Kubernetes clusters of a provider.
 type KubernetesClusters struct {
 	objects Objects[wire.KubernetesCluster]
+	spec    wire.KubernetesClusterSpec
 }
 
 // KubernetesClusters returns the Kubernetes clusters of a provider.
 func (c *Client) KubernetesClusters(provider string) KubernetesClusters {
-	return KubernetesClusters{Objects[wire.KubernetesCluster]{
+	return KubernetesClusters{objects: Objects[wire.KubernetesCluster]{
 		c: c, what: "Kubernetes cluster", path: pathProviders + "/" + provider + "/clusters",
 		name:   func(k wire.KubernetesCluster) string { return k.Metadata.Name },
 		parent: []named{{"cluster provider", provider}},
@@ -53,9 +55,32 @@ func (k KubernetesClusters) Replace(ctx context.Context, metadata wire.ObjectMet
 	return k.upload(ctx, metadata, kubeconfig, "change ", call{method: http.MethodPut, path: k.objects.path + "/" + metadata.Name})
 }
 
+// WithSpec returns the same clusters, whose Register and Replace send this spec.
+func (k KubernetesClusters) WithSpec(spec wire.KubernetesClusterSpec) KubernetesClusters {
+	k.spec = spec
+	return k
+}
+
+// checkTime is how long a server tests a cluster at most.
+const checkTime = 20 * time.Second
+
+// Check makes the leader test its connection, its permissions and the cluster's signer. An unusable
+// cluster is a result, not an error.
+func (k KubernetesClusters) Check(ctx context.Context, name string) (wire.ClusterCheck, error) {
+	o := k.objects
+	if err := checkNames(append(o.parent, named{o.what, name})...); err != nil {
+		return wire.ClusterCheck{}, err
+	}
+	result, err := get[wire.ClusterCheck](ctx, o.c, call{method: http.MethodPost, path: o.path + "/" + name + "/check", wait: checkTime})
+	if err != nil {
+		return result, fmt.Errorf("check %s %s: %w", o.what, name, err)
+	}
+	return result, nil
+}
+
 func (k KubernetesClusters) upload(ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte, doing string, q call) (wire.KubernetesCluster, error) {
 	var err error
-	if q.body, q.contentType, err = clusterForm(metadata, kubeconfig); err != nil {
+	if q.body, q.contentType, err = clusterForm(wire.ClusterDescription{Metadata: metadata, Spec: k.spec}, kubeconfig); err != nil {
 		return wire.KubernetesCluster{}, err
 	}
 	defer clear(q.body)
@@ -63,8 +88,8 @@ func (k KubernetesClusters) upload(ctx context.Context, metadata wire.ObjectMeta
 }
 
 // clusterForm returns a multipart body (RFC 7578). It contains a credential.
-func clusterForm(metadata wire.ObjectMetadata, kubeconfig []byte) (body []byte, contentType string, err error) {
-	description, err := json.Marshal(wire.ClusterDescription{Metadata: metadata})
+func clusterForm(cluster wire.ClusterDescription, kubeconfig []byte) (body []byte, contentType string, err error) {
+	description, err := json.Marshal(cluster)
 	if err != nil {
 		return nil, "", fmt.Errorf("encode request: %w", err)
 	}

@@ -56,7 +56,18 @@ func checkAllocation(clusterID string, asked wire.AllocationRequest, minFence in
 // another one fails, and checks every secret against its public key.
 func openSecrets(private hpke.PrivateKey, clusterID string, asked wire.AllocationRequest, a wire.Allocation) (*KeySet, error) {
 	info := wire.AllocationInfo(clusterID, asked.Namespace, asked.Pod, asked.PodUID)
-	plaintext, err := a.Secrets.Open(private, info)
+	set, err := openKeys(private, info, a.Secrets, a.Keys, a.Fence)
+	if err != nil {
+		return nil, err
+	}
+	set.Allocation = a
+	set.Allocation.Secrets = wire.Sealed{}
+	return set, nil
+}
+
+// openKeys decrypts the secrets of exactly these public keys.
+func openKeys(private hpke.PrivateKey, info []byte, sealed wire.Sealed, pubkeys []string, fence int64) (*KeySet, error) {
+	plaintext, err := sealed.Open(private, info)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
@@ -67,17 +78,16 @@ func openSecrets(private hpke.PrivateKey, clusterID string, asked wire.Allocatio
 		// An error of encoding/json may contain a part of the text.
 		return nil, fmt.Errorf("%w: invalid secrets", ErrAnswer)
 	}
-	if secrets.Fence != a.Fence {
-		return nil, fmt.Errorf("%w: secrets with fence %d, allocation with fence %d", ErrAnswer, secrets.Fence, a.Fence)
+	if secrets.Fence != fence {
+		return nil, fmt.Errorf("%w: secrets with fence %d, allocation with fence %d", ErrAnswer, secrets.Fence, fence)
 	}
-	if len(secrets.Keys) != len(a.Keys) {
-		return nil, fmt.Errorf("%w: %d keys, but %d secrets", ErrAnswer, len(a.Keys), len(secrets.Keys))
+	if len(secrets.Keys) != len(pubkeys) {
+		return nil, fmt.Errorf("%w: %d keys, but %d secrets", ErrAnswer, len(pubkeys), len(secrets.Keys))
 	}
-	set := &KeySet{Allocation: a}
-	set.Allocation.Secrets = wire.Sealed{}
+	set := &KeySet{}
 	seen := map[validator.PublicKey]bool{}
 	for i, secret := range secrets.Keys {
-		key, err := openKey(a.Keys[i], secret)
+		key, err := openKey(pubkeys[i], secret)
 		if err == nil && seen[key.PublicKey] {
 			err = fmt.Errorf("%w: duplicate key %s", ErrAnswer, key.PublicKey)
 			key.Secret.Zero()

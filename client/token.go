@@ -1,12 +1,13 @@
 package client
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
-	"strings"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // Token is a bearer token. It prints as "[redacted]".
@@ -44,20 +45,17 @@ func (c *Client) token() (Token, error) {
 
 // ReadToken reads a token file and trims white space. Errors wrap ErrToken.
 func ReadToken(file string) (Token, error) {
-	f, err := os.Open(file)
+	raw, err := textfile.ReadUpTo(file, maxTokenFile)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrToken, err)
 	}
-	defer func() { _ = f.Close() }()
-	raw, err := io.ReadAll(io.LimitReader(f, maxTokenFile+1))
-	if err != nil {
-		return "", fmt.Errorf("%w: read %s: %w", ErrToken, file, err)
-	}
 	defer clear(raw)
-	if len(raw) > maxTokenFile {
-		return "", fmt.Errorf("%w: %s has more than %d bytes", ErrToken, file, maxTokenFile)
+	text, err := textfile.Document(raw)
+	if err != nil {
+		return "", fmt.Errorf("%w: %s: %w", ErrToken, file, err)
 	}
-	token := Token(strings.TrimSpace(string(raw)))
+	defer clear(text)
+	token := Token(bytes.TrimSpace(text))
 	if token == "" {
 		return "", fmt.Errorf("%w: %s is empty", ErrToken, file)
 	}

@@ -38,6 +38,9 @@ type TokenGrant struct {
 	Role wire.TokenRole
 	// Namespaces and Projects limit the caller; the whole cluster if both are empty.
 	Namespaces, Projects []string
+	// Cloud, of the only project, and User limit the role user. Without User it is the cloud's
+	// default user; without Cloud, the token's first request for a kubeconfig decides.
+	Cloud, User string
 	// Expires is zero for a token that never expires.
 	Expires time.Time
 }
@@ -46,14 +49,21 @@ type TokenGrant struct {
 // Repeating the call is safe.
 func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (wire.Token, error) {
 	hash := sha256.Sum256([]byte(token))
+	path := pathTokens
+	if to.Role == wire.TokenRoleUser && to.Cloud != "" && len(to.Projects) == 1 { // where operators may too
+		if err := checkNames(cloudNames(to.Projects[0], to.Cloud)...); err != nil {
+			return wire.Token{}, err
+		}
+		path, to.Projects, to.Cloud = cloudPath(to.Projects[0], to.Cloud)+"/tokens", nil, ""
+	}
 	body, err := encode(wire.NewToken{
-		Name: to.Name, Role: to.Role, Namespaces: to.Namespaces, Projects: to.Projects,
+		Name: to.Name, Role: to.Role, Namespaces: to.Namespaces, Projects: to.Projects, Cloud: to.Cloud, User: to.User,
 		Expires: to.Expires, Sha256: hex.EncodeToString(hash[:]),
 	})
 	if err != nil {
 		return wire.Token{}, err
 	}
-	made, err := get[wire.Token](ctx, c, call{method: http.MethodPost, path: pathTokens, body: body})
+	made, err := get[wire.Token](ctx, c, call{method: http.MethodPost, path: path, body: body})
 	if err != nil {
 		return made, fmt.Errorf("create token %s: %w", to.Name, err)
 	}
@@ -65,7 +75,19 @@ func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (w
 
 // Tokens returns the access tokens of the cluster, sorted by ID.
 func (c *Client) Tokens(ctx context.Context) ([]wire.Token, error) {
-	list, err := get[wire.TokenList](ctx, c, call{method: http.MethodGet, path: pathTokens})
+	return c.tokens(ctx, pathTokens)
+}
+
+// CloudTokens returns the access tokens of a logical cloud's users, sorted by ID.
+func (c *Client) CloudTokens(ctx context.Context, project, cloud string) ([]wire.Token, error) {
+	if err := checkNames(cloudNames(project, cloud)...); err != nil {
+		return nil, err
+	}
+	return c.tokens(ctx, cloudPath(project, cloud)+"/tokens")
+}
+
+func (c *Client) tokens(ctx context.Context, path string) ([]wire.Token, error) {
+	list, err := get[wire.TokenList](ctx, c, call{method: http.MethodGet, path: path, limit: maxList})
 	if err != nil {
 		return nil, fmt.Errorf("tokens: %w", err)
 	}
@@ -75,7 +97,19 @@ func (c *Client) Tokens(ctx context.Context) ([]wire.Token, error) {
 // RevokeToken revokes an access token. A Problem of type not-found means that there is no
 // such token.
 func (c *Client) RevokeToken(ctx context.Context, id string) error {
-	r, err := c.do(ctx, call{method: http.MethodDelete, path: pathTokens + "/" + url.PathEscape(id)})
+	return c.revokeToken(ctx, pathTokens, id)
+}
+
+// RevokeCloudToken is [Client.RevokeToken] for a user of a logical cloud. Operators may call it.
+func (c *Client) RevokeCloudToken(ctx context.Context, project, cloud, id string) error {
+	if err := checkNames(cloudNames(project, cloud)...); err != nil {
+		return err
+	}
+	return c.revokeToken(ctx, cloudPath(project, cloud)+"/tokens", id)
+}
+
+func (c *Client) revokeToken(ctx context.Context, path, id string) error {
+	r, err := c.do(ctx, call{method: http.MethodDelete, path: path + "/" + url.PathEscape(id)})
 	if r.uncertain && IsType(err, TypeNotFound) { // an earlier attempt succeeded
 		return nil
 	}

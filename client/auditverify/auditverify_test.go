@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
 // source returns pages of a fake log, and can change it between them.
@@ -213,4 +214,23 @@ func TestFilesAlone(t *testing.T) {
 	require.NoError(t, err)
 	_, err = s.Report(Bounds{})
 	require.ErrorContains(t, err, "the file ends at record 6, but record 9 was saved: the file was truncated")
+}
+
+func TestFileEncodings(t *testing.T) {
+	t.Parallel()
+	l := clienttest.NewAuditLog(3)
+	var text []byte
+	for _, record := range l.Records {
+		var err error
+		text, err = audit.Line{Record: &record}.Append(text)
+		require.NoError(t, err)
+	}
+	forms := texttest.Forms(t, string(text))
+	delete(forms, "CR")
+	forms["torn within a character"] = string(text) + "{\"detail\":\"\xc3"
+	for name, saved := range forms {
+		r, err := check(t, l, nil, []byte(saved))
+		require.NoError(t, err, name)
+		require.Equal(t, 3, r.FileRecords, name)
+	}
 }

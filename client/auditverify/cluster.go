@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
@@ -37,6 +38,26 @@ func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report,
 		w.firsts[run.first.Seq] = run.first
 		w.lasts = append(w.lasts, run.last)
 	}
+	report, err := w.verify(ctx, source, s, b)
+	heads := w.unmatched(err)
+	if len(heads) > 0 {
+		err = explainByRestore(ctx, source, heads, err)
+	}
+	return report, err
+}
+
+// unmatched returns the heads, saved or of files, that caused an error.
+func (w *walk) unmatched(err error) []audit.Head {
+	if broken, ok := errors.AsType[*audit.BrokenError](err); ok {
+		return slices.DeleteFunc(w.chain.Unseen(), func(h audit.Head) bool { return h.Seq != broken.Seq })
+	}
+	if errors.Is(err, ErrDifferent) {
+		return w.chain.Unseen()
+	}
+	return nil
+}
+
+func (w *walk) verify(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report, error) {
 	for from, more := int64(0), true; more; {
 		page, err := source.AuditPage(ctx, client.AuditFilter{}, from)
 		if err != nil {
@@ -98,6 +119,9 @@ func (w *walk) record(each wire.AuditRecord) error {
 	}
 	if r.Seq == w.fileEnd+1 {
 		w.next = r
+	}
+	if restored, ok := restoreOf(r); ok {
+		w.Notes = append(w.Notes, restored.String())
 	}
 	w.Records++
 	return nil

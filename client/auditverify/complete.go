@@ -44,18 +44,10 @@ func Newest(ctx context.Context, source Source) (audit.Head, error) {
 
 func (s *Shipped) given() bool { return s.files > 0 }
 
-// end returns the last record of the files, 0 if there is none.
-func (s *Shipped) end() uint64 {
-	if len(s.runs) == 0 {
-		return 0
-	}
-	return s.runs[len(s.runs)-1].last.Seq
-}
-
 // beginning adds a gap to the report if the files begin after the oldest record.
-func (s *Shipped) beginning(r *Report, oldest uint64) {
-	if s.given() && s.start > oldest {
-		r.Gaps = append([]audit.Gap{{First: oldest, Last: s.start - 1, Reason: "the first file begins after them"}}, r.Gaps...)
+func (h *history) beginning(r *Report, oldest uint64) {
+	if h.start > oldest {
+		r.Gaps = append([]audit.Gap{{First: oldest, Last: h.start - 1, Reason: "the first file begins after them"}}, r.Gaps...)
 	}
 }
 

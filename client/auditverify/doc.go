@@ -27,11 +27,12 @@ type Report struct {
 	Head audit.Head `json:"head"`
 	// FileRecords is the number of records in all files.
 	FileRecords int `json:"fileRecords"`
-	// FileFirst and FileLast are the first and last one of them; 0 if there are none.
+	// FileFirst and FileLast are the first and last one of them, after a restore those of the
+	// present history; 0 if there are none.
 	FileFirst uint64 `json:"fileFirst"`
 	FileLast  uint64 `json:"fileLast"`
 	// Gaps of the files: between records, and before the first one.
 	Gaps []audit.Gap `json:"gaps"`
-	// Notes describe what could not be verified.
+	// Notes describe restores, and what could not be verified.
 	Notes []string `json:"notes"`
 }

@@ -1,12 +1,15 @@
 package auditverify
 
 import (
+	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // File is an audit file.
@@ -15,25 +18,29 @@ type File struct {
 	io.Reader
 }
 
-// Shipped is the verified content of audit files.
-type Shipped struct {
-	files   int
-	start   uint64 // first record, or first one of a recorded gap
-	runs    []run
-	records int
-	gaps    []audit.Gap
-	notes   []string
-	unseen  []audit.Head // saved heads that the files do not contain
+// text converts only files with a byte-order mark: one that a node wrote can end within a character.
+func (f File) text() io.Reader {
+	r := bufio.NewReader(f)
+	if start, _ := r.Peek(4); textfile.HasMark(start) {
+		return textfile.NewReader(r)
+	}
+	return r
 }
 
-// run is a sequence of records without a gap.
-type run struct {
-	first audit.Record
-	last  audit.Head
+// Shipped is the verified content of audit files.
+type Shipped struct {
+	history  // the last one
+	replaced []replacedHistory
+	files    int
+	records  int
+	gaps     []audit.Gap
+	notes    []string
+	unseen   []audit.Head // saved heads that the files do not contain
 }
 
 type reader struct {
 	*Shipped
+	name  string // of the present file
 	chain *audit.Chain
 	begun bool // a record was read
 	fresh bool // the next record begins a run
@@ -42,7 +49,8 @@ type reader struct {
 
 // ReadFiles verifies audit files, the oldest first, and saved heads that they contain.
 // Between two files records may be missing, which is a gap; within a file a line must
-// record the gap. An empty file is an error. The error is an [audit.BrokenError] or wraps
+// record the gap. Numbers may start again only for a restore whose record follows.
+// An empty file is an error. The error is an [audit.BrokenError] or wraps
 // [ErrDifferent], [ErrIncomplete], [audit.ErrLine] or that of reading.
 func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
 	r := &reader{Shipped: &Shipped{files: len(files)}, chain: audit.NewChain(audit.Head{}), fresh: true, noted: slices.Clone(noted)}
@@ -54,12 +62,21 @@ func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
 	if r.unseen = r.noted; r.given() && r.records == 0 {
 		return nil, fmt.Errorf("%w: no records", ErrIncomplete)
 	}
+	if err := r.checkReplaced(); err != nil {
+		return nil, err
+	}
+	for _, h := range r.unseen {
+		if _, found := r.hashOf(h.Seq); found {
+			return nil, fmt.Errorf("%w: record %s was saved, and has another hash in the files", ErrDifferent, h)
+		}
+	}
 	return r.Shipped, nil
 }
 
 func (r *reader) file(f File) error {
+	r.name = f.Name
 	begin := true
-	for line, err := range audit.ReadLines(f) {
+	for line, err := range audit.ReadLines(f.text()) {
 		switch {
 		case errors.Is(err, audit.ErrTorn):
 			if begin {
@@ -92,10 +109,14 @@ func (r *reader) note(format string, args ...any) {
 // gap continues after a recorded gap.
 func (r *reader) gap(g audit.Gap, begin bool) error {
 	if r.begun && g.First > g.Last {
-		return fmt.Errorf("%w: after record %d: %s", ErrDifferent, r.chain.Head().Seq, g.Reason)
+		r.replace(fmt.Errorf("%w: after record %d: %s", ErrDifferent, r.chain.Head().Seq, g.Reason), true)
 	}
 	if want := r.chain.Head().Seq + 1; r.begun && g.First != want && (!begin || g.First < want) {
-		return &audit.BrokenError{Seq: want, Why: fmt.Sprintf("found a gap from record %d instead", g.First)}
+		broken := &audit.BrokenError{Seq: want, Why: fmt.Sprintf("found a gap from record %d instead", g.First)}
+		if !begin || g.First != 1 {
+			return broken
+		}
+		r.replace(broken, false)
 	}
 	if g.First <= g.Last {
 		r.gaps = append(r.gaps, g)
@@ -110,6 +131,8 @@ func (r *reader) record(rec audit.Record, begin bool) error {
 	switch {
 	case !r.begun && r.fresh && rec.Seq > 1 && r.chain.Head().Seq == 0: // the files begin later than the cluster
 		r.begin(audit.Head{Seq: rec.Seq - 1})
+	case begin && r.begun && rec.Seq == 1: // the file of a new node
+		r.replace(&audit.BrokenError{Seq: want, Why: "found record 1 instead"}, false)
 	case begin && rec.Seq > want:
 		r.gaps = append(r.gaps, audit.Gap{First: want, Last: rec.Seq - 1, Reason: "no file has these records"})
 		r.begin(audit.Head{Seq: rec.Seq - 1})
@@ -118,23 +141,22 @@ func (r *reader) record(rec audit.Record, begin bool) error {
 		return err
 	}
 	r.starts(rec.Seq)
-	if r.fresh {
-		r.runs = append(r.runs, run{first: rec})
-	}
-	head := r.chain.Head()
-	r.runs[len(r.runs)-1].last = head
-	for _, h := range r.noted {
-		if h.Seq == head.Seq && h.String() != head.String() {
-			return fmt.Errorf("%w: record %s was saved with hash %s", ErrDifferent, head, h.Hash)
-		}
-	}
-	r.noted = slices.DeleteFunc(r.noted, func(h audit.Head) bool { return h.Seq == head.Seq })
+	r.add(rec, r.fresh)
+	r.noted = slices.DeleteFunc(r.noted, func(h audit.Head) bool { return h.Seq == rec.Seq && bytes.Equal(h.Hash, rec.Hash) })
 	r.begun, r.fresh = true, false
 	r.records++
 	return nil
 }
 
-// starts sets the beginning of the files.
+// replace begins another history.
+func (r *reader) replace(unexplained error, announced bool) {
+	r.note("%s: another history follows record %d; the records until there are not compared with the cluster", r.name, r.end())
+	r.replaced = append(r.replaced, replacedHistory{r.history, fmt.Errorf("%s: %w", r.name, unexplained), announced})
+	r.history, r.begun = history{}, false
+	r.begin(audit.Head{})
+}
+
+// starts sets the beginning of the history.
 func (r *reader) starts(seq uint64) {
 	if r.start == 0 {
 		r.start = seq
@@ -152,7 +174,14 @@ func (r *reader) begin(anchor audit.Head) {
 func (s *Shipped) Report(b Bounds) (*Report, error) {
 	r := &Report{Records: -1}
 	s.fill(r)
-	s.beginning(r, 1)
+	if len(s.replaced) > 0 {
+		s.replaced[0].beginning(r, 1)
+	} else {
+		s.beginning(r, 1)
+	}
+	for _, restored := range s.restores {
+		r.Notes = append(r.Notes, restored.String())
+	}
 	if n := len(s.runs); n > 0 {
 		r.Head = s.runs[n-1].last
 		r.Notes = append(r.Notes, fmt.Sprintf("not compared with a cluster: records after %d may be missing", r.Head.Seq))

@@ -71,7 +71,7 @@ as the same pod. A pod that already holds more than --keys gets all of its keys.
 func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.pod, "pod", "", "pod name (default: from a projected token)")
-	flags.StringVar(&f.namespace, "namespace", "default", "pod namespace")
+	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
 	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: from a projected token, or generated and kept in --out)")
 	flags.Int64Var(&f.keys, "keys", 0, "total number of keys for the pod")
 	flags.StringVar(&f.out, "out", "", "output folder; created if missing")
@@ -198,7 +198,7 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *app) error {
 		return err
 	}
 	defer p.password.Zero()
-	c, err := f.open(cmd, a.version)
+	c, err := f.open(cmd, a)
 	if err != nil {
 		return err
 	}
@@ -217,7 +217,10 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *app) error {
 	if err := f.protect(a, set.Allocation); err != nil {
 		return err
 	}
-	result, err := f.write(cmd.Context(), a, p, set, m)
+	result, err := p.write(cmd.Context(), a, f.out, set, m)
+	if errors.Is(err, keystore.ErrOtherKeys) { // lost during the request
+		return f.mustNotSign(err)
+	}
 	if err != nil {
 		return err
 	}
@@ -293,19 +296,16 @@ func (f *allocateFlags) protect(a *app, held wire.Allocation) error {
 	return interchange.Write(f.slashingProtection, data)
 }
 
-func (f *allocateFlags) write(ctx context.Context, a *app, p plan, set *client.KeySet, m *meter) (keystore.Result, error) {
+// write writes the keystores to a folder.
+func (p plan) write(ctx context.Context, a *app, dir string, set *client.KeySet, m *meter) (keystore.Result, error) {
 	keys := make([]keystore.Key, len(set.Keys))
 	for i, key := range set.Keys {
 		keys[i] = keystore.Key{Secret: key.Secret, Path: key.Path}
 	}
-	result, err := keystore.Write(ctx, f.out, p.layout, keys, keystore.Options{
+	return keystore.Write(ctx, dir, p.layout, keys, keystore.Options{
 		KDF: p.kdf, Password: p.password, Rand: a.random, Ended: set.Retired.Ended, Revoked: set.Retired.Revoked,
 		Progress: func(done int) { m.show("keystores encrypted", done, len(keys)) },
 	})
-	if errors.Is(err, keystore.ErrOtherKeys) { // lost during the request
-		err = f.mustNotSign(err)
-	}
-	return result, err
 }
 
 // mustNotSign adds what to do about keys that the pod lost. With another folder, a validator would

@@ -25,7 +25,7 @@ func (f *allocateFlags) runRemote(cmd *cobra.Command, a *app) error {
 	if err := f.checkRemote(cmd); err != nil {
 		return err
 	}
-	c, err := f.open(cmd, a.version)
+	c, err := f.open(cmd, a)
 	if err != nil {
 		return err
 	}

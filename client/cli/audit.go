@@ -19,14 +19,16 @@ import (
 type auditListFlags struct {
 	listing
 
-	filter client.AuditFilter
-	from   int64
-	last   int
+	filter    client.AuditFilter
+	from      int64
+	last      int
+	continued bool // --watch has printed the records before from
 }
 
 func (a *app) auditCommand() *cobra.Command {
 	l := &auditListFlags{}
-	list := l.command(a, "list", "List audit records", noArguments, l.run)
+	l.appends = true
+	list := l.list(a, "list", "List audit records", noArguments, l.run)
 	flags := list.Flags()
 	flags.StringVar(&l.filter.Action, "action", "", "show only this action, such as key.disclose, or all that begin with key.")
 	flags.StringVar(&l.filter.Caller, "caller", "", "show only actions of the caller with this name")
@@ -60,11 +62,18 @@ func (l *auditListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.
 		all.Anchor, all.Head = page.Anchor, page.Head
 		from, more = page.NextFrom, page.NextFrom != 0
 	}
+	if l.watching {
+		l.from, l.last = all.Head.Seq+1, 0
+		if l.continued && len(all.Records) == 0 {
+			return nil
+		}
+		defer func() { l.continued, l.noHeaders = true, true }()
+	}
 	return l.print(cmd.OutOrStdout(), all, func(g *grid) { auditTable(g, all) })
 }
 
 func auditTable(g *grid, all auditListing) {
-	g.row("SEQ", "TIME", "CALLER", "FROM", "ACTION", "OBJECT", "OUTCOME", "DETAIL")
+	g.header("SEQ", "TIME", "CALLER", "FROM", "ACTION", "OBJECT", "OUTCOME", "DETAIL")
 	for _, r := range all.Records {
 		g.row(r.Seq, time.UnixMilli(r.WallMs).UTC().Format("2006-01-02 15:04:05Z"), callerText(r.Caller), r.Caller["remote"], r.Action, r.Object, r.Outcome, detailText(r))
 	}

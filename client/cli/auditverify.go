@@ -41,13 +41,17 @@ whole, or truncated.
 them with the cluster. Verification fails if files are empty, begin after the cluster's
 oldest record, have gaps (--allow-gaps accepts these), or end before its newest record.
 Records of the last 5 seconds, by the clocks of this machine and the leader, and --max-lag
-records may be missing at the end. Without --server only the files are verified; a missing
-end is then detected only by a saved --head.
+records may be missing at the end. Without --server or --context only the files are
+verified; a missing end is then detected only by a saved --head.
+
+A restore discards the cluster's records after the backup, and is shown as a note. Files
+keep them: give those from before and after the restore. A --head that it discarded is
+verified only with these files.
 
 ` + exitHelp,
 		Args: noArguments,
 		RunE: f.checked(func(cmd *cobra.Command, args []string) error {
-			if len(f.servers) == 0 && len(f.files) > 0 {
+			if len(f.servers) == 0 && !onCommandLine(cmd, flagContext) && len(f.files) > 0 {
 				return f.run(cmd.Context(), cmd, nil, args)
 			}
 			return f.with(a, f.run)(cmd, args)

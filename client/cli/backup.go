@@ -46,20 +46,22 @@ places. Names, counts and public keys are readable in the file.
 	f.addTo(cmd, 0)
 	cmd.Flags().StringVarP(&f.out, "output", "o", "", "output file, replaced if it exists; -: standard output (default: cluster and time, in this folder)")
 	cmd.Flags().BoolVar(&f.stale, "stale", false, "download from any member, which may lack recent changes")
-	_ = cmd.MarkFlagFilename("output")
+	renameToOut(cmd, "output")
 	cmd.AddCommand(a.backupVerifyCommand(), a.backupShowCommand(), a.backupStatusCommand())
 	return cmd
 }
 
 func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *app, c *client.Client) error {
-	if slices.Contains(outputs, f.out) { // KEYSTEWARD_OUTPUT is for lists, too
+	// KEYSTEWARD_OUTPUT is for lists, too.
+	isFormat := slices.Contains(outputs, f.out) || !onCommandLine(cmd, "output") && (f.out == outputWide || f.out == outputName)
+	if isFormat && !cmd.Flags().Changed("out") {
 		return usagef("--output %q: expected a file name, such as ./%s", f.out, f.out)
 	}
 	m := a.meter(cmd.ErrOrStderr(), f.quiet)
 	defer m.close()
 	if f.out == "-" {
 		if a.terminal(cmd.OutOrStdout()) {
-			return usagef("cannot write a backup to a terminal: give --output FILE")
+			return usagef("cannot write a backup to a terminal: give --out FILE")
 		}
 		return f.toPipe(ctx, cmd.OutOrStdout(), m, c)
 	}

@@ -2,8 +2,10 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -30,6 +32,7 @@ func openBackup(cmd *cobra.Command, name string) (io.ReadCloser, error) {
 type backupState struct {
 	backup.Manifest
 
+	KeyEncryptionKeys []string `json:"keyEncryptionKeys,omitempty"`
 	// Whole, Bytes and SHA256 are set by verify only.
 	Whole  bool   `json:"whole,omitempty"`
 	Bytes  int64  `json:"bytes,omitempty"`
@@ -55,7 +58,7 @@ Exit code 1 if the file is not a backup, is truncated or damaged, or has a newer
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			state := backupState{Manifest: m, Whole: true, Bytes: trailer.Bytes, SHA256: hex.EncodeToString(trailer.SHA256)}
+			state := backupState{Manifest: m, KeyEncryptionKeys: m.KeyIDs(), Whole: true, Bytes: trailer.Bytes, SHA256: hex.EncodeToString(trailer.SHA256)}
 			return o.print(cmd.OutOrStdout(), state, func(g *grid) {
 				backupTable(g, state)
 				g.note("The file is complete and undamaged. A server checks its authenticity during a restore.")
@@ -80,7 +83,7 @@ func (a *app) backupShowCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			state := backupState{Manifest: h.Manifest}
+			state := backupState{Manifest: h.Manifest, KeyEncryptionKeys: h.KeyIDs()}
 			return o.print(cmd.OutOrStdout(), state, func(g *grid) { backupTable(g, state) })
 		}),
 	}
@@ -94,6 +97,7 @@ func backupTable(g *grid, s backupState) {
 	g.row("BY", strings.TrimSpace(s.Node+" "+s.Program))
 	g.row("INDEX", s.Index)
 	g.row("FORMAT", fmt.Sprintf("stream %d, feature level %d", s.SnapshotFormat, s.FeatureLevel))
+	g.row("NEEDS KEK", strings.Join(s.KeyEncryptionKeys, " or "))
 	c := s.Counts
 	g.row("KEYS", fmt.Sprintf("%d, held %d", c.Keys, c.Held))
 	g.row("ALLOCATIONS", c.Allocations)
@@ -106,15 +110,24 @@ func backupTable(g *grid, s backupState) {
 }
 
 func (a *app) backupStatusCommand() *cobra.Command {
-	l := &listing{}
-	return l.command(a, "status", "Show scheduled backups", noArguments,
+	l, files := &listing{}, false
+	cmd := l.command(a, "status", "Show scheduled backups", noArguments,
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
-			b, err := c.Backups(ctx)
+			read := c.Backups
+			if files {
+				read = c.BackupsWithFiles
+			}
+			b, err := read(ctx)
 			if err != nil {
 				return err
 			}
-			return l.print(cmd.OutOrStdout(), b, func(g *grid) { scheduleTable(g, b) })
+			if err := l.print(cmd.OutOrStdout(), b, func(g *grid) { scheduleTable(g, b) }); err != nil || b.FilesError == "" {
+				return err
+			}
+			return errors.New(b.FilesError)
 		})
+	cmd.Flags().BoolVar(&files, "files", false, "list the backups with the key-encryption keys that they need")
+	return cmd
 }
 
 func scheduleTable(g *grid, b wire.Backups) {
@@ -141,4 +154,15 @@ func scheduleTable(g *grid, b wire.Backups) {
 	if b.Failures > 0 {
 		g.row("FAILED", fmt.Sprintf("%d times in a row, %s: %s", b.Failures, b.Reason.Code, b.Reason.Detail))
 	}
+	if b.Files != nil {
+		g.note("")
+		g.header("FILE", "NEEDS KEK")
+		for _, f := range *b.Files {
+			g.row(f.Name, backupKeys(f))
+		}
+	}
+}
+
+func backupKeys(f wire.BackupFile) string {
+	return cmp.Or(strings.Join(f.Keys, " or "), "unknown: "+cmp.Or(f.Error, "unsupported keyring"))
 }

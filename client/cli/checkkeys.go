@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -15,26 +16,32 @@ import (
 type checkFlags struct {
 	keys  int
 	every time.Duration
+
+	passwordFile string
+	password     keystore.Password
 }
 
 func (a *app) checkKeysCommand() *cobra.Command {
 	f := &checkFlags{}
 	cmd := &cobra.Command{
-		Use:   "check DIR",
+		Use:   "check PATH",
 		Short: "Open all keystores in a folder",
-		Long: `Open all keystores (EIP-2335) in a folder and its subfolders with the password files
-beside them, and print the public keys. Nothing is written, and no server is needed. The
-command fails if there is no keystore, or if one is damaged or cannot be opened.
+		Long: `Open all keystores (EIP-2335) in a folder, file or archive, and print the public keys.
+Keystores and passwords are found as by keysteward keys import. Nothing is written, and no
+server is needed. The command fails if there is no keystore, or if anything that looks
+like a key cannot be opened. Several keystores of one key count once.
 
 With --every it repeats this until it is interrupted (exit code 0), and fails if a
 keystore cannot be opened or the keys have changed. It can replace a validator when you
 test pods.`,
 		Example: "  keysteward keys check /keys --keys 4 --every 10s",
-		Args:    oneArgument("folder"),
+		Args:    oneArgument("folder or file"),
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
 	cmd.Flags().IntVar(&f.keys, "keys", 0, "expected number of keys (0: at least one)")
 	cmd.Flags().DurationVar(&f.every, "every", 0, "time between checks (0: check once)")
+	cmd.Flags().StringVar(&f.passwordFile, "password-file", "", "file with the password of all keystores (default: the files beside them)")
+	_ = cmd.MarkFlagFilename("password-file")
 	return cmd
 }
 
@@ -42,7 +49,12 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 	if f.keys < 0 || f.every < 0 {
 		return usagef("--keys %d, --every %s: must not be negative", f.keys, f.every)
 	}
-	first, err := f.open(cmd.Context(), dir)
+	var err error
+	if f.password, err = readExistingPassword(f.passwordFile); err != nil {
+		return err
+	}
+	defer f.password.Zero()
+	first, err := f.open(cmd.Context(), dir, cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
@@ -56,9 +68,9 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 			return nil // interrupted
 		case <-time.After(f.every):
 		}
-		now, err := f.open(cmd.Context(), dir)
+		now, err := f.open(cmd.Context(), dir, io.Discard)
 		if cmd.Context().Err() != nil {
-			return nil //nolint:nilerr // interrupted
+			return nil // interrupted
 		}
 		if err != nil {
 			return err
@@ -71,29 +83,19 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 }
 
 // open returns the sorted public keys of all keystores.
-func (f *checkFlags) open(ctx context.Context, dir string) ([]string, error) {
-	found, skipped, err := keystore.Search(dir)
-	if err != nil {
-		return nil, err
-	}
-	var failures []error
-	for _, s := range skipped {
-		if s.Damaged {
-			failures = append(failures, fmt.Errorf("%s: %s", s.File, s.Reason))
-		}
-	}
-	opened, err := keystore.OpenAll(ctx, found, keystore.Password{}, keystore.Options{})
+func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) ([]string, error) {
+	rows, err := f.rows(ctx, dir, warnings)
 	if err != nil {
 		return nil, err
 	}
 	var keys []string
-	for _, o := range opened {
-		if o.Err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w", o.File, o.Err))
-		}
-		for _, k := range o.Keys {
-			keys = append(keys, k.Secret.PublicKey().String())
-			k.Secret.Zero()
+	var failures []error
+	for _, row := range rows {
+		switch row.Result {
+		case resultWould:
+			keys = append(keys, row.Pubkey)
+		case resultRefused:
+			failures = append(failures, fmt.Errorf("%s: %s", row.File, row.Reason))
 		}
 	}
 	slices.Sort(keys)
@@ -101,9 +103,32 @@ func (f *checkFlags) open(ctx context.Context, dir string) ([]string, error) {
 	case len(failures) > 0:
 		return nil, errors.Join(failures...)
 	case len(keys) == 0:
-		return nil, fmt.Errorf("no keystore (*.json) in %s", dir)
+		return nil, errNoKeystore(dir)
 	case f.keys > 0 && len(keys) != f.keys:
 		return nil, fmt.Errorf("%s in %s, expected %d", plural(len(keys), "key"), dir, f.keys)
 	}
 	return keys, nil
+}
+
+// rows returns what an import into an empty cluster would report, except that shares are opened.
+func (f *checkFlags) rows(ctx context.Context, dir string, warnings io.Writer) ([]importRow, error) {
+	files, err := keystore.Find(ctx, dir, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, one := range files.Found {
+		if one.Share {
+			fmt.Fprintf(warnings, "warning: %s: %s\n", oneLine(one.File), reasonShare)
+		}
+	}
+	r := newImportRows(files, nil)
+	for batch := range slices.Chunk(files.Found, keystoresPerBatch) {
+		keys, err := r.open(ctx, batch, f.password, func(int) {})
+		if err != nil {
+			return nil, err
+		}
+		zeroBatch(keys)
+	}
+	r.finish(files.Skipped)
+	return r.rows, nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,6 +24,16 @@ type claim struct {
 	podUID, pod string
 	cluster     string
 	fence       int64
+}
+
+// exportOwner is in place of the pod in the folder of an export, whose ID is then the UID.
+const exportOwner = "a key export"
+
+func (c claim) owner() string {
+	if c.pod == exportOwner {
+		return c.pod
+	}
+	return "pod " + c.pod
 }
 
 func (c claim) text() string {
@@ -54,7 +65,7 @@ func claimFolder(dir, namespace, pod, given string) (*claimed, error) {
 		return nil, fmt.Errorf("create folder: %w", err)
 	}
 	c := &claimed{dir: dir, made: made}
-	wanted := claim{podUID: given, pod: namespace + "/" + pod}
+	wanted := claim{podUID: given, pod: path.Join(namespace, pod)}
 	kept, err := readClaim(dir)
 	if err != nil {
 		return nil, err
@@ -72,7 +83,7 @@ func claimFolder(dir, namespace, pod, given string) (*claimed, error) {
 		}
 	}
 	if kept.pod != wanted.pod {
-		return nil, fmt.Errorf("%w: %s belongs to pod %s, not to %s: choose another folder", keystore.ErrOccupied, dir, kept.pod, wanted.pod)
+		return nil, fmt.Errorf("%w: %s belongs to %s, not to %s: choose another folder", keystore.ErrOccupied, dir, kept.owner(), wanted.pod)
 	}
 	c.podUID, c.cluster, c.fence = kept.podUID, kept.cluster, kept.fence
 	if given == "" || given == kept.podUID {

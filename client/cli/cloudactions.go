@@ -3,13 +3,13 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
 )
 
 // waitTimeout is the default of --timeout with --wait.
@@ -25,10 +25,11 @@ type cloudActionFlags struct {
 func (a *app) actionCommands() []*cobra.Command {
 	return []*cobra.Command{
 		a.actionCommand(client.Instantiate, "Apply a logical cloud to its clusters", `Apply a logical cloud to its clusters: namespace, quotas, permissions, and a certificate
-for its user in each. The user gets a new key.`),
-		a.actionCommand(client.Update, "Apply changes to the clusters", `Apply changed references, permissions and quotas of a logical cloud to its clusters. The
-key and valid certificates do not change; denied or failed certificates are requested
-again.`),
+for its user in each. The user gets a new key. Repeating the command changes nothing; after
+a failure it tries again, like update.`),
+		a.actionCommand(client.Update, "Apply changes to the clusters", `Apply the pending changes of a logical cloud to its clusters: see "keysteward clouds status".
+Keys and valid certificates do not change; denied or failed certificates are requested
+again. The cloud is removed from the cluster of a deleted reference, as by terminate.`),
 		a.actionCommand(client.Terminate, "Remove a logical cloud from its clusters", `Remove a logical cloud from its clusters. Its key and certificates are deleted at once, then
 the applied objects. The namespace is deleted, with everything in it, only if Keysteward
 created it.`),
@@ -63,35 +64,61 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *app, args []string) error 
 		f.timeout = waitTimeout
 	}
 	return f.with(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-		status, err := c.Act(ctx, args[0], args[1], f.action)
+		status, started, err := f.start(ctx, c, args[0], args[1])
+		if err == nil && f.wait && status.State != wire.CloudStateCreated {
+			status, err = a.awaitCloud(ctx, cmd, c, args[0], args[1], f.action, f.quiet)
+		}
 		if err != nil {
 			return err
 		}
-		if f.wait {
-			return f.await(ctx, cmd, a, c, status)
+		sentence := fmt.Sprintf("logical cloud %s/%s is %s", args[0], args[1], status.State)
+		if started && !f.wait {
+			sentence = fmt.Sprintf("%s of logical cloud %s/%s started: see keysteward clouds status %[2]s %[3]s", f.action, args[0], args[1])
 		}
-		return f.printResult(cmd.OutOrStdout(), status, fmt.Sprintf("%s of logical cloud %s/%s started: see keysteward clouds status %s %s",
-			f.action, args[0], args[1], args[0], args[1]))
+		if !f.quiet {
+			printNotes(cmd, pendingNotes(status)...)
+		}
+		return f.printResult(cmd.OutOrStdout(), status, sentence)
 	})(cmd, args)
 }
 
-// await reports the progress in each cluster until the action is done.
-func (f *cloudActionFlags) await(ctx context.Context, cmd *cobra.Command, a *app, c *client.Client, begun wire.LogicalCloudStatus) error {
-	p := &clusterProgress{meter: a.meter(cmd.ErrOrStderr(), f.quiet)}
-	status, err := c.AwaitCloud(ctx, begun.Project, begun.Cloud, func(s wire.LogicalCloudStatus) bool {
+// start sends the action. It is no error if the cloud has, or is about to have, the action's result.
+func (f *cloudActionFlags) start(ctx context.Context, c *client.Client, project, cloud string) (_ wire.LogicalCloudStatus, started bool, _ error) {
+	status, refusal := c.Act(ctx, project, cloud, f.action)
+	if !client.IsType(refusal, client.TypeWrongState) {
+		return status, true, refusal
+	}
+	status, err := c.CloudStatus(ctx, project, cloud)
+	switch live := cloudfile.IsLive(status.State); {
+	case err != nil:
+		return status, false, err
+	case f.action == client.Instantiate && status.State == wire.CloudStateInstantiateFailed:
+		status, err = c.Act(ctx, project, cloud, client.Update)
+		return status, true, err
+	case f.action == client.Instantiate && live, f.action == client.Terminate && !live:
+		return status, false, nil
+	}
+	return status, false, refusal
+}
+
+// awaitCloud reports the progress in each cluster until an action is done, then the warnings.
+func (a *app) awaitCloud(ctx context.Context, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool) (wire.LogicalCloudStatus, error) {
+	p := &clusterProgress{meter: a.meter(cmd.ErrOrStderr(), quiet)}
+	status, err := c.AwaitCloud(ctx, project, cloud, func(s wire.LogicalCloudStatus) bool {
 		return s.State != wire.CloudStateInstantiating && s.State != wire.CloudStateTerminating
 	}, p.show)
 	if err != nil {
-		return err
+		return status, err
 	}
+	printNotes(cmd, clusterWarnings(status)...)
 	wanted := wire.CloudStateInstantiated
-	if f.action == client.Terminate {
+	if action == client.Terminate {
 		wanted = wire.CloudStateTerminated
 	}
 	if status.State != wanted {
-		return fmt.Errorf("logical cloud %s/%s is %s%s", status.Project, status.Cloud, status.State, firstReason(status))
+		return status, fmt.Errorf("logical cloud %s/%s is %s%s", project, cloud, status.State, firstReason(status))
 	}
-	return f.printResult(cmd.OutOrStdout(), status, fmt.Sprintf("logical cloud %s/%s is %s", status.Project, status.Cloud, status.State))
+	return status, nil
 }
 
 // firstReason describes the first cluster with a problem.
@@ -136,90 +163,4 @@ func because(r wire.WaitReason) string {
 		return ""
 	}
 	return ": " + r.Message + " (" + r.Code + ")"
-}
-
-type cloudStatusFlags struct {
-	listing
-
-	watch bool
-}
-
-func (a *app) cloudStatusCommand() *cobra.Command {
-	f := &cloudStatusFlags{}
-	cmd := f.command(a, "status PROJECT CLOUD", "Show the status of a logical cloud in each cluster", namedArguments(cloudParents...), nil)
-	cmd.Long = `Show the status of a logical cloud in each cluster: the next step, and what it waits for.
-With --watch, the status is printed after each change, until you interrupt the command or
---timeout ends, if given.
-
-` + exitHelp
-	cmd.Example = "  keysteward clouds status shop web --watch"
-	cmd.RunE = f.checked(func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) })
-	cmd.Flags().BoolVar(&f.watch, "watch", false, "print the status after each change")
-	return cmd
-}
-
-func (f *cloudStatusFlags) run(cmd *cobra.Command, a *app, args []string) error {
-	if f.watch && !cmd.Flags().Changed("timeout") {
-		f.timeout = 0
-	}
-	return f.with(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-		if f.watch {
-			return f.follow(ctx, cmd, c, args)
-		}
-		status, err := c.CloudStatus(ctx, args[0], args[1])
-		if err != nil {
-			return err
-		}
-		return f.show(cmd, status)
-	})(cmd, args)
-}
-
-func (f *cloudStatusFlags) show(cmd *cobra.Command, status wire.LogicalCloudStatus) error {
-	return f.print(cmd.OutOrStdout(), status, func(g *grid) { cloudStatusTable(g, status) })
-}
-
-// follow prints the status after each change. Interruption is its normal end.
-func (f *cloudStatusFlags) follow(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-	var last string
-	var failure error
-	_, err := c.AwaitCloud(ctx, args[0], args[1], func(wire.LogicalCloudStatus) bool { return failure != nil }, func(s wire.LogicalCloudStatus) {
-		now := fmt.Sprintf("%+v", s)
-		if now == last {
-			return
-		}
-		if last != "" && f.form == outputTable {
-			fmt.Fprintln(cmd.OutOrStdout())
-		}
-		last, failure = now, f.show(cmd, s)
-	})
-	if failure != nil {
-		return failure
-	}
-	if last == "" || ctx.Err() == nil {
-		return err
-	}
-	return nil
-}
-
-func cloudStatusTable(g *grid, s wire.LogicalCloudStatus) {
-	g.note("logical cloud %s/%s is %s (generation %d, revision %d)", s.Project, s.Cloud, s.State, s.Generation, s.Revision)
-	if s.CommonName != "" {
-		g.note("user: %s", s.CommonName)
-	}
-	g.row("REFERENCE", "CLUSTER", "READY", "STEP", "VALID UNTIL", "RENEWED AT", "REASON")
-	for _, cluster := range s.Clusters {
-		g.row(cluster.Reference, cluster.ClusterProvider+"/"+cluster.Cluster, yesNo(cluster.Ready), cluster.Step,
-			timeText(cluster.Certificate.NotAfter), timeText(cluster.Certificate.RenewAt), strings.TrimPrefix(because(cluster.Reason), ": "))
-	}
-	if n := len(s.Actions); n > 0 {
-		last := s.Actions[n-1]
-		g.note("last action: %s by %s at %s", last.Action, last.By, timeText(last.Time))
-	}
-}
-
-func yesNo(yes bool) string {
-	if yes {
-		return "yes"
-	}
-	return "no"
 }

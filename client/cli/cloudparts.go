@@ -16,7 +16,7 @@ var cloudParents = []string{"project", "logical cloud"}
 func referenceKind() kind[wire.ClusterReference] {
 	metadata := func(r *wire.ClusterReference) *wire.ObjectMetadata { return &r.Metadata }
 	return kind[wire.ClusterReference]{
-		one: "cluster reference", parents: cloudParents, verb: "add", past: "added", metadata: metadata,
+		one: "cluster reference", parents: cloudParents, verb: "add", past: "added", metadata: metadata, planned: true,
 		examples: "  keysteward clouds references add shop web eu --provider acme --cluster eu",
 		columns: describedColumns(metadata,
 			column[wire.ClusterReference]{"PROVIDER", func(r wire.ClusterReference) any { return r.Spec.ClusterProvider }},
@@ -63,7 +63,7 @@ func (f *referenceFields) apply(_ context.Context, cmd *cobra.Command, _ *client
 func permissionKind() kind[wire.UserPermission] {
 	metadata := func(p *wire.UserPermission) *wire.ObjectMetadata { return &p.Metadata }
 	return kind[wire.UserPermission]{
-		one: "user permission", parents: cloudParents, verb: "add", past: "added", metadata: metadata,
+		one: "user permission", parents: cloudParents, verb: "add", past: "added", metadata: metadata, planned: true,
 		examples: `  keysteward clouds permissions add shop web pods --resources pods,pods/log --verbs get,list,watch
   keysteward clouds permissions add shop web apps --api-groups apps --resources deployments --verbs '*'
   keysteward clouds permissions add shop web nodes --cluster-wide --resources nodes --verbs get,list`,
@@ -72,6 +72,8 @@ func permissionKind() kind[wire.UserPermission] {
 			column[wire.UserPermission]{"API GROUPS", func(p wire.UserPermission) any { return strings.Join(each(p.Spec.APIGroups, shownGroup), ",") }},
 			column[wire.UserPermission]{"RESOURCES", func(p wire.UserPermission) any { return strings.Join(p.Spec.Resources, ",") }},
 			column[wire.UserPermission]{"VERBS", func(p wire.UserPermission) any { return strings.Join(p.Spec.Verbs, ",") }},
+			column[wire.UserPermission]{"NAMES", func(p wire.UserPermission) any { return strings.Join(p.Spec.ResourceNames, ",") }},
+			column[wire.UserPermission]{"FOR", func(p wire.UserPermission) any { return cmp.Or(subjectsText(p.Spec.Users, p.Spec.Groups), "all") }},
 		),
 		objects: func(c *client.Client, p []string) objects[wire.UserPermission] {
 			return c.Permissions(p[0], p[1])
@@ -88,15 +90,19 @@ type permissionFields struct {
 	namespace                string
 	clusterWide              bool
 	groups, resources, verbs []string
+	names, users, userGroups []string
 }
 
 func (f *permissionFields) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.namespace, "namespace", "", "namespace of the permission (default: the cloud's namespace)")
+	flags.StringVarP(&f.namespace, "namespace", "n", "", "namespace of the permission (default: the cloud's namespace)")
 	flags.BoolVar(&f.clusterWide, "cluster-wide", false, "grant the permission in the whole cluster")
 	flags.StringSliceVar(&f.groups, "api-groups", []string{coreGroup}, "API groups, such as apps; "+coreGroup+" has pods and services")
 	flags.StringSliceVar(&f.resources, "resources", nil, "resources, such as pods,services,pods/log (required to add)")
 	flags.StringSliceVar(&f.verbs, "verbs", nil, "verbs, such as get,list,watch (required to add)")
+	flags.StringSliceVar(&f.names, "resource-names", nil, "names of the only objects that it applies to (default: all)")
+	flags.StringSliceVar(&f.users, "users", nil, "users of the cloud who get it (default: all users and groups)")
+	flags.StringSliceVar(&f.userGroups, "groups", nil, "groups of the cloud that get it (default: all users and groups)")
 }
 
 func (f *permissionFields) check(cmd *cobra.Command, fresh bool) error {
@@ -104,7 +110,7 @@ func (f *permissionFields) check(cmd *cobra.Command, fresh bool) error {
 		return usagef("--namespace and --cluster-wide exclude each other")
 	}
 	if fresh {
-		return requireFlags(cmd, "resources", "verbs")
+		return cmp.Or(requireFlags(cmd, "resources", "verbs"), rejectEmptyLimits(cmd, "resource-names", "users", "groups"))
 	}
 	return nil
 }
@@ -131,11 +137,16 @@ func (f *permissionFields) apply(ctx context.Context, cmd *cobra.Command, c *cli
 			return group
 		})
 	}
-	if flags.Changed("resources") {
-		p.Spec.Resources = f.resources
-	}
-	if flags.Changed("verbs") {
-		p.Spec.Verbs = f.verbs
+	for flag, set := range map[string]func(){
+		"resources":      func() { p.Spec.Resources = f.resources },
+		"verbs":          func() { p.Spec.Verbs = f.verbs },
+		"resource-names": func() { p.Spec.ResourceNames = f.names },
+		"users":          func() { p.Spec.Users = f.users },
+		"groups":         func() { p.Spec.Groups = f.userGroups },
+	} {
+		if flags.Changed(flag) {
+			set()
+		}
 	}
 	return nil
 }
@@ -143,7 +154,7 @@ func (f *permissionFields) apply(ctx context.Context, cmd *cobra.Command, c *cli
 func quotaKind() kind[wire.ClusterQuota] {
 	metadata := func(q *wire.ClusterQuota) *wire.ObjectMetadata { return &q.Metadata }
 	return kind[wire.ClusterQuota]{
-		one: "cluster quota", parents: cloudParents, verb: "add", past: "added", metadata: metadata,
+		one: "cluster quota", parents: cloudParents, verb: "add", past: "added", metadata: metadata, planned: true,
 		examples: "  keysteward clouds quotas add shop web small --hard limits.cpu=4,limits.memory=8Gi --hard pods=20",
 		columns:  describedColumns(metadata, column[wire.ClusterQuota]{"HARD", func(q wire.ClusterQuota) any { return pairs(q.Spec) }}),
 		objects: func(c *client.Client, p []string) objects[wire.ClusterQuota] {

@@ -10,13 +10,18 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
 )
 
 const cloudsHelp = `Manage logical clouds. A logical cloud is a namespace in several Kubernetes clusters. Its
-user gets a kubeconfig for each of them.
+users get a kubeconfig for each of them.
 
-  keysteward clouds providers create acme
-  keysteward clouds clusters register acme eu --kubeconfig eu.kubeconfig
+  keysteward clouds clusters register acme eu --kubeconfig admin.kubeconfig --create-account
+  keysteward apply -f cloud.yaml
+  keysteward kubeconfig get shop web --user alice --out alice.kubeconfig
+
+Or, without a file:
+
   keysteward clouds projects create shop
   keysteward clouds create shop web --namespace web --user alice
   keysteward clouds references add shop web eu --provider acme --cluster eu
@@ -25,7 +30,7 @@ user gets a kubeconfig for each of them.
   keysteward kubeconfig get shop web eu --merge
   kubectl --context alice@eu get pods
 
-If references, permissions or quotas of an instantiated cloud change, apply them with
+Changes of an instantiated cloud reach its clusters with --update, or with
 keysteward clouds update.
 
 ` + exitHelp
@@ -34,7 +39,7 @@ func (a *app) cloudsCommand() *cobra.Command {
 	projects, providers, clouds := projectKind(), providerKind(), cloudKind()
 	commands := []*cobra.Command{
 		group("projects", "Manage projects", projects.commands(a, func() fields[wire.Project] { return noFields[wire.Project]{} })...),
-		group("providers", "Manage cluster providers", providers.commands(a, func() fields[wire.ClusterProvider] { return noFields[wire.ClusterProvider]{} })...),
+		group("providers", "Manage cluster providers", providers.commands(a, func() fields[wire.ClusterProvider] { return &rsyncFlags{} })...),
 		a.kubernetesClustersCommand(),
 		clouds.listCommand(a), clouds.getCommand(a), clouds.createCommand(a, &cloudFields{}),
 		clouds.updateCommand(a, "change", &cloudFields{}), clouds.deleteCommand(a),
@@ -43,8 +48,8 @@ func (a *app) cloudsCommand() *cobra.Command {
 		group("quotas", "Manage cluster quotas", quotaKind().commands(a, func() fields[wire.ClusterQuota] { return &quotaFields{} })...),
 		group("kv", "Manage key-values", keyValuesKind().commands(a, func() fields[wire.KeyValues] { return &keyValuesFields{} })...),
 	}
-	commands = append(commands, a.actionCommands()...)
-	g := group("clouds", "Manage logical clouds", append(commands, a.cloudStatusCommand())...)
+	commands = slices.Concat(commands, a.subjectCommands(), a.actionCommands())
+	g := group("clouds", "Manage logical clouds", append(commands, a.cloudStatusCommand(), a.importEMCOCommand())...)
 	g.Long = cloudsHelp
 	return g
 }
@@ -67,10 +72,12 @@ func projectKind() kind[wire.Project] {
 func providerKind() kind[wire.ClusterProvider] {
 	metadata := func(p *wire.ClusterProvider) *wire.ObjectMetadata { return &p.Metadata }
 	return kind[wire.ClusterProvider]{
-		one: "cluster provider", verb: "create", past: "created", metadata: metadata, columns: describedColumns(metadata),
-		examples: "  keysteward clouds providers create acme",
-		objects:  func(c *client.Client, _ []string) objects[wire.ClusterProvider] { return c.ClusterProviders() },
-		fixed:    true,
+		one: "cluster provider", verb: "create", past: "created", metadata: metadata, columns: append(describedColumns(metadata), rsyncColumn()),
+		examples: `  keysteward clouds providers create acme
+  keysteward clouds providers create edge --via-rsync rsync.emco:9031 --etcd-endpoints emco-etcd.emco:2379`,
+		objects: func(c *client.Client, _ []string) objects[wire.ClusterProvider] {
+			return providerObjects{client.Editable[wire.ClusterProvider]{Objects: c.ClusterProviders()}}
+		},
 	}
 }
 
@@ -78,19 +85,34 @@ func cloudKind() kind[wire.LogicalCloud] {
 	metadata := func(l *wire.LogicalCloud) *wire.ObjectMetadata { return &l.Metadata }
 	return kind[wire.LogicalCloud]{
 		one: "logical cloud", parents: []string{"project"}, verb: "create", past: "created; apply it to its clusters with keysteward clouds instantiate", metadata: metadata,
+		planned: true, filter: cloudFilter,
+		document: func(ctx context.Context, c *client.Client, p []string, l wire.LogicalCloud) (any, error) {
+			return cloudfile.Export(ctx, c, p[0], l)
+		},
 		examples: `  keysteward clouds create shop web --namespace web --user alice
   keysteward clouds create shop web --namespace web --user alice --label team=web --key-algorithm Ed25519 --expiration 90d`,
 		columns: describedColumns(metadata,
 			column[wire.LogicalCloud]{"STATE", func(l wire.LogicalCloud) any { return l.Status.State }},
 			column[wire.LogicalCloud]{"NAMESPACE", func(l wire.LogicalCloud) any { return l.Spec.Namespace }},
-			column[wire.LogicalCloud]{"USER", func(l wire.LogicalCloud) any { return l.Spec.User.UserName }},
+			column[wire.LogicalCloud]{"USER", func(l wire.LogicalCloud) any { return subjectsText(cloudfile.Users(l.Spec), l.Spec.Groups) }},
 			column[wire.LogicalCloud]{"KEY", func(l wire.LogicalCloud) any { return l.Spec.KeyAlgorithm }},
 			column[wire.LogicalCloud]{"EXPIRATION", func(l wire.LogicalCloud) any { return expiration(l.Spec.ExpirationSeconds) }},
 			column[wire.LogicalCloud]{"LABELS", func(l wire.LogicalCloud) any { return pairs(l.Spec.Labels) }},
+			column[wire.LogicalCloud]{"ROLES", func(l wire.LogicalCloud) any { return strings.Join(each(l.Spec.ClusterRoles, grantText), ",") }},
 		),
 		objects: func(c *client.Client, p []string) objects[wire.LogicalCloud] {
 			return c.LogicalClouds(p[0])
 		},
+	}
+}
+
+func cloudFilter(l *listing, cmd *cobra.Command) func(wire.LogicalCloud) bool {
+	l.byState(l.byNamespace(cmd), each([]wire.CloudState{
+		wire.CloudStateCreated, wire.CloudStateInstantiating, wire.CloudStateInstantiated, wire.CloudStateInstantiateFailed,
+		wire.CloudStateTerminating, wire.CloudStateTerminated, wire.CloudStateTerminateFailed,
+	}, func(s wire.CloudState) string { return string(s) }))
+	return func(c wire.LogicalCloud) bool {
+		return !l.hasState(string(c.Status.State)) || !l.inNamespace(c.Spec.Namespace)
 	}
 }
 
@@ -109,59 +131,4 @@ func pairs(of map[string]string) string {
 	}
 	slices.Sort(texts)
 	return strings.Join(texts, ",")
-}
-
-var keyAlgorithms = []string{string(wire.KeyAlgorithmECDSAP256), string(wire.KeyAlgorithmRSA4096), string(wire.KeyAlgorithmEd25519)}
-
-type cloudFields struct {
-	namespace, user, algorithm, expiration string
-	labels                                 map[string]string
-
-	seconds int64
-}
-
-func (f *cloudFields) addTo(cmd *cobra.Command) {
-	flags := cmd.Flags()
-	flags.StringVar(&f.namespace, "namespace", "", "namespace in each cluster (required to create)")
-	flags.StringVar(&f.user, "user", "", "user name (required to create)")
-	flags.StringToStringVar(&f.labels, "label", nil, "namespace labels, such as team=web; repeat the flag or separate them by commas")
-	flags.StringVar(&f.algorithm, "key-algorithm", string(wire.KeyAlgorithmECDSAP256), "algorithm of the user's key: "+strings.Join(keyAlgorithms, ", "))
-	flags.StringVar(&f.expiration, "expiration", "0", "certificate lifetime, 10m to 3650d; 0: default of the cluster's signer")
-	complete(cmd, "key-algorithm", keyAlgorithms...)
-}
-
-func (f *cloudFields) check(cmd *cobra.Command, fresh bool) error {
-	if fresh {
-		if err := requireFlags(cmd, "namespace", "user"); err != nil {
-			return err
-		}
-	}
-	at := slices.IndexFunc(keyAlgorithms, func(name string) bool { return strings.EqualFold(name, f.algorithm) })
-	if at < 0 {
-		return usagef("--key-algorithm %q: choose one of %s", f.algorithm, strings.Join(keyAlgorithms, ", "))
-	}
-	f.algorithm = keyAlgorithms[at]
-	life, err := parseDays(f.expiration)
-	if err != nil || life != 0 && (life < 10*time.Minute || life > 3650*24*time.Hour) || life%time.Second != 0 {
-		return usagef("--expiration %q: expected whole seconds from 10m to 3650d, such as 8760h or 90d, or 0 for the signer's default", f.expiration)
-	}
-	f.seconds = int64(life / time.Second)
-	return nil
-}
-
-func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Client, _ []string, l *wire.LogicalCloud) error {
-	fresh := l.Spec.Namespace == ""
-	l.Status = wire.LogicalCloudSummary{}
-	for flag, set := range map[string]func(){
-		"namespace":     func() { l.Spec.Namespace = f.namespace },
-		"user":          func() { l.Spec.User.UserName = f.user },
-		"label":         func() { l.Spec.Labels = f.labels },
-		"key-algorithm": func() { l.Spec.KeyAlgorithm = wire.KeyAlgorithm(f.algorithm) },
-		"expiration":    func() { l.Spec.ExpirationSeconds = f.seconds },
-	} {
-		if fresh || cmd.Flags().Changed(flag) {
-			set()
-		}
-	}
-	return nil
 }

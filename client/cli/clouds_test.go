@@ -79,6 +79,7 @@ func described(t *testing.T) (*clienttest.Cluster, shell) {
 	t.Helper()
 	cluster := clienttest.Start(t, 2)
 	cluster.Lead(1)
+	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	sh.env["XDG_CACHE_HOME"] = t.TempDir()
 	sh.env["KUBECONFIG"] = filepath.Join(t.TempDir(), "kube", "config")
@@ -122,4 +123,56 @@ func TestCloudFromRegisterToDelete(t *testing.T) {
 	require.Contains(t, sh.do(t, "clouds terminate shop web --wait"), "is Terminated")
 	sh.do(t, "clouds delete shop web", "clouds projects delete shop", "clouds clusters delete acme eu", "clouds clusters delete acme us", "clouds providers delete acme")
 	require.JSONEq(t, "[]", sh.do(t, "clouds projects list -o json"))
+}
+
+// fails runs a command that ends with ExitFailure, and returns its errors.
+func (s shell) fails(t *testing.T, line string) string {
+	t.Helper()
+	got := s.run(t, strings.Fields(line)...)
+	require.Equal(t, ExitFailure, got.code, "%s: %s", line, got.err)
+	return got.err
+}
+
+func TestCloudCommandsCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	cluster, sh := described(t)
+	for _, line := range []string{
+		"providers create acme", "projects create shop",
+		"clusters register new eu --context admin --kubeconfig " + adminKubeconfig(t, "https://new.example", nil),
+		"create shop api --namespace api --user alice --cluster-role view --pod-security baseline", "terminate shop api --wait",
+		"references add shop api eu --provider new", "permissions add shop api p --resources pods --verbs list,get",
+		"quotas add shop api q --hard limits.cpu=0.5", "kv add shop api k --set a=<b>", "groups add shop api g", "roles add shop api edit --groups g",
+		"instantiate shop api", "instantiate shop api --wait",
+	} {
+		sh.do(t, "clouds "+line, "clouds "+line)
+	}
+	generation := cluster.Turns("shop", "api")
+	sh.do(t, "clouds instantiate shop api")
+	require.Equal(t, generation, cluster.Turns("shop", "api"), "the key stays")
+	sh.do(t, "clouds terminate shop api", "clouds terminate shop api --wait", "clouds terminate shop api --wait")
+
+	require.Contains(t, sh.fails(t, "clouds permissions add shop api p --resources pods --verbs get"), `verbs: ["list","get"] -> ["get"]`)
+	require.Contains(t, sh.fails(t, "clouds clusters register new eu --context admin --kubeconfig "+adminKubeconfig(t, "https://b.example", nil)), "already exists")
+	require.Equal(t, "https://new.example", cluster.Registered("new", "eu").Server)
+}
+
+func TestChangesOfALiveCloudNeedAnUpdate(t *testing.T) {
+	t.Parallel()
+	_, sh := instantiated(t)
+	const hint = "keysteward clouds update shop web:\n  permission pods removed\n"
+	require.Contains(t, sh.run(t, "clouds", "permissions", "delete", "shop", "web", "pods").err, hint)
+	require.Contains(t, sh.do(t, "clouds status shop web"), hint)
+	require.NotContains(t, sh.do(t, "clouds roles add shop web view --update", "clouds status shop web"), "clouds update")
+	require.Contains(t, sh.run(t, "clouds", "references", "delete", "shop", "web", "us").err, "DELETES the namespace")
+}
+
+func TestChangesDoNotLiftLimits(t *testing.T) {
+	t.Parallel()
+	_, sh := described(t)
+	shown := sh.do(t, "clouds users add shop web bob", "clouds roles add shop web edit --users bob", "clouds change shop web --pod-security restricted",
+		"clouds change shop web --label a=b", "clouds users delete shop web bob", "clouds get shop web")
+	require.NotContains(t, shown, "edit")
+	require.Contains(t, shown, "enforce=restricted")
+	require.Contains(t, sh.fails(t, "clouds users delete shop web alice"), "a cloud needs a user")
+	require.Equal(t, ExitUsage, sh.run(t, "clouds", "roles", "add", "shop", "web", "edit", "--users", "").code)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 const (
@@ -78,7 +79,7 @@ func readLine(ctx context.Context, r *bufio.Reader) (string, error) {
 		if text != "" && errors.Is(err, io.EOF) {
 			err = nil
 		}
-		lines <- line{text, err}
+		lines <- line{strings.TrimPrefix(text, textfile.Mark), err}
 	}()
 	select {
 	case got := <-lines:

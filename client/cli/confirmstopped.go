@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ type confirmStoppedFlags struct {
 	connection
 
 	allImported, allAdopted bool
+	withoutDeposit          bool
 }
 
 // atOnce is the number of parallel requests; the leader logs them together.
@@ -32,7 +34,8 @@ from the seed, and their deposits were found on chain. Both are in quarantine un
 run this command. A key that signs in two places is slashed: first stop the validators
 that used the keys permanently, and delete their keystores.
 
-The confirmation is recorded. After the usual wait the keys are free.
+The confirmation is recorded. After the usual wait the keys are free. An imported key also
+waits until its deposit is found on the chain, unless you give --without-deposit.
 
 --all-imported and --all-adopted include the keys in quarantine when the command starts.
 For the keys of a stopped pod use keysteward release --confirm-stopped.
@@ -45,6 +48,7 @@ For the keys of a stopped pod use keysteward release --confirm-stopped.
 	f.addTo(cmd, defaultTimeout)
 	cmd.Flags().BoolVar(&f.allImported, "all-imported", false, "confirm all imported keys in quarantine")
 	cmd.Flags().BoolVar(&f.allAdopted, "all-adopted", false, "confirm all adopted keys in quarantine")
+	cmd.Flags().BoolVar(&f.withoutDeposit, "without-deposit", false, "allocate imported keys even if the chain has no deposit for them")
 	return cmd
 }
 
@@ -64,7 +68,7 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ap
 	}
 	m := a.meter(cmd.ErrOrStderr(), f.quiet)
 	defer m.close()
-	done, err := confirmAll(ctx, c, keys, func(done int) { m.show("keys confirmed", done, len(keys)) })
+	done, err := f.confirmAll(ctx, c, keys, func(done int) { m.show("keys confirmed", done, len(keys)) })
 	m.close()
 	if err != nil {
 		return fmt.Errorf("confirmed %d of %s: %w", done, plural(len(keys), "key"), err)
@@ -72,12 +76,16 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ap
 	if !f.quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s confirmed; free after the usual wait\n", plural(len(keys), "key"))
 	}
+	if waiting := slices.DeleteFunc(keys, func(k wire.Key) bool { return !k.NoDeposit }); len(waiting) > 0 && !f.withoutDeposit {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no deposit found for %s, such as %s: not allocated until it is found, or you repeat this with --without-deposit\n",
+			plural(len(waiting), "key"), waiting[0].Pubkey)
+	}
 	return nil
 }
 
 // means reports whether --all-imported or --all-adopted includes a key.
 func (f *confirmStoppedFlags) means(key wire.Key) bool {
-	return key.Holder.Pod == "" && (f.allImported && key.Imported || f.allAdopted && isAdopted(key))
+	return key.Holder.Pod == "" && (f.allImported && (key.Imported || key.Returned) || f.allAdopted && isAdopted(key))
 }
 
 // keys returns the selected keys with their current fencing tokens.
@@ -107,7 +115,7 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 			return nil, err
 		}
 		switch {
-		case !key.Imported && !isAdopted(key):
+		case !key.Imported && !key.Returned && !isAdopted(key):
 			return nil, fmt.Errorf("key %s was neither imported nor adopted", pubkey)
 		case key.Holder.Pod != "":
 			return nil, fmt.Errorf("key %s is %s with pod %s: see keysteward release --confirm-stopped", pubkey, key.State, holder(key))
@@ -118,7 +126,11 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 }
 
 // confirmAll returns the number of confirmed keys, also with an error.
-func confirmAll(ctx context.Context, c *client.Client, keys []wire.Key, progress func(done int)) (int, error) {
+func (f *confirmStoppedFlags) confirmAll(ctx context.Context, c *client.Client, keys []wire.Key, progress func(done int)) (int, error) {
+	confirm := c.ConfirmStopped
+	if f.withoutDeposit {
+		confirm = c.ConfirmStoppedWithoutDeposit
+	}
 	var mu sync.Mutex
 	done := 0
 	work, ctx := errgroup.WithContext(ctx)
@@ -132,7 +144,7 @@ func confirmAll(ctx context.Context, c *client.Client, keys []wire.Key, progress
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			if err := c.ConfirmStopped(ctx, pubkey, key.Fence); err != nil {
+			if err := confirm(ctx, pubkey, key.Fence); err != nil {
 				return err
 			}
 			mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/contexts"
 )
 
 // connection contains the flags of all commands that send requests.
@@ -22,13 +23,18 @@ type connection struct {
 	quiet     bool
 	verbose   bool
 	muted     atomic.Bool // failed attempts are not printed
+
+	token     client.Token     // instead of tokenFile
+	saved     contexts.Context // that the servers come from, if any
+	noRetries bool
+	onRetry   func(line string) // replaces printing
 }
 
 // addTo sets the default of --timeout; 0 is forever.
 func (n *connection) addTo(cmd *cobra.Command, timeout time.Duration) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&n.servers, "server", nil, "URLs of members, separated by commas; other members are found through them")
-	flags.StringVar(&n.tokenFile, "token-file", "", "file with the bearer token")
+	flags.StringVar(&n.tokenFile, "token-file", "", "file with the bearer token (default: KEYSTEWARD_TOKEN, or the context's)")
 	flags.StringVar(&n.caFile, "ca-file", "", "PEM file with the CAs of the servers' certificates (default: the system's)")
 	flags.StringVar(&n.cert, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
 	flags.StringVar(&n.key, "client-key", "", "PEM file with the private key of --client-cert")
@@ -42,9 +48,12 @@ func (n *connection) addTo(cmd *cobra.Command, timeout time.Duration) {
 }
 
 // open checks the flags and returns a client, without sending a request. The caller closes it.
-func (n *connection) open(cmd *cobra.Command, version string) (*client.Client, error) {
+func (n *connection) open(cmd *cobra.Command, a *app) (*client.Client, error) {
+	if err := n.resolve(cmd, a); err != nil {
+		return nil, err
+	}
 	if len(n.servers) == 0 {
-		return nil, usagef("--server is required (or the environment variable %s), such as https://node-1:8443", EnvName("server"))
+		return nil, usagef("--server is required (or the environment variable %s), such as https://node-1:8443; keysteward login saves it", EnvName("server"))
 	}
 	if n.timeout < 0 {
 		return nil, usagef("--timeout %s is negative", n.timeout)
@@ -57,14 +66,21 @@ func (n *connection) open(cmd *cobra.Command, version string) (*client.Client, e
 			return nil, err
 		}
 	}
+	retryFor := time.Duration(-1) // --timeout decides
+	if n.noRetries {
+		retryFor = time.Nanosecond
+	}
 	return client.New(client.Config{
 		Servers: n.servers, TokenFile: n.tokenFile, CAFile: n.caFile, CertFile: n.cert, KeyFile: n.key,
-		RetryFor: -1, // --timeout decides
-		Logger:   n.logger(cmd), UserAgent: "keysteward/" + version, Trouble: n.trouble(cmd),
+		Token: n.token, RetryFor: retryFor,
+		Logger: n.logger(cmd), UserAgent: "keysteward/" + a.version, Trouble: n.trouble(cmd),
 	})
 }
 
 func (n *connection) trouble(cmd *cobra.Command) func(error) {
+	if n.onRetry != nil {
+		return n.retryReport(n.onRetry)
+	}
 	if n.quiet {
 		return nil
 	}
@@ -92,10 +108,12 @@ func (n *connection) limit(ctx context.Context) (context.Context, context.Cancel
 // defaultTimeout is longer than an election.
 const defaultTimeout = 30 * time.Second
 
+type clientFunc = func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error
+
 // with returns the RunE function of a command that needs a client and a context limited by --timeout.
-func (n *connection) with(a *app, work func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
+func (n *connection) with(a *app, work clientFunc) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		c, err := n.open(cmd, a.version)
+		c, err := n.open(cmd, a)
 		if err != nil {
 			return err
 		}

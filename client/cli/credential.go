@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,8 +22,8 @@ const cacheFor = time.Minute
 type credentialFlags struct {
 	connection
 
-	project, cloud, reference string
-	cacheFor                  time.Duration
+	project, cloud, reference, user string
+	cacheFor                        time.Duration
 }
 
 func (a *app) credentialCommand() *cobra.Command {
@@ -32,7 +34,8 @@ func (a *app) credentialCommand() *cobra.Command {
 		Long: `Return a client certificate to kubectl (exec plugin). Kubeconfigs from "keysteward
 kubeconfig get --exec" make kubectl and other client-go programs run this command (API
 client.authentication.k8s.io/v1). It prints the certificate and its PRIVATE KEY on standard
-output.
+output, or a service-account token if the cluster signs no certificates. The kubeconfig's
+access token, in ` + userTokenVariable + `, overrides all other credentials.
 
 The certificate is cached in a file that only you can read, in keysteward/credentials of
 $XDG_CACHE_HOME (or ~/.cache). After --cache-for, the command checks whether the cluster
@@ -42,9 +45,7 @@ expires. If the cluster rejects the request, the cached certificate is deleted.
 ` + exitHelp,
 		Example: "  keysteward credential --project shop --cloud web --ref eu --server https://node-1:8443 --token-file token",
 		Args:    noArguments,
-		RunE: f.with(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
-			return f.run(ctx, cmd, a, c)
-		}),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return f.check(cmd, a) }
 	f.addTo(cmd, defaultTimeout)
@@ -53,7 +54,9 @@ expires. If the cluster rejects the request, the cached certificate is deleted.
 	flags.StringVar(&f.project, "project", "", "project of the logical cloud (required)")
 	flags.StringVar(&f.cloud, "cloud", "", "logical cloud (required)")
 	flags.StringVar(&f.reference, "ref", "", "cluster reference (required)")
+	flags.StringVar(&f.user, "user", "", "user of the cloud (default: that of the token, or the cloud's first one)")
 	flags.DurationVar(&f.cacheFor, "cache-for", cacheFor, "how long to use a cached certificate without checking for a newer one; 0: no cache")
+	withoutVariable(cmd, "user")
 	return cmd
 }
 
@@ -71,7 +74,37 @@ func (f *credentialFlags) check(cmd *cobra.Command, a *app) error {
 	return nil
 }
 
-func (f *credentialFlags) run(ctx context.Context, cmd *cobra.Command, a *app, c *client.Client) error {
+// connect ignores the caller's own credentials if the kubeconfig has a token.
+func (f *credentialFlags) connect(cmd *cobra.Command, a *app) (*client.Client, error) {
+	token, _ := a.lookupEnv(userTokenVariable)
+	if token == "" {
+		return f.open(cmd, a)
+	}
+	ca, _ := a.lookupEnv(userCAVariable)
+	f.token, f.tokenFile, f.cert = client.Token(token), "", ""
+	return client.New(client.Config{
+		Servers: f.servers, Token: f.token, CA: []byte(ca), RetryFor: -1,
+		Logger: f.logger(cmd), UserAgent: "keysteward/" + a.version, Trouble: f.trouble(cmd),
+	})
+}
+
+func (f *credentialFlags) run(cmd *cobra.Command, a *app) error {
+	c, err := f.connect(cmd, a)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := f.limit(cmd.Context())
+	defer cancel()
+	err = f.answer(ctx, cmd, a, c)
+	if token, _ := a.lookupEnv(userTokenVariable); token != "" && client.IsType(err, client.TypeUnauthenticated) {
+		// Not wrapped: the usual advice about --token-file would be wrong.
+		return errors.New("the access token of this kubeconfig has expired or was revoked: ask an operator for a new kubeconfig: " + err.Error())
+	}
+	return err
+}
+
+func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *app, c *client.Client) error {
 	log := f.logger(cmd)
 	source := &credential.Source{
 		For: f.cacheFor, Means: meaning,
@@ -100,7 +133,7 @@ func (f *credentialFlags) run(ctx context.Context, cmd *cobra.Command, a *app, c
 }
 
 func (f *credentialFlags) fetch(ctx context.Context, c *client.Client, wait bool) (credential.Credential, error) {
-	o := client.KubeconfigOptions{Project: f.project, Cloud: f.cloud, Reference: f.reference, Hold: -1}
+	o := f.options()
 	text, err := c.Kubeconfig(ctx, o)
 	if _, pending := errors.AsType[*client.KubeconfigPendingError](err); pending && wait {
 		o.Hold = 0
@@ -113,18 +146,21 @@ func (f *credentialFlags) fetch(ctx context.Context, c *client.Client, wait bool
 	return credential.FromKubeconfig(text)
 }
 
-// current reports whether a certificate is the cluster's newest one.
+func (f *credentialFlags) options() client.KubeconfigOptions {
+	return client.KubeconfigOptions{Project: f.project, Cloud: f.cloud, Reference: f.reference, User: f.user, Hold: -1}
+}
+
+// current reports whether a certificate is the cluster's newest one. A token is always replaced,
+// because only Kubernetes knows whether its service account still exists.
 func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept credential.Credential) (bool, error) {
-	status, err := c.CloudStatus(ctx, f.project, f.cloud)
-	if err != nil {
-		return false, err
+	if kept.Token != "" {
+		return false, nil
 	}
-	for _, cluster := range status.Clusters {
-		if cluster.Reference == f.reference {
-			return cluster.Certificate.Serial == kept.Serial, nil
-		}
+	serial, err := c.CertificateSerial(ctx, f.options())
+	if meaning(err) == credential.Gone {
+		return false, nil // this answer has no reason; that to the following request does
 	}
-	return false, nil
+	return serial == kept.Serial, err
 }
 
 // meaning classifies an error for the cached certificate.
@@ -154,5 +190,8 @@ func (f *credentialFlags) cache(a *app) (*credential.Cache, error) {
 	subject := strings.Join([]string{
 		strings.Join(slices.Sorted(slices.Values(f.servers)), ","), f.project, f.cloud, f.reference, f.tokenFile, f.cert,
 	}, "\n")
+	if f.token != "" || f.user != "" {
+		subject += fmt.Sprintf("\n%s\n%x", f.user, sha256.Sum256([]byte(f.token)))
+	}
 	return credential.OpenCache(filepath.Join(folder, "keysteward", "credentials"), subject)
 }

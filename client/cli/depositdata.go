@@ -55,6 +55,7 @@ Withdrawal credentials have no default, because wrong ones lose the stake.`,
 	flags.BoolVar(&f.compounding, "compounding", false, "let balances grow beyond 32 ETH (0x02 credentials)")
 	flags.BoolVar(&f.blsWithdrawal, "bls-withdrawal", false, "use the mnemonic's BLS withdrawal keys (0x00 credentials)")
 	flags.StringVar(&f.outputFile, "output-file", "", "write to this new file instead of stdout")
+	renameToOut(cmd, "output-file")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print errors only")
 	complete(cmd, "network", validator.NetworkNames()...)
 	return cmd

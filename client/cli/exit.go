@@ -91,7 +91,7 @@ func Main(root *cobra.Command) int {
 func Run(ctx context.Context, root *cobra.Command) int {
 	configureBuiltins(root)
 	cmd, err := root.ExecuteContextC(ctx)
-	if err != nil {
+	if err != nil && !errors.Is(err, errAttention) {
 		text := strings.NewReplacer(
 			context.DeadlineExceeded.Error()+": "+context.DeadlineExceeded.Error(), "timeout",
 			context.DeadlineExceeded.Error(), "timeout",

@@ -1,14 +1,10 @@
 package cli
 
 import (
-	"bufio"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,7 +42,7 @@ servers this needs --validator-index.
 ` + exitHelp,
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := f.open(cmd, a.version)
+		c, err := f.open(cmd, a)
 		if err != nil {
 			return err
 		}
@@ -83,8 +79,9 @@ func (f *exitFlags) run(cmd *cobra.Command, c *client.Client, args []string) err
 		return err
 	}
 	if !f.yes {
-		if err := f.confirm(cmd, len(keys)); err != nil {
-			return err
+		const warning = "An exit cannot be undone. Keep the validator running until it takes effect."
+		if err := confirmByWord(cmd, warning, "exit", plural(len(keys), "validator")); err != nil {
+			return fmt.Errorf("%w: nothing was signed", err)
 		}
 	}
 	return f.exit(cmd, c, keys, request)
@@ -110,7 +107,7 @@ func (f *exitFlags) exit(cmd *cobra.Command, c *client.Client, keys []validator.
 func (f *exitFlags) preview(cmd *cobra.Command, c *client.Client, keys []validator.PublicKey) error {
 	ctx, cancel := f.limit(cmd.Context())
 	defer cancel()
-	g := &grid{tabwriter.NewWriter(cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)}
+	g := newGrid(cmd.ErrOrStderr())
 	var obstacles, locked int
 	for i, key := range keys {
 		p, err := c.PreviewExit(ctx, key)
@@ -122,9 +119,9 @@ func (f *exitFlags) preview(cmd *cobra.Command, c *client.Client, keys []validat
 			return err
 		}
 		if i == 0 {
-			g.row("PUBLIC KEY", "INDEX", "STATUS", "BALANCE", "WITHDRAWABLE", "OBSTACLE")
+			g.header("PUBLIC KEY", "INDEX", "STATUS", "BALANCE", "WITHDRAWABLE", "OBSTACLE")
 		}
-		g.row(p.Pubkey, p.ValidatorIndex, p.Status, decimal(strconv.FormatInt(p.BalanceGwei, 10), gweiDigits)+" ETH", day(p.WithdrawableAt), p.Obstacle)
+		g.row(p.Pubkey, p.ValidatorIndex, p.Status, gweiAsETH(p.BalanceGwei)+" ETH", day(p.WithdrawableAt), p.Obstacle)
 		if p.Obstacle != "" {
 			obstacles++
 		}
@@ -132,7 +129,7 @@ func (f *exitFlags) preview(cmd *cobra.Command, c *client.Client, keys []validat
 			locked++
 		}
 	}
-	_ = g.w.Flush()
+	_ = g.flush()
 	if locked > 0 {
 		g.note("%s with BLS withdrawal credentials (0x00): the stake is not paid out until they are changed to an address", plural(locked, "validator"))
 	}
@@ -148,23 +145,6 @@ func day(t time.Time) string {
 		return ""
 	}
 	return "from " + t.UTC().Format("2006-01-02 15:04") + " UTC, or later"
-}
-
-const exitWord = "exit"
-
-func (f *exitFlags) confirm(cmd *cobra.Command, n int) error {
-	fmt.Fprintf(cmd.ErrOrStderr(), "An exit cannot be undone. Keep the validator running until it takes effect.\nType %q to exit %s: ", exitWord, plural(n, "validator"))
-	answer, err := readLine(cmd.Context(), bufio.NewReader(cmd.InOrStdin()))
-	if errors.Is(err, io.EOF) {
-		return errors.New("cannot ask for confirmation without input: repeat with --yes; nothing was signed")
-	}
-	if err != nil {
-		return err
-	}
-	if strings.TrimSpace(answer) != exitWord {
-		return errors.New("not confirmed: nothing was signed")
-	}
-	return nil
 }
 
 // signedExit is a SignedVoluntaryExit of the Beacon API.

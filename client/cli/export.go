@@ -47,6 +47,7 @@ number is printed on stderr.
 	flags.StringVar(&f.networkName, "network", "", "network_name in the file (default: the public network with the deposits' chain ID)")
 	flags.StringVar(&f.forkVersion, "fork-version", "", "genesis fork version of a private network")
 	flags.StringVar(&f.outputFile, "output-file", "", "write to this new file instead of stdout")
+	renameToOut(cmd, "output-file")
 	complete(cmd, "network", validator.NetworkNames()...)
 	return cmd
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"net/http"
 	"testing"
-	"text/tabwriter"
 
 	"github.com/stretchr/testify/require"
 
@@ -26,14 +25,14 @@ func TestInETH(t *testing.T) {
 func TestDepositLimitsAreShown(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	g := &grid{tabwriter.NewWriter(&out, 0, 8, 1, ' ', 0)}
+	g := newGrid(&out)
 	g.pace(wire.Pace{})
 	g.funds(wire.Funds{})
-	require.NoError(t, g.w.Flush())
+	require.NoError(t, g.flush())
 	require.Empty(t, out.String())
 	g.pace(wire.Pace{Off: true})
 	g.funds(wire.Funds{Account: "0x1", BalanceWei: "1", MissingWei: "0"})
-	require.NoError(t, g.w.Flush())
+	require.NoError(t, g.flush())
 	require.Contains(t, out.String(), "deposits are disabled")
 	require.NotContains(t, out.String(), "missing", "nothing is")
 }

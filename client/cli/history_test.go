@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
-	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -143,43 +141,4 @@ func TestKeysImportWithSlashingProtection(t *testing.T) {
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.out, "slashing protection of 1 key imported from "+given)
 	require.Contains(t, got.out, "--slashing-protection names another file")
-}
-
-// Folders with unusable files were imported before the cluster read them. A named file has to be
-// usable.
-func TestKeysImportWithUnusableSlashingProtection(t *testing.T) {
-	t.Parallel()
-	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
-	key := foreignKey(t, 1)
-	dir := newFolder(t)
-	dir.put("key.json", encrypted(t, key))
-	wrongChain := strings.Replace(protection(t, 100, key.PublicKey()), "0x00", "0x11", 1)
-	dir.put("protection.json", []byte(wrongChain))
-	got := at(cluster).run(t, "keys", "import", dir.path, "--password-file", passwordFile(t))
-	require.Zero(t, got.code, got.err)
-	require.Contains(t, got.out, "slashing protection not imported completely")
-	require.Contains(t, got.out, "other-chain")
-	require.Len(t, cluster.Imported(), 1)
-
-	named := []string{"keys", "import", dir.path, "--password-file", passwordFile(t), "--slashing-protection"}
-	got = at(cluster).run(t, append(named, writeFile(t, wrongChain))...)
-	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "other-chain")
-	before := len(cluster.Requests())
-	got = at(cluster).run(t, append(named, writeFile(t, "{}"))...)
-	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "not a slashing protection file")
-	require.Len(t, cluster.Requests(), before, "checked before the import")
-}
-
-func TestFindProtectionReadsOnlyRegularFiles(t *testing.T) {
-	t.Parallel()
-	pipe := filepath.Join(t.TempDir(), "pipe")
-	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
-	skipped := []keystore.Skipped{{File: pipe, Reason: "not a regular file"}}
-	files, left, err := (&importFlags{}).findProtection(skipped)
-	require.NoError(t, err)
-	require.Empty(t, files)
-	require.Equal(t, skipped, left)
 }

@@ -58,7 +58,7 @@ A pod that lost its keys never signs again: delete it.
 	f.muted.Store(true) // the log has them
 	flags := cmd.Flags()
 	flags.StringVar(&f.pod, "pod", "", "pod name (default: from a projected token)")
-	flags.StringVar(&f.namespace, "namespace", "default", "pod namespace")
+	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
 	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: from a projected token)")
 	flags.StringVar(&f.memory, "memory", "", "file that keeps the lease's deadline across restarts (required)")
 	flags.StringVar(&f.health, "health", ":8210", "listen address for probes")
@@ -98,7 +98,7 @@ func (f *holdFlags) run(cmd *cobra.Command, a *app) error {
 	if err := f.identify(cmd); err != nil {
 		return err
 	}
-	c, err := f.open(cmd, a.version)
+	c, err := f.open(cmd, a)
 	if err != nil {
 		return err
 	}

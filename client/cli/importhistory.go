@@ -64,11 +64,12 @@ Rejected are:
 
 // readHistory reads a slashing protection file with at least one key.
 func readHistory(name string) (*signinghistory.File, error) {
-	data, err := os.ReadFile(name)
+	in, err := os.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("slashing protection: %w", err)
 	}
-	file, err := signinghistory.Decode(data)
+	defer in.Close()
+	file, err := signinghistory.Read(in)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -86,7 +87,7 @@ func (f *importHistoryFlags) report(cmd *cobra.Command, results []wire.ImportedH
 		inAll[string(r.Result)]++
 	}
 	return f.print(cmd.OutOrStdout(), report, func(g *grid) {
-		g.row("PUBLIC KEY", "RESULT", "REASON")
+		g.header("PUBLIC KEY", "RESULT", "REASON")
 		for _, r := range results {
 			g.row(r.Pubkey, r.Result, r.Reason)
 		}

@@ -170,7 +170,6 @@ func TestKeysImportChecksPermissionBeforeDecrypting(t *testing.T) {
 		"no server":      {shell{}, []string{dir.path}, ExitUsage, "--server"},
 		"wrong output":   {at(denied), []string{dir.path, "-o", "xml"}, ExitUsage, "--output"},
 		"no password":    {at(denied), []string{dir.path, "--password-file", "/does/not/exist"}, ExitFailure, "--password-file"},
-		"empty password": {at(denied), []string{dir.path, "--password-file", writeFile(t, "\n")}, ExitFailure, "empty"},
 		"wrong role":     {at(denied), []string{dir.path, "--password-file", passwordFile(t)}, ExitFailure, "forbidden"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -4,140 +4,185 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"net/http"
+	"slices"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// protectionFile is a slashing protection file for the keys of an import.
-type protectionFile struct {
-	name string
-	*signinghistory.File
+// histories is the slashing protection of an import.
+type histories struct {
+	files []importedProtection
+	roots [][32]byte // of the files
+	byKey map[validator.PublicKey][]historyEntry
+	// unsupported means that the servers store no slashing protection.
+	unsupported bool
 }
 
-// importedProtection is the result for a file. It is part of the JSON output of keys import.
-type importedProtection struct {
-	File string `json:"file"`
-	// Keys are those with a keystore in the same import.
-	Keys  []wire.ImportedHistory `json:"keys"`
-	Error string                 `json:"error,omitempty"`
+type historyEntry struct {
+	signinghistory.Key
+	file int
 }
 
-// findProtection reads the file of --slashing-protection, or those in the folder, by their content.
-// It returns the skipped files with their reasons corrected.
-func (f *importFlags) findProtection(skipped []keystore.Skipped) ([]protectionFile, []keystore.Skipped, error) {
-	var files []protectionFile
+func (h *histories) add(name string, file *signinghistory.File) {
+	for _, key := range file.Keys {
+		h.byKey[key.PublicKey] = append(h.byKey[key.PublicKey], historyEntry{key, len(h.files)})
+	}
+	h.files = append(h.files, importedProtection{File: name, Keys: []wire.ImportedHistory{}})
+	h.roots = append(h.roots, file.GenesisValidatorsRoot)
+}
+
+// readHistories reads the file of --slashing-protection, or else those that were found. It lists
+// the latter as skipped files.
+func (f *importFlags) readHistories(files *keystore.Inventory) (*histories, error) {
+	h := &histories{byKey: map[validator.PublicKey][]historyEntry{}}
 	if f.protection != "" {
 		file, err := readHistory(f.protection)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		files = append(files, protectionFile{f.protection, file})
+		h.add(f.protection, file)
 	}
-	for i, one := range skipped {
-		// Reading a pipe would wait for its writer.
-		if info, err := os.Stat(one.File); err != nil || !info.Mode().IsRegular() {
-			continue
-		}
-		data, err := os.ReadFile(one.File)
-		if err != nil || !signinghistory.IsFile(data) {
-			continue
-		}
-		skipped[i] = keystore.Skipped{File: one.File, Reason: "slashing protection"}
-		if f.protection != "" {
-			if !sameFile(one.File, f.protection) {
-				skipped[i].Reason = "slashing protection: --slashing-protection names another file"
+	for _, found := range files.Histories {
+		row := keystore.Skipped{File: found.File, Reason: "slashing protection"}
+		if f.protection == "" {
+			file, err := decodeHistory(found)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w; nothing was imported: export the slashing protection again", found.File, err)
 			}
-			continue
+			h.add(found.File, file)
+		} else if !sameFile(found.File, f.protection) {
+			row.Reason += ": --slashing-protection names another file"
 		}
-		file, err := signinghistory.Decode(data)
-		if err != nil {
-			skipped[i] = keystore.Skipped{File: one.File, Reason: "slashing protection: " + err.Error(), Damaged: true}
-			continue
-		}
-		files = append(files, protectionFile{one.File, file})
+		files.Skipped = append(files.Skipped, row)
 	}
-	return files, skipped, nil
+	return h, nil
 }
 
-// importProtection imports the histories of the batch's keys. Keys without one are safe too: the
-// cluster does not sign with them before the next epoch. So only a file that the caller named leads
-// to an error.
-func (f *importFlags) importProtection(ctx context.Context, a *app, c *client.Client, batch *importBatch, files []protectionFile) ([]importedProtection, error) {
-	ctx, cancel := f.limit(ctx)
+func decodeHistory(found keystore.History) (*signinghistory.File, error) {
+	in, err := found.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	return signinghistory.Read(in)
+}
+
+func (r *importRun) postHistory(ctx context.Context, root [32]byte, keys []signinghistory.Key) ([]wire.ImportedHistory, error) {
+	ctx, cancel := r.flags.limit(ctx)
 	defer cancel()
-	var all []importedProtection
-	var failures error
-	for _, file := range files {
-		one := importedProtection{File: file.name, Keys: []wire.ImportedHistory{}}
-		results, err := c.ImportHistory(ctx, batch.only(file.File), a.now(), nil)
-		one.Keys = append(one.Keys, results...)
-		if err == nil {
-			err = notImported(results)
+	return r.client.ImportHistory(ctx, &signinghistory.File{GenesisValidatorsRoot: root, Keys: keys}, r.now(), nil)
+}
+
+// checkChain fails if a file is for another chain. It changes nothing: no cluster has the zero key.
+func (r *importRun) checkChain(ctx context.Context) error {
+	h := r.histories
+	for i, root := range h.roots {
+		if i > 0 && root == h.roots[0] {
+			continue
+		}
+		_, err := r.postHistory(ctx, root, []signinghistory.Key{{}})
+		if h.unsupported = r.flags.protection == "" && storesNoHistory(err); h.unsupported {
+			for i := range h.files {
+				h.files[i].Error = err.Error()
+			}
+			return nil
+		}
+		if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Status < http.StatusInternalServerError {
+			err = problem
 		}
 		if err != nil {
-			one.Error = err.Error()
-			failures = errors.Join(failures, fmt.Errorf("%s: %w", file.name, err))
+			return fmt.Errorf("%s: %w; nothing was imported", h.files[i].File, err)
 		}
-		all = append(all, one)
 	}
-	if f.protection == "" {
-		failures = nil
-	}
-	return all, failures
+	return nil
 }
 
-// foundProtection is what a dry run reports.
-func (b *importBatch) foundProtection(files []protectionFile) []importedProtection {
-	all := make([]importedProtection, len(files))
-	for i, file := range files {
-		all[i] = importedProtection{File: file.name, Keys: []wire.ImportedHistory{}}
-		for _, key := range b.only(file.File).Keys {
-			all[i].Keys = append(all[i].Keys, wire.ImportedHistory{Pubkey: key.PublicKey.String(), Result: resultWould})
-		}
-	}
-	return all
+// storesNoHistory recognizes servers that do not know the beacon chain, or are too old.
+func storesNoHistory(err error) bool {
+	problem, ok := errors.AsType[*client.Problem](err)
+	return ok && (problem.Type == client.TypeNoWatermarks || problem.Status == http.StatusNotFound || problem.Status == http.StatusMethodNotAllowed)
 }
 
-// only returns the part of a file about keys that are in the cluster because of imports.
-func (b *importBatch) only(file *signinghistory.File) *signinghistory.File {
-	imported := map[string]bool{}
-	for _, row := range b.rows {
-		switch row.Result {
-		case string(wire.ImportResultImported), string(wire.ImportResultKnown), resultWould:
-			imported[row.Pubkey] = true
+// postHistories sends all entries of the keys. A request can name a key only once.
+func (r *importRun) postHistories(ctx context.Context, keys []batchKey, result func(batchKey, *importedProtection, wire.ImportedHistory)) error {
+	h := r.histories
+	keys = slices.Clone(keys)
+	for round := 0; ; round++ {
+		keys = slices.DeleteFunc(keys, func(key batchKey) bool { return len(h.byKey[key.public]) <= round })
+		if len(keys) == 0 || h.unsupported {
+			return nil
+		}
+		entries := make([]signinghistory.Key, len(keys))
+		for i, key := range keys {
+			entries[i] = h.byKey[key.public][round].Key
+		}
+		results, err := r.postHistory(ctx, h.roots[0], entries)
+		if err != nil {
+			return err
+		}
+		for i, key := range keys {
+			result(key, &h.files[h.byKey[key.public][round].file], results[i])
 		}
 	}
-	part := &signinghistory.File{GenesisValidatorsRoot: file.GenesisValidatorsRoot}
-	for _, key := range file.Keys {
-		if imported[key.PublicKey.String()] {
-			part.Keys = append(part.Keys, key)
-		}
-	}
-	return part
 }
 
-// protections prints what was imported from each file.
-func (g *grid) protections(files []importedProtection) {
-	for _, file := range files {
-		done, how := 0, string(wire.HistoryResultImported)
-		for _, key := range file.Keys {
-			switch key.Result {
-			case resultWould:
-				how = resultWould
-				done++
-			case wire.HistoryResultImported:
-				done++
-			default:
-				g.note("slashing protection of key %s %s: %s", key.Pubkey, key.Result, key.Reason)
-			}
+// checkHistories refuses new keys whose history the cluster would reject. It stores the histories
+// of returning keys already, so a dry run leaves those out.
+func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
+	keys = slices.DeleteFunc(r.withResult(keys, resultWould), func(key batchKey) bool {
+		r.rows[key.row].NoHistory = len(r.histories.byKey[key.public]) == 0
+		return r.flags.dryRun && r.known[key.public].reimportable
+	})
+	return r.postHistories(ctx, keys, func(key batchKey, file *importedProtection, result wire.ImportedHistory) {
+		if row := &r.rows[key.row]; result.Result != wire.HistoryResultImported && result.Reason != "" {
+			row.Result, row.Reason = resultRefused, fmt.Sprintf("slashing protection in %s: %s", file.File, result.Reason)
 		}
-		g.note("slashing protection of %s %s from %s", plural(done, "key"), how, file.File)
-		if file.Error != "" {
-			g.note("slashing protection not imported completely: %s", file.Error)
+	})
+}
+
+// importHistories includes known keys: an earlier run can have ended before their histories.
+func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error {
+	if r.flags.dryRun {
+		r.eachHistory(keys, func(row *importRow, file *importedProtection) {
+			file.Keys = append(file.Keys, wire.ImportedHistory{Pubkey: row.Pubkey, Result: resultWould})
+		})
+		return nil
+	}
+	err := r.postHistories(ctx, keys, func(key batchKey, file *importedProtection, result wire.ImportedHistory) {
+		if file.Keys = append(file.Keys, result); result.Result == wire.HistoryResultImported {
+			return
+		}
+		file.Error = "the cluster rejected it for some keys"
+		// The remote signer accepts no history for a key in use, and a folder can be imported again.
+		if r.flags.protection != "" || r.known[key.public].state != wire.KeyStateHeld {
+			r.rows[key.row].HistoryFailed = true
+		}
+	})
+	if err != nil {
+		r.eachHistory(keys, func(row *importRow, file *importedProtection) { row.HistoryFailed, file.Error = true, err.Error() })
+	}
+	return err
+}
+
+func (r *importRun) eachHistory(keys []batchKey, do func(*importRow, *importedProtection)) {
+	if r.histories.unsupported {
+		return
+	}
+	for _, key := range keys {
+		for _, entry := range r.histories.byKey[key.public] {
+			do(&r.rows[key.row], &r.histories.files[entry.file])
 		}
 	}
+}
+
+func (r *importRun) historyFailure() error {
+	if slices.ContainsFunc(r.rows, func(row importRow) bool { return row.HistoryFailed }) {
+		return errors.New("slashing protection not imported: do not run keys confirm-stopped before this command has succeeded")
+	}
+	return nil
 }

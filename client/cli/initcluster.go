@@ -56,10 +56,11 @@ mnemonic: first stop the old cluster permanently, with no deposit pending.
 }
 
 // searchNote is printed for a mnemonic that is not new.
-const searchNote = `Existing deposits of this mnemonic are searched first, until 20 indexes in a row have
-none; no key is generated before that. Keys with a deposit go into quarantine, because a
-validator may be using them, and get no second deposit: see keysteward keys list
---state resting, and keysteward keys confirm-stopped
+const searchNote = `Existing deposits of this mnemonic are searched first, from index 0 and from round
+numbers up to 1,000,000; no key is generated before that. If your keys begin elsewhere,
+start the servers with --seed-start-indexes. Keys with a deposit go into quarantine,
+because a validator may be using them, and get no second deposit: see keysteward keys
+list --state resting, and keysteward keys confirm-stopped
 `
 
 func (f *initFlags) run(cmd *cobra.Command, a *app) error {
@@ -69,7 +70,7 @@ func (f *initFlags) run(cmd *cobra.Command, a *app) error {
 	if f.file == "" && f.out == "" && !a.terminal(cmd.ErrOrStderr()) {
 		return usagef("cannot show a generated mnemonic without a terminal: use --mnemonic-out or --mnemonic-file")
 	}
-	c, err := f.open(cmd, a.version)
+	c, err := f.open(cmd, a)
 	if err != nil {
 		return err
 	}

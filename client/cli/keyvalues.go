@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"slices"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 func keyValuesKind() kind[wire.KeyValues] {
@@ -92,17 +92,17 @@ func readInput(cmd *cobra.Command, name string) ([]byte, error) {
 		defer func() { _ = f.Close() }()
 		from = f
 	}
-	text, err := io.ReadAll(io.LimitReader(from, maxInput+1))
-	if err == nil && len(text) > maxInput {
-		err = fmt.Errorf("%s has more than %d bytes", name, maxInput)
-	}
-	return text, err
+	return textfile.ReadAll(from, name, maxInput)
 }
 
-func parseKeyValues(text []byte) ([]json.RawMessage, error) {
-	asJSON, err := yaml.YAMLToJSONStrict(text)
+func parseKeyValues(raw []byte) ([]json.RawMessage, error) {
+	text, err := textfile.Document(raw)
 	if err != nil {
 		return nil, err
+	}
+	asJSON, err := yaml.YAMLToJSONStrict(text)
+	if err != nil {
+		return nil, textfile.YAMLError(err)
 	}
 	var list []map[string]json.RawMessage
 	if err := json.Unmarshal(asJSON, &list); err != nil {

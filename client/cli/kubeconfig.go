@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -15,18 +12,39 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
+
+const kubeconfigHelp = `Get the kubeconfig for one or all clusters of a logical cloud. The command waits until
+the user's certificate is issued. With --no-wait it fails with exit code 3 instead.
+
+The kubeconfig contains a PRIVATE KEY. It is printed on standard output, written to a file
+(--out, mode 0600), or merged into kubectl's file (--merge: $KUBECONFIG, ~/.kube/config,
+or the file of --out). An existing file with other content is replaced only with --force.
+
+Contexts are named USER@REFERENCE/PROJECT/CLOUD, and USER@REFERENCE for short. --merge
+replaces entries of an earlier merge for the same cluster and cloud. A short name that
+belongs to something else stays so, unless you give --force. The current context changes
+only with --set-current.
+
+The kubeconfig expires with its certificate. With --exec, kubectl runs "keysteward
+credential" to get a valid one from the current --server. Instead of a key the kubeconfig
+then contains a new SECRET access token with the role user, which can get this user's
+credential and nothing else.
+
+`
 
 type kubeconfigFlags struct {
 	connection
 
+	user, expiresIn          string
 	out, context             string
 	merge, setCurrent, force bool
 	exec, noWait             bool
 }
 
 func (a *app) kubeconfigCommand() *cobra.Command {
-	return group("kubeconfig", "Get kubeconfigs for users of logical clouds", a.kubeconfigGetCommand())
+	return group("kubeconfig", "Get kubeconfigs for users of logical clouds", a.kubeconfigGetCommand(), a.kubeconfigRemoveCommand())
 }
 
 func (a *app) kubeconfigGetCommand() *cobra.Command {
@@ -34,25 +52,10 @@ func (a *app) kubeconfigGetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get PROJECT CLOUD [REFERENCE]",
 		Short: "Get the kubeconfig for one or all clusters of a logical cloud",
-		Long: `Get the kubeconfig for one or all clusters of a logical cloud. The command waits until
-the user's certificate is issued. With --no-wait it fails with exit code 3 instead.
-
-The kubeconfig contains a PRIVATE KEY. It is printed on standard output, written to a file
-(--out, mode 0600), or merged into kubectl's file (--merge: $KUBECONFIG, ~/.kube/config,
-or the file of --out). An existing file with other content is replaced only with --force.
-
---merge adds a context, a cluster and a user named USER@REFERENCE, or as --context says.
-The current context changes only with --set-current. Entries of an earlier merge for the
-same cluster and cloud are replaced; other entries with these names only with --force.
-
-The kubeconfig expires with its certificate. With --exec it contains no key and does not
-expire: kubectl runs "keysteward credential" with the current --server and files to get a
-valid certificate.
-
-` + exitHelp,
+		Long:  kubeconfigHelp + exitHelp,
 		Example: `  keysteward kubeconfig get shop web eu --merge && kubectl --context alice@eu get pods
   keysteward kubeconfig get shop web eu --merge --exec --set-current
-  keysteward kubeconfig get shop web --out web.kubeconfig`,
+  keysteward kubeconfig get shop web --user bob --exec --out bob.kubeconfig`,
 		Args: cloudAndMaybeReference,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
 	}
@@ -64,8 +67,11 @@ valid certificate.
 	flags.BoolVar(&f.setCurrent, "set-current", false, "with --merge: set the current context")
 	flags.BoolVar(&f.force, "force", false, "replace an existing file or entries with the same name")
 	flags.BoolVar(&f.exec, "exec", false, "create a kubeconfig without a key that gets the current certificate when used")
+	flags.StringVar(&f.user, "user", "", "user of the cloud (default: its first one)")
+	flags.StringVar(&f.expiresIn, "expires-in", "365d", "with --exec: validity of the access token, such as 30d; 0: no expiry")
 	flags.BoolVar(&f.noWait, "no-wait", false, "do not wait for the certificate")
 	_ = cmd.MarkFlagFilename("out")
+	withoutVariable(cmd, "user")
 	return cmd
 }
 
@@ -82,9 +88,9 @@ func cloudAndMaybeReference(cmd *cobra.Command, args []string) error {
 func (f *kubeconfigFlags) check(args []string) error {
 	switch {
 	case !f.merge && (f.setCurrent || f.context != ""):
-		return usagef("--set-current and --context need --merge")
+		return usagef("--set-current and --kube-context need --merge")
 	case f.context != "" && len(args) < 3:
-		return usagef("--context needs a cluster REFERENCE")
+		return usagef("--kube-context needs a cluster REFERENCE")
 	case f.out == "":
 		return usagef("--out is empty: expected a file, or - for standard output")
 	}
@@ -92,11 +98,14 @@ func (f *kubeconfigFlags) check(args []string) error {
 }
 
 func (f *kubeconfigFlags) run(cmd *cobra.Command, a *app, args []string) error {
+	if f.user == "" && cmd.Flags().Changed("user") {
+		return usagef("--user is empty: omit it for the cloud's first user")
+	}
 	if err := f.check(args); err != nil {
 		return err
 	}
 	return f.with(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-		o := client.KubeconfigOptions{Project: args[0], Cloud: args[1], Exec: f.exec}
+		o := client.KubeconfigOptions{Project: args[0], Cloud: args[1], User: f.user, Exec: f.exec}
 		if len(args) > 2 {
 			o.Reference = args[2]
 		}
@@ -105,20 +114,52 @@ func (f *kubeconfigFlags) run(cmd *cobra.Command, a *app, args []string) error {
 			return err
 		}
 		defer clear(text)
-		safe, err := kubefile.Check(text, f.plugin(a, o))
+		cluster, err := c.Cluster(ctx)
 		if err != nil {
 			return err
 		}
-		defer clear(safe)
-		switch {
-		case f.merge:
-			return f.mergeInto(ctx, cmd, a, c, o, safe)
-		case f.out == "-":
-			_, err := cmd.OutOrStdout().Write(safe)
-			return err
+		origin := kubefile.Origin{ClusterID: cluster.ClusterID, Project: o.Project, Cloud: o.Cloud}
+		deliver := func(plugin *kubefile.Plugin) error { return f.deliver(ctx, cmd, a, origin, text, plugin) }
+		if f.exec {
+			return f.withPlugin(ctx, cmd, a, c, o, deliver)
 		}
-		return f.write(cmd, safe)
+		return deliver(nil)
 	})(cmd, args)
+}
+
+func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *app, origin kubefile.Origin, text []byte, plugin *kubefile.Plugin) error {
+	safe, err := kubefile.Check(text, plugin)
+	if err != nil {
+		return err
+	}
+	defer clear(safe)
+	if ends := tokenExpiry(safe); !ends.IsZero() && !f.quiet {
+		printNotes(cmd, "note: a cluster signs no certificates, so the kubeconfig has a token that expires at "+timeText(ends)+"; with --exec it is renewed")
+	}
+	if f.merge {
+		return f.mergeInto(ctx, cmd, a, origin, safe)
+	}
+	whole, err := kubefile.WithFullNames(safe, origin)
+	if err != nil {
+		return err
+	}
+	defer clear(whole)
+	if f.out == "-" {
+		_, err := cmd.OutOrStdout().Write(whole)
+		return err
+	}
+	return f.write(cmd, whole)
+}
+
+// tokenExpiry returns the first expiry of a token in a kubeconfig, zero if it has none.
+func tokenExpiry(text []byte) (first time.Time) {
+	config, _ := kubeconfig.Load(text) // it was checked
+	for _, user := range pointedTo(config).AuthInfos {
+		if _, ends := kubeconfig.TokenValidity(user.Token); first.IsZero() || !ends.IsZero() && ends.Before(first) {
+			first = ends
+		}
+	}
+	return first
 }
 
 func (f *kubeconfigFlags) get(ctx context.Context, cmd *cobra.Command, a *app, c *client.Client, o client.KubeconfigOptions) (client.Kubeconfig, error) {
@@ -146,50 +187,6 @@ func pendingLine(p wire.PendingKubeconfig) string {
 	return line
 }
 
-// plugin returns the command with which kubectl runs this program, with the current connection.
-func (f *kubeconfigFlags) plugin(a *app, o client.KubeconfigOptions) *kubefile.Plugin {
-	if !f.exec {
-		return nil
-	}
-	connection := []string{"--server", strings.Join(f.servers, ",")}
-	for _, file := range []struct{ flag, name string }{
-		{"--token-file", f.tokenFile}, {"--ca-file", f.caFile}, {"--client-cert", f.cert}, {"--client-key", f.key},
-	} {
-		if file.name == "" {
-			continue
-		}
-		if whole, err := filepath.Abs(file.name); err == nil { // kubectl runs anywhere
-			file.name = whole
-		}
-		connection = append(connection, file.flag, file.name)
-	}
-	return &kubefile.Plugin{Command: a.command(), Args: func(reference string) []string {
-		return append([]string{"credential", "--project", o.Project, "--cloud", o.Cloud, "--ref", reference}, connection...)
-	}}
-}
-
-// commandName is this program's usual name on the PATH.
-const commandName = "keysteward"
-
-// ownCommand returns commandName if the PATH leads to this program, else the program's path.
-func ownCommand() string {
-	own, err := os.Executable()
-	if err != nil {
-		return commandName
-	}
-	found, err := exec.LookPath(commandName)
-	if err == nil && sameFile(found, own) {
-		return commandName
-	}
-	return own
-}
-
-func sameFile(a, b string) bool {
-	one, err := os.Stat(a)
-	other, err2 := os.Stat(b)
-	return err == nil && err2 == nil && os.SameFile(one, other)
-}
-
 func (f *kubeconfigFlags) write(cmd *cobra.Command, text []byte) error {
 	err := kubefile.Write(f.out, text, f.force)
 	if errors.Is(err, kubefile.ErrOccupied) {
@@ -204,27 +201,25 @@ func (f *kubeconfigFlags) write(cmd *cobra.Command, text []byte) error {
 
 func (f *kubeconfigFlags) secretNote() string {
 	if f.exec {
-		return ""
+		return "; it contains an access token"
 	}
 	return "; it contains a private key"
 }
 
-func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *app, c *client.Client, o client.KubeconfigOptions, text []byte) error {
-	cluster, err := c.Cluster(ctx)
-	if err != nil {
-		return err
-	}
+func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *app, origin kubefile.Origin, text []byte) error {
 	paths := []string{f.out}
 	if f.out == "-" {
 		variable, _ := a.lookupEnv("KUBECONFIG")
 		paths = kubefile.Paths(variable)
 	}
 	merged, err := kubefile.Merge(ctx, paths, text, kubefile.Options{
-		Origin:  kubefile.Origin{ClusterID: cluster.ClusterID, Project: o.Project, Cloud: o.Cloud},
-		Context: f.context, SetCurrent: f.setCurrent, Force: f.force,
+		Origin: origin, FullNames: true, Context: f.context, SetCurrent: f.setCurrent, Force: f.force,
 	})
 	if errors.Is(err, kubefile.ErrTaken) {
-		return fmt.Errorf("%w: choose another name with --context and a REFERENCE, or replace them with --force", err)
+		return fmt.Errorf("%w: choose another name with --kube-context and a REFERENCE, or replace them with --force", err)
+	}
+	for _, name := range merged.Taken {
+		printNotes(cmd, fmt.Sprintf("warning: the name %s is taken and does not lead to this cloud: use kubectl --context %[1]s/%s/%s", name, origin.Project, origin.Cloud))
 	}
 	if err != nil || f.quiet {
 		return err

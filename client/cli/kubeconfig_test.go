@@ -2,9 +2,11 @@ package cli
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -31,13 +33,13 @@ func TestKubeconfigToStandardOutput(t *testing.T) {
 	config, err := clientcmd.Load([]byte(sh.do(t, "kubeconfig get shop web eu")))
 	require.NoError(t, err)
 	require.NoError(t, clientcmd.ConfirmUsable(*config, ""))
-	require.Equal(t, "alice@eu", config.CurrentContext)
-	require.Equal(t, "https://eu.example:6443", config.Clusters["eu"].Server)
-	require.NotEmpty(t, config.AuthInfos["alice"].ClientKeyData)
+	require.Equal(t, "alice@eu/shop/web", config.CurrentContext)
+	require.Equal(t, "https://eu.example:6443", config.Clusters["alice@eu/shop/web"].Server)
+	require.NotEmpty(t, config.AuthInfos[config.Contexts["alice@eu"].AuthInfo].ClientKeyData)
 
 	config, err = clientcmd.Load([]byte(sh.do(t, "kubeconfig get shop web")))
 	require.NoError(t, err)
-	require.Len(t, config.Contexts, 2)
+	require.Len(t, config.Contexts, 4)
 }
 
 func TestKubeconfigWaits(t *testing.T) {
@@ -67,13 +69,9 @@ func TestKubeconfigErrors(t *testing.T) {
 
 	cluster.Await(-1, wire.WaitReason{Code: "cluster-unreachable", Message: "no route"})
 	sh.do(t, "clouds instantiate shop web")
-	for _, args := range []string{"kubeconfig get shop web eu --no-wait", "kubeconfig get shop web eu --timeout 100ms", "clouds instantiate shop web"} {
+	for _, args := range []string{"kubeconfig get shop web eu --no-wait", "kubeconfig get shop web eu --timeout 100ms"} {
 		got = sh.run(t, strings.Fields(args)...)
 		require.Empty(t, got.out)
-		if strings.HasPrefix(args, "clouds") {
-			require.Equal(t, ExitFailure, got.code)
-			continue
-		}
 		require.Equal(t, ExitPending, got.code, got.err)
 		require.Contains(t, got.err, "cluster eu waits for certificate: no route (cluster-unreachable)")
 	}
@@ -117,7 +115,7 @@ func TestKubeconfigMerge(t *testing.T) {
 	require.Equal(t, "alice@eu\nalice@us\n", sh.do(t, "kubeconfig get shop web --merge --set-current"))
 	config, err := clientcmd.LoadFromFile(sh.env["KUBECONFIG"])
 	require.NoError(t, err)
-	require.Len(t, config.Contexts, 2)
+	require.Len(t, config.Contexts, 4)
 	require.Equal(t, "alice@eu", config.CurrentContext)
 	require.Equal(t, "web", config.Contexts["alice@us"].Namespace)
 
@@ -125,9 +123,16 @@ func TestKubeconfigMerge(t *testing.T) {
 	sh.do(t, "clouds create shop other --namespace other --user alice", "clouds references add shop other eu --provider acme",
 		"clouds permissions add shop other pods --resources pods --verbs get", "clouds instantiate shop other --wait")
 	got := sh.run(t, "kubeconfig", "get", "shop", "other", "eu", "--merge")
+	require.Equal(t, "alice@eu/shop/other\n", got.out, got.err)
+	require.Contains(t, got.err, "the name alice@eu is taken")
+	config, err = clientcmd.LoadFromFile(sh.env["KUBECONFIG"])
+	require.NoError(t, err)
+	require.Equal(t, "web", config.Contexts["alice@eu"].Namespace)
+	require.Equal(t, "other", config.Contexts["alice@eu/shop/other"].Namespace)
+	got = sh.run(t, "kubeconfig", "get", "shop", "other", "eu", "--merge", "--context", "alice@eu")
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err, `context "alice@eu" of `+sh.env["KUBECONFIG"])
-	require.Contains(t, got.err, "with --context")
+	require.Contains(t, got.err, "with --kube-context")
 	require.Equal(t, "other\n", sh.do(t, "kubeconfig get shop other eu --merge --context other"))
 
 	file := filepath.Join(t.TempDir(), "own")
@@ -143,11 +148,11 @@ func TestKubeconfigWithThePlugin(t *testing.T) {
 	require.NotContains(t, text, "key-data")
 	config, err := clientcmd.Load([]byte(text))
 	require.NoError(t, err)
-	run := config.AuthInfos["alice"].Exec
+	run := config.AuthInfos[config.Contexts["alice@eu"].AuthInfo].Exec
 	require.Equal(t, "keysteward", run.Command)
 	require.Equal(t, []string{
 		"credential", "--project", "shop", "--cloud", "web", "--ref", "eu",
-		"--server", strings.Join(cluster.URLs(), ","), "--token-file", sh.env["KEYSTEWARD_TOKEN_FILE"],
+		"--server", strings.Join(cluster.URLs(), ","),
 	}, run.Args, "the connection that works here, not what the server says")
 }
 
@@ -202,4 +207,68 @@ func TestCloudsStatus(t *testing.T) {
 	got := sh.run(t, "clouds", "status", "shop", "web", "--watch")
 	require.Zero(t, got.code, got.err)
 	require.Equal(t, 1, strings.Count(got.out, "REFERENCE"), "only what changed is shown again")
+}
+
+func TestKubeconfigsDoNotHideEachOther(t *testing.T) {
+	t.Parallel()
+	_, sh := instantiated(t)
+	sh.do(t, "clouds create shop other --namespace other --user alice --cluster-role view",
+		"clouds references add shop other eu --provider acme --cluster us", "clouds instantiate shop other --wait")
+	rules := clientcmd.ClientConfigLoadingRules{Precedence: []string{
+		writeFile(t, sh.do(t, "kubeconfig get shop web eu")), writeFile(t, sh.do(t, "kubeconfig get shop other eu")),
+	}}
+	config, err := rules.Load()
+	require.NoError(t, err)
+	web, other := config.Contexts["alice@eu/shop/web"], config.Contexts["alice@eu/shop/other"]
+	require.Equal(t, "https://eu.example:6443", config.Clusters[web.Cluster].Server)
+	require.Equal(t, "https://us.example:6443", config.Clusters[other.Cluster].Server)
+	require.NotEqual(t, config.AuthInfos[web.AuthInfo].ClientKeyData, config.AuthInfos[other.AuthInfo].ClientKeyData)
+}
+
+func TestKubeconfigRemove(t *testing.T) {
+	t.Parallel()
+	_, sh := instantiated(t)
+	file := adminKubeconfig(t, "https://own.example", nil)
+	sh.env["KUBECONFIG"] = file
+	sh.do(t, "kubeconfig get shop web --merge --set-current")
+	config, err := clientcmd.LoadFromFile(file)
+	require.NoError(t, err)
+	config.Contexts["other"].Cluster = "alice@us"
+	require.NoError(t, clientcmd.WriteToFile(*config, file))
+
+	require.Empty(t, sh.do(t, "kubeconfig remove --kube-context admin"))
+	require.Empty(t, sh.do(t, "kubeconfig remove shop other"))
+	require.Equal(t, "alice@eu\nalice@eu/shop/web\n", sh.do(t, "kubeconfig remove --kube-context alice@eu"))
+	require.Equal(t, "alice@us\nalice@us/shop/web\n", sh.do(t, "kubeconfig remove shop web"))
+	config, err = clientcmd.LoadFromFile(file)
+	require.NoError(t, err)
+	require.Empty(t, config.CurrentContext)
+	require.Equal(t, []string{"admin", "other"}, slices.Sorted(maps.Keys(config.Contexts)))
+	require.Equal(t, []string{"me", "program"}, slices.Sorted(maps.Keys(config.AuthInfos)))
+	require.Equal(t, []string{"alice@us", "here"}, slices.Sorted(maps.Keys(config.Clusters)), "a context still uses it")
+	require.Equal(t, ExitUsage, sh.run(t, "kubeconfig", "remove").code)
+}
+
+func TestPluginGetsAUserToken(t *testing.T) {
+	t.Parallel()
+	cluster, sh := instantiated(t)
+	config, err := clientcmd.Load([]byte(sh.do(t, "kubeconfig get shop web eu --exec")))
+	require.NoError(t, err)
+	token := config.AuthInfos["alice@eu/shop/web"].Exec.Env[0].Value
+	user := at(cluster)
+	user.env["KEYSTEWARD_TOKEN_FILE"] = writeFile(t, token)
+	require.Contains(t, user.fails(t, "clouds status shop web"), "has the role user")
+	require.Contains(t, user.do(t, "kubeconfig get shop web --exec"), token)
+	sh.fails(t, "kubeconfig get shop web --exec --out "+writeFile(t, "dear diary"))
+	ids := strings.Fields(sh.do(t, "tokens list --cloud shop/web -o name"))
+	require.Len(t, ids, 1, "an undelivered token is revoked")
+
+	const uncached = credentialEU + " --cache-for 1ns"
+	sh.env[userTokenVariable] = token
+	sh.do(t, uncached)
+	before := kubeconfigRequests(cluster)
+	sh.do(t, uncached)
+	require.Equal(t, before+1, kubeconfigRequests(cluster), "HEAD shows that the certificate is the newest")
+	sh.do(t, "tokens revoke "+ids[0]+" --cloud shop/web")
+	require.Contains(t, sh.fails(t, uncached), "ask an operator", "the admin's token file is not used instead")
 }

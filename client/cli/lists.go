@@ -11,7 +11,6 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 var (
@@ -25,38 +24,10 @@ var (
 	}
 )
 
-// listing contains the flags of commands that print objects.
-type listing struct {
-	connection
-	output
-
-	state string
-}
-
-func (l *listing) command(a *app, use, short string, args cobra.PositionalArgs, run func(context.Context, *cobra.Command, *client.Client, []string) error) *cobra.Command {
-	cmd := &cobra.Command{Use: use, Short: short, Args: args, RunE: l.checked(l.with(a, run))}
-	l.connection.addTo(cmd, defaultTimeout)
-	l.output.addTo(cmd)
-	return cmd
-}
-
-func (l *listing) byState(cmd *cobra.Command, states []string) *cobra.Command {
-	cmd.Flags().StringVar(&l.state, "state", "", "show only this state: "+strings.Join(states, ", "))
-	complete(cmd, "state", states...)
-	return cmd
-}
-
-func (l *listing) checkState(states []string) error {
-	if l.state != "" && !slices.Contains(states, l.state) {
-		return usagef("--state %q: choose one of %s", l.state, strings.Join(states, ", "))
-	}
-	return nil
-}
-
 func (a *app) assignmentsCommand() *cobra.Command {
 	l := &listing{}
 	consistency := string(wire.ConsistencyStale)
-	cmd := l.command(a, "assignments", "List the public keys that each pod holds", noArguments,
+	cmd := l.list(a, "assignments", "List the public keys that each pod holds", noArguments,
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 			if !wire.Consistency(consistency).Valid() {
 				return usagef("--consistency %q: choose one of stale, linearizable", consistency)
@@ -65,19 +36,32 @@ func (a *app) assignmentsCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			list.Assignments = slices.DeleteFunc(list.Assignments, func(a wire.Allocation) bool {
+				return !l.hasPod(a.Namespace, a.Pod) || !l.hasState(string(a.State))
+			})
 			return l.print(cmd.OutOrStdout(), list, func(g *grid) { assignmentsTable(g, list) })
 		})
 	cmd.Flags().StringVar(&consistency, "consistency", consistency, "stale (any node, the age is shown) or linearizable (leader)")
 	complete(cmd, "consistency", string(wire.ConsistencyStale), string(wire.ConsistencyLinearizable))
-	return cmd
+	return l.byState(l.byPod(cmd), []string{string(wire.AllocationStateHeld), string(wire.AllocationStateResting)})
 }
 
+// assignmentsTable has the column SIGNER only if a pod uses the remote signer.
 func assignmentsTable(g *grid, list wire.Assignments) {
-	g.row("NAMESPACE", "POD", "UID", "STATE", "FENCE", "PUBLIC KEY")
+	header := []any{"NAMESPACE", "POD", "UID", "STATE", "FENCE", "PUBLIC KEY"}
+	if slices.ContainsFunc(list.Assignments, func(a wire.Allocation) bool { return a.RemoteSigner }) {
+		header = append(header, "SIGNER")
+	}
+	g.header(header...)
+	g.nameCells = 2
 	keys := 0
 	for _, a := range list.Assignments {
+		signer := "keystore"
+		if a.RemoteSigner {
+			signer = "remote"
+		}
 		for _, key := range a.Keys {
-			g.row(a.Namespace, a.Pod, a.PodUID, a.State, a.Fence, key)
+			g.row([]any{a.Namespace, a.Pod, a.PodUID, a.State, a.Fence, key, signer}[:len(header)]...)
 		}
 		keys += len(a.Keys)
 	}
@@ -87,18 +71,16 @@ func assignmentsTable(g *grid, list wire.Assignments) {
 func (a *app) keysCommand() *cobra.Command {
 	list, show := &listing{}, &listing{}
 	return group("keys", "Manage validator keys",
-		list.byState(list.command(a, "list", "List keys", noArguments, list.keys), keyStates),
-		show.command(a, "show PUBLICKEY", "Show a key", oneArgument("public key"), show.key),
-		a.importCommand(), a.confirmStoppedCommand(), a.retireCommand(), a.exitValidatorCommand(), a.checkKeysCommand(), a.historyCommand())
+		list.byState(list.byPod(list.list(a, "list", "List keys", noArguments, list.keys)), keyStates),
+		show.command(a, "show PUBLICKEY", "Show a key and its pod; its first digits are enough", oneArgument("public key"), show.key),
+		a.importCommand(), a.exportKeysCommand(), a.confirmStoppedCommand(), a.retireCommand(), a.exitValidatorCommand(), a.checkKeysCommand(), a.historyCommand())
 }
 
 func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
-	if err := l.checkState(keyStates); err != nil {
-		return err
-	}
 	all := wire.KeyPage{Keys: []wire.Key{}}
 	err := pages(func(cursor string) (string, error) {
 		page, err := c.KeyPage(ctx, wire.KeyState(l.state), cursor)
+		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !l.hasKey(key) })
 		all.Keys, all.Counts = append(all.Keys, page.Keys...), page.Counts
 		return page.NextCursor, err
 	})
@@ -106,7 +88,7 @@ func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client
 		return err
 	}
 	return l.print(cmd.OutOrStdout(), all, func(g *grid) {
-		g.row("PUBLIC KEY", "STATE", "INDEX", "FENCE", "HOLDER", "VALIDATOR")
+		g.header("PUBLIC KEY", "STATE", "INDEX", "FENCE", "HOLDER", "VALIDATOR")
 		for _, key := range all.Keys {
 			g.row(key.Pubkey, stateOf(key), index(key), key.Fence, holder(key), key.ValidatorStatus)
 		}
@@ -115,9 +97,9 @@ func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client
 }
 
 func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-	pubkey, err := validator.ParsePublicKey(args[0])
+	pubkey, err := findKey(ctx, c, args[0])
 	if err != nil {
-		return usageError{err}
+		return err
 	}
 	key, err := c.Key(ctx, pubkey)
 	if err != nil {
@@ -131,11 +113,18 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 		g.row("holder", holder(key))
 		g.row("reserved by", key.ReservedBy)
 		if s := key.Adopted; isAdopted(key) {
-			g.row("adopted", fmt.Sprintf("%d gwei in transaction %s, block %d, before this cluster had the seed", s.AmountGwei, s.TxHash, s.BlockNumber))
+			where := "transaction " + s.TxHash
+			if strings.Trim(s.TxHash, "0x") == "" {
+				where = "the beacon state"
+			}
+			g.row("adopted", fmt.Sprintf("%d gwei in %s, block %d, before this cluster had the seed", s.AmountGwei, where, s.BlockNumber))
 			g.row("withdrawal credentials", s.WithdrawalCredentials)
 			g.row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
 		}
-		if key.Imported {
+		if key.NoDeposit {
+			g.row("deposit", "none found on the chain")
+		}
+		if key.Imported || key.Returned && !isAdopted(key) {
 			g.row("imported", "yes")
 			g.row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
 		}
@@ -154,7 +143,9 @@ func isAdopted(key wire.Key) bool { return key.Adopted != wire.Stake{} }
 // stateOf returns the key's state, and its origin unless it was generated from the seed.
 func stateOf(key wire.Key) string {
 	switch {
-	case key.Imported:
+	case key.NoDeposit:
+		return string(key.State) + " (imported, no deposit)"
+	case key.Imported, key.Returned:
 		return string(key.State) + " (imported)"
 	case isAdopted(key):
 		return string(key.State) + " (adopted)"
@@ -180,15 +171,13 @@ func holder(key wire.Key) string {
 func (a *app) depositsCommand() *cobra.Command {
 	list, show := &listing{}, &listing{}
 	return group("deposits", "List and verify deposits",
-		list.byState(list.command(a, "list", "List deposits, their cost, and what they wait for", noArguments, list.deposits), depositStates),
+		list.byState(list.byPod(list.list(a, "list", "List deposits, their cost, and what they wait for", noArguments, list.deposits)), depositStates),
 		show.command(a, "show PUBLICKEY", "Show the deposit for a key", oneArgument("public key"), show.deposit),
-		a.exportCommand(), a.verifyCommand(), a.resumeCommand())
+		a.exportCommand(), a.verifyCommand(), a.resumeCommand(),
+		a.topUpCommand(), a.withdrawCommand(), a.consolidateCommand(), a.compoundCommand(), a.stakeChangesCommand())
 }
 
 func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
-	if err := l.checkState(depositStates); err != nil {
-		return err
-	}
 	all := wire.DepositPage{Deposits: []wire.Deposit{}}
 	err := pages(func(cursor string) (string, error) {
 		page, err := c.DepositPage(ctx, wire.DepositState(l.state), cursor)
@@ -199,8 +188,12 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	if err != nil {
 		return err
 	}
+	if all.Deposits, err = l.depositsOfPods(ctx, c, all.Deposits); err != nil {
+		return err
+	}
+	watchFor(cmd.OutOrStdout(), all.Waiting.Code)
 	return l.print(cmd.OutOrStdout(), all, func(g *grid) {
-		g.row("PUBLIC KEY", "STATE", "GWEI", "NONCE", "BLOCK", "TRANSACTION")
+		g.header("PUBLIC KEY", "STATE", "GWEI", "NONCE", "BLOCK", "TRANSACTION")
 		for _, d := range all.Deposits {
 			g.row(d.Pubkey, d.State, number(d.AmountGwei), nonce(d), number(d.BlockNumber), d.TxHash)
 		}
@@ -214,10 +207,25 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	})
 }
 
+// depositsOfPods applies --namespace and --pod, by the keys.
+func (l *listing) depositsOfPods(ctx context.Context, c *client.Client, all []wire.Deposit) ([]wire.Deposit, error) {
+	if l.onlyNamespace == "" && l.onlyPod == "" {
+		return all, nil
+	}
+	selected := make(map[string]bool)
+	for key, err := range c.Keys(ctx, "") {
+		if err != nil {
+			return nil, err
+		}
+		selected[key.Pubkey] = l.hasKey(key)
+	}
+	return slices.DeleteFunc(all, func(d wire.Deposit) bool { return !selected[d.Pubkey] }), nil
+}
+
 func (l *listing) deposit(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-	pubkey, err := validator.ParsePublicKey(args[0])
+	pubkey, err := findKey(ctx, c, args[0])
 	if err != nil {
-		return usageError{err}
+		return err
 	}
 	d, err := c.Deposit(ctx, pubkey)
 	if err != nil {
@@ -269,76 +277,4 @@ func pages(page func(cursor string) (next string, err error)) error {
 		}
 		seen[next], cursor = true, next
 	}
-}
-
-func (a *app) clusterCommand() *cobra.Command {
-	l := &listing{}
-	return group("cluster", "Manage cluster members",
-		l.command(a, "status", "Show members, leader and lag", noArguments, l.clusterStatus),
-		a.joinCommand(), a.removeMemberCommand(), a.promoteCommand(), a.transferCommand())
-}
-
-func (l *listing) clusterStatus(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
-	cluster, err := c.ClusterOfAll(ctx)
-	if err != nil {
-		return err
-	}
-	return l.print(cmd.OutOrStdout(), cluster, func(g *grid) {
-		g.row("NODE", "ROLE", "STATE", "LAG", "API", "RAFT")
-		for _, node := range cluster.Nodes {
-			g.row(node.ID, role(cluster, node), state(node), lag(node), node.API, node.Raft)
-		}
-		tolerates := ""
-		if cluster.Leader != "" { // only the leader knows which members are reachable
-			tolerates = "; tolerates the loss of " + plural(cluster.FailureTolerance, "voter")
-		}
-		name := "this server has not joined a cluster"
-		if cluster.ClusterID != "" {
-			name = "cluster " + cluster.ClusterID
-		}
-		g.note("%s, term %d%s", name, cluster.Term, tolerates)
-		if cluster.Leader == "" {
-			g.note("NO LEADER: changes are not possible. /readyz of each node shows the reason")
-		}
-		if voters := votersOf(cluster); cluster.FailureTolerance == 0 && voters > 1 && cluster.Leader != "" {
-			g.note("WARNING: the cluster stops if one more of its %d voters is lost", voters)
-		}
-		for _, node := range cluster.Nodes {
-			if node.Waiting != "" {
-				g.note("%s does not vote yet: %s", node.ID, node.Waiting)
-			}
-		}
-		if cluster.Restore.Open {
-			restoreNotes(g, cluster.Restore)
-		}
-		indexNotes(g, cluster)
-		settingsNotes(g, cluster)
-	})
-}
-
-func votersOf(cluster wire.Cluster) (voters int) {
-	for _, node := range cluster.Nodes {
-		if node.Voter {
-			voters++
-		}
-	}
-	return voters
-}
-
-func role(cluster wire.Cluster, node wire.Node) string {
-	switch {
-	case node.ID == cluster.Leader:
-		return "leader"
-	case node.Voter:
-		return "voter"
-	default:
-		return string(wire.NodeRoleNonvoter)
-	}
-}
-
-func lag(node wire.Node) string {
-	if node.Lag < 0 {
-		return "unknown"
-	}
-	return strconv.FormatInt(node.Lag, 10)
 }

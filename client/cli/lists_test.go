@@ -73,6 +73,14 @@ func TestTables(t *testing.T) {
 	}
 }
 
+func TestAssignmentsShowRemoteKeys(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	list := wire.Assignments{Assignments: []wire.Allocation{{Keys: []string{"0xaa"}}, {Keys: []string{"0xbb"}, RemoteSigner: true}}}
+	require.NoError(t, new(output).print(&out, nil, func(g *grid) { assignmentsTable(g, list) }))
+	require.Regexp(t, `PUBLIC KEY +SIGNER\n.*0xaa +keystore\n.*0xbb +remote\n`, out.String())
+}
+
 func TestJSONAndYAMLAgree(t *testing.T) {
 	t.Parallel()
 	sh := at(stocked(t))
@@ -120,12 +128,12 @@ func TestClusterStatusAsksTheLeader(t *testing.T) {
 	cluster.Lead(2)
 	got := at(cluster).run(t, "cluster", "status")
 	require.Zero(t, got.code, got.err)
-	require.NotContains(t, got.out, "unknown")
+	require.NotContains(t, got.out, "unknown  http")
 
 	cluster.Kill(2) // the others still name it as the leader
 	got = at(cluster).run(t, "cluster", "status")
 	require.Zero(t, got.code, got.err)
-	require.Contains(t, got.out, "unknown", "a follower says what it knows")
+	require.Contains(t, got.out, "unknown  http", "a follower says what it knows")
 }
 
 func TestEmptyLists(t *testing.T) {

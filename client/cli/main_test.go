@@ -8,9 +8,11 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -32,10 +34,59 @@ func TestMain(m *testing.M) {
 type shell struct {
 	env      map[string]string
 	terminal bool
-	command  string // how kubectl calls it
+	columns  int      // of standard output; 0 is a pipe
+	stdout   *display // to read while the command runs
+	command  string   // how kubectl calls it
 	stdin    io.Reader
 	ctx      context.Context
 	proc     string // none by default, because hold would kill all processes in it
+}
+
+// display is a pipe, or a terminal of 24 lines.
+type display struct {
+	columns int
+	mu      sync.Mutex
+	text    strings.Builder
+}
+
+func (d *display) size() (int, int) { return d.columns, usualHeight }
+
+func (d *display) Write(p []byte) (int, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.text.Write(p)
+}
+
+func (d *display) String() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.text.String()
+}
+
+// prints returns the output of a command that must succeed.
+func (s shell) prints(t *testing.T, line string) string {
+	t.Helper()
+	got := s.run(t, strings.Fields(line)...)
+	require.Zero(t, got.code, "%s: %s%s", line, got.out, got.err)
+	return got.out
+}
+
+// rejects requires that a command fails with this exit code and text.
+func (s shell) rejects(t *testing.T, line string, code int, says string) {
+	t.Helper()
+	got := s.run(t, strings.Fields(line)...)
+	require.Equal(t, code, got.code, "%s: %s", line, got.err)
+	require.Contains(t, got.err, says, line)
+}
+
+// export returns a shell with more variables, given as NAME=VALUE without KEYSTEWARD_.
+func (s shell) export(variables ...string) shell {
+	s.env = maps.Clone(s.env)
+	for _, variable := range variables {
+		name, value, _ := strings.Cut(variable, "=")
+		s.env[EnvName(name)] = value
+	}
+	return s
 }
 
 // said is the result of a command.
@@ -49,12 +100,14 @@ func (s shell) run(t *testing.T, args ...string) said {
 	a := &app{
 		version: "v1.2.3", random: rand.Reader, now: time.Now, command: func() string { return cmp.Or(s.command, commandName) }, terminal: func(io.Writer) bool { return s.terminal },
 		lookupEnv: func(name string) (string, bool) { value, found := s.env[name]; return value, found },
-		proc:      cmp.Or(s.proc, filepath.Join("testdata", "no-processes")),
+		proc:      cmp.Or(s.proc, filepath.Join("testdata", "no-processes")), completionTimeout: time.Minute,
 	}
 	root := a.root()
-	var out, errs bytes.Buffer
+	var errs bytes.Buffer
+	out := cmp.Or(s.stdout, &display{})
+	out.columns = s.columns
 	root.SetArgs(append([]string{}, args...))
-	root.SetOut(&out)
+	root.SetOut(out)
 	root.SetErr(&errs)
 	root.SetIn(strings.NewReader(""))
 	if s.stdin != nil {

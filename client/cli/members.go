@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 )
 
@@ -215,14 +214,4 @@ func findMember(ctx context.Context, c *client.Client, name string) (string, err
 		return found[0], nil
 	}
 	return "", usagef("%s is the name of %s: give an ID", name, strings.Join(found, " and "))
-}
-
-func state(node wire.Node) string {
-	switch {
-	case node.Silent:
-		return "unreachable"
-	case node.Sealed:
-		return nodeSealed
-	}
-	return ""
 }

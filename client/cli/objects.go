@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
 )
 
 // kind describes one kind of objects under /v2, for its commands.
@@ -24,7 +25,11 @@ type kind[T any] struct {
 	examples string
 	metadata func(*T) *wire.ObjectMetadata
 	objects  func(c *client.Client, parents []string) objects[T]
-	fixed    bool // there is no command to change them
+	planned  bool // changes reach the Kubernetes clusters with "clouds update"
+	// filter adds flags to the list. It may be nil.
+	filter func(l *listing, cmd *cobra.Command) (hides func(T) bool)
+	// document returns what --output yaml prints instead of the object. It may be nil.
+	document func(ctx context.Context, c *client.Client, parents []string, object T) (any, error)
 }
 
 // objects are implemented by the client. Some are also a creator or an updater.
@@ -63,11 +68,7 @@ type checker interface {
 // commands returns the commands to list, show, create, change and delete objects. With returns new
 // fields for each command.
 func (k kind[T]) commands(a *app, with func() fields[T]) []*cobra.Command {
-	list := []*cobra.Command{k.listCommand(a), k.getCommand(a), k.createCommand(a, with())}
-	if !k.fixed {
-		list = append(list, k.updateCommand(a, "update", with()))
-	}
-	return append(list, k.deleteCommand(a))
+	return []*cobra.Command{k.listCommand(a), k.getCommand(a), k.createCommand(a, with()), k.updateCommand(a, "update", with()), k.deleteCommand(a)}
 }
 
 // arguments expects the names of the parents and, with itself, of the object.
@@ -113,22 +114,31 @@ func capitalized(word string) string { return strings.ToUpper(word[:1]) + word[1
 
 func (k kind[T]) listCommand(a *app) *cobra.Command {
 	l := &listing{}
-	return l.command(a, k.use("list", false), "List "+pluralOf(k.one), k.arguments(false),
+	hides := func(T) bool { return false }
+	cmd := l.list(a, k.use("list", false), "List "+pluralOf(k.one), k.arguments(false),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			list, err := k.objects(c, args).List(ctx)
 			if err != nil {
 				return err
 			}
-			if list == nil {
-				list = []T{}
+			list = slices.DeleteFunc(list, hides)
+			shown := make([]any, len(list))
+			for i, object := range list {
+				if shown[i], err = k.shown(ctx, c, l, args, object); err != nil {
+					return err
+				}
 			}
-			return l.print(cmd.OutOrStdout(), list, func(g *grid) {
-				g.row(each(k.columns, func(c column[T]) any { return c.title })...)
+			return l.print(cmd.OutOrStdout(), shown, func(g *grid) {
+				g.header(each(k.columns, func(c column[T]) any { return c.title })...)
 				for _, object := range list {
 					g.row(each(k.columns, func(c column[T]) any { return c.value(object) })...)
 				}
 			})
 		})
+	if k.filter != nil {
+		hides = k.filter(l, cmd)
+	}
+	return cmd
 }
 
 func each[T, U any](list []T, of func(T) U) []U {
@@ -148,8 +158,19 @@ func (k kind[T]) getCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return l.print(cmd.OutOrStdout(), object, func(g *grid) { k.rows(g, object) })
+			shown, err := k.shown(ctx, c, l, parents, object)
+			if err != nil {
+				return err
+			}
+			return l.print(cmd.OutOrStdout(), shown, func(g *grid) { k.rows(g, object) })
 		})
+}
+
+func (k kind[T]) shown(ctx context.Context, c *client.Client, l *listing, parents []string, object T) (any, error) {
+	if k.document == nil || l.form != outputYAML {
+		return object, nil
+	}
+	return k.document(ctx, c, parents, object)
 }
 
 func (k kind[T]) rows(g *grid, object T) {
@@ -163,7 +184,7 @@ func (k kind[T]) split(args []string) (parents []string, name string) {
 }
 
 func (k kind[T]) createCommand(a *app, with fields[T]) *cobra.Command {
-	l, description := &listing{}, &metadataFlags{}
+	l, description, change := &listing{}, &metadataFlags{}, &cloudChange{}
 	cmd := l.command(a, k.use(k.verb, true), capitalized(k.verb)+" "+withArticle(k.one), k.arguments(true),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			var object T
@@ -173,21 +194,43 @@ func (k kind[T]) createCommand(a *app, with fields[T]) *cobra.Command {
 			if err := with.apply(ctx, cmd, c, args, &object); err != nil {
 				return err
 			}
-			created, err := k.objects(c, parents).(creator[T]).Create(ctx, object)
+			created, past, err := k.create(ctx, k.objects(c, parents), object)
 			if err != nil {
 				return err
 			}
-			return l.printResult(cmd.OutOrStdout(), created, fmt.Sprintf("%s %s %s", k.one, strings.Join(args, "/"), k.past))
+			if err := l.printResult(cmd.OutOrStdout(), created, fmt.Sprintf("%s %s %s", k.one, strings.Join(args, "/"), past)); err != nil {
+				return err
+			}
+			return change.finish(ctx, cmd, a, c, args, l.quiet)
 		})
 	cmd.PreRunE = checked(with, true)
 	cmd.Example = k.examples
+	change.addTo(cmd, k.plannedPart())
 	description.addTo(cmd)
 	with.addTo(cmd)
 	return cmd
 }
 
+// plannedPart excludes the cloud itself, which is not live when it is created or deleted.
+func (k kind[T]) plannedPart() bool { return k.planned && len(k.parents) == len(cloudParents) }
+
+// create succeeds if the object exists with the same content.
+func (k kind[T]) create(ctx context.Context, in objects[T], object T) (stored T, past string, err error) {
+	stored, refusal := in.(creator[T]).Create(ctx, object)
+	if !client.IsType(refusal, client.TypeExists) {
+		return stored, k.past, refusal
+	}
+	if stored, err = in.Get(ctx, k.metadata(&object).Name); err != nil {
+		return stored, "", refusal
+	}
+	if lines := cloudfile.Differences(stored, object); len(lines) > 0 {
+		return stored, "", fmt.Errorf("%w, with other values (%s): change it, or choose another name", refusal, strings.Join(lines, ", "))
+	}
+	return stored, "already exists, unchanged", nil
+}
+
 func (k kind[T]) updateCommand(a *app, verb string, with fields[T]) *cobra.Command {
-	l, description := &listing{}, &metadataFlags{}
+	l, description, change := &listing{}, &metadataFlags{}, &cloudChange{}
 	cmd := l.command(a, k.use(verb, true), "Change the fields of "+withArticle(k.one)+" that flags name", k.arguments(true),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			parents, name := k.split(args)
@@ -203,9 +246,13 @@ func (k kind[T]) updateCommand(a *app, verb string, with fields[T]) *cobra.Comma
 			if err != nil {
 				return err
 			}
-			return l.printResult(cmd.OutOrStdout(), changed, fmt.Sprintf("%s %s changed", k.one, strings.Join(args, "/")))
+			if err := l.printResult(cmd.OutOrStdout(), changed, fmt.Sprintf("%s %s changed", k.one, strings.Join(args, "/"))); err != nil {
+				return err
+			}
+			return change.finish(ctx, cmd, a, c, args, l.quiet)
 		})
 	cmd.PreRunE = checked(with, false)
+	change.addTo(cmd, k.planned)
 	description.addTo(cmd)
 	with.addTo(cmd)
 	return cmd
@@ -221,19 +268,22 @@ func checked[T any](with fields[T], fresh bool) func(*cobra.Command, []string) e
 }
 
 func (k kind[T]) deleteCommand(a *app) *cobra.Command {
-	f := &connection{}
+	f, change := &connection{}, &cloudChange{}
 	cmd := &cobra.Command{
 		Use: k.use("delete", true), Short: "Delete " + withArticle(k.one), Args: k.arguments(true),
 		RunE: f.with(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			parents, name := k.split(args)
-			if err := k.objects(c, parents).Delete(ctx, name); err != nil || f.quiet {
+			if err := k.objects(c, parents).Delete(ctx, name); err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), oneLine(fmt.Sprintf("%s %s deleted", k.one, strings.Join(args, "/"))))
-			return nil
+			if !f.quiet {
+				fmt.Fprintln(cmd.OutOrStdout(), oneLine(fmt.Sprintf("%s %s deleted", k.one, strings.Join(args, "/"))))
+			}
+			return change.finish(ctx, cmd, a, c, args, f.quiet)
 		}),
 	}
 	f.addTo(cmd, defaultTimeout)
+	change.addTo(cmd, k.plannedPart())
 	return cmd
 }
 

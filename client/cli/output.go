@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 )
@@ -16,20 +15,46 @@ const (
 	outputTable = "table"
 	outputJSON  = "json"
 	outputYAML  = "yaml"
+	outputWide  = "wide"
+	outputName  = "name"
 )
 
 var outputs = []string{outputTable, outputJSON, outputYAML}
 
-type output struct{ form string }
+type output struct {
+	form      string // after check, a wide table is outputTable too
+	wide      bool
+	isList    bool
+	noHeaders bool
+}
+
+func (o *output) forms() []string {
+	if o.isList {
+		return append(slices.Clone(outputs), outputWide, outputName)
+	}
+	return append(slices.Clone(outputs), outputWide)
+}
 
 func (o *output) addTo(cmd *cobra.Command) {
-	cmd.Flags().StringVarP(&o.form, "output", "o", outputTable, "output format: "+strings.Join(outputs, ", "))
-	complete(cmd, "output", outputs...)
+	cmd.Flags().StringVarP(&o.form, "output", "o", outputTable, "output format: "+strings.Join(o.forms(), ", "))
+	_ = cmd.RegisterFlagCompletionFunc("output", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+		return o.forms(), cobra.ShellCompDirectiveNoFileComp
+	})
+}
+
+// addListFlags follows addTo, for a table whose rows begin with a name.
+func (o *output) addListFlags(cmd *cobra.Command) {
+	o.isList = true
+	cmd.Flags().Lookup("output").Usage += ", " + outputName
+	cmd.Flags().BoolVar(&o.noHeaders, "no-headers", false, "print only the rows of the table")
 }
 
 func (o *output) check() error {
-	if !slices.Contains(outputs, o.form) {
-		return usagef("--output %q: choose one of %s", o.form, strings.Join(outputs, ", "))
+	if !slices.Contains(o.forms(), o.form) {
+		return usagef("--output %q: choose one of %s", o.form, strings.Join(o.forms(), ", "))
+	}
+	if o.form == outputWide {
+		o.form, o.wide = outputTable, true
 	}
 	return nil
 }
@@ -45,6 +70,7 @@ func (o *output) checked(run func(*cobra.Command, []string) error) func(*cobra.C
 }
 
 func (o *output) print(w io.Writer, value any, table func(*grid)) error {
+	watchRows(w, table)
 	switch o.form {
 	case outputJSON:
 		encoder := json.NewEncoder(w)
@@ -53,33 +79,15 @@ func (o *output) print(w io.Writer, value any, table func(*grid)) error {
 	case outputYAML:
 		return printYAML(w, value)
 	default:
-		g := &grid{tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)}
-		table(g)
-		return g.w.Flush()
-	}
-}
-
-// grid is a table with aligned columns.
-type grid struct{ w *tabwriter.Writer }
-
-// row adds a row. It removes characters that could control a terminal, because cells come from
-// servers.
-func (g *grid) row(cells ...any) {
-	texts := make([]string, len(cells))
-	for i, cell := range cells {
-		texts[i] = oneLine(fmt.Sprint(cell))
-		if texts[i] == "" {
-			texts[i] = "-"
+		g := newGrid(w)
+		g.namesOnly = o.form == outputName
+		g.rowsOnly = o.noHeaders || g.namesOnly
+		if !o.wide {
+			g.width, _ = sizeOf(w)
 		}
+		table(g)
+		return g.flush()
 	}
-	fmt.Fprintln(g.w, strings.Join(texts, "\t"))
-}
-
-// note adds a line without columns.
-func (g *grid) note(format string, args ...any) {
-	_ = g.w.Flush()
-	fmt.Fprintln(g.w, oneLine(fmt.Sprintf(format, args...)))
-	_ = g.w.Flush()
 }
 
 // counts returns a text such as "free 3, held 8".

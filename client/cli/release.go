@@ -40,7 +40,7 @@ flag needs --pod-uid, the UID of the stopped pod: see keysteward assignments.
 	f.addTo(cmd, defaultTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&f.pod, "pod", "", "pod name")
-	flags.StringVar(&f.namespace, "namespace", "default", "pod namespace")
+	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
 	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: the pod that has the name now)")
 	flags.Int64Var(&f.fence, flagFence, 0, "fencing token of the allocation; 0 withdraws a waiting request (default: the current one)")
 	flags.BoolVar(&f.confirmStopped, "confirm-stopped", false, "confirm that the holder is stopped permanently")

@@ -84,8 +84,9 @@ them, the command fails and reports what is missing.
 
 Afterwards:
   - Keys in quarantine because of the restore are free after the usual wait.
-  - Allocations stay in quarantine. The same pod gets its keys back when it requests them;
-    for any other pod, proof of termination is needed as usual.
+  - Pods of the remote signer have their keys again.
+  - Restart pods that have keystores: their keys stay in quarantine until they request
+    them. For a pod with another UID, proof of termination is needed as usual.
   - Keys found on chain with a deposit need keysteward keys confirm-stopped --all-adopted.
   - Suspended tokens need keysteward tokens confirm.
 
@@ -108,7 +109,7 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *cl
 	if err != nil {
 		return err
 	}
-	result := fmt.Sprintf("restore %d confirmed; keys in quarantine because of it are free after the usual wait", before.Number)
+	result := fmt.Sprintf("restore %d confirmed; keys in quarantine because of it are free after the usual wait. Restart the pods that have keystores: their keys stay in quarantine until they ask again", before.Number)
 	switch {
 	case before.Number == 0 || f.number != 0 && f.number != before.Number:
 		return fmt.Errorf("no such restore to confirm: the last one has the number %d", before.Number)

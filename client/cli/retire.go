@@ -23,16 +23,16 @@ func (a *app) retireCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retire PUBLICKEY --reason TEXT",
 		Short: "Retire a key permanently",
-		Long: `Retire a key permanently: it is never allocated again, and this cannot be undone. If
-the servers have a beacon node, keys of exited, slashed and withdrawn validators are
-retired automatically.
+		Long: `Retire a key permanently: it is never allocated again. Only an imported or adopted key
+can return, with keysteward keys import. If the servers have a beacon node, keys of exited,
+slashed and withdrawn validators are retired automatically.
 
 This does not exit the validator. Its stake stays deposited, and shrinks every epoch while
 the validator is not running. Exit it first: keysteward keys exit.
 
 The mnemonic restores the secret key at any time, unless the key was imported. The cluster
 may have the only copy of an imported key, and does not disclose it after retirement: keep
-a copy of its keystore first.
+a copy of its keystore first, or use keysteward keys export instead.
 
 Imported keys and keys in use are retired only with --force:
   - A held key leaves its pod's allocation. The pod signs with it until it is stopped.

@@ -20,6 +20,8 @@ type app struct {
 	now       func() time.Time
 	command   func() string // how kubectl calls this program
 	proc      string        // where /proc is mounted
+
+	completionTimeout time.Duration // 0 is the default
 }
 
 // New returns the keysteward command with all client commands. Version is for `keysteward version`.
@@ -39,22 +41,52 @@ Keysteward allocates validator keys to pods, makes their deposits, and never giv
 one key to two pods. It also issues certificates and kubeconfigs to the users of
 logical clouds, which span several Kubernetes clusters.
 
-Every flag can also be set by an environment variable: --token-file by
-KEYSTEWARD_TOKEN_FILE. A flag overrides its variable.
+Begin with keysteward login, which saves servers and credentials, and
+keysteward status.
+
+Flags can also be set by environment variables: --token-file by
+KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
+--pod and --watch only as flags.
 
 ` + exitHelp,
-		SilenceUsage:      true,
-		SilenceErrors:     true,
-		Args:              subcommandOnly,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return bindEnv(cmd, a.lookupEnv) },
+		SilenceUsage:  true,
+		SilenceErrors: true,
+		Args:          subcommandOnly,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if version, _ := cmd.Flags().GetBool("version"); version {
+				return a.printVersion(cmd, nil)
+			}
+			return cmd.Help()
+		},
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return a.prepare(cmd) },
 	}
+	root.Flags().Bool("version", false, "print the version")
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(
 		a.allocateCommand(), a.holdCommand(), a.signerProxyCommand(), a.releaseCommand(), a.assignmentsCommand(), a.keysCommand(), a.depositsCommand(),
-		a.cloudsCommand(), a.kubeconfigCommand(), a.credentialCommand(), a.clusterCommand(), a.sealCommand(), a.tokensCommand(), a.backupCommand(), a.restoreCommand(), a.auditCommand(), a.initCommand(), a.depositDataCommand(), a.tlsCommand(), a.versionCommand(),
+		a.cloudsCommand(), a.applyCommand(), a.kubeconfigCommand(), a.credentialCommand(), a.clusterCommand(), a.sealCommand(), a.tokensCommand(), a.backupCommand(), a.restoreCommand(), a.auditCommand(), a.initCommand(), a.depositDataCommand(), a.tlsCommand(), a.versionCommand(),
 	)
+	root.AddCommand(a.statusCommand(), a.loginCommand(), a.contextCommand(), a.getCommand())
+	a.addConventions(root)
 	return root
+}
+
+// addConventions adds what all commands below parent have in common.
+func (a *app) addConventions(parent *cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		addAliases(cmd)
+		addContextFlag(cmd)
+		a.addCompletion(cmd)
+		a.addConventions(cmd)
+	}
+}
+
+// prepare completes the parsed flags.
+func (a *app) prepare(cmd *cobra.Command) error {
+	if err := bindEnv(cmd, a.lookupEnv); err != nil {
+		return err
+	}
+	return keepKubeContext(cmd)
 }
 
 func subcommandOnly(cmd *cobra.Command, args []string) error {

@@ -35,7 +35,7 @@ func TestUsageErrors(t *testing.T) {
 		{"keys list --quiet=perhaps", `--quiet "perhaps": expected true or false`},
 		{"allocate --keys many", `--keys "many": expected a whole number`},
 		{"allocate --keys many", "keysteward: see keysteward allocate --help"},
-		{"keys", "needs a subcommand: check, confirm-stopped, exit, history, import, list, retire, show"},
+		{"keys", "needs a subcommand: check, confirm-stopped, exit, export, history, import, list, retire, show"},
 		{"keys frob", `unknown command "frob" for "keysteward keys"`},
 		{"keys list --state lost --server SERVER", "choose one of generated"},
 		{"keys list --frob", "unknown flag: --frob"},

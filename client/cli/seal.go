@@ -99,7 +99,7 @@ func (l *listing) seal(ctx context.Context, cmd *cobra.Command, c *client.Client
 }
 
 func sealTable(g *grid, state sealState) {
-	g.row("KEY-ENCRYPTION KEY", "USABLE", "NODES")
+	g.header("KEY-ENCRYPTION KEY", "USABLE", "NODES")
 	for _, k := range state.Keys {
 		opens := "yes"
 		switch {
@@ -111,7 +111,7 @@ func sealTable(g *grid, state sealState) {
 		g.row(k.ID, opens, strings.Join(k.Nodes, ", "))
 	}
 	g.note("")
-	g.row("DATA KEY VERSION", "ENCRYPTS", "USES", "")
+	g.header("DATA KEY VERSION", "ENCRYPTS", "USES", "")
 	for _, t := range state.Terms {
 		now := ""
 		if t.Term == state.CurrentTerm {
@@ -124,7 +124,7 @@ func sealTable(g *grid, state sealState) {
 		g.row(t.Term, what, t.Uses, now)
 	}
 	g.note("")
-	g.row("NODE", "STATE", "REASON")
+	g.header("NODE", "STATE", "REASON")
 	for _, n := range state.Nodes {
 		g.row(n.Node, n.State, n.Reason)
 	}
@@ -148,7 +148,7 @@ func (l *listing) verifySeal(ctx context.Context, cmd *cobra.Command, c *client.
 		list = append(list, one)
 	}
 	err = l.print(cmd.OutOrStdout(), list, func(g *grid) {
-		g.row("NODE", "KEY-ENCRYPTION KEY", "USABLE", "REASON")
+		g.header("NODE", "KEY-ENCRYPTION KEY", "USABLE", "REASON")
 		for _, n := range list {
 			if n.State == nodeUnknown {
 				g.row(n.Node, "", nodeUnknown, n.Reason)
@@ -240,6 +240,9 @@ The removed key still decrypts older data: old backups and, for days, the log, s
 and freed disk blocks of the nodes. They contain the seed. If another party may have the
 key and any of these, all secrets are compromised: exit the validators. Wipe old disks.
 
+Backups from before another key was added cannot be restored without the removed one. The
+command lists the scheduled ones: keep the key until they are deleted.
+
 The last key cannot be removed. If a node has no other usable key, removal needs --force,
 and that node is sealed from then on.
 
@@ -251,7 +254,10 @@ and that node is sealed from then on.
 				return err
 			}
 			f.done(cmd, "%s removed; secrets are being re-encrypted (keysteward seal status). The key still decrypts existing backups and old data on disks", args[0])
-			return nil
+			if f.quiet {
+				return nil
+			}
+			return new(output).print(cmd.OutOrStdout(), nil, func(g *grid) { removedKeyNotes(ctx, g, c, args[0]) })
 		}),
 	}
 	f.addTo(cmd, defaultTimeout)

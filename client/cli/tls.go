@@ -177,7 +177,7 @@ func (a *app) tlsShowCommand() *cobra.Command {
 				return err
 			}
 			return o.print(cmd.OutOrStdout(), list, func(g *grid) {
-				g.row("FILE", "SUBJECT", "HOSTS", "USE", "ISSUER", "EXPIRES", "STATE")
+				g.header("FILE", "SUBJECT", "HOSTS", "USE", "ISSUER", "EXPIRES", "STATE")
 				for _, c := range list {
 					state := c.State
 					if days := int(c.NotAfter.Sub(now).Hours() / 24); state == "valid" {
@@ -189,6 +189,7 @@ func (a *app) tlsShowCommand() *cobra.Command {
 		}),
 	}
 	o.addTo(cmd)
+	o.addListFlags(cmd)
 	return cmd
 }
 

@@ -15,13 +15,12 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-var tokenRoles = []string{string(wire.TokenRoleAdmin), string(wire.TokenRoleOperator), string(wire.TokenRoleViewer)}
+var tokenRoles = []string{string(wire.TokenRoleAdmin), string(wire.TokenRoleOperator), string(wire.TokenRoleViewer), string(wire.TokenRoleUser)}
 
 func (a *app) tokensCommand() *cobra.Command {
-	list, revoke, confirm := &listing{}, &tokensRevokeFlags{}, &tokensConfirmFlags{}
+	list, revoke, confirm := &tokensListFlags{}, &tokensRevokeFlags{}, &tokensConfirmFlags{}
 	return group("tokens", "Manage access tokens",
-		a.createTokenCommand(),
-		list.command(a, "list", "List access tokens", noArguments, list.tokens),
+		a.createTokenCommand(), list.command(a),
 		revoke.command(a), confirm.command(a))
 }
 
@@ -29,7 +28,8 @@ type tokensCreateFlags struct {
 	connection
 	output
 
-	role                 string
+	role, user           string
+	cloud                cloudName
 	namespaces, projects []string
 	expiresIn            string
 	out                  string
@@ -49,6 +49,10 @@ may read. With --namespace or --project the token is valid only for these, and n
 requests about the whole cluster. Pods need no access token: they authenticate with their
 projected service-account token.
 
+A user may get the kubeconfigs of one user of one logical cloud (--cloud, --user), and
+nothing else. Operators may create these tokens too. With --project instead of --cloud,
+the holder chooses: the first cloud that they request becomes the token's only one.
+
 ` + exitHelp,
 		Args: oneArgument("name"),
 		RunE: f.checked(f.with(a, f.run)),
@@ -57,12 +61,16 @@ projected service-account token.
 	f.output.addTo(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.role, "role", "", strings.Join(tokenRoles, ", ")+" (required)")
-	flags.StringSliceVar(&f.namespaces, "namespace", nil, "limit the token to these pod namespaces")
+	flags.StringSliceVarP(&f.namespaces, "namespace", "n", nil, "limit the token to these pod namespaces")
 	flags.StringSliceVar(&f.projects, "project", nil, "limit the token to these projects of logical clouds")
+	flags.Var(&f.cloud, "cloud", "for the role user, which it implies: the logical cloud")
+	flags.StringVar(&f.user, "user", "", "with --cloud: user of the cloud (default: its first one)")
 	flags.StringVar(&f.expiresIn, "expires-in", "90d", "validity, such as 12h or 30d; 0: no expiry")
 	flags.StringVar(&f.out, "out", "", "write the token to this new file")
 	complete(cmd, "role", tokenRoles...)
 	_ = cmd.MarkFlagFilename("out")
+	withoutVariable(cmd, "cloud")
+	withoutVariable(cmd, "user")
 	return cmd
 }
 
@@ -112,10 +120,10 @@ type createdToken struct {
 // grant checks the flags before the first request.
 func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.TokenGrant, error) {
 	grant := client.TokenGrant{Name: name, Role: wire.TokenRole(f.role), Namespaces: f.namespaces, Projects: f.projects}
-	if err := requireFlags(cmd, "role"); err != nil {
+	if err := f.limitToCloud(cmd, &grant); err != nil {
 		return grant, err
 	}
-	if !slices.Contains(tokenRoles, f.role) {
+	if !slices.Contains(tokenRoles, string(grant.Role)) {
 		return grant, usagef("--role %q: choose one of %s", f.role, strings.Join(tokenRoles, ", "))
 	}
 	for flag, list := range map[string][]string{"namespace": f.namespaces, "project": f.projects} {
@@ -123,14 +131,18 @@ func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.Token
 			return grant, usagef("--%s is empty: omit it for no limit", flag)
 		}
 	}
-	lasts, err := parseExpiry(f.expiresIn)
-	if err != nil {
-		return grant, err
+	var err error
+	grant.Expires, err = expiryAfter(f.expiresIn)
+	return grant, err
+}
+
+// expiryAfter returns the zero time for no expiry.
+func expiryAfter(text string) (time.Time, error) {
+	lasts, err := parseExpiry(text)
+	if lasts == 0 {
+		return time.Time{}, err
 	}
-	if lasts > 0 {
-		grant.Expires = time.Now().Add(lasts).UTC().Truncate(time.Second)
-	}
-	return grant, nil
+	return time.Now().Add(lasts).UTC().Truncate(time.Second), nil
 }
 
 func parseExpiry(text string) (time.Duration, error) {
@@ -157,18 +169,45 @@ func parseDays(text string) (time.Duration, error) {
 	return d, err
 }
 
-func (l *listing) tokens(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
-	list, err := c.Tokens(ctx)
+type tokensListFlags struct {
+	listing
+
+	cloud cloudName
+}
+
+func (l *tokensListFlags) command(a *app) *cobra.Command {
+	cmd := l.byNamespace(l.list(a, "list", "List access tokens", noArguments, l.run))
+	l.byState(cmd, []string{"active", "expired", "suspended"})
+	cmd.Flags().Var(&l.cloud, "cloud", "list only the tokens of this cloud's users, which operators may too")
+	withoutVariable(cmd, "cloud")
+	return cmd
+}
+
+func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	list, err := l.cloud.tokens(ctx, c)
 	if err != nil {
 		return err
 	}
+	list = slices.DeleteFunc(list, func(t wire.Token) bool {
+		return !l.hasState(tokenState(t)) || l.onlyNamespace != "" && !slices.Contains(t.Namespaces, l.onlyNamespace)
+	})
 	return l.print(cmd.OutOrStdout(), wire.TokenList{Tokens: list}, func(g *grid) {
-		g.row("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY")
+		g.header("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY")
 		for _, t := range list {
-			g.row(t.ID, t.Name, t.Role, strings.Join(t.Namespaces, ","), strings.Join(t.Projects, ","), expiry(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy)
+			g.row(t.ID, t.Name, t.Role, strings.Join(t.Namespaces, ","), projectsOf(t), expiry(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy)
 		}
 		g.note("%s, without those of the servers' --token-hashes", plural(len(list), "token"))
 	})
+}
+
+func tokenState(t wire.Token) string {
+	switch {
+	case t.Suspended:
+		return "suspended"
+	case t.Expired:
+		return "expired"
+	}
+	return "active"
 }
 
 func expiry(t wire.Token) string {
@@ -191,6 +230,12 @@ func expiryOf(t wire.Token) string {
 }
 
 func limitsOf(t wire.Token) string {
+	switch {
+	case t.Cloud != "":
+		return ", limited to " + projectsOf(t)
+	case t.Role == wire.TokenRoleUser:
+		return ", for ANY ONE cloud of project " + projectsOf(t) + ": the first that its holder requests (choose it yourself with --cloud)"
+	}
 	var text string
 	if len(t.Namespaces) > 0 {
 		text += ", limited to the namespaces " + strings.Join(t.Namespaces, ", ")
@@ -201,7 +246,11 @@ func limitsOf(t wire.Token) string {
 	return text
 }
 
-type tokensRevokeFlags struct{ connection }
+type tokensRevokeFlags struct {
+	connection
+
+	cloud cloudName
+}
 
 func (f *tokensRevokeFlags) command(a *app) *cobra.Command {
 	cmd := &cobra.Command{
@@ -217,6 +266,8 @@ token, but changes nothing and discloses no secret.
 		RunE: f.with(a, f.run),
 	}
 	f.addTo(cmd, defaultTimeout)
+	cmd.Flags().Var(&f.cloud, "cloud", "logical cloud of a token with the role user; operators need it")
+	withoutVariable(cmd, "cloud")
 	return cmd
 }
 
@@ -224,7 +275,7 @@ func (f *tokensRevokeFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 	if strings.HasPrefix(args[0], "kst_") {
 		return usagef("this is a token, not its ID: see keysteward tokens list for the ID. Revoke the token, because others can read command lines")
 	}
-	if err := c.RevokeToken(ctx, args[0]); err != nil || f.quiet {
+	if err := f.cloud.revoke(ctx, c, args[0]); err != nil || f.quiet {
 		return err
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), oneLine(fmt.Sprintf("token %s revoked", args[0])))

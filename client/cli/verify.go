@@ -39,7 +39,8 @@ unexplained nonces of funding accounts. Exit code 0 only if there is no differen
 
 The command itself reads the chain, so the execution client may be a different one than
 the cluster uses. It must keep all logs of the deposit contract. Pending deposits can
-differ briefly; they are rechecked for the time of --settle.
+differ briefly; they are rechecked for the time of --settle. Failed requests are repeated
+for two minutes. Progress goes to standard error.
 
 ` + exitHelp,
 		Args: noArguments,
@@ -96,13 +97,23 @@ func (f *verifyFlags) run(ctx context.Context, cmd *cobra.Command, a *app, c *cl
 	if err != nil {
 		return err
 	}
-	m := a.meter(cmd.ErrOrStderr(), f.quiet || !a.terminal(cmd.ErrOrStderr()))
+	m := a.meter(cmd.ErrOrStderr(), f.quiet)
 	defer m.close()
-	cfg.Progress = func(done, total uint64) { m.show("blocks read", int(done), int(total)) } //nolint:gosec // numbers of blocks
+	atHead := false // afterwards only a few new blocks are read, to recheck differences
+	cfg.Progress = func(done, total uint64) {
+		if !atHead {
+			m.show("blocks read", int(done), int(total)) //nolint:gosec // numbers of blocks
+			atHead = done == total
+		}
+	}
+	cfg.Retrying = func(err error) { m.say(err.Error() + ": retrying") }
 	report, err := verify.Run(ctx, cfg)
 	m.close()
 	if errors.Is(err, verify.ErrOtherChain) && f.contract == "" {
 		return usagef("%w; give --deposit-contract", err)
+	}
+	if errors.Is(err, verify.ErrPruned) {
+		return fmt.Errorf("verify deposits: %w: use an execution client that keeps all receipts, or give that block as --deposit-start-block to compare only later deposits", err)
 	}
 	if err != nil {
 		return fmt.Errorf("verify deposits: %w", err)
@@ -118,7 +129,7 @@ func (f *verifyFlags) run(ctx context.Context, cmd *cobra.Command, a *app, c *cl
 
 func verifyTable(g *grid, r *verify.Report) {
 	if len(r.Differences) > 0 {
-		g.row("DIFFERENCE", "WHERE", "DETAIL")
+		g.header("DIFFERENCE", "WHERE", "DETAIL")
 	}
 	for _, d := range r.Differences {
 		where := d.Pubkey

@@ -19,6 +19,8 @@ func TestVerify(t *testing.T) {
 	got := at(cluster).run(t, append(args, "--fork-version", clienttest.ForkVersion)...)
 	require.Zero(t, got.code, got.err)
 	golden(t, "verify.golden", got.out)
+	require.Contains(t, got.err, "blocks read: 101 of 101")
+	require.Empty(t, at(cluster).run(t, append(args, "--quiet")...).err)
 
 	chain.Lock()
 	chain.Payments[1].AmountGwei = 1

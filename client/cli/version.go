@@ -50,9 +50,11 @@ func (a *app) versionCommand() *cobra.Command {
 		Use:   "version",
 		Short: "Print the version",
 		Args:  noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			fmt.Fprintf(cmd.OutOrStdout(), "keysteward %s %s %s/%s\n", a.version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-			return nil
-		},
+		RunE:  a.printVersion,
 	}
+}
+
+func (a *app) printVersion(cmd *cobra.Command, _ []string) error {
+	fmt.Fprintf(cmd.OutOrStdout(), "keysteward %s %s %s/%s\n", a.version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return nil
 }

@@ -84,7 +84,7 @@ func (c *Cluster) look(project, name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cloud := c.state.View().Cloud(project, name)
-	if cloud.GetPlan() == nil {
+	if cloud.GetPlan() == nil || cloud.GetAdmin() {
 		return
 	}
 	k, revision := c.kubernetes, cloud.GetPlan().GetRevision()

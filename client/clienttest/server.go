@@ -68,7 +68,7 @@ func (m member) newServer(s settings) (*httpserver.Server, error) {
 			Sealer: m.c.sealer, Witness: witness, LeaseDuration: s.lease,
 			Chain: &validators.Chain{GenesisTime: time.Unix(1_606_824_023, 0), SecondsPerSlot: 12, SlotsPerEpoch: 32},
 		},
-		Clouds: apitest.CloudSecrets{Propose: m.Propose},
+		Clouds: apitest.CloudSecrets{Propose: m.Propose}, Clusters: apitest.NoClusters{},
 		Operation: operation.Config{
 			Seal: seal.NewSealer(nil), DepositEvents: func() wire.DepositEvents { return m.c.DepositEvents[m.self] },
 		},
@@ -114,6 +114,8 @@ func (m member) Leads() bool              { return m.Status().IsLeader }
 func (member) LastContact() time.Duration { return 0 }
 func (m member) View() *fsm.View          { return m.c.state.View() }
 func (member) Checks() []node.Check       { return nil }
+
+func (m member) ReadBarrier(ctx context.Context) error { return m.Barrier(ctx) }
 
 func (m member) Barrier(ctx context.Context) error {
 	if !m.Leads() {

@@ -64,6 +64,7 @@ type record struct {
 	Failed      time.Time `json:"failed,omitzero"`
 	Certificate []byte    `json:"certificate"`
 	Key         []byte    `json:"key"`
+	Token       string    `json:"token,omitempty"`
 
 	credential Credential
 }
@@ -84,7 +85,7 @@ func (c *Cache) load() (record, bool) {
 	if err != nil || json.Unmarshal(text, &r) != nil || r.Format != recordFormat || r.Subject != c.subject {
 		return record{}, false
 	}
-	if r.credential, err = newCredential(r.Certificate, r.Key); err != nil {
+	if r.credential, err = newCredential(r.Certificate, r.Key, r.Token); err != nil {
 		return record{}, false
 	}
 	return r, true
@@ -92,6 +93,7 @@ func (c *Cache) load() (record, bool) {
 
 func (c *Cache) save(r record) error {
 	r.Format, r.Subject, r.Certificate, r.Key = recordFormat, c.subject, r.credential.Certificate, r.credential.Key
+	r.Token = r.credential.Token
 	text, err := json.Marshal(r)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrCache, err)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
 // ErrKubeconfig is wrapped if a kubeconfig has no valid certificate with its key.
@@ -19,6 +21,8 @@ var ErrKubeconfig = errors.New("no usable certificate in the kubeconfig")
 // prints as "[redacted]".
 type Credential struct {
 	Certificate, Key []byte
+	// Token is a service-account token, which replaces both in a cluster without a signer.
+	Token string
 	// NotBefore and NotAfter bound its validity.
 	NotBefore, NotAfter time.Time
 	// Serial is the certificate's serial number in hexadecimal digits.
@@ -46,10 +50,17 @@ func FromKubeconfig(text []byte) (Credential, error) {
 		return Credential{}, fmt.Errorf("%w: no user", ErrKubeconfig)
 	}
 	user := config.AuthInfos[context.AuthInfo]
-	return newCredential(user.ClientCertificateData, user.ClientKeyData)
+	return newCredential(user.ClientCertificateData, user.ClientKeyData, user.Token)
 }
 
-func newCredential(certificate, key []byte) (Credential, error) {
+func newCredential(certificate, key []byte, token string) (Credential, error) {
+	if token != "" && len(certificate) == 0 {
+		issued, expires := kubeconfig.TokenValidity(token)
+		if issued.IsZero() || expires.IsZero() {
+			return Credential{}, fmt.Errorf("%w: its token has no lifetime", ErrKubeconfig)
+		}
+		return Credential{Token: token, NotBefore: issued, NotAfter: expires}, nil
+	}
 	pair, err := tls.X509KeyPair(certificate, key)
 	if err != nil {
 		return Credential{}, fmt.Errorf("%w: certificate and key do not match", ErrKubeconfig)

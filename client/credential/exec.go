@@ -43,6 +43,7 @@ func Write(w io.Writer, c Credential, until time.Time) error {
 			ExpirationTimestamp:   &metav1.Time{Time: until.UTC()},
 			ClientCertificateData: string(c.Certificate),
 			ClientKeyData:         string(c.Key),
+			Token:                 c.Token,
 		},
 	})
 	if err != nil {

@@ -52,7 +52,7 @@ type attestation struct {
 // Encode returns the file for keys ("0x…"). The low watermark is the later one of the
 // cluster's, which covers earlier holders, and of now, which covers what this pod signed
 // before it lost its database. The source of an attestation is below its target, so the
-// epoch before covers all earlier sources.
+// epoch before covers all earlier sources, unless the cluster knows a lower one that does.
 func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte, error) {
 	if chain.SecondsPerSlot < 1 || chain.SlotsPerEpoch < 1 || len(chain.GenesisValidatorsRoot) != 2+64 {
 		return nil, errors.New("the cluster's answer has no chain parameters")
@@ -63,12 +63,16 @@ func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte
 	}
 	slot := max(own, chain.Slot)
 	epoch := slot / chain.SlotsPerEpoch
+	source := epoch - 1
+	if chain.SourceEpoch != nil {
+		source = min(source, *chain.SourceEpoch)
+	}
 	f := file{Metadata: metadata{Version: "5", Root: chain.GenesisValidatorsRoot}, Data: make([]record, len(keys))}
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	for i, key := range keys {
 		f.Data[i] = record{
 			Pubkey: key, Blocks: []block{{number(slot)}},
-			Attestations: []attestation{{Source: number(max(0, epoch-1)), Target: number(epoch)}},
+			Attestations: []attestation{{Source: number(max(0, source)), Target: number(epoch)}},
 		}
 	}
 	data, err := json.MarshalIndent(f, "", "  ")

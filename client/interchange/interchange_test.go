@@ -109,3 +109,15 @@ func TestWatermarksCoverEarlierSignatures(t *testing.T) {
 		require.False(t, oldSource < newSource && newTarget < oldTarget, "it is surrounded")
 	})
 }
+
+// While no epoch is justified, attestations have an old source, which the file must allow.
+func TestSourceIsTheJustifiedEpoch(t *testing.T) {
+	t.Parallel()
+	for justified, want := range map[int64]string{0: "0", 2: "2", 9: "5"} {
+		chain := mainnet(0)
+		chain.SourceEpoch = &justified
+		data, err := Encode(chain, []string{"0xaa"}, at(200))
+		require.NoError(t, err)
+		require.Contains(t, string(data), `"source_epoch": "`+want+`"`)
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"crypto/subtle"
 	"encoding/hex"
 	"fmt"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 const (
@@ -40,7 +42,12 @@ type cipherParams struct {
 
 // conceal encrypts a plaintext of any length.
 func conceal(plaintext []byte, password Password, kdf kdfModule, iv [aes.BlockSize]byte) (Crypto, error) {
-	key, err := kdf.derive(password)
+	if password.given() && password.empty() {
+		return Crypto{}, ErrEmptyPassword
+	}
+	text := password.normalised()
+	defer clear(text)
+	key, err := kdf.derive(text)
 	if err != nil {
 		return Crypto{}, err
 	}
@@ -64,7 +71,7 @@ func conceal(plaintext []byte, password Password, kdf kdfModule, iv [aes.BlockSi
 // The error is ErrPassword if the checksum differs.
 func (c Crypto) reveal(password Password) ([]byte, error) {
 	if c.Checksum.Function != checksumFunction || c.Cipher.Function != cipherFunction {
-		return nil, fmt.Errorf("%w: unknown functions %q and %q", ErrKeystore, c.Checksum.Function, c.Cipher.Function)
+		return nil, fmt.Errorf("%w: unknown functions: expected %s and %s", ErrKeystore, checksumFunction, cipherFunction)
 	}
 	want, err := hex.DecodeString(c.Checksum.Message)
 	if err != nil || len(want) != checksumLength {
@@ -78,18 +85,22 @@ func (c Crypto) reveal(password Password) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: ciphertext: expected hexadecimal digits", ErrKeystore)
 	}
-	key, err := c.KDF.derive(password)
-	if err != nil {
-		return nil, err
-	}
-	defer clear(key)
-	if subtle.ConstantTimeCompare(want, checksum(key, ciphertext)) != 1 {
-		if exact, ok := password.asSaved(); ok {
-			return c.reveal(exact)
+	spellings := password.spellings()
+	defer textfile.Clear(spellings)
+	for _, spelling := range spellings {
+		key, err := c.KDF.derive(spelling)
+		if err != nil {
+			return nil, err
 		}
-		return nil, ErrPassword
+		defer clear(key)
+		if subtle.ConstantTimeCompare(want, checksum(key, ciphertext)) == 1 {
+			return stream(key, iv, ciphertext)
+		}
 	}
-	return stream(key, iv, ciphertext)
+	if password.empty() {
+		return nil, fmt.Errorf("%w: %w", ErrPassword, ErrEmptyPassword)
+	}
+	return nil, ErrPassword
 }
 
 // checksum is the SHA-256 hash of the ciphertext and the half of the key that does not encrypt.

@@ -1,5 +1,5 @@
 // Package keystore writes validator keys as EIP-2335 keystores (version 4) in the folder
-// layout of a validator client, and reads them.
+// layout of a validator client, and reads them. Find and OpenAll read those of other programs.
 //
 // Write is made for init containers: it can be repeated, killed at any instruction, and run
 // out of disk space. It guarantees:

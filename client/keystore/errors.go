@@ -8,6 +8,9 @@ import (
 var (
 	// ErrPassword is returned for a wrong password.
 	ErrPassword = errors.New("wrong password for the keystore")
+	// ErrNoPassword is returned for a keystore without a password file at the place of a known
+	// layout.
+	ErrNoPassword = errors.New("no password file beside the keystore")
 	// ErrKeystore is wrapped by errors about an invalid or unsupported keystore, including one
 	// whose key derivation is too expensive.
 	ErrKeystore = errors.New("invalid keystore")

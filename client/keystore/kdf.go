@@ -37,6 +37,7 @@ const (
 	maxRounds       = 1 << 22
 	maxScryptWork   = 1 << 24 // n·r·p
 	maxScryptMemory = 1 << 29 // 128·n·r bytes
+	maxScryptBlocks = 1 << 16 // r·p, of 128 bytes each
 	maxSaltLength   = 1024
 )
 
@@ -72,18 +73,16 @@ func standardParams(kdf KDF) (kdfParams, error) {
 }
 
 // derive checks the parameters before the expensive derivation.
-func (m kdfModule) derive(password Password) ([]byte, error) {
+func (m kdfModule) derive(password []byte) ([]byte, error) {
 	salt, err := m.check()
 	if err != nil {
 		return nil, err
 	}
-	normalised := password.normalised()
-	defer clear(normalised)
 	var key []byte
 	if m.Function == PBKDF2 {
-		key, err = pbkdf2.Key(sha256.New, string(normalised), salt, m.Params.C, derivedLength)
+		key, err = pbkdf2.Key(sha256.New, string(password), salt, m.Params.C, derivedLength)
 	} else {
-		key, err = scrypt.Key(normalised, salt, m.Params.N, m.Params.R, m.Params.P, derivedLength)
+		key, err = scrypt.Key(password, salt, m.Params.N, m.Params.R, m.Params.P, derivedLength)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("derive a key with %s: %w", m.Function, err)
@@ -106,13 +105,13 @@ func (m kdfModule) check() ([]byte, error) {
 	case Scrypt:
 		return salt, m.Params.checkScrypt()
 	default:
-		return nil, fmt.Errorf("%w: unknown key derivation function %q", ErrKeystore, m.Function)
+		return nil, fmt.Errorf("%w: unknown key derivation function: expected %s or %s", ErrKeystore, PBKDF2, Scrypt)
 	}
 }
 
 func (p kdfParams) checkPBKDF2() error {
 	if p.PRF != pseudorandom {
-		return fmt.Errorf("%w: unknown pseudorandom function %q", ErrKeystore, p.PRF)
+		return fmt.Errorf("%w: unknown pseudorandom function: expected %s", ErrKeystore, pseudorandom)
 	}
 	if p.C < 1 || p.C > maxRounds {
 		return fmt.Errorf("%w: pbkdf2 with %d rounds, expected 1 to %d", ErrKeystore, p.C, maxRounds)
@@ -126,7 +125,7 @@ func (p kdfParams) checkScrypt() error {
 		return fmt.Errorf("%w: invalid scrypt parameters n=%d r=%d p=%d", ErrKeystore, p.N, p.R, p.P)
 	}
 	// Division instead of multiplication, so that nothing overflows.
-	if p.N > maxScryptMemory/128/p.R || p.N > maxScryptWork/p.R/p.P {
+	if p.N > maxScryptMemory/128/p.R || p.P > maxScryptBlocks/p.R || p.N > maxScryptWork/p.R/p.P {
 		return fmt.Errorf("%w: scrypt parameters n=%d r=%d p=%d are too expensive", ErrKeystore, p.N, p.R, p.P)
 	}
 	return nil

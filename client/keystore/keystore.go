@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 const (
@@ -68,19 +69,20 @@ func Decrypt(keystore Keystore, password Password) (*validator.SecretKey, error)
 	}
 	plaintext, err := keystore.Crypto.reveal(password)
 	if err != nil {
-		return nil, fmt.Errorf("decrypt keystore of %q: %w", keystore.PublicKey, err)
+		return nil, err
 	}
 	defer clear(plaintext)
 	secret, err := validator.SecretKeyFromBytes(plaintext)
 	if err != nil {
-		return nil, fmt.Errorf("%w: keystore of %q: %w", ErrKeystore, keystore.PublicKey, err)
+		return nil, fmt.Errorf("%w: %w", ErrKeystore, err)
 	}
 	if keystore.PublicKey == "" { // EIP-2335 leaves it out at will
 		return secret, nil
 	}
 	named, err := validator.ParsePublicKey(keystore.PublicKey)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrKeystore, err)
+		secret.Zero()
+		return nil, fmt.Errorf("%w: pubkey: %w", ErrKeystore, validator.ErrPublicKey)
 	}
 	if derived := secret.PublicKey(); derived != named {
 		secret.Zero()
@@ -97,7 +99,7 @@ func Parse(raw []byte) (Keystore, error) {
 	}
 	var keystore Keystore
 	if err := json.Unmarshal(raw, &keystore); err != nil {
-		return Keystore{}, fmt.Errorf("%w: %w", ErrKeystore, err)
+		return Keystore{}, fmt.Errorf("%w: %w", ErrKeystore, textfile.JSONError(err, raw))
 	}
 	if keystore.Version != version {
 		return Keystore{}, fmt.Errorf("%w: version %d, expected %d", ErrKeystore, keystore.Version, version)

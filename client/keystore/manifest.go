@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 const manifestVersion = 1
@@ -43,7 +44,7 @@ func readManifest(folder string) (*manifest, error) {
 	}
 	var m manifest
 	if err := json.Unmarshal(raw, &m); err != nil {
-		return nil, fmt.Errorf("%w: invalid manifest %s: %w", ErrOccupied, filepath.Join(folder, ManifestFile), err)
+		return nil, fmt.Errorf("%w: invalid manifest %s: %w", ErrOccupied, filepath.Join(folder, ManifestFile), textfile.JSONError(err, raw))
 	}
 	if m.Version != manifestVersion {
 		return nil, fmt.Errorf("%w: manifest version %d, expected %d", ErrOccupied, m.Version, manifestVersion)

@@ -1,10 +1,17 @@
 package keystore
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/hex"
+	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/keysteward/keysteward/client/keystore/internal/finder"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // Opened is the result for one keystore.
@@ -19,12 +26,13 @@ type Opened struct {
 }
 
 // OpenAll decrypts keystores in parallel, with their password files or, if common is not the
-// zero value, with that password, and returns the results in the same order. It uses only
+// zero value, with that password and those that configurations and bundles assign to them. It
+// returns the results in the same order. It uses only
 // Workers and Progress of the options. The error is that of the context; errors of single
 // keystores are in the results.
 func OpenAll(ctx context.Context, found []Found, common Password, options Options) ([]Opened, error) {
 	for _, one := range found {
-		if one.function() == Scrypt {
+		if one.key != nil && one.key.Scrypt {
 			options.KDF = Scrypt // limits Workers
 		}
 	}
@@ -53,37 +61,90 @@ func (o Opened) zero() {
 	}
 }
 
-// function is the keystore's key derivation function; that of a wallet is not known yet.
-func (f Found) function() KDF {
-	if f.wallet != nil {
-		return Scrypt
+func (f Found) open(common Password) ([]Entry, error) {
+	if f.key == nil {
+		return nil, fmt.Errorf("%w: not a result of Find or Search", ErrKeystore)
 	}
-	return f.keystore.Crypto.KDF.Function
-}
-
-func (f Found) open(password Password) ([]Entry, error) {
-	if !password.given() {
-		if f.PasswordFile == "" {
-			return nil, ErrNoPassword
-		}
-		var err error
-		if password, err = ReadPassword(f.PasswordFile); err != nil {
-			return nil, fmt.Errorf("password file: %w", err)
-		}
-		defer password.Zero()
-	}
-	if f.wallet == nil {
-		secret, err := Decrypt(f.keystore, password)
-		if err != nil {
-			return nil, err
-		}
-		return []Entry{{PublicKey: secret.PublicKey(), Secret: secret, Path: f.keystore.Path, File: f.File}}, nil
-	}
-	secrets, err := decryptPrysm(f.wallet, password)
+	text, err := f.key.Text()
 	if err != nil {
 		return nil, err
 	}
-	return f.entries(secrets), nil
+	defer clear(text)
+	if f.key.Format == finder.Raw {
+		return f.decodeRaw(text)
+	}
+	var failure error // of the most likely password
+	if common.given() {
+		keys, err := f.decrypt(text, common)
+		if !errors.Is(err, ErrPassword) {
+			return keys, err
+		}
+		failure = err
+	}
+	for _, source := range f.passwords(common) {
+		keys, err := f.decryptWithFile(text, source)
+		if err == nil || errors.Is(err, ErrKeystore) || errors.Is(err, ErrPublicKeyMismatch) {
+			return keys, err
+		}
+		failure = cmp.Or(failure, fmt.Errorf("password file %s: %w", source.Name, err))
+	}
+	return nil, cmp.Or(failure, ErrNoPassword)
+}
+
+func (f Found) passwords(common Password) []finder.Source {
+	all := slices.Concat(f.key.Configured, f.key.Nearby)
+	switch {
+	case common.given():
+		return f.key.Configured
+	case f.PasswordFile == "":
+		return nil
+	case len(all) == 0 || all[0].Name != f.PasswordFile: // set by the caller
+		return []finder.Source{{Name: f.PasswordFile}}
+	}
+	return all
+}
+
+func (f Found) decryptWithFile(text []byte, source finder.Source) ([]Entry, error) {
+	raw, err := source.Bytes(textfile.MaxSize)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(raw)
+	password, err := decodePassword(raw)
+	if err != nil {
+		return nil, err
+	}
+	defer password.Zero()
+	return f.decrypt(text, password)
+}
+
+func (f Found) decrypt(text []byte, password Password) ([]Entry, error) {
+	if f.key.Format == finder.Wallet {
+		secrets, err := decryptPrysm(text, password)
+		return f.entries(secrets), err
+	}
+	keystore, err := Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	secret, err := Decrypt(keystore, password)
+	if err != nil {
+		return nil, err
+	}
+	return []Entry{{PublicKey: secret.PublicKey(), Secret: secret, Path: keystore.Path, File: f.File}}, nil
+}
+
+func (f Found) decodeRaw(text []byte) ([]Entry, error) {
+	raw, err := hex.AppendDecode(nil, bytes.TrimPrefix(bytes.TrimSpace(text), []byte("0x")))
+	defer clear(raw)
+	if err != nil || len(raw) != secretLength {
+		return nil, fmt.Errorf("%w: privateKey: expected %d bytes in hexadecimal", ErrKeystore, secretLength)
+	}
+	secret, err := validator.SecretKeyFromBytes(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%w: privateKey: %w", ErrKeystore, err)
+	}
+	return f.entries([]*validator.SecretKey{secret}), nil
 }
 
 func (f Found) entries(secrets []*validator.SecretKey) []Entry {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
@@ -22,7 +21,7 @@ var ErrEmptyPassword = errors.New("the password is empty")
 type Password struct {
 	validator.Redacted
 	text validator.Hidden[[]byte]
-	// raw is the exact content of the password file, if it differs from text: other programs, and
+	// raw is the exact content of the password file: other programs, and
 	// earlier versions of this one, include a byte-order mark or a blank line.
 	raw validator.Hidden[[]byte]
 }
@@ -34,7 +33,7 @@ func NewPassword(text []byte) (Password, error) {
 	}
 	kept := bytes.Clone(bytes.TrimRight(text, "\r\n"))
 	password := Password{text: validator.Hide(&kept)}
-	if len(password.normalised()) == 0 {
+	if password.empty() {
 		return Password{}, ErrEmptyPassword
 	}
 	return password, nil
@@ -42,32 +41,41 @@ func NewPassword(text []byte) (Password, error) {
 
 // ReadPassword reads a password file in any text encoding that editors save.
 func ReadPassword(name string) (Password, error) {
+	password, err := ReadExistingPassword(name)
+	if err == nil && password.empty() {
+		return Password{}, fmt.Errorf("%s: %w", name, ErrEmptyPassword)
+	}
+	return password, err
+}
+
+// ReadExistingPassword is ReadPassword for existing keystores, whose password can be empty.
+// Encrypting with an empty password fails with ErrEmptyPassword.
+func ReadExistingPassword(name string) (Password, error) {
 	raw, err := textfile.Read(name)
 	if err != nil {
 		return Password{}, err
 	}
 	defer clear(raw)
-	text, err := textfile.Decode(raw)
-	defer clear(text)
-	switch {
-	case errors.Is(err, textfile.ErrEncoding) && utf8.Valid(raw):
-		text = bytes.Clone(raw) // EIP-2335 drops control characters, so zeros do no harm
-	case err != nil && !errors.Is(err, textfile.ErrEmpty):
-		return Password{}, fmt.Errorf("%s: %w", name, err)
-	}
-	password, err := NewPassword(text)
+	password, err := decodePassword(raw)
 	if err != nil {
 		return Password{}, fmt.Errorf("%s: %w", name, err)
-	}
-	if exact, err := NewPassword(raw); err == nil && !bytes.Equal(exact.normalised(), password.normalised()) {
-		password.raw = exact.text
 	}
 	return password, nil
 }
 
-// asSaved returns the exact content of the password file; ok is false if that is the same.
-func (p Password) asSaved() (exact Password, ok bool) {
-	return Password{text: p.raw}, p.raw.Reveal() != nil
+func decodePassword(raw []byte) (Password, error) {
+	text, err := textfile.Decode(raw)
+	switch {
+	case errors.Is(err, textfile.ErrEncoding) && utf8.Valid(raw):
+		text = bytes.Clone(bytes.TrimRight(raw, "\r\n")) // EIP-2335 drops control characters, so zeros do no harm
+	case err != nil && !errors.Is(err, textfile.ErrEmpty):
+		return Password{}, err
+	}
+	password := Password{text: validator.Hide(&text)}
+	if exact, err := NewPassword(raw); err == nil {
+		password.raw = exact.text
+	}
+	return password, nil
 }
 
 // RandomPassword returns 32 random bytes as 64 hexadecimal digits.
@@ -100,13 +108,27 @@ func (p Password) Zero() {
 
 func (p Password) given() bool { return p.text.Reveal() != nil }
 
-// normalised returns the password for the key derivation of EIP-2335: NFKD in UTF-8, without
-// control characters.
+func (p Password) empty() bool {
+	text := p.normalised()
+	defer clear(text)
+	return len(text) == 0
+}
+
 func (p Password) normalised() []byte {
-	return []byte(strings.Map(func(r rune) rune {
+	text := p.Reveal()
+	defer clear(text)
+	return normalize(text)
+}
+
+// normalize returns a password for the key derivation of EIP-2335: NFKD in UTF-8, without control
+// characters.
+func normalize(text []byte) []byte {
+	decomposed := norm.NFKD.Append(nil, text...)
+	defer clear(decomposed)
+	return bytes.Map(func(r rune) rune {
 		if r < 0x20 || (r >= 0x7f && r <= 0x9f) {
 			return -1
 		}
 		return r
-	}, norm.NFKD.String(string(p.Reveal()))))
+	}, decomposed)
 }

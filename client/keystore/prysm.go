@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // Prysm encrypts all keys of a wallet in one file.
@@ -70,7 +71,7 @@ func encryptPrysm(keys []Key, options Options) ([]byte, error) {
 func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error) {
 	var file prysmKeystore
 	if err := json.Unmarshal(raw, &file); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrKeystore, err)
+		return nil, fmt.Errorf("%w: %w", ErrKeystore, textfile.JSONError(err, raw))
 	}
 	plaintext, err := file.Crypto.reveal(password)
 	if err != nil {

@@ -1,143 +1,109 @@
 package keystore
 
 import (
-	"encoding/json"
-	"errors"
+	"context"
 	"fmt"
-	"io/fs"
+	"io"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
+
+	"github.com/keysteward/keysteward/client/keystore/internal/finder"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Found is a keystore found by [Search].
+// Found is a keystore, a wallet of Prysm or an unencrypted key of Web3Signer.
 type Found struct {
-	// File is the keystore's file.
+	// File is the keystore's file. An archive counts as a folder, and FILE#2 is the second entry
+	// of a file.
 	File string
-	// PasswordFile is the file at the place of a known layout; empty if there is none.
+	// PasswordFile is the first file whose password is tried; empty if there is none.
 	PasswordFile string
+	// PublicKey is the one that the keystore names, or zero. Only OpenAll verifies it.
+	PublicKey validator.PublicKey
+	// Share means that this is a part of a distributed validator's key, and cannot validate alone.
+	Share bool
+	// Disabled means that the validator client was configured not to use the key.
+	Disabled bool
 
-	keystore Keystore
-	wallet   []byte // Prysm's wallet instead of keystore
+	key *finder.Key
 }
 
-// Skipped is a JSON file that is not a valid keystore.
+// Skipped is a file, or an entry of one, that is not a valid keystore.
 type Skipped struct {
 	File   string
 	Reason string
 	// Damaged means that the file may be a damaged keystore.
 	Damaged bool
+	// Unavailable means that the file names or may contain keys that cannot be read: in a remote
+	// signer, a vault, a missing file or an encrypted archive.
+	Unavailable bool
+	// PublicKey is the key that the entry names, or zero.
+	PublicKey validator.PublicKey
 }
 
-// maxWalletSize is in bytes; 10,000 keys have 2 MiB.
-const maxWalletSize = 16 << 20
+// History is meant to be slashing protection (EIP-3076). It can still be invalid.
+type History struct {
+	// File is named like that of Found.
+	File string
 
-// Search finds keystores of EIP-2335 and Prysm among the *.json files of a folder and its
-// subfolders, sorted by name. Each file is in one of the two lists. Hidden files and folders are
-// ignored: mounted secrets keep their versions there.
-func Search(dir string) ([]Found, []Skipped, error) {
-	root, err := filepath.EvalSymlinks(dir)
-	if err != nil {
-		return nil, nil, fmt.Errorf("search for keystores: %w", err)
+	source finder.Source
+}
+
+// Open returns the content as it was saved.
+func (h History) Open() (io.ReadCloser, error) { return h.source.Open() }
+
+// Inventory accounts for every file that [Find] saw.
+type Inventory struct {
+	Found     []Found   // sorted by name
+	Skipped   []Skipped // sorted by name
+	Histories []History
+}
+
+// Find recognizes keys by their content, and locates their passwords. Path is a folder, a file,
+// an archive or a pipe. It follows links, and the configurations of Lighthouse and Web3Signer.
+// Keystores on disk are not kept in memory: OpenAll reads them again. Progress gets the number of
+// files that were read, and may be nil. Layouts and limits are in docs/moving-validators.md.
+func Find(ctx context.Context, path string, progress func(done, total int)) (Inventory, error) {
+	if progress == nil {
+		progress = func(int, int) {}
 	}
-	if info, err := os.Stat(root); err == nil && !info.IsDir() {
+	result, err := finder.Find(ctx, path, progress)
+	if err != nil {
+		return Inventory{}, fmt.Errorf("search %s for keystores: %w", path, err)
+	}
+	all := Inventory{Found: make([]Found, len(result.Keys)), Skipped: make([]Skipped, len(result.Others))}
+	for i, key := range result.Keys {
+		all.Found[i] = Found{File: key.Name, PublicKey: key.PublicKey, Share: key.Share, Disabled: key.Disabled, key: key}
+		if passwords := slices.Concat(key.Configured, key.Nearby); len(passwords) > 0 {
+			all.Found[i].PasswordFile = passwords[0].Name
+		}
+	}
+	for i, other := range result.Others {
+		all.Skipped[i] = Skipped{
+			File: other.Name, Reason: other.Reason, PublicKey: other.PublicKey,
+			Damaged: other.Kind == finder.Damaged, Unavailable: other.Kind == finder.Unavailable,
+		}
+	}
+	for _, source := range result.Histories {
+		all.Histories = append(all.Histories, History{File: source.Name, source: source})
+	}
+	return all, nil
+}
+
+// Search is [Find] for a folder. Of the files that have nothing to do with a key, it lists only
+// those named *.json.
+func Search(dir string) ([]Found, []Skipped, error) {
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, nil, fmt.Errorf("search for keystores: %s is not a folder", dir)
 	}
-	var found []Found
-	var skipped []Skipped
-	err = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if name != root && strings.HasPrefix(entry.Name(), ".") {
-			if entry.IsDir() {
-				return fs.SkipDir
-			}
-			return nil
-		}
-		if entry.IsDir() || !strings.EqualFold(filepath.Ext(name), ".json") {
-			return nil
-		}
-		if one, why := examine(name); why != nil {
-			skipped = append(skipped, *why)
-		} else {
-			found = append(found, one)
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, nil, fmt.Errorf("search for keystores: %w", err)
+	all, err := Find(context.Background(), dir, nil)
+	for _, history := range all.Histories {
+		all.Skipped = append(all.Skipped, Skipped{File: history.File, Reason: "not a keystore"})
 	}
-	return found, skipped, nil
+	slices.SortStableFunc(all.Skipped, func(a, b Skipped) int { return strings.Compare(a.File, b.File) })
+	return all.Found, slices.DeleteFunc(all.Skipped, func(s Skipped) bool {
+		return !s.Damaged && !s.Unavailable && !strings.EqualFold(filepath.Ext(s.File), ".json")
+	}), err
 }
-
-// examine reads one file, and follows symbolic links.
-func examine(name string) (Found, *Skipped) {
-	isWallet := filepath.Base(name) == filepath.Base(prysmAccounts)
-	limit := int64(maxKeystoreSize)
-	if isWallet {
-		limit = maxWalletSize
-	}
-	info, err := os.Stat(name)
-	switch {
-	case err != nil:
-		return Found{}, &Skipped{File: name, Reason: err.Error(), Damaged: true}
-	case !info.Mode().IsRegular():
-		return Found{}, &Skipped{File: name, Reason: "not a regular file"}
-	case info.Size() > limit:
-		return Found{}, &Skipped{File: name, Reason: fmt.Sprintf("too large for a keystore: %d bytes", info.Size())}
-	}
-	raw, err := os.ReadFile(name)
-	if err != nil {
-		return Found{}, &Skipped{File: name, Reason: err.Error(), Damaged: true}
-	}
-	if !json.Valid(raw) {
-		return Found{}, &Skipped{File: name, Reason: "not JSON", Damaged: true}
-	}
-	var look struct {
-		Crypto  json.RawMessage `json:"crypto"`
-		Version json.RawMessage `json:"version"`
-	}
-	if err := json.Unmarshal(raw, &look); err != nil || look.Crypto == nil {
-		return Found{}, &Skipped{File: name, Reason: "not a keystore"}
-	}
-	if text := string(look.Version); text != strconv.Itoa(version) {
-		return Found{}, &Skipped{File: name, Reason: fmt.Sprintf("keystore version %.20s, expected %d (EIP-2335)", text, version)}
-	}
-	one := Found{File: name, PasswordFile: passwordFor(name)}
-	if isWallet {
-		one.wallet = raw
-		return one, nil
-	}
-	if one.keystore, err = Parse(raw); err != nil {
-		return Found{}, &Skipped{File: name, Reason: err.Error(), Damaged: true}
-	}
-	return one, nil
-}
-
-// passwordFor returns the password file of a keystore in one of the known layouts.
-func passwordFor(name string) string {
-	folder := filepath.Dir(name)
-	stem := strings.TrimSuffix(filepath.Base(name), filepath.Ext(name))
-	candidates := []string{
-		filepath.Join(folder, stem+schemes[Teku].suffix),
-		// Teku with --validator-keys=keys:passwords
-		filepath.Join(filepath.Dir(folder), "passwords", stem+schemes[Teku].suffix),
-		// Lighthouse, Lodestar, Nimbus: <any>/PK/<any>.json and secrets/PK
-		filepath.Join(filepath.Dir(filepath.Dir(folder)), schemes[Lighthouse].secrets, filepath.Base(folder)),
-	}
-	if wallet, found := strings.CutSuffix(filepath.ToSlash(name), prysmAccounts); found {
-		candidates = append(candidates, filepath.Join(filepath.FromSlash(wallet), prysmPassword))
-	}
-	for _, candidate := range candidates {
-		if info, err := os.Stat(candidate); err == nil && info.Mode().IsRegular() {
-			return candidate
-		}
-	}
-	return ""
-}
-
-// ErrNoPassword is returned for a keystore without a password file at the place of a known
-// layout.
-var ErrNoPassword = errors.New("no password file beside the keystore")

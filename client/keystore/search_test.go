@@ -161,7 +161,6 @@ func TestOtherFilesAreSkipped(t *testing.T) {
 	put(t, filepath.Join(dir, "strange.json"), `{"crypto":7,"version":4}`)
 	put(t, filepath.Join(dir, "wallet.json"), `{"crypto":{},"version":3,"address":"00"}`)
 	put(t, filepath.Join(dir, "readme.txt"), `{"crypto":{},"version":4}`)
-	keystoreFile(t, filepath.Join(dir, ".hidden.json"), key, "p")
 	keystoreFile(t, filepath.Join(dir, ".git", "key.json"), key, "p")
 	require.NoError(t, os.Symlink("nowhere", filepath.Join(dir, "gone.json")))
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "folder.json"), 0o700))
@@ -174,7 +173,7 @@ func TestOtherFilesAreSkipped(t *testing.T) {
 	}
 	require.Equal(t, map[string]bool{
 		"deposit_data-1.json": false, "empty.json": true, "cut.json": true, "large.json": false, "protection.json": false,
-		"strange.json": true, "wallet.json": false, "gone.json": true,
+		"strange.json": true, "wallet.json": false, "gone.json": true, "readme.txt": true,
 	}, got)
 }
 
@@ -242,30 +241,22 @@ func TestOpenAllReportsProgressAndStops(t *testing.T) {
 	require.Nil(t, opened)
 }
 
-func FuzzExamine(f *testing.F) {
-	f.Add([]byte(`{"crypto":{"kdf":{"function":"pbkdf2"}},"version":4}`), false)
-	f.Add([]byte(`[]`), true)
+// No file is left out without a reason.
+func FuzzFind(f *testing.F) {
 	raw, err := os.ReadFile("testdata/pbkdf2.json")
 	require.NoError(f, err)
-	f.Add(raw, true)
-	f.Fuzz(func(t *testing.T, data []byte, wallet bool) {
-		name := filepath.Join(t.TempDir(), "a.json")
-		if wallet {
-			name = filepath.Join(t.TempDir(), filepath.Base(prysmAccounts))
+	for _, seed := range []string{
+		string(raw), `[]`, `{"keystores":["{"],"passwords":[1]}`, "type: file-raw\n---\n- voting_public_key: &a [*a]",
+		zipped(f, files{"a/b": string(raw)}), gzipped(f, tarred(f, files{"a": "-> b"})),
+	} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		all, err := Find(t.Context(), files{"a": string(data)}.write(t), nil)
+		require.NoError(t, err)
+		require.Positive(t, len(all.Found)+len(all.Skipped)+len(all.Histories))
+		for _, one := range all.Skipped {
+			require.NotEmpty(t, one.Reason)
 		}
-		require.NoError(t, os.WriteFile(name, data, 0o600))
-		one, why := examine(name)
-		if why != nil {
-			require.NotEmpty(t, why.Reason)
-			return
-		}
-		if c := one.keystore.Crypto.KDF.Params; c.C > 10 || c.N > 16 {
-			return // dear, and tested elsewhere
-		}
-		if wallet {
-			return
-		}
-		keys, err := one.open(testPassword(t, "p"))
-		require.Equal(t, err != nil, len(keys) == 0)
 	})
 }

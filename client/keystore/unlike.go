@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // Unlike reports whether some keystores of a complete folder have another key derivation
@@ -59,7 +61,7 @@ func kdfOf(name string) (KDF, error) {
 		Crypto Crypto `json:"crypto"`
 	}
 	if err := json.Unmarshal(raw, &file); err != nil {
-		return "", fmt.Errorf("%w: %w", ErrKeystore, err)
+		return "", fmt.Errorf("%w: %w", ErrKeystore, textfile.JSONError(err, raw))
 	}
 	return file.Crypto.KDF.Function, nil
 }

@@ -136,7 +136,7 @@ func TestCheck(t *testing.T) {
 		"a token file": func(c *unsafe) {
 			c.user = `{client-certificate-data: YQ==, client-key-data: YQ==, tokenFile: /etc/passwd}`
 		},
-		"no key":     func(c *unsafe) { c.user = `{token: a}` },
+		"a password": func(c *unsafe) { c.user = `{username: a, password: b}` },
 		"any server": func(c *unsafe) { c.cluster = `{server: "https://a", insecure-skip-tls-verify: true}` },
 		"a proxy":    func(c *unsafe) { c.cluster = `{server: "https://a", proxy-url: "http://b"}` },
 	} {

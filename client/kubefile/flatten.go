@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // maxToken bounds a token file, in bytes.
@@ -17,15 +21,15 @@ const maxToken = 64 << 10
 // kubeconfig's folder, as for kubectl. An empty context means the current one. The caller
 // clears the result, which contains a credential.
 func Flatten(path, context string) ([]byte, error) {
-	config, err := readConfig(path)
+	config, err := readWrapped(path)
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig %s: %w", path, err)
 	}
 	if context != "" {
 		config.CurrentContext = context
 	}
-	if config.CurrentContext == "" {
-		return nil, fmt.Errorf("kubeconfig %s has no current context: choose one of its %d contexts with --context", path, len(config.Contexts))
+	if _, _, err := kubeconfig.Current(config, "--kube-context"); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if err := clientcmdapi.MinifyConfig(config); err != nil {
 		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
@@ -40,6 +44,21 @@ func Flatten(path, context string) ([]byte, error) {
 	return flat, nil
 }
 
+// readWrapped also reads forms that kubectl does not, so it is not for files that are written back.
+func readWrapped(path string) (*clientcmdapi.Config, error) {
+	raw, err := textfile.ReadUpTo(path, textfile.MaxDocument)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(raw)
+	text, err := kubeconfig.Unwrap(raw)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(text)
+	return kubeconfig.Load(text)
+}
+
 func embedFiles(config *clientcmdapi.Config, folder string) error {
 	folder, err := filepath.Abs(folder)
 	if err != nil {
@@ -52,6 +71,9 @@ func embedFiles(config *clientcmdapi.Config, folder string) error {
 		}
 	}
 	for name, u := range config.AuthInfos {
+		if u.Exec != nil && strings.ContainsRune(u.Exec.Command, filepath.Separator) {
+			u.Exec.Command = clientcmdapi.ResolvePath(u.Exec.Command, folder)
+		}
 		path := u.ClientCertificate
 		if err := clientcmdapi.FlattenContent(&u.ClientCertificate, &u.ClientCertificateData, folder); err != nil {
 			return unreadable(fmt.Sprintf("user %q: client-certificate", name), path, false, err)
@@ -80,7 +102,7 @@ func embedToken(user *clientcmdapi.AuthInfo, folder string) error {
 	if !info.Mode().IsRegular() || info.Size() > maxToken {
 		return fmt.Errorf("not a token file: expected a regular file of at most %d KiB", maxToken>>10)
 	}
-	token, err := os.ReadFile(name)
+	token, err := textfile.ReadDocument(name)
 	if err != nil {
 		return err
 	}

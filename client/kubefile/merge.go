@@ -31,6 +31,9 @@ type Options struct {
 	SetCurrent bool
 	// Force replaces entries with another origin and the same name.
 	Force bool
+	// FullNames adds each context as USER@REFERENCE/PROJECT/CLOUD, and under its short name only if
+	// that is not taken. Context overrides it.
+	FullNames bool
 }
 
 // Merged is the result of [Merge].
@@ -39,6 +42,8 @@ type Merged struct {
 	Contexts []string
 	// Files are the changed files.
 	Files []string
+	// Taken are the short names that belong to others. Contexts has the full names instead.
+	Taken []string
 }
 
 // Paths returns the files that kubectl reads: those in the variable KUBECONFIG, or
@@ -79,18 +84,23 @@ func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged,
 		return Merged{}, err
 	}
 	var taken []string
+	merged := Merged{}
 	for _, e := range fresh {
-		taken = append(taken, files.put(e, o.Force)...)
+		if o.FullNames && o.Context == "" {
+			full := e.withFullName()
+			if taken = append(taken, files.put(full, o.Force)...); len(files.put(e, o.Force)) > 0 {
+				merged.Taken, e = append(merged.Taken, e.name), full
+			}
+		} else {
+			taken = append(taken, files.put(e, o.Force)...)
+		}
+		merged.Contexts = append(merged.Contexts, e.name)
 	}
 	if len(taken) > 0 {
 		return Merged{}, fmt.Errorf("%w: %s, not of logical cloud %s/%s", ErrTaken, strings.Join(taken, ", "), o.Origin.Project, o.Origin.Cloud)
 	}
-	merged := Merged{}
-	for _, e := range fresh {
-		merged.Contexts = append(merged.Contexts, e.name)
-	}
 	if o.SetCurrent {
-		files.setCurrent(fresh[0].name)
+		files.setCurrent(merged.Contexts[0])
 	}
 	merged.Files, err = files.save()
 	return merged, err
@@ -185,6 +195,7 @@ func openFile(path string) (*file, error) {
 
 // put adds an entry, or returns the existing ones that prevent this.
 func (s fileSet) put(e entry, force bool) (taken []string) {
+	var changes []func()
 	try := func(kind string, has func(*clientcmdapi.Config) (map[string]runtime.Object, bool), set func(*clientcmdapi.Config)) {
 		at := s.fallback()
 		for _, f := range s {
@@ -198,7 +209,7 @@ func (s fileSet) put(e entry, force bool) (taken []string) {
 			}
 			break
 		}
-		set(at.config)
+		changes = append(changes, func() { set(at.config) })
 	}
 	try("context", func(c *clientcmdapi.Config) (map[string]runtime.Object, bool) {
 		old, found := c.Contexts[e.name]
@@ -212,7 +223,13 @@ func (s fileSet) put(e entry, force bool) (taken []string) {
 		old, found := c.AuthInfos[e.name]
 		return extensionsOf(old, func(o *clientcmdapi.AuthInfo) map[string]runtime.Object { return o.Extensions }), found
 	}, func(c *clientcmdapi.Config) { c.AuthInfos[e.name] = e.user })
-	return taken
+	if len(taken) > 0 {
+		return taken
+	}
+	for _, change := range changes {
+		change()
+	}
+	return nil
 }
 
 // extensionsOf returns nil for a null entry.

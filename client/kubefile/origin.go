@@ -31,10 +31,18 @@ func (o Origin) mark() map[string]runtime.Object {
 
 // made reports whether an entry with these extensions has this origin.
 func (o Origin) made(extensions map[string]runtime.Object) bool {
-	unknown, ok := extensions[extension].(*runtime.Unknown)
-	if !ok {
-		return false
-	}
-	var found Origin
-	return json.Unmarshal(unknown.Raw, &found) == nil && found == o
+	found, ok := originOf(extensions)
+	return ok && found == o
 }
+
+// originOf returns false for an entry of another program.
+func originOf(extensions map[string]runtime.Object) (Origin, bool) {
+	var found Origin
+	unknown, ok := extensions[extension].(*runtime.Unknown)
+	ok = ok && json.Unmarshal(unknown.Raw, &found) == nil
+	return found, ok
+}
+
+// suffix turns USER@REFERENCE into a full name. Names of references, projects and clouds contain
+// neither "@" nor "/", so full names differ if any part does.
+func (o Origin) suffix() string { return "/" + o.Project + "/" + o.Cloud }

@@ -4,18 +4,18 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // readConfig replaces clientcmd.LoadFromFile, whose errors can contain private keys and
 // tokens.
 func readConfig(path string) (*clientcmdapi.Config, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadUpTo(path, textfile.MaxDocument)
 	if err != nil {
 		return nil, err
 	}

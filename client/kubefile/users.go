@@ -3,6 +3,8 @@ package kubefile
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
@@ -20,9 +22,11 @@ type Plugin struct {
 	Command string
 	// Args are its arguments for a cluster reference.
 	Args func(reference string) []string
+	// Env is added to its environment.
+	Env map[string]string
 }
 
-// Check returns a kubeconfig from a server if it contains only certificates and keys;
+// Check returns a kubeconfig from a server if it contains only embedded credentials;
 // otherwise the error wraps [ErrUnsafe]. With a plugin, users are replaced by that plugin.
 func Check(text []byte, plugin *Plugin) ([]byte, error) {
 	config, err := kubeconfig.Load(text)
@@ -40,12 +44,17 @@ func Check(text []byte, plugin *Plugin) ([]byte, error) {
 	if plugin == nil {
 		return text, checkUsers(config)
 	}
+	var env []clientcmdapi.ExecEnvVar
+	for _, name := range slices.Sorted(maps.Keys(plugin.Env)) {
+		env = append(env, clientcmdapi.ExecEnvVar{Name: name, Value: plugin.Env[name]})
+	}
 	config.AuthInfos = map[string]*clientcmdapi.AuthInfo{}
 	for _, c := range config.Contexts {
 		config.AuthInfos[c.AuthInfo] = &clientcmdapi.AuthInfo{Exec: &clientcmdapi.ExecConfig{
 			APIVersion:      "client.authentication.k8s.io/v1",
 			Command:         plugin.Command,
 			Args:            plugin.Args(c.Cluster),
+			Env:             env,
 			InteractiveMode: clientcmdapi.NeverExecInteractiveMode,
 			InstallHint:     "kubectl needs the program keysteward to get your certificate: install it on your PATH.",
 		}}
@@ -57,11 +66,11 @@ func Check(text []byte, plugin *Plugin) ([]byte, error) {
 	return written, nil
 }
 
-// checkUsers accepts users with an embedded certificate and key only.
+// checkUsers accepts users with an embedded token, or certificate and key, only.
 func checkUsers(config *clientcmdapi.Config) error {
 	for name, u := range config.AuthInfos {
 		asks := u.Exec != nil || u.AuthProvider != nil || u.ClientCertificate+u.ClientKey+u.TokenFile != ""
-		if asks || len(u.ClientCertificateData) == 0 || len(u.ClientKeyData) == 0 {
+		if asks || u.Token == "" && (len(u.ClientCertificateData) == 0 || len(u.ClientKeyData) == 0) {
 			return fmt.Errorf("%w: user %q", ErrUnsafe, name)
 		}
 	}

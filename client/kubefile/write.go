@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/keysteward/keysteward/node/atomicfile"
@@ -46,8 +47,9 @@ func mayReplace(path string, text []byte) error {
 	if err != nil {
 		return fmt.Errorf("%w: %s is not a kubeconfig", ErrOccupied, path)
 	}
-	for name := range old.Contexts {
-		if fresh.Contexts[name] == nil {
+	for name, c := range old.Contexts {
+		origin, _ := originOf(c.Extensions)
+		if fresh.Contexts[name] == nil && fresh.Contexts[strings.TrimSuffix(name, origin.suffix())] == nil {
 			return fmt.Errorf("%w: %s has context %q", ErrOccupied, path, name)
 		}
 	}

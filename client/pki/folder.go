@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/node/atomicfile"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // Default lifetimes.
@@ -89,11 +90,11 @@ func (f *Folder) in(elements ...string) string {
 func (f *Folder) authorityFile(name, kind string) string { return f.in("ca", name+"."+kind) }
 
 func (f *Folder) openAuthority(name string) (*Authority, error) {
-	certificate, err := os.ReadFile(f.authorityFile(name, "crt"))
+	certificate, err := textfile.ReadPEM(f.authorityFile(name, "crt"))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFolder, err)
 	}
-	key, err := os.ReadFile(f.authorityFile(name, "key"))
+	key, err := textfile.ReadPEM(f.authorityFile(name, "key"))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFolder, err)
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // Found describes a certificate in a file.
@@ -49,7 +51,7 @@ func Inspect(path string, now time.Time) ([]Found, error) {
 }
 
 func inspectFile(path string, now time.Time) ([]Found, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadPEM(path)
 	if err != nil {
 		return nil, fmt.Errorf("inspect certificates: %w", err)
 	}

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 var lighthouseFile = filepath.Join("validators", "validator_definitions.yml")
@@ -42,7 +42,7 @@ type definition struct {
 
 func readDefinitions(dir string) ([]definition, error) {
 	path := filepath.Join(dir, lighthouseFile)
-	data, err := os.ReadFile(path)
+	data, err := textfile.ReadDocument(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -51,7 +51,7 @@ func readDefinitions(dir string) ([]definition, error) {
 	}
 	var all []definition
 	if err := yaml.Unmarshal(data, &all); err != nil {
-		return nil, fmt.Errorf("read %s: %w: correct the file or move it away", path, err)
+		return nil, fmt.Errorf("read %s: %w: correct the file or move it away", path, textfile.YAMLError(err))
 	}
 	return all, nil
 }

@@ -16,6 +16,8 @@ type Books struct {
 	Keys     []wire.Key
 	Deposits map[validator.PublicKey]wire.Deposit
 	Accounts []wire.FundingAccount
+	// StakeChanges are top-ups, withdrawals and consolidations.
+	StakeChanges []wire.StakeChange
 }
 
 // ReadBooks reads all keys, deposits and accounts from the leader, one after the other.
@@ -42,6 +44,15 @@ func ReadBooks(ctx context.Context, c *client.Client) (*Books, error) {
 			return nil, err
 		}
 		b.Keys = append(b.Keys, k)
+	}
+	for s, err := range c.StakeChanges(ctx) {
+		if client.IsType(err, client.TypeNotFound) {
+			break // an older server
+		}
+		if err != nil {
+			return nil, err
+		}
+		b.StakeChanges = append(b.StakeChanges, s)
 	}
 	return b, nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/big"
 	"net/url"
+	"time"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/common/hexutil"
@@ -21,6 +22,10 @@ var (
 	ErrChain = errors.New("the execution client")
 	// ErrOtherChain is wrapped if it is on another chain than the cluster's deposits.
 	ErrOtherChain = errors.New("the execution client is on another chain")
+	// ErrPruned is wrapped, with ErrChain, if it has deleted DepositEvents that are needed.
+	ErrPruned = errors.New("has pruned its history")
+
+	errNoContract = errors.New("no deposit contract")
 )
 
 // The deposit contract's event and the call data of get_deposit_count().
@@ -94,23 +99,32 @@ type endpoint struct {
 	host     string // for errors: the URL may contain a secret
 	contract common.Address
 	start    uint64
+	pause    time.Duration
+	retrying func(error)
+	reached  bool // it has answered; before that a failure probably means a wrong URL
 }
 
-func dial(ctx context.Context, address string, contract common.Address, start uint64) (*endpoint, error) {
-	u, err := url.Parse(address)
+func dial(ctx context.Context, cfg Config) (*endpoint, error) {
+	u, err := url.Parse(cfg.ExecutionRPC)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		return nil, fmt.Errorf("%w needs an http or https URL with a host", ErrChain)
 	}
-	c, err := rpc.DialOptions(ctx, address)
+	c, err := rpc.DialOptions(ctx, cfg.ExecutionRPC)
 	if err != nil {
 		return nil, fmt.Errorf("%w at %s: %w", ErrChain, u.Host, withoutURL(err))
 	}
-	return &endpoint{rpc: c, host: u.Host, contract: contract, start: start}, nil
+	return &endpoint{rpc: c, host: u.Host, contract: cfg.Contract, start: cfg.StartBlock, pause: cfg.Pause, retrying: cfg.Retrying}, nil
 }
 
-// call sends a batch, in which each call must succeed.
-func (e *endpoint) call(ctx context.Context, calls ...rpc.BatchElem) error {
-	if err := e.rpc.BatchCallContext(ctx, calls); err != nil {
+// callOnce sends a batch, in which each call must succeed.
+func (e *endpoint) callOnce(ctx context.Context, calls ...rpc.BatchElem) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	err := e.rpc.BatchCallContext(ctx, calls)
+	if _, status := errors.AsType[rpc.HTTPError](err); status || err == nil {
+		e.reached = true
+	}
+	if err != nil {
 		return fmt.Errorf("%w at %s: %w", ErrChain, e.host, withoutURL(err))
 	}
 	for _, c := range calls {
@@ -126,7 +140,7 @@ func withoutURL(err error) error {
 		return u.Err
 	}
 	if h, ok := errors.AsType[rpc.HTTPError](err); ok {
-		return fmt.Errorf("HTTP status %s", h.Status) // the body may contain the URL
+		return statusError(h.StatusCode)
 	}
 	return err
 }
@@ -150,16 +164,13 @@ func (e *endpoint) count(ctx context.Context, block uint64) (uint64, error) {
 	}
 	// ABI encoding of bytes: offset, length, and 8 bytes in little endian.
 	if len(output) != 96 || new(big.Int).SetBytes(output[32:64]).Cmp(big.NewInt(8)) != 0 {
-		return 0, fmt.Errorf("%w at %s: no deposit contract at %s in block %d", ErrChain, e.host, e.contract, block)
+		return 0, fmt.Errorf("%w at %s: %w at %s in block %d", ErrChain, e.host, errNoContract, e.contract, block)
 	}
 	return binary.LittleEndian.Uint64(output[64:72]), nil
 }
 
 // parseEvent parses a DepositEvent (field order of EIP-6110).
 func parseEvent(log *types.Log) (Event, error) {
-	if log == nil {
-		return Event{}, errors.New("null instead of a log")
-	}
 	raw, err := types.DepositLogToRequest(log.Data)
 	if err != nil {
 		return Event{}, fmt.Errorf("invalid DepositEvent in transaction %s: %w", log.TxHash, err)

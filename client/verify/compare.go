@@ -59,6 +59,7 @@ type comparison struct {
 	// fork is the genesis fork version; signatures are not checked if it is nil.
 	fork    *[4]byte
 	retired map[validator.PublicKey]string // reasons
+	topUps  map[common.Hash]bool           // transactions
 	found   []Difference
 }
 
@@ -66,6 +67,7 @@ type comparison struct {
 // their events were not read.
 func compare(books *Books, chain *Chain, known map[validator.PublicKey]bool, fork *[4]byte) []Difference {
 	c := &comparison{books: books, chain: chain, fork: fork, retired: books.retired()}
+	c.compareTopUps(known)
 	for key, d := range books.Deposits {
 		if known[key] && onChain(d, chain) {
 			c.deposit(key, d)
@@ -97,7 +99,7 @@ func (c *comparison) differ(kind Kind, key validator.PublicKey, format string, a
 // deposit compares one deposit with the events for its key.
 func (c *comparison) deposit(key validator.PublicKey, d wire.Deposit) {
 	var ours []Event
-	for _, e := range c.chain.Events[key] {
+	for _, e := range c.events(key) {
 		switch tx := c.chain.Transactions[e.TxHash]; {
 		case slices.ContainsFunc(d.Attempts, func(a wire.Attempt) bool { return sameHash(a.TxHash, e.TxHash) }):
 			ours = append(ours, e)

@@ -11,7 +11,7 @@ import (
 func (c *comparison) key(key validator.PublicKey, k wire.Key) {
 	d, ours := c.books.Deposits[key]
 	usable := k.State == wire.KeyStateFree || k.State == wire.KeyStateHeld || k.State == wire.KeyStateResting
-	events := c.chain.Events[key]
+	events := c.events(key)
 	switch {
 	case ours && !onChain(d, c.chain):
 		if usable {
@@ -57,6 +57,8 @@ func (c *comparison) adopted(key validator.PublicKey, stake wire.Stake, events [
 	for _, e := range events {
 		tx := c.chain.Transactions[e.TxHash]
 		switch {
+		case !found && sameHash(stake.TxHash, [32]byte{}) && e.BlockNumber <= uint64(stake.BlockNumber): //nolint:gosec // not negative
+			found = true // in the beacon state, which has no transactions
 		case sameHash(stake.TxHash, e.TxHash):
 			found = true
 			if uint64(stake.AmountGwei) != e.AmountGwei || uint64(stake.BlockNumber) != e.BlockNumber || !strings.EqualFold(stake.WithdrawalCredentials, e.Credentials.String()) { //nolint:gosec // not negative

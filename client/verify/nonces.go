@@ -16,6 +16,7 @@ type use struct {
 	own     bool              // deposit is set
 	lost    bool              // another transaction used the deposit's nonce
 	state   wire.DepositState // of deposit
+	change  wire.StakeChange  // instead of a deposit
 }
 
 // account checks every nonce of a funding account, from its first deposit on.
@@ -41,6 +42,7 @@ func (c *comparison) account(a wire.FundingAccount) {
 func (c *comparison) used(a wire.FundingAccount, nonce int64, u use, onChain bool) {
 	landed := u.state == wire.DepositStateMined || u.state == wire.DepositStateFinal
 	switch {
+	case u.change.State == wire.StakeChangeStatePending:
 	case !onChain && (landed || u.lost || !u.own):
 		c.nonce(Unexplained, a, nonce, "recorded as used by %s, but not used on chain", userOf(u))
 	case onChain && u.own && !landed && !c.isIncluded(u.deposit):
@@ -77,6 +79,11 @@ func (c *comparison) uses(a wire.FundingAccount) map[int64][]use {
 			}
 		}
 	}
+	for _, s := range c.books.StakeChanges {
+		if len(s.Attempts) > 0 && s.ChainID == a.ChainID && strings.EqualFold(s.Account, a.Address) {
+			uses[s.Attempts[0].Nonce] = append(uses[s.Attempts[0].Nonce], use{change: s})
+		}
+	}
 	for _, r := range a.GivenUp {
 		for nonce := r.First; nonce <= r.Last; nonce++ {
 			uses[nonce] = append(uses[nonce], use{})
@@ -86,6 +93,9 @@ func (c *comparison) uses(a wire.FundingAccount) map[int64][]use {
 }
 
 func userOf(u use) string {
+	if u.change.ID != "" {
+		return "stake change " + u.change.ID
+	}
 	if u.pubkey == "" {
 		return "another party (skipped)"
 	}

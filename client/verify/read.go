@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,11 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Bounds of one request.
-const (
-	mostBlocks = 10_000 // halved while the client refuses
-	batchCalls = 100
-)
+// batchCalls bounds one request.
+const batchCalls = 100
 
 var errHides = errors.New("hides DepositEvents")
 
@@ -29,6 +25,8 @@ type span struct {
 	from   uint64                          // first block that was not read
 	next   uint64                          // expected index of the next DepositEvent
 	events map[validator.PublicKey][]Event // for keys of the cluster only
+	// skipped is the block after pruned ones, until an event proves that those had no deposits.
+	skipped uint64
 }
 
 // reader reads a chain repeatedly, and finalized blocks only once.
@@ -40,6 +38,7 @@ type reader struct {
 	progress func(done, total uint64) // blocks
 	final    *span                    // nil before the first reading
 	unproven string
+	step     blockRange
 }
 
 func (r *reader) read(ctx context.Context) (*Chain, error) {
@@ -55,7 +54,11 @@ func (r *reader) read(ctx context.Context) (*Chain, error) {
 	if err := r.extend(ctx, r.final, final, c.Head); err != nil {
 		return nil, err
 	}
-	tip := &span{from: r.final.from, next: r.final.next, events: make(map[validator.PublicKey][]Event, len(r.final.events))}
+	// That can take hours, and clients keep only the state of recent blocks.
+	if c, _, err = r.identify(ctx); err != nil {
+		return nil, err
+	}
+	tip := &span{from: r.final.from, skipped: r.final.skipped, next: r.final.next, events: make(map[validator.PublicKey][]Event, len(r.final.events))}
 	for key, events := range r.final.events {
 		tip.events[key] = slices.Clone(events)
 	}
@@ -67,7 +70,7 @@ func (r *reader) read(ctx context.Context) (*Chain, error) {
 		return nil, err
 	}
 	if counted != tip.next {
-		return nil, fmt.Errorf("%w at %s %w: the contract has %d deposits in block %d, but there are %d events", ErrChain, r.host, errHides, counted, c.Head, tip.next)
+		return nil, r.missing(tip, fmt.Sprintf("the contract has %d deposits in block %d, but there are %d events", counted, c.Head, tip.next))
 	}
 	c.Events, c.Unproven = tip.events, r.unproven
 	return c, r.details(ctx, c)
@@ -104,18 +107,21 @@ func (r *reader) begin(ctx context.Context) (*span, error) {
 		r.unproven = fmt.Sprintf("unknown number of deposits before block %d, so earlier events may be missing: %v", r.start, refused)
 		return s, nil
 	}
+	if errors.Is(err, errNoContract) { // it was deployed later
+		return s, nil
+	}
 	s.next = n
 	return s, err
 }
 
 // extend continues up to and including a block.
 func (r *reader) extend(ctx context.Context, s *span, to, head uint64) error {
-	for step := uint64(mostBlocks); s.from <= to; {
-		last := min(to, s.from+step-1)
-		logs, err := r.logs(ctx, s.from, last)
-		if refused := rpc.Error(nil); errors.As(err, &refused) && last > s.from {
-			step = (last - s.from + 1) / 2 // too many blocks
-			continue
+	for s.from <= to {
+		logs, last, err := r.nextLogs(ctx, s.from, to)
+		if err != nil && failureOf(err) == pruned {
+			if err = r.skipPruned(ctx, s, head); err == nil {
+				continue
+			}
 		}
 		if err != nil {
 			return err
@@ -131,40 +137,34 @@ func (r *reader) extend(ctx context.Context, s *span, to, head uint64) error {
 	return nil
 }
 
-// add checks that the indexes of events have no gap.
+// add checks that the indexes of events have no gap. After an error the span is unchanged, so that
+// the blocks can be read again.
 func (r *reader) add(s *span, logs []*types.Log) error {
+	next := s.next
+	var ours []Event
 	for _, log := range logs {
 		event, err := parseEvent(log)
 		if err != nil {
 			return fmt.Errorf("%w at %s: %w", ErrChain, r.host, err)
 		}
-		if s.next == 0 && r.unproven != "" {
-			s.next = event.Index
+		if next == 0 && r.unproven != "" {
+			next = event.Index
 		}
-		if event.Index != s.next {
-			return fmt.Errorf("%w at %s %w: event index %d is followed, in block %d, by %d", ErrChain, r.host, errHides, int64(s.next)-1, log.BlockNumber, event.Index) //nolint:gosec // -1 before the first
+		if event.Index != next {
+			return r.missing(s, fmt.Sprintf("expected event index %d, but block %d has %d", next, log.BlockNumber, event.Index))
 		}
-		s.next++
+		next++
 		if r.keys[event.PublicKey] {
-			s.events[event.PublicKey] = append(s.events[event.PublicKey], event)
+			ours = append(ours, event)
 		}
+	}
+	for _, event := range ours {
+		s.events[event.PublicKey] = append(s.events[event.PublicKey], event)
+	}
+	if len(logs) > 0 {
+		s.next, s.skipped = next, 0
 	}
 	return nil
-}
-
-func (r *reader) logs(ctx context.Context, from, to uint64) ([]*types.Log, error) {
-	var logs []*types.Log
-	err := r.call(ctx, rpc.BatchElem{Method: "eth_getLogs", Result: &logs, Args: []any{map[string]any{
-		"fromBlock": hexutil.Uint64(from), "toBlock": hexutil.Uint64(to),
-		"address": r.contract, "topics": []common.Hash{depositTopic},
-	}}})
-	if err != nil {
-		return nil, fmt.Errorf("read DepositEvents of blocks %d to %d: %w", from, to, err)
-	}
-	slices.SortFunc(logs, func(a, b *types.Log) int {
-		return cmp.Or(cmp.Compare(a.BlockNumber, b.BlockNumber), cmp.Compare(a.Index, b.Index))
-	})
-	return logs, nil
 }
 
 // details reads the transactions of the events, and the accounts' nonces.
@@ -185,7 +185,7 @@ func (r *reader) details(ctx context.Context, c *Chain) error {
 		}
 		for i, tx := range found {
 			if tx == nil {
-				return fmt.Errorf("%w at %s lacks transaction %s, but has its DepositEvent", ErrChain, r.host, some[i])
+				return fmt.Errorf("%w at %s lacks transaction %s, but has its DepositEvent: it must index all transactions (geth: --history.transactions 0)", ErrChain, r.host, some[i])
 			}
 			c.Transactions[some[i]] = Transaction{From: tx.From, To: tx.To, Nonce: uint64(tx.Nonce), Value: tx.Value.ToInt()}
 		}

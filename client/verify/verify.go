@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,10 +33,13 @@ type Config struct {
 	ForkVersion *[4]byte
 	// Settle is how long differences are rechecked: pending deposits can differ briefly.
 	Settle time.Duration
-	// Pause between two comparisons; 0 means three seconds.
+	// Pause between two comparisons; 0 means three seconds. It is also the first of the growing
+	// pauses after a failed request; then 0 means one second.
 	Pause time.Duration
 	// Progress receives the number of blocks; it may be nil.
 	Progress func(done, total uint64)
+	// Retrying receives the error of a request that will be repeated; it may be nil.
+	Retrying func(error)
 }
 
 // Report is the result of a comparison.
@@ -73,10 +77,13 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	defer r.rpc.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	deadline := time.Now().Add(cfg.Settle)
+	var deadline time.Time
 	var lasting []Difference
 	for compared := false; ; {
 		chain, err := r.read(ctx)
+		if deadline.IsZero() { // the first reading can take longer than Settle
+			deadline = time.Now().Add(cfg.Settle)
+		}
 		last := !time.Now().Before(deadline)
 		switch {
 		case errors.Is(err, errHides) && !last: // possibly a reorg
@@ -91,8 +98,8 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 				return report(books, chain, lasting, append(notes, chain.notes(books)...)), nil
 			}
 		}
-		if err := wait(ctx, cfg.Pause); err != nil {
-			return nil, err
+		if err := wait(ctx, cmp.Or(cfg.Pause, 3*time.Second)); err != nil {
+			return nil, fmt.Errorf("wait for pending deposits: %w", err)
 		}
 		if books, err = ReadBooks(ctx, cfg.Client); err != nil {
 			return nil, err
@@ -101,21 +108,18 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 }
 
 func wait(ctx context.Context, pause time.Duration) error {
-	if pause == 0 {
-		pause = 3 * time.Second
-	}
 	select {
 	case <-time.After(pause):
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("wait for pending deposits: %w", ctx.Err())
+		return ctx.Err()
 	}
 }
 
 // open connects to the execution client and checks that it is on the chain of the cluster's
 // deposits.
 func open(ctx context.Context, cfg Config, books *Books) (r *reader, fork *[4]byte, notes []string, err error) {
-	e, err := dial(ctx, cfg.ExecutionRPC, cfg.Contract, cfg.StartBlock)
+	e, err := dial(ctx, cfg)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -124,7 +128,7 @@ func open(ctx context.Context, cfg Config, books *Books) (r *reader, fork *[4]by
 			e.rpc.Close()
 		}
 	}()
-	r = &reader{endpoint: e, progress: cfg.Progress}
+	r = &reader{endpoint: e, progress: cfg.Progress, step: blockRange{blocks: mostBlocks}}
 	chain, _, err := r.identify(ctx)
 	if err != nil {
 		return nil, nil, nil, err

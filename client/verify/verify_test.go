@@ -296,6 +296,8 @@ func TestKeysWithThirdPartyDeposits(t *testing.T) {
 	require.Equal(t, []Kind{OtherDeposit}, kinds(s.run()))
 	adopted.AmountGwei, adopted.TxHash = 32e9, "0x2"
 	require.Equal(t, []Kind{ForeignPayment, NotOnChain}, kinds(s.run()))
+	adopted.TxHash = common.Hash{}.Hex()
+	require.Empty(t, s.run().Differences, "found in the beacon state")
 	adopted.TxHash = p.Tx.Hex()
 
 	// The cluster's own account pays once more for a key that was paid.

@@ -1,0 +1,67 @@
+package auditverify
+
+import (
+	"sort"
+
+	"github.com/keysteward/keysteward/fsm/audit"
+)
+
+// history is a part of the files in which numbers of records only grow. A restore begins another one.
+type history struct {
+	start    uint64 // first record, or first one of a recorded gap
+	runs     []run
+	restores []restore
+}
+
+// run is a sequence of records without a gap.
+type run struct {
+	first  audit.Record
+	last   audit.Head
+	hashes []shortHash // from first to last
+}
+
+// shortHash is half of a hash: one is kept for each of millions of records.
+type shortHash [16]byte
+
+func shorten(h audit.Hash) (s shortHash) {
+	copy(s[:], h)
+	return s
+}
+
+func (h *history) add(r audit.Record, newRun bool) {
+	if newRun {
+		h.runs = append(h.runs, run{first: r})
+	}
+	last := &h.runs[len(h.runs)-1]
+	last.last, last.hashes = audit.Head{Seq: r.Seq, Hash: r.Hash}, append(last.hashes, shorten(r.Hash))
+	if restored, ok := restoreOf(r); ok {
+		h.restores = append(h.restores, restored)
+	}
+}
+
+func (h *history) hashOf(seq uint64) (_ shortHash, found bool) {
+	i := sort.Search(len(h.runs), func(i int) bool { return h.runs[i].last.Seq >= seq })
+	if i == len(h.runs) || seq < h.runs[i].first.Seq {
+		return shortHash{}, false
+	}
+	return h.runs[i].hashes[seq-h.runs[i].first.Seq], true
+}
+
+func (h *history) has(head audit.Head) bool {
+	hash, found := h.hashOf(head.Seq)
+	return found && hash == shorten(head.Hash)
+}
+
+// contradicts reports whether another record has the head's number.
+func (h *history) contradicts(head audit.Head) bool {
+	hash, found := h.hashOf(head.Seq)
+	return found && hash != shorten(head.Hash)
+}
+
+// end returns the last record, 0 if there is none.
+func (h *history) end() uint64 {
+	if len(h.runs) == 0 {
+		return 0
+	}
+	return h.runs[len(h.runs)-1].last.Seq
+}

@@ -1,0 +1,108 @@
+package auditverify
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/fsm/audit"
+)
+
+// restoreAction is that of the record by which a restore continues the backup's chain.
+const restoreAction = "restore.finish"
+
+// restoreDetail matches its detail, which is hashed and so never changes.
+var restoreDetail = regexp.MustCompile(`^restore (\d+) of .*; cluster (\S*) is given up at index \d+, its audit log ended at (\S+)$`)
+
+// restore is the record of a restore.
+type restore struct {
+	audit.Record
+	number uint64
+	// replaced is the last record of the state that it replaced.
+	replaced    audit.Head
+	sameCluster bool
+}
+
+func restoreOf(r audit.Record) (_ restore, ok bool) {
+	if r.Action != restoreAction {
+		return restore{}, false
+	}
+	m := restoreDetail.FindStringSubmatch(r.Detail)
+	if m == nil { // a refusal
+		return restore{}, false
+	}
+	number, err := strconv.ParseUint(m[1], 10, 64)
+	replaced, invalid := audit.ParseMark(m[3])
+	return restore{r, number, replaced, m[2] == r.Object}, err == nil && invalid == nil
+}
+
+func (r restore) head() audit.Head { return audit.Head{Seq: r.Seq, Hash: r.Hash} }
+
+func (r restore) String() string {
+	return fmt.Sprintf("restore %d, by %s at %s, continues after record %d of its backup",
+		r.number, r.Caller[audit.CallerName], time.UnixMilli(r.WallMs).UTC().Format(time.RFC3339), r.Seq-1)
+}
+
+// replacedHistory is one that another follows in the files.
+type replacedHistory struct {
+	history
+	// unexplained is the error if no restore replaced it.
+	unexplained error
+	// announced is true if a node wrote that another history follows.
+	announced bool
+}
+
+// checkReplaced requires a restore for each history but the last. It can be in any later one: that of an
+// empty cluster may lie between.
+func (s *Shipped) checkReplaced() error {
+	next, restored := &s.history, &s.history // restored is the nearest later one with a restore
+	for i := range slices.Backward(s.replaced) {
+		old := &s.replaced[i]
+		if err := old.check(restored, next == restored); err != nil {
+			return err
+		}
+		if next = &old.history; len(old.restores) > 0 {
+			restored = next
+		}
+	}
+	return nil
+}
+
+func (old *replacedHistory) check(later *history, adjacent bool) error {
+	i := slices.IndexFunc(later.restores, func(r restore) bool { return !old.has(r.head()) })
+	if i < 0 {
+		if old.announced && len(later.restores) > 0 && later.has(old.runs[len(old.runs)-1].last) {
+			return nil // a node with a new disk writes a restored history again
+		}
+		return old.unexplained
+	}
+	r, before := later.restores[i], uint64(0)
+	if n := len(old.restores); n > 0 {
+		before = old.restores[n-1].number
+	}
+	if adjacent && r.sameCluster && r.number == before+1 && old.contradicts(r.replaced) {
+		return fmt.Errorf("%w: restore %d replaced a history that ended at %s, but the files have another record %d", ErrDifferent, r.number, r.replaced, r.replaced.Seq)
+	}
+	return nil
+}
+
+// explainByRestore adds the cluster's last restore to an error if it may have discarded one of the heads.
+// It stays an error: otherwise a restore could remove records unnoticed.
+func explainByRestore(ctx context.Context, source Source, heads []audit.Head, cause error) error {
+	page, err := source.AuditPage(ctx, client.AuditFilter{Action: restoreAction}, 0)
+	if err != nil {
+		return cause
+	}
+	for _, each := range slices.Backward(page.Records) {
+		record, err := client.AuditRecord(each)
+		r, ok := restoreOf(record)
+		if err == nil && ok && slices.ContainsFunc(heads, func(h audit.Head) bool { return h.Seq >= r.Seq }) {
+			return fmt.Errorf("%w. The cluster reports that %s. Records that it discarded are verified only with the audit files from before and after it (--file)", cause, r)
+		}
+	}
+	return cause
+}

@@ -1,0 +1,171 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
+)
+
+type cloudStatusFlags struct {
+	listing
+
+	watch bool
+}
+
+func (a *app) cloudStatusCommand() *cobra.Command {
+	f := &cloudStatusFlags{}
+	cmd := f.command(a, "status PROJECT CLOUD", "Show the status of a logical cloud in each cluster", namedArguments(cloudParents...), nil)
+	cmd.Long = `Show the status of a logical cloud in each cluster: the next step, and what it waits for.
+With --watch, the status is printed after each change, until you interrupt the command or
+--timeout ends, if given.
+
+` + exitHelp
+	cmd.Example = "  keysteward clouds status shop web --watch"
+	cmd.RunE = f.checked(func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) })
+	f.addListFlags(cmd)
+	cmd.Flags().BoolVarP(&f.watch, "watch", "w", false, "print the status after each change")
+	return cmd
+}
+
+func (f *cloudStatusFlags) run(cmd *cobra.Command, a *app, args []string) error {
+	if f.watch && !cmd.Flags().Changed("timeout") {
+		f.timeout = 0
+	}
+	return f.with(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+		if f.watch {
+			return f.follow(ctx, cmd, c, args)
+		}
+		status, err := c.CloudStatus(ctx, args[0], args[1])
+		if err != nil {
+			return err
+		}
+		return f.show(cmd, status)
+	})(cmd, args)
+}
+
+func (f *cloudStatusFlags) show(cmd *cobra.Command, status wire.LogicalCloudStatus) error {
+	oneTable := cmd.Flags().Changed("no-headers") || flagText(cmd, "output") == "name"
+	return f.print(cmd.OutOrStdout(), status, func(g *grid) { cloudStatusTable(g, status, !oneTable) })
+}
+
+// follow prints the status after each change. Interruption is its normal end.
+func (f *cloudStatusFlags) follow(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	var last *wire.LogicalCloudStatus
+	var failure error
+	_, err := c.AwaitCloud(ctx, args[0], args[1], func(wire.LogicalCloudStatus) bool { return failure != nil }, func(s wire.LogicalCloudStatus) {
+		if reflect.DeepEqual(&s, last) {
+			return
+		}
+		if last != nil && f.form == outputTable {
+			fmt.Fprintln(cmd.OutOrStdout())
+		}
+		last, failure = &s, f.show(cmd, s)
+	})
+	if failure != nil {
+		return failure
+	}
+	if last == nil || ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+func cloudStatusTable(g *grid, s wire.LogicalCloudStatus, withUsers bool) {
+	g.note("logical cloud %s/%s is %s (generation %d, revision %d)", s.Project, s.Cloud, s.State, s.Generation, s.Revision)
+	if s.CommonName != "" {
+		g.note("user: %s", s.CommonName)
+	}
+	g.header("REFERENCE", "CLUSTER", "READY", "STEP", "VALID UNTIL", "RENEWED AT", "REASON")
+	for _, cluster := range s.Clusters {
+		g.row(cluster.Reference, cluster.ClusterProvider+"/"+cluster.Cluster, yesNo(cluster.Ready), cluster.Step,
+			timeText(cluster.Certificate.NotAfter), timeText(cluster.Certificate.RenewAt), strings.TrimPrefix(because(cluster.Reason), ": "))
+	}
+	if withUsers {
+		cloudUserRows(g, s)
+	}
+	for _, line := range append(clusterWarnings(s), pendingNotes(s)...) {
+		g.note("%s", line)
+	}
+	if n := len(s.Actions); n > 0 {
+		last := s.Actions[n-1]
+		g.note("last action: %s by %s at %s", last.Action, last.By, timeText(last.Time))
+	}
+}
+
+// cloudUserRows adds a table if the first one does not describe all users.
+func cloudUserRows(g *grid, s wire.LogicalCloudStatus) {
+	var rows [][]any
+	needed := false
+	for _, cluster := range s.Clusters {
+		for i, u := range pointedTo(cluster.Users) {
+			needed = needed || i > 0 || u.Credential == "token"
+			rows = append(rows, []any{u.UserName, cluster.Reference, u.Credential, yesNo(u.Ready), timeText(u.Certificate.NotAfter), strings.TrimPrefix(because(u.Reason), ": ")})
+		}
+	}
+	if !needed {
+		return
+	}
+	g.note("")
+	g.header("USER", "REFERENCE", "CREDENTIAL", "READY", "VALID UNTIL", "REASON")
+	for _, row := range rows {
+		g.row(row...)
+	}
+}
+
+// clusterWarnings returns what the state of a cloud does not show.
+func clusterWarnings(s wire.LogicalCloudStatus) (lines []string) {
+	for _, cluster := range s.Clusters {
+		prefix := fmt.Sprintf("warning: %s/%s in %s: ", s.Project, s.Cloud, cluster.Reference)
+		for _, remark := range pointedTo(cluster.Remarks) {
+			lines = append(lines, prefix+remark)
+		}
+		if cluster.Step == wire.CloudStepRemove && cloudfile.IsLive(s.State) {
+			lines = append(lines, prefix+"removal is not finished; users keep their access there until Keysteward reaches the cluster")
+		}
+	}
+	return lines
+}
+
+// pendingNotes returns the difference between a cloud and what was applied to its clusters.
+func pendingNotes(s wire.LogicalCloudStatus) []string {
+	if len(s.PendingChanges) == 0 {
+		return nil
+	}
+	lines := []string{fmt.Sprintf("not in the clusters until you run keysteward clouds update %s %s:", s.Project, s.Cloud)}
+	for _, change := range s.PendingChanges {
+		line := "  " + cloudfile.Describe(change)
+		if change.Kind == "reference" && change.Change != "added" {
+			line += ": the update DELETES the namespace in its former cluster, if Keysteward created it"
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+func printNotes(cmd *cobra.Command, lines ...string) {
+	for _, line := range lines {
+		fmt.Fprintln(cmd.ErrOrStderr(), oneLine(line))
+	}
+}
+
+// pointedTo returns the zero value for nil.
+func pointedTo[T any](pointer *T) (value T) {
+	if pointer != nil {
+		value = *pointer
+	}
+	return value
+}
+
+func yesNo(yes bool) string {
+	if yes {
+		return "yes"
+	}
+	return "no"
+}

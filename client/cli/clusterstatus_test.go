@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/clienttest"
+)
+
+func TestClusterStatusShowsHealth(t *testing.T) {
+	t.Parallel()
+	const (
+		ready    = `"ready":true,"checks":[{"name":"disk","ok":true,"detail":"9 MiB of 10 MiB free"}]`
+		full     = `"checks":[{"name":"disk","detail":"disk of /d is nearly full"},{"name":"unsealed","detail":"no key"}]`
+		noLeader = `"checks":[{"name":"leader","detail":"no leader known"}]`
+	)
+	unknown, silent := wire.Node{Lag: -1}, wire.Node{Lag: -1, Silent: true, AgeMs: 90_000}
+	for name, test := range map[string]struct {
+		leader string
+		nodes  [3]wire.Node
+		readyz [3]string // empty: no answer
+		code   int
+		says   []string
+	}{
+		"healthy": {"n0", [3]wire.Node{1: {Lag: 7, AgeMs: 430}}, [3]string{ready, ready, ready}, ExitOK, []string{`n1 +voter +- +7 .* 400ms\n`, "n2: disk: 9 MiB of 10"}},
+		"known only to the leader": {
+			"n0",
+			[3]wire.Node{1: {Lag: 5001, LowDisk: true}, 2: silent},
+			[3]string{},
+			ExitOK,
+			[]string{`n0 +leader +- `, `n1 +voter +disk-full,lagging `, `n2 +voter +unreachable .* 1m30s\n`},
+		},
+		"no quorum": {"n0", [3]wire.Node{1: silent, 2: silent}, [3]string{ready}, ExitFailure, []string{"NO QUORUM"}},
+		"no leader": {
+			"",
+			[3]wire.Node{unknown, unknown, unknown},
+			[3]string{noLeader, full},
+			ExitFailure,
+			[]string{"NO LEADER", `n0 +voter +not-ready `, "n0: leader: no leader known", `n1 +voter +sealed,disk-full `, `n2 +voter +no-answer `},
+		},
+		"only a follower is reachable": {"n1", [3]wire.Node{unknown, unknown, unknown}, [3]string{ready}, ExitOK, []string{"as known to a follower"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster := clienttest.Start(t, 3)
+			for i, api := range cluster.URLs() {
+				test.nodes[i].ID, test.nodes[i].API, test.nodes[i].Voter = fmt.Sprint("n", i), api, true
+			}
+			cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+				switch own := test.readyz[node]; {
+				case r.URL.Path != "/readyz":
+					clienttest.Answer(w, wire.Cluster{ClusterID: clienttest.ClusterID, Leader: test.leader, Nodes: test.nodes[:]})
+				case own == "":
+					w.WriteHeader(http.StatusBadGateway)
+				default:
+					if own != ready {
+						w.WriteHeader(http.StatusServiceUnavailable)
+					}
+					fmt.Fprintf(w, `{"node":"n%d",%s}`, node, own)
+				}
+				return true
+			}
+			got := at(cluster).run(t, "cluster", "status")
+			require.Equal(t, test.code, got.code, got.err)
+			for _, want := range test.says {
+				require.Regexp(t, want, got.out)
+			}
+			got = at(cluster).run(t, "cluster", "status", "-o", "json")
+			require.Equal(t, test.code, got.code, got.err)
+			require.Contains(t, got.out, `"nodes"`)
+		})
+	}
+}

@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// completionTimeout lets a silent server be skipped once.
+const completionTimeout = 3 * time.Second
+
+var (
+	// argumentWord is a placeholder in a usage line.
+	argumentWord = regexp.MustCompile(`[A-Z][A-Z|:]+(…|\.\.\.)?`)
+	// plainWord has nothing that a shell would expand: candidates come from servers.
+	plainWord = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@:/+=-]*$`)
+	pathWord  = regexp.MustCompile(`FILE|PATH|DIR|FOLDER`)
+
+	// groupSubjects say what NAME and ID mean in a group of commands.
+	groupSubjects = map[string]string{
+		"tokens": "TOKEN", "seal": "KEK", "projects": "PROJECT", "providers": "PROVIDER", "clusters": "CLUSTER", "clouds": "CLOUD",
+		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV",
+	}
+	flagSubjects = map[string]string{
+		flagContext: "CONTEXT", "pod": "POD", "namespace": "NAMESPACE", "pod-uid": "UID", "into": "PUBLICKEY",
+		"project": "PROJECT", "cloud": "CLOUD", "ref": "REFERENCE", "provider": "PROVIDER", "cluster": "CLUSTER",
+	}
+)
+
+// addCompletion completes a command's arguments by the placeholders in its usage line, and its flags by
+// their names.
+func (a *app) addCompletion(cmd *cobra.Command) {
+	for flag, subject := range flagSubjects {
+		if cmd.Flags().Lookup(flag) != nil && cmd.Flags().Lookup("server") != nil {
+			_ = cmd.RegisterFlagCompletionFunc(flag, a.completing(subject))
+		}
+	}
+	if cmd.ValidArgsFunction != nil {
+		return
+	}
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		subjects, repeats := argumentSubjects(cmd)
+		at, last := len(args), len(subjects)-1
+		if repeats {
+			at = min(at, last)
+		}
+		switch {
+		case at > last, at == last && slices.Contains([]string{"create", "add", "register"}, cmd.Name()) && subjects[at] != "KEK":
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		case pathWord.MatchString(subjects[at]):
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+		found, directive := a.completing(subjects[at])(cmd, args, typed)
+		return slices.DeleteFunc(found, func(line string) bool {
+			name, _, _ := strings.Cut(line, "\t")
+			return slices.Contains(args[at:], name)
+		}), directive
+	}
+}
+
+// argumentSubjects returns what each argument names, and whether the last one can be repeated.
+func argumentSubjects(cmd *cobra.Command) (subjects []string, repeats bool) {
+	usage, _, _ := strings.Cut(strings.NewReplacer("[", "", "(", "").Replace(cmd.Use), " -")
+	for _, word := range argumentWord.FindAllStringSubmatch(usage, -1) {
+		subject := strings.TrimSuffix(word[0], word[1])
+		if subject == "NAME" || subject == "ID" {
+			subject = groupSubjects[cmd.Parent().Name()]
+		}
+		subjects, repeats = append(subjects, subject), word[1] != ""
+	}
+	return subjects, repeats
+}
+
+// completing shows a failure as a hint, in the shells that can.
+func (a *app) completing(subject string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, typed string) (lines []string, _ cobra.ShellCompDirective) {
+		found, err := a.candidatesFor(cmd, subject, args, typed)
+		if err != nil {
+			return cobra.AppendActiveHelp(nil, plainText(err.Error())), cobra.ShellCompDirectiveNoFileComp
+		}
+		for _, name := range slices.Sorted(maps.Keys(found)) {
+			if strings.HasPrefix(name, typed) && plainWord.MatchString(name) {
+				lines = append(lines, strings.TrimSpace(cobra.CompletionWithDesc(name, plainText(found[name]))))
+			}
+		}
+		return lines, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+func plainText(text string) string {
+	return strings.NewReplacer("$", "", "`", "", `\`, "", "%", "").Replace(oneLine(text))
+}
+
+func (a *app) candidatesFor(cmd *cobra.Command, subject string, args []string, typed string) (candidates, error) {
+	if subject == "CONTEXT" {
+		return a.contextCandidates()
+	}
+	if completers[subject] == nil || cmd.Flags().Lookup("server") == nil {
+		return nil, nil
+	}
+	if err := a.prepare(cmd); err != nil { // cobra runs no hooks of the completed command
+		return nil, err
+	}
+	n := &connection{quiet: true, noRetries: true}
+	n.servers, _ = cmd.Flags().GetStringSlice("server")
+	for flag, value := range n.files() {
+		*value = flagText(cmd, flag)
+	}
+	c, err := n.open(cmd, a)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(cmd.Context(), cmp.Or(a.completionTimeout, completionTimeout))
+	defer cancel()
+	return completers[subject](ctx, c, commandLine{typed, givenSubjects(cmd, args)})
+}
+
+// givenSubjects returns the names that the command line already has.
+func givenSubjects(cmd *cobra.Command, args []string) map[string]string {
+	names := make(map[string]string)
+	for flag, subject := range flagSubjects {
+		names[subject] = strings.Split(strings.Trim(flagText(cmd, flag), "[]"), ",")[0]
+	}
+	subjects, _ := argumentSubjects(cmd)
+	for i := range min(len(args), len(subjects)) {
+		names[subjects[i]] = args[i]
+	}
+	return names
+}

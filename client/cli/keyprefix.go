@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const (
+	publicKeyDigits = 96
+	// cursorDigits identify a key. More are not sent: the text could be a secret key, pasted by mistake.
+	cursorDigits = 12
+)
+
+// shortKey is a public key as tables and the web page abbreviate it.
+var shortKey = regexp.MustCompile(`^(?:0x)?([0-9a-f]{4,95})(?:(?:…|\.\.\.)([0-9a-f]*))?$`)
+
+// keysWithPrefix returns up to a page of the keys that begin with these hex digits.
+func keysWithPrefix(ctx context.Context, c *client.Client, digits string) (keys []wire.Key, more bool, err error) {
+	// A cursor is the public key after which a page begins.
+	from := digits[:min(len(digits), cursorDigits)]
+	page, err := c.KeyPage(ctx, "", "0x"+from+strings.Repeat("0", publicKeyDigits-len(from)))
+	keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !strings.HasPrefix(key.Pubkey, "0x"+digits) })
+	return keys, page.NextCursor != "" && len(keys) == len(page.Keys), err
+}
+
+// findKey also accepts an abbreviated public key. Commands that change a key do not.
+func findKey(ctx context.Context, c *client.Client, text string) (none validator.PublicKey, _ error) {
+	parts := shortKey.FindStringSubmatch(strings.ToLower(text))
+	if parts == nil {
+		key, err := validator.ParsePublicKey(text)
+		if err != nil {
+			return none, usagef("%w; give all of its digits, or at least the first four", err)
+		}
+		return key, nil
+	}
+	keys, more, err := keysWithPrefix(ctx, c, parts[1])
+	keys = slices.DeleteFunc(keys, func(key wire.Key) bool { return !strings.HasSuffix(key.Pubkey, parts[2]) })
+	switch {
+	case err != nil:
+		return none, err
+	case more || len(keys) > 1:
+		return none, fmt.Errorf("several public keys begin with %s: give more digits", text)
+	case len(keys) == 0:
+		return none, fmt.Errorf("no public key matches %s: see keysteward keys list", abbreviated("0x"+strings.TrimPrefix(parts[0], "0x")))
+	}
+	return validator.ParsePublicKey(keys[0].Pubkey)
+}

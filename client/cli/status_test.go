@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/clienttest"
+)
+
+// withOverviews returns a cluster whose nodes give these answers. Package cluster/local tests real ones.
+func withOverviews(t *testing.T, overviews ...wire.Overview) *clienttest.Cluster {
+	t.Helper()
+	cluster := clienttest.Start(t, len(overviews))
+	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/v1/overview" {
+			clienttest.Answer(w, overviews[node])
+		}
+		return r.URL.Path == "/v1/overview"
+	}
+	return cluster
+}
+
+func troubledOverview() wire.Overview {
+	now := time.Date(2027, 1, 15, 8, 0, 0, 0, time.UTC)
+	waits := wire.AttentionItem{Code: "pod-waiting", Severity: wire.SeverityWarning, Title: "A pod\x1b[2J waits"}
+	return wire.Overview{
+		At: now, Network: "hoodi", Node: "b", AgeMs: 9000,
+		Attention: wire.Attention{Total: 30, Items: []wire.AttentionItem{{
+			Code: "deposits-stopped", Severity: wire.SeverityCritical, Title: "Deposits are stopped", Since: now.Add(-time.Hour),
+			Text: "Another party used the account before the deposit for 0x" + strings.Repeat("ab", 48) + " was included.", Action: "Check it, then resume.", Command: "keysteward deposits resume",
+		}, waits, waits, waits, waits}},
+		Cluster: wire.ClusterFigures{Leader: "a", Term: 4, Leaders: []wire.Leadership{{Node: "a", Since: now.Add(-72 * time.Hour)}}, Members: []wire.MemberFigures{
+			{ID: "a", Name: "ks-0", State: wire.MemberStateLeader},
+			{ID: "b", Name: "ks-1", State: wire.MemberStateLagging, Lag: 12480},
+			{ID: "c", Name: "ks-2", State: wire.MemberStateUnreachable, Heard: now.Add(-time.Minute)},
+		}},
+		Keys:     wire.KeyFigures{Counts: map[string]int64{"held": 148, "resting": 4}, Pods: 37, WaitingPods: 29, Namespaces: []wire.NamespaceFigures{{Name: "core", Keys: 100}, {Name: "test", Keys: 48}}},
+		Deposits: wire.DepositFigures{Pending: 6, Counts: map[string]int64{"planned": 4, "mined": 2}, Waiting: wire.Reason{Code: "fee", Detail: "the fee is too high"}},
+		Money:    wire.Money{Account: "0x1", LeftWei: "9199000000000000000"},
+		Duties:   wire.Duties{Signed: 33288, Missed: 12, Hours: make([]wire.DutyHour, 24)},
+		Clouds:   wire.CloudFigures{Counts: map[string]int64{"Instantiated": 4}, Kubeconfigs: 12, Ready: 11},
+	}
+}
+
+func TestStatusNeedsAttention(t *testing.T) {
+	t.Parallel()
+	sh := loggedIn(t, withOverviews(t, troubledOverview()))
+	got := sh.run(t, "status", "--context", "prod")
+	require.Equal(t, ExitFailure, got.code)
+	require.Empty(t, got.err)
+	golden(t, "status.golden", got.out)
+	requireFits(t, got.out, 80)
+	require.Equal(t, 4, strings.Count(sh.run(t, "status", "-o", "wide").out, "WARNING"))
+
+	var decoded wire.Overview
+	asJSON := sh.run(t, "status", "-o", "json")
+	require.Equal(t, ExitFailure, asJSON.code)
+	require.NoError(t, json.Unmarshal([]byte(asJSON.out), &decoded))
+	require.Equal(t, troubledOverview(), decoded)
+	require.Equal(t, ExitFailure, sh.watch(t, "status -w", "attention").interrupt().code)
+
+	sh.columns = 80
+	require.Contains(t, sh.run(t, "status").out, "\x1b[1;31mCRITICAL")
+	sh.env["NO_COLOR"] = "1"
+	require.Equal(t, got, sh.run(t, "status", "--context", "prod"))
+}
+
+func TestStatusPrefersANodeWithALeader(t *testing.T) {
+	t.Parallel()
+	disconnected := wire.Overview{Attention: wire.Attention{Total: 1}}
+	sh := at(withOverviews(t, disconnected, wire.Overview{Cluster: wire.ClusterFigures{Leader: "a"}}))
+	require.Contains(t, sh.prints(t, "status"), "Healthy")
+	require.Empty(t, sh.prints(t, "status --quiet"))
+	require.Contains(t, at(withOverviews(t, disconnected)).run(t, "status", "--quiet").out, "no leader")
+	sh.rejects(t, "status --timeout 200ms --server "+closedPort(t), ExitUnknown, "no server could answer")
+}
+
+func TestStatusDoesNotCallANewFailureHealthy(t *testing.T) {
+	t.Parallel()
+	o := troubledOverview()
+	o.Attention = wire.Attention{}
+	require.Contains(t, at(withOverviews(t, o)).prints(t, "status"), "Nothing needs attention yet")
+}

@@ -1,0 +1,146 @@
+// Package contexts reads and writes the file in which the command line keeps named clusters with
+// their credentials. The file has paths of secrets, not secrets.
+package contexts
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// Variable is the environment variable with the path of the file.
+const Variable = "KEYSTEWARD_CONFIG"
+
+// Context is a cluster and the credentials for it. Relative paths begin at the file's folder.
+type Context struct {
+	Name       string   `json:"name"                 yaml:"name"`
+	Servers    []string `json:"servers"              yaml:"servers"`
+	CAFile     string   `json:"caFile,omitempty"     yaml:"ca-file,omitempty"`
+	TokenFile  string   `json:"tokenFile,omitempty"  yaml:"token-file,omitempty"`
+	ClientCert string   `json:"clientCert,omitempty" yaml:"client-cert,omitempty"`
+	ClientKey  string   `json:"clientKey,omitempty"  yaml:"client-key,omitempty"`
+	// LocalDir is the folder of a development cluster. keysteward-local replaces only such contexts.
+	LocalDir string `json:"localDir,omitempty" yaml:"local-dir,omitempty"`
+	// Unknown keeps the fields of newer versions.
+	Unknown map[string]any `json:"-" yaml:",inline"`
+}
+
+// File is the content of the file.
+type File struct {
+	// Current names the context of commands that name none; it may be empty.
+	Current  string    `json:"currentContext" yaml:"current-context"`
+	Contexts []Context `json:"contexts"       yaml:"contexts"`
+	// Unknown keeps the fields of newer versions.
+	Unknown map[string]any `json:"-" yaml:",inline"`
+
+	path string
+}
+
+// Path returns $KEYSTEWARD_CONFIG, else ~/.keysteward/config. It is empty without a home folder.
+func Path(lookupEnv func(string) (string, bool)) string {
+	if path, _ := lookupEnv(Variable); path != "" {
+		return path
+	}
+	if home, _ := lookupEnv("HOME"); home != "" {
+		return filepath.Join(home, ".keysteward", "config")
+	}
+	return ""
+}
+
+var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,99}$`)
+
+// CheckName returns why a context cannot have this name.
+func CheckName(name string) error {
+	if !validName.MatchString(name) {
+		return fmt.Errorf("context name %s: expected at most 100 letters, digits and ._@-, beginning with a letter or digit", textfile.Quote(name))
+	}
+	return nil
+}
+
+// Read reads a file. A missing one, or an empty path, has no contexts.
+func Read(path string) (*File, error) {
+	f := &File{Contexts: []Context{}}
+	if path == "" {
+		return f, nil
+	}
+	var err error
+	if f.path, err = filepath.Abs(path); err != nil {
+		return nil, fmt.Errorf("read contexts: %w", err)
+	}
+	text, err := textfile.ReadDocument(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return f, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read contexts: %w", err)
+	}
+	if err := yaml.Unmarshal(text, f); err != nil {
+		return nil, fmt.Errorf("read contexts: %s: %w", path, textfile.YAMLError(err))
+	}
+	if err := f.check(); err != nil {
+		return nil, fmt.Errorf("read contexts: %s: %w", path, err)
+	}
+	return f, nil
+}
+
+func (f *File) check() error {
+	if f.Unknown["kind"] != nil {
+		return fmt.Errorf("this is a file of Kubernetes: set %s to another file", Variable)
+	}
+	seen := make(map[string]bool)
+	for _, c := range f.Contexts {
+		switch err := CheckName(c.Name); {
+		case err != nil:
+			return err
+		case seen[c.Name]:
+			return fmt.Errorf("duplicate context %s", textfile.Quote(c.Name))
+		case len(c.Servers) == 0:
+			return fmt.Errorf("context %s has no list of servers", textfile.Quote(c.Name))
+		}
+		seen[c.Name] = true
+	}
+	return nil
+}
+
+// Get returns a context with absolute paths.
+func (f *File) Get(name string) (_ Context, found bool) {
+	i := f.index(name)
+	if i < 0 {
+		return Context{}, false
+	}
+	c := f.Contexts[i]
+	for _, path := range []*string{&c.CAFile, &c.TokenFile, &c.ClientCert, &c.ClientKey} {
+		if *path != "" && !filepath.IsAbs(*path) {
+			*path = filepath.Join(filepath.Dir(f.path), *path)
+		}
+	}
+	return c, true
+}
+
+// Set adds a context, or replaces the one with its name.
+func (f *File) Set(c Context) {
+	if i := f.index(c.Name); i >= 0 {
+		f.Contexts[i] = c
+	} else {
+		f.Contexts = append(f.Contexts, c)
+	}
+}
+
+// Delete removes a context. If it was the current one, there is none afterwards.
+func (f *File) Delete(name string) {
+	f.Contexts = slices.DeleteFunc(f.Contexts, func(c Context) bool { return c.Name == name })
+	if f.Current == name {
+		f.Current = ""
+	}
+}
+
+func (f *File) index(name string) int {
+	return slices.IndexFunc(f.Contexts, func(c Context) bool { return c.Name == name })
+}

@@ -1,0 +1,105 @@
+package contexts
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/keysteward/keysteward/node/atomicfile"
+)
+
+const (
+	lockTimeout = 30 * time.Second
+	lockPause   = 20 * time.Millisecond
+)
+
+// Update changes a file atomically, or creates it with mode 0600. Concurrent calls wait for each other.
+// Tokens of [File.StoreToken] that no context uses any more are deleted.
+func Update(ctx context.Context, path string, change func(*File) error) error {
+	if path == "" {
+		return fmt.Errorf("no file for contexts: set HOME or %s", Variable)
+	}
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("write contexts: %s is not a regular file: set %s to one", path, Variable)
+	}
+	if _, err := atomicfile.MakeFolder(filepath.Dir(path)); err != nil {
+		return fmt.Errorf("write contexts: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
+	defer cancel()
+	lock := flock.New(path + ".flock") // kubectl would take a file NAME.lock for its own
+	if _, err := lock.TryLockContext(ctx, lockPause); err != nil {
+		return fmt.Errorf("lock %s: %w", path, err)
+	}
+	defer lock.Close()
+	f, err := Read(path)
+	if err != nil {
+		return err
+	}
+	before := f.storedTokens()
+	if err := change(f); err != nil {
+		return err
+	}
+	if err := f.write(); err != nil {
+		return fmt.Errorf("write contexts: %w", err)
+	}
+	after := f.storedTokens()
+	for _, token := range slices.DeleteFunc(before, func(token string) bool { return slices.Contains(after, token) }) {
+		if err := os.Remove(token); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("delete unused token: %w", err)
+		}
+	}
+	return nil
+}
+
+func (f *File) write() error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	text, err := yaml.Marshal(f)
+	if err != nil {
+		return err
+	}
+	if target, err := filepath.EvalSymlinks(f.path); err == nil {
+		return atomicfile.Write(target, text)
+	}
+	return atomicfile.Write(f.path, text)
+}
+
+// StoreToken writes a token for c with mode 0600 and sets c.TokenFile. Call it within [Update].
+func (f *File) StoreToken(c *Context, token string) error {
+	if err := CheckName(c.Name); err != nil {
+		return err
+	}
+	if _, err := atomicfile.MakeFolder(f.tokenFolder()); err != nil {
+		return fmt.Errorf("store token: %w", err)
+	}
+	// Kubeconfigs name this file together with the servers, so it must never get the token of other ones.
+	servers := sha256.Sum256([]byte(strings.Join(c.Servers, ",")))
+	c.TokenFile = filepath.Join(f.tokenFolder(), fmt.Sprintf("%s-%x", c.Name, servers[:8]))
+	if err := atomicfile.Write(c.TokenFile, []byte(token+"\n")); err != nil {
+		return fmt.Errorf("store token: %w", err)
+	}
+	return nil
+}
+
+func (f *File) tokenFolder() string { return f.path + ".tokens" }
+
+func (f *File) storedTokens() (paths []string) {
+	for _, c := range f.Contexts {
+		if c, _ = f.Get(c.Name); filepath.Dir(c.TokenFile) == f.tokenFolder() {
+			paths = append(paths, c.TokenFile)
+		}
+	}
+	return paths
+}

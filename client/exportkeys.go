@@ -1,0 +1,50 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// MaxExportedKeys is the maximum number of keys in one export.
+const MaxExportedKeys = 1000
+
+// ExportOptions are the options of ExportKeys.
+type ExportOptions struct {
+	// ID is a new UUID. Store it first: after an error, the export can be repeated only with it.
+	ID string
+	// Force takes keys from pods that use the remote signer.
+	Force bool
+	// Again confirms that the copy of an earlier export is destroyed.
+	Again bool
+}
+
+// ExportKeys retires distinct keys, all or none, and returns their secrets in the same order, in
+// a KeySet without an allocation, which the caller zeroes. Call ExportHistory afterwards for their
+// slashing protection. A Problem of type key-in-use means that a key may still sign.
+func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, options ExportOptions) (*KeySet, error) {
+	clusterID, err := c.sameCluster(ctx, AllocateOptions{}, call{})
+	if err != nil {
+		return nil, err
+	}
+	private, recipient, err := wire.NewRecipient(wire.KEMMLKEM768X25519)
+	if err != nil {
+		return nil, fmt.Errorf("create HPKE key: %w", err)
+	}
+	request := wire.KeyExport{ExportID: options.ID, Recipient: recipient, Force: options.Force, Again: options.Again}
+	for _, key := range keys {
+		request.Pubkeys = append(request.Pubkeys, key.String())
+	}
+	body, err := encode(request)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := get[wire.ExportedKeys](ctx, c, call{method: http.MethodPost, path: pathKeys + "/export", body: body})
+	if err != nil {
+		return nil, fmt.Errorf("export keys: %w", err)
+	}
+	return openKeys(private, wire.ExportInfo(clusterID, options.ID), answer.Secrets, request.Pubkeys, 0)
+}

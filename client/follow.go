@@ -1,0 +1,73 @@
+package client
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// maxEventLine bounds a line of the event stream in bytes.
+const maxEventLine = 1 << 20
+
+// Follow calls changed for each change from now on, until the context ends or a server rejects the
+// request. If its server fails, it continues on another one after the last event that it received.
+// An event without an ID means that changes may have been missed; the first call is such a one.
+func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
+	// The other members are needed once the configured servers have failed. A rejection is reported below.
+	_, _, _ = c.clusterBy(ctx, call{trouble: func(error) {}})
+	query := url.Values{} // each attempt reads it again
+	take := func(_ http.Header, body io.Reader) error {
+		if !query.Has("after") {
+			changed(wire.Event{})
+		}
+		return readEvents(body, func(name, data string) error {
+			switch name {
+			case "change":
+				event, err := decode[wire.Event](reply{body: []byte(data)})
+				if err != nil {
+					return err
+				}
+				query.Set("after", event.ID)
+				changed(event)
+			case "reset":
+				query.Del("after")
+				changed(wire.Event{})
+			}
+			return nil
+		})
+	}
+	_, err := c.do(ctx, call{
+		method: http.MethodGet, path: "/v1/events", query: query, accept: "text/event-stream",
+		patient: true, trouble: func(error) {}, stream: &stream{take: take},
+	})
+	return fmt.Errorf("follow events: %w", err)
+}
+
+// readEvents reads server-sent events as the API writes them, with one line of data. The stream has no
+// regular end, so the result is never nil.
+func readEvents(body io.Reader, handle func(name, data string) error) error {
+	lines := bufio.NewScanner(body)
+	lines.Buffer(nil, maxEventLine)
+	var name, data string
+	for lines.Scan() {
+		switch field, value, _ := strings.Cut(lines.Text(), ":"); {
+		case field == "event":
+			name = strings.TrimSpace(value)
+		case field == "data":
+			data = value
+		case lines.Text() == "":
+			if err := handle(name, data); err != nil {
+				return err
+			}
+			name, data = "", ""
+		}
+	}
+	return cmp.Or(lines.Err(), io.ErrUnexpectedEOF)
+}

@@ -1,0 +1,134 @@
+package cloudfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+)
+
+// Apply sends the changes and starts the action. A rejected change does not stop the others, and a
+// live cloud is updated all the same, so that rights are taken away in any case.
+func (p *Plan) Apply(ctx context.Context) error {
+	if p.state == wire.CloudStateTerminating {
+		if _, err := p.awaitTermination(ctx); err != nil {
+			return err
+		}
+	}
+	var failures []error
+	for _, change := range p.Changes {
+		if change.send == nil {
+			continue
+		}
+		err := change.send(ctx)
+		if err == nil {
+			continue
+		}
+		failures = append(failures, err)
+		if !IsLive(p.state) || errors.Is(err, client.ErrUnavailable) || ctx.Err() != nil {
+			return errors.Join(failures...)
+		}
+	}
+	if len(failures) > 0 && len(Differences(p.old.object(), p.wanted.object())) > 0 {
+		// A new user must not get a permission whose restriction was rejected.
+		_, err := p.client.LogicalClouds(p.Project).Put(ctx, onlyRemovals(p.old.object(), p.wanted.Spec.LogicalCloudSpec))
+		failures = append(failures, err)
+	}
+	if p.Action != "" {
+		_, err := p.client.Act(ctx, p.Project, p.Cloud, p.Action)
+		if err == nil && len(failures) > 0 {
+			err = errors.New("removals were applied; a rejected entry keeps its former content")
+		}
+		failures = append(failures, err)
+	}
+	return errors.Join(failures...)
+}
+
+// onlyRemovals returns a cloud without the users, groups and ClusterRoles that are not wanted.
+func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.LogicalCloud {
+	s, old := &cloud.Spec, cloud.Spec
+	users := common(Users(old), Users(wanted))
+	if len(users) == 0 { // a cloud needs one
+		users = Users(wanted)[:1]
+	}
+	SetUsers(s, users)
+	s.Groups, s.ClusterRoles = common(old.Groups, wanted.Groups), nil
+	for _, was := range old.ClusterRoles {
+		for _, is := range wanted.ClusterRoles {
+			both := wire.CloudClusterRole{Name: was.Name, Users: common(was.Users, is.Users), Groups: common(was.Groups, is.Groups)}
+			switch {
+			case was.Name != is.Name:
+			case forAll(is):
+				s.ClusterRoles = append(s.ClusterRoles, was)
+			case forAll(was):
+				s.ClusterRoles = append(s.ClusterRoles, is)
+			case !forAll(both):
+				s.ClusterRoles = append(s.ClusterRoles, both)
+			}
+		}
+	}
+	TrimGrants(s)
+	return cloud
+}
+
+// create creates the cloud, and its project if necessary.
+func (p *Plan) create(ctx context.Context) error {
+	_, err := p.client.Projects().Get(ctx, p.Project)
+	if client.IsType(err, client.TypeNotFound) {
+		_, err = p.client.Projects().Create(ctx, wire.Project{Metadata: wire.ObjectMetadata{Name: p.Project}})
+	}
+	if err == nil || client.IsType(err, client.TypeExists) {
+		_, err = p.client.LogicalClouds(p.Project).Create(ctx, p.wanted.object())
+	}
+	return err
+}
+
+func (p *Plan) awaitTermination(ctx context.Context) (wire.LogicalCloudStatus, error) {
+	ended := func(s wire.LogicalCloudStatus) bool { return s.State != wire.CloudStateTerminating }
+	return p.client.AwaitCloud(ctx, p.Project, p.Cloud, ended, func(wire.LogicalCloudStatus) {})
+}
+
+// PlanOthers returns plans that terminate the other clouds in the projects of these documents.
+func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud) ([]*Plan, error) {
+	var plans []*Plan
+	stays, listed := map[string]bool{}, map[string]bool{}
+	for _, cloud := range wanted {
+		stays[cloud.Path()] = true
+	}
+	for _, cloud := range wanted {
+		project := cloud.Metadata.Project
+		if listed[project] {
+			continue
+		}
+		listed[project] = true
+		err := visit(ctx, c.LogicalClouds(project), func(other wire.LogicalCloud) {
+			p := &Plan{Project: project, Cloud: other.Metadata.Name, client: c}
+			p.Changes = []Change{{Operation: Remove, Kind: "cloud", Name: p.Cloud}}
+			if IsLive(other.Status.State) {
+				p.Action = client.Terminate
+				p.Changes[0].Details = []string{"deletes namespace " + other.Spec.Namespace + " with its content, where Keysteward created it"}
+			}
+			if !stays[project+"/"+p.Cloud] {
+				plans = append(plans, p)
+			}
+		})
+		if err != nil && !client.IsType(err, client.TypeNotFound) {
+			return nil, err
+		}
+	}
+	return plans, nil
+}
+
+// Delete follows Apply for a plan of [PlanOthers]. A cloud that is left in a cluster stays listed.
+func (p *Plan) Delete(ctx context.Context) error {
+	status, err := p.awaitTermination(ctx)
+	if err != nil {
+		return err
+	}
+	if status.State == wire.CloudStateTerminateFailed {
+		return fmt.Errorf("it is %s: see keysteward clouds status %s %s", status.State, p.Project, p.Cloud)
+	}
+	return p.client.LogicalClouds(p.Project).Delete(ctx, p.Cloud)
+}

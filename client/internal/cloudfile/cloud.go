@@ -1,0 +1,115 @@
+// Package cloudfile reads and writes a logical cloud as one YAML document, and makes a cluster match
+// it (docs/cloud-files.md). A document has all fields of [wire.LogicalCloud] under the same names,
+// because "clouds get -o yaml" printed these first.
+package cloudfile
+
+import (
+	"encoding/json"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+const (
+	apiVersion = "keysteward.io/v1"
+	kindCloud  = "LogicalCloud"
+)
+
+// Cloud is a document.
+type Cloud struct {
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"`
+	Metadata   struct {
+		Project string `json:"project"`
+		wire.ObjectMetadata
+	} `json:"metadata"`
+	Spec   spec `json:"spec"`
+	Status any  `json:"status,omitempty"` // ignored when read
+}
+
+// Path returns PROJECT/CLOUD.
+func (c *Cloud) Path() string { return c.Metadata.Project + "/" + c.Metadata.Name }
+
+type spec struct {
+	wire.LogicalCloudSpec
+
+	// Expiration and PodSecurity are short for expirationSeconds and labels.
+	Expiration  string       `json:"expiration,omitempty"`
+	PodSecurity string       `json:"podSecurity,omitempty"`
+	Clusters    []cluster    `json:"clusters,omitempty"`
+	Permissions []permission `json:"permissions,omitempty"`
+	Quotas      []quota      `json:"quotas,omitempty"`
+	KeyValues   []keyValues  `json:"keyValues,omitempty"`
+}
+
+// part is an entry of a list in the spec, which is an object W of its own in the API.
+type part[W any] interface {
+	name() string
+	object(namespace string) W
+}
+
+type named struct{ wire.ObjectMetadata }
+
+func (n named) name() string { return n.Name }
+
+type cluster struct {
+	named
+
+	Provider       string `json:"provider"`
+	Cluster        string `json:"cluster"`
+	LoadBalancerIP string `json:"loadBalancerIP,omitempty"`
+}
+
+func (c cluster) object(string) wire.ClusterReference {
+	return wire.ClusterReference{Metadata: c.ObjectMetadata, Spec: wire.ClusterReferenceSpec{
+		ClusterProvider: c.Provider, Cluster: c.Cluster, LoadBalancerIP: c.LoadBalancerIP,
+	}}
+}
+
+// permission is in the cloud's namespace unless it says otherwise. In the API, one without a
+// namespace is cluster-wide.
+type permission struct {
+	named
+
+	Namespace     string   `json:"namespace,omitempty"`
+	ClusterWide   bool     `json:"clusterWide,omitempty"`
+	APIGroups     []string `json:"apiGroups"`
+	Resources     []string `json:"resources"`
+	ResourceNames []string `json:"resourceNames,omitempty"`
+	Verbs         []string `json:"verbs"`
+	Users         []string `json:"users,omitempty"`
+	Groups        []string `json:"groups,omitempty"`
+}
+
+func (p permission) object(namespace string) wire.UserPermission {
+	if p.ClusterWide || p.Namespace != "" {
+		namespace = p.Namespace
+	}
+	return wire.UserPermission{Metadata: p.ObjectMetadata, Spec: wire.UserPermissionSpec{
+		Namespace: namespace, APIGroups: p.APIGroups, Resources: p.Resources, ResourceNames: p.ResourceNames,
+		Verbs: p.Verbs, Users: p.Users, Groups: p.Groups,
+	}}
+}
+
+type quota struct {
+	named
+
+	Hard map[string]string `json:"hard"`
+}
+
+func (q quota) object(string) wire.ClusterQuota {
+	return wire.ClusterQuota{Metadata: q.ObjectMetadata, Spec: q.Hard}
+}
+
+type keyValues struct {
+	named
+
+	KV []json.RawMessage `json:"kv"`
+}
+
+func (k keyValues) object(string) wire.KeyValues {
+	return wire.KeyValues{Metadata: k.ObjectMetadata, Spec: wire.KeyValuesSpec{Kv: append([]json.RawMessage{}, k.KV...)}}
+}
+
+func (c *Cloud) object() wire.LogicalCloud {
+	return wire.LogicalCloud{Metadata: c.Metadata.ObjectMetadata, Spec: c.Spec.LogicalCloudSpec}
+}

@@ -1,0 +1,118 @@
+package cloudfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/keysteward/keysteward/client"
+)
+
+// complete fills in defaults and checks what needs no server.
+func (c *Cloud) complete() error {
+	s := &c.Spec
+	SetUsers(&s.LogicalCloudSpec, Users(s.LogicalCloudSpec))
+	for _, required := range [][2]string{
+		{"metadata.project", c.Metadata.Project}, {"metadata.name", c.Metadata.Name}, {"spec.namespace", s.Namespace}, {"spec.users", s.User.UserName},
+	} {
+		if required[1] == "" {
+			return fmt.Errorf("%s is missing", required[0])
+		}
+	}
+	errs := []error{client.CheckObject("project", c.Metadata.Project), client.CheckObject("logical cloud", c.Metadata.Name), s.expand()}
+	for i := range s.Clusters {
+		errs = append(errs, s.Clusters[i].complete())
+	}
+	for i := range s.Permissions {
+		errs = append(errs, within("permission", s.Permissions[i].Name, s.Permissions[i].complete()))
+	}
+	for _, role := range s.ClusterRoles {
+		errs = append(errs, within("cluster role", role.Name, checkSubjects(role.Users, role.Groups)))
+	}
+	return cmp.Or(append(errs,
+		checkNames("cluster", s.Clusters), checkNames("permission", s.Permissions), checkNames("quota", s.Quotas), checkNames("key-values", s.KeyValues),
+	)...)
+}
+
+func within(kind, name string, err error) error {
+	if err != nil {
+		return fmt.Errorf("%s %.128q: %w", kind, name, err)
+	}
+	return nil
+}
+
+// expand replaces short forms by the fields of the API.
+func (s *spec) expand() (err error) {
+	if s.KeyAlgorithm, err = KeyAlgorithm(cmp.Or(string(s.KeyAlgorithm), KeyAlgorithms[0])); err != nil {
+		return fmt.Errorf("spec.keyAlgorithm %w", err)
+	}
+	if s.Expiration != "" {
+		if s.ExpirationSeconds != 0 {
+			return errors.New("spec.expiration and spec.expirationSeconds exclude each other")
+		}
+		if s.ExpirationSeconds, err = Expiration(s.Expiration); err != nil {
+			return fmt.Errorf("spec.expiration %w", err)
+		}
+	}
+	if s.PodSecurity != "" {
+		if s.Labels[PodSecurityPrefix+"enforce"]+s.Labels[PodSecurityPrefix+"warn"] != "" {
+			return errors.New("spec.podSecurity and the labels " + PodSecurityPrefix + "enforce and warn exclude each other")
+		}
+		if s.Labels, err = WithPodSecurity(s.Labels, s.PodSecurity); err != nil {
+			return fmt.Errorf("spec.podSecurity %w", err)
+		}
+	}
+	return nil
+}
+
+func (c *cluster) complete() error {
+	c.Name, c.Cluster = cmp.Or(c.Name, c.Cluster), cmp.Or(c.Cluster, c.Name)
+	if c.Provider == "" || c.Cluster == "" {
+		return fmt.Errorf("cluster %.128q: expected PROVIDER/CLUSTER, or the fields provider and cluster", cmp.Or(c.Name, c.Provider))
+	}
+	return cmp.Or(client.CheckObject("cluster provider", c.Provider), client.CheckObject("Kubernetes cluster", c.Cluster))
+}
+
+func (p *permission) complete() error {
+	if len(p.APIGroups) == 0 {
+		p.APIGroups = []string{""}
+	}
+	for i, group := range p.APIGroups {
+		if group == "core" {
+			p.APIGroups[i] = ""
+		}
+	}
+	switch {
+	case len(p.Resources) == 0 || len(p.Verbs) == 0:
+		return errors.New("resources and verbs are required")
+	case p.ClusterWide && p.Namespace != "":
+		return errors.New("namespace and clusterWide exclude each other")
+	case p.ResourceNames != nil && len(p.ResourceNames) == 0:
+		return errors.New("empty resourceNames would permit all names: remove the permission, or the field")
+	}
+	return checkSubjects(p.Users, p.Groups)
+}
+
+// checkSubjects keeps the removal of the last name from granting something to everybody.
+func checkSubjects(users, groups []string) error {
+	if (users != nil || groups != nil) && len(users)+len(groups) == 0 {
+		return errors.New("empty users and groups would mean everybody in the cloud: remove the entry, or these fields")
+	}
+	return nil
+}
+
+func checkNames[P interface{ name() string }](kind string, parts []P) error {
+	seen := map[string]bool{}
+	for i, p := range parts {
+		switch err := client.CheckObject(kind, p.name()); {
+		case p.name() == "":
+			return fmt.Errorf("%s number %d has no name", kind, i+1)
+		case err != nil:
+			return err
+		case seen[p.name()]:
+			return fmt.Errorf("duplicate %s %q: give each its own name", kind, p.name())
+		}
+		seen[p.name()] = true
+	}
+	return nil
+}

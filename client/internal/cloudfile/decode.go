@@ -1,0 +1,133 @@
+package cloudfile
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// maxValues limits a file after its aliases are expanded.
+const maxValues = 1_000_000
+
+// decoder fills types by their JSON names. A conversion to JSON would lose the line numbers, and
+// change texts such as "no" and "1.10".
+type decoder struct{ values int }
+
+func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error {
+	if node.Kind == yaml.AliasNode {
+		node = node.Alias
+	}
+	if d.values++; d.values > maxValues {
+		return fmt.Errorf("line %d: more than %d values: split the file", node.Line, maxValues)
+	}
+	target := to.Addr().Interface()
+	switch raw, isRaw := target.(*json.RawMessage); {
+	case isRaw:
+		return d.raw(node, raw, field)
+	case to.Kind() == reflect.Slice:
+		return d.list(node, to, field)
+	case to.Kind() == reflect.Interface, isNull(node), node.Kind == yaml.ScalarNode && shortForm(node.Value, target):
+		return nil
+	case to.Kind() == reflect.Struct, to.Kind() == reflect.Map:
+		return d.mapping(node, to, field)
+	case node.Decode(target) != nil:
+		expected := map[reflect.Kind]string{reflect.String: "a single value", reflect.Bool: "true or false", reflect.Int64: "a whole number"}
+		return fmt.Errorf("line %d: %s: expected %s", node.Line, field, expected[to.Kind()])
+	}
+	return nil
+}
+
+// shortForm reads the objects that can be written as one word.
+func shortForm(text string, target any) (ok bool) {
+	switch to := target.(type) {
+	case *wire.CloudUser:
+		to.UserName = text
+	case *wire.CloudClusterRole:
+		to.Name = text
+	case *cluster:
+		to.Provider, to.Cluster, _ = strings.Cut(text, "/")
+	default:
+		return false
+	}
+	return true
+}
+
+// list never leaves nil, so that an empty list differs from a missing one.
+func (d *decoder) list(node *yaml.Node, to reflect.Value, field string) error {
+	if node.Kind == yaml.ScalarNode && strings.ContainsAny(node.Value, ", ") {
+		return fmt.Errorf("line %d: %s: expected a list, such as [a, b]", node.Line, field)
+	}
+	entries := items(node)
+	to.Set(reflect.MakeSlice(to.Type(), len(entries), len(entries)))
+	for i, entry := range entries {
+		if err := d.decode(entry, to.Index(i), field); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *decoder) mapping(node *yaml.Node, to reflect.Value, field string) error {
+	if node.Kind != yaml.MappingNode {
+		return fmt.Errorf(`line %d: %s: expected fields of the form "name: value"`, node.Line, field)
+	}
+	var entries map[string]yaml.Node
+	if err := node.Decode(&entries); err != nil {
+		return textfile.YAMLError(err)
+	}
+	if to.Kind() == reflect.Map {
+		d.values += len(entries)
+		if node.Decode(to.Addr().Interface()) != nil {
+			return fmt.Errorf("line %d: %s: expected a single value for each name", node.Line, field)
+		}
+		return nil
+	}
+	known := map[string][]int{}
+	for _, f := range reflect.VisibleFields(to.Type()) {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
+			known[name] = f.Index
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		value := entries[name]
+		if known[name] == nil {
+			return fmt.Errorf("line %d: unknown field %s in %s: expected %s", value.Line, textfile.Quote(name), field, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+		}
+		if err := d.decode(&value, to.FieldByIndex(known[name]), name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// raw reads an object of any content.
+func (d *decoder) raw(node *yaml.Node, to *json.RawMessage, field string) error {
+	keepDates(node)
+	var object map[string]any
+	err := node.Decode(&object)
+	if err == nil {
+		*to, err = json.Marshal(object)
+	}
+	if d.values += len(*to); err != nil || object == nil {
+		return fmt.Errorf("line %d: %s: expected objects that JSON can express", node.Line, field)
+	}
+	return nil
+}
+
+// keepDates keeps 2026-01-02 from becoming 2026-01-02T00:00:00Z.
+func keepDates(node *yaml.Node) {
+	if node.Tag == "!!timestamp" {
+		node.Tag = "!!str"
+	}
+	for _, inner := range node.Content {
+		keepDates(inner)
+	}
+}

@@ -1,0 +1,66 @@
+package cloudfile
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Differences returns a line for each field in which two objects of the API differ, without status
+// and the constants that servers add. If old is nil, it lists the fields of the new object.
+func Differences(old, wanted any) []string {
+	was, is := fieldsOf(old), fieldsOf(wanted)
+	all := maps.Clone(was)
+	maps.Copy(all, is)
+	var lines []string
+	for _, field := range slices.Sorted(maps.Keys(all)) {
+		if old == nil {
+			lines = append(lines, field+": "+is[field])
+		} else if was[field] != is[field] {
+			lines = append(lines, field+": "+cmp.Or(was[field], "(none)")+" -> "+cmp.Or(is[field], "(none)"))
+		}
+	}
+	return lines
+}
+
+func fieldsOf(object any) map[string]string {
+	var sections struct{ Metadata, Spec map[string]any }
+	decoder := json.NewDecoder(strings.NewReader(jsonText(object)))
+	decoder.UseNumber()
+	_ = decoder.Decode(&sections) // it was just encoded
+	delete(sections.Metadata, "name")
+	maps.DeleteFunc(sections.Metadata, func(_ string, value any) bool { return value == "" })
+	fields := map[string]string{}
+	flatten(fields, "", sections.Metadata)
+	flatten(fields, "", sections.Spec)
+	if fields["namespace"] == `""` {
+		fields["namespace"] = "(cluster-wide)"
+	}
+	maps.DeleteFunc(fields, func(field, value string) bool {
+		return field == "level" && value == `"1"` || field == "user.type" && value == `"certificate"`
+	})
+	return fields
+}
+
+func flatten(fields map[string]string, prefix string, object map[string]any) {
+	for name, value := range object {
+		if inner, ok := value.(map[string]any); ok {
+			flatten(fields, prefix+name+".", inner)
+		} else {
+			fields[prefix+name] = jsonText(value)
+		}
+	}
+}
+
+func jsonText(value any) string {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		return err.Error()
+	}
+	return strings.TrimSpace(text.String())
+}

@@ -1,0 +1,185 @@
+package cloudfile
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+)
+
+// What happens to an object.
+const (
+	Add    = "add"
+	Modify = "change"
+	Remove = "remove"
+	// Keep is a difference that needs pruning.
+	Keep = "keep"
+)
+
+// Change is one difference between a document and the cluster.
+type Change struct {
+	Operation string   `json:"operation"`
+	Kind      string   `json:"kind"`
+	Name      string   `json:"name"`
+	Details   []string `json:"details,omitempty"`
+
+	send func(context.Context) error // nil if there is nothing to send
+}
+
+// Plan is what makes one cloud match its document.
+type Plan struct {
+	Project string   `json:"project"`
+	Cloud   string   `json:"cloud"`
+	Changes []Change `json:"changes"`
+	// Action follows the changes; it is empty if the Kubernetes clusters need none.
+	Action client.CloudAction `json:"action,omitempty"`
+
+	client      *client.Client
+	old, wanted *Cloud
+	state       wire.CloudState // empty if the cloud does not exist
+}
+
+// NewPlan compares a document with the cluster and changes nothing. Without prune, the cloud stays
+// in Kubernetes clusters that the document does not name.
+func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, prune bool) (*Plan, error) {
+	p := &Plan{Project: wanted.Metadata.Project, Cloud: wanted.Metadata.Name, Changes: []Change{}, client: c, old: &Cloud{}, wanted: wanted}
+	pending, err := p.read(ctx)
+	if err == nil && (prune || !IsLive(p.state)) { // a typing error must not delete a namespace
+		err = p.checkRegistered(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", wanted.Path(), err)
+	}
+	// The server checks permissions against the cloud's users and clusters, so those come first.
+	p.compareCloud()
+	p.compareClusters(prune)
+	was, is := p.old.Spec, wanted.Spec
+	compare(p, "permission", c.Permissions(p.Project, p.Cloud), was.Permissions, is.Permissions)
+	compare(p, "quota", c.Quotas(p.Project, p.Cloud), was.Quotas, is.Quotas)
+	compare(p, "key-values", c.KeyValues(p.Project, p.Cloud), was.KeyValues, is.KeyValues)
+	p.addPending(pending)
+	switch {
+	case !IsLive(p.state):
+		p.Action = client.Instantiate
+	case p.state == wire.CloudStateInstantiateFailed, slices.ContainsFunc(p.Changes, func(c Change) bool { return c.Operation != Keep }):
+		p.Action = client.Update
+	}
+	return p, nil
+}
+
+// IsLive reports whether a cloud was instantiated, and not terminated since.
+func IsLive(state wire.CloudState) bool {
+	return state == wire.CloudStateInstantiating || state == wire.CloudStateInstantiated || state == wire.CloudStateInstantiateFailed
+}
+
+func (p *Plan) read(ctx context.Context) (pending []wire.CloudChange, err error) {
+	cloud, err := p.client.LogicalClouds(p.Project).Get(ctx, p.Cloud)
+	if client.IsType(err, client.TypeNotFound) {
+		return nil, nil
+	}
+	if err == nil {
+		p.old, err = Export(ctx, p.client, p.Project, cloud)
+	}
+	if err != nil {
+		return nil, err
+	}
+	status, err := p.client.CloudStatus(ctx, p.Project, p.Cloud)
+	p.state = status.State
+	if was, is := cloud.Spec, p.wanted.Spec; IsLive(p.state) && was.Namespace != is.Namespace {
+		return nil, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: keep it, or terminate the cloud first", was.Namespace, is.Namespace)
+	}
+	return status.PendingChanges, err
+}
+
+func (p *Plan) checkRegistered(ctx context.Context) error {
+	for _, c := range p.wanted.Spec.Clusters {
+		_, err := p.client.KubernetesClusters(c.Provider).Get(ctx, c.Cluster)
+		if client.IsType(err, client.TypeNotFound) {
+			return fmt.Errorf("cluster %s/%s is not registered: see keysteward clouds clusters register --help", c.Provider, c.Cluster)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addPending shows what other commands stored, since the update applies that too.
+func (p *Plan) addPending(pending []wire.CloudChange) {
+	var details []string
+	for _, c := range pending {
+		details = append(details, Describe(c))
+	}
+	if len(details) > 0 {
+		p.Changes = append(p.Changes, Change{Operation: Modify, Kind: "pending changes of", Name: p.Cloud, Details: details})
+	}
+}
+
+// Describe returns a text such as "permission pods removed".
+func Describe(c wire.CloudChange) string {
+	if c.Name == "" {
+		return c.Kind + " " + c.Change
+	}
+	return c.Kind + " " + c.Name + " " + c.Change
+}
+
+func (p *Plan) compareCloud() {
+	wanted := p.wanted.object()
+	if p.state == "" {
+		p.Changes = append(p.Changes, Change{Add, "cloud", p.Cloud, Differences(nil, wanted), p.create})
+	} else if lines := Differences(p.old.object(), wanted); len(lines) > 0 {
+		p.Changes = append(p.Changes, Change{Modify, "cloud", p.Cloud, lines, sending(p.client.LogicalClouds(p.Project).Put, wanted)})
+	}
+}
+
+func (p *Plan) compareClusters(prune bool) {
+	first, wanted := len(p.Changes), p.wanted.Spec.Clusters
+	compare(p, "cluster", p.client.References(p.Project, p.Cloud), p.old.Spec.Clusters, wanted)
+	for i := first; i < len(p.Changes) && IsLive(p.state); i++ {
+		c := &p.Changes[i]
+		was, existed := find(p.old.Spec.Clusters, c.Name)
+		if is, _ := find(wanted, c.Name); !existed || was.Provider == is.Provider && was.Cluster == is.Cluster {
+			continue
+		}
+		effect := fmt.Sprintf("deletes namespace %s in %s/%s with its content, if Keysteward created it", p.old.Spec.Namespace, was.Provider, was.Cluster)
+		if !prune {
+			c.Operation, c.send, effect = Keep, nil, "needs --prune, which "+effect
+		}
+		c.Details = append(c.Details, effect)
+	}
+}
+
+// compare adds the changes of one list, removals first.
+func compare[W any, P part[W]](p *Plan, kind string, objects client.Editable[W], old, wanted []P) {
+	for _, was := range old {
+		if _, stays := find(wanted, was.name()); !stays {
+			p.Changes = append(p.Changes, Change{Remove, kind, was.name(), nil, func(ctx context.Context) error { return objects.Delete(ctx, was.name()) }})
+		}
+	}
+	for _, is := range wanted {
+		object := is.object(p.wanted.Spec.Namespace)
+		if was, exists := find(old, is.name()); !exists {
+			p.Changes = append(p.Changes, Change{Add, kind, is.name(), Differences(nil, object), sending(objects.Create, object)})
+		} else if lines := Differences(was.object(p.old.Spec.Namespace), object); len(lines) > 0 {
+			p.Changes = append(p.Changes, Change{Modify, kind, is.name(), lines, sending(objects.Put, object)})
+		}
+	}
+}
+
+func find[P interface{ name() string }](parts []P, name string) (found P, ok bool) {
+	for _, p := range parts {
+		if p.name() == name {
+			return p, true
+		}
+	}
+	return found, false
+}
+
+func sending[W any](send func(context.Context, W) (W, error), object W) func(context.Context) error {
+	return func(ctx context.Context) error {
+		_, err := send(ctx, object)
+		return err
+	}
+}

@@ -1,0 +1,90 @@
+package cloudfile
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// KeyAlgorithms are the algorithms of users' keys, the default first.
+var KeyAlgorithms = []string{string(wire.KeyAlgorithmECDSAP256), string(wire.KeyAlgorithmRSA4096), string(wire.KeyAlgorithmEd25519)}
+
+// KeyAlgorithm reads the name of an algorithm in any case.
+func KeyAlgorithm(text string) (wire.KeyAlgorithm, error) {
+	at := slices.IndexFunc(KeyAlgorithms, func(name string) bool { return strings.EqualFold(name, text) })
+	if at < 0 {
+		return "", fmt.Errorf("%.32q: choose one of %s", text, strings.Join(KeyAlgorithms, ", "))
+	}
+	return wire.KeyAlgorithm(KeyAlgorithms[at]), nil
+}
+
+// Expiration reads the lifetime of certificates, a Go duration or days, and returns seconds.
+func Expiration(text string) (int64, error) {
+	const least, most = 10 * time.Minute, 3650 * 24 * time.Hour
+	life, err := time.ParseDuration(text)
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		life, err = time.ParseDuration(days + "h")
+		life = 24 * max(-most, min(life, most)) // without overflow
+	}
+	if err != nil || life != 0 && (life < least || life > most) || life%time.Second != 0 {
+		return 0, fmt.Errorf("%.32q: expected whole seconds from 10m to 3650d, such as 8760h or 90d, or 0 for the signer's default", text)
+	}
+	return int64(life / time.Second), nil
+}
+
+// PodSecurityPrefix begins the labels of Pod Security Admission.
+const PodSecurityPrefix = "pod-security.kubernetes.io/"
+
+// PodSecurityLevels are the Pod Security Standards, and "none" for no labels.
+var PodSecurityLevels = []string{"restricted", "baseline", "privileged", "none"}
+
+// WithPodSecurity returns a copy of labels that enforces a level. It also warns: enforcement alone
+// accepts a Deployment and then rejects its pods.
+func WithPodSecurity(labels map[string]string, level string) (map[string]string, error) {
+	if !slices.Contains(PodSecurityLevels, level) {
+		return nil, fmt.Errorf("%.32q: choose one of %s", level, strings.Join(PodSecurityLevels, ", "))
+	}
+	all := map[string]string{}
+	maps.Copy(all, labels)
+	all[PodSecurityPrefix+"enforce"], all[PodSecurityPrefix+"warn"] = level, level
+	maps.DeleteFunc(all, func(name, _ string) bool { return level == "none" && strings.HasPrefix(name, PodSecurityPrefix) })
+	return all, nil
+}
+
+// Users returns all users of a cloud, the default one first.
+func Users(s wire.LogicalCloudSpec) []string { return append([]string{s.User.UserName}, s.Users...) }
+
+// SetUsers replaces the users of a cloud, without duplicates and empty names.
+func SetUsers(s *wire.LogicalCloudSpec, users []string) {
+	s.User.UserName, s.Users = "", nil
+	for _, user := range users {
+		if s.User.UserName == "" {
+			s.User.UserName = user
+		} else if user != "" && !slices.Contains(Users(*s), user) {
+			s.Users = append(s.Users, user)
+		}
+	}
+}
+
+// TrimGrants takes former users and groups out of a cloud's ClusterRoles. It drops one that is left
+// without any, which would otherwise apply to everybody.
+func TrimGrants(s *wire.LogicalCloudSpec) {
+	var kept []wire.CloudClusterRole
+	for _, role := range s.ClusterRoles {
+		left := wire.CloudClusterRole{Name: role.Name, Users: common(role.Users, Users(*s)), Groups: common(role.Groups, s.Groups)}
+		if forAll(role) || !forAll(left) {
+			kept = append(kept, left)
+		}
+	}
+	s.ClusterRoles = kept
+}
+
+func forAll(role wire.CloudClusterRole) bool { return len(role.Users)+len(role.Groups) == 0 }
+
+func common(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(name string) bool { return !slices.Contains(b, name) })
+}

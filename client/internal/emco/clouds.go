@@ -1,0 +1,99 @@
+package emco
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+func (im *importer) cloud(ctx context.Context, project string, from wire.LogicalCloud) {
+	name := from.Metadata.Name
+	address := im.from.DCM + "/projects/" + project + "/logical-clouds/" + name
+	wanted, notes := convertCloud(from)
+	e, had := copyObject(ctx, im, cloudStore{im.to.LogicalClouds(project)}, "cloud", parent{prefix: project + "/"}, name, wanted)
+	if e.Result == Failed {
+		return
+	}
+	in := parent{prefix: e.Name + "/"}
+	switch {
+	case had.Status.Generation != 0: // a permission that was removed here must not return
+		in.closed = "the cloud was instantiated here"
+	case had.Spec.Level != "" && (had.Spec.Namespace != wanted.Spec.Namespace || had.Spec.User != wanted.Spec.User):
+		in.closed = "the cloud has another namespace or user here"
+	default:
+		e.Notes = slices.Concat(e.Notes, notes, im.stateNotes(ctx, project, address, wanted))
+	}
+	im.references(ctx, im.to.References(project, name), in, address)
+	for p := range each[wire.UserPermission](ctx, im, address+"/user-permissions") {
+		if len(p.Spec.APIGroups) == 0 {
+			p.Spec.APIGroups = []string{""}
+		}
+		copyObject(ctx, im, im.to.Permissions(project, name), "permission", in, p.Metadata.Name, p)
+	}
+	for q := range each[wire.ClusterQuota](ctx, im, address+"/cluster-quotas") {
+		copyObject(ctx, im, im.to.Quotas(project, name), "quota", in, q.Metadata.Name, q)
+	}
+	im.keyValues(ctx, im.to.KeyValues(project, name), in, address)
+}
+
+// references omits the certificates in them: the user gets new ones.
+func (im *importer) references(ctx context.Context, to store[wire.ClusterReference], in parent, address string) {
+	for r := range each[wire.ClusterReference](ctx, im, address+"/cluster-references") {
+		if at := r.Spec.ClusterProvider + "/" + r.Spec.Cluster; !im.usable[at] {
+			im.add("reference", in.prefix+r.Metadata.Name).end(Failed, "cluster "+at+" was not imported")
+			continue
+		}
+		copyObject(ctx, im, to, "reference", in, r.Metadata.Name, r)
+	}
+}
+
+func convertCloud(from wire.LogicalCloud) (cloud wire.LogicalCloud, notes []string) {
+	cloud.Metadata, cloud.Spec.Level = from.Metadata, cmp.Or(from.Spec.Level, "1")
+	if cloud.Spec.Level == "0" {
+		return cloud, nil
+	}
+	cloud.Spec.Namespace, cloud.Spec.Labels = from.Spec.Namespace, from.Spec.Labels
+	cloud.Spec.User = wire.CloudUser{UserName: cmp.Or(from.Spec.User.UserName, from.Metadata.Name), Type: "certificate"}
+	if from.Spec.User.UserName == "" {
+		notes = append(notes, "it has no user in EMCO; here its user is "+cloud.Spec.User.UserName)
+	}
+	return cloud, notes
+}
+
+// cloudStore reads clouds without the fields that the server fills in.
+type cloudStore struct{ store[wire.LogicalCloud] }
+
+func (s cloudStore) Get(ctx context.Context, name string) (wire.LogicalCloud, error) {
+	cloud, err := s.store.Get(ctx, name)
+	cloud.Spec.KeyAlgorithm = ""
+	if cloud.Spec.Level == "0" {
+		cloud.Spec.Namespace = ""
+	}
+	return cloud, err
+}
+
+// stateNotes say what to do next with a cloud.
+func (im *importer) stateNotes(ctx context.Context, project, address string, cloud wire.LogicalCloud) []string {
+	status, err := read[struct {
+		State wire.CloudState `json:"deployedStatus"`
+	}](ctx, im, address+"/status")
+	if err != nil {
+		return []string{"its state in EMCO is unknown: " + err.Error()}
+	}
+	switch status.State {
+	case "", wire.CloudStateCreated, wire.CloudStateTerminated:
+		return []string{"not instantiated in EMCO"}
+	case wire.CloudStateTerminating, wire.CloudStateTerminateFailed:
+		return []string{fmt.Sprintf("%s in EMCO: do not instantiate it here while rsync may still delete its namespace", status.State)}
+	default:
+	}
+	notes := []string{fmt.Sprintf("%s in EMCO; next: keysteward clouds instantiate %s %s --wait", status.State, project, cloud.Metadata.Name)}
+	if cloud.Spec.Level != "0" {
+		notes = append(notes, fmt.Sprintf("%s gets a new identity; the old kubeconfig works until you delete the bindings %s-roleBindingN and %[2]s-clusterRoleBindingN",
+			cloud.Spec.User.UserName, cloud.Metadata.Name))
+	}
+	return notes
+}

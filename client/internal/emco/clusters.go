@@ -1,0 +1,93 @@
+package emco
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+)
+
+type cluster struct {
+	Metadata wire.ObjectMetadata `json:"metadata"`
+	Spec     struct {
+		GitOps struct {
+			Type string `json:"gitOpsType"`
+		} `json:"gitOps"`
+	} `json:"spec"`
+}
+
+func (im *importer) provider(ctx context.Context, m wire.ObjectMetadata) {
+	e, had := copyObject(ctx, im, im.to.ClusterProviders(), "provider", parent{}, m.Name, wire.ClusterProvider{Metadata: m})
+	if e.Result == Failed {
+		return
+	}
+	list, to := im.from.CLM+"/cluster-providers/"+m.Name+"/clusters", im.to.KubernetesClusters(m.Name)
+	for k := range each[cluster](ctx, im, list) {
+		name := k.Metadata.Name
+		address := list + "/" + name
+		if !im.cluster(ctx, m.Name, had.Status != nil, address, k) {
+			continue
+		}
+		im.usable[m.Name+"/"+name] = true
+		in := parent{prefix: m.Name + "/" + name + "/"}
+		for label := range each[wire.ClusterLabel](ctx, im, address+"/labels") {
+			copyObject(ctx, im, to.Labels(name), "label", in, label.ClusterLabel, label)
+		}
+		im.keyValues(ctx, to.KeyValues(name), in, address)
+	}
+}
+
+// cluster reports whether clouds can refer to the cluster. One that is registered already is not
+// replaced, so its kubeconfig in EMCO need not be usable.
+func (im *importer) cluster(ctx context.Context, provider string, viaRsync bool, address string, k cluster) bool {
+	to, name := im.to.KubernetesClusters(provider), k.Metadata.Name
+	e := im.add("cluster", provider+"/"+name)
+	if err := client.CheckObject("cluster", name); err != nil {
+		e.end(Failed, err.Error())
+		return false
+	}
+	file, unusable := im.kubeconfig(ctx, address, k)
+	defer clear(file)
+	there, unparsed := kubeconfig.ParseAddress(file)
+	if !viaRsync {
+		_, unparsed = kubeconfig.Parse(file)
+	}
+	unusable = cmp.Or(unusable, unparsed)
+	switch had, err := to.Get(ctx, name); {
+	case err == nil:
+		compareCluster(e, k, there.Server, had)
+	case !client.IsType(err, client.TypeNotFound):
+		im.fail(e, err)
+	case unusable != nil:
+		e.end(Failed, unusable.Error(), "register it with keysteward clouds clusters register, then repeat the import")
+	case im.dryRun:
+		e.end(New, "API server "+there.Server)
+	default:
+		e.end(Created, "API server "+there.Server)
+		if _, err := to.Register(ctx, k.Metadata, file); err != nil {
+			im.fail(e, err)
+		}
+	}
+	return e.Result != Failed
+}
+
+func (im *importer) kubeconfig(ctx context.Context, address string, k cluster) ([]byte, error) {
+	if kind := k.Spec.GitOps.Type; kind != "" {
+		return nil, fmt.Errorf("EMCO reaches it through GitOps (%.32q) and has no kubeconfig", kind)
+	}
+	return im.get(ctx, address, "application/octet-stream")
+}
+
+// compareCluster fails for another cluster of the same name: clouds would be applied to the wrong one.
+func compareCluster(e *Entry, k cluster, server string, had wire.KubernetesCluster) {
+	e.compare(described{k.Metadata}, described{had.Metadata})
+	switch {
+	case server == "":
+		e.Notes = append(e.Notes, "EMCO gave no API server to compare with "+had.Status.Server)
+	case server != had.Status.Server && (had.Spec.UserEndpoint == nil || server != *had.Spec.UserEndpoint):
+		e.end(Failed, fmt.Sprintf("its API server is %s in EMCO, but %s here: if it is the same cluster, add its references with keysteward clouds references add", server, had.Status.Server))
+	}
+}

@@ -1,0 +1,144 @@
+// Package emco copies projects, Kubernetes clusters and logical clouds from EMCO's REST API. It
+// creates what is missing, and never changes, deletes or instantiates anything.
+package emco
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
+)
+
+// Results of an [Entry].
+const (
+	Created = "created"
+	// New is Created in a dry run.
+	New       = "new"
+	Unchanged = "unchanged"
+	// Differs means that Keysteward's version was kept.
+	Differs = "differs"
+	Failed  = "failed"
+)
+
+// Entry is what became of one object of EMCO.
+type Entry struct {
+	Kind   string   `json:"kind"`
+	Name   string   `json:"name"`
+	Result string   `json:"result"`
+	Notes  []string `json:"notes,omitempty"`
+}
+
+type importer struct {
+	from   Source
+	http   *http.Client
+	to     *client.Client
+	dryRun bool
+
+	entries []*Entry
+	// usable are the clusters, as provider/cluster, whose name means the same on both sides.
+	usable map[string]bool
+	// err ends the import.
+	err error
+}
+
+// Import continues after objects that Keysteward refuses. With an error it returns the entries so far.
+func Import(ctx context.Context, from Source, to *client.Client, dryRun bool) ([]*Entry, error) {
+	im := &importer{from: from, http: from.httpClient(), to: to, dryRun: dryRun, entries: []*Entry{}, usable: map[string]bool{}}
+	defer im.http.CloseIdleConnections()
+	for p := range each[described](ctx, im, from.CLM+"/cluster-providers") {
+		im.provider(ctx, p.Metadata)
+	}
+	for p := range each[described](ctx, im, from.Orchestrator+"/projects") {
+		name := p.Metadata.Name
+		if e, _ := copyObject(ctx, im, to.Projects(), "project", parent{}, name, wire.Project{Metadata: p.Metadata}); e.Result == Failed {
+			continue
+		}
+		for cloud := range each[wire.LogicalCloud](ctx, im, from.DCM+"/projects/"+name+"/logical-clouds") {
+			im.cloud(ctx, name, cloud)
+		}
+	}
+	return im.entries, im.err
+}
+
+type described struct {
+	Metadata wire.ObjectMetadata `json:"metadata"`
+}
+
+type store[T any] interface {
+	Get(ctx context.Context, name string) (T, error)
+	Create(ctx context.Context, object T) (T, error)
+}
+
+// parent is the object above the copied one.
+type parent struct {
+	// prefix is empty or ends with a slash.
+	prefix string
+	// closed is why nothing may be added to it, if so.
+	closed string
+}
+
+// copyObject also returns the object that Keysteward had before, if any. Unless it fails, the name is
+// safe in a path.
+func copyObject[T any](ctx context.Context, im *importer, to store[T], kind string, in parent, name string, wanted T) (e *Entry, had T) {
+	e = im.add(kind, in.prefix+name)
+	if err := client.CheckObject(kind, name); err != nil {
+		return e.end(Failed, err.Error()), had
+	}
+	had, err := to.Get(ctx, name)
+	switch {
+	case err == nil:
+		return e.compare(wanted, had), had
+	case !client.IsType(err, client.TypeNotFound):
+		return im.fail(e, err), had
+	case in.closed != "":
+		return e.end(Differs, "only in EMCO; not added because "+in.closed), had
+	case im.dryRun:
+		return e.end(New), had
+	}
+	if _, err := to.Create(ctx, wanted); err != nil {
+		return im.fail(e, err), had
+	}
+	return e.end(Created), had
+}
+
+func (im *importer) add(kind, name string) *Entry {
+	e := &Entry{Kind: kind, Name: name}
+	im.entries = append(im.entries, e)
+	return e
+}
+
+// fail ends the import unless the error concerns only this object.
+func (im *importer) fail(e *Entry, err error) *Entry {
+	if p, refused := errors.AsType[*client.Problem](err); !refused || p.Status >= http.StatusInternalServerError || p.Type == client.TypeUnauthenticated {
+		im.err = err
+	}
+	return e.end(Failed, err.Error())
+}
+
+func (e *Entry) end(result string, notes ...string) *Entry {
+	e.Result, e.Notes = result, append(e.Notes, notes...)
+	return e
+}
+
+func (e *Entry) compare(inEMCO, here any) *Entry {
+	e.Result = Unchanged
+	for _, line := range cloudfile.Differences(inEMCO, here) {
+		if strings.HasPrefix(line, "kv: ") { // users keep passwords there
+			line = "kv: other pairs"
+		}
+		e.end(Differs, line)
+	}
+	return e
+}
+
+func (im *importer) keyValues(ctx context.Context, to store[wire.KeyValues], in parent, address string) {
+	for kv := range each[wire.KeyValues](ctx, im, address+"/kv-pairs") {
+		kv.Spec.Kv = append([]json.RawMessage{}, kv.Spec.Kv...)
+		copyObject(ctx, im, to, "key-values", in, kv.Metadata.Name, kv)
+	}
+}

@@ -1,0 +1,126 @@
+// Package kubeaccount creates the service account with which Keysteward works in a Kubernetes
+// cluster. It runs on the administrator's machine, so that their credential stays there.
+package kubeaccount
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	core "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/apimachinery/pkg/types"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+)
+
+// Name is that of the service account in kube-system, its Secret, ClusterRole and binding.
+const Name = "keysteward-registered"
+
+//go:embed account.yaml
+var manifests string
+
+// Create applies the account with an administrator's flattened kubeconfig, which may run an exec
+// plugin, and returns the cluster with the account's token. Repeating it returns the same token.
+func Create(ctx context.Context, admin []byte) (kubeconfig.Cluster, error) {
+	config, err := kubeconfig.Load(admin)
+	if err != nil {
+		return kubeconfig.Cluster{}, err
+	}
+	cluster, user, err := kubeconfig.Current(config, "--kube-context")
+	if err != nil {
+		return kubeconfig.Cluster{}, err
+	}
+	kubeconfig.DecodePEM(&cluster.CertificateAuthorityData, &user.ClientCertificateData, &user.ClientKeyData)
+	user.Token = strings.TrimSpace(user.Token)
+	api, err := connect(config)
+	if err != nil {
+		return kubeconfig.Cluster{}, fmt.Errorf("use the administrator's kubeconfig: %w", err)
+	}
+	defer utilnet.CloseIdleConnectionsFor(api.Client.Transport)
+	token, err := applyAll(ctx, api)
+	if err != nil {
+		return kubeconfig.Cluster{}, fmt.Errorf("create the account, which needs a cluster administrator's kubeconfig: %w", err)
+	}
+	return WithToken(admin, token)
+}
+
+// WithToken returns the cluster of a flattened kubeconfig with another credential.
+func WithToken(flat []byte, token string) (kubeconfig.Cluster, error) {
+	config, err := kubeconfig.Load(flat)
+	if err != nil {
+		return kubeconfig.Cluster{}, err
+	}
+	for name := range config.AuthInfos {
+		config.AuthInfos[name] = &clientcmdapi.AuthInfo{Token: token}
+	}
+	text, err := clientcmd.Write(*config)
+	if err != nil {
+		return kubeconfig.Cluster{}, fmt.Errorf("encode kubeconfig: %w", err)
+	}
+	defer clear(text)
+	return kubeconfig.Parse(text)
+}
+
+func connect(from *clientcmdapi.Config) (*rest.RESTClient, error) {
+	config, err := clientcmd.NewDefaultClientConfig(*from, nil).ClientConfig()
+	if err != nil {
+		return nil, err
+	}
+	scheme := runtime.NewScheme()
+	metav1.AddToGroupVersion(scheme, core.SchemeGroupVersion) // for errors
+	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
+	config.WarningHandler, config.UserAgent, config.QPS = rest.NoWarnings{}, "keysteward", -1
+	return rest.UnversionedRESTClientFor(config)
+}
+
+// applyAll returns the token once Kubernetes has put it into the Secret.
+func applyAll(ctx context.Context, api *rest.RESTClient) (string, error) {
+	const system, rbac = "/api/v1/namespaces/kube-system", "/apis/rbac.authorization.k8s.io/v1"
+	const pause, patience = 100 * time.Millisecond, 30 * time.Second
+	documents := strings.Split(manifests, "---\n")
+	var account, other metav1.PartialObjectMetadata
+	if err := apply(ctx, api, system, "serviceaccounts", documents[0], &account); err != nil {
+		return "", err
+	}
+	if err := apply(ctx, api, rbac, "clusterroles", documents[1], &other); err != nil {
+		return "", err
+	}
+	if err := apply(ctx, api, rbac, "clusterrolebindings", documents[2], &other); err != nil {
+		return "", err
+	}
+	var token string
+	// Kubernetes deletes the Secret of an earlier account of this name, so it is applied each time.
+	err := wait.PollUntilContextTimeout(ctx, pause, patience, true, func(ctx context.Context) (bool, error) {
+		var secret core.Secret
+		err := apply(ctx, api, system, "secrets", documents[3], &secret)
+		token = string(secret.Data[core.ServiceAccountTokenKey])
+		return token != "" && secret.Annotations[core.ServiceAccountUIDKey] == string(account.UID), err
+	})
+	if wait.Interrupted(err) {
+		return "", fmt.Errorf("no token in Secret kube-system/%s: check kube-controller-manager: %w", Name, err)
+	}
+	return token, err
+}
+
+func apply(ctx context.Context, api *rest.RESTClient, prefix, resource, manifest string, stored any) error {
+	result := api.Patch(types.ApplyPatchType).AbsPath(prefix, resource, Name).
+		Param("fieldManager", "keysteward").Param("force", "true").Body([]byte(manifest)).Do(ctx)
+	if err := result.Error(); err != nil {
+		return fmt.Errorf("apply %s/%s: %w", resource, Name, err)
+	}
+	if body, _ := result.Raw(); json.Unmarshal(body, stored) != nil {
+		return fmt.Errorf("apply %s/%s: the answer is not from a Kubernetes API server", resource, Name)
+	}
+	return nil
+}

@@ -1,0 +1,256 @@
+package finder
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bufio"
+	"bytes"
+	"compress/bzip2"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// maxNesting allows an archive in an archive.
+const maxNesting = 2
+
+// archiveError is a reason without content of the archive, unlike errors of libraries.
+type archiveError string
+
+func (e archiveError) Error() string { return string(e) }
+
+var (
+	// closedStarts begin 7-Zip, RAR, xz, Zstandard, age, OpenPGP, OpenSSL and Ansible Vault files.
+	closedStarts = []string{
+		"7z\xbc\xaf", "Rar!\x1a", "\xfd7zXZ", "\x28\xb5\x2f\xfd", "age-encryption.org/", "-----BEGIN AGE ",
+		"-----BEGIN PGP MESSAGE", "Salted__", "$ANSIBLE_VAULT;",
+	}
+	archiveName = regexp.MustCompile(`(?i)\.(zip|tar|tgz|gz|bz2|xz|zst|lz4|7z|rar|gpg|pgp|age|enc)$`)
+)
+
+// unpacked has the files of all archives. They stay in memory: no secret is written to disk.
+type unpacked struct {
+	files   map[string]Source
+	folders map[string][]string
+	size    int64
+}
+
+func (u *unpacked) has(name string) bool {
+	_, isFile := u.files[name]
+	return isFile || u.folders[name] != nil
+}
+
+type archive struct {
+	*finder
+	name    string
+	nesting int
+	links   [][2]string // name and target
+}
+
+func startsWith(head []byte, starts ...string) bool {
+	return slices.ContainsFunc(starts, func(start string) bool { return bytes.HasPrefix(head, []byte(start)) })
+}
+
+func isTar(head []byte) bool { return len(head) > 262 && string(head[257:262]) == "ustar" }
+
+// examineArchive reports whether the file is an archive, and lists its files.
+func (f *finder) examineArchive(one file, r Reader, head []byte) bool {
+	a := &archive{finder: f, name: filepath.Clean(one.Name), nesting: one.nesting + 1}
+	all := io.MultiReader(bytes.NewReader(head), r)
+	switch {
+	case runtimeName.MatchString(filepath.Base(one.Name)):
+		return false
+	case startsWith(head, "PK\x03\x04", "PK\x05\x06"):
+		a.unpack(func() error { return a.zip(r) })
+	case isTar(head):
+		a.unpack(func() error { return a.tar(all) })
+	case startsWith(head, "\x1f\x8b\x08"):
+		a.unpack(func() error { return a.gzip(all) })
+	case startsWith(head, "BZh") && len(head) > 4 && startsWith(head[4:], "1AY&SY"):
+		a.unpack(func() error { return a.stream(bzip2.NewReader(all)) })
+	case startsWith(head, closedStarts...), archiveName.MatchString(one.Name) && !keyRemains.Match(sketch(head)):
+		f.leave(one.Name, Unavailable, "encrypted file or unsupported archive, which may contain keys: unpack it, or move it away")
+	default:
+		return false
+	}
+	return true
+}
+
+func (a *archive) unpack(read func() error) {
+	var err error = archiveError(fmt.Sprintf("more than %d archives inside each other", maxNesting))
+	if a.nesting <= maxNesting {
+		err = read()
+	}
+	if err == nil {
+		a.leave(a.name, Harmless, "archive: its files are listed separately")
+	} else if reason, ours := errors.AsType[archiveError](err); ours {
+		a.leave(a.name, Unavailable, string(reason)+": unpack it first")
+	} else {
+		a.leave(a.name, Unavailable, "damaged, incomplete or unsupported archive: copy it again, or unpack it first")
+	}
+	for _, link := range a.links {
+		if name, target := a.path(link[0]), link[1]; filepath.IsLocal(target) && (a.unpacked.has(a.path(target)) || strings.Contains(target, mountLink)) {
+			a.leave(name, Harmless, "link inside the archive")
+		} else {
+			a.leave(name, unreadable(name), "link whose target is not in the archive")
+		}
+	}
+}
+
+// path is always below the archive's name.
+func (a *archive) path(member string) string {
+	return filepath.Join(a.name, path.Clean("/"+strings.ReplaceAll(member, `\`, "/")))
+}
+
+// admit checks the limits before an entry of this size is read.
+func (a *archive) admit(size int64) error {
+	if size < 0 || size > a.limits.unpacked-a.unpacked.size {
+		return archiveError(fmt.Sprintf("archives contain more than %d MiB", a.limits.unpacked>>20))
+	}
+	if a.count > a.limits.files {
+		return ErrLimit
+	}
+	return nil
+}
+
+func (a *archive) add(member string, content io.Reader) error {
+	name := a.path(member)
+	parts := strings.Split(strings.TrimPrefix(name, a.name), "/")
+	if name == a.name || len(member) > 4096 || len(parts)-2 > a.limits.depth {
+		return archiveError("a path in the archive is empty or too long")
+	}
+	data, err := io.ReadAll(io.LimitReader(content, a.limits.unpacked-a.unpacked.size+1))
+	err = errors.Join(err, a.admit(int64(len(data))))
+	a.unpacked.size += int64(len(data))
+	a.count++
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(parts[:len(parts)-1], ignoredFolder.MatchString) {
+		a.leave(name, Harmless, reasonIgnored)
+		return nil
+	}
+	for entry, isNew := name, !a.unpacked.has(name); isNew && entry != a.name; entry = filepath.Dir(entry) {
+		folder := filepath.Dir(entry)
+		isNew = a.unpacked.folders[folder] == nil
+		a.unpacked.folders[folder] = append(a.unpacked.folders[folder], filepath.Base(entry))
+	}
+	a.unpacked.files[name] = inMemory(name, data)
+	a.pending = append(a.pending, file{Source: a.unpacked.files[name], nesting: a.nesting})
+	return nil
+}
+
+func (a *archive) link(member, target string) {
+	if !path.IsAbs(target) {
+		target = path.Join(path.Dir(member), target)
+	}
+	a.count++
+	a.links = append(a.links, [2]string{member, target})
+}
+
+func (a *archive) zip(r Reader) error {
+	size, err := r.Seek(0, io.SeekEnd)
+	if err = errors.Join(err, a.admit(size)); err != nil {
+		return err
+	}
+	z, err := zip.NewReader(r, size)
+	if err != nil {
+		return err
+	}
+	total := int64(0)
+	for _, member := range z.File {
+		if member.Flags&1 != 0 {
+			return archiveError("the archive is encrypted")
+		}
+		total += member.FileInfo().Size()
+		if err := a.admit(total); err != nil {
+			return err
+		}
+	}
+	for _, member := range z.File {
+		if err := a.zipMember(member); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *archive) zipMember(member *zip.File) error {
+	if member.Mode().IsDir() {
+		return nil
+	}
+	content, err := member.Open()
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	if member.Mode()&fs.ModeSymlink == 0 {
+		return a.add(member.Name, content)
+	}
+	target, err := io.ReadAll(io.LimitReader(content, 4096))
+	a.link(member.Name, string(target))
+	return err
+}
+
+func (a *archive) gzip(r io.Reader) error {
+	content, err := gzip.NewReader(r)
+	if err != nil {
+		return err
+	}
+	return a.stream(content)
+}
+
+// stream reads what was compressed: a tar archive or one file.
+func (a *archive) stream(r io.Reader) error {
+	content := bufio.NewReader(r)
+	if head, _ := content.Peek(512); isTar(head) {
+		return a.tar(content)
+	}
+	return a.add(strings.TrimSuffix(filepath.Base(a.name), filepath.Ext(a.name)), content)
+}
+
+func (a *archive) tar(r io.Reader) error {
+	const block = 512
+	counted := &io.LimitedReader{R: r, N: 4 * a.limits.unpacked} // bounds headers too
+	members := tar.NewReader(counted)
+	for {
+		before := counted.N
+		header, err := members.Next()
+		if errors.Is(err, io.EOF) && before-counted.N >= block { // without its end mark, files can be missing
+			return nil
+		}
+		if err == nil {
+			err = a.tarMember(header, members)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (a *archive) tarMember(header *tar.Header, content io.Reader) error {
+	if err := a.admit(header.Size); err != nil {
+		return err
+	}
+	switch header.Typeflag {
+	case tar.TypeSymlink:
+		a.link(header.Name, header.Linkname)
+	case tar.TypeLink:
+		if data := a.unpacked.files[a.path(header.Linkname)].data.Reveal(); data != nil {
+			return a.add(header.Name, bytes.NewReader(*data))
+		}
+		a.link(header.Name, "/")
+	case tar.TypeReg, tar.TypeGNUSparse:
+		return a.add(header.Name, content)
+	default:
+		a.count++
+	}
+	return nil
+}

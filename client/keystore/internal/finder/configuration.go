@@ -1,0 +1,120 @@
+package finder
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// Files that describe keystores in other folders.
+const (
+	definitionsFile     = "validator_definitions.yml" // Lighthouse
+	customPasswordsFile = "custom-key-passwords"      // Rocket Pool
+	clusterLockFile     = "cluster-lock.json"         // Obol
+)
+
+var noKey validator.PublicKey
+
+// vaults are Web3Signer's types of keys that are not in files.
+var vaults = []string{"hashicorp", "azure-secret", "azure-key", "aws-secret", "aws-kms", "yubihsm", "yubihsm2", "interlock"}
+
+// configuration is recognize for objects that say where a key is.
+func (d *document) configuration(o object) bool {
+	switch {
+	case o.has("voting_public_key", "voting_keystore_path") && !o.has("voting_keystore"):
+		d.lighthouse(o)
+	case isWeb3Signer(o):
+		d.web3signer(o)
+	case o.has("remote", "remotes", "url") && publicKey(o.text("pubkey")) != noKey: // Nimbus, Lodestar, Teku
+		d.remote(publicKey(o.text("pubkey")))
+	case o.has("distributed_validators"):
+		d.clusterLock(o)
+	case filepath.Base(d.file.Name) == customPasswordsFile:
+		for key, password := range o {
+			d.passwords[publicKey(key)] = d.inline(password)
+		}
+		d.leave(d.entry(), Harmless, reasonPassword)
+	default:
+		return false
+	}
+	return true
+}
+
+func (d *document) remote(key validator.PublicKey) {
+	d.Others = append(d.Others, Other{
+		Name: d.entry(), Kind: Unavailable, PublicKey: key,
+		Reason: "the key is in a remote signer: import that signer's keystores",
+	})
+}
+
+func (d *document) lighthouse(o object) {
+	key := publicKey(o.text("voting_public_key"))
+	if o.text("type") == "web3signer" {
+		d.remote(key)
+		return
+	}
+	d.references = append(d.references, reference{
+		name: d.entry(), file: d.file.Name, publicKey: key,
+		keystore: o.text("voting_keystore_path"), passwordFile: o.text("voting_keystore_password_path"),
+		passwords: d.inline(o.get("voting_keystore_password")), disabled: strings.EqualFold(o.text("enabled"), "false"),
+	})
+}
+
+// isWeb3Signer also accepts mistyped and future types.
+func isWeb3Signer(o object) bool {
+	kind := o.text("type")
+	return kind == "file-raw" || kind == "file-keystore" || slices.Contains(vaults, kind) ||
+		strings.EqualFold(o.text("keyType"), "BLS") || kind != "" && o.has("keystoreFile", "privateKey")
+}
+
+func (d *document) web3signer(o object) {
+	switch name, kind := d.entry(), o.text("type"); {
+	case strings.EqualFold(o.text("keyType"), "SECP256K1"):
+		d.leave(name, Harmless, "SECP256K1: an Ethereum account, not a validator key")
+	case kind == "file-raw":
+		d.Keys = append(d.Keys, &Key{Source: inMemory(name, []byte(o.text("privateKey"))), Format: Raw})
+	case kind == "file-keystore":
+		d.references = append(d.references, reference{
+			name: name, file: d.file.Name, keystore: o.text("keystoreFile"), passwordFile: o.text("keystorePasswordFile"),
+		})
+	case slices.Contains(vaults, kind):
+		d.leave(name, Unavailable, "the key is in a vault or HSM ("+kind+"): export it as a keystore")
+	default:
+		d.leave(name, Unavailable, "unknown type of Web3Signer key: expected file-keystore or file-raw")
+	}
+}
+
+func (d *document) clusterLock(o object) {
+	for _, item := range o.list("distributed_validators") {
+		entry, _ := item.(map[string]any)
+		for _, share := range object(entry).list("public_shares") {
+			d.shares[publicKey(textOf(share))] = true
+		}
+	}
+	d.leave(d.entry(), Harmless, "list of distributed validators")
+}
+
+// readNeighbors reads configuration just outside the argument. That describes keys, but adds none.
+func (f *finder) readNeighbors() {
+	outside := newFinder(f.limits)
+	outside.shares, outside.passwords = f.shares, f.passwords
+	for _, folder := range []string{f.root, parent(f.root)} {
+		for _, name := range []string{definitionsFile, customPasswordsFile, clusterLockFile} {
+			if s, ok := f.lookUp(filepath.Join(folder, name)); ok && !f.isListed(s.Name) {
+				outside.examine(file{Source: s})
+			}
+		}
+	}
+	for _, r := range outside.references {
+		r.outside = true
+		f.references = append(f.references, r)
+	}
+	delete(f.shares, noKey)
+	delete(f.passwords, noKey)
+}
+
+func (f *finder) isListed(name string) bool {
+	return slices.ContainsFunc(f.pending, func(one file) bool { return one.Name == name })
+}

@@ -1,0 +1,162 @@
+package finder
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// document collects the entries of a JSON or YAML file, wherever they are in it.
+type document struct {
+	*finder
+	file    file
+	single  bool // the file is one object, which is being visited
+	isJSON  bool
+	entries int
+}
+
+func (d *document) read(text []byte) error {
+	base := filepath.Base(d.file.Name)
+	values, err := parseJSON(text)
+	d.isJSON = err == nil || !yamlName.MatchString(base) && base != customPasswordsFile && (startsLikeJSON(text) || jsonName.MatchString(base))
+	if !d.isJSON {
+		values, err = parseYAML(text)
+	}
+	for _, value := range values {
+		_, isObject := value.(map[string]any)
+		d.single = isObject && len(values) == 1 && err == nil
+		d.visit(value, nil)
+	}
+	return err
+}
+
+// entry returns the name of the next entry.
+func (d *document) entry() string {
+	if d.entries++; d.single {
+		return d.file.Name
+	}
+	d.count++
+	return fmt.Sprintf("%s#%d", d.file.Name, d.entries)
+}
+
+// source makes the next entry of an object.
+func (d *document) source(o object) Source {
+	name := d.entry()
+	if d.single && d.isJSON {
+		return d.file.Source
+	}
+	data, _ := json.Marshal(o) //nolint:errchkjson // without data, the entry is reported as invalid later
+	return inMemory(name, data)
+}
+
+// inline returns a password that is written in the file, if it is not nil.
+func (d *document) inline(password any) []Source {
+	if password == nil {
+		return nil
+	}
+	return []Source{inMemory(d.file.Name, []byte(textOf(password)))}
+}
+
+// visit searches a value. Password belongs to the keystores in it, and may be nil.
+func (d *document) visit(value, password any) {
+	if d.count > d.limits.files {
+		return
+	}
+	switch v := value.(type) {
+	case map[string]any:
+		if !d.recognize(v, password) {
+			d.single = false
+			d.visitFields(v, password)
+		}
+	case []any:
+		for _, item := range v {
+			d.visit(item, password)
+		}
+	case string:
+		if v = strings.TrimSpace(strings.TrimPrefix(v, textfile.Mark)); strings.HasPrefix(v, "{") {
+			d.visitEmbedded([]byte(v), password)
+		}
+	}
+}
+
+// visitEmbedded searches JSON in a string.
+func (d *document) visitEmbedded(text []byte, password any) {
+	if isHistory(text) {
+		d.Histories = append(d.Histories, inMemory(d.entry(), text))
+		return
+	}
+	values, err := parseJSON(text)
+	d.visit(values, password)
+	if err != nil && keyRemains.Match(text) {
+		d.leave(d.entry(), Damaged, err.Error())
+	}
+}
+
+// visitFields pairs keystores and passwords as the keymanager API and Lighthouse's validator
+// manager do.
+func (d *document) visitFields(o object, password any) {
+	for _, name := range []string{"password", "keystores_password", "voting_keystore_password"} {
+		if o.has(name) {
+			password = o.get(name)
+		}
+	}
+	passwords := o.list("passwords")
+	for _, name := range slices.Sorted(maps.Keys(o)) {
+		switch {
+		case name == "keystores" && len(passwords) > 0 && len(o.list(name)) > 0:
+			for i, item := range o.list(name) {
+				d.expectKeystore(item, passwords[min(i, len(passwords)-1)])
+			}
+		case name == "voting_keystore":
+			d.expectKeystore(o[name], password)
+		default:
+			d.visit(o[name], password)
+		}
+	}
+}
+
+func (d *document) expectKeystore(value, password any) {
+	before := d.entries
+	if d.visit(value, password); d.entries == before {
+		d.leave(d.entry(), Damaged, "the entry is not a keystore")
+	}
+}
+
+// recognize reports whether the object is in a known format, and adds it to the result.
+func (d *document) recognize(o object, password any) bool {
+	switch {
+	case isEncrypted(o):
+		d.encrypted(o, password)
+	case o.object("metadata").has("interchange_format_version"):
+		d.Histories = append(d.Histories, d.source(o))
+	case o.text("kind") == "Secret" && o.has("data", "stringData"):
+		d.secret(o)
+	default:
+		return d.configuration(o)
+	}
+	return true
+}
+
+// secret treats the manifest of a Kubernetes Secret as an archive.
+func (d *document) secret(o object) {
+	a := &archive{finder: d.finder, name: d.entry(), nesting: d.file.nesting + 1}
+	a.unpack(func() error {
+		for name, value := range o.object("data") {
+			if err := a.add(name, base64.NewDecoder(base64.StdEncoding, strings.NewReader(textOf(value)))); err != nil {
+				return err
+			}
+		}
+		for name, value := range o.object("stringData") {
+			if err := a.add(name, strings.NewReader(textOf(value))); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

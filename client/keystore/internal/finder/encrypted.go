@@ -1,0 +1,70 @@
+package finder
+
+import (
+	"path/filepath"
+	"strings"
+)
+
+// Lengths in hexadecimal digits.
+const (
+	secretDigits = 64
+	publicDigits = 96
+)
+
+// isEncrypted also accepts a keystore that lost some of its fields.
+func isEncrypted(o object) bool {
+	return o.object("crypto").has("kdf", "cipher", "checksum") ||
+		o.has("crypto") && (o.text("version") == "4" || o.has("uuid", "pubkey", "address")) ||
+		o.has("pubkey") && o.has("uuid") && o.has("version")
+}
+
+func ciphertext(o object) string { return o.object("crypto").object("cipher").text("message") }
+
+func (d *document) encrypted(o object, password any) {
+	if reason := otherSecret(o, strings.ToLower(filepath.Base(d.file.Name))); reason != "" {
+		d.leave(d.entry(), Harmless, reason)
+		return
+	}
+	if o.text("version") != "4" {
+		d.leave(d.entry(), Damaged, "unsupported keystore: expected version 4 (EIP-2335)")
+		return
+	}
+	if ciphertext(o) == "" {
+		d.leave(d.entry(), Damaged, "invalid keystore: crypto.cipher.message is missing")
+		return
+	}
+	key := &Key{
+		Source: d.source(o), Configured: d.inline(password), PublicKey: publicKey(o.text("pubkey")),
+		Scrypt: o.object("crypto").object("kdf").text("function") == "scrypt",
+		Share:  o.has("signing_threshold", "verificationvector"), // Dirk
+	}
+	if key.PublicKey == noKey && len(ciphertext(o)) > secretDigits {
+		key.Format = Wallet
+	}
+	d.Keys = append(d.Keys, key)
+}
+
+// otherSecret describes what is encrypted like a validator's keystore and is none, or returns "".
+func otherSecret(o object, name string) string {
+	switch {
+	case o.has("nextaccount", "next_account"):
+		return "seed of a wallet: its validator keys are in keystores of their own"
+	case isCache(o, name):
+		return "cache of keys that are in keystores of their own"
+	case o.text("version") == "3" && !o.has("pubkey", "publickey") && ciphertext(o) == "":
+		return "keystore version 3: an Ethereum account, not a validator key"
+	case strings.HasPrefix(o.text("pubkey"), "08021221"): // secp256k1 in libp2p's encoding
+		return "network key of Nimbus, not a validator key"
+	case name == "withdrawal-keystore.json" && strings.Count(o.text("path"), "/") != 5:
+		return "withdrawal key: keep it offline, validators do not need it"
+	}
+	return ""
+}
+
+// isCache recognizes the files of Lighthouse, ethdo and Lodestar. Lodestar's cache of one key
+// differs from a keystore only by its name.
+func isCache(o object, name string) bool {
+	keys := len(ciphertext(o)) / secretDigits
+	return o.has("uuids", "entries") || keys > 1 && len(o.text("pubkey")) == keys*publicDigits ||
+		strings.HasSuffix(name, "_keystores.cache")
+}

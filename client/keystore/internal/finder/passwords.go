@@ -1,0 +1,208 @@
+package finder
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	// maxPasswords is per key: each attempt takes up to seconds.
+	maxPasswords   = 8
+	reasonPassword = "password file"
+)
+
+var (
+	passwordEndings = []string{".txt", ".password", ".pass", ".passwd", ".passphrase", ".pwd", ".pw", ".secret"}
+	// passwordName matches the stems of files for all keys near them, and of password folders.
+	passwordName   = regexp.MustCompile(`(pass(word|phrase|wd)s?[^.]*|(^|[-_.]|wallet|keystore)(pass|pwd?|secrets)|^secret)$`)
+	passwordFolder = regexp.MustCompile(`(^|[-_.])(pass(word|phrase|wd)?s?|pwd?|secrets?)$`)
+)
+
+// passwordIndex lists what can be a password in one folder.
+type passwordIndex struct {
+	byStem  map[string][]string
+	common  []string
+	folders []string
+}
+
+// stem is the part of a name that a keystore and its password file have in common.
+func stem(name string) string {
+	name = strings.ToLower(name)
+	for {
+		ending := filepath.Ext(name)
+		if ending == name || ending != ".json" && !slices.Contains(passwordEndings, ending) {
+			return strings.TrimPrefix(name, "0x")
+		}
+		name = strings.TrimSuffix(name, ending)
+	}
+}
+
+// completeKeys adds what other files say about each key.
+func (f *finder) completeKeys() {
+	isKey, used := make(map[string]bool, len(f.Keys)), map[string]bool{}
+	for _, key := range f.Keys {
+		isKey[key.Name] = true
+	}
+	loose := f.looseFiles()
+	for _, key := range f.Keys {
+		key.Share = key.Share || f.shares[key.PublicKey]
+		key.Disabled = key.Disabled || f.disabled[filepath.Dir(key.Name)]
+		key.Configured = addPasswords(key.Configured, f.passwords[key.PublicKey]...)
+		for _, name := range f.passwordFiles(key, loose) {
+			if s, ok := f.lookUp(name); ok && !isKey[name] {
+				key.Nearby = addPasswords(key.Nearby, s)
+			}
+		}
+		for _, s := range slices.Concat(key.Configured, key.Nearby) {
+			used[s.Name] = true
+		}
+	}
+	for i, other := range f.Others {
+		// KEYSTORE.json.txt beside KEYSTORE.json is not a damaged keystore.
+		if used[other.Name] && (other.Reason == reasonNoKey || isKey[strings.TrimSuffix(other.Name, ".txt")]) {
+			f.Others[i] = Other{Name: other.Name, Reason: reasonPassword}
+		}
+	}
+}
+
+func addPasswords(list []Source, more ...Source) []Source {
+	for _, s := range more {
+		if len(list) < maxPasswords && !slices.ContainsFunc(list, func(other Source) bool { return other.Name == s.Name }) {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// passwordFiles returns possible names: first those for this key, then those for all keys.
+func (f *finder) passwordFiles(key *Key, loose map[string][]string) []string {
+	if key.Format == Raw {
+		return nil
+	}
+	places := []string{key.Name}
+	if f.hasLinks {
+		places = slices.Compact(append(places, realPath(key.Name)))
+	}
+	var own, common []string
+	for _, name := range places {
+		own = slices.Concat(own, standardPasswords(name), f.ownPasswords(name, key))
+		common = append(common, f.commonPasswords(name, key)...)
+	}
+	for _, s := range []string{stem(filepath.Base(key.Name)), stem(key.PublicKey.String())} {
+		if len(loose[s]) == 1 { // in a folder of any name
+			own = append(own, loose[s]...)
+		}
+	}
+	return slices.Compact(append(own, common...))
+}
+
+// looseFiles returns the files of the argument that can be passwords, by their stems.
+func (f *finder) looseFiles() map[string][]string {
+	loose := map[string][]string{}
+	for _, other := range f.Others {
+		if other.Reason == reasonNoKey && !strings.EqualFold(filepath.Ext(other.Name), ".json") {
+			s := stem(filepath.Base(other.Name))
+			loose[s] = append(loose[s], other.Name)
+		}
+	}
+	return loose
+}
+
+// standardPasswords are those of the layouts that Keysteward writes, and Teku's keys:passwords.
+// They come first, and need no permission to list a folder.
+func standardPasswords(name string) []string {
+	folder := filepath.Dir(name)
+	text := strings.TrimSuffix(filepath.Base(name), filepath.Ext(name)) + ".txt"
+	names := []string{
+		filepath.Join(folder, text),
+		filepath.Join(folder, "..", "passwords", text),
+		filepath.Join(folder, "..", "..", "secrets", filepath.Base(folder)),
+	}
+	if filepath.Base(folder) == "accounts" {
+		names = append(names, filepath.Join(folder, "..", "..", "..", "wallet-password"))
+	}
+	return names
+}
+
+// ownPasswords are named like the keystore, its public key or its folder. They are beside it, or
+// in a password folder.
+func (f *finder) ownPasswords(name string, key *Key) []string {
+	folder, own := filepath.Dir(name), stem(filepath.Base(name))
+	stems := []string{own, stem(key.PublicKey.String()), strings.Replace(own, "keystore", "password", 1), stem(filepath.Base(folder))}
+	var found []string
+	look := func(folder string) {
+		for _, s := range stems {
+			for _, base := range f.index(folder).byStem[s] {
+				found = append(found, filepath.Join(folder, base))
+			}
+		}
+	}
+	look(folder)
+	upward := f.upward(folder, 2)
+	for i, above := range upward {
+		for _, passwords := range f.index(above).folders {
+			look(passwords)
+			if i > 1 { // Teku repeats the subfolders of the keys
+				below, _ := filepath.Rel(upward[i-1], folder)
+				found = append(found, filepath.Join(passwords, below, strings.TrimSuffix(filepath.Base(name), ".json")+".txt"))
+			}
+		}
+	}
+	return found
+}
+
+func (f *finder) commonPasswords(name string, key *Key) []string {
+	levels := 1
+	if key.Format == Wallet {
+		levels = 3 // WALLET/direct/accounts
+	}
+	var found []string
+	for _, above := range f.upward(filepath.Dir(name), levels) {
+		index := f.index(above)
+		found = append(found, index.common...)
+		for _, passwords := range index.folders {
+			found = append(found, f.index(passwords).common...)
+		}
+	}
+	return found
+}
+
+func (f *finder) index(folder string) *passwordIndex {
+	if index := f.indexes[folder]; index != nil {
+		return index
+	}
+	index := &passwordIndex{byStem: map[string][]string{}}
+	f.indexes[folder] = index
+	for _, base := range f.names(folder) {
+		if strings.EqualFold(filepath.Ext(base), ".json") || strings.HasPrefix(base, "._") || base == customPasswordsFile {
+			continue
+		}
+		s := stem(base)
+		index.byStem[s] = append(index.byStem[s], base)
+		if !passwordName.MatchString(s) {
+			continue
+		}
+		name := filepath.Join(folder, base)
+		if _, isFile := f.lookUp(name); isFile && len(index.common) < maxPasswords {
+			index.common = append(index.common, name)
+		} else if !isFile && passwordFolder.MatchString(s) && len(index.folders) < maxPasswords {
+			index.folders = append(index.folders, name)
+		}
+	}
+	return index
+}
+
+// names lists a folder on disk or in an archive, as far as it can be read.
+func (f *finder) names(folder string) []string {
+	if names, ok := f.unpacked.folders[folder]; ok {
+		return names
+	}
+	entries, _ := f.readFolder(folder)
+	names := make([]string, len(entries))
+	for i, entry := range entries {
+		names[i] = entry.Name()
+	}
+	return names
+}

@@ -1,0 +1,137 @@
+package finder
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// reference is an entry of a configuration that names a keystore.
+type reference struct {
+	name, file             string // of the entry and its configuration
+	keystore, passwordFile string // paths on the machine where the tool ran
+	passwords              []Source
+	publicKey              validator.PublicKey
+	disabled               bool
+	outside                bool // of the argument
+}
+
+type resolver struct {
+	*finder
+	byPublicKey map[validator.PublicKey][]*Key
+	byPath      map[string][]*Key // has an entry for every real path that was examined
+	byBase      map[string][]Source
+	guessed     map[string]string // the configured path for which a file was taken
+}
+
+// followReferences gives keys their configured passwords, and adds keystores in other folders.
+func (f *finder) followReferences() {
+	if len(f.references) == 0 {
+		return
+	}
+	r := newResolver(f)
+	reported := map[string]bool{}
+	for _, ref := range f.references {
+		keys := r.keys(ref)
+		if s, ok := r.locate(ref.file, ref.passwordFile, 1); ok {
+			ref.passwords = append(ref.passwords, s)
+		}
+		for _, key := range keys {
+			key.Configured = addPasswords(key.Configured, ref.passwords...)
+			key.Disabled = key.Disabled || ref.disabled
+		}
+		switch {
+		case ref.outside:
+		case len(keys) == 0:
+			f.Others = append(f.Others, Other{
+				Name: ref.name, Kind: Unavailable, PublicKey: ref.publicKey,
+				Reason: "the keystore that it names is missing or invalid: copy that into the folder, or correct the path",
+			})
+		case !reported[ref.file]:
+			reported[ref.file] = true
+			f.leave(ref.file, Harmless, "configuration: its keystores are listed separately")
+		}
+	}
+}
+
+func newResolver(f *finder) *resolver {
+	r := &resolver{f, map[validator.PublicKey][]*Key{}, map[string][]*Key{}, map[string][]Source{}, map[string]string{}}
+	for _, one := range f.pending {
+		base := filepath.Base(one.Name)
+		r.byBase[base] = append(r.byBase[base], one.Source)
+	}
+	for _, other := range f.Others {
+		if other.Kind != Harmless {
+			r.byPath[realPath(other.Name)] = nil
+		}
+	}
+	for _, key := range f.Keys {
+		path := realPath(key.Name)
+		r.byPath[path] = append(r.byPath[path], key)
+		r.byPublicKey[key.PublicKey] = append(r.byPublicKey[key.PublicKey], key)
+	}
+	delete(r.byPublicKey, noKey)
+	return r
+}
+
+// keys returns the keystores that an entry means.
+func (r *resolver) keys(ref reference) []*Key {
+	if keys := r.byPublicKey[ref.publicKey]; len(keys) > 0 || ref.outside {
+		return keys
+	}
+	// Outside the argument, a file's name alone is too little evidence to import it.
+	s, ok := r.locate(ref.file, ref.keystore, 2)
+	if !ok {
+		return nil
+	}
+	path := realPath(s.Name)
+	if s.Name != exactPath(ref.file, ref.keystore) {
+		if other, taken := r.guessed[path]; taken && other != ref.keystore {
+			return nil
+		}
+		r.guessed[path] = ref.keystore
+	}
+	if _, examined := r.byPath[path]; !examined {
+		before := len(r.Keys)
+		r.examine(file{Source: s, nesting: maxNesting})
+		r.byPath[path] = slices.Clone(r.Keys[before:])
+	}
+	return slices.DeleteFunc(slices.Clone(r.byPath[path]), func(key *Key) bool {
+		return ref.publicKey != noKey && key.PublicKey != noKey && key.PublicKey != ref.publicKey
+	})
+}
+
+func exactPath(configuration, path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(filepath.Dir(configuration), path)
+}
+
+// locate finds a configured file, also after its folder was moved: by the longest end of the path
+// that exists near the configuration, else by a unique name. Outside the argument, at least
+// minParts of the path must match.
+func (r *resolver) locate(configuration, path string, minParts int) (Source, bool) {
+	parts := strings.FieldsFunc(path, func(c rune) bool { return c == '/' || c == '\\' })
+	if len(parts) == 0 {
+		return Source{}, false
+	}
+	if s, ok := r.lookUp(exactPath(configuration, path)); ok {
+		return s, true
+	}
+	folders := r.upward(filepath.Dir(configuration), 1)
+	for n := min(len(parts), r.limits.depth); n > 0; n-- {
+		end := filepath.Join(parts[len(parts)-n:]...)
+		for _, folder := range folders {
+			if s, ok := r.lookUp(filepath.Join(folder, end)); ok && (n >= minParts || contains(r.root, s.Name)) {
+				return s, true
+			}
+		}
+	}
+	if same := r.byBase[parts[len(parts)-1]]; len(same) == 1 {
+		return same[0], true
+	}
+	return Source{}, false
+}

@@ -1,0 +1,145 @@
+package finder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// file waits to be examined.
+type file struct {
+	Source
+	nesting int // archives around it
+}
+
+// ignoredFolder matches folders with deleted, old or unfinished files. Their keys may be in use
+// elsewhere.
+var ignoredFolder = regexp.MustCompile(`^(\.git|\.Trash.*|\$RECYCLE\.BIN|\.snapshots?|\.zfs|lost\+found|\.keysteward-tmp-.*)$`)
+
+const reasonIgnored = "folder with old, deleted or temporary files: not searched"
+
+// start lists all files before any is read, so that limits are reported at once.
+func (f *finder) start(ctx context.Context, path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if info.IsDir() {
+		if f.root, err = filepath.EvalSymlinks(path); err != nil {
+			return err
+		}
+		return f.walk(ctx, f.root, realPath(f.root), 0)
+	}
+	f.root, f.hasLinks = filepath.Dir(path), true
+	source := Source{Name: path}
+	switch {
+	case info.Mode()&fs.ModeNamedPipe != 0:
+		data, err := source.Bytes(int(f.limits.unpacked))
+		if err != nil {
+			return err
+		}
+		source = inMemory(path, data)
+	case !info.Mode().IsRegular():
+		return errors.New("expected a folder, a file or a pipe")
+	}
+	f.pending = append(f.pending, file{Source: source})
+	return nil
+}
+
+func (f *finder) walk(ctx context.Context, folder, resolved string, depth int) error {
+	if f.visited[resolved] {
+		f.leave(folder, Harmless, "folder was searched under another name")
+		return nil
+	}
+	if depth > f.limits.depth {
+		return fmt.Errorf("%s is more than %d folders deep: %w", folder, f.limits.depth, ErrLimit)
+	}
+	f.visited[resolved] = true
+	entries, err := f.readFolder(folder)
+	if err != nil {
+		f.leave(folder, Damaged, "cannot read the folder: "+cause(err))
+	}
+	f.count += len(entries)
+	if err := f.check(ctx); err != nil {
+		return err
+	}
+	for _, entry := range withoutMountVersions(entries) {
+		name := filepath.Join(folder, entry.Name())
+		if below := f.list(name, resolved, entry.Type()); below != "" {
+			if err := f.walk(ctx, name, below, depth+1); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// list records an entry of a folder. For a folder to search it returns the real path.
+func (f *finder) list(name, realFolder string, mode fs.FileMode) string {
+	resolved := filepath.Join(realFolder, filepath.Base(name))
+	if mode&fs.ModeSymlink != 0 {
+		info, err := os.Stat(name)
+		if err != nil {
+			f.leave(name, unreadable(name), "cannot follow the link: "+cause(err))
+			return ""
+		}
+		mode, resolved, f.hasLinks = info.Mode(), realPath(name), true
+	}
+	switch {
+	case mode.IsRegular():
+		f.pending = append(f.pending, file{Source: Source{Name: name}})
+	case !mode.IsDir():
+		f.leave(name, damagedIf(keystoreName.MatchString(filepath.Base(name))), "not a regular file")
+	case ignoredFolder.MatchString(filepath.Base(name)):
+		f.leave(name, Harmless, reasonIgnored)
+	case contains(resolved, realFolder):
+		f.leave(name, Harmless, "link to a folder above it: not followed")
+	default:
+		return resolved
+	}
+	return ""
+}
+
+// readFolder returns sorted entries, and stops after more than the limit of files.
+func (f *finder) readFolder(folder string) ([]fs.DirEntry, error) {
+	dir, err := os.Open(folder + string(filepath.Separator)) // fails for a pipe instead of waiting
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	var all, some []fs.DirEntry
+	for err == nil && len(all) <= f.limits.files {
+		some, err = dir.ReadDir(1024)
+		all = append(all, some...)
+	}
+	slices.SortFunc(all, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return all, err
+}
+
+// mountLink points to the present version of a Kubernetes volume, whose files are links through it.
+const mountLink = "..data"
+
+func withoutMountVersions(entries []fs.DirEntry) []fs.DirEntry {
+	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == mountLink && e.Type()&fs.ModeSymlink != 0 }) {
+		return entries
+	}
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "..") })
+}
+
+// cause is the text of an error without the file's name.
+func cause(err error) string {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
+		err = path.Err
+	}
+	return err.Error()
+}

@@ -1,0 +1,39 @@
+package kubefile
+
+import (
+	"fmt"
+
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+)
+
+// WithFullNames names the contexts, clusters and users of a received kubeconfig
+// USER@REFERENCE/PROJECT/CLOUD. Among the files of KUBECONFIG kubectl uses the first entry of each
+// name, so equal names would hide a cloud, or send its credential to another cluster. The context
+// USER@REFERENCE remains as a short name.
+func WithFullNames(text []byte, origin Origin) ([]byte, error) {
+	list, err := entries(text, Options{Origin: origin})
+	if err != nil {
+		return nil, err
+	}
+	config := clientcmdapi.NewConfig()
+	for i, short := range list {
+		e := short.withFullName()
+		config.Contexts[short.name], config.Contexts[e.name] = e.context, e.context
+		config.Clusters[e.name], config.AuthInfos[e.name] = e.cluster, e.user
+		if i == 0 {
+			config.CurrentContext = e.name
+		}
+	}
+	written, err := clientcmd.Write(*config)
+	if err != nil {
+		return nil, fmt.Errorf("encode kubeconfig: %w", err)
+	}
+	return written, nil
+}
+
+func (e entry) withFullName() entry {
+	e.name, e.context = e.name+e.origin.suffix(), e.context.DeepCopy()
+	e.context.Cluster, e.context.AuthInfo = e.name, e.name
+	return e
+}

@@ -1,0 +1,90 @@
+package kubefile
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+)
+
+// Removed is the result of [Remove].
+type Removed struct {
+	// Contexts are the names of the removed contexts, Files the changed files.
+	Contexts, Files []string
+	// Current reports that the current context was removed. No other one is selected.
+	Current bool
+}
+
+// Remove deletes the selected contexts of logical clouds from the files that kubectl reads, with
+// their clusters and users unless another context uses them. Entries without an [Origin] stay.
+func Remove(ctx context.Context, paths []string, selects func(context string, origin Origin) bool) (Removed, error) {
+	var removed Removed
+	unlock, err := lock(ctx, paths)
+	if err != nil {
+		return removed, err
+	}
+	defer unlock()
+	files, err := openAll(paths)
+	if err != nil {
+		return removed, err
+	}
+	selected, clusters, users := files.selection(selects), map[string]bool{}, map[string]bool{}
+	for _, f := range files {
+		for name, c := range f.config.Contexts {
+			if origin, ok := originOf(c.Extensions); ok && selected[identify(name, origin)] {
+				clusters[c.Cluster], users[c.AuthInfo] = true, true
+				removed.Contexts = append(removed.Contexts, name)
+				delete(f.config.Contexts, name)
+			}
+		}
+	}
+	files.dropUnused(clusters, users)
+	for _, f := range files {
+		if slices.Contains(removed.Contexts, f.config.CurrentContext) {
+			f.config.CurrentContext, removed.Current = "", true
+		}
+	}
+	removed.Contexts = slices.Compact(slices.Sorted(slices.Values(removed.Contexts)))
+	removed.Files, err = files.save()
+	return removed, err
+}
+
+// contextID is equal for the short and the full name of a context.
+type contextID struct {
+	short  string
+	origin Origin
+}
+
+func identify(name string, origin Origin) contextID {
+	return contextID{strings.TrimSuffix(name, origin.suffix()), origin}
+}
+
+func (s fileSet) selection(selects func(string, Origin) bool) map[contextID]bool {
+	selected := map[contextID]bool{}
+	for _, f := range s {
+		for name, c := range f.config.Contexts {
+			if origin, ok := originOf(c.Extensions); ok && selects(name, origin) {
+				selected[identify(name, origin)] = true
+			}
+		}
+	}
+	return selected
+}
+
+// dropUnused deletes those of the clusters and users that have an origin and no context.
+func (s fileSet) dropUnused(clusters, users map[string]bool) {
+	for _, f := range s {
+		for _, c := range f.config.Contexts {
+			delete(clusters, c.Cluster)
+			delete(users, c.AuthInfo)
+		}
+	}
+	for _, f := range s {
+		maps.DeleteFunc(f.config.Clusters, func(name string, c *clientcmdapi.Cluster) bool {
+			return clusters[name] && c.Extensions[extension] != nil
+		})
+		maps.DeleteFunc(f.config.AuthInfos, func(name string, u *clientcmdapi.AuthInfo) bool { return users[name] && u.Extensions[extension] != nil })
+	}
+}

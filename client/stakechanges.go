@@ -1,0 +1,45 @@
+package client
+
+import (
+	"context"
+	"iter"
+	"net/http"
+	"net/url"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+const pathStakeChanges = "/v1/stake-changes"
+
+// PreviewStakeChange checks a top-up, withdrawal or consolidation, and returns its transaction for
+// a wallet. A Problem of type wrong-state means that it is not possible.
+func (c *Client) PreviewStakeChange(ctx context.Context, op wire.StakeOperation) (wire.StakePreview, error) {
+	body, err := encode(op)
+	if err != nil {
+		return wire.StakePreview{}, err
+	}
+	return get[wire.StakePreview](ctx, c, call{method: http.MethodPost, path: "/v1/stake-preview", body: body})
+}
+
+// ChangeStake has the cluster send a top-up, withdrawal or consolidation from its funding account.
+// Each ID is executed at most once, so repeating is safe. It returns before anything is sent.
+func (c *Client) ChangeStake(ctx context.Context, id string, op wire.StakeOperation) (wire.StakeChange, error) {
+	body, err := encode(op)
+	if err != nil {
+		return wire.StakeChange{}, err
+	}
+	return get[wire.StakeChange](ctx, c, call{method: http.MethodPut, path: pathStakeChanges + "/" + url.PathEscape(id), body: body})
+}
+
+// StakeChange returns one top-up, withdrawal or consolidation.
+func (c *Client) StakeChange(ctx context.Context, id string) (wire.StakeChange, error) {
+	return get[wire.StakeChange](ctx, c, call{method: http.MethodGet, path: pathStakeChanges + "/" + url.PathEscape(id)})
+}
+
+// StakeChanges iterates over all top-ups, withdrawals and consolidations by ID, until an error.
+func (c *Client) StakeChanges(ctx context.Context) iter.Seq2[wire.StakeChange, error] {
+	return through(func(cursor string) ([]wire.StakeChange, string, error) {
+		page, err := get[wire.StakeChangePage](ctx, c, pageCall(pathStakeChanges, "", cursor))
+		return page.Changes, page.NextCursor, err
+	})
+}
