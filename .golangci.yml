@@ -82,6 +82,7 @@ linters:
             - github.com/keysteward/keysteward/api
             - github.com/keysteward/keysteward/client
             - github.com/keysteward/keysteward/cluster/await
+            - github.com/keysteward/keysteward/cluster/browser
             - github.com/keysteward/keysteward/cluster/chaos
             - github.com/keysteward/keysteward/cluster/deploy
             - github.com/keysteward/keysteward/cluster/duties
@@ -160,7 +161,9 @@ linters:
           files: [$all, "!$test", "!${config-path}/client/clienttest/*.go"]
           deny:
             - {pkg: github.com/keysteward/keysteward/client/clienttest, desc: "only tests may import it: it contains the server"}
+            - {pkg: github.com/keysteward/keysteward/node/kubernetes/emcotest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/logtest, desc: "only tests may import it"}
+            - {pkg: github.com/keysteward/keysteward/node/textfile/texttest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/api/apitest, desc: "only tests may import it: it encrypts nothing"}
         api:
           list-mode: lax
@@ -212,6 +215,7 @@ linters:
           allow:
             - github.com/keysteward/keysteward/api/problem
             - github.com/keysteward/keysteward/api/wire
+            - github.com/keysteward/keysteward/node/textfile
           deny: *ours
         api-wire:
           list-mode: lax
@@ -249,6 +253,7 @@ linters:
             - github.com/keysteward/keysteward/node$
             - github.com/keysteward/keysteward/node/backup$
             - github.com/keysteward/keysteward/fsm
+            - github.com/keysteward/keysteward/node/textfile
           deny: *ours
         node-raftlog:
           list-mode: lax
@@ -271,6 +276,7 @@ linters:
             - github.com/keysteward/keysteward/node/pki
             - github.com/keysteward/keysteward/node/failpoint
             - github.com/keysteward/keysteward/node/gauge
+            - github.com/keysteward/keysteward/node/textfile
           deny: *ours
         # Deposits and logical clouds know nothing of each other.
         node-kubernetes:
@@ -287,6 +293,7 @@ linters:
             - github.com/keysteward/keysteward/node/tracing
             - github.com/keysteward/keysteward/fsm
             - github.com/keysteward/keysteward/scripts/programs
+            - github.com/keysteward/keysteward/node/textfile
           deny: *ours
         node-ethereum:
           list-mode: lax
@@ -332,6 +339,7 @@ linters:
             - github.com/keysteward/keysteward/node/ethereum/chain
             - github.com/keysteward/keysteward/node/ethereum/validator
             - github.com/keysteward/keysteward/node/textfile
+            - github.com/keysteward/keysteward/scripts/programs
           deny: *ours
         ethereum-keys:
           list-mode: lax
@@ -359,6 +367,8 @@ linters:
             - github.com/keysteward/keysteward/node/logtest
             - github.com/keysteward/keysteward/node/tracing
             - github.com/keysteward/keysteward/scripts/programs
+            - github.com/keysteward/keysteward/node/ethereum/beacon
+            - github.com/keysteward/keysteward/node/ethereum/stake
           deny: *ours
         # These import nothing of ours: others use them without bringing more along. So do the next
         # ones, whose tests import them.
@@ -375,8 +385,11 @@ linters:
             - "${config-path}/node/harden/*.go"
             - "${config-path}/node/kubernetes/podproof/*.go"
             - "${config-path}/node/logtest/*.go"
-            - "${config-path}/node/textfile/*.go"
-            - "${config-path}/node/tracing/*.go"
+          deny: *ours
+        leaf-textfile:
+          list-mode: lax
+          files: ["${config-path}/node/textfile/**.go", "${config-path}/node/tracing/*.go"]
+          allow: [github.com/keysteward/keysteward/node/textfile]
           deny: *ours
         leaf-atomicfile:
           list-mode: lax
@@ -404,7 +417,9 @@ linters:
         leaf-kubeconfig:
           list-mode: lax
           files: ["${config-path}/node/kubernetes/kubeconfig/**.go"]
-          allow: [github.com/keysteward/keysteward/node/kubernetes/kubeconfig]
+          allow:
+            - github.com/keysteward/keysteward/node/kubernetes/kubeconfig
+            - github.com/keysteward/keysteward/node/textfile
           deny: *ours
         leaf-certificate:
           list-mode: lax

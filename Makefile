@@ -12,7 +12,9 @@ VERSION := $(shell git describe --always --dirty 2>/dev/null || echo unknown)
 # flags, builds and the linter share one build cache.
 NO_DWARF := -gcflags=all=-dwarf=false
 export CGO_ENABLED := 1
-export CGO_CFLAGS  ?= -O2
+# Options of two C libraries that are slow to compile: Pebble's zstd, which is never called, and a smaller
+# table for verifying signatures in libsecp256k1.
+export CGO_CFLAGS  ?= -O2 -DZSTD_NO_INLINE -DDYNAMIC_BMI2=0 -DECMULT_WINDOW_SIZE=8
 export GOFLAGS     := $(strip $(NO_DWARF) $(filter-out $(NO_DWARF) -buildvcs=% -trimpath,$(GOFLAGS)) -buildvcs=false -trimpath)
 
 GOLANGCI := go tool -modfile=scripts/tools/golangci-lint/go.mod golangci-lint
@@ -23,7 +25,7 @@ help: ## list the targets
 
 .PHONY: run
 run: build ## start three nodes and a development chain until Ctrl-C; ARGS="--api-port 0" adds flags
-	@exec bin/keysteward-local --dir .local --examples 2 --validators 2 $(ARGS)
+	@exec bin/keysteward-local --dir .local --context local --examples 2 --validators 2 $(ARGS)
 
 .PHONY: demo
 demo: build ## like run, but in a temporary folder, and stop when done; exit code 0 if successful
@@ -78,8 +80,8 @@ crash: setup ## kill, pause and isolate leaders during deposits; RUNS=1 SEED=n P
 	@scripts/chaos --crash $(foreach v,RUNS SEED POINT FAULT,$(if $($(v)),--$(shell echo $(v) | tr A-Z a-z) '$($(v))'))
 
 .PHONY: chaos
-chaos: setup ## random faults in a cluster of real processes; DURATION=2m SEED=n NODES=3 ONLY=kill,pause
-	@scripts/chaos $(foreach v,DURATION SEED NODES ONLY,$(if $($(v)),--$(shell echo $(v) | tr A-Z a-z) '$($(v))'))
+chaos: setup ## random faults in a cluster of real processes; DURATION=2m SEED=n NODES=3 ONLY=kill,pause PHASE=restores
+	@scripts/chaos $(foreach v,DURATION SEED NODES ONLY PHASE,$(if $($(v)),--$(shell echo $(v) | tr A-Z a-z) '$($(v))'))
 
 .PHONY: chaos-broken
 chaos-broken: setup ## check that the chaos test detects broken builds; BROKEN="term-check" tests some

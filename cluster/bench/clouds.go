@@ -71,7 +71,7 @@ func (c *localCluster) measureClouds(ctx context.Context, o options) (figures []
 
 // inTurns alternates between one certificate of the cluster and one of the bare program.
 func (b *cloudBench) inTurns(ctx context.Context, turns int) ([]figure, error) {
-	names, err := b.createClouds(ctx, b.leader, "one", turns+warmUps)
+	names, err := b.createClouds(ctx, b.leader, "one", benchCluster, turns+warmUps)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (b *cloudBench) bareCertificate(ctx context.Context) (time.Duration, error)
 // concurrent instantiates clouds concurrently, and compares the rate of certificates with that
 // of the bare program, which creates them one after the other.
 func (b *cloudBench) concurrent(ctx context.Context, clouds int) ([]figure, error) {
-	names, err := b.createClouds(ctx, b.leader, "many", clouds)
+	names, err := b.createClouds(ctx, b.leader, "many", benchCluster, clouds)
 	if err != nil {
 		return nil, err
 	}

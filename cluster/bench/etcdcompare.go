@@ -46,8 +46,12 @@ func compareWithEtcd(ctx context.Context, b *bench) error {
 		if err != nil {
 			return figures, err
 		}
+		steps, err := c.writeSteps(ctx, b.duration)
+		if err != nil {
+			return figures, err
+		}
 		failovers, err := e.failovers(ctx, b.failovers)
-		return append(figures, failovers...), err
+		return slices.Concat(figures, steps, failovers), err
 	})
 }
 

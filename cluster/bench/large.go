@@ -105,8 +105,10 @@ func (c *nodeCluster) restartFigures(ctx context.Context, keys int) ([]figure, e
 		return nil, err
 	}
 	var t nodeResponse
+	var opened time.Duration // a node answers once it has verified its data and read the snapshot
 	err = poll(ctx, startTimeout, func() bool {
 		t, err = leader.call(nodeRequest{Op: "status"})
+		opened = cmp.Or(opened, time.Since(begin))
 		return err == nil && t.Ready && t.Keys >= keys
 	})
 	if err != nil {
@@ -118,6 +120,7 @@ func (c *nodeCluster) restartFigures(ctx context.Context, keys int) ([]figure, e
 	}
 	return []figure{
 		{Name: "kill -9 of this node to its being ready again", Unit: "s", Value: took, Runs: 1},
+		{Name: "of that, to verify the data and read the snapshot", Unit: "s", Value: opened.Seconds(), Runs: 1},
 		{Name: "live heap of this node then", Unit: "MiB", Value: t.Heap},
 	}, nil
 }

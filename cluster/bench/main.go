@@ -45,10 +45,12 @@ type options struct {
 	kubernetes string
 	turns      int
 	clouds     int
+	apiServers int
 	pods       int
 	holders    int
 
 	signingKeys int
+	pageKeys    int
 	postgresql  string
 }
 
@@ -69,9 +71,11 @@ func main() {
 	flag.StringVar(&o.state, "state", "", "file for the large state, reused if it exists: creating it takes minutes")
 	flag.IntVar(&o.turns, "turns", 20, "single certificates, alternating with a bare client-go program")
 	flag.IntVar(&o.clouds, "clouds", 200, "clouds to instantiate concurrently")
+	flag.IntVar(&o.apiServers, "api-servers", 10, "Kubernetes API servers of many-clouds; each takes 500 MB")
 	flag.IntVar(&o.pods, "pods", 5000, "watched pods")
 	flag.IntVar(&o.holders, "holders", 300, "pods that hold a key and are deleted to measure the proof of termination")
 	flag.IntVar(&o.signingKeys, "signing-keys", 20_000, "keys that use the remote signer")
+	flag.IntVar(&o.pageKeys, "page-keys", 100_000, "keys on the web page, 50 per pod")
 	flag.StringVar(&o.postgresql, "postgresql", "scripts/postgresql", "script that prints the folder of PostgreSQL's programs")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -72,7 +72,7 @@ func (l *nodeClients) work(ctx context.Context, kind, pod string) error {
 			err = l.allocateAndRelease(ctx, pod)
 		case loadLinearizable:
 			err = l.timed(func() error {
-				if err := l.node.Barrier(ctx); err != nil {
+				if err := l.node.ReadBarrier(ctx); err != nil {
 					return err
 				}
 				l.node.View().Allocation("bench", "holder-0")

@@ -15,7 +15,11 @@ const clockTick = 10 * time.Millisecond
 // processorTime is what this process, the others and their children have used. Unlike a rate it
 // hardly depends on other work on the machine. It is 0 without /proc.
 func processorTime(others ...int) time.Duration {
-	wanted := slices.Concat(others, []int{os.Getpid()})
+	return processorTimeOf(slices.Concat(others, []int{os.Getpid()})...)
+}
+
+// processorTimeOf is [processorTime] without this process.
+func processorTimeOf(wanted ...int) time.Duration {
 	files, _ := filepath.Glob("/proc/[0-9]*/stat")
 	ticks := 0
 	for _, path := range files {

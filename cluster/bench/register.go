@@ -24,7 +24,7 @@ const (
 	cloudsURL      = "/v2/projects/" + benchProject + "/logical-clouds"
 
 	concurrentClouds   = 16 // concurrent requests that create clouds
-	certificateTimeout = 30 * time.Second
+	certificateTimeout = 3 * time.Minute
 	fastPoll           = time.Millisecond      // interval when waiting for one cloud
 	slowPoll           = 10 * time.Millisecond // for many clouds: polling slows the cluster down
 )
@@ -50,7 +50,11 @@ func (c *localCluster) registerKubernetes(ctx context.Context, leader target, ku
 	if err := c.post(ctx, providers, wire.ClusterProvider{Metadata: wire.ObjectMetadata{Name: benchProvider}}, http.StatusCreated); err != nil {
 		return err
 	}
-	metadata, err := json.Marshal(wire.KubernetesCluster{Metadata: wire.ObjectMetadata{Name: benchCluster}})
+	return c.registerCluster(ctx, leader, benchCluster, kubeconfig)
+}
+
+func (c *localCluster) registerCluster(ctx context.Context, leader target, name string, kubeconfig []byte) error {
+	metadata, err := json.Marshal(wire.KubernetesCluster{Metadata: wire.ObjectMetadata{Name: name}})
 	if err != nil {
 		return fmt.Errorf("encode: %w", err)
 	}
@@ -60,7 +64,7 @@ func (c *localCluster) registerKubernetes(ctx context.Context, leader target, ku
 	if err != nil {
 		return fmt.Errorf("encode: %w", err)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, providers+"/"+benchProvider+"/clusters", &form)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, leader.API+"/v2/cluster-providers/"+benchProvider+"/clusters", &form)
 	if err != nil {
 		return fmt.Errorf("request: %w", err)
 	}
@@ -78,18 +82,18 @@ func (c *localCluster) registerKubernetes(ctx context.Context, leader target, ku
 }
 
 // createClouds creates n clouds that are ready to be instantiated, each with its own namespace.
-func (c *localCluster) createClouds(ctx context.Context, leader target, prefix string, n int) ([]string, error) {
+func (c *localCluster) createClouds(ctx context.Context, leader target, prefix, cluster string, n int) ([]string, error) {
 	names := make([]string, n)
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(concurrentClouds)
 	for i := range names {
 		names[i] = fmt.Sprintf("%s-%d", prefix, i)
-		g.Go(func() error { return c.createCloud(ctx, leader, names[i]) })
+		g.Go(func() error { return c.createCloud(ctx, leader, names[i], cluster) })
 	}
 	return names, g.Wait()
 }
 
-func (c *localCluster) createCloud(ctx context.Context, leader target, name string) error {
+func (c *localCluster) createCloud(ctx context.Context, leader target, name, cluster string) error {
 	all := leader.API + cloudsURL
 	err := c.post(ctx, all, wire.LogicalCloud{
 		Metadata: wire.ObjectMetadata{Name: name},
@@ -100,7 +104,7 @@ func (c *localCluster) createCloud(ctx context.Context, leader target, name stri
 	}
 	err = c.post(ctx, all+"/"+name+"/cluster-references", wire.ClusterReference{
 		Metadata: wire.ObjectMetadata{Name: benchReference},
-		Spec:     wire.ClusterReferenceSpec{ClusterProvider: benchProvider, Cluster: benchCluster},
+		Spec:     wire.ClusterReferenceSpec{ClusterProvider: benchProvider, Cluster: cluster},
 	}, http.StatusCreated)
 	if err != nil {
 		return err

@@ -36,6 +36,7 @@ var sections = []section{
 	{"signing", func(o options) string {
 		return fmt.Sprintf("the remote signer with %d keys, beside one that uses PostgreSQL", o.signingKeys)
 	}, measureSigning},
+	{"page", func(o options) string { return fmt.Sprintf("the web page with %d keys", o.pageKeys) }, measurePage},
 	{"deposits", func(o options) string {
 		return fmt.Sprintf("depositing %d keys, with and without a cluster", o.poolKeys)
 	}, measureDeposits},
@@ -52,6 +53,9 @@ var sections = []section{
 	}, func(ctx context.Context, b *bench) error {
 		return b.withCluster(ctx, func(c *localCluster) ([]figure, error) { return c.measureClouds(ctx, b.options) })
 	}},
+	{"many-clouds", func(o options) string {
+		return fmt.Sprintf("%d clouds in each of %d API servers: withdrawal, drift, termination, cost at rest", cloudsPerServer, o.apiServers)
+	}, measureManyClouds},
 	{"pods", func(o options) string {
 		return fmt.Sprintf("proofs of termination for %d of %d pods", o.holders, o.pods)
 	}, measurePods},

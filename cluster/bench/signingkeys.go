@@ -65,7 +65,7 @@ func importFree(ctx context.Context, c *client.Client, secrets []*validator.Secr
 	confirms.SetLimit(confirmsAtOnce)
 	for pubkey, k := range keys {
 		if k.State == wire.KeyStateResting {
-			confirms.Go(func() error { return c.ConfirmStopped(confirming, pubkey, k.Fence) })
+			confirms.Go(func() error { return c.ConfirmStoppedWithoutDeposit(confirming, pubkey, k.Fence) })
 		}
 	}
 	if err := confirms.Wait(); err != nil {

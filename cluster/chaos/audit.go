@@ -54,10 +54,9 @@ func (p program) audit(ctx context.Context, out io.Writer, s *testCluster, w *wo
 	if err != nil {
 		found = append(found, err.Error())
 	}
-	if err := s.Close(); err != nil {
-		return nil, fmt.Errorf("stop the nodes: %w", err)
+	if err := s.stop(); err != nil {
+		return nil, err
 	}
-	s.down = true
 	entries, late := s.auditLogs(worked, applied, said)
 	found = append(found, append(entries, s.loggedErrors()...)...)
 	fmt.Fprintf(out, "chaos: %d log entries applied again; %d commands arrived in a later leadership session\n", applied, late)
@@ -168,17 +167,18 @@ func holdings(said nodeState) (found []string) {
 }
 
 // verify runs keysteward deposits verify and keysteward audit verify.
-func (s *testCluster) verify(ctx context.Context) (found []string) {
+func (s *testCluster) verify(ctx context.Context) []string {
 	chain := ledger.ChainOf(s.Nodes)
-	for _, args := range [][]string{
-		{"deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract, "--fork-version", chain.ForkVersion, "--settle", "0s"},
-		{"audit", "verify"},
-	} {
-		limited, cancel := context.WithTimeout(ctx, verifyTime)
-		if out, err := s.Nodes.Keysteward(limited, args[0], args[1:]...); err != nil {
-			found = append(found, fmt.Sprintf("%s verify: %v: %s", args[0], err, strings.TrimSpace(out)))
-		}
-		cancel()
+	found := s.runCheck(ctx, "deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract, "--fork-version", chain.ForkVersion, "--settle", "0s")
+	return append(found, s.runCheck(ctx, "audit", "verify")...)
+}
+
+// runCheck returns the output of a command as a violation if it fails.
+func (s *testCluster) runCheck(ctx context.Context, group string, args ...string) []string {
+	ctx, cancel := context.WithTimeout(ctx, verifyTime)
+	defer cancel()
+	if out, err := s.Nodes.Keysteward(ctx, group, args...); err != nil {
+		return []string{fmt.Sprintf("%s %s: %v: %s", group, args[0], err, strings.TrimSpace(out))}
 	}
-	return found
+	return nil
 }

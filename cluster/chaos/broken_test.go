@@ -15,7 +15,7 @@ func TestBrokenBuildsApply(t *testing.T) {
 	t.Parallel()
 	patches, err := filepath.Glob(filepath.Join("broken", "*.patch"))
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, len(patches), 7)
+	require.GreaterOrEqual(t, len(patches), 8)
 	for _, patch := range patches {
 		t.Run(filepath.Base(patch), func(t *testing.T) {
 			t.Parallel()

@@ -23,10 +23,20 @@ const budget = 75 * time.Second
 // default seed is random and printed.
 func TestChaos(t *testing.T) {
 	t.Parallel()
+	for _, phase := range []string{phaseFaults, phaseRestores} {
+		t.Run(phase, func(t *testing.T) {
+			t.Parallel()
+			runPhase(t, phase)
+		})
+	}
+}
+
+func runPhase(t *testing.T, phase string) {
+	t.Helper()
 	p := program{
 		keysteward: programs.Path(t, "keysteward-failpoints"), geth: programs.Path(t, "geth"), nodes: 3, duration: budget,
 		seed: uint64(time.Now().UnixNano()), gap: 2 * time.Second, think: 50 * time.Millisecond,
-		keep: filepath.Join(t.TempDir(), "chaos"), disks: mayMount(),
+		keep: filepath.Join(t.TempDir(), "chaos"), disks: mayMount(), phase: phase,
 	}
 	var err error
 	if text := os.Getenv("CHAOS_DURATION"); text != "" {
@@ -37,15 +47,19 @@ func TestChaos(t *testing.T) {
 		p.seed, err = strconv.ParseUint(text, 10, 64)
 		require.NoError(t, err, "CHAOS_SEED")
 	}
+	dir := p.keep
+	if phase == phaseRestores {
+		p.duration, dir = p.duration/restoreShare, filepath.Join(dir, phaseRestores)
+	}
 	var out bytes.Buffer
 	err = p.run(t.Context(), &out)
 	if err == nil {
-		t.Log(out.String()[strings.LastIndex(out.String(), "all faults healed"):])
+		t.Log(out.String()[max(0, strings.LastIndex(out.String(), "all faults healed")):])
 		return
 	}
 	t.Log(out.String())
 	for i := range p.nodes {
-		log, _ := os.ReadFile(filepath.Join(p.keep, "cluster", "n"+strconv.Itoa(i+1), "log"))
+		log, _ := os.ReadFile(filepath.Join(dir, "cluster", "n"+strconv.Itoa(i+1), "log"))
 		t.Logf("end of the log of n%d:\n%s", i+1, log[max(0, len(log)-20_000):])
 	}
 	require.NoError(t, err)

@@ -41,7 +41,7 @@ type injectedFault struct {
 }
 
 func newInjector(s *testCluster, seen *observations, out io.Writer) *injector {
-	t := &injector{cluster: s, seen: seen, out: out, busy: map[int]bool{}}
+	t := &injector{cluster: s, seen: seen, out: out, began: time.Now(), busy: map[int]bool{}}
 	s.reserve, s.unreserve = t.reserve, t.unreserve
 	return t
 }
@@ -67,9 +67,9 @@ func (t *injector) unreserve(member int) {
 // execute executes the plan and returns when all faults are healed. The end of the context ends them
 // early.
 func (t *injector) execute(ctx context.Context, plan []plannedFault) {
-	t.began = time.Now()
+	began := time.Now()
 	for _, s := range plan {
-		if pause(ctx, time.Until(t.began.Add(s.at))) != nil {
+		if pause(ctx, time.Until(began.Add(s.at))) != nil {
 			break
 		}
 		t.onDone.Go(func() { t.inject(ctx, s) })
@@ -129,6 +129,14 @@ func (t *injector) fail(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.failed = append(t.failed, fmt.Sprintf(format, args...))
+}
+
+// violations must be called after all faults have ended.
+func (t *injector) violations() (found []string) {
+	for _, failure := range t.failed {
+		found = append(found, "a fault could not be injected or healed: "+failure)
+	}
+	return found
 }
 
 // claim selects the member for a fault. It returns false if none is available.

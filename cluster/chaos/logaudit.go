@@ -53,32 +53,41 @@ func closeLogs(logs []*diskLog) {
 	}
 }
 
-// auditLogs compares the applied entries in the logs of all nodes, and applies one log to a new state
-// machine: the result must be the nodes' state. It also checks that the members compared their running
+// auditLogs checks that the logs give the nodes' state, and that the members compared their running
 // hashes at the entry worked or later.
 func (s *testCluster) auditLogs(worked, applied uint64, said nodeState) (found []string, late int) {
+	r, found := s.replayLogs(applied)
+	if r == nil {
+		return found, 0
+	}
+	if r.confirmed < worked {
+		found = append(found, fmt.Sprintf("the members were last compared at entry %d instead of %d or later", r.confirmed, worked))
+	}
+	return append(found, disagrees(r.machine.View(), said)...), r.late
+}
+
+// replayLogs compares the applied entries in the logs of all nodes, and applies one log to a new state
+// machine. The replay is nil if that fails.
+func (s *testCluster) replayLogs(applied uint64) (r *replay, found []string) {
 	logs, err := s.openLogs()
 	if err != nil {
-		return []string{err.Error()}, 0
+		return nil, []string{err.Error()}
 	}
 	defer closeLogs(logs)
 	whole := slices.IndexFunc(logs, func(l *diskLog) bool { return l.first == 1 && l.last >= applied })
 	if whole < 0 {
-		return []string{fmt.Sprintf("no node has all log entries up to %d", applied)}, 0
+		return nil, []string{fmt.Sprintf("no node has all log entries up to %d", applied)}
 	}
 	for i := range logs {
 		if i != whole {
 			found = append(found, logs[whole].differs(logs[i], applied)...)
 		}
 	}
-	r := &replay{log: logs[whole], machine: fsm.New()}
+	r = &replay{log: logs[whole], machine: fsm.New()}
 	if wrong := r.run(applied); len(wrong) > 0 {
-		return append(found, wrong...), r.late // the state would be wrong too
+		return nil, append(found, wrong...)
 	}
-	if r.confirmed < worked {
-		found = append(found, fmt.Sprintf("the members were last compared at entry %d instead of %d or later", r.confirmed, worked))
-	}
-	return append(found, disagrees(r.machine.View(), said)...), r.late
+	return r, found
 }
 
 // differs returns the first difference of two logs up to the applied entry.

@@ -39,6 +39,9 @@ func main() {
 	os.Exit(1)
 }
 
+// Values of --phase.
+const phaseFaults, phaseRestores = "faults", "restores"
+
 // program is the command line.
 type program struct {
 	keysteward, geth string
@@ -46,6 +49,7 @@ type program struct {
 	duration         time.Duration
 	seed             uint64
 	only             string
+	phase            string // empty for both
 	gap              time.Duration
 	think            time.Duration
 	keep             string
@@ -67,6 +71,7 @@ func parse(args []string) (program, error) {
 	f.DurationVar(&p.duration, "duration", 2*time.Minute, "time during which faults are injected")
 	f.Uint64Var(&p.seed, "seed", uint64(time.Now().UnixNano()), "seed of all random decisions")
 	f.StringVar(&p.only, "only", "", "comma-separated kinds of faults (default: all): "+kindNames())
+	f.StringVar(&p.phase, "phase", "", "run only this phase: faults or restores (default: faults, then restores for a sixth of --duration)")
 	f.DurationVar(&p.gap, "gap", 2*time.Second, "mean time between faults")
 	f.DurationVar(&p.think, "think", 20*time.Millisecond, "mean time between operations of a client")
 	f.StringVar(&p.kubernetes, "kubernetes", "", "path of scripts/kubernetes, which starts a control plane for logical clouds (default: no logical clouds)")
@@ -96,6 +101,9 @@ func (p program) check() error {
 	}
 	if p.duration <= 0 || p.gap <= 0 || p.think <= 0 {
 		return fmt.Errorf("%w: --duration, --gap and --think must be positive", errUsage)
+	}
+	if p.phase != "" && p.phase != phaseFaults && p.phase != phaseRestores {
+		return fmt.Errorf("%w: --phase %q: expected %s or %s", errUsage, p.phase, phaseFaults, phaseRestores)
 	}
 	if len(p.points) == 0 || len(p.faults) == 0 {
 		return fmt.Errorf("%w: unknown --point or --fault: expected one of %v and %v", errUsage, crashPoints(), crashFaults())

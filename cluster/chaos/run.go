@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +27,8 @@ const (
 	workTime = 30 * time.Second
 	// glanceTime is the time between checks for violations that make further faults useless.
 	glanceTime = time.Second
+	// restoreShare divides --duration into the time for which new rounds of restores begin.
+	restoreShare = 6
 )
 
 // run leaves no process behind. It keeps the folder with data, logs and results if there are
@@ -58,25 +62,53 @@ func (p program) run(ctx context.Context, out io.Writer) (err error) {
 }
 
 func (p program) inFolder(ctx context.Context, out io.Writer, dir string) (err error) {
-	s, err := startCluster(ctx, p, dir)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.close(ctx)) }()
-	do := p.injectRandomFaults
-	if p.crash {
-		do = p.crashAll
-	}
-	found, err := do(ctx, out, s)
-	if err != nil {
-		return err
+	var found []string
+	switch {
+	case p.crash:
+		found, err = p.withCluster(ctx, out, dir, p.crashAll)
+	case p.phase == phaseRestores:
+		found, err = p.restoreRounds(ctx, out, dir, p.duration)
+	default:
+		found, err = p.withCluster(ctx, out, dir, p.injectRandomFaults)
+		if err == nil && len(found) == 0 && p.phase != phaseFaults {
+			found, err = p.restoreRounds(ctx, out, dir, p.duration/restoreShare)
+		}
 	}
 	if len(found) > 0 {
 		fmt.Fprintf(out, "chaos: SEED=%d: %d VIOLATIONS\n    %s\n", p.seed, len(found), strings.Join(found, "\n    "))
-		return errViolations
+		return cmp.Or(err, errViolations)
+	}
+	if err != nil {
+		return err
 	}
 	fmt.Fprintf(out, "chaos: SEED=%d: no violation\n", p.seed)
 	return nil
+}
+
+// withCluster runs a test on a new cluster and returns its violations.
+func (p program) withCluster(ctx context.Context, out io.Writer, dir string, test func(context.Context, io.Writer, *testCluster) ([]string, error)) (found []string, err error) {
+	s, err := startCluster(ctx, p, dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, s.close(ctx)) }()
+	return test(ctx, out, s)
+}
+
+// restoreRounds runs at least one round, and keeps the folder of the last. Each has a new cluster: every
+// restore makes the search for deposits after the next one longer.
+func (p program) restoreRounds(ctx context.Context, out io.Writer, dir string, duration time.Duration) ([]string, error) {
+	p.kubernetes, dir = "", filepath.Join(dir, phaseRestores)
+	for began := time.Now(); ; p.seed++ {
+		fmt.Fprintf(out, "chaos: PHASE=%s SEED=%d\n", phaseRestores, p.seed)
+		found, err := p.withCluster(ctx, out, dir, p.restoreBackups)
+		if err != nil || len(found) > 0 || time.Since(began) >= duration {
+			return found, err
+		}
+		if err := os.RemoveAll(dir); err != nil {
+			return nil, fmt.Errorf("folder of the last round: %w", err)
+		}
+	}
 }
 
 // injectRandomFaults runs clients and faults, heals all faults, and returns the violations.
@@ -99,11 +131,7 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 	}
 	took := time.Since(began)
 	w.stop()
-	found := late
-	for _, failure := range t.failed {
-		found = append(found, "a fault could not be injected or healed: "+failure)
-	}
-	found = append(found, k.violations()...)
+	found := slices.Concat(late, t.violations(), k.violations())
 	patience := settleTime
 	if k.detectedBug() {
 		patience = watchGap
@@ -115,11 +143,7 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 
 // chaos executes the plan and returns what did not recover afterwards.
 func (p program) chaos(ctx context.Context, w *workload, t *injector, k *supervisor, plan []plannedFault) (found []string) {
-	supervising, stop := context.WithCancel(ctx)
-	kept := make(chan struct{})
-	go func() { defer close(kept); k.supervise(supervising) }()
-	defer func() { stop(); <-kept }()
-
+	defer k.start(ctx)()
 	faultTime, cancelFaults := context.WithCancel(ctx)
 	defer cancelFaults()
 	watched := make(chan struct{})

@@ -23,6 +23,14 @@ type supervisor struct {
 	bugFound bool
 }
 
+// start supervises the nodes until stop is called.
+func (k *supervisor) start(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() { defer close(done); k.supervise(ctx) }()
+	return func() { cancel(); <-done }
+}
+
 func (k *supervisor) supervise(ctx context.Context) {
 	before := make([]int, k.cluster.count) // PIDs of reported processes
 	for pause(ctx, watchGap) == nil {

@@ -138,6 +138,15 @@ func (s *testCluster) setUp(p program) error {
 	return err
 }
 
+// stop stops nodes and chain. Their disks stay.
+func (s *testCluster) stop() error {
+	if err := s.Close(); err != nil {
+		return fmt.Errorf("stop the nodes: %w", err)
+	}
+	s.down = true
+	return nil
+}
+
 // close copies the contents of disks in memory to the folder.
 func (s *testCluster) close(ctx context.Context) error {
 	if s.chain != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -45,6 +46,8 @@ type validators struct {
 	cluster  *testCluster
 	chain    duties.Chain
 	received *slashing.Signatures
+	// revisit lets half of the duties be for the last slot in which the key signed, however old.
+	revisit bool
 
 	asked, signed, refused, missed atomic.Int64 // signed does not count repeats
 
@@ -68,7 +71,7 @@ func (v *validators) run(ctx context.Context, p *pod) {
 			p.withdraw(ctx, uid)
 		} else {
 			hold, late := about(p.r, holdTime), about(p.r, lateTime)
-			c := &validatorClient{validators: v, rec: p.rec, pod: p.name, uid: uid, keys: mine.Keys, r: rand.New(rand.NewPCG(p.r.Uint64(), 0))} //nolint:gosec // not a secret
+			c := v.newClient(p, uid, mine.Keys)
 			asking.Go(func() { c.run(ctx, hold+late) })
 			_ = pause(ctx, hold)
 			v.replace(ctx, p, uid, next, mine)
@@ -102,6 +105,10 @@ type validatorClient struct {
 	signer   *duties.Client
 }
 
+func (v *validators) newClient(p *pod, uid string, keys []string) *validatorClient {
+	return &validatorClient{validators: v, rec: p.rec, pod: p.name, uid: uid, keys: keys, r: rand.New(rand.NewPCG(p.r.Uint64(), 0))} //nolint:gosec // not a secret
+}
+
 func (c *validatorClient) run(ctx context.Context, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -120,6 +127,9 @@ func (c *validatorClient) run(ctx context.Context, limit time.Duration) {
 func (c *validatorClient) attempt(ctx context.Context, asking *errgroup.Group) {
 	key := c.keys[c.r.IntN(len(c.keys))]
 	slot := c.chain.Slot(time.Now()) + c.r.Int64N(3) - 1
+	if c.revisit && c.r.IntN(2) == 0 {
+		slot = cmp.Or(c.received.LastSlot(key), slot)
+	}
 	block := c.r.IntN(3) == 0
 	for range 1 + c.r.IntN(maxVersions) {
 		version, node := byte(c.r.IntN(maxVersions)), c.r.IntN(c.cluster.count) //nolint:gosec // small

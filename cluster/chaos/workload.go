@@ -16,6 +16,8 @@ const (
 
 // workload contains all clients. Stop it.
 type workload struct {
+	cluster    *testCluster
+	program    program
 	rec        *history.Recorder
 	signing    *history.Signing
 	seen       *observations
@@ -28,27 +30,23 @@ type workload struct {
 	callers int
 }
 
-func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, error) {
-	w := &workload{rec: history.NewRecorder(), signing: history.NewSigning(), seen: &observations{}}
+func newWorkload(s *testCluster, p program) *workload {
+	w := &workload{cluster: s, program: p, rec: history.NewRecorder(), signing: history.NewSigning(), seen: &observations{}, validators: newValidators(s)}
+	w.depositors = &depositors{cluster: s, signing: w.signing, rec: w.rec}
 	w.seen.leader.Store(-1)
+	return w
+}
+
+func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, error) {
+	w := newWorkload(s, p)
 	ctx, w.cancel = context.WithCancel(ctx)
-	newCaller := func() *caller {
-		w.callers++
-		return &caller{apiClient: s.apiClient, id: w.callers, apis: s.Nodes.APIs(), pids: s.Nodes.PID, rec: w.rec, seen: w.seen}
-	}
-	random := func(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(p.seed, stream)) } //nolint:gosec // not a secret
 	for i := range pods {
-		one := &pod{caller: newCaller(), name: podName(i), r: random(uint64(100 + i)), think: p.think, signing: w.signing}
+		one := w.newPod(podName(i), uint64(100+i))
 		w.running.Go(func() { one.run(ctx) })
 	}
-	w.validators = newValidators(s)
-	for i := range signerPods {
-		one := &pod{caller: newCaller(), name: signerName(i), r: random(uint64(400 + i)), think: p.think, signing: w.signing}
-		one.remote = true
-		w.running.Go(func() { w.validators.run(ctx, one) })
-	}
+	w.startValidatorsAndDepositors(ctx)
 	for i := range readers {
-		one := &reader{caller: newCaller(), r: random(uint64(200 + i)), think: p.think}
+		one := &reader{caller: w.newCaller(), r: w.random(uint64(200 + i)), think: p.think}
 		w.running.Go(func() { one.read(ctx) })
 	}
 	if s.kubernetes != nil {
@@ -58,12 +56,33 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 			return nil, err
 		}
 		for i := range builders {
-			w.running.Go(func() { w.clouds.build(ctx, i, random(uint64(300+i))) }) //nolint:gosec // a handful
+			w.running.Go(func() { w.clouds.build(ctx, i, w.random(uint64(300+i))) }) //nolint:gosec // a handful
 		}
 	}
-	w.depositors = &depositors{cluster: s, signing: w.signing, rec: w.rec}
-	w.running.Go(func() { w.depositors.run(ctx) })
 	return w, nil
+}
+
+func (w *workload) startValidatorsAndDepositors(ctx context.Context) {
+	for i := range signerPods {
+		one := w.newPod(signerName(i), uint64(400+i))
+		one.remote = true
+		w.running.Go(func() { w.validators.run(ctx, one) })
+	}
+	w.running.Go(func() { w.depositors.run(ctx) })
+}
+
+func (w *workload) newPod(name string, stream uint64) *pod {
+	return &pod{caller: w.newCaller(), name: name, r: w.random(stream), think: w.program.think, signing: w.signing}
+}
+
+func (w *workload) newCaller() *caller {
+	w.callers++
+	s := w.cluster
+	return &caller{apiClient: s.apiClient, id: w.callers, apis: s.Nodes.APIs(), pids: s.Nodes.PID, rec: w.rec, seen: w.seen}
+}
+
+func (w *workload) random(stream uint64) *rand.Rand {
+	return rand.New(rand.NewPCG(w.program.seed, stream)) //nolint:gosec // not a secret
 }
 
 // stop waits for all clients.

@@ -80,7 +80,8 @@ func whyNotReady(r wire.Readiness) string {
 	return strings.Join(reasons, "; ")
 }
 
-// awaitMembers waits until the cluster has a leader and all API addresses.
+// awaitMembers waits until the cluster has a leader, all API addresses and a feature level, which a
+// new cluster gets once its members know each other's versions.
 func awaitMembers(ctx context.Context, s *site) (wire.Cluster, error) {
 	var cluster wire.Cluster
 	c, err := s.newClient(s.tokens.Viewer, s.apiURLs()...)
@@ -93,7 +94,7 @@ func awaitMembers(ctx context.Context, s *site) (wire.Cluster, error) {
 	var last error
 	err = await.Poll(ctx, func() (bool, error) {
 		cluster, last = c.Cluster(ctx)
-		return last == nil && complete(cluster, s), nil
+		return last == nil && complete(cluster, s) && cluster.FeatureLevel > 0, nil
 	})
 	if err != nil {
 		return cluster, fmt.Errorf("members are missing: %w", errors.Join(err, last))

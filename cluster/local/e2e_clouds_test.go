@@ -128,7 +128,7 @@ func (l *cloudLifecycle) instantiate() {
 	require.Equal(t, http.StatusOK, status)
 	require.Equal(t, "application/yaml", header.Get("Content-Type"))
 	require.Equal(t, "no-store", header.Get("Cache-Control"))
-	require.Equal(t, readText(t, l.eu), strings.TrimSpace(answer))
+	require.Equal(t, certificateIn(t, l.eu), certificateIn(t, l.writeKubeconfig([]byte(answer))))
 }
 
 func (l *cloudLifecycle) requirePermissions() {
@@ -167,7 +167,7 @@ func (l *cloudLifecycle) addCluster() {
 	require.Equal(t, before.Status.Certificate, after.Status.Certificate)
 	require.Equal(t, before.Spec.Request, l.onlyRequest(1).Spec.Request, "one key for both")
 	again := l.kubeconfig("web", "eu")
-	require.Equal(t, readText(t, l.eu), readText(t, again), "it is the same kubeconfig")
+	require.Equal(t, certificateIn(t, l.eu), certificateIn(t, again))
 
 	all := l.kubeconfig("web", "")
 	for _, place := range cloudClusters {
@@ -296,4 +296,12 @@ func requireOtherKey(t *testing.T, a, b string) {
 		}
 	}
 	require.Len(t, pairs, 4)
+}
+
+// certificateIn returns the certificate and key of a kubeconfig's current context.
+func certificateIn(t *testing.T, file string) string {
+	t.Helper()
+	config, err := clientcmd.BuildConfigFromFlags("", file)
+	require.NoError(t, err)
+	return string(config.CertData) + string(config.KeyData)
 }

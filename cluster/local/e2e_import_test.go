@@ -4,8 +4,10 @@ package local
 
 import (
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,6 +29,10 @@ func TestKeysAreImported(t *testing.T) {
 	require.Zero(t, old.waitExit())
 
 	l := launch(t, t.TempDir()).up()
+	require.Eventually(t, func() bool { // once the deposit index is complete
+		out, err := l.keysteward("keys", "import", exported, "--dry-run")
+		return err == nil && strings.Contains(out, "3 keys without a deposit")
+	}, time.Minute, 100*time.Millisecond)
 	for _, want := range []string{"total: imported 3", "total: known 3"} { // it may be repeated
 		out, err := l.keysteward("keys", "import", exported)
 		require.NoError(t, err, out)
@@ -51,6 +57,11 @@ func TestKeysAreImported(t *testing.T) {
 	require.NotContains(t, keys, otherKeys[0])
 
 	_, err = l.keysteward("keys", "confirm-stopped", "--all-imported")
+	require.NoError(t, err)
+	waiting := get[wire.Key](t, l.leader().API+"/v1/keys/"+keys[0], l.file().AdminTokenFile)
+	require.True(t, waiting.NoDeposit)
+	require.Equal(t, wire.KeyStateResting, waiting.State)
+	_, err = l.keysteward("keys", "confirm-stopped", "--all-imported", "--without-deposit")
 	require.NoError(t, err)
 	again := filepath.Join(l.dir, "pods", "again")
 	_, err = l.keysteward("allocate", "--pod", "again", "--keys", "3", "--out", again, "--layout", "lighthouse")

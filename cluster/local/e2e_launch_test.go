@@ -42,6 +42,7 @@ func takeSlot(t *testing.T) {
 type launcherProcess struct {
 	t    *testing.T
 	dir  string
+	home string // where --context is saved
 	cmd  *exec.Cmd
 	out  *logtest.Log
 	done chan struct{}
@@ -53,6 +54,8 @@ func launch(t *testing.T, dir string, args ...string) *launcherProcess {
 	keysteward, launcher := binaries(t)
 	args = append([]string{"--dir", dir, "--keysteward", keysteward, "--api-port", "0", "--raft-port", "0", "--chain-port", "0"}, args...)
 	l := &launcherProcess{t: t, dir: dir, cmd: exec.Command(launcher, args...), out: new(logtest.Log), done: make(chan struct{})}
+	l.home = t.TempDir()
+	l.cmd.Env = append(os.Environ(), "KEYSTEWARD_CONFIG="+filepath.Join(l.home, ".keysteward", "config"))
 	l.cmd.Stdout, l.cmd.Stderr = l.out, l.out
 	require.NoError(t, l.cmd.Start())
 	go func() { _ = l.cmd.Wait(); close(l.done) }()

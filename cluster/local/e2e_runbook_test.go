@@ -90,7 +90,7 @@ func (d *runbookTest) releaseQuarantinedKeys(t *testing.T) {
 	require.Contains(t, quarantined, imported)
 	require.Contains(t, d.book.mustRun(t, d.launcher, section, "keysteward assignments"), pod)
 	d.book.mustRun(t, d.launcher, section, "keysteward release --namespace NS", "NS", "default", "POD", pod, "UID", podUID)
-	d.book.mustRun(t, d.launcher, section, "keysteward keys confirm-stopped PUBLICKEY", "PUBLICKEY", imported)
+	d.book.mustRun(t, d.launcher, section, "keysteward keys confirm-stopped PUBLICKEY", "PUBLICKEY", imported+" --without-deposit")
 	require.Eventually(t, func() bool {
 		out, err = d.keysteward(t, "keys", "list", "--state", "resting")
 		return err == nil && !strings.Contains(out, "0x")
@@ -124,6 +124,7 @@ func (d *runbookTest) backupAndRestore(t *testing.T) {
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward backup --output")
 	require.Contains(t, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward backup verify"), "complete and undamaged")
 	d.allocate(t, "after", 1)
+	_, discarded, _ := strings.Cut(d.verifyAuditFiles(t), "head: ")
 
 	out, err = d.book.run(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --force-older")
 	require.Error(t, err, "no terminal for the confirmation")
@@ -131,6 +132,20 @@ func (d *runbookTest) backupAndRestore(t *testing.T) {
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --force-older", "--force-older", "--force-older --yes")
 	d.confirmRestore(t)
 	d.allocate(t, "before", 2)
+	require.Contains(t, d.verifyAuditFiles(t, "--head", strings.TrimSpace(discarded)), "note: restore 1, by admin")
+}
+
+// verifyAuditFiles waits until the file of each node is complete and verifies. Files outlive data folders.
+func (d *runbookTest) verifyAuditFiles(t *testing.T, flags ...string) (out string) {
+	t.Helper()
+	for i := range foundingMembers {
+		require.Eventually(t, func() bool {
+			var err error
+			out, err = d.keysteward(t, "audit", append([]string{"verify", "--file", d.folder.in(nodeName(i), "audit.jsonl")}, flags...)...)
+			return err == nil && !strings.Contains(out, "not in the files yet")
+		}, patience, pollTime, "%s", latest(&out))
+	}
+	return out
 }
 
 // confirmRestore runs the commands that follow every restore.
@@ -250,5 +265,6 @@ func (d *runbookTest) restoreIntoAnotherCluster(t *testing.T) {
 	require.Equal(t, was, d.awaitVoters(t, foundingMembers).ClusterID)
 	d.confirmRestore(t)
 	d.allocate(t, "before", 2)
+	d.verifyAuditFiles(t)
 	d.book.requireAllRun(t, backupAndRestore)
 }

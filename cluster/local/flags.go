@@ -79,6 +79,7 @@ func bind(cmd *cobra.Command, o *Options) {
 	f.IntVar(&o.Validators, "validators", 0, "number of example validators that sign through the cluster, with two keys each")
 	f.BoolVar(&o.TLS, "tls", false, "use TLS on both ports, with generated certificates; cannot be disabled later")
 	f.StringArrayVar(&o.NodeFlags, "node-flag", nil, "flag of 'keysteward server' for every node, such as --node-flag=--spare-keys=4; overrides the launcher's; can be repeated")
+	f.StringVar(&o.Context, "context", "", "save a context of this name for keysteward; it becomes the current one unless that is a real cluster's")
 	f.BoolVar(&o.Once, "once", false, "stop once the examples have their keys; exit code 0 if successful")
 	f.StringVar(&o.Keysteward, "keysteward", "", "keysteward binary (default: next to this program, else in PATH)")
 }

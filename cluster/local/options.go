@@ -3,6 +3,8 @@ package local
 import (
 	"errors"
 	"fmt"
+
+	"github.com/keysteward/keysteward/client/contexts"
 )
 
 // Defaults of Options.
@@ -44,6 +46,8 @@ type Options struct {
 	Validators int
 	// TLS on both ports, with generated certificates. It cannot be disabled for an existing folder.
 	TLS bool
+	// Context names the context to save for the command line; empty for none.
+	Context string
 	// Once stops everything after the examples got their keys.
 	Once bool
 	// NodeFlags are flags of every node. They override the launcher's.
@@ -71,6 +75,13 @@ func (o Options) check() error {
 	if o.Validators < 0 || o.Validators > 1000 {
 		return fmt.Errorf("%w: --validators %d: expected 0 to 1000", ErrUsage, o.Validators)
 	}
+	if err := contexts.CheckName(o.Context); err != nil && o.Context != "" {
+		return fmt.Errorf("%w: --context: %w", ErrUsage, err)
+	}
+	return o.checkPorts()
+}
+
+func (o Options) checkPorts() error {
 	for _, p := range []struct {
 		flag string
 		port Port

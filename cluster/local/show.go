@@ -99,10 +99,11 @@ func (l *launcher) show(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	saved := l.saveContext(ctx)
 	l.mu.Lock()
 	s := summary{
 		ClusterFile: *l.written, Leader: cluster.Leader, Binary: l.binary, Launcher: os.Getpid(),
-		Dir: l.folder.path, OperatorTokenFile: l.site.tokens.Operator, Next: next, Validators: l.validators,
+		Dir: l.folder.path, OperatorTokenFile: l.site.tokens.Operator, Next: next, Validators: l.validators, Context: saved,
 	}
 	l.mu.Unlock()
 	l.console.printf("%s", s)

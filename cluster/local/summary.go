@@ -18,6 +18,7 @@ type summary struct {
 	OperatorTokenFile string
 	Next              int // number of the first example pod without keys and folder
 	Validators        []runningValidator
+	Context           savedContext
 }
 
 // String returns the summary. Its commands can be pasted into any shell, in any folder.
@@ -33,21 +34,26 @@ func (s summary) String() string {
 		}
 		fmt.Fprintf(&b, "  %-12s %s   PID %d%s\n", n.ID, n.API, n.PID, note)
 	}
-	fmt.Fprintf(&b, "\n  %-12s %s\n", "status page", page)
+	fmt.Fprintf(&b, "\n  %-12s %s   sign in with the admin token\n", "dashboard", s.Nodes[0].API+"/")
 	fmt.Fprintf(&b, "  %-12s %s   chain ID %d\n", "chain RPC", s.Chain.RPC, s.Chain.ChainID)
 	fmt.Fprintf(&b, "  %-12s %s\n", "admin token", s.AdminTokenFile)
 	if s.CAFile != "" {
 		fmt.Fprintf(&b, "  %-12s %s\n", "API CA", s.CAFile)
 	}
 	fmt.Fprintf(&b, "  %-12s %s\n", "for scripts", filepath.Join(s.Dir, ClusterFileName))
+	if s.Context.note != "" {
+		fmt.Fprintf(&b, "  %-12s %s\n", "context", s.Context.note)
+	}
 	fmt.Fprintf(&b, "\nTry in another terminal:\n")
+	s.try(&b, "see what the cluster is doing", quote(s.Binary)+" status --watch "+s.access())
 	s.try(&b, "keys for another pod", s.allocate())
 	s.try(&b, "kill the leader; the others continue", fmt.Sprintf("kill -9 %d", leader.PID))
 	s.moveKeys(&b)
 	s.try(&b, "compare the deposits with the chain", s.verify())
-	s.try(&b, "show the status page, or open it in a browser", s.showPage(page))
+	s.try(&b, "show the status page as text", s.showPage(page))
 	fmt.Fprintf(&b, "\nRestart stopped nodes:\n\n  kill -HUP %d\n", s.Launcher)
-	fmt.Fprintf(&b, "\nCtrl-C stops everything and keeps the data in %s.\n", s.Dir)
+	// Scripts wait for a line that begins like this one, or like the first.
+	fmt.Fprintf(&b, "\nThe cluster runs until you stop it.\nCtrl-C stops everything and keeps the data in %s.\n", s.Dir)
 	return b.String()
 }
 
@@ -80,7 +86,11 @@ func (s summary) verify() string {
 		quote(s.Binary), s.access(), s.Chain.RPC, s.Chain.DepositContract, s.Chain.ForkVersion)
 }
 
+// access names even the current context: the other terminal may have variables for a real cluster.
 func (s summary) access() string {
+	if s.Context.name != "" {
+		return "--context " + s.Context.name
+	}
 	urls := make([]string, len(s.Nodes))
 	for i, n := range s.Nodes {
 		urls[i] = n.API

@@ -49,6 +49,7 @@ func TestSummaryNamesEverything(t *testing.T) {
 		"http://127.0.0.1:8200/assignments",
 		"http://127.0.0.1:8545",
 		"/my data/tokens/admin",
+		"\nThe cluster is running", "\nThe cluster runs", // scripts wait for these
 		"/my data/cluster.json",
 		"\n  kill -9 22\n",
 		"\n  kill -HUP 99\n",
@@ -65,7 +66,7 @@ func TestSummarySuggestsCommands(t *testing.T) {
 	require.True(t, found)
 	try, again, found := strings.Cut(try, "Restart stopped nodes:")
 	require.True(t, found)
-	require.Equal(t, 4, strings.Count(try, "  # "))
+	require.Equal(t, 5, strings.Count(try, "  # "))
 	require.Contains(t, again, "kill -HUP 99")
 }
 

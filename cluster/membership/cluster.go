@@ -77,7 +77,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	g.Go(func() error { return discover(within, p) })
 	g.Go(func() error { return reconcile(within, p) })
 	g.Go(func() error { return keepAnnounced(within, cfg, p) })
-	g.Go(func() error { return queryMembers(within, cfg.Node, p) })
+	g.Go(func() error { return queryMembers(within, p) })
 	g.Go(func() error { return checkMembers(within, p) })
 	if err := g.Wait(); err != nil && !errors.Is(err, ctx.Err()) {
 		return fmt.Errorf("cluster: %w", err)

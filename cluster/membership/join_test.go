@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/logtest"
 )
@@ -230,7 +231,7 @@ func TestMemberIsNotReplacedWhileItAnswers(t *testing.T) {
 	if victim == l {
 		victim = list[1]
 	}
-	q := joinRequest{ID: victim.name + "-00000000", Name: victim.name, Raft: victim.address, ClusterID: l.node.ClusterID()}
+	q := joinRequest{ID: victim.name + "-00000000", Name: victim.name, Raft: victim.address, ClusterID: l.node.ClusterID(), FeatureLevel: fsm.FeatureLevel}
 	eventually(t, "the answer has the reason", func() bool {
 		a, err := newPeers(victim.config()).join(t.Context(), l.address, q)
 		require.NoError(t, err)

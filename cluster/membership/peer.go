@@ -37,6 +37,8 @@ type Identity struct {
 	FeatureLevel uint32 `json:"featureLevel,omitempty"`
 	// Mark is the last checkpoint that it applied, with its running hash there.
 	Mark *fsmpb.Mark `json:"mark,omitempty"`
+	// Restore is the highest number of a restore that it has applied or heard of. Older versions omit it.
+	Restore uint64 `json:"restore,omitempty"`
 	// Founders is its --peers. Founders compare it.
 	Founders string `json:"founders"`
 }
@@ -140,7 +142,7 @@ func (p *peers) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(Identity{ //nolint:errchkjson // the client disconnected
 		ID: p.node.ID(), Name: p.node.Name(), ClusterID: p.node.ClusterID(),
 		HasState: p.node.HasState(), Joining: p.node.Joining(), Applied: status.AppliedIndex, Sealed: status.Sealed, LowDisk: status.LowDisk, Unfit: status.Unfit,
-		FeatureLevel: fsm.FeatureLevel, Mark: lastMark(p.node),
+		FeatureLevel: fsm.FeatureLevel, Mark: lastMark(p.node), Restore: p.node.LastRestore(),
 		Founders: describe(p.founders),
 	})
 }

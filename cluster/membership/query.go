@@ -7,32 +7,49 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// queryMembers queries the applied index and health of the other members while this node leads.
-func queryMembers(ctx context.Context, n *node.Node, p *peers) error {
+// queryMembers queries the other members: every node for their last restore, the leader also for their
+// applied index and health. Followers do not rely on the leader, which may have an older version.
+func queryMembers(ctx context.Context, p *peers) error {
 	for {
-		if status := n.Status(); status.IsLeader {
-			var asked sync.WaitGroup // concurrently, so that an unreachable member delays no other
-			for _, peer := range status.Peers {
-				if peer.ID != n.ID() {
-					asked.Go(func() { queryMember(ctx, n, p, peer) })
-				}
+		status := p.node.Status()
+		var asked sync.WaitGroup // concurrently, so that an unreachable member delays no other
+		for _, peer := range status.Peers {
+			if peer.ID != status.NodeID {
+				asked.Go(func() { p.queryMember(ctx, peer, status.IsLeader) })
 			}
-			asked.Wait()
 		}
+		asked.Wait()
 		if err := pause(ctx, queryInterval); err != nil {
 			return err
 		}
 	}
 }
 
-func queryMember(ctx context.Context, n *node.Node, p *peers, peer node.Peer) {
+func (p *peers) queryMember(ctx context.Context, peer node.Peer, leads bool) {
 	ctx, cancel := context.WithTimeout(ctx, queryInterval)
 	defer cancel()
-	if id, err := p.identity(ctx, peer.Raft); err == nil && id.ID == peer.ID {
-		n.RecordReport(peer.ID, node.MemberReport{
+	id, err := p.identity(ctx, peer.Raft)
+	if err == nil {
+		p.noteRestore(peer, id)
+	}
+	switch {
+	case !leads:
+	case err == nil && id.ID == peer.ID:
+		p.node.RecordReport(peer.ID, node.MemberReport{
 			Applied: id.Applied, Sealed: id.Sealed, LowDisk: id.LowDisk, Unfit: id.Unfit, FeatureLevel: id.FeatureLevel, Mark: id.Mark,
 		})
-	} else {
-		n.RecordNoAnswer(peer.ID)
+	default:
+		p.node.RecordNoAnswer(peer.ID)
+	}
+}
+
+// noteRestore records the last restore of the node at a member's address, unless it is unrelated. One of
+// the IDs can differ: a restore gives members the backup's cluster ID, and new nodes can replace lost ones.
+func (p *peers) noteRestore(peer node.Peer, id Identity) {
+	if id.ID != peer.ID && (id.ClusterID == "" || id.ClusterID != p.node.ClusterID()) {
+		return
+	}
+	if err := p.node.RecordRestore(id.ID, id.Restore); err != nil {
+		p.log.Error("cannot record restore", "error", err)
 	}
 }

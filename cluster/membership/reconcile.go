@@ -136,7 +136,8 @@ func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 	if problem := c.removalProblem(excess); problem != "" {
 		return fmt.Errorf("%w %s (%d replicas): %s", errNotRemoved, excess.ID, c.replicaCount, problem)
 	}
-	if n, err := t.scale.Confirmed(ctx); err != nil || at < n || n == 0 {
+	n, err := t.scale.Confirmed(ctx)
+	if at, _ = t.scale.Ordinal(excess.Name()); err != nil || at < n || n == 0 { // the first ordinal can change too
 		return err
 	}
 	t.log.Warn("removing excess member", "node", excess.ID, "replicas", c.replicaCount)

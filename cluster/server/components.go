@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,7 +16,9 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/operation"
+	"github.com/keysteward/keysteward/api/overview"
 	signerapi "github.com/keysteward/keysteward/api/signer"
+	"github.com/keysteward/keysteward/api/signin"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli"
@@ -39,6 +42,7 @@ type components struct {
 	listener net.Listener
 	tls      *tls.Config
 	apiURL   string
+	oidc     signin.OIDC
 
 	certificates certificates
 	metrics      *prometheus.Registry
@@ -67,7 +71,9 @@ type components struct {
 	cluster         *membership.Cluster
 	founders        []membership.Peer
 	report          membership.Report
-	depositSettings string // compared between members
+	depositSettings string            // compared between members
+	members         http.RoundTripper // to the ports of other members
+	overview        overview.Config
 
 	optionalControllers []node.Controller
 }
@@ -87,6 +93,9 @@ func (o *options) assemble(ctx context.Context, log *slog.Logger) (_ *components
 	}
 	var callers access.Config
 	if err := o.callers.addTo(&callers, log); err != nil {
+		return nil, err
+	}
+	if c.oidc, err = o.signIn.open(&callers, log); err != nil {
 		return nil, err
 	}
 	o.warn(log)
@@ -119,6 +128,9 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 	depositConfig.Logger, depositConfig.Metrics = c.log, c.metrics
 	depositConfig.Tracer, depositConfig.Origins = c.tracing.Tracer(), c.origins
 	depositConfig.IndexFile = filepath.Join(o.node.dataDir, "deposit-events.db")
+	if depositConfig.Beacon, err = o.beaconDeposits(); err != nil {
+		return cli.UsageError(err)
+	}
 	c.depositSettings = depositConfig.DepositSettings()
 	if c.deposits, err = deposits.New(depositConfig, seeds); err != nil {
 		return cli.UsageError(err)
@@ -145,6 +157,7 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 	if err := o.openSigner(ctx, c, seeds, chain); err != nil {
 		return cli.UsageError(err)
 	}
+	o.addOverview(c, depositConfig)
 	c.cluster = membership.New(c.membership())
 	return o.addAPI(c, seeds, chain, callers, depositEvents(depositConfig, c.deposits.Index()))
 }
@@ -152,14 +165,19 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 // addAPI creates the API and that of the remote signer.
 func (o *options) addAPI(c *components, seeds *keys.Store, chain *validators.Chain, callers access.Config, depositEvents func() wire.DepositEvents) (err error) {
 	callers.PodRefused = c.podRefused
+	callers.SessionKey = func() ([]byte, error) { return c.sealer.SessionKey(c.node.View()) }
 	cfg := o.apiConfig(c, callers)
-	if cfg.Validators.Beacon, err = o.exits(); err != nil {
+	if err := o.addBeacon(&cfg.Validators); err != nil {
 		return cli.UsageError(err)
 	}
 	if cfg.Operation.CheckRestored, err = o.checkRestored(chain); err != nil {
 		return cli.UsageError(err)
 	}
 	cfg.Validators.Sealer, cfg.Validators.Chain, cfg.Operation.DepositEvents = seeds, chain, depositEvents
+	cfg.Validators.Stakes = c.deposits.StakePlanner()
+	if len(o.deposits.rpc) > 0 {
+		cfg.Validators.MissingDeposits = c.deposits.Index().Missing
+	}
 	var holders *access.Holders
 	if c.api, holders, err = api.NewWithHolders(cfg); err != nil {
 		return cli.UsageError(err)
@@ -176,16 +194,18 @@ func (o *options) addAPI(c *components, seeds *keys.Store, chain *validators.Cha
 func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 	return api.Config{
 		HTTP: httpserver.Config{
-			Node: c.node, MaxConnections: o.listen.connections(c.log),
+			Node: c.node, MaxConnections: o.listen.connections(c.log), Members: c.members,
 			Logger: c.log, RequestLevel: c.requestLevel, Tracer: c.tracing.Tracer(), Registry: c.metrics,
 		},
-		Access: callers,
+		Access:   callers,
+		Overview: c.overview,
+		OIDC:     c.oidc,
 		Validators: validators.Config{
 			PoolOnly:      o.deposits.off(),
 			MaxKeysPerPod: o.callers.maxKeysPerPod, AssignmentsPublic: o.callers.assignmentsPublic,
 			Witness: o.quarantine.witness, RestAfterProof: o.quarantine.restAfterProof, LeaseDuration: o.quarantine.leaseDuration,
 		},
-		Clouds: c.secrets,
+		Clouds: c.secrets, Clusters: c.clouds,
 		Operation: operation.Config{
 			Members: c.cluster, Seal: c.sealer,
 			Restorer: restore.New(o.node.dataDir, c.log), Backups: c.backupStatus(), Notes: c.notes, Version: o.version,

@@ -33,6 +33,8 @@ type depositOptions struct {
 	contract, forkVersion  string
 	confirmations          uint64
 	startBlock             uint64
+	startIndexes           []uint
+	indexAll               bool
 	unusedBefore           bool
 	withdrawalAddress      string
 	compounding, bls       bool
@@ -51,7 +53,7 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.SortFlags = false
 	o.flags = f
 	f.StringSliceVar(&o.rpc, "execution-rpc", nil, "JSON-RPC URL of an execution client; repeat for failover; without it, no deposits are made")
-	f.StringVar(&o.network, "network", "", "mainnet, sepolia, holesky, hoodi or custom")
+	f.StringVar(&o.network, "network", "", "mainnet, hoodi, sepolia (deposits need its gating token) or custom; holesky is shut down")
 	f.Uint64Var(&o.chainID, "chain-id", 0, "chain ID of a custom network")
 	f.Int64Var(&o.genesisTime, "genesis-time", 0, "beacon chain genesis of a custom network in Unix seconds, for slashing protection")
 	f.StringVar(&o.genesisRoot, "genesis-validators-root", "", "genesis validators root of a custom network, 0x…, for slashing protection (EIP-3076)")
@@ -62,13 +64,15 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.Uint64Var(&o.confirmations, "confirmations", 0, "blocks until a deposit is final, on a custom network (default: the finalized block)")
 	f.Uint64Var(&o.startBlock, "deposit-start-block", 0, "first block to search for deposits, such as the one that created the deposit contract; if the contract took deposits before it, none are made without --seed-unused-before-start-block")
 	f.BoolVar(&o.unusedBefore, "seed-unused-before-start-block", false, "confirm that keys of this seed have no deposits before --deposit-start-block; if they have, they are deposited twice")
+	f.BoolVar(&o.indexAll, "index-all-deposits", false, "read all earlier deposits from the execution client, even with --beacon-api; it must keep all logs")
+	f.UintSliceVar(&o.startIndexes, "seed-start-indexes", nil, "key indexes of the seed from which to search for existing deposits, besides 0 and round numbers; also after keysteward init")
 	f.StringVar(&o.withdrawalAddress, "withdrawal-address", "", "execution address for withdrawals (credentials 0x01)")
 	f.BoolVar(&o.compounding, "compounding", false, "create compounding validators (credentials 0x02; needs --withdrawal-address)")
 	f.BoolVar(&o.bls, "bls-withdrawal", false, "derive withdrawal keys from the same seed (credentials 0x00)")
 	f.Uint64Var(&o.amountGwei, "amount-gwei", 32_000_000_000, "deposit per key in gwei")
 	f.StringVar(&o.keystore, "funding-keystore", "", "keystore file of the funding account")
 	f.StringVar(&o.passwordFile, "funding-password-file", "", "file with the password of --funding-keystore")
-	f.StringVar(&o.signer, "funding-signer", "", "external signer (clef) of the funding account: URL or socket path")
+	f.StringVar(&o.signer, "funding-signer", "", "external signer of the funding account, with eth_signTransaction (Web3Signer) or clef: URL or socket path")
 	f.StringVar(&o.signerAddress, "funding-address", "", "address of the funding account (needs --funding-signer)")
 	f.Uint64Var(&o.maxFeeGwei, "max-fee-gwei", deposits.DefaultMaxFeeGwei, "maximum fee per gas in gwei; up to it, a stuck deposit transaction is replaced with a higher fee")
 	f.IntVar(&o.inFlight, "deposits-in-flight", deposits.DefaultInFlight, "maximum deposits that are signed but not included in a block")
@@ -85,7 +89,7 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	cfg := deposits.Config{
 		Config:     depositindex.Config{RPC: o.rpc, Confirmations: o.confirmations, StartBlock: o.startBlock},
 		AmountGwei: o.amountGwei, InFlight: o.inFlight, UnusedBefore: o.unusedBefore, MaxFeeWei: o.maxFeeGwei * weiPerGwei,
-		MaxPerDay: o.maxPerDay, Off: o.off(), SpareKeys: o.spareKeys,
+		MaxPerDay: o.maxPerDay, Off: o.off(), SpareKeys: o.spareKeys, StartIndexes: o.seedStarts(),
 	}
 	if o.onOff != "on" && o.onOff != "off" {
 		return cfg, fmt.Errorf("--%s %q: expected on or off", flagDeposits, o.onOff)
@@ -116,6 +120,13 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 		return cfg, err
 	}
 	return cfg, cfg.Check()
+}
+
+func (o *depositOptions) seedStarts() (starts []uint64) {
+	for _, index := range o.startIndexes {
+		starts = append(starts, uint64(index))
+	}
+	return starts
 }
 
 // off reports whether requests are served from the pool only.

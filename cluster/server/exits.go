@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 )
 
 // customInterval is the time between two checks of the validators of a custom network, whose
@@ -59,21 +60,38 @@ func (o *options) exitControllers(log *slog.Logger, registry prometheus.Register
 // submitTimeout is per request while an operator waits.
 const submitTimeout = 10 * time.Second
 
-// exits returns nil without a beacon node.
-func (o *options) exits() (validators.BeaconNode, error) {
+// addBeacon gives the API its beacon node, if there is one.
+func (o *options) addBeacon(api *validators.Config) error {
 	if o.beaconAPI == "" {
+		return nil
+	}
+	cfg, err := o.beaconConfig()
+	if err != nil {
+		return err
+	}
+	cfg.Timeout = submitTimeout
+	e, err := beacon.NewExits(cfg)
+	if err != nil {
+		return fmt.Errorf("--beacon-api: %w", err)
+	}
+	api.Beacon, api.JustifiedEpoch = e, e.JustifiedEpoch
+	return nil
+}
+
+// beaconDeposits returns nil if earlier deposits are read from the execution client.
+func (o *options) beaconDeposits() (depositindex.Beacon, error) {
+	if o.beaconAPI == "" || o.deposits.indexAll {
 		return nil, nil
 	}
 	cfg, err := o.beaconConfig()
 	if err != nil {
 		return nil, err
 	}
-	cfg.Timeout = submitTimeout
-	e, err := beacon.NewExits(cfg)
+	d, err := beacon.NewDeposits(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("--beacon-api: %w", err)
 	}
-	return e, nil
+	return d, nil
 }
 
 // checkRestored returns nil without a beacon node, or if the chain's clock is unknown.

@@ -21,6 +21,7 @@ type options struct {
 	tls           tlsOptions
 	seal          []string
 	callers       callerOptions
+	signIn        signInOptions
 	quarantine    quarantineOptions
 	statefulSet   statefulSetOptions
 	deposits      depositOptions
@@ -46,11 +47,12 @@ func (o *options) subjects() []subject {
 			f.StringSliceVar(&o.seal, "seal", nil, "key-encryption keys, tried in this order: file:/PATH with 64 hex digits (openssl rand -hex 32); passphrase:/PATH; tpm:DEVICE; kms:[NAME@]unix:///SOCKET (at least one is required)")
 		}},
 		{"Authentication and permissions", o.callers.bind},
+		{"Browser sign-in", o.signIn.bind},
 		{"Key quarantine and leases", o.quarantine.bind},
 		{"Members in Kubernetes", o.statefulSet.bind},
 		{"Deposits", o.deposits.bind},
 		{"Validator status", func(f *pflag.FlagSet) {
-			f.StringVar(&o.beaconAPI, "beacon-api", "", "URL of a beacon node; it submits voluntary exits, and exited, slashed and withdrawn validators are retired (needs --network)")
+			f.StringVar(&o.beaconAPI, "beacon-api", "", "URL of a beacon node; it knows earlier deposits, submits voluntary exits, and exited, slashed and withdrawn validators are retired (needs --network)")
 		}},
 		{"Remote signer", o.signer.bind},
 		{"Logs, traces and profiles", o.observability.bind},
@@ -105,7 +107,7 @@ func (o *options) check() error {
 			return err
 		}
 	}
-	if err := errors.Join(o.checkTimes(), o.callers.check(), o.quarantine.checkWitness(o.callers.kubernetes), o.statefulSet.check(o.callers.kubernetes), o.backup.check(), o.observability.check()); err != nil {
+	if err := errors.Join(o.checkTimes(), o.callers.check(), o.signIn.check(), o.quarantine.checkWitness(o.callers.kubernetes), o.statefulSet.check(o.callers.kubernetes), o.backup.check(), o.observability.check()); err != nil {
 		return err
 	}
 	if err := o.listen.check(); err != nil {
@@ -145,6 +147,9 @@ func (o *options) checkTimes() error {
 
 // warn logs valid flags that are probably a mistake.
 func (o *options) warn(log *slog.Logger) {
+	if n, err := o.deposits.networkOf(); err == nil && n.Warning != "" {
+		log.Warn("deposits may fail on this network", "network", n.Name, "reason", n.Warning)
+	}
 	if o.callers.tokenHashes == "" && o.tls.api.CA == "" {
 		log.Warn("only tokens from the cluster state are accepted; a new cluster has none: set --token-hashes or --tls-client-ca")
 	}

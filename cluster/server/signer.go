@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -73,12 +72,4 @@ func (o *depositOptions) genesisForkVersion() ([4]byte, error) {
 		return [4]byte{}, fmt.Errorf("--fork-version %q: expected 0x and 8 hex digits", o.forkVersion)
 	}
 	return [4]byte(version), nil
-}
-
-// memberHandlers answer requests of other members besides those about the membership.
-func (c *components) memberHandlers() map[string]http.Handler {
-	if c.signer == nil {
-		return nil
-	}
-	return c.signer.Handlers()
 }

@@ -1,9 +1,11 @@
 package faults
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
+	"syscall"
 	"testing"
 	"time"
 
@@ -26,6 +28,9 @@ func newLinkedMembers(t *testing.T, count int) *Links {
 		_, port, err := net.SplitHostPort(links.addresses[i])
 		require.NoError(t, err)
 		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(memberHost(i), port))
+		if errors.Is(err, syscall.EADDRINUSE) { // by an outgoing connection of another test's member
+			return newLinkedMembers(t, count)
+		}
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = l.Close() })
 		go func() {

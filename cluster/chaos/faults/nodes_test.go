@@ -62,17 +62,20 @@ func TestFaultsOfNodes(t *testing.T) { //nolint:tparallel // one cluster, one af
 	})
 	t.Run("logs stall", func(t *testing.T) { //nolint:paralleltest // one after the other
 		s.t = t
-		const late = 2 * time.Second
-		var heals []func()
-		for i := range 2 { // they are the majority
-			heals = append(heals, s.inject(s.LogStalls(i, late)))
-		}
-		began := time.Now()
-		s.requireProgress()
-		require.GreaterOrEqual(t, time.Since(began), late)
-		for _, heal := range heals {
-			heal()
-		}
+		var leader int
+		require.Eventually(t, func() bool { leader = s.leader(); return leader >= 0 }, patience, tick)
+		// One disk is left, so nothing may be acknowledged. An election cannot succeed either.
+		healLeader, err := s.LogStalls(leader, time.Hour).Inject(t.Context())
+		require.NoError(t, err)
+		healFollower := s.inject(s.LogStalls((leader+1)%3, time.Hour))
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		out, err := s.Nodes.Keysteward(ctx, "tokens", "create", "stalled", "--role", "viewer")
+		waited := ctx.Err() != nil
+		require.NoError(t, healLeader(t.Context()))
+		healFollower()
+		require.Error(t, err, out)
+		require.True(t, waited, out)
 	})
 	t.Run("clocks", func(t *testing.T) { //nolint:paralleltest // one after the other
 		s.t = t

@@ -2,7 +2,9 @@ package ledger
 
 import (
 	"fmt"
+	"maps"
 	"math/big"
+	"slices"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/params"
@@ -49,18 +51,38 @@ func Violations(l *Ledger, deposits []wire.Deposit, accounts []wire.FundingAccou
 	return a.found
 }
 
+// RepeatedDeposits returns a violation for each key with more than one deposit.
+func (l *Ledger) RepeatedDeposits() (found []string) {
+	events := map[string]int{}
+	for _, e := range l.deposits {
+		events[e.pubkey]++
+	}
+	for _, pubkey := range slices.Sorted(maps.Keys(events)) {
+		if n := events[pubkey]; n > 1 {
+			found = append(found, fmt.Sprintf("%s was deposited %d times", pubkey, n))
+		}
+	}
+	return found
+}
+
+// Forgotten returns a violation for each deposit whose key is not among these.
+func (l *Ledger) Forgotten(keys []wire.Key) (found []string) {
+	for _, e := range l.deposits {
+		if !slices.ContainsFunc(keys, func(k wire.Key) bool { return k.Pubkey == e.pubkey }) {
+			found = append(found, e.pubkey+" has a deposit, but the cluster does not have the key")
+		}
+	}
+	return found
+}
+
 func (a *audit) note(format string, args ...any) {
 	a.found = append(a.found, fmt.Sprintf(format, args...))
 }
 
 // auditEvents checks that each public key has one correct DepositEvent of a logged attempt.
 func (a *audit) auditEvents() {
-	reported := map[string]bool{}
+	a.found = append(a.found, a.ledger.RepeatedDeposits()...)
 	for _, e := range a.ledger.deposits {
-		if n := a.events[e.pubkey]; n != 1 && !reported[e.pubkey] {
-			reported[e.pubkey] = true
-			a.note("%s was deposited %d times", e.pubkey, n)
-		}
 		d, ok := a.claimed[e.tx.Hex()]
 		if !ok || d.Pubkey != e.pubkey {
 			a.note("transaction %s deposited for %s but is not a logged attempt", e.tx, e.pubkey)

@@ -75,6 +75,16 @@ func (s *Signatures) Add(g Signature) (isNew bool) {
 	return !g.repeat
 }
 
+// LastSlot returns the highest slot for which a key has signed, 0 if there is none.
+func (s *Signatures) LastSlot(pubkey string) (slot int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range s.byKey[pubkey] {
+		slot = max(slot, int64(g.duty.slot)) //nolint:gosec // the present one at most
+	}
+	return slot
+}
+
 // Slashable returns all pairs of signatures for which a validator would be slashed.
 func (s *Signatures) Slashable() (found []string) {
 	s.mu.Lock()

@@ -50,10 +50,31 @@ maxKeysPerPod: 1000
 rateLimit: 500
 # Serve /assignments without authentication.
 assignmentsPublic: false
+# Time after which a browser must sign in again, 1m to 24h. Default: 4h.
+sessionDuration: ""
+# Sign-in to the page with an OpenID Connect provider.
+oidc:
+  # Issuer URL. Empty: no OIDC.
+  issuer: ""
+  clientId: ""
+  # https://HOST/v1/session/oidc/callback, with the host at which browsers open the page.
+  redirectUrl: ""
+  # Scopes besides openid. Some providers need groups.
+  scopes: [email]
+  groupsClaim: groups
+  # Roles; the first match applies. Each entry has subject, email or group, a role, and optionally
+  # namespaces and projects: {group: staking, role: operator}
+  users: []
+  # Name of a Secret with the following keys. Empty: a public client.
+  secret: ""
+  # Key of the client's secret. Empty: a public client.
+  clientSecretKey: client-secret
+  # Key of the provider's CAs. Empty: those of the system.
+  caKey: ""
 
 # Ethereum network of the validators.
 network:
-  # mainnet, sepolia, holesky, hoodi or custom. Required for deposits and beaconApi.
+  # mainnet, hoodi, sepolia or custom. Required for deposits and beaconApi.
   name: ""
   # Only for the network custom.
   custom:
@@ -79,7 +100,7 @@ deposits:
   compounding: false
   # Deposit per key in gwei.
   amountGwei: 32000000000
-  # Funding account: a Secret with its keystore and password, or an external signer (clef) with the address.
+  # Funding account: a Secret with its keystore and password, or an external signer (Web3Signer, clef) with the address.
   funding:
     secret: ""
     keystoreKey: keystore
@@ -98,6 +119,10 @@ deposits:
   # docs/deposits.md before you set it.
   startBlock: 0
   seedUnusedBeforeStartBlock: false
+  # Key indexes from which to search for existing deposits, besides 0 and round numbers.
+  seedStartIndexes: []
+  # Read all earlier deposits from the execution client, even with beaconApi.
+  indexAll: false
 
 # Names of Secrets. Default: NAME-api-tls and so on, created by initJob or cert-manager. Secrets named here must
 # exist, unless cert-manager creates them: initJob fails if one is missing.

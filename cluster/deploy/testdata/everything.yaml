@@ -12,6 +12,8 @@ deposits:
   compounding: true
   funding: {secret: funding}
   startBlock: 100
+  seedStartIndexes: [4711, 2000000]
+  indexAll: true
   seedUnusedBeforeStartBlock: true
 secrets: {tokenHashes: hashes}
 extraSeal: ["kms:unix:///var/run/kms/socket"]
@@ -43,3 +45,11 @@ podLabels: {c: d}
 service: {annotations: {x: "yes"}}
 priorityClassName: high
 imagePullSecrets: [{name: pull}]
+sessionDuration: 1h
+oidc:
+  issuer: https://login.example.org
+  clientId: keysteward
+  redirectUrl: https://keysteward.example.org/v1/session/oidc/callback
+  users: [{group: staking, role: operator, namespaces: [validators]}]
+  secret: oidc
+  caKey: ca.crt

@@ -32,7 +32,7 @@ func TestReleasedGoAPIStays(t *testing.T) {
 	for line := range strings.Lines(string(out)) {
 		f := strings.Split(strings.TrimSpace(line), "\t")
 		compiled[f[0]] = f[1]
-		if f[2] == "false" {
+		if f[2] == "false" && !strings.Contains(f[0], "/internal/") {
 			ours = append(ours, f[0])
 		}
 	}

@@ -5,11 +5,13 @@ info:
 security:
   - bearer: []
   - certificate: []
+  - session: []
 tags:
   - name: allocations
   - name: keys
   - name: deposits
   - name: clouds
+  - name: page
   - name: seal
   - name: cluster
   - name: backups
@@ -126,7 +128,16 @@ paths:
         - name: consistency
           in: query
           schema: {type: string, enum: [linearizable, stale], default: stale}
+        - &pageQ {name: q, in: query, schema: {type: string}}
+        - &pageNs {name: ns, in: query, schema: {type: string}}
+        - &pageState {name: state, in: query, schema: {type: string}}
+        - &pageBy {name: by, in: query, schema: {type: string}}
+        - &pageArea {name: area, in: query, schema: {type: string}}
+        - &pageOpen {name: open, in: query, schema: {type: string}}
+        - &pageAfter {name: after, in: query, schema: {type: string}}
+        - &pageDone {name: done, in: query, schema: {type: string}}
       responses:
+        "303": &toSignIn {}
         "200":
           headers: *readHeaders
           content:
@@ -136,11 +147,28 @@ paths:
               schema: {type: string}
             text/html:
               schema: {type: string}
-        default: {$ref: "#/components/responses/Problem"}
+        default: &pageOrProblem
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+            text/html:
+              schema: {type: string}
   /allocations:
     get:
       !!merge <<: *assignments
       operationId: assignmentsToo
+  /assignments.csv:
+    get:
+      operationId: assignmentsCSV
+      tags: [allocations]
+      parameters: [*pageQ, *pageNs, *pageState]
+      responses:
+        "200":
+          content: {text/csv: {schema: {type: string}}}
+        "303": *toSignIn
+        default: *pageOrProblem
   /v1/keys:
     get:
       operationId: listKeys
@@ -190,6 +218,40 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/ImportedKeys"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/missing-deposits:
+    post:
+      operationId: missingDeposits
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PublicKeys"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PublicKeys"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/export:
+    post:
+      operationId: exportKeys
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyExport"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ExportedKeys"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/import-history:
     post:
@@ -312,6 +374,72 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/DepositPage"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/stake-changes:
+    get:
+      operationId: listStakeChanges
+      tags: [deposits]
+      parameters:
+        - {$ref: "#/components/parameters/Cursor"}
+        - {$ref: "#/components/parameters/Limit"}
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StakeChangePage"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/stake-changes/{id}:
+    parameters:
+      - name: id
+        in: path
+        required: true
+        schema: {type: string}
+    get:
+      operationId: getStakeChange
+      tags: [deposits]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StakeChange"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: changeStake
+      tags: [deposits]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StakeOperation"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StakeChange"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/stake-preview:
+    post:
+      operationId: previewStakeChange
+      tags: [deposits]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StakeOperation"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StakePreview"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/deposits/resume:
     post:
       operationId: resumeDeposits
@@ -340,6 +468,96 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Deposit"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/attention:
+    get:
+      operationId: getAttention
+      tags: [cluster]
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Attention"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/overview:
+    get:
+      operationId: getOverview
+      tags: [cluster]
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Overview"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/events:
+    get:
+      operationId: followEvents
+      tags: [audit]
+      parameters:
+        - name: Last-Event-ID
+          in: header
+          schema: {type: string, maxLength: 64}
+        - name: after
+          in: query
+          schema: {type: string, maxLength: 64}
+        - name: follow
+          in: query
+          schema: {type: boolean, default: true}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            text/event-stream:
+              schema: {type: string}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/session:
+    get:
+      operationId: getSession
+      tags: [cluster]
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Session"}
+        default: {$ref: "#/components/responses/Problem"}
+    post:
+      operationId: signIn
+      tags: [cluster]
+      responses:
+        "204": {}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: signOut
+      tags: [cluster]
+      security: []
+      responses:
+        "204": {}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/session/oidc:
+    get:
+      operationId: startOIDC
+      tags: [cluster]
+      security: []
+      parameters:
+        - name: next
+          in: query
+          schema: {type: string}
+      responses:
+        "303": {}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/session/oidc/callback:
+    get:
+      operationId: finishOIDC
+      tags: [cluster]
+      security: []
+      responses:
+        "200":
+          content:
+            text/html:
+              schema: {type: string}
+        "303": {}
         default: {$ref: "#/components/responses/Problem"}
   /v1/audit:
     get:
@@ -596,6 +814,10 @@ paths:
     get:
       operationId: getBackups
       tags: [backups]
+      parameters:
+        - name: files
+          in: query
+          schema: {type: boolean}
       responses:
         "200":
           headers:
@@ -784,6 +1006,22 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/ClusterProvider"}
         default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putClusterProvider
+      tags: [clouds]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ClusterProvider"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterProvider"}
+        default: {$ref: "#/components/responses/Problem"}
     delete:
       operationId: deleteClusterProvider
       tags: [clouds]
@@ -820,6 +1058,8 @@ paths:
       tags: [clouds]
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
+        - {name: label, in: query, schema: {type: string}}
+        - {name: withLabels, in: query, schema: {type: boolean}}
       responses:
         "200":
           headers: *readHeaders
@@ -865,6 +1105,320 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
     delete:
       operationId: deleteKubernetesCluster
+      tags: [clouds]
+      responses:
+        "204":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/check:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+    post:
+      operationId: checkKubernetesCluster
+      tags: [clouds]
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterCheck"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/labels:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+    post:
+      operationId: createClusterLabel
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ClusterLabel"}
+      responses:
+        "201":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterLabel"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: listClusterLabels
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/ClusterLabel"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/labels/{label}:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+      - {$ref: "#/components/parameters/LabelName"}
+    get:
+      operationId: getClusterLabel
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterLabel"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putClusterLabel
+      tags: [clouds]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ClusterLabel"}
+      responses:
+        "201":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterLabel"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteClusterLabel
+      tags: [clouds]
+      responses:
+        "204":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/kv-pairs:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+    post:
+      operationId: createClusterKeyValues
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyValues"}
+      responses:
+        "201":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyValues"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: listClusterKeyValues
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/KeyValues"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/kv-pairs/{keyValuesName}:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+      - {$ref: "#/components/parameters/KeyValuesName"}
+    get:
+      operationId: getClusterKeyValues
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+        - {name: key, in: query, schema: {type: string}}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {x-go-type: json.RawMessage, oneOf: [{$ref: "#/components/schemas/KeyValues"}, {$ref: "#/components/schemas/KeyValue"}]}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putClusterKeyValues
+      tags: [clouds]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyValues"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyValues"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteClusterKeyValues
+      tags: [clouds]
+      responses:
+        "204":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/controllers:
+    post:
+      operationId: createController
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: listControllers
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/controllers/{controller}:
+    parameters:
+      - {$ref: "#/components/parameters/ControllerName"}
+    get:
+      operationId: getController
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putController
+      tags: [clouds]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteController
+      tags: [clouds]
+      responses:
+        "204":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/dtc-controllers:
+    post:
+      operationId: createTrafficController
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: listTrafficControllers
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/dtc-controllers/{controller}:
+    parameters:
+      - {$ref: "#/components/parameters/ControllerName"}
+    get:
+      operationId: getTrafficController
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putTrafficController
+      tags: [clouds]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteTrafficController
       tags: [clouds]
       responses:
         "204":
@@ -955,6 +1509,13 @@ paths:
       tags: [clouds]
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
+        - {name: status, in: query, schema: {type: string, enum: [ready, deployed], x-go-type: string}}
+        - {name: output, in: query, schema: {type: string, enum: [all, summary, detail], x-go-type: string}}
+        - {name: instance, in: query, schema: {type: string}}
+        - {name: cluster, in: query, schema: {type: array, items: {type: string}, x-go-type-skip-optional-pointer: false}}
+        - {name: resource, in: query, schema: {type: array, items: {type: string}, x-go-type-skip-optional-pointer: false}}
+        - {name: clusters, in: query, schema: {type: string}}
+        - {name: resources, in: query, schema: {type: string}}
       responses:
         "200":
           headers: *readHeaders
@@ -971,6 +1532,36 @@ paths:
       tags: [clouds]
       responses:
         "202":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LogicalCloudStatus"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/projects/{project}/logical-clouds/{cloud}/apply:
+    parameters:
+      - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/CloudName"}
+    post:
+      operationId: applyLogicalCloud
+      tags: [clouds]
+      responses:
+        "202":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LogicalCloudStatus"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/projects/{project}/logical-clouds/{cloud}/stop:
+    parameters:
+      - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/CloudName"}
+    post:
+      operationId: stopLogicalCloud
+      tags: [clouds]
+      responses:
+        "200":
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
           content:
@@ -1032,6 +1623,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/KubeconfigWait"}
         - {$ref: "#/components/parameters/KubeconfigExec"}
+        - {$ref: "#/components/parameters/KubeconfigUser"}
       responses:
         "200":
           headers:
@@ -1135,6 +1727,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/KubeconfigWait"}
         - {$ref: "#/components/parameters/KubeconfigExec"}
+        - {$ref: "#/components/parameters/KubeconfigUser"}
       responses:
         "200":
           headers:
@@ -1304,6 +1897,51 @@ paths:
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
+  /v2/projects/{project}/logical-clouds/{cloud}/tokens:
+    parameters:
+      - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/CloudName"}
+    get:
+      operationId: listCloudTokens
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TokenList"}
+        default: {$ref: "#/components/responses/Problem"}
+    post:
+      operationId: createCloudToken
+      tags: [clouds]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/NewToken"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Token"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/projects/{project}/logical-clouds/{cloud}/tokens/{id}:
+    parameters:
+      - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/CloudName"}
+      - {name: id, in: path, required: true, schema: {type: string}}
+    delete:
+      operationId: revokeCloudToken
+      tags: [clouds]
+      responses:
+        "204":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
   /v2/projects/{project}/logical-clouds/{cloud}/kv-pairs:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
@@ -1452,6 +2090,62 @@ paths:
           content:
             application/yaml:
               schema: {type: string}
+  /ui/{view}:
+    get:
+      operationId: pageView
+      tags: [page]
+      parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pageState, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
+      responses: &pageResponses
+        "200":
+          content: {text/html: {schema: {type: string}}}
+        "303": {}
+        default: *pageOrProblem
+  /actions/{action}:
+    get:
+      operationId: pageDialog
+      tags: [page]
+      parameters: &dialogParameters
+        - {name: action, in: path, required: true, schema: {type: string}}
+        - {name: object, in: query, schema: {type: string}}
+      responses: *pageResponses
+    post:
+      operationId: pageSubmit
+      tags: [page]
+      parameters: *dialogParameters
+      requestBody: &pageForm
+        content: {application/x-www-form-urlencoded: {schema: {type: object}}}
+      responses: *pageResponses
+  /sign-in:
+    get:
+      operationId: pageSignInForm
+      tags: [page]
+      security: []
+      parameters:
+        - {name: next, in: query, schema: {type: string}}
+        - {name: error, in: query, schema: {type: string}}
+      responses: *pageResponses
+    post:
+      operationId: pageSignIn
+      tags: [page]
+      security: []
+      requestBody: *pageForm
+      responses: *pageResponses
+  /sign-out:
+    post:
+      operationId: pageSignOut
+      tags: [page]
+      security: []
+      requestBody: *pageForm
+      responses: *pageResponses
+  /static/{file}:
+    get:
+      operationId: pageFile
+      tags: [page]
+      security: []
+      parameters: [{name: file, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200": {}
+        default: *pageOrProblem
   /:
     get:
       operationId: home
@@ -1468,6 +2162,10 @@ components:
       type: apiKey
       in: header
       name: TLS client certificate
+    session:
+      type: apiKey
+      in: cookie
+      name: __Host-keysteward-session
   headers:
     RequestId:
       schema: {type: string}
@@ -1540,8 +2238,18 @@ components:
     KeyValuesName:
       !!merge <<: *objectName
       name: keyValuesName
+    LabelName:
+      !!merge <<: *objectName
+      name: label
+    ControllerName:
+      !!merge <<: *objectName
+      name: controller
     KubeconfigWait:
       name: wait
+      in: query
+      schema: {type: string}
+    KubeconfigUser:
+      name: user
       in: query
       schema: {type: string}
     KubeconfigExec:
@@ -1664,6 +2372,10 @@ components:
         secondsPerSlot: {type: integer, format: int64}
         slotsPerEpoch: {type: integer, format: int64}
         slot: {type: integer, format: int64}
+        sourceEpoch:
+          type: integer
+          format: int64
+          x-go-type-skip-optional-pointer: false
     PendingAllocation:
       type: object
       additionalProperties: false
@@ -1721,6 +2433,9 @@ components:
         fence: {type: integer, format: int64}
         imported: {type: boolean}
         adopted: {$ref: "#/components/schemas/Stake"}
+        noDeposit: {type: boolean}
+        returned: {type: boolean}
+        reimportable: {type: boolean}
         restsUntil: {type: string}
         holder: {$ref: "#/components/schemas/Pod"}
         reservedBy: {type: string}
@@ -1740,7 +2455,7 @@ components:
         amountGwei: {type: integer, format: int64}
     TokenRole:
       type: string
-      enum: [admin, operator, viewer]
+      enum: [admin, operator, viewer, user]
     NewToken:
       type: object
       additionalProperties: false
@@ -1756,6 +2471,8 @@ components:
           type: array
           maxItems: 100
           items: {type: string}
+        cloud: {type: string}
+        user: {type: string}
         sha256: {type: string}
         expires: {type: string, format: date-time}
     Token:
@@ -1775,6 +2492,8 @@ components:
         created: {type: string, format: date-time}
         createdBy: {type: string}
         expires: {type: string, format: date-time}
+        cloud: {type: string}
+        user: {type: string}
         expired: {type: boolean}
         suspended: {type: boolean}
     Restore:
@@ -2050,6 +2769,7 @@ components:
       properties:
         pubkey: {type: string}
         result: {$ref: "#/components/schemas/ImportResult"}
+        noDeposit: {type: boolean}
     ImportResult:
       type: string
       enum: [imported, known]
@@ -2152,6 +2872,86 @@ components:
       required: [fence]
       properties:
         fence: {type: integer, format: int64, minimum: 1}
+        withoutDeposit: {type: boolean}
+    StakeOperation:
+      type: object
+      additionalProperties: false
+      required: [kind, pubkey]
+      properties:
+        kind: {type: string, enum: [top-up, withdrawal, exit, consolidation]}
+        pubkey: {type: string}
+        amountGwei: {type: integer, format: int64}
+        target: {type: string}
+    StakeChange:
+      type: object
+      additionalProperties: false
+      required: [id, operation, state, chainId, account, plannedAt, attempts]
+      properties:
+        id: {type: string}
+        operation: {$ref: "#/components/schemas/StakeOperation"}
+        state:
+          type: string
+          enum: [planned, pending, final, failed, unknown]
+        reason: {type: string}
+        chainId: {type: integer, format: int64}
+        account: {type: string}
+        plannedAt: {type: string, format: date-time}
+        attempts: {type: array, items: {$ref: "#/components/schemas/Attempt"}}
+        txHash: {type: string}
+        blockNumber: {type: integer, format: int64}
+    StakeChangePage:
+      type: object
+      additionalProperties: false
+      required: [changes]
+      properties:
+        changes: {type: array, items: {$ref: "#/components/schemas/StakeChange"}}
+        nextCursor: {type: string}
+    StakePreview:
+      type: object
+      additionalProperties: false
+      required: [withdrawalCredentials, byCluster, transaction]
+      properties:
+        withdrawalCredentials: {type: string}
+        status: {type: string}
+        balanceGwei: {type: integer, format: int64}
+        warnings: {type: array, items: {type: string}}
+        byCluster: {type: boolean}
+        transaction: {$ref: "#/components/schemas/WalletTransaction"}
+    WalletTransaction:
+      type: object
+      additionalProperties: false
+      required: [chainId, to, value, data, gas]
+      properties:
+        chainId: {type: string}
+        from: {type: string}
+        to: {type: string}
+        value: {type: string}
+        data: {type: string}
+        gas: {type: string}
+    PublicKeys:
+      type: object
+      additionalProperties: false
+      required: [pubkeys]
+      properties:
+        pubkeys: {type: array, items: {type: string}}
+    KeyExport:
+      type: object
+      additionalProperties: false
+      required: [pubkeys, exportId, recipient]
+      properties:
+        pubkeys:
+          type: array
+          items: {type: string}
+        exportId: {type: string}
+        recipient: {$ref: "#/components/schemas/Recipient"}
+        force: {type: boolean}
+        again: {type: boolean}
+    ExportedKeys:
+      type: object
+      additionalProperties: false
+      required: [secrets]
+      properties:
+        secrets: {$ref: "#/components/schemas/Sealed"}
     SealedSeed:
       type: object
       additionalProperties: false
@@ -2173,6 +2973,20 @@ components:
         last: {$ref: "#/components/schemas/ScheduledBackup"}
         failures: {type: integer, format: int64}
         reason: {$ref: "#/components/schemas/Reason"}
+        files:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          items: {$ref: "#/components/schemas/BackupFile"}
+        filesError: {type: string}
+    BackupFile:
+      type: object
+      additionalProperties: false
+      required: [name, madeAt]
+      properties:
+        name: {type: string}
+        madeAt: {type: string, format: date-time}
+        keys: {type: array, items: {type: string}}
+        error: {type: string}
     RestoredBackup:
       type: object
       additionalProperties: false
@@ -2289,6 +3103,8 @@ components:
         terms:
           type: string
         depositEvents: {$ref: "#/components/schemas/DepositEvents"}
+        lowDisk: {type: boolean}
+        ageMs: {type: integer, format: int64}
     MemberAddress:
       type: object
       additionalProperties: false
@@ -2350,6 +3166,41 @@ components:
       required: [metadata]
       properties:
         metadata: {$ref: "#/components/schemas/ObjectMetadata"}
+        spec: {$ref: "#/components/schemas/ClusterProviderSpec"}
+        status: {$ref: "#/components/schemas/ClusterProviderStatus"}
+    ClusterProviderSpec:
+      type: object
+      additionalProperties: false
+      properties:
+        rsync: {$ref: "#/components/schemas/RsyncConnection"}
+    ClusterProviderStatus:
+      type: object
+      additionalProperties: false
+      x-go-type-skip-optional-pointer: false
+      required: [rsync, etcdEndpoints]
+      properties:
+        rsync: {type: string}
+        etcdEndpoints: {type: array, items: {type: string}}
+    RsyncConnection:
+      type: object
+      additionalProperties: false
+      x-go-type-skip-optional-pointer: false
+      required: [address, etcdEndpoints]
+      properties:
+        address: {type: string}
+        tls: {$ref: "#/components/schemas/ConnectionTLS"}
+        etcdEndpoints: {type: array, items: {type: string}}
+        etcdTls: {$ref: "#/components/schemas/ConnectionTLS"}
+        etcdUser: {type: string}
+        etcdPassword: {type: string}
+    ConnectionTLS:
+      type: object
+      additionalProperties: false
+      x-go-type-skip-optional-pointer: false
+      properties:
+        ca: {type: string, x-go-name: CA}
+        certificate: {type: string}
+        key: {type: string}
     KubernetesClusterForm:
       type: object
       additionalProperties: false
@@ -2363,13 +3214,26 @@ components:
       required: [metadata]
       properties:
         metadata: {$ref: "#/components/schemas/ObjectMetadata"}
+        spec: {$ref: "#/components/schemas/KubernetesClusterSpec"}
+    KubernetesClusterSpec:
+      type: object
+      additionalProperties: false
+      properties:
+        csrStatus:
+          type: string
+          x-go-name: CSRStatus
+        userEndpoint:
+          type: string
+          x-go-type-skip-optional-pointer: false
     KubernetesCluster:
       type: object
       additionalProperties: false
       required: [metadata]
       properties:
         metadata: {$ref: "#/components/schemas/ObjectMetadata"}
+        spec: {$ref: "#/components/schemas/KubernetesClusterSpec"}
         status: {$ref: "#/components/schemas/KubernetesClusterStatus"}
+        labels: {type: array, x-go-type-skip-optional-pointer: false, items: {$ref: "#/components/schemas/ClusterLabel"}}
     KubernetesClusterStatus:
       type: object
       additionalProperties: false
@@ -2379,6 +3243,23 @@ components:
         authority: {type: boolean}
         tlsServerName: {type: string}
         created: {type: string, format: date-time}
+        state: {type: string}
+        reason: {$ref: "#/components/schemas/WaitReason"}
+        version: {type: string}
+        credentialExpires: {type: string, format: date-time}
+        userCredential: {type: string}
+    ClusterCheck:
+      type: object
+      additionalProperties: false
+      required: [usable, problems, notes]
+      properties:
+        usable: {type: boolean}
+        version: {type: string}
+        userCredential: {type: string}
+        problems:
+          type: array
+          items: {$ref: "#/components/schemas/WaitReason"}
+        notes: {type: array, items: {type: string}}
     LogicalCloud:
       type: object
       additionalProperties: false
@@ -2398,6 +3279,12 @@ components:
           type: object
           additionalProperties: {type: string}
         user: {$ref: "#/components/schemas/CloudUser"}
+        users: {type: array, maxItems: 64, items: {type: string}}
+        groups: {type: array, maxItems: 64, items: {type: string}}
+        clusterRoles:
+          type: array
+          maxItems: 64
+          items: {$ref: "#/components/schemas/CloudClusterRole"}
         keyAlgorithm: {$ref: "#/components/schemas/KeyAlgorithm"}
         expirationSeconds:
           type: integer
@@ -2406,6 +3293,14 @@ components:
       type: string
       enum: [ECDSA-P256, RSA-4096, Ed25519]
       default: ECDSA-P256
+    CloudClusterRole:
+      type: object
+      additionalProperties: false
+      required: [name]
+      properties:
+        name: {type: string}
+        users: {type: array, maxItems: 64, items: {type: string}}
+        groups: {type: array, maxItems: 64, items: {type: string}}
     CloudUser:
       type: object
       additionalProperties: false
@@ -2440,6 +3335,81 @@ components:
         clusters:
           type: array
           items: {$ref: "#/components/schemas/CloudClusterStatus"}
+        pendingChanges:
+          type: array
+          items: {$ref: "#/components/schemas/CloudChange"}
+        name: {type: string}
+        states: {$ref: "#/components/schemas/CloudStates"}
+        deployedStatus: {$ref: "#/components/schemas/CloudState"}
+        readyStatus: {type: string}
+        readyCounts: {type: object, additionalProperties: {type: integer}}
+        deployedCounts: {type: object, additionalProperties: {type: integer}}
+        clustersByApp: {type: array, items: {$ref: "#/components/schemas/AppClusters"}}
+        resourcesByApp: {type: array, items: {$ref: "#/components/schemas/AppResources"}}
+    CloudStates:
+      type: object
+      additionalProperties: false
+      required: [statusctxid, actions]
+      properties:
+        statusctxid: {type: string}
+        actions: {type: array, items: {$ref: "#/components/schemas/CloudStateChange"}}
+    CloudStateChange:
+      type: object
+      additionalProperties: false
+      required: [state, instance, time, revision]
+      properties:
+        state: {type: string}
+        instance: {type: string}
+        time: {type: string, format: date-time}
+        revision: {type: integer, format: int64}
+    AppClusters:
+      type: object
+      additionalProperties: false
+      required: [app, clusters]
+      properties:
+        app: {type: string}
+        clusters: {type: array, items: {$ref: "#/components/schemas/AppCluster"}}
+    AppCluster:
+      type: object
+      additionalProperties: false
+      required: [clusterProvider, cluster]
+      properties:
+        clusterProvider: {type: string}
+        cluster: {type: string}
+    AppResources:
+      type: object
+      additionalProperties: false
+      required: [app, clusterProvider, cluster, resources]
+      properties:
+        app: {type: string}
+        clusterProvider: {type: string}
+        cluster: {type: string}
+        resources: {type: array, items: {$ref: "#/components/schemas/CloudResource"}}
+    CloudResource:
+      type: object
+      additionalProperties: false
+      required: [GVK, name]
+      properties:
+        GVK: {$ref: "#/components/schemas/GroupVersionKind"}
+        name: {type: string}
+        readyStatus: {type: string}
+        deployedStatus: {type: string}
+    GroupVersionKind:
+      type: object
+      additionalProperties: false
+      required: [Group, Version, Kind]
+      properties:
+        Group: {type: string}
+        Version: {type: string}
+        Kind: {type: string}
+    CloudChange:
+      type: object
+      additionalProperties: false
+      required: [kind, change]
+      properties:
+        kind: {type: string}
+        name: {type: string}
+        change: {type: string}
     CloudAction:
       type: object
       additionalProperties: false
@@ -2464,6 +3434,27 @@ components:
         reference: {type: string}
         clusterProvider: {type: string}
         cluster: {type: string}
+        ready: {type: boolean}
+        step: {$ref: "#/components/schemas/CloudStep"}
+        reason: {$ref: "#/components/schemas/WaitReason"}
+        certificate: {$ref: "#/components/schemas/CertificateStatus"}
+        users:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          items: {$ref: "#/components/schemas/CloudUserStatus"}
+        remarks:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          items: {type: string}
+        connectivity: {type: string}
+        resources: {type: array, x-go-type-skip-optional-pointer: false, items: {$ref: "#/components/schemas/CloudResource"}}
+    CloudUserStatus:
+      type: object
+      additionalProperties: false
+      required: [userName, credential, ready, step]
+      properties:
+        userName: {type: string}
+        credential: {type: string}
         ready: {type: boolean}
         step: {$ref: "#/components/schemas/CloudStep"}
         reason: {$ref: "#/components/schemas/WaitReason"}
@@ -2532,6 +3523,9 @@ components:
         apiGroups: {type: array, maxItems: 64, items: {type: string}}
         resources: {type: array, minItems: 1, maxItems: 64, items: {type: string}}
         verbs: {type: array, minItems: 1, maxItems: 64, items: {type: string}}
+        resourceNames: {type: array, maxItems: 64, items: {type: string}}
+        users: {type: array, maxItems: 64, items: {type: string}}
+        groups: {type: array, maxItems: 64, items: {type: string}}
     ClusterQuota:
       type: object
       additionalProperties: false
@@ -2548,6 +3542,34 @@ components:
       properties:
         metadata: {$ref: "#/components/schemas/ObjectMetadata"}
         spec: {$ref: "#/components/schemas/KeyValuesSpec"}
+    KeyValue:
+      type: object
+      additionalProperties: false
+      required: [value]
+      properties:
+        value: {nullable: true, x-go-type: json.RawMessage, x-go-type-skip-optional-pointer: true}
+    ClusterLabel:
+      type: object
+      additionalProperties: false
+      required: [clusterLabel]
+      properties:
+        clusterLabel: {$ref: "#/components/schemas/ObjectName"}
+    Controller:
+      type: object
+      additionalProperties: false
+      required: [metadata, spec]
+      properties:
+        metadata: {$ref: "#/components/schemas/ObjectMetadata"}
+        spec: {$ref: "#/components/schemas/ControllerSpec"}
+    ControllerSpec:
+      type: object
+      additionalProperties: false
+      required: [host, port, type, priority]
+      properties:
+        host: {type: string, maxLength: 253}
+        port: {type: integer, format: int64}
+        type: {type: string, maxLength: 253}
+        priority: {type: integer, format: int64}
     KeyValuesSpec:
       type: object
       additionalProperties: false
@@ -2575,3 +3597,196 @@ components:
               name: {type: string}
               ok: {type: boolean}
               detail: {type: string}
+    Severity:
+      type: string
+      enum: [critical, warning]
+    Area:
+      type: string
+      enum: [keys, deposits, clouds, cluster]
+    Attention:
+      type: object
+      additionalProperties: false
+      required: [items, total]
+      properties:
+        items: {type: array, items: {$ref: "#/components/schemas/AttentionItem"}}
+        total: {type: integer}
+    AttentionItem:
+      type: object
+      additionalProperties: false
+      required: [code, severity, area, title, text, since, action]
+      properties:
+        code: {type: string}
+        severity: {$ref: "#/components/schemas/Severity"}
+        area: {$ref: "#/components/schemas/Area"}
+        title: {type: string}
+        text: {type: string}
+        since: {type: string, format: date-time}
+        object: {type: string}
+        action: {type: string}
+        command: {type: string}
+    Overview:
+      type: object
+      additionalProperties: false
+      required: [at, node, ageMs, seeded, attention, keys, deposits, clouds, cluster]
+      properties:
+        at: {type: string, format: date-time}
+        node: {type: string}
+        ageMs: {type: integer, format: int64}
+        network: {type: string}
+        seeded: {type: boolean}
+        attention: {$ref: "#/components/schemas/Attention"}
+        keys: {$ref: "#/components/schemas/KeyFigures"}
+        deposits: {$ref: "#/components/schemas/DepositFigures"}
+        money: {$ref: "#/components/schemas/Money"}
+        duties: {$ref: "#/components/schemas/Duties"}
+        clouds: {$ref: "#/components/schemas/CloudFigures"}
+        cluster: {$ref: "#/components/schemas/ClusterFigures"}
+    KeyFigures:
+      type: object
+      additionalProperties: false
+      required: [counts, pods, waitingPods, namespaces]
+      properties:
+        counts: {type: object, additionalProperties: {type: integer, format: int64}}
+        pods: {type: integer}
+        waitingPods: {type: integer}
+        namespaces: {type: array, items: {$ref: "#/components/schemas/NamespaceFigures"}}
+    NamespaceFigures:
+      type: object
+      additionalProperties: false
+      required: [name, pods, keys]
+      properties:
+        name: {type: string}
+        pods: {type: integer}
+        keys: {type: integer}
+    DepositFigures:
+      type: object
+      additionalProperties: false
+      required: [counts, pending]
+      properties:
+        counts: {type: object, additionalProperties: {type: integer, format: int64}}
+        pending: {type: integer, format: int64}
+        waiting: {$ref: "#/components/schemas/Reason"}
+    Money:
+      type: object
+      additionalProperties: false
+      required: [account, balanceWei, inFlightWei, waitingWei, missingWei, leftWei, keysLeft, gasPriceWei, at]
+      properties:
+        account: {type: string}
+        balanceWei: {type: string}
+        inFlightWei: {type: string}
+        waitingWei: {type: string}
+        missingWei: {type: string}
+        leftWei: {type: string}
+        keysLeft: {type: integer, format: int64}
+        gasPriceWei: {type: string}
+        maxFeeWei: {type: string}
+        at: {type: string, format: date-time}
+    Duties:
+      type: object
+      additionalProperties: false
+      required: [signed, missed, hours]
+      properties:
+        signed: {type: integer, format: int64}
+        missed: {type: integer, format: int64}
+        hours: {type: array, items: {$ref: "#/components/schemas/DutyHour"}}
+    DutyHour:
+      type: object
+      additionalProperties: false
+      required: [start, signed, missed]
+      properties:
+        start: {type: string, format: date-time}
+        signed: {type: integer, format: int64}
+        missed: {type: integer, format: int64}
+    CloudFigures:
+      type: object
+      additionalProperties: false
+      required: [counts, kubeconfigs, ready]
+      properties:
+        counts: {type: object, additionalProperties: {type: integer, format: int64}}
+        kubeconfigs: {type: integer}
+        ready: {type: integer}
+    ClusterFigures:
+      type: object
+      additionalProperties: false
+      required: [leader, term, failureTolerance, members]
+      properties:
+        leader: {type: string}
+        term: {type: integer, format: int64}
+        failureTolerance: {type: integer}
+        members: {type: array, items: {$ref: "#/components/schemas/MemberFigures"}}
+        leaders: {type: array, items: {$ref: "#/components/schemas/Leadership"}}
+        commits: {type: array, items: {$ref: "#/components/schemas/CommitMinute"}}
+        backups: {$ref: "#/components/schemas/Backups"}
+    MemberState:
+      type: string
+      enum: [leader, in-sync, lagging, joining, sealed, no-leader, unreachable, unknown]
+    MemberFigures:
+      type: object
+      additionalProperties: false
+      required: [id, name, voter, state, lag]
+      properties:
+        id: {type: string}
+        name: {type: string}
+        voter: {type: boolean}
+        state: {$ref: "#/components/schemas/MemberState"}
+        lag: {type: integer, format: int64}
+        heard: {type: string, format: date-time}
+        version: {type: string}
+        diskFreeBytes: {type: integer, format: int64}
+        diskTotalBytes: {type: integer, format: int64}
+        snapshotAt: {type: string, format: date-time}
+        certificateExpires: {type: string, format: date-time}
+    Leadership:
+      type: object
+      additionalProperties: false
+      required: [node, name, term, since]
+      properties:
+        node: {type: string}
+        name: {type: string}
+        term: {type: integer, format: int64}
+        since: {type: string, format: date-time}
+    CommitMinute:
+      type: object
+      additionalProperties: false
+      required: [start, entries, medianMs, p99Ms]
+      properties:
+        start: {type: string, format: date-time}
+        entries: {type: integer, format: int64}
+        medianMs: {type: number, format: double}
+        p99Ms: {type: number, format: double}
+    Event:
+      type: object
+      additionalProperties: false
+      required: [id, seq, at, area, action, title, object]
+      properties:
+        id: {type: string}
+        seq: {type: integer, format: int64}
+        at: {type: string, format: date-time}
+        area: {$ref: "#/components/schemas/Area"}
+        action: {type: string}
+        title: {type: string}
+        object: {type: string}
+        detail: {type: string}
+        by: {type: string}
+        refused: {type: string}
+    Heartbeat:
+      type: object
+      additionalProperties: false
+      required: [at, node, leader, ageMs, attention]
+      properties:
+        at: {type: string, format: date-time}
+        node: {type: string}
+        leader: {type: string}
+        ageMs: {type: integer, format: int64}
+        attention: {type: integer}
+    Session:
+      type: object
+      additionalProperties: false
+      required: [name, role, method]
+      properties:
+        name: {type: string}
+        role: {type: string}
+        method: {type: string}
+        namespaces: {type: array, items: {type: string}}
+        projects: {type: array, items: {type: string}}
+        expires: {type: string, format: date-time}

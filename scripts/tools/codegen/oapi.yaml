@@ -14,3 +14,5 @@ output-options:
   # An optional field is a plain one whose zero value is left out, not a pointer.
   prefer-skip-optional-pointer: true
   prefer-skip-optional-pointer-with-omitzero: true
+  # Only browsers call these operations.
+  exclude-tags: [page]

@@ -15,6 +15,12 @@ KEYSTEWARD_POD_TOKEN_AUDIENCE: {{ .Values.podTokenAudience | quote }}
 KEYSTEWARD_MAX_KEYS_PER_POD: {{ int .Values.maxKeysPerPod | quote }}
 KEYSTEWARD_RATE_LIMIT: {{ int .Values.rateLimit | quote }}
 KEYSTEWARD_ASSIGNMENTS_PUBLIC: {{ .Values.assignmentsPublic | quote }}
+{{- with .Values.sessionDuration }}
+KEYSTEWARD_SESSION_DURATION: {{ . | quote }}
+{{- end }}
+{{- if (.Values.oidc).issuer }}
+{{- include "keysteward.oidcConfiguration" .Values.oidc }}
+{{- end }}
 {{- with .Values.allowedNamespaces }}
 KEYSTEWARD_ALLOWED_NAMESPACES: {{ join "," . | quote }}
 {{- end }}
@@ -72,6 +78,12 @@ KEYSTEWARD_MAX_DEPOSITS_PER_DAY: {{ int64 .maxPerDay | quote }}
 KEYSTEWARD_SPARE_KEYS: {{ int64 .spareKeys | quote }}
 KEYSTEWARD_DEPOSITS_IN_FLIGHT: {{ int64 .inFlight | quote }}
 KEYSTEWARD_MAX_FEE_GWEI: {{ int64 .maxFeeGwei | quote }}
+{{- with .seedStartIndexes }}
+KEYSTEWARD_SEED_START_INDEXES: {{ toJson . | trimAll "[]" | quote }}
+{{- end }}
+{{- if .indexAll }}
+KEYSTEWARD_INDEX_ALL_DEPOSITS: "true"
+{{- end }}
 {{- if .startBlock }}
 KEYSTEWARD_DEPOSIT_START_BLOCK: {{ int64 .startBlock | quote }}
 {{- end }}
@@ -107,6 +119,27 @@ KEYSTEWARD_BACKUP_S3_CREDENTIALS_FILE: {{ printf "/var/run/keysteward/backup/%s"
 {{- with .s3.caKey }}
 KEYSTEWARD_BACKUP_S3_CA_FILE: {{ printf "/var/run/keysteward/backup/%s" . | quote }}
 {{- end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "keysteward.oidcConfiguration" }}
+KEYSTEWARD_OIDC_ISSUER: {{ .issuer | quote }}
+KEYSTEWARD_OIDC_CLIENT_ID: {{ required "oidc.issuer needs oidc.clientId" .clientId | quote }}
+KEYSTEWARD_OIDC_REDIRECT_URL: {{ required "oidc.issuer needs oidc.redirectUrl" .redirectUrl | quote }}
+KEYSTEWARD_OIDC_ROLES: /var/run/keysteward/oidc-roles/roles.json
+{{- with .scopes }}
+KEYSTEWARD_OIDC_SCOPES: {{ join "," . | quote }}
+{{- end }}
+{{- with .groupsClaim }}
+KEYSTEWARD_OIDC_GROUPS_CLAIM: {{ . | quote }}
+{{- end }}
+{{- if .secret }}
+{{- with dig "clientSecretKey" "client-secret" . }}
+KEYSTEWARD_OIDC_CLIENT_SECRET_FILE: {{ printf "/var/run/keysteward/oidc/%s" . | quote }}
+{{- end }}
+{{- with .caKey }}
+KEYSTEWARD_OIDC_CA_FILE: {{ printf "/var/run/keysteward/oidc/%s" . | quote }}
 {{- end }}
 {{- end }}
 {{- end -}}

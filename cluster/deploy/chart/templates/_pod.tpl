@@ -109,6 +109,12 @@ readinessProbe:
 {{- if and .Values.backups.every .Values.backups.s3.secret }}
 - {name: backup, mountPath: /var/run/keysteward/backup, readOnly: true}
 {{- end }}
+{{- if (.Values.oidc).issuer }}
+- {name: oidc-roles, mountPath: /var/run/keysteward/oidc-roles, readOnly: true}
+{{- if .Values.oidc.secret }}
+- {name: oidc, mountPath: /var/run/keysteward/oidc, readOnly: true}
+{{- end }}
+{{- end }}
 {{- with .Values.extraVolumeMounts }}
 {{ toYaml . }}
 {{- end }}
@@ -137,6 +143,14 @@ readinessProbe:
 {{- if and .Values.backups.every .Values.backups.s3.secret }}
 - name: backup
   secret: {secretName: {{ .Values.backups.s3.secret }}, defaultMode: 0440}
+{{- end }}
+{{- if (.Values.oidc).issuer }}
+- name: oidc-roles
+  configMap: {name: {{ include "keysteward.fullname" . }}-oidc-roles, defaultMode: 0440}
+{{- with .Values.oidc.secret }}
+- name: oidc
+  secret: {secretName: {{ . }}, defaultMode: 0440}
+{{- end }}
 {{- end }}
 {{- with .Values.extraVolumes }}
 {{ toYaml . }}

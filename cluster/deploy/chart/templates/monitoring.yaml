@@ -85,6 +85,27 @@ spec:
           annotations:
             summary: '{{ "Deposits wait: {{ $labels.reason }}" }}'
             description: "`keysteward deposits list` shows the reason, and whether an operator must act."
+        - alert: KeystewardChainStalled
+          expr: max by (namespace) (keysteward_execution_head_age_seconds{ {{- $own -}} }) > 180
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: Execution client gets no new blocks
+            description: Nothing new is signed. Check its beacon node and its peers.
+        - alert: KeystewardExecutionClientSyncing
+          expr: max by (namespace) (keysteward_execution_client_syncing{ {{- $own -}} }) == 1
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: Execution client is syncing
+            description: Deposits wait until it has synced. Another client in --execution-rpc can take over.
+        - alert: KeystewardBeaconNodeNotSynced
+          expr: max by (namespace, code) (keysteward_beacon_node_trouble{ {{- $own }},code=~"optimistic|syncing"}) == 1
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: '{{ "Beacon node is {{ $labels.code }}" }}'
+            description: No key is retired, and new deposits may wait. Check its execution client.
         # Excludes unconfirmed imported keys, and keys whose quarantine has a known end.
         - alert: KeystewardKeysRest
           expr: max by (namespace, code) (keysteward_keys_resting{ {{- $own -}} }) > 0
@@ -216,6 +237,30 @@ spec:
           annotations:
             summary: A pod waits too long for keys
             description: "`keysteward deposits list` shows why deposits wait, /assignments which pods wait."
+        - alert: KeystewardKubernetesClusterUnusable
+          expr: max by (namespace, provider, cluster) (keysteward_kubernetes_cluster_state{ {{- $own }},state!="ready"}) == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: '{{ "The Kubernetes cluster {{ $labels.provider }}/{{ $labels.cluster }} is not usable" }}'
+            description: Its logical clouds are not updated. `keysteward clouds clusters check` shows why.
+        - alert: KeystewardKubernetesCredentialEnds
+          expr: min by (namespace, provider, cluster) (keysteward_kubernetes_cluster_credential_expiry_timestamp_seconds{ {{- $own -}} }) - time() < 14 * 86400
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: '{{ "The credential for {{ $labels.provider }}/{{ $labels.cluster }} expires within 14 days" }}'
+            description: Replace it with `keysteward clouds clusters update`.
+        # The leader's attention list, with the severity of each item, except what the other alerts report.
+        - alert: KeystewardNeedsAttention
+          expr: >-
+            max by (namespace, code, severity) (
+            keysteward_attention{ {{- $own }},code!~"no-leader|restore-unconfirmed|member-sealed|member-disk|member-check|certificate-expiring|funds-low|deposits-waiting|seed-missing|signature-refused|pod-waiting|quarantine-unproven|kubernetes-cluster|kubernetes-credential"}
+            and on (namespace, pod) (keysteward_leader{ {{- $own -}} } == 1)) > 0
+          for: 5m
+          annotations:
+            summary: '{{ "Keysteward needs attention: {{ $labels.code }}" }}'
+            description: "`keysteward status` and the page show what is wrong and what to do."
         - alert: KeystewardDiskLow
           expr: >-
             kubelet_volume_stats_available_bytes{ {{- $own }},persistentvolumeclaim=~"data-{{ $name }}-[0-9]+"}

@@ -19,7 +19,7 @@ spec:
         # Slashing protection is in memory and empty in a new pod. What earlier pods may have signed must be
         # imported before the validator signs: if this fails, the pod does not start.
         - name: slashing-protection
-          image: sigp/lighthouse:v8.0.0
+          image: sigp/lighthouse:v8.3.3
           command: [lighthouse]
           args:
             - --network=hoodi
@@ -41,7 +41,7 @@ spec:
         - name: hold
       containers:
         - name: validator
-          image: sigp/lighthouse:v8.0.0
+          image: sigp/lighthouse:v8.3.3
           command: [lighthouse]
           args:
             - --network=hoodi

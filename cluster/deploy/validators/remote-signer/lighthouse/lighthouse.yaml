@@ -7,7 +7,7 @@ spec:
     spec:
       containers:
         - name: validator
-          image: sigp/lighthouse:v8.0.0
+          image: sigp/lighthouse:v8.3.3
           command: [lighthouse]
           args:
             - --network=hoodi

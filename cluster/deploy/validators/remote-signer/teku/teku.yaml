@@ -12,7 +12,7 @@ spec:
         - name: signer-proxy
       containers:
         - name: validator
-          image: consensys/teku:25.11.0
+          image: consensys/teku:26.10.3
           args:
             - validator-client
             - --network=hoodi

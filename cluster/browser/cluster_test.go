@@ -1,0 +1,184 @@
+//go:build !quick
+
+package browser
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/scripts/programs"
+)
+
+// cluster is that of `make run`: three nodes and a chain.
+type cluster struct {
+	local.ClusterFile
+
+	dir, token string
+	client     *client.Client
+}
+
+func startCluster(t *testing.T, flags ...string) *cluster {
+	t.Helper()
+	c := &cluster{dir: t.TempDir()}
+	cmd := exec.Command(programs.Path(t, "keysteward-local"), append(flags, "--dir", c.dir, "--keysteward", programs.Path(t, "keysteward"),
+		"--api-port", "0", "--raft-port", "0", "--chain-port", "0")...)
+	cmd.Stderr = t.Output()
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Process.Signal(syscall.SIGTERM)
+		_ = cmd.Wait()
+	})
+	require.Eventually(t, func() bool {
+		var err error
+		c.ClusterFile, err = local.ReadClusterFile(c.dir)
+		return err == nil
+	}, Patience, 20*time.Millisecond, "the cluster does not start")
+	token, err := os.ReadFile(c.AdminTokenFile)
+	require.NoError(t, err)
+	c.token = string(token)
+	c.client, err = client.New(client.Config{Servers: []string{c.Nodes[0].API, c.Nodes[1].API, c.Nodes[2].API}, TokenFile: c.AdminTokenFile})
+	require.NoError(t, err)
+	t.Cleanup(c.client.Close)
+	return c
+}
+
+// leader waits for a leader other than the given one, and returns its number from 0.
+func (c *cluster) leader(t *testing.T, otherThan int) (i int) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		status, _ := c.client.Cluster(t.Context())
+		i = slices.IndexFunc(c.Nodes, func(n local.ClusterNode) bool { return n.ID == status.Leader })
+		return i >= 0 && i != otherThan
+	}, Patience, 20*time.Millisecond, "no leader")
+	return i
+}
+
+func run(t *testing.T, program string, args ...string) {
+	t.Helper()
+	out, err := exec.Command(programs.Path(t, program), args...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
+
+func TestFromEmptyClusterToRestore(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, "--funding-eth", "40")
+	b := newTab(t, c.Nodes[(c.leader(t, -1)+1)%3].API)
+	b.open("/")
+	b.sees("Access token")
+	b.check("signed-out")
+	require.NoError(t, SignIn(b.ctx, c.token))
+	require.Empty(t, b.value("document.cookie"))
+	b.checkViews("empty", map[string][]string{
+		"overview": {"Steps to the first validator"}, "assignments": {"No pod holds keys"}, "deposits": {"No deposits"},
+		"clouds": {"No logical clouds"}, "cluster": {"In sync", "In use"},
+	})
+
+	b.open("/")
+	_, _, err := c.client.Allocate(t.Context(), wire.AllocationRequest{Namespace: "default", Pod: "teku-0", PodUID: "uid-1", Keys: 2}, 0)
+	require.NoError(t, err)
+	b.sees("Copy address", "Missing")
+	b.await(`document.title.startsWith("(")`)
+	b.check("poor-overview")
+	b.open("/ui/deposits")
+	b.sees("Insufficient funds")
+	b.check("poor-deposits")
+	require.Equal(t, strings.ToLower(c.Chain.FundedAddress), b.value(`document.querySelector("[data-copy]").dataset.copy.toLowerCase()`))
+	run(t, "keysteward-local", "fund", "--dir", c.dir, "--eth", "100")
+	b.sees("0 pending")
+
+	var backup bytes.Buffer
+	require.NoError(t, c.client.Backup(t.Context(), false, func(string) (io.Writer, error) { backup.Reset(); return &backup, nil }))
+	b.must(c.client.RestoreBackup(t.Context(), client.RestoreOptions{ForceOlder: true}, func() (io.ReadCloser, int64, error) {
+		return io.NopCloser(bytes.NewReader(backup.Bytes())), int64(backup.Len()), nil
+	}))
+	require.Eventually(t, func() bool {
+		restore, _ := c.client.Restore(t.Context())
+		return restore.Open && len(restore.Missing) == 0
+	}, Patience, 50*time.Millisecond)
+	b.open("/ui/cluster")
+	b.click("Confirm restore")
+	b.sees("is slashed")
+	b.check("restore")
+	b.press("validators stopped\r")
+	b.sees("The restore was confirmed")
+	restore, err := c.client.Restore(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, b.value(`document.querySelector(".menu summary").innerText`), restore.ConfirmedBy)
+
+	token := client.NewToken()
+	created, err := c.client.CreateToken(t.Context(), token, client.TokenGrant{Name: "guest", Role: wire.TokenRoleViewer})
+	require.NoError(t, err)
+	b.open("/ui/activity?q=guest")
+	b.await(`document.querySelector("#events")`) // the follower knows the token
+	b.signIn(string(token))
+	b.open("/assignments?q=teku")
+	b.offline.Store(true)
+	require.NoError(t, c.client.RevokeToken(t.Context(), created.ID))
+	b.sees("Your session has ended")
+	require.NoError(t, SignIn(b.ctx, c.token))
+	require.Equal(t, "?q=teku", b.value("location.search"))
+	b.click(restore.ConfirmedBy)
+	b.click("Sign out")
+	b.sees("Access token")
+	b.open("/assignments")
+	b.sees("teku-0", "Sign in")
+	b.check("signed-out-public")
+}
+
+func TestLeaderIsKilled(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, "--examples", "2", "--validators", "2", "--funding-eth", "600")
+	b := newTab(t, c.Nodes[c.leader(t, -1)].API)
+	b.signIn(c.token)
+	b.await(`document.querySelector("#duties canvas")`)
+	b.check("running-overview")
+	b.open("/assignments")
+	b.sees("Remote signer", " epoch")
+	b.check("running-assignments")
+	b.open("/ui/cluster")
+	b.await(`document.querySelector("#commits canvas")`)
+	b.click("Transfer leadership")
+	b.sees("pause briefly")
+	b.check("transfer")
+	b.click("Transfer leadership")
+	b.sees("Leadership was transferred")
+
+	first := c.leader(t, -1)
+	serving, third := c.Nodes[(first+1)%3], c.Nodes[(first+2)%3]
+	b.server = serving.API // the session is valid on every node
+	b.open("/")
+	b.await(`window.notReloaded = true`)
+	require.NoError(t, syscall.Kill(c.Nodes[first].PID, syscall.SIGKILL))
+	b.await(fmt.Sprintf(`!["n%d", "None"].includes(document.querySelector("#leader").innerText) && window.notReloaded`, first+1))
+	b.sees("Live", "Unreachable")
+	require.NotContains(t, b.text(), "All is well")
+	b.check("killed-overview")
+
+	require.NoError(t, syscall.Kill(third.PID, syscall.SIGSTOP))
+	defer syscall.Kill(third.PID, syscall.SIGCONT) //nolint:errcheck // only needed after a failure
+	b.sees("Old data", "no contact with a leader")
+	b.checkViews("no-leader", map[string][]string{"overview": {"No leader"}, "assignments": {"validator-0"}, "cluster": {"No leader"}})
+	b.open("/assignments?q=validator-0")
+	b.await(`document.querySelector("[data-dialog]").ariaDisabled`)
+	require.NoError(t, syscall.Kill(third.PID, syscall.SIGCONT))
+	b.await(`!document.querySelector("[data-dialog]").ariaDisabled && document.querySelector("#stale").hidden`)
+
+	b.offline.Store(true)
+	require.NoError(t, syscall.Kill(serving.PID, syscall.SIGKILL))
+	b.sees("This node does not answer", " s old", "validator-0")
+	b.click(fmt.Sprint("n", (first+2)%3+1))
+	b.await(fmt.Sprintf(`location.origin === %q && document.querySelector(".menu")`, third.API))
+}

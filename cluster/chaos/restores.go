@@ -1,0 +1,225 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/cluster/await"
+)
+
+const (
+	// restoreFaultTime is the time around an upload or a confirmation in which faults begin.
+	restoreFaultTime = 3 * time.Second
+	// restoreStepTime limits each step of a restore.
+	restoreStepTime = 3 * time.Minute
+	// operatorGap is the time between an operator's attempts.
+	operatorGap = 250 * time.Millisecond
+)
+
+var errNotResumed = errors.New("validators that kept their keys get no new signatures")
+
+// restoreRound restores one backup twice while validators sign: into its own cluster, and after all disks
+// were lost. A restore discards acknowledged changes, so it needs a cluster of its own, in which neither
+// linearizability nor the holders that pods remember are checked.
+type restoreRound struct {
+	program
+	cluster  *testCluster
+	clients  *restoreWorkload
+	injector *injector
+	watch    *supervisor
+	operator *client.Client
+	kinds    []kind
+	r        *rand.Rand
+	backup   bytes.Buffer
+	number   int64 // of the last restore
+}
+
+// restoreBackups runs one round and returns the violations.
+func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testCluster) (found []string, err error) {
+	x := &restoreRound{program: p, cluster: s, r: rand.New(rand.NewPCG(p.seed, 2))} //nolint:gosec // not a secret
+	if x.kinds, err = kindsNamed(p.only); err != nil {
+		return nil, err
+	}
+	// These wait for deposits and commands, which a restore stops.
+	x.kinds = slices.DeleteFunc(x.kinds, func(k kind) bool { return k.scope == place })
+	if x.operator, err = s.newClient(0, callTime); err != nil {
+		return nil, err
+	}
+	defer x.operator.Close()
+	x.clients = startRestoreWorkload(ctx, s, p)
+	x.injector = newInjector(s, x.clients.seen, out)
+	x.watch = &supervisor{cluster: s, injector: x.injector}
+	err = x.run(ctx)
+	x.clients.stop()
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	received := x.clients.validators.received
+	found = slices.Concat(summary(received.Slashable()), summary(received.Invalid()), x.injector.violations(), x.watch.violations())
+	if err != nil {
+		found = append(found, err.Error())
+	}
+	more, err := s.auditRestored(ctx)
+	fmt.Fprintf(out, "chaos: restores with %d faults, %d depositors with keys; %s\n",
+		x.injector.injected, x.clients.depositors.served(), x.clients.validators.figures(x.clients.rec, nil))
+	return slices.Concat(found, more, s.loggedErrors()), err
+}
+
+func (x *restoreRound) run(ctx context.Context) error {
+	if err := x.clients.awaitSignatures(ctx); err != nil {
+		return fmt.Errorf("before the backup: %w", err)
+	}
+	if err := x.repeat(ctx, "backup", func() error {
+		return x.operator.Backup(ctx, false, func(string) (io.Writer, error) { x.backup.Reset(); return &x.backup, nil })
+	}); err != nil {
+		return err
+	}
+	if err := x.clients.awaitSignatures(ctx); err != nil { // that the backup lacks
+		return fmt.Errorf("after the backup: %w", err)
+	}
+	first := x.r.IntN(2) == 0
+	for _, lost := range []bool{first, !first} {
+		if lost {
+			if err := x.loseAllDisks(ctx); err != nil {
+				return err
+			}
+		}
+		if err := x.restoreWithFaults(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loseAllDisks leaves a new cluster, which does not know what was signed after the backup.
+func (x *restoreRound) loseAllDisks(ctx context.Context) error {
+	x.injector.log("lose all disks")
+	for i := range x.cluster.count {
+		if _, err := x.cluster.Replace(i).Inject(ctx); err != nil {
+			return err
+		}
+	}
+	if err := x.cluster.Nodes.Restart(ctx); err != nil {
+		return fmt.Errorf("start the empty nodes: %w", err)
+	}
+	return x.cluster.awaitHealth(ctx)
+}
+
+// restoreWithFaults returns when validators sign again and all faults are healed.
+func (x *restoreRound) restoreWithFaults(ctx context.Context) error {
+	defer x.watch.start(ctx)()
+	if err := x.withFaults(ctx, x.restore); err != nil {
+		return err
+	}
+	if err := x.withFaults(ctx, x.confirm); err != nil {
+		return err
+	}
+	return x.cluster.awaitHealth(ctx)
+}
+
+// withFaults begins a step just before or after a first fault, because its commands take only a moment.
+// The step's end heals all faults.
+func (x *restoreRound) withFaults(ctx context.Context, step func(context.Context) error) error {
+	p := x.program
+	p.seed, p.duration, p.gap = x.r.Uint64(), restoreFaultTime, p.gap/2
+	planned := plan(p, x.kinds)
+	faultTime, heal := context.WithCancel(ctx)
+	var injecting sync.WaitGroup
+	defer injecting.Wait()
+	defer heal()
+	injecting.Go(func() { x.injector.execute(faultTime, planned) })
+	if len(planned) > 0 {
+		_ = pause(ctx, planned[0].at+time.Duration(x.r.NormFloat64()*float64(pollTime)))
+	}
+	return step(ctx)
+}
+
+// restore returns when only the confirmation is missing.
+func (x *restoreRound) restore(ctx context.Context) error {
+	if err := x.repeat(ctx, "restore", func() error { return x.upload(ctx) }); err != nil {
+		return err
+	}
+	return x.repeat(ctx, "search for deposits", func() error {
+		r, err := x.operator.Restore(ctx)
+		if err == nil && (!r.Open || len(r.Missing) > 0) {
+			return fmt.Errorf("not ready to confirm: %+v", r)
+		}
+		x.number = r.Number
+		return err
+	})
+}
+
+// confirm returns when validators sign again. The confirmation is true: only the remote signer signs.
+func (x *restoreRound) confirm(ctx context.Context) error {
+	if err := x.repeat(ctx, "confirmation", func() error { return x.operator.ConfirmRestore(ctx, x.number, false) }); err != nil {
+		return err
+	}
+	if err := x.clients.awaitSignatures(ctx); err != nil {
+		return fmt.Errorf("after a restore: %w", err)
+	}
+	x.injector.log("validators sign again")
+	return nil
+}
+
+// upload restores the backup, unless an attempt with an unknown outcome has done so.
+func (x *restoreRound) upload(ctx context.Context) error {
+	if r, err := x.operator.Restore(ctx); err != nil || r.Open {
+		return err
+	}
+	_, err := x.operator.RestoreBackup(ctx, client.RestoreOptions{ForceOlder: true}, func() (io.ReadCloser, int64, error) {
+		return io.NopCloser(bytes.NewReader(x.backup.Bytes())), int64(x.backup.Len()), nil
+	})
+	return err
+}
+
+var errOperator = errors.New("a command keeps failing")
+
+// repeat repeats an operator's command until it succeeds.
+func (x *restoreRound) repeat(ctx context.Context, name string, command func() error) error {
+	var last error
+	if err := await.For(ctx, restoreStepTime, errOperator, func() bool {
+		if last = command(); last != nil {
+			_ = pause(ctx, operatorGap)
+		}
+		return last == nil
+	}); err != nil {
+		return fmt.Errorf("%w: %s: %w", err, name, last)
+	}
+	x.injector.log("%s done", name)
+	return nil
+}
+
+// auditRestored stops the cluster, and checks what must hold across restores: no key has two deposits
+// or is forgotten, audit records verify, and all nodes have one log that gives a valid state.
+func (s *testCluster) auditRestored(ctx context.Context) (found []string, err error) {
+	chain, err := s.ledger.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found = append(chain.RepeatedDeposits(), s.runCheck(ctx, "audit", "verify")...)
+	var forgotten []string
+	if err := await.For(ctx, workTime, errUnsettled, func() bool { // the node may lag
+		said, err := s.state(ctx, s.Nodes.APIs()[0])
+		forgotten = summary(chain.Forgotten(said.Keys))
+		return err == nil && len(forgotten) == 0
+	}); err != nil {
+		found = append(append(found, err.Error()), forgotten...)
+	}
+	applied, err := s.appliedByAll(ctx)
+	if err != nil {
+		return append(found, err.Error()), nil
+	}
+	if err := s.stop(); err != nil {
+		return nil, err
+	}
+	_, wrong := s.replayLogs(applied)
+	return append(found, wrong...), nil
+}

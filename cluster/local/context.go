@@ -1,0 +1,47 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/keysteward/keysteward/client/contexts"
+)
+
+// savedContext is the result of --context, for the summary.
+type savedContext struct {
+	name string // empty if none was saved
+	note string
+}
+
+// saveContext does not fail: the cluster works without a context.
+func (l *launcher) saveContext(ctx context.Context) savedContext {
+	if l.options.Context == "" {
+		return savedContext{}
+	}
+	return saveContext(ctx, contexts.Path(os.LookupEnv), contexts.Context{
+		Name: l.options.Context, Servers: l.site.apiURLs(), CAFile: l.site.tls.ca(), TokenFile: l.site.tokens.Admin, LocalDir: l.folder.path,
+	})
+}
+
+// saveContext neither replaces a context of another kind of cluster, nor switches away from one.
+func saveContext(ctx context.Context, path string, c contexts.Context) savedContext {
+	note := c.Name + ", now the current one in " + path
+	err := contexts.Update(ctx, path, func(f *contexts.File) error {
+		if old, found := f.Get(c.Name); found && old.LocalDir == "" {
+			return errors.New("another cluster has this name: choose one with --context")
+		}
+		f.Set(c)
+		if current, found := f.Get(f.Current); found && current.LocalDir == "" {
+			note = fmt.Sprintf("%s. WARNING: commands without --context %[1]s still go to %s.\n%15sTo switch: keysteward context use %[1]s", c.Name, f.Current, "")
+		} else {
+			f.Current = c.Name
+		}
+		return nil
+	})
+	if err != nil {
+		return savedContext{note: fmt.Sprintf("%s was not saved: %v", c.Name, err)}
+	}
+	return savedContext{c.Name, note}
+}

@@ -1,0 +1,49 @@
+//go:build !quick
+
+package local
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+func TestReplacedKeyIsStillNeededByOlderBackup(t *testing.T) {
+	t.Parallel()
+	d := &backupTest{t: t, launcher: newLauncher(t, 1), folder: t.TempDir()}
+	flags := []string{"--backup-every", "1h", "--backup-to", d.folder}
+	d.site.more = func(int) []string { return flags }
+	require.NoError(t, d.startNodes(t.Context()))
+	name, old := d.awaitBackups(1)[0], d.sealStatus(t).Keys[0].ID
+
+	next := d.launcher.folder.in("next-kek")
+	_, err := keepFile(next, randomHex)
+	require.NoError(t, err)
+	flags = append(flags, "--seal", "file:"+next)
+	d.stopNode(t, 0, syscall.SIGKILL)
+	d.startNode(t, 0)
+	require.NoError(t, awaitReady(t.Context(), d.nodes))
+	var added []wire.SealKey
+	require.Eventually(t, func() bool {
+		added = slices.DeleteFunc(d.sealStatus(t).Keys, func(k wire.SealKey) bool { return k.ID == old })
+		return len(added) == 1
+	}, patience, pollTime)
+
+	run := func(group string, args ...string) string {
+		out, err := d.keysteward(t, group, args...)
+		require.NoError(t, err, out)
+		return out
+	}
+	run("seal", "add", added[0].ID)
+	require.Contains(t, run("seal", "remove", old), "still need "+old+": 1 of 1\n  "+name+"\n")
+	require.Contains(t, run("backup", "status", "--files"), name+"  "+old+"\n")
+	var out strings.Builder
+	require.NoError(t, runCommand(t.Context(), d.spawner, d.binary, []string{"backup", "show", filepath.Join(d.folder, name)}, &out, &out))
+	require.Contains(t, out.String(), old)
+}

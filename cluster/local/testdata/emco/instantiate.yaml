@@ -1,0 +1,7 @@
+version: emco/v2
+resourceContext:
+  anchor: projects/shop/logical-clouds/admin/instantiate
+---
+version: emco/v2
+resourceContext:
+  anchor: projects/shop/logical-clouds/web/instantiate

@@ -1,0 +1,3 @@
+version: emco/v2
+resourceContext:
+  anchor: projects/shop/logical-clouds/web/update

@@ -1,0 +1,87 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/operation"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/deposits"
+)
+
+// addOverview prepares the exchange of reports with the other members.
+func (o *options) addOverview(c *components, d deposits.Config) {
+	c.members = &http.Transport{
+		DialContext:     func(ctx context.Context, _, address string) (net.Conn, error) { return c.link.Dial(ctx, address) },
+		IdleConnTimeout: time.Minute, DisableCompression: true,
+	}
+	c.overview = overview.Config{
+		Network: o.deposits.network,
+		Reports: overview.NewReports(func() overview.Report { return c.ownReport(o.version) }, c.members),
+	}
+	if d.Configured() {
+		c.overview.KeyCost, c.overview.MaxFeeWei = d.KeyCost, d.MaxFee()
+	}
+}
+
+// memberHandlers answer requests of other members besides those about the membership.
+func (c *components) memberHandlers() map[string]http.Handler {
+	handlers := map[string]http.Handler{
+		overview.ReportPath: c.overview.Reports,
+		httpserver.ForwardPath: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			c.api.ServeForwarded(w, r) // the API is created later
+		}),
+	}
+	if c.signer != nil {
+		maps.Copy(handlers, c.signer.Handlers())
+	}
+	return handlers
+}
+
+func (c *components) ownReport(version string) overview.Report {
+	r := overview.Report{
+		ID: c.node.ID(), Version: version, Applied: c.node.Status().AppliedIndex, Snapshot: c.node.LastSnapshot(),
+		Failing: make(map[string]string), Backups: wire.Backups{Node: c.node.ID()},
+	}
+	r.DiskFree, r.DiskTotal = c.node.Disk().Space()
+	for _, check := range append(c.node.Checks(), c.notes()...) {
+		if !check.OK {
+			r.Failing[check.Name] = check.Detail
+		}
+	}
+	for _, source := range c.certificates.sources() {
+		if expires := source.Expiry(); r.CertificateExpires.IsZero() || expires.Before(r.CertificateExpires) {
+			r.CertificateExpires = expires
+		}
+		r.CertificateWarning = cmp.Or(r.CertificateWarning, source.Warning())
+	}
+	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+	for _, m := range c.node.Commits() {
+		r.Commits = append(r.Commits, wire.CommitMinute{Start: m.Start, Entries: m.Entries, MedianMs: ms(m.Median), P99Ms: ms(m.P99)})
+	}
+	if status := c.backupStatus(); status != nil {
+		r.Backups = operation.BackupsOf(r.ID, status())
+	}
+	if r.Signer = c.signer != nil; r.Signer {
+		c.reportDuties(&r)
+	}
+	return r
+}
+
+func (c *components) reportDuties(r *overview.Report) {
+	hours, conflicts := c.signer.Duties()
+	for _, h := range hours {
+		r.Duties = append(r.Duties, wire.DutyHour{Start: h.Start, Signed: h.Signed, Missed: h.Missed})
+	}
+	for _, k := range conflicts {
+		r.Conflicts = append(r.Conflicts, overview.Conflict{
+			Namespace: k.Namespace, Pod: k.Pod, UID: k.UID, Key: k.Key.String(), Slashable: k.Slashable, First: k.First, Last: k.Last,
+		})
+	}
+}

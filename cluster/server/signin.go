@@ -1,0 +1,99 @@
+package server
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/signin"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// signInOptions are the flags about browser sessions.
+type signInOptions struct {
+	duration                  time.Duration
+	oidc                      signin.OIDC
+	secretFile, caFile, roles string
+}
+
+func (o *signInOptions) bind(f *pflag.FlagSet) {
+	f.DurationVar(&o.duration, "session-duration", access.DefaultSessionDuration, "time after which a browser must sign in again, 1m to 24h")
+	f.StringVar(&o.oidc.Issuer, "oidc-issuer", "", "issuer URL of an OpenID Connect provider (needs --oidc-client-id, --oidc-redirect-url and --oidc-roles)")
+	f.StringVar(&o.oidc.ClientID, "oidc-client-id", "", "ID of this cluster's client at the provider")
+	f.StringVar(&o.secretFile, "oidc-client-secret-file", "", "file with the client's secret (default: a public client)")
+	f.StringVar(&o.oidc.RedirectURL, "oidc-redirect-url", "", "https://HOST"+signin.CallbackPath+", with the host at which browsers open the page")
+	f.StringVar(&o.roles, "oidc-roles", "", "file that maps the provider's users and groups to roles")
+	f.StringSliceVar(&o.oidc.Scopes, "oidc-scopes", []string{"email"}, "scopes to request besides openid; some providers need groups")
+	f.StringVar(&o.oidc.GroupsClaim, "oidc-groups-claim", "groups", "claim of the ID token that lists the user's groups")
+	f.StringVar(&o.caFile, "oidc-ca-file", "", "PEM file with the provider's CAs (default: those of the system)")
+}
+
+func (o *signInOptions) check() error {
+	c := o.oidc
+	switch {
+	case o.duration < time.Minute || o.duration > 24*time.Hour:
+		return fmt.Errorf("--session-duration %v: expected 1m to 24h", o.duration)
+	case c.Issuer+c.ClientID+c.RedirectURL+o.roles+o.secretFile+o.caFile == "":
+		return nil
+	}
+	for _, required := range [][2]string{{"issuer", c.Issuer}, {"client-id", c.ClientID}, {"redirect-url", c.RedirectURL}, {"roles", o.roles}} {
+		if required[1] == "" {
+			return fmt.Errorf("--oidc-%s is required with other --oidc flags", required[0])
+		}
+	}
+	if path, ok := securePath(c.Issuer); !ok || strings.Contains(path, "/.well-known/") {
+		return errors.New("--oidc-issuer: expected https://HOST[/PATH] without /.well-known/…; http is for loopback addresses only")
+	}
+	if path, ok := securePath(c.RedirectURL); !ok || path != signin.CallbackPath {
+		return fmt.Errorf("--oidc-redirect-url: expected https://HOST%s; http is for loopback addresses only", signin.CallbackPath)
+	}
+	return nil
+}
+
+// securePath returns the path of a URL that others on the network cannot read or answer.
+func securePath(text string) (path string, ok bool) {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
+		return "", false
+	}
+	return u.Path, u.Scheme == "https" || u.Scheme == "http" && isLoopback(net.JoinHostPort(u.Hostname(), "0"))
+}
+
+// open reads the files. It does not contact the provider.
+func (o *signInOptions) open(c *access.Config, log *slog.Logger) (_ signin.OIDC, err error) {
+	cfg := o.oidc
+	if c.SessionDuration = o.duration; cfg.Issuer == "" {
+		return cfg, nil
+	}
+	if c.Users, err = access.OpenUserRoles(o.roles, log); err != nil {
+		return cfg, fmt.Errorf("--oidc-roles: %w", err)
+	}
+	if o.secretFile != "" {
+		secret, err := textfile.ReadDocument(o.secretFile)
+		if err != nil {
+			return cfg, fmt.Errorf("--oidc-client-secret-file: %w", err)
+		}
+		if cfg.ClientSecret = strings.TrimSpace(string(secret)); cfg.ClientSecret == "" || strings.Contains(cfg.ClientSecret, "\n") {
+			return cfg, fmt.Errorf("--oidc-client-secret-file %s: expected one line with the secret", o.secretFile)
+		}
+	}
+	if o.caFile != "" {
+		roots, err := textfile.ReadAuthorities(o.caFile)
+		if err != nil {
+			return cfg, fmt.Errorf("--oidc-ca-file: %w", err)
+		}
+		cfg.Transport = &http.Transport{
+			Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		}
+	}
+	return cfg, nil
+}
