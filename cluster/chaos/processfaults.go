@@ -84,7 +84,7 @@ func (s *testCluster) shiftClock(member int, r *rand.Rand) faults.Fault {
 }
 
 func (s *testCluster) expireCertificate(member int, _ *rand.Rand) faults.Fault {
-	return s.CertificateExpires(member, time.Second)
+	return s.CertificateExpires(member, 2*time.Second)
 }
 
 // terminateNode sends SIGTERM: a leader transfers leadership first.

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -128,9 +129,17 @@ func (d *sealTest) requireSealedFor(i int, reason string) {
 	require.NoError(d.t, json.Unmarshal(d.ask(i, http.MethodGet, "/v1/seal", http.StatusOK), &s))
 	require.True(d.t, s.Sealed)
 	require.Contains(d.t, s.Reason, reason)
-	_, run, _ := cutLast(readText(d.t, d.site.log(i)), "server started")
-	require.Contains(d.t, run, "sealed: no usable key-encryption key")
-	require.Contains(d.t, run, reason)
+	d.awaitLog(i, "sealed: no usable key-encryption key")
+	d.awaitLog(i, reason)
+}
+
+// awaitLog waits until a node has logged a text since its last start. Its answers can change first.
+func (d *sealTest) awaitLog(i int, text string) {
+	d.t.Helper()
+	require.EventuallyWithT(d.t, func(c *assert.CollectT) {
+		_, run, _ := cutLast(readText(d.t, d.site.log(i)), "server started")
+		require.Contains(c, run, text)
+	}, patience, 20*time.Millisecond)
 }
 
 // leader waits for a leader and returns its index, from 0, and its term.
@@ -186,7 +195,7 @@ func TestUnavailableKeyEncryptionKeys(t *testing.T) {
 	d.awaitReady(1)
 	require.Equal(t, pids[0], d.nodes.process(0).pid())
 	require.Equal(t, pids[1], d.nodes.process(1).pid())
-	require.Contains(t, readText(t, d.site.log(0)), "msg=unsealed")
+	d.awaitLog(0, "msg=unsealed")
 
 	d.requireServesWithoutTPM(1)
 	d.requireUnsealsOnceKMSRuns(2)
@@ -229,6 +238,11 @@ func (d *sealTest) requireServesWithoutTPM(i int) {
 		require.Len(d.t, v.Keys, 1)
 		return v.Keys[0]
 	}
+	// Dropping the old data key changes the keyring, which this node must open with its TPM.
+	require.Eventually(d.t, func() bool {
+		var s wire.Seal
+		return json.Unmarshal(d.ask(i, http.MethodGet, "/v1/seal", http.StatusOK), &s) == nil && len(s.Terms) == 1
+	}, patience, 20*time.Millisecond, "the old data key is still in use")
 	require.True(d.t, verify().Ok)
 	d.tpm.kill()
 	v := verify()

@@ -208,6 +208,7 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 		view := views()
 		changed := view.WatchSecrets()
 		err := s.Open(ctx, view)
+		said = s.logState(ctx, err, said) // before identify, which can take seconds
 		s.identify(ctx, view)
 		pause := lookAgain
 		if err != nil {
@@ -216,7 +217,7 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 			wait = retryFirst
 		}
 		saidAway = s.logUnavailable(ctx, err, saidAway)
-		if said = s.logState(ctx, err, said); view.Meta().GetClusterId() == "" {
+		if view.Meta().GetClusterId() == "" {
 			pause = min(pause, retryFirst) // a new cluster ID does not wake those who watch secrets
 		}
 		timer, cancel := context.WithTimeout(ctx, pause)

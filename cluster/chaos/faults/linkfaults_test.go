@@ -45,7 +45,7 @@ func TestFaultsOfLinks(t *testing.T) {
 
 	leader = s.leader()
 	mark := s.mark(leader)
-	heal = s.inject(s.CertificateExpires(leader, 2*time.Second))
+	heal = s.inject(s.CertificateExpires(leader, 8*time.Second))
 	s.logged(leader, mark, "certificates are not valid")
 	s.requireProgress()
 	heal()
