@@ -122,7 +122,7 @@ func sortEntries(list []entry) []entry {
 	}
 	keys := make([]sortKey, len(list))
 	for i, e := range list {
-		keys[i] = sortKey{e.begin, entryOf(e.key[min(8, len(e.key)):], nil).begin, i}
+		keys[i] = sortKey{e.begin, beginOf(e.key[min(8, len(e.key)):]), i}
 	}
 	byKey := func(a, b sortKey) int {
 		if c := cmp.Or(cmp.Compare(a.begin, b.begin), cmp.Compare(a.next, b.next)); c != 0 {

@@ -21,7 +21,7 @@ func TestEntriesSortLikeTheirKeys(t *testing.T) {
 		last := map[string]int{}
 		for i, k := range rapid.SliceOfN(key, 0, 100).Draw(t, "keys") {
 			list, last[string(k)] = append(list, entryOf(k, i)), i
-			require.Equal(t, bytes.Compare(list[0].key, k), max(-1, min(compare(&list[0], &list[i]), 1)))
+			require.Equal(t, bytes.Compare([]byte(list[0].key), k), max(-1, min(compare(&list[0], &list[i]), 1)))
 		}
 		got := sortEntries(list)
 		require.Len(t, got, len(last))

@@ -2,8 +2,8 @@
 // without locks. There is one writer at a time, whose changes become visible atomically.
 //
 // It has the part of hashicorp/go-memdb's interface that the state machine needs, and
-// allocates less: 371 times and 53 KB for allocating a key and releasing it, which took
-// 1,216 and 145 KB. Each index is a copy-on-write B-tree, whose nodes hold tens of
+// allocates less than a third as much for allocating a key and releasing it.
+// Each index is a copy-on-write B-tree, whose nodes hold tens of
 // entries, where a radix tree has a node, a leaf and two channels for each entry. In
 // return only whole tables, and rows by a hash of their key, can be watched, so a reader
 // may be woken without a change.

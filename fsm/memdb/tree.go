@@ -1,28 +1,33 @@
 package memdb
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/binary"
+	"unsafe"
 )
 
 // entry is a row in an index.
 type entry struct {
 	// begin is the first eight bytes of the key. Most comparisons need no more, which saves a memory access.
 	begin uint64
-	key   []byte
-	row   any
+	// key shares the bytes of the [Indexer], which never change. A slice would make entries a fifth larger.
+	key string
+	row any
 }
 
 func entryOf(key []byte, row any) entry {
-	e := entry{key: key, row: row}
+	text := unsafe.String(unsafe.SliceData(key), len(key)) //nolint:gosec // see entry.key
+	return entry{begin: beginOf(text), key: text, row: row}
+}
+
+// beginOf returns the first eight bytes, padded with zeros, as a number that sorts like them.
+func beginOf(key string) uint64 {
 	if len(key) >= 8 {
-		e.begin = binary.BigEndian.Uint64(key)
-		return e
+		return binary.BigEndian.Uint64([]byte(key[:8]))
 	}
 	var begin [8]byte
 	copy(begin[:], key)
-	e.begin = binary.BigEndian.Uint64(begin[:])
-	return e
+	return binary.BigEndian.Uint64(begin[:])
 }
 
 func compare(a, b *entry) int {
@@ -34,7 +39,7 @@ func compare(a, b *entry) int {
 	case len(a.key) <= 8 && len(b.key) <= 8:
 		return len(a.key) - len(b.key)
 	}
-	return bytes.Compare(a.key, b.key)
+	return cmp.Compare(a.key, b.key)
 }
 
 // tree is one index: a B-tree that copies shared nodes before it changes them. Visible trees are never changed.
@@ -54,6 +59,8 @@ type node struct {
 	own      *owner
 	entries  []entry
 	children []*node
+	// shared says that another node has the same entries: see [node.ownEntries].
+	shared bool
 }
 
 // Limits of the entries in a node; the root can have fewer. Small nodes keep copies cheap.
@@ -158,18 +165,28 @@ func (n *node) ascend(from *entry, yield func(entry) bool) bool {
 	return len(n.children) == 0 || n.children[at].ascend(from, yield)
 }
 
-// changeable returns the node itself, or a copy if another tree owns it.
+// changeable returns the node itself, or a copy if another tree owns it. The copy shares the entries,
+// because most changes of an inner node only replace a child.
 func (n *node) changeable(own *owner) *node {
 	if n.own == own {
 		return n
 	}
-	c := &node{own: own, entries: make([]entry, len(n.entries), min(2*len(n.entries)+1, mostEntries))}
-	copy(c.entries, n.entries)
+	c := &node{own: own, entries: n.entries, shared: true}
 	if len(n.children) > 0 {
 		c.children = make([]*node, len(n.children), mostEntries+1)
 		copy(c.children, n.children)
 	}
 	return c
+}
+
+// ownEntries must be called before the entries of a changeable node are changed.
+func (n *node) ownEntries() *node {
+	if n.shared {
+		entries := make([]entry, len(n.entries), min(2*len(n.entries)+1, mostEntries))
+		copy(entries, n.entries)
+		n.entries, n.shared = entries, false
+	}
+	return n
 }
 
 // child returns a child that may be changed.

@@ -83,10 +83,12 @@ func TestTree(t *testing.T) {
 				tr.ReplaceOrInsert(i)
 			}
 		}
-		before := tr
-		kept := listed(t, before)
-		tr = tr.Clone()
-		for range rapid.IntRange(0, 20).Draw(t, "rounds") {
+		earlier := map[*tree][]int{}
+		for round := range rapid.IntRange(0, 20).Draw(t, "rounds") {
+			if round == 0 || rapid.Bool().Draw(t, "clone") {
+				earlier[tr] = listed(t, tr)
+				tr = tr.Clone()
+			}
 			from := rapid.IntRange(0, most*step).Draw(t, "from")
 			several := rapid.IntRange(1, 300).Draw(t, "several")
 			add := rapid.Bool().Draw(t, "add")
@@ -108,7 +110,9 @@ func TestTree(t *testing.T) {
 			require.True(t, found && want[i] && e.row == i)
 		}
 		checkEnds(t, tr, list)
-		require.Equal(t, kept, listed(t, before))
+		for before, kept := range earlier {
+			require.Equal(t, kept, listed(t, before))
+		}
 	})
 }
 
@@ -129,4 +133,21 @@ func checkEnds(t *rapid.T, tr *tree, list []int) {
 	})
 	at, _ := slices.BinarySearch(list, from)
 	require.Equal(t, append([]int{}, list[at:min(at+100, len(list))]...), append([]int{}, behind...))
+}
+
+// Replacing a row of an inner node must not change the entries that it shares with a clone.
+func TestClonesKeepReplacedRows(t *testing.T) {
+	t.Parallel()
+	var entries []entry
+	for i := range 2000 {
+		entries = append(entries, numbered(i))
+	}
+	before := buildTree(entries)
+	for _, e := range entries {
+		replaced := e
+		replaced.row = -1
+		before.Clone().ReplaceOrInsert(replaced)
+		kept, _ := before.Get(e)
+		require.Equal(t, e.row, kept.row)
+	}
 }

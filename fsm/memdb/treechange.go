@@ -22,7 +22,7 @@ func (t *tree) ReplaceOrInsert(e entry) entry {
 // split keeps the lower half of a full node, and returns the middle entry and a node with the upper half.
 func (n *node) split() (entry, *node) {
 	const at = mostEntries / 2
-	middle := n.entries[at]
+	middle := n.ownEntries().entries[at]
 	right := &node{own: n.own, entries: append(make([]entry, 0, mostEntries), n.entries[at+1:]...)}
 	clear(n.entries[at:])
 	n.entries = n.entries[:at]
@@ -39,16 +39,17 @@ func (n *node) insert(e entry) (old entry, replaced bool) {
 	for {
 		at, found := n.find(&e)
 		if found {
+			n.ownEntries()
 			old, n.entries[at] = n.entries[at], e
 			return old, true
 		}
 		if len(n.children) == 0 {
-			n.entries = slices.Insert(n.entries, at, e)
+			n.entries = slices.Insert(n.ownEntries().entries, at, e)
 			return entry{}, false
 		}
 		if c := n.child(at); len(c.entries) == mostEntries {
 			middle, right := c.split()
-			n.entries = slices.Insert(n.entries, at, middle)
+			n.entries = slices.Insert(n.ownEntries().entries, at, middle)
 			n.children = slices.Insert(n.children, at+1, right)
 			continue // search again: the split has moved entries
 		}
@@ -91,13 +92,13 @@ func (n *node) remove(e *entry) (entry, bool) {
 			} else if !found {
 				return entry{}, false
 			}
-			out := n.entries[at]
+			out := n.ownEntries().entries[at]
 			n.entries = slices.Delete(n.entries, at, at+1)
 			return out, true
 		case len(n.children[at].entries) <= leastEntries:
 			n.fill(at) // search again: the entry may have moved
 		case found:
-			out := n.entries[at]
+			out := n.ownEntries().entries[at]
 			n.entries[at], _ = n.child(at).remove(nil) // its predecessor
 			return out, true
 		default:
@@ -108,9 +109,10 @@ func (n *node) remove(e *entry) (entry, bool) {
 
 // fill moves an entry from a neighboring child to this one, or merges them.
 func (n *node) fill(at int) {
+	n.ownEntries()
 	switch {
 	case at > 0 && len(n.children[at-1].entries) > leastEntries:
-		left, c := n.child(at-1), n.child(at)
+		left, c := n.child(at-1).ownEntries(), n.child(at).ownEntries()
 		last := len(left.entries) - 1
 		c.entries = slices.Insert(c.entries, 0, n.entries[at-1])
 		n.entries[at-1] = left.entries[last]
@@ -120,7 +122,7 @@ func (n *node) fill(at int) {
 			left.children = slices.Delete(left.children, last+1, last+2)
 		}
 	case at < len(n.entries) && len(n.children[at+1].entries) > leastEntries:
-		c, right := n.child(at), n.child(at+1)
+		c, right := n.child(at).ownEntries(), n.child(at+1).ownEntries()
 		c.entries = append(c.entries, n.entries[at])
 		n.entries[at] = right.entries[0]
 		right.entries = slices.Delete(right.entries, 0, 1)
@@ -132,7 +134,7 @@ func (n *node) fill(at int) {
 		if at == len(n.entries) {
 			at--
 		}
-		c, right := n.child(at), n.children[at+1]
+		c, right := n.child(at).ownEntries(), n.children[at+1]
 		c.entries = append(append(c.entries, n.entries[at]), right.entries...)
 		c.children = append(c.children, right.children...)
 		n.entries = slices.Delete(n.entries, at, at+1)

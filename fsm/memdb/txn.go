@@ -88,7 +88,9 @@ func (t *Txn) Ascend(tableName, index string, from []byte, yield func(row any) b
 
 // Prefix is [Txn.Ascend] for the rows whose keys have the prefix.
 func (t *Txn) Prefix(tableName, index string, prefix []byte, yield func(row any) bool) error {
-	return t.ascend(tableName, index, prefix, func(e entry) bool { return bytes.HasPrefix(e.key, prefix) && yield(e.row) })
+	return t.ascend(tableName, index, prefix, func(e entry) bool {
+		return len(e.key) >= len(prefix) && e.key[:len(prefix)] == string(prefix) && yield(e.row)
+	})
 }
 
 func (t *Txn) ascend(tableName, index string, from []byte, yield func(entry) bool) error {
