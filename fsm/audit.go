@@ -62,7 +62,7 @@ func (w *entryTxn) auditCaller() *fsmpb.Caller {
 		w.recorded.cmd = w.cmd
 		if from := w.origin(); w.recorded.caller == nil || w.recorded.from != from {
 			c := from.caller()
-			w.recorded.from, w.recorded.caller, w.recorded.fields = from, c, callerText(c)
+			w.recorded.from, w.recorded.caller, w.recorded.encoded = from, c, audit.EncodeCaller(callerText(c))
 		}
 	}
 	return w.recorded.caller
@@ -70,11 +70,11 @@ func (w *entryTxn) auditCaller() *fsmpb.Caller {
 
 // recorded is what the records of a command have in common, and the entry's last record.
 type recorded struct {
-	last   *fsmpb.Audit
-	cmd    *fsmpb.Command
-	from   origin
-	caller *fsmpb.Caller
-	fields map[string]string
+	last    *fsmpb.Audit
+	cmd     *fsmpb.Command
+	from    origin
+	caller  *fsmpb.Caller
+	encoded audit.EncodedCaller
 }
 
 // origin has the fields of a caller; a test compares it with the protocol.
@@ -102,15 +102,23 @@ func (w *entryTxn) append(a *fsmpb.Audit) {
 	if a.RequestId = w.cmd.GetRequestId(); w.audited() {
 		a.RequestId = truncate(a.GetRequestId())
 	}
-	sum, err := w.auditRecord(a).Sum(w.auditHash())
-	if err != nil {
-		panic(fmt.Sprintf("audit record %d: %v", a.GetSeq(), err)) // we made it
-	}
-	a.Hash, w.recorded.last = sum, a
+	a.Hash, w.recorded.last = w.auditSum(a), a
 	mustInsert(w.txn, tableAudit, a)
 	for w.meta.GetNextAudit()-w.meta.GetFirstAudit() >= w.auditKept() {
 		w.dropAudit()
 	}
+}
+
+// auditSum computes the hash of the record that is being added.
+func (w *entryTxn) auditSum(a *fsmpb.Audit) audit.Hash {
+	if a.GetVersion() == audit.Version && a.GetCaller() == w.recorded.caller && a.GetCaller() != nil {
+		return w.recorded.encoded.Sum(auditRecord(a, nil), w.auditHash())
+	}
+	sum, err := AuditRecord(a).Sum(w.auditHash())
+	if err != nil {
+		panic(fmt.Sprintf("audit record %d: %v", a.GetSeq(), err)) // we made it
+	}
+	return sum
 }
 
 // auditHash is the hash of the newest record before the one being added.
@@ -173,14 +181,6 @@ func callerText(c *fsmpb.Caller) map[string]string {
 // AuditRecord returns a record of the state as the hash chain, the API and the audit file have
 // it.
 func AuditRecord(a *fsmpb.Audit) audit.Record { return auditRecord(a, callerText(a.GetCaller())) }
-
-// auditRecord is a faster [AuditRecord] for records of the current command.
-func (w *entryTxn) auditRecord(a *fsmpb.Audit) audit.Record {
-	if a.GetCaller() != nil && a.GetCaller() == w.recorded.caller {
-		return auditRecord(a, w.recorded.fields)
-	}
-	return AuditRecord(a)
-}
 
 func auditRecord(a *fsmpb.Audit, caller map[string]string) audit.Record {
 	return audit.Record{

@@ -49,3 +49,37 @@ func copyDeposit(d *fsmpb.Deposit) *fsmpb.Deposit {
 		ReplacedWallMs: d.GetReplacedWallMs(), MinedWallMs: d.GetMinedWallMs(), FinalWallMs: d.GetFinalWallMs(),
 	}
 }
+
+// copyMeta runs for every log entry. Commands change the counts and the seal in place, and replace
+// the other messages.
+func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
+	c := &fsmpb.Meta{
+		ClusterId: m.GetClusterId(), Session: m.GetSession(), SessionNode: m.GetSessionNode(), ClusterTimeMs: m.GetClusterTimeMs(),
+		Fence: m.GetFence(), NextIndex: m.GetNextIndex(), NextKey: m.GetNextKey(), NextRequest: m.GetNextRequest(),
+		NextDeposit: m.GetNextDeposit(), NextAudit: m.GetNextAudit(), FirstAudit: m.GetFirstAudit(), FeatureLevel: m.GetFeatureLevel(),
+		KeyCounts: slices.Clone(m.GetKeyCounts()), DepositCounts: slices.Clone(m.GetDepositCounts()),
+		AppliedIndex: m.GetAppliedIndex(), AppliedTerm: m.GetAppliedTerm(), SeedSearch: m.GetSeedSearch(), FinalBlock: m.GetFinalBlock(),
+		Seal: copySeal(m.GetSeal()), AuditAnchor: m.GetAuditAnchor(), AuditKept: m.GetAuditKept(), AuditRefusals: m.GetAuditRefusals(),
+		AuditRefusalsAtMs: m.GetAuditRefusalsAtMs(), AuditLeftOut: m.GetAuditLeftOut(), Generation: m.GetGeneration(),
+		RunningHash: m.GetRunningHash(), Mark: m.GetMark(), Restore: m.GetRestore(), NextSigningRefusal: m.GetNextSigningRefusal(),
+		Staging: m.GetStaging(),
+	}
+	if unknown := m.ProtoReflect().GetUnknown(); len(unknown) > 0 { // counters of a later version
+		c.ProtoReflect().SetUnknown(unknown)
+	}
+	return c
+}
+
+func copySeal(s *fsmpb.SealState) *fsmpb.SealState {
+	if s == nil {
+		return nil
+	}
+	c := &fsmpb.SealState{
+		Revision: s.GetRevision(), CurrentTerm: s.GetCurrentTerm(), OldestTerm: s.GetOldestTerm(),
+		SinceMs: s.GetSinceMs(), SinceWallMs: s.GetSinceWallMs(), NewestRemoval: s.GetNewestRemoval(),
+	}
+	for _, t := range s.GetTerms() {
+		c.Terms = append(c.Terms, &fsmpb.SealTerm{Term: t.GetTerm(), Records: t.GetRecords(), Uses: t.GetUses()})
+	}
+	return c
+}

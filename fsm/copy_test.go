@@ -57,6 +57,8 @@ func fillValue(f protoreflect.FieldDescriptor, empty protoreflect.Value) protore
 func TestCopiesForgetNothing(t *testing.T) {
 	t.Parallel()
 	key, request, allocation, deposit := &fsmpb.Key{}, &fsmpb.Request{}, &fsmpb.Allocation{}, &fsmpb.Deposit{}
+	meta := &fsmpb.Meta{}
+	meta.ProtoReflect().SetUnknown([]byte{0xf8, 0x7f, 1})
 	for _, x := range []struct {
 		row  proto.Message
 		copy func() proto.Message
@@ -65,6 +67,7 @@ func TestCopiesForgetNothing(t *testing.T) {
 		{request, func() proto.Message { return copyRequest(request) }},
 		{allocation, func() proto.Message { return copyAllocation(allocation) }},
 		{deposit, func() proto.Message { return copyDeposit(deposit) }},
+		{meta, func() proto.Message { return copyMeta(meta) }},
 	} {
 		fillMessage(x.row.ProtoReflect())
 		require.Empty(t, emptyFields(x.row), "the test has to fill every field")
@@ -95,4 +98,12 @@ func TestCopiesShareNoList(t *testing.T) {
 	c.Attempts[0], c.Losses[0] = nil, nil
 	require.NotNil(t, deposit.GetAttempts()[0])
 	require.NotNil(t, deposit.GetLosses()[0])
+	meta := &fsmpb.Meta{}
+	fillMessage(meta.ProtoReflect())
+	before, m := proto.CloneOf(meta), copyMeta(meta)
+	m.KeyCounts[0]++
+	m.DepositCounts[0]++
+	m.Seal.Revision++
+	m.Seal.Terms[0].Uses++
+	require.True(t, proto.Equal(before, meta))
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"iter"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
@@ -29,7 +27,7 @@ type entryTxn struct {
 
 func beginEntry(db *memdb.MemDB, index, term uint64) *entryTxn {
 	txn := db.Txn(true)
-	meta := proto.CloneOf(first[*fsmpb.Meta](txn, tableMeta, []byte{0}))
+	meta := copyMeta(first[*fsmpb.Meta](txn, tableMeta, []byte{0}))
 	meta.AppliedIndex, meta.AppliedTerm = index, term
 	return &entryTxn{txn: txn, meta: meta, index: index, term: term}
 }

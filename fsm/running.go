@@ -67,7 +67,7 @@ func hashDecisions(h hash.Hash, list SignatureDecisions) {
 }
 
 func numbers(h hash.Hash, list ...uint64) {
-	var b []byte
+	b := make([]byte, 0, 8*len(list))
 	for _, n := range list {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}

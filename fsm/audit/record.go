@@ -118,16 +118,34 @@ func (r Record) Sum(before Hash) (Hash, error) {
 // sum is the SHA-256 of a text that names the definition, and the fields, each after its
 // length. A caller is the number of its fields, then each field's name and value, by name.
 func (r Record) sum(before Hash) Hash {
+	var room [256]byte
+	return EncodedCaller(summing(room[:0]).caller(r.Caller)).Sum(r, before)
+}
+
+// EncodedCaller is a caller as [Version] hashes it. It makes many records of one caller cheaper.
+type EncodedCaller []byte
+
+// EncodeCaller encodes the fields of a caller.
+func EncodeCaller(fields map[string]string) EncodedCaller {
+	return EncodedCaller(make(summing, 0, 256).caller(fields))
+}
+
+// Sum is [Record.Sum] for a record of [Version] with this caller; it does not read r.Caller.
+func (c EncodedCaller) Sum(r Record, before Hash) Hash {
 	var room usualRecord
-	var names [8]string
 	s := summing(room[:0]).text("keysteward audit record, version 1").bytes(before)
 	s = s.numbers(r.Seq, r.Index, r.Term, uint64(r.WallMs)) //nolint:gosec // the bit pattern is hashed, not the value
 	s = s.text(r.RequestID, r.Action, r.Object, r.Outcome, r.Detail)
-	s = s.numbers(uint64(len(r.Caller)))
-	for _, name := range namesOf(r.Caller, names[:0]) {
-		s = s.text(name, r.Caller[name])
+	return append(s, c...).end()
+}
+
+func (s summing) caller(fields map[string]string) summing {
+	var names [8]string
+	s = s.numbers(uint64(len(fields)))
+	for _, name := range namesOf(fields, names[:0]) {
+		s = s.text(name, fields[name])
 	}
-	return s.end()
+	return s
 }
 
 // namesOf lists the fields of a caller by name. Known fields need no sorting.
