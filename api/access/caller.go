@@ -127,7 +127,7 @@ func CheckLimits(namespaces, projects []string) error {
 		names []string
 		fits  func(string) bool
 	}{
-		{"namespaces", namespaces, naming.DNSLabel.MatchString},
+		{"namespaces", namespaces, naming.IsLabel},
 		{"projects", projects, naming.Object.MatchString},
 	} {
 		if len(l.names) > fsm.MaxTokenLimits {

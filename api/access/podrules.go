@@ -42,8 +42,8 @@ func ParsePodRules(entries []string, most int) (PodRules, error) {
 		namespace, account, both := strings.Cut(names, "/")
 		r := podRule{namespace: namespace, account: account, keys: most, remoteOnly: remoteOnly}
 		switch {
-		case !both, namespace != anyName && !naming.DNSLabel.MatchString(namespace),
-			account != anyName && (len(account) > naming.MaxSubdomain || !naming.DNSSubdomain.MatchString(account)):
+		case !both, namespace != anyName && !naming.IsLabel(namespace),
+			account != anyName && !naming.IsSubdomain(account):
 			return nil, fmt.Errorf("%w: %q: expected NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote]; * can only replace a whole name", ErrPodRules, entry)
 		case slices.ContainsFunc(rules, func(o podRule) bool { return o.namespace == namespace && o.account == account }):
 			return nil, fmt.Errorf("%w: %q: duplicate %s", ErrPodRules, entry, names)

@@ -134,7 +134,7 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 // checkCloudNamespace rejects namespaces that a cloud cannot have.
 func checkCloudNamespace(o *jsonbody.Object, namespace string) {
 	switch {
-	case !naming.DNSLabel.MatchString(namespace):
+	case !naming.IsLabel(namespace):
 		o.Fail("namespace", "expected an RFC 1123 label: 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit")
 	case namespace == controller.AccountNamespace:
 		o.Fail("namespace", "%s is reserved for the service accounts of users", namespace)

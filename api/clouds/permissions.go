@@ -50,7 +50,7 @@ func permissionOf(p *fsmpb.UserPermission) wire.UserPermission {
 func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPermission) error {
 	spec := body.Object("spec")
 	p.Namespace = spec.Text("namespace")
-	if p.GetNamespace() != "" && !naming.DNSLabel.MatchString(p.GetNamespace()) {
+	if p.GetNamespace() != "" && !naming.IsLabel(p.GetNamespace()) {
 		spec.Fail("namespace", "expected an RFC 1123 label, or empty for a cluster-wide permission")
 	}
 	p.ApiGroups, p.Resources, p.Verbs = spec.Texts("apiGroups"), spec.Texts("resources"), spec.Texts("verbs")

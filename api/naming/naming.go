@@ -3,33 +3,59 @@ package naming
 
 import (
 	"regexp"
+	"strings"
 
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// Names in Kubernetes.
-var (
-	DNSLabel     = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
-	DNSSubdomain = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
-	PodUID       = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)
-	// Object matches names of objects under /v2.
-	Object = regexp.MustCompile(`^([A-Za-z0-9][-A-Za-z0-9_.]{0,126})?[A-Za-z0-9]$`)
-)
+// Object matches names of objects under /v2.
+var Object = regexp.MustCompile(`^([A-Za-z0-9][-A-Za-z0-9_.]{0,126})?[A-Za-z0-9]$`)
 
 const (
-	// MaxSubdomain is the maximum length of a [DNSSubdomain].
-	MaxSubdomain = 253
+	maxLabel     = 63
+	maxSubdomain = 253
+	maxPodUID    = 128
 	// PodUIDWanted describes a pod's UID in error messages.
 	PodUIDWanted = "expected 1 to 128 of A-Z a-z 0-9 . _ -"
 )
 
+// IsLabel reports whether a name is an RFC 1123 label, such as a namespace. Most requests have such
+// names, which is why they are checked without regular expressions.
+func IsLabel(name string) bool { return len(name) <= maxLabel && isPart(name) }
+
+// IsSubdomain reports whether a name is an RFC 1123 subdomain. Kubernetes does not limit its parts.
+func IsSubdomain(name string) bool {
+	if len(name) > maxSubdomain {
+		return false
+	}
+	for part := range strings.SplitSeq(name, ".") {
+		if !isPart(part) {
+			return false
+		}
+	}
+	return true
+}
+
+func isPart(s string) bool {
+	return s != "" && s[0] != '-' && s[len(s)-1] != '-' && !strings.ContainsFunc(s, func(r rune) bool { return !inLabels(r) })
+}
+
+func inLabels(r rune) bool { return 'a' <= r && r <= 'z' || '0' <= r && r <= '9' || r == '-' }
+
+// IsPodUID reports whether a text is as [PodUIDWanted] says.
+func IsPodUID(uid string) bool {
+	return uid != "" && len(uid) <= maxPodUID && !strings.ContainsFunc(uid, func(r rune) bool {
+		return !inLabels(r) && (r < 'A' || r > 'Z') && r != '.' && r != '_'
+	})
+}
+
 // CheckPod rejects invalid namespaces and names of pods.
 func CheckPod(namespace, pod string) error {
-	if !DNSLabel.MatchString(namespace) {
+	if !IsLabel(namespace) {
 		return problem.BadField("namespace", "expected an RFC 1123 label: 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit")
 	}
-	if len(pod) > MaxSubdomain || !DNSSubdomain.MatchString(pod) {
-		return problem.BadField("pod", "expected an RFC 1123 subdomain: 1 to %d of a-z 0-9 - ., each part starting and ending with a letter or digit", MaxSubdomain)
+	if !IsSubdomain(pod) {
+		return problem.BadField("pod", "expected an RFC 1123 subdomain: 1 to %d of a-z 0-9 - ., each part starting and ending with a letter or digit", maxSubdomain)
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func queryFence(c *httpserver.Call) (uint64, error) {
 // queryPodUID is the UID in the query, empty for any.
 func queryPodUID(c *httpserver.Call) (string, error) {
 	uid := c.Query.Get("podUid")
-	if c.Query.Has("podUid") && !naming.PodUID.MatchString(uid) {
+	if c.Query.Has("podUid") && !naming.IsPodUID(uid) {
 		return "", problem.BadField("podUid", naming.PodUIDWanted)
 	}
 	return uid, nil

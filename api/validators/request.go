@@ -51,7 +51,7 @@ func podOfBody(c *httpserver.Call) (access.Object, error) {
 
 // checkRequest returns the first invalid field.
 func (s *Service) checkRequest(by access.Caller, r allocationBody) error {
-	if !naming.PodUID.MatchString(r.PodUID) {
+	if !naming.IsPodUID(r.PodUID) {
 		return problem.BadField("podUid", naming.PodUIDWanted)
 	}
 	most := s.cfg.MaxKeysPerPod
