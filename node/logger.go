@@ -52,6 +52,10 @@ func aboutConnections(args []any) bool {
 		if !ok {
 			continue
 		}
+		var decoding interface{ Cause() error } // msgpack's errors have no Unwrap
+		if errors.As(err, &decoding) {
+			err = decoding.Cause()
+		}
 		var network net.Error
 		if errors.As(err, &network) {
 			return true

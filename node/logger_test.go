@@ -17,6 +17,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// decodingError is like the errors of msgpack, with which Raft decodes messages.
+type decodingError struct{ cause error }
+
+func (e decodingError) Error() string { return "msgpack decode error: " + e.cause.Error() }
+func (e decodingError) Cause() error  { return e.cause }
+
 // Messages of the library about closed connections are errors only while the node runs. Other errors
 // always are.
 func TestRaftLoggerWhileLeaving(t *testing.T) {
@@ -30,6 +36,7 @@ func TestRaftLoggerWhileLeaving(t *testing.T) {
 		"running":            {false, closed, "ERROR"},
 		"leaving":            {true, closed, "DEBUG"},
 		"wrapped":            {true, fmt.Errorf("accept: %w", net.ErrClosed), "DEBUG"},
+		"while decoding":     {true, decodingError{closed}, "DEBUG"},
 		"the library closed": {true, raft.ErrTransportShutdown, "DEBUG"},
 		"a member left too":  {true, io.EOF, "DEBUG"},
 		"a member is gone":   {true, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}, "DEBUG"},

@@ -22,7 +22,9 @@ import (
 
 func TestWaitingCommandsShareAnEntry(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts)
+	c := newCluster(t, 3, func(m *member) { // encoding the large commands can delay heartbeats by a second
+		m.cfg.HeartbeatTimeout, m.cfg.ElectionTimeout, m.cfg.LeaseTimeout = 4*time.Second, 4*time.Second, 2*time.Second
+	})
 	leader := c.leader()
 	before := leader.raft.LastIndex()
 	const writers = 400
