@@ -63,7 +63,16 @@ func testForbidden(t *testing.T, s *scene) {
 	t.Helper()
 	user := s.id() + "-limited"
 	s.register("k0", s.kube[0].UserKubeconfig(user, requesting...), true)
-	s.lead()
+	in := s.begin()
+	in.before = func(cmd *fsmpb.Command) bool { // as if a report of the reason came after the certificate
+		for _, o := range cmd.GetObserveCertificates().GetObservations() {
+			if o.GetKind() == fsmpb.CertificateObservation_KIND_ISSUED {
+				o.Code = CodeForbidden
+			}
+		}
+		return true
+	}
+	s.leadIn(in)
 	s.cloud("c", []int{0})
 	s.instantiate("c")
 	detail := s.awaitCode("c", 0, CodeForbidden)
@@ -79,7 +88,7 @@ func testForbidden(t *testing.T, s *scene) {
 	_, err = roles.Update(t.Context(), role, metav1.UpdateOptions{})
 	require.NoError(t, err)
 	s.awaitUp("c")
-	require.Empty(t, s.row("c", 0).GetCode())
+	s.awaitCode("c", 0, "")
 	require.Equal(t, uint64(1), s.row("c", 0).GetRound(), "it is the same request")
 }
 

@@ -123,7 +123,9 @@ func (t *task) planChangedLocked(wanted uint64) {
 func (t *task) setReason(r reason) {
 	t.worker.mu.Lock()
 	defer t.worker.mu.Unlock()
-	t.reason = r
+	if t.reason = r; r.code != "" {
+		t.worker.waited[t.key.rowKey] = true
+	}
 }
 
 // recordResult records the result of a task. Afterwards the task has nothing left to do, and would

@@ -52,7 +52,7 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 		cloud := cloudOf(view, row)
 		kind, why, settled := w.waitReasonLocked(row, cloud, now)
 		if settled && (why.code != row.GetCode() || why.detail != row.GetDetail()) {
-			w.reportedAt[key] = now
+			w.reportedAt[key], w.waited[key] = now, true
 			list = append(list, newObservation(row, kind, why))
 			if why.code != "" && why.code != row.GetCode() {
 				w.log.Warn("logical cloud waits", "certificate", key.String(), "code", why.code, "reason", why.detail)
@@ -66,6 +66,23 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 	for key := range w.tasks {
 		if row := w.rowIn(view, key.rowKey); row != nil {
 			add(row)
+		}
+	}
+	return w.appendOutdatedLocked(list, view, done)
+}
+
+// appendOutdatedLocked clears the reasons of rows that no longer wait: a reason can reach the log after
+// the result that ended the wait. seen has all other rows, unless the list is full.
+func (w *worker) appendOutdatedLocked(list []*fsmpb.CertificateObservation, view *fsm.View, seen map[rowKey]bool) []*fsmpb.CertificateObservation {
+	for key := range w.waited {
+		switch row := w.rowIn(view, key); {
+		case len(list) == maxObservations:
+			return list
+		case seen[key]:
+		case row.GetCode() == "" || isRefused(row):
+			delete(w.waited, key)
+		default:
+			list = append(list, newObservation(row, fsmpb.CertificateObservation_KIND_WAITING, reason{}))
 		}
 	}
 	return list

@@ -42,6 +42,7 @@ type worker struct {
 	idle             chan struct{} // closed while there are none
 	namespaceLocks   map[string]*sync.Mutex
 	reportedAt       map[rowKey]time.Time
+	waited           map[rowKey]bool   // rows that may have a reason in the state
 	otherClusterSeen bool              // another Kubernetes cluster may have been connected, which is reported for complete rows, too
 	drifted          map[rowKey]uint64 // rows whose plan must be applied again, by generation
 }
@@ -55,7 +56,8 @@ func newWorker(r *run, key clusterKey) *worker {
 		wake: make(chan struct{}, 1), driftDue: make(chan struct{}, 1),
 		requests: make(chan struct{}, requestSlots), objects: make(chan struct{}, objectSlots), withdrawals: make(chan struct{}, objectSlots),
 		tasks: make(map[taskKey]*task), link: newLink(), idle: idle,
-		namespaceLocks: make(map[string]*sync.Mutex), reportedAt: make(map[rowKey]time.Time), otherClusterSeen: true, drifted: make(map[rowKey]uint64),
+		namespaceLocks: make(map[string]*sync.Mutex), reportedAt: make(map[rowKey]time.Time), waited: make(map[rowKey]bool),
+		otherClusterSeen: true, drifted: make(map[rowKey]uint64),
 	}
 }
 
