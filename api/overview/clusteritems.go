@@ -64,7 +64,7 @@ func (s *snapshot) memberItems() (items []item) {
 		if r.CertificateWarning != "" {
 			items = append(items, item{
 				code: "certificate-expiring", object: m.ID, title: m.Name + " needs a new certificate", grace: memberGrace,
-				text: withReason("Nobody can connect to a node whose certificate has expired", r.CertificateWarning), action: "Replace the files. The node reloads them.",
+				text: withReason("Clients cannot connect to a node whose certificate has expired", r.CertificateWarning), action: "Replace the files. The node reloads them.",
 			})
 		}
 		for name, detail := range r.Failing {
