@@ -80,6 +80,8 @@ func testForbidden(t *testing.T, s *scene) {
 	require.Contains(t, detail, certificate.Signer)
 	require.NotEmpty(t, s.row("c", 0).GetRequestUid(), "the request is there")
 	require.Equal(t, fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED, s.row("c", 0).GetState())
+	// Recording the objects after the certificate would clear the reason, too.
+	s.eventually(func() bool { return s.row("c", 0).GetApplied() > 0 }, "c", "its objects should be applied")
 
 	roles := s.admin(0).RbacV1().ClusterRoles()
 	role, err := roles.Get(t.Context(), user, metav1.GetOptions{})
