@@ -23,7 +23,7 @@ const (
 	maxMarkWaits = 5
 )
 
-// checkpointInterval is the time between comparisons. There are none while nothing is logged.
+// checkpointInterval is the time between comparisons. They stop once everything logged was compared.
 func checkpointInterval() time.Duration {
 	if failpoint.Enabled {
 		return time.Second
@@ -90,13 +90,16 @@ func (p *peers) raiseFeatureLevel(ctx context.Context, status node.Status) error
 type comparison struct {
 	last  time.Time // checkpoint
 	waits int       // checks in a row with too few hashes for the last mark
+	// final is the index of a checkpoint that confirmed the entry directly before it. While it is the
+	// last entry, nothing is left to compare.
+	final uint64
 }
 
 // compareHashes logs the hash that a majority of voters had at the last mark, and creates a new mark. A
 // member that had another hash stops when it applies that entry, even if it is this leader.
 func (p *peers) compareHashes(ctx context.Context, status node.Status, c *comparison) error {
 	meta := p.node.View().Meta()
-	if meta.GetFeatureLevel() < 1 || meta.GetMark() != nil && meta.GetAppliedIndex() <= meta.GetMark().GetIndex() {
+	if meta.GetFeatureLevel() < 1 || meta.GetAppliedIndex() == c.final {
 		return nil
 	}
 	confirmed, undecided := majorityMark(meta.GetMark(), status.Peers)
@@ -118,6 +121,8 @@ func (p *peers) compareHashes(ctx context.Context, status node.Status, c *compar
 		return fmt.Errorf("propose a checkpoint: %w", err)
 	}
 	if confirmed != nil {
+		c.final = confirmed.GetIndex() + 1
+		p.report.compared.Store(confirmed.GetIndex())
 		p.log.Debug("members compared", "index", confirmed.GetIndex(), "hash", hex.EncodeToString(confirmed.GetHash()))
 	}
 	return nil

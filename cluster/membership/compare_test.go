@@ -1,8 +1,10 @@
 package membership
 
 import (
+	"log/slog"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -72,6 +74,27 @@ func TestMembersAreComparedAfterRaisingTheLevel(t *testing.T) {
 		return false
 	})
 	require.NotEmpty(t, lead.node.View().Meta().GetRunningHash())
+}
+
+// The last changes before a quiet time are compared too, and then the log stops growing.
+func TestEverythingIsComparedInAnIdleCluster(t *testing.T) {
+	t.Parallel()
+	list := testNodes(t, "n1", "n2", "n3")
+	for _, p := range list {
+		p.up()
+	}
+	lead := leader(t, list...)
+	eventually(t, "the level", func() bool { return lead.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
+	report, c := new(Report), new(comparison)
+	p := newPeers(Config{Node: lead.node, Link: lead.link, Report: report, Logger: slog.New(slog.DiscardHandler)})
+	changed := lead.node.View().Meta().GetAppliedIndex()
+	eventually(t, "a round that logs nothing, with all entries compared", func() bool {
+		before := lead.node.View().Meta().GetAppliedIndex()
+		c.waits = 0 // rounds are faster here than the members' reports
+		err := p.compareHashes(t.Context(), lead.node.Status(), c)
+		return err == nil && before == c.final && before == lead.node.View().Meta().GetAppliedIndex()
+	})
+	require.Greater(t, testutil.ToFloat64(report.Metrics()), float64(changed))
 }
 
 // An unreachable member may have an old version.

@@ -2,6 +2,9 @@ package membership
 
 import (
 	"sync"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keysteward/keysteward/node"
 )
@@ -14,6 +17,16 @@ type Report struct {
 	reason  string
 	// divergence lists the hashes of members that differ without a majority.
 	divergence string
+	// compared is the index of the last mark that this node confirmed as leader.
+	compared atomic.Uint64
+}
+
+// Metrics returns the collector that shows how far the members were compared.
+func (r *Report) Metrics() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "keysteward_compared_index",
+		Help: "Raft index before which most members had the same state, when this node last compared them as leader.",
+	}, func() float64 { return float64(r.compared.Load()) })
 }
 
 // Check is the readiness check named cluster.

@@ -85,7 +85,7 @@ func (c *components) registry() (*prometheus.Registry, error) {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	err := errors.Join(r.Register(c.link), r.Register(c.node.Disk()), r.Register(c.node.Metrics()),
-		c.certificates.register(r), c.sealer.Register(r), c.tracing.Register(r))
+		r.Register(c.report.Metrics()), c.certificates.register(r), c.sealer.Register(r), c.tracing.Register(r))
 	if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}
