@@ -12,6 +12,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -64,26 +66,35 @@ func (a apiClient) ask(ctx context.Context, api, path string, query url.Values, 
 }
 
 func (a apiClient) send(ctx context.Context, method, target string, body []byte, into any) error {
+	raw, err := a.exchange(ctx, method, target, body)
+	if err != nil || into == nil {
+		return err
+	}
+	if err := json.Unmarshal(raw, into); err != nil {
+		return fmt.Errorf("%s %s: %w", method, target, err)
+	}
+	return nil
+}
+
+// exchange returns the body of a successful response.
+func (a apiClient) exchange(ctx context.Context, method, target string, body []byte) ([]byte, error) {
 	request, err := a.request(ctx, method, target, body)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	response, err := a.http.Do(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer response.Body.Close()
 	raw, err := io.ReadAll(response.Body)
 	if err == nil && (response.StatusCode < 200 || response.StatusCode > 299) {
 		err = fmt.Errorf("%w %s: %s", errStatus, response.Status, raw)
 	}
-	if err == nil && into != nil {
-		err = json.Unmarshal(raw, into)
-	}
 	if err != nil {
-		return fmt.Errorf("%s %s: %w", method, target, err)
+		return nil, fmt.Errorf("%s %s: %w", method, target, err)
 	}
-	return nil
+	return raw, nil
 }
 
 // staleQuery returns the query of a stale read.
@@ -128,4 +139,16 @@ func (a apiClient) applied(ctx context.Context, api string) (uint64, error) {
 		return 0, err
 	}
 	return uint64(assignments.AppliedIndex), nil //nolint:gosec // never negative
+}
+
+// compared reads the index of the last mark that a node confirmed as leader.
+func (a apiClient) compared(ctx context.Context, api string) (uint64, error) {
+	metrics, err := a.exchange(ctx, http.MethodGet, api+"/metrics", nil)
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(metrics), "\nkeysteward_compared_index ")
+	value, _, _ := strings.Cut(rest, "\n")
+	index, err := strconv.ParseFloat(value, 64)
+	return uint64(index), err
 }

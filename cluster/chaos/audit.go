@@ -22,8 +22,8 @@ import (
 const (
 	// settleTime is the limit until nothing is pending.
 	settleTime = 90 * time.Second
-	// compareTime is the time that members need for a comparison.
-	compareTime = 4 * time.Second
+	// compareTime is the limit until the members have compared their running hashes.
+	compareTime = time.Minute
 	// judgeTime limits Porcupine.
 	judgeTime = 2 * time.Minute
 	// verifyTime limits each verify command, which waits for a leader.
@@ -49,7 +49,8 @@ func (p program) audit(ctx context.Context, out io.Writer, s *testCluster, w *wo
 		w.clouds.close()
 	}
 	found = append(found, s.verify(ctx)...)
-	_ = pause(ctx, compareTime)
+	worked-- // the last entry can be a checkpoint, which only confirms those before it
+	s.awaitComparison(ctx, worked, min(patience, compareTime))
 	applied, err := s.appliedByAll(ctx)
 	if err != nil {
 		found = append(found, err.Error())
@@ -71,6 +72,21 @@ func (p program) audit(ctx context.Context, out io.Writer, s *testCluster, w *wo
 		found = append(found, dump(w, s.dir)...)
 	}
 	return found, nil
+}
+
+// awaitComparison waits until a leader has confirmed a mark at the index or later, and all nodes have
+// applied that. If this takes too long, the audit of the logs reports it.
+func (s *testCluster) awaitComparison(ctx context.Context, index uint64, limit time.Duration) {
+	var confirmedBy uint64
+	_ = await.For(ctx, limit, errUnsettled, func() bool {
+		for _, api := range s.Nodes.APIs() {
+			if compared, err := s.compared(ctx, api); confirmedBy == 0 && err == nil && compared >= index {
+				confirmedBy, _ = s.applied(ctx, api)
+			}
+		}
+		applied, err := s.appliedByAll(ctx)
+		return err == nil && confirmedBy > 0 && applied >= confirmedBy
+	})
 }
 
 func dump(w *workload, dir string) []string {
