@@ -68,9 +68,8 @@ func (w *entryTxn) auditCaller() *fsmpb.Caller {
 	return w.recorded.caller
 }
 
-// recorded is what the records of a command have in common, and the entry's last record.
+// recorded is what the records of a command have in common.
 type recorded struct {
-	last    *fsmpb.Audit
 	cmd     *fsmpb.Command
 	from    origin
 	caller  *fsmpb.Caller
@@ -102,8 +101,9 @@ func (w *entryTxn) append(a *fsmpb.Audit) {
 	if a.RequestId = w.cmd.GetRequestId(); w.audited() {
 		a.RequestId = truncate(a.GetRequestId())
 	}
-	a.Hash, w.recorded.last = w.auditSum(a), a
-	mustInsert(w.txn, tableAudit, a)
+	log := w.changeAuditLog()
+	a.Hash = w.auditSum(a)
+	log.records = append(log.records, a)
 	for w.meta.GetNextAudit()-w.meta.GetFirstAudit() >= w.auditKept() {
 		w.dropAudit()
 	}
@@ -123,11 +123,7 @@ func (w *entryTxn) auditSum(a *fsmpb.Audit) audit.Hash {
 
 // auditHash is the hash of the newest record before the one being added.
 func (w *entryTxn) auditHash() []byte {
-	seq := w.meta.GetNextAudit() - 1
-	if made := w.recorded.last; made != nil && made.GetSeq() == seq {
-		return made.GetHash()
-	}
-	if last := first[*fsmpb.Audit](w.txn, tableAudit, orderKey(seq)); last != nil {
+	if last := w.auditLog.by(w.meta.GetNextAudit() - 1); last != nil {
 		return last.GetHash()
 	}
 	return w.meta.GetAuditAnchor()
@@ -142,11 +138,7 @@ func (w *entryTxn) auditKept() uint64 {
 
 // dropAudit drops the oldest record and keeps its hash, which verifies the next one.
 func (w *entryTxn) dropAudit() {
-	var anchor []byte
-	if old := first[*fsmpb.Audit](w.txn, tableAudit, orderKey(w.meta.GetFirstAudit())); old != nil {
-		mustDelete(w.txn, tableAudit, old)
-		anchor = old.GetHash()
-	}
+	anchor := w.changeAuditLog().dropOldest(w.meta.GetFirstAudit()).GetHash()
 	w.meta.FirstAudit++
 	w.meta.AuditAnchor = nil
 	if w.audited() {
@@ -203,16 +195,14 @@ func (v *View) AuditHead() audit.Head { return auditHead(v.txn, v.Meta()) }
 
 func auditHead(txn *memdb.Txn, m *fsmpb.Meta) audit.Head {
 	seq := m.GetNextAudit()
-	if a := first[*fsmpb.Audit](txn, tableAudit, orderKey(seq)); a != nil {
+	if a := auditLogOf(txn).by(seq); a != nil {
 		return audit.Head{Seq: seq, Hash: a.GetHash()}
 	}
 	return auditAnchor(m)
 }
 
 // AuditBy returns the record with the sequence number, nil if it is not kept.
-func (v *View) AuditBy(seq uint64) *fsmpb.Audit {
-	return first[*fsmpb.Audit](v.txn, tableAudit, orderKey(seq))
-}
+func (v *View) AuditBy(seq uint64) *fsmpb.Audit { return auditLogOf(v.txn).by(seq) }
 
 // AuditRecords is [View.Audit] as [AuditRecord] has them. Consecutive records share the fields
 // of their caller, which must not be changed.

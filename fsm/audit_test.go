@@ -172,7 +172,9 @@ func TestAuditKeepsTheNewest(t *testing.T) {
 	w = beginEntry(r.store.Load().db, r.index, r.term) // a changed record is detected
 	changed := proto.CloneOf(r.View().AuditBy(kept[2].Seq))
 	changed.Detail += "."
-	mustInsert(w.txn, tableAudit, changed)
+	log := w.changeAuditLog()
+	log.records = slices.Clone(log.records)
+	log.records[2] = changed
 	w.commit()
 	require.ErrorContains(t, r.View().Check(), "broken at record")
 }

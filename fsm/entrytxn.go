@@ -21,6 +21,8 @@ type entryTxn struct {
 	// large reports whether the entry may contain a command that is too long.
 	large    bool
 	recorded recorded
+	// auditLog is nil until the entry changes it.
+	auditLog *auditLog
 	// unreadable is why this node cannot read the entry, nil if it can.
 	unreadable error
 }

@@ -63,9 +63,9 @@ func isInternal(c *fsmpb.Caller) bool {
 
 // repeated reports whether the caller was refused the same a short while ago.
 func (w *entryTxn) repeated(a *fsmpb.Audit) bool {
-	newest := w.meta.GetNextAudit()
+	newest, log := w.meta.GetNextAudit(), auditLogOf(w.txn)
 	for seq := newest; seq > 0 && newest-seq < refusalMemory; seq-- {
-		b := first[*fsmpb.Audit](w.txn, tableAudit, orderKey(seq))
+		b := log.by(seq)
 		if b == nil {
 			return false
 		}

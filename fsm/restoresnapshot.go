@@ -49,13 +49,15 @@ func restore(txn *memdb.Txn, in io.Reader) error {
 
 func insertRows(txn *memdb.Txn, parts <-chan []tableRow) error {
 	common := &sharing{txn: txn, pods: make(map[podIdentity]*fsmpb.Pod)}
+	log := new(auditLog)
 	for part := range parts {
 		for _, r := range part {
-			if err := insertRow(txn, r.table, r.row, common); err != nil {
+			if err := insertRow(txn, r.table, r.row, common, log); err != nil {
 				return err
 			}
 		}
 	}
+	mustInsert(txn, tableAudit, log)
 	return nil
 }
 
@@ -71,7 +73,7 @@ func checkMeta(txn *memdb.Txn) error {
 	return checkFeatureLevel(meta.GetFeatureLevel())
 }
 
-func insertRow(txn *memdb.Txn, table string, row any, common *sharing) error {
+func insertRow(txn *memdb.Txn, table string, row any, common *sharing, log *auditLog) error {
 	if row == nil {
 		return fmt.Errorf("a record of an unknown kind: %w", ErrDamaged)
 	}
@@ -79,6 +81,9 @@ func insertRow(txn *memdb.Txn, table string, row any, common *sharing) error {
 		return fmt.Errorf("%s: a row without a name or in an unknown state: %w", table, ErrDamaged)
 	}
 	common.share(row)
+	if a, ok := row.(*fsmpb.Audit); ok {
+		return log.restore(a)
+	}
 	if err := txn.Append(table, pack(row)); err != nil {
 		return fmt.Errorf("%s: %w: %w", table, ErrDamaged, err)
 	}

@@ -49,7 +49,7 @@ func (w *entryTxn) updateRunningHash(entry []byte, results []Result) {
 		m.GetNextDeposit(), m.GetNextAudit(), m.GetFirstAudit(), m.GetGeneration())
 	numbers(h, m.GetKeyCounts()...)
 	numbers(h, m.GetDepositCounts()...)
-	if last := first[*fsmpb.Audit](w.txn, tableAudit, orderKey(m.GetNextAudit())); last != nil {
+	if last := auditLogOf(w.txn).by(m.GetNextAudit()); last != nil {
 		_, _ = h.Write(last.GetHash())
 	}
 	m.RunningHash = h.Sum(nil)

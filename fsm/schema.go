@@ -50,7 +50,7 @@ func schema() *memdb.DBSchema {
 		tableStatus:  table(tableStatus, func(*fsmpb.DepositStatus) []byte { return []byte{0} }),
 		tableMembers: table(tableMembers, func(m *fsmpb.Member) []byte { return []byte(m.GetNodeId()) }),
 		tableSecrets: table(tableSecrets, func(s *fsmpb.Secret) []byte { return []byte(s.GetName()) }),
-		tableAudit:   table(tableAudit, func(a *fsmpb.Audit) []byte { return orderKey(a.GetSeq()) }),
+		tableAudit:   table(tableAudit, func(*auditLog) []byte { return []byte{0} }),
 		tableTokens:  tokenTable(),
 		tableObjects: objectTable(),
 

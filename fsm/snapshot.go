@@ -83,9 +83,7 @@ func (v *View) recordsBut(packed func(*packedDeposit) bool) iter.Seq[*fsmpb.Reco
 			return &fsmpb.Record{Record: &fsmpb.Record_Certificate{Certificate: c}}
 		}) && each(v, tableStaging, yield, func(s *fsmpb.Staged) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Staged{Staged: s}}
-		}) && v.eachLater(yield) && each(v, tableAudit, yield, func(a *fsmpb.Audit) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_Audit{Audit: a}}
-		})
+		}) && v.eachLater(yield) && v.eachAudit(yield)
 	}
 }
 
@@ -108,6 +106,15 @@ func (v *View) eachLater(yield func(*fsmpb.Record) bool) bool {
 	}) && each(v, tableStakeChanges, yield, func(s *fsmpb.StakeChange) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_StakeChange{StakeChange: s}}
 	})
+}
+
+func (v *View) eachAudit(yield func(*fsmpb.Record) bool) bool {
+	for a := range v.Audit(0) {
+		if !yield(&fsmpb.Record{Record: &fsmpb.Record_Audit{Audit: a}}) {
+			return false
+		}
+	}
+	return true
 }
 
 func (v *View) eachDeposit(packed func(*packedDeposit) bool, yield func(*fsmpb.Deposit) bool) bool {

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
@@ -131,7 +132,7 @@ func (v *View) Secret(name string) *fsmpb.Secret {
 
 // Audit iterates over the kept audit records, from a sequence number on.
 func (v *View) Audit(from uint64) iter.Seq[*fsmpb.Audit] {
-	return lowerBound[*fsmpb.Audit](v.txn, tableAudit, orderKey(from))
+	return slices.Values(auditLogOf(v.txn).from(from))
 }
 
 func lowerBound[T any](txn *memdb.Txn, table string, from []byte) iter.Seq[T] {
