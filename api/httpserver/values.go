@@ -17,7 +17,8 @@ func Hex(b []byte) string {
 	if len(b) == 0 {
 		return ""
 	}
-	return "0x" + hex.EncodeToString(b)
+	var room [128]byte // a public key fits on the stack
+	return string(hex.AppendEncode(append(room[:0], "0x"...), b))
 }
 
 // Time converts Unix milliseconds; 0 is the zero time, which JSON omits.

@@ -17,6 +17,12 @@ import (
 func Decode[T any](data []byte) (*T, error) {
 	data = Unmarked(data)
 	body := new(T)
+	if flat, ok := any(body).(Flat); ok {
+		if readFlat(data, flat) {
+			return body, nil
+		}
+		body = new(T)
+	}
 	wrong := json.Unmarshal(data, body)
 	if wrong != nil {
 		if err := wellFormed(data, problem.MalformedBody); err != nil {

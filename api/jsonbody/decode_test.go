@@ -18,6 +18,33 @@ type allocation struct {
 	Names     []string        `json:"names,omitempty"`
 }
 
+// Member implements [Flat], so all tests here cover both paths.
+func (a *allocation) Member(name []byte) (into any, number uint) {
+	switch string(name) {
+	case "keys":
+		return &a.Keys, 0
+	case "pod":
+		return &a.Pod, 1
+	case "slashingProtection":
+		return &a.SlashingProtection, 2
+	}
+	return nil, 0
+}
+
+func TestOnlySimpleValidBodiesAreFlat(t *testing.T) {
+	t.Parallel()
+	for text, flat := range map[string]bool{
+		`{"keys":10,"pod":"a","slashingProtection":true}`: true, "\r\n{ \"keys\" :\t0 , \"slashingProtection\": false }\n": true,
+		`{"keys":01}`: false, `{"keys":1.0}`: false, `{"keys":1e3}`: false, `{"keys":-1}`: false, `{"keys":9223372036854775808}`: false,
+		`{"keys":1,"keys":2}`: false, `{"keys":1,}`: false, `{"keys":1}x`: false, `{"keys":1`: false, `{"keys":"1"}`: false, `{"Keys":1}`: false,
+		`{"pod":"\u0061"}`: false, `{"pod":"a\"}`: false, "{\"pod\":\"\n\"}": false, `{"pod":null}`: false, `{"pod":"a`: false,
+		`{"slashingProtection":truefalse}`: false, `{"recipient":{}}`: false, `{}`: false, ``: false,
+	} {
+		require.Equal(t, flat, readFlat([]byte(text), new(allocation)), text)
+		requireStrict(t, []byte(text), flat, "listed")
+	}
+}
+
 func TestDecodeReadsAllKindsOfValues(t *testing.T) {
 	t.Parallel()
 	_, recipient, err := wire.NewRecipient(wire.KEMMLKEM768X25519)
@@ -111,7 +138,7 @@ func TestDecodeIsStrict(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	for _, seed := range []string{`{"namespace":"default","pod":"web-0","podUid":"uid-1","keys":2}`, `{"recipient":{"kem":32,"key":"AAAA"},"keys":1}`, `{"keys": 1 }`, `{}`, `{"names":["\"]"]}`} {
+	for _, seed := range []string{`{"namespace":"default","pod":"web-0","podUid":"uid-1","keys":2}`, `{"recipient":{"kem":32,"key":"AAAA"},"keys":1}`, `{"keys": 1 }`, `{"pod":"a","slashingProtection":false}`, `{}`, `{"names":["\"]"]}`} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) { requireStrict(t, data, false, "fuzzed") })

@@ -1,5 +1,6 @@
 // Package jsonbody reads JSON bodies strictly: known names, each once, and no others. The standard
-// decoder alone would accept misspelled names, and the last of two values.
+// decoder alone would accept misspelled names, and the last of two values. It also writes the
+// most frequent answers ([Encoder]).
 package jsonbody
 
 import (

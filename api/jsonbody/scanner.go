@@ -19,11 +19,13 @@ type scanner struct {
 
 // next skips white space and returns the next byte.
 func (s *scanner) next() byte {
-	for s.rest[0] == ' ' || s.rest[0] == '\n' || s.rest[0] == '\r' || s.rest[0] == '\t' {
+	for isSpace(s.rest[0]) {
 		s.rest = s.rest[1:]
 	}
 	return s.rest[0]
 }
+
+func isSpace(c byte) bool { return c == ' ' || c == '\n' || c == '\r' || c == '\t' }
 
 // more moves to the next element of an object or array. After the last one it moves past the closing
 // bracket and returns false.

@@ -92,8 +92,10 @@ func answerMessage(w http.ResponseWriter, status int, text string) {
 	}{status, text})
 }
 
+const jsonType = "application/json; charset=utf-8"
+
 func answerJSON(w http.ResponseWriter, status int, body any) {
-	w.Header().Set("Content-Type", "application/json; charset=utf-8")
+	w.Header().Set("Content-Type", jsonType)
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(body) //nolint:errchkjson // the client disconnected
 }

@@ -54,9 +54,8 @@ func (s *Server) sign(w http.ResponseWriter, r *http.Request) {
 		answerText(w, http.StatusOK, signature.String())
 		return
 	}
-	answerJSON(w, http.StatusOK, struct {
-		Signature string `json:"signature"`
-	}{signature.String()})
+	w.Header().Set("Content-Type", jsonType)
+	_, _ = io.WriteString(w, `{"signature":"`+signature.String()+"\"}\n") // the client disconnected
 }
 
 func (s *Server) readBody(w http.ResponseWriter, r *http.Request, holder access.Holder) ([]byte, error) {

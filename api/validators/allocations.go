@@ -8,8 +8,8 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/problem"
-	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -24,7 +24,7 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 	if a == nil && r == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "pod %s/%s has no keys and no pending request", namespace, pod)
 	}
-	var status wire.PodStatus
+	status := new(podAnswer)
 	if a != nil {
 		status.Allocation = allocationOf(view.Meta(), a)
 	}
@@ -34,7 +34,7 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(status), nil
 }
 
-// writeJSON streams [wire.Assignments], because there can be 100,000 keys.
+// writeJSON streams wire.Assignments, because there can be 100,000 keys.
 func (r reading) writeJSON(w io.Writer) error {
 	m := r.View.Meta()
 	id, err := json.Marshal(m.GetClusterId())
@@ -49,7 +49,7 @@ func (r reading) writeJSON(w io.Writer) error {
 	for a := range r.allocations() {
 		shown := allocationOf(m, a)
 		shown.LastSignedEpochs = r.lastSignedEpochs(a)
-		row, err := json.Marshal(shown)
+		row, err := jsonbody.Marshal((*allocationAnswer)(&shown))
 		if err != nil {
 			return fmt.Errorf("encode an allocation: %w", err)
 		}
