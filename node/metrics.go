@@ -1,14 +1,19 @@
 package node
 
 import (
+	"reflect"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 type metrics struct {
 	commands      *prometheus.CounterVec
+	counters      sync.Map // commandKey → its counter in commands: saves finding and hashing the labels
 	commandTook   prometheus.Histogram
 	entryCommands prometheus.Histogram
 	commitTook    prometheus.Histogram
@@ -51,6 +56,21 @@ func (m *metrics) all() []prometheus.Collector {
 	return []prometheus.Collector{
 		m.commands, m.commandTook, m.entryCommands, m.commitTook, m.applyTook, m.barrierTook, m.snapshotTook, m.candidacies, m.leaderChanges,
 	}
+}
+
+type commandKey struct {
+	body    reflect.Type
+	outcome string
+}
+
+// command counts a command.
+func (m *metrics) command(cmd *fsmpb.Command, outcome string) {
+	key := commandKey{reflect.TypeOf(cmd.GetBody()), outcome}
+	counter, ok := m.counters.Load(key)
+	if !ok {
+		counter, _ = m.counters.LoadOrStore(key, m.commands.WithLabelValues(kindOf(cmd), outcome))
+	}
+	counter.(prometheus.Counter).Inc()
 }
 
 // entry records a log entry with this many commands.

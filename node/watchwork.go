@@ -79,8 +79,8 @@ func outcomeOf(err error) string {
 // recordOutcome adds the outcome of a command to metrics, log and trace.
 func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb.Command, began time.Time, o outcome) {
 	n := s.node
-	kind, result, took := kindOf(cmd), outcomeOf(o.err), time.Since(began)
-	n.metrics.commands.WithLabelValues(kind, result).Inc()
+	result, took := outcomeOf(o.err), time.Since(began)
+	n.metrics.command(cmd, result)
 	n.metrics.commandTook.Observe(took.Seconds())
 	n.noteOrigin(ctx, cmd, o)
 	if span.IsRecording() {
@@ -91,11 +91,11 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 	if cmd.GetRequestId() == "" {
 		level = min(level, slog.LevelDebug) // controllers log their work themselves
 	}
-	if kind == "tick" || !n.log.Enabled(ctx, level) {
+	if cmd.GetTick() != nil || !n.log.Enabled(ctx, level) {
 		return
 	}
 	attributes := []slog.Attr{
-		slog.String("kind", kind), slog.String("request_id", cmd.GetRequestId()), slog.String("outcome", result),
+		slog.String("kind", kindOf(cmd)), slog.String("request_id", cmd.GetRequestId()), slog.String("outcome", result),
 		slog.Uint64("session", s.term), slog.Duration("took", took),
 	}
 	if o.way.index > 0 { // applied in the session's term

@@ -85,7 +85,14 @@ func (g *Gate) sessionOf(r *http.Request) (s session, valid bool) {
 	if d, forwarded := r.Context().Value(delegationKey{}).(delegation); forwarded {
 		return d.Session, true
 	}
-	if _, given := bearer(r); given || !g.cookies.Read(r, SessionCookie, &s) || !failpoint.Now().Before(s.Expires) {
+	if HasBearer(r) {
+		return session{}, false
+	}
+	return g.sessionOfCookie(r)
+}
+
+func (g *Gate) sessionOfCookie(r *http.Request) (s session, valid bool) {
+	if !g.cookies.Read(r, SessionCookie, &s) || !failpoint.Now().Before(s.Expires) {
 		return session{}, false
 	}
 	if s.Certificate != nil && !s.Certificate.describes(certificateOf(r)) { // its CA may have been removed

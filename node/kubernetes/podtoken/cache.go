@@ -96,18 +96,35 @@ func NewCache(reviewer Reviewer, audience string) *Cache {
 
 // CheckClaims rejects tokens that need no review, without a request. Errors wrap [ErrRefused].
 func (c *Cache) CheckClaims(token string) error {
+	if _, ok := c.stillAccepted(sha256.Sum256([]byte(token))); ok {
+		return nil
+	}
 	_, err := CheckClaims(token, c.audience, failpoint.Now())
 	return err
+}
+
+// stillAccepted returns the pod of a token whose acceptance is cached. Its claims were checked then, and
+// the cached result ends no later than the token.
+func (c *Cache) stillAccepted(key [sha256.Size]byte) (Pod, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r := c.results[key]; r != nil && r.err == nil && failpoint.Now().Before(r.until) {
+		return r.pod, true
+	}
+	return Pod{}, false
 }
 
 // Review implements [Reviewer]. It sends a request only for plausible tokens without a cached
 // result.
 func (c *Cache) Review(ctx context.Context, token string) (Pod, error) {
+	key := sha256.Sum256([]byte(token))
+	if pod, ok := c.stillAccepted(key); ok {
+		return pod, nil
+	}
 	expires, err := CheckClaims(token, c.audience, failpoint.Now())
 	if err != nil {
 		return Pod{}, err
 	}
-	key := sha256.Sum256([]byte(token))
 	for {
 		r, mine := c.join(key)
 		if mine {

@@ -195,3 +195,13 @@ func TestAcceptedResultsAreLimited(t *testing.T) {
 		require.Len(t, cache.results, maxCached)
 	})
 }
+
+// BenchmarkAcceptedToken is what each request of a pod costs between two reviews.
+func BenchmarkAcceptedToken(b *testing.B) {
+	cache, token := NewCache(always(testPod, nil), "keysteward"), goodToken(1, time.Hour)
+	for b.Loop() {
+		require.NoError(b, cache.CheckClaims(token))
+		_, err := cache.Review(b.Context(), token)
+		require.NoError(b, err)
+	}
+}
