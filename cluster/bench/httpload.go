@@ -38,22 +38,25 @@ func (c *localCluster) load(ctx context.Context, name, kind string, clients int,
 	if err != nil {
 		return figure{}, err
 	}
+	l := &httpClients{host: strings.TrimPrefix(leader.API, "http://"), token: c.token}
+	conns := make([]net.Conn, clients) // etcd's generator also creates its clients before the time counts
+	for i := range conns {
+		if conns[i], err = new(net.Dialer).DialContext(ctx, "tcp", l.host); err != nil {
+			return figure{}, fmt.Errorf("%w: %w", errHTTPLoad, err)
+		}
+		defer conns[i].Close()
+	}
 	begin := time.Now()
-	l := &httpClients{host: strings.TrimPrefix(leader.API, "http://"), token: c.token, until: begin.Add(duration)}
+	l.until = begin.Add(duration)
 	var workers errgroup.Group
-	for i := range clients {
-		workers.Go(func() error { return l.work(ctx, kind, fmt.Sprintf("http-%d", i)) })
+	for i, conn := range conns {
+		workers.Go(func() error { return l.work(conn, kind, fmt.Sprintf("http-%d", i)) })
 	}
 	err = workers.Wait()
 	return rate(name+", "+plural(clients, "client"), "ops/s", l.latencies, time.Since(begin)), err
 }
 
-func (l *httpClients) work(ctx context.Context, kind, pod string) error {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", l.host)
-	if err != nil {
-		return fmt.Errorf("%w: %w", errHTTPLoad, err)
-	}
-	defer conn.Close()
+func (l *httpClients) work(conn net.Conn, kind, pod string) error {
 	h := &httpClient{httpClients: l, conn: conn, in: bufio.NewReader(conn)}
 	defer func() {
 		l.mu.Lock()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,45 +25,50 @@ const (
 // runNodeLoad runs clients within the node's process. For writes, an allocation and its release
 // count as two operations. With a snapshot, the clients continue until it is complete.
 func runNodeLoad(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse, error) {
-	begin := time.Now()
-	until := begin.Add(time.Duration(o.Seconds * float64(time.Second)))
-	l := &nodeClients{node: n}
+	begin, length := time.Now(), time.Duration(o.Seconds*float64(time.Second))
+	var stopped atomic.Bool
 	var workers errgroup.Group
-	for i := range o.Clients {
-		workers.Go(func() error { return l.work(ctx, o.Kind, fmt.Sprintf("load-%d", i)) })
+	clients := make([]*nodeClient, o.Clients)
+	for i := range clients {
+		clients[i] = &nodeClient{node: n, begin: begin, stopped: &stopped}
+		workers.Go(func() error { return clients[i].work(ctx, o.Kind, fmt.Sprintf("load-%d", i)) })
 	}
-	var from, to time.Time // of the snapshot
+	var from, to time.Duration // of the snapshot
 	var failure error
 	if o.Snapshot {
-		time.Sleep(time.Duration(o.Seconds / 4 * float64(time.Second)))
-		from = time.Now()
+		time.Sleep(length / 4)
+		from = time.Since(begin)
 		failure = n.Snapshot()
-		to = time.Now()
+		to = time.Since(begin)
 	}
-	time.Sleep(time.Until(until))
-	l.stopped.Store(true)
+	time.Sleep(length - time.Since(begin))
+	stopped.Store(true)
 	failure = errors.Join(workers.Wait(), failure)
-	t := nodeResponse{}
-	if o.Snapshot {
-		slices.SortFunc(l.acknowledged, time.Time.Compare)
-		t.SnapshotMs = float64(to.Sub(from).Microseconds()) / 1000
-		t.DuringSnapshotMs, t.BeforeSnapshotMs = l.longestGap(from, to), l.longestGap(begin, from)
+	took := time.Since(begin)
+	var latencies, acknowledged []time.Duration
+	for _, c := range clients {
+		latencies, acknowledged = append(latencies, c.latencies...), append(acknowledged, c.acknowledged...)
 	}
-	t.Figure = rate("", "ops/s", l.latencies, time.Since(begin))
+	t := nodeResponse{Figure: rate("", "ops/s", latencies, took)}
+	if o.Snapshot {
+		slices.Sort(acknowledged)
+		t.SnapshotMs = float64((to - from).Microseconds()) / 1000
+		t.DuringSnapshotMs, t.BeforeSnapshotMs = longestGap(acknowledged, from, to), longestGap(acknowledged, 0, from)
+	}
 	return t, failure
 }
 
-// nodeClients collects the results of all clients.
-type nodeClients struct {
+// nodeClient has results of its own: a shared list would stop all clients whenever it is copied to grow.
+type nodeClient struct {
 	node    *node.Node
-	stopped atomic.Bool
+	begin   time.Time
+	stopped *atomic.Bool
 
-	mu           sync.Mutex
 	latencies    []time.Duration
-	acknowledged []time.Time // when each operation was acknowledged
+	acknowledged []time.Duration // when each operation was acknowledged, after begin
 }
 
-func (l *nodeClients) work(ctx context.Context, kind, pod string) error {
+func (l *nodeClient) work(ctx context.Context, kind, pod string) error {
 	for !l.stopped.Load() {
 		var err error
 		switch kind {
@@ -91,20 +95,18 @@ func (l *nodeClients) work(ctx context.Context, kind, pod string) error {
 	return nil
 }
 
-func (l *nodeClients) timed(op func() error) error {
+func (l *nodeClient) timed(op func() error) error {
 	begin := time.Now()
 	if err := op(); err != nil {
 		return err
 	}
 	now := time.Now()
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.latencies = append(l.latencies, now.Sub(begin))
-	l.acknowledged = append(l.acknowledged, now)
+	l.acknowledged = append(l.acknowledged, now.Sub(l.begin))
 	return nil
 }
 
-func (l *nodeClients) allocateAndRelease(ctx context.Context, pod string) error {
+func (l *nodeClient) allocateAndRelease(ctx context.Context, pod string) error {
 	var fence uint64
 	err := l.timed(func() error {
 		value, err := propose(ctx, l.node, &fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
@@ -143,23 +145,14 @@ func propose(ctx context.Context, n proposer, c *fsmpb.Command) (any, error) {
 	return n.Propose(ctx, c)
 }
 
-// longestGap returns the longest time without an acknowledgment between from and to, in
+// longestGap returns the longest time between from and to without one of the sorted acknowledgments, in
 // milliseconds.
-func (l *nodeClients) longestGap(from, to time.Time) float64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func longestGap(acknowledged []time.Duration, from, to time.Duration) float64 {
 	var gap time.Duration
 	last := from
-	for _, at := range l.acknowledged { // in order: appended under the lock
-		if at.Before(from) {
-			continue
-		}
-		if at.After(to) {
-			at = to
-		}
-		gap = max(gap, at.Sub(last))
-		last = at
+	for _, at := range acknowledged {
+		at = min(max(at, from), to)
+		gap, last = max(gap, at-last), at
 	}
-	gap = max(gap, to.Sub(last))
-	return float64(gap.Microseconds()) / 1000
+	return float64(max(gap, to-last).Microseconds()) / 1000
 }
