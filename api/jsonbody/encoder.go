@@ -15,7 +15,10 @@ type Encoder struct {
 }
 
 // Encodable is an answer that writes itself.
-type Encodable interface{ EncodeJSON(e *Encoder) }
+type Encodable interface {
+	// EncodeJSON writes one JSON value.
+	EncodeJSON(e *Encoder)
+}
 
 // usualAnswer is the size of an allocation with one key.
 const usualAnswer = 384
@@ -69,7 +72,8 @@ func (e *Encoder) Bool(name string, b bool) { e.data = strconv.AppendBool(append
 // Time writes a time as RFC 3339 defines it.
 func (e *Encoder) Time(name string, t time.Time) {
 	data, err := t.AppendText(append(append(e.data, name...), '"'))
-	e.data, e.err = append(data, '"'), cmp.Or(e.err, err)
+	e.data, e.err = data, cmp.Or(e.err, err)
+	e.Raw(`"`)
 }
 
 // Value writes any value, with reflection.

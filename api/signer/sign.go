@@ -55,7 +55,7 @@ func (s *Server) sign(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", jsonType)
-	_, _ = io.WriteString(w, `{"signature":"`+signature.String()+"\"}\n") // the client disconnected
+	_, _ = io.WriteString(w, `{"signature":"`+signature.String()+"\"}\n") //nolint:gosec // hexadecimal digits
 }
 
 func (s *Server) readBody(w http.ResponseWriter, r *http.Request, holder access.Holder) ([]byte, error) {

@@ -13,7 +13,7 @@ type (
 )
 
 // EncodeJSON implements [jsonbody.Encodable].
-func (a *allocationAnswer) EncodeJSON(e *jsonbody.Encoder) { //nolint:gocyclo // one line for each member
+func (a *allocationAnswer) EncodeJSON(e *jsonbody.Encoder) {
 	e.Text(`{"clusterId":`, a.ClusterID)
 	e.Int(`,"fence":`, a.Fence)
 	if !isZeroRest(a.Holder) {

@@ -27,7 +27,7 @@ func fill(t *rapid.T, v reflect.Value) {
 		*to = rapid.MapOfN(rapid.String(), rapid.Int64(), 0, 2).Draw(t, "map")
 		return
 	}
-	switch v.Kind() { //nolint:exhaustive // others fail
+	switch v.Kind() {
 	case reflect.String:
 		v.SetString(rapid.OneOf(rapid.String(), rapid.StringMatching(`[a-z<"\\]+`), rapid.Just("\xff")).Draw(t, "text"))
 	case reflect.Int, reflect.Int64:
@@ -69,7 +69,7 @@ func TestAnswersAreTheJSONOfTheirTypes(t *testing.T) {
 			require.NoError(t, err)
 			got, err := jsonbody.Marshal(own)
 			require.NoError(t, err)
-			require.Equal(t, string(want), string(got)) //nolint:testifylint // the same bytes, not only the same values
+			require.Equal(t, string(want), string(got))
 		}
 	})
 }
