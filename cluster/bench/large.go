@@ -13,7 +13,9 @@ import (
 const (
 	largeKeysPerPod = 100
 	largeClients    = 64
-	largeSeconds    = 20 // duration of the writes; the snapshot starts after a quarter
+	// largeSeconds is the duration of the writes. The snapshot starts after 30 s, in which each node has
+	// collected garbage once: that delays writes too.
+	largeSeconds = 50
 )
 
 // measureLargeState starts three nodes with a large state, and measures memory, a snapshot under
@@ -88,7 +90,7 @@ func (c *nodeCluster) snapshotFigures(ctx context.Context) ([]figure, error) {
 		t.Figure,
 		{Name: "snapshot of the leader under this load", Unit: "s", Value: t.SnapshotMs / 1000},
 		{Name: "longest time without an acknowledged write during the snapshot", Unit: "ms", Value: t.DuringSnapshotMs},
-		{Name: "the same before the snapshot", Unit: "ms", Value: t.BeforeSnapshotMs},
+		{Name: "the same in the 30 s before the snapshot", Unit: "ms", Value: t.BeforeSnapshotMs},
 	}, nil
 }
 

@@ -36,7 +36,7 @@ func runNodeLoad(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse
 	var from, to time.Duration // of the snapshot
 	var failure error
 	if o.Snapshot {
-		time.Sleep(length / 4)
+		time.Sleep(length * 3 / 5)
 		from = time.Since(begin)
 		failure = n.Snapshot()
 		to = time.Since(begin)
