@@ -32,6 +32,7 @@ type Node struct {
 	raft      *raft.Raft
 	store     *raftlog.Store
 	entries   *backgroundLog
+	cache     *logCache
 	stable    *stablestore.Store
 	disk      *Disk
 	metrics   *metrics
@@ -141,10 +142,11 @@ func (n *Node) startRaft() error {
 	}
 	n.trans = newTransportWithin(n.link, n.ID(), n.cfg.rpcTimeout, logger, n.log)
 	n.entries = n.newBackgroundLog()
+	n.cache = newLogCache(n.entries)
 	n.trans.awaitDisk = n.entries.await
 	c := n.raftConfig()
 	c.Logger = logger
-	n.raft, err = raft.NewRaft(c, n.replica, newLogCache(n.entries), stableStore{n.stable, n.entries}, n.snapshots, n.trans)
+	n.raft, err = raft.NewRaft(c, n.replica, n.cache, stableStore{n.stable, n.entries}, n.snapshots, n.trans)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}

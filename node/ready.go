@@ -15,7 +15,7 @@ func (n *Node) Status() Status {
 	view := n.View()
 	s := Status{
 		NodeID: n.ID(), IsLeader: n.Leads(), Term: n.raft.CurrentTerm(),
-		AppliedIndex: n.raft.AppliedIndex(), CommitIndex: n.raft.CommitIndex(),
+		AppliedIndex: n.appliedIndex(), CommitIndex: n.raft.CommitIndex(),
 		LastContact: n.LastContact(),
 	}
 	_, usable := n.cfg.Sealer.Usable(view)

@@ -47,6 +47,9 @@ type Store struct {
 	writing sync.Mutex            // held during changes
 	marker  *marker
 	broken  error // why nothing can be written any more
+
+	reading sync.RWMutex // guards closed: Pebble panics if it is read after that
+	closed  bool
 }
 
 var (
@@ -155,6 +158,9 @@ func bounds(db *pebble.DB, from, below []byte) (first, last uint64, err error) {
 func (s *Store) Close() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
+	s.reading.Lock()
+	defer s.reading.Unlock()
+	s.closed = true
 	var err error
 	if s.db != nil {
 		err = recovered(s.db.Close)
@@ -251,6 +257,11 @@ func (s *Store) append(logs []*raft.Log) error {
 // GetLog implements raft.LogStore. A damaged entry stops the node: Raft would retry
 // endlessly, or panic.
 func (s *Store) GetLog(index uint64, l *raft.Log) error {
+	s.reading.RLock()
+	defer s.reading.RUnlock()
+	if s.closed {
+		return fmt.Errorf("read log %s: %w", s.path, os.ErrClosed)
+	}
 	key := entryKey(index)
 	value, release, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {

@@ -103,6 +103,7 @@ func TestValues(t *testing.T) {
 	require.Error(t, s.StoreLog(&raft.Log{Index: 1, Extensions: []byte("x")}))
 	require.NoError(t, s.Close())
 	require.ErrorIs(t, s.StoreLog(entry(1, 1)), os.ErrClosed)
+	require.ErrorIs(t, s.GetLog(1, new(raft.Log)), os.ErrClosed)
 }
 
 // Reading changes no files.
