@@ -30,7 +30,7 @@ func runNodeLoad(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse
 	var workers errgroup.Group
 	clients := make([]*nodeClient, o.Clients)
 	for i := range clients {
-		clients[i] = &nodeClient{node: n, begin: begin, stopped: &stopped}
+		clients[i] = &nodeClient{node: n, begin: begin, stopped: &stopped, findsGaps: o.Snapshot}
 		workers.Go(func() error { return clients[i].work(ctx, o.Kind, fmt.Sprintf("load-%d", i)) })
 	}
 	var from, to time.Duration // of the snapshot
@@ -60,9 +60,10 @@ func runNodeLoad(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse
 
 // nodeClient has results of its own: a shared list would stop all clients whenever it is copied to grow.
 type nodeClient struct {
-	node    *node.Node
-	begin   time.Time
-	stopped *atomic.Bool
+	node      *node.Node
+	begin     time.Time
+	stopped   *atomic.Bool
+	findsGaps bool
 
 	latencies    []time.Duration
 	acknowledged []time.Duration // when each operation was acknowledged, after begin
@@ -102,7 +103,9 @@ func (l *nodeClient) timed(op func() error) error {
 	}
 	now := time.Now()
 	l.latencies = append(l.latencies, now.Sub(begin))
-	l.acknowledged = append(l.acknowledged, now.Sub(l.begin))
+	if l.findsGaps {
+		l.acknowledged = append(l.acknowledged, now.Sub(l.begin))
+	}
 	return nil
 }
 
