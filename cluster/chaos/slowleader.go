@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -24,6 +25,8 @@ const (
 	leaderDelay = 4 * time.Second
 	// learnTime limits the wait until it knows of the later term.
 	learnTime = 4 * time.Second
+	// cutOffTime covers an election of the others, and the slow leader's lease.
+	cutOffTime = 2 * time.Second
 )
 
 func (p program) slowMember() int { return int(p.seed % uint64(p.nodes)) } //nolint:gosec // a handful
@@ -31,7 +34,8 @@ func (p program) slowMember() int { return int(p.seed % uint64(p.nodes)) } //nol
 // isolateSlowLeader delays all connections from a leader with a slow clock, and its other connections
 // by different times. The leader first holds back all commands, and proposes them at the moment when it
 // can learn of a later term. So two nodes consider themselves the leader, and messages of the new one
-// arrive in another order. That order is random, hence the repetitions.
+// arrive in another order. That order is random, hence the repetitions. At last the leader is cut off
+// without holding anything back, while clients read from it.
 func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 	member := s.slow
 	return faults.New(faults.NodeName(member)+" leads without connections to others", func(ctx context.Context) (func(context.Context) error, error) {
@@ -39,14 +43,14 @@ func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 			return nothingDone, nil
 		}
 		defer s.unreserve(member)
-		for range repetitions {
+		for _, step := range append(slices.Repeat([]func(context.Context, int) error{s.isolateOnce}, repetitions), s.cutOff) {
 			if !s.leads(ctx, member) {
 				s.transferTo(ctx, member) // only once: a leader rejects changes during a transfer
 			}
 			if await.For(ctx, transferTime, errNotTransferred, func() bool { return s.leads(ctx, member) }) != nil {
 				continue
 			}
-			if err := s.isolateOnce(ctx, member); err != nil {
+			if err := step(ctx, member); err != nil {
 				return nil, err
 			}
 		}
@@ -76,6 +80,15 @@ func (s *testCluster) isolateOnce(ctx context.Context, member int) error {
 		return fmt.Errorf("release commands: %w", err)
 	}
 	return nil
+}
+
+func (s *testCluster) cutOff(ctx context.Context, member int) error {
+	heal, err := s.Isolate(member).Inject(ctx)
+	if err != nil {
+		return err
+	}
+	_ = pause(ctx, cutOffTime)
+	return heal(ctx)
 }
 
 // awaitTerm waits until a member knows a later term, or for learnTime.
