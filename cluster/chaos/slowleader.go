@@ -44,10 +44,7 @@ func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 		}
 		defer s.unreserve(member)
 		for _, step := range append(slices.Repeat([]func(context.Context, int) error{s.isolateOnce}, repetitions), s.cutOff) {
-			if !s.leads(ctx, member) {
-				s.transferTo(ctx, member) // only once: a leader rejects changes during a transfer
-			}
-			if await.For(ctx, transferTime, errNotTransferred, func() bool { return s.leads(ctx, member) }) != nil {
+			if !s.makeLeader(ctx, member) {
 				continue
 			}
 			if err := step(ctx, member); err != nil {
@@ -56,6 +53,22 @@ func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 		}
 		return nothingDone, nil
 	})
+}
+
+// makeLeader reports whether a member leads. The first transfer after an isolation usually fails. The
+// attempts are a second apart, because a leader rejects changes during a transfer.
+func (s *testCluster) makeLeader(ctx context.Context, member int) bool {
+	const attempts = 4
+	leads := func() bool { return s.leads(ctx, member) }
+	for range attempts {
+		if !leads() {
+			s.transferTo(ctx, member)
+		}
+		if await.For(ctx, time.Second, errNotTransferred, leads) == nil {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *testCluster) isolateOnce(ctx context.Context, member int) error {
