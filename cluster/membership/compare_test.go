@@ -94,7 +94,7 @@ func TestEverythingIsComparedInAnIdleCluster(t *testing.T) {
 		err := p.compareHashes(t.Context(), lead.node.Status(), c)
 		return err == nil && before == c.final && before == lead.node.View().Meta().GetAppliedIndex()
 	})
-	require.Greater(t, testutil.ToFloat64(report.Metrics()), float64(changed))
+	require.GreaterOrEqual(t, testutil.ToFloat64(report.Metrics()), float64(changed), "that entry can be a checkpoint")
 }
 
 // An unreachable member may have an old version.
