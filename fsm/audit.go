@@ -101,8 +101,8 @@ func (w *entryTxn) append(a *fsmpb.Audit) {
 	if a.RequestId = w.cmd.GetRequestId(); w.audited() {
 		a.RequestId = truncate(a.GetRequestId())
 	}
-	log := w.changeAuditLog()
 	a.Hash = w.auditSum(a)
+	log := w.changeAuditLog()
 	log.records = append(log.records, a)
 	for w.meta.GetNextAudit()-w.meta.GetFirstAudit() >= w.auditKept() {
 		w.dropAudit()
@@ -123,7 +123,7 @@ func (w *entryTxn) auditSum(a *fsmpb.Audit) audit.Hash {
 
 // auditHash is the hash of the newest record before the one being added.
 func (w *entryTxn) auditHash() []byte {
-	if last := w.auditLog.by(w.meta.GetNextAudit() - 1); last != nil {
+	if last := w.changeAuditLog().by(w.meta.GetNextAudit() - 1); last != nil {
 		return last.GetHash()
 	}
 	return w.meta.GetAuditAnchor()
