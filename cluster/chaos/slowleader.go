@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -34,7 +33,7 @@ func (p program) slowMember() int { return int(p.seed % uint64(p.nodes)) } //nol
 // isolateSlowLeader delays all connections from a leader with a slow clock, and its other connections
 // by different times. The leader first holds back all commands, and proposes them at the moment when it
 // can learn of a later term. So two nodes consider themselves the leader, and messages of the new one
-// arrive in another order. That order is random, hence the repetitions. At last the leader is cut off
+// arrive in another order. That order is random, hence the repetitions. Finally the leader is cut off
 // without holding anything back, while clients read from it.
 func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 	member := s.slow
@@ -43,15 +42,18 @@ func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 			return nothingDone, nil
 		}
 		defer s.unreserve(member)
-		for _, step := range append(slices.Repeat([]func(context.Context, int) error{s.isolateOnce}, repetitions), s.cutOff) {
+		for range repetitions {
 			if !s.makeLeader(ctx, member) {
 				continue
 			}
-			if err := step(ctx, member); err != nil {
+			if err := s.isolateOnce(ctx, member); err != nil {
 				return nil, err
 			}
 		}
-		return nothingDone, nil
+		if !s.makeLeader(ctx, member) {
+			return nothingDone, nil
+		}
+		return nothingDone, s.cutOff(ctx, member)
 	})
 }
 
