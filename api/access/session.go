@@ -91,6 +91,7 @@ func (g *Gate) sessionOf(r *http.Request) (s session, valid bool) {
 	return g.sessionOfCookie(r)
 }
 
+// sessionOfCookie is separate because its result is allocated, which requests with a token should not pay.
 func (g *Gate) sessionOfCookie(r *http.Request) (s session, valid bool) {
 	if !g.cookies.Read(r, SessionCookie, &s) || !failpoint.Now().Before(s.Expires) {
 		return session{}, false

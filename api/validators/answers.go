@@ -57,7 +57,7 @@ func (a *allocationAnswer) EncodeJSON(e *jsonbody.Encoder) {
 
 func isZeroRest(r wire.Rest) bool { return r.Code == "" && r.Detail == "" && r.EndedBy == nil }
 
-// EncodeJSON implements [jsonbody.Encodable].
+// EncodeJSON implements [jsonbody.Encodable]. Only the usual answer, an allocation alone, avoids reflection.
 func (p *podAnswer) EncodeJSON(e *jsonbody.Encoder) {
 	if p.Allocation.State == "" || p.Pending != (wire.PendingAllocation{}) {
 		e.Value("", wire.PodStatus(*p))

@@ -90,8 +90,8 @@ func (p *peers) raiseFeatureLevel(ctx context.Context, status node.Status) error
 type comparison struct {
 	last  time.Time // checkpoint
 	waits int       // checks in a row with too few hashes for the last mark
-	// final is the index of a checkpoint that confirmed the entry directly before it. While it is the
-	// last entry, nothing is left to compare.
+	// final is the index after the last confirmed mark. If the log ends there, that entry is the
+	// checkpoint that confirmed it, and nothing is left to compare.
 	final uint64
 }
 

@@ -104,7 +104,7 @@ func (c *Cache) CheckClaims(token string) error {
 }
 
 // stillAccepted returns the pod of a token whose acceptance is cached. Its claims were checked then, and
-// the cached result ends no later than the token.
+// the cached result ends no later than the token. A pending result has no end yet, so it does not count.
 func (c *Cache) stillAccepted(key [sha256.Size]byte) (Pod, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
