@@ -41,7 +41,7 @@ func readAll(t *testing.T, api, tokenFile string) answers {
 	for _, path := range []string{"/v1/seed", "/v1/seal", "/v1/cluster"} {
 		a[path] = get(t, api+path, tokenFile)
 	}
-	for _, path := range slices.Concat(paged, []string{"/v1/allocations", "/v1/tokens", "/v1/restore"}) {
+	for _, path := range slices.Concat(paged, []string{"/v1/allocations", "/v1/tokens", "/v1/restore", "/v1/stake-changes"}) {
 		read(path)
 	}
 	for _, provider := range names(t, read("/v2/cluster-providers")) {

@@ -16,13 +16,43 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/cluster/local/devchain"
 )
 
-// Files that the released version wrote; see README.md in their folder.
+// release is a version with whose data and members this one must be compatible.
+type release struct {
+	commit string
+	level  int // its highest feature level
+	// ports are the first digits of the ports in its data. They are outside the ranges that other tests
+	// (cluster/local) and operating systems choose from.
+	ports string
+}
+
+var releases = []release{
+	{"df348246a76814e2671d210e84f63735dcb2a44f", 1, "193"},
+	{"2d4149089f3d23be603b0a9edb2348e309322984", 4, "194"},
+}
+
+func (r release) name() string { return r.commit[:7] }
+
+func (r release) file(name string) string { return filepath.Join("testdata", r.name(), name) }
+
+func (r release) hasSigner() bool { return r.level >= 3 }
+
+func forEachRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Helper()
+	for _, r := range releases {
+		t.Run(r.name(), func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
+
+// Files that a release wrote; see README.md in testdata.
 const (
-	released     = "testdata/released"
 	foldersFile  = "folders.tar.zst"
 	answersFile  = "answers.json"
 	restoredFile = "restored.json"
@@ -37,6 +67,7 @@ const (
 // cluster is a cluster of real processes, whose data another version may have written.
 type cluster struct {
 	t      *testing.T
+	from   release
 	dir    string
 	nodes  *local.Nodes
 	chain  *devchain.Chain
@@ -45,12 +76,12 @@ type cluster struct {
 
 // openCluster prepares nodes with the ports that the folder's members use. It waits while another
 // run of the test uses these ports.
-func openCluster(t *testing.T, dir, program string) *cluster {
+func openCluster(t *testing.T, from release, dir, program string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: dir}
+	c := &cluster{t: t, from: from, dir: dir}
 	require.Eventually(t, func() bool {
 		var err error
-		c.nodes, err = local.OpenNodes(t.Context(), local.NodesOptions{Dir: dir, Keysteward: program, Count: members, WithoutSigner: true})
+		c.nodes, err = local.OpenNodes(t.Context(), local.NodesOptions{Dir: dir, Keysteward: program, Count: members, WithoutSigner: !from.hasSigner()})
 		if !errors.Is(err, local.ErrPort) {
 			require.NoError(t, err)
 		}
@@ -139,10 +170,25 @@ func allocate(ctx context.Context, c *client.Client, pod string, n int64) (*wire
 	}
 }
 
-// releasedProgram builds the released version; with the argument failpoints, it has failpoints.
-func releasedProgram(t *testing.T, args ...string) (path string) {
+// allocateRemote gives a pod one key with the remote signer, and returns the key and the pod's client.
+func allocateRemote(t *testing.T, nodes *local.Nodes, c *client.Client, pod string) (string, *duties.Client) {
 	t.Helper()
-	build := exec.CommandContext(t.Context(), filepath.Join("..", "..", "scripts", "older"), args...)
+	a, err := c.AllocateToSigner(t.Context(), client.AllocateOptions{Namespace: "upgrade", Pod: pod, PodUID: pod + "-uid", Keys: 1}, nil)
+	require.NoError(t, err)
+	token, err := os.ReadFile(nodes.AdminToken())
+	require.NoError(t, err)
+	signer := duties.New(nodes.Signers(), "upgrade/"+pod+"/"+a.PodUID, strings.TrimSpace(string(token)), nil)
+	t.Cleanup(signer.Close)
+	return a.Keys[0], signer
+}
+
+// signedSlot is the slot of the block and the attestation in the recorded data.
+const signedSlot = 1000
+
+// program builds the release; with the argument failpoints, it has failpoints.
+func (r release) program(t *testing.T, args ...string) (path string) {
+	t.Helper()
+	build := exec.CommandContext(t.Context(), filepath.Join("..", "..", "scripts", "older"), append([]string{r.commit}, args...)...)
 	log := new(strings.Builder)
 	build.Stderr = log
 	out, err := build.Output()

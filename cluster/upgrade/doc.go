@@ -1,9 +1,8 @@
-// Package upgrade tests the upgrade from the released version:
+// Package upgrade tests the upgrade from each released version:
 //
 //   - a rolling upgrade of real processes under load;
-//   - data folders, a snapshot and a backup of the released version (testdata/released);
+//   - data folders, a snapshot and a backup that it wrote (testdata);
 //   - released interfaces still exist (package interfaces).
 //
-// The file from has the commit of the released version, with whose data and members this version must
-// be compatible. Change it when a release raises the feature level, never to hide an incompatibility.
+// The list of releases is in cluster_test.go. It only grows.
 package upgrade

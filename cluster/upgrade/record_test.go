@@ -8,8 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
@@ -20,22 +22,22 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// settings of the recorded cluster. The Raft ports are part of its data, so they are outside the
-// ranges that other tests (cluster/local) and operating systems choose from.
-const settings = `{"version": 1, "nodes": 3, "ports": {"api": [19321, 19322, 19323], "raft": [19311, 19312, 19313], "chain": 19331}}`
+// settings of the recorded cluster; P stands for the first digits of the release's ports.
+const settings = `{"version": 1, "nodes": 3, "ports": {"api": [P21, P22, P23], "raft": [P11, P12, P13], "chain": P31}}`
 
-// TestRecord rewrites testdata/released with the program of the commit in the file from. README.md
-// there has the command.
+// TestRecord writes the data of the newest release. README.md in testdata has the command.
 func TestRecord(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "cluster")
+	from, dir := releases[len(releases)-1], filepath.Join(t.TempDir(), "cluster")
 	require.NoError(t, os.MkdirAll(dir, 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "launcher.json"), []byte(settings), 0o600))
-	program := releasedProgram(t)
-	r := &recording{cluster: openCluster(t, dir, program), program: program}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "launcher.json"), []byte(strings.ReplaceAll(settings, "P", from.ports)), 0o600))
+	program := from.program(t)
+	r := &recording{cluster: openCluster(t, from, dir, program), program: program}
 	r.startChain()
 	r.start()
 	r.createTokens()
+	r.sign(signedSlot - 100)
+	r.exportAndTopUp()
 	r.createKeys()
 	r.createClouds()
 	r.must("seal", "rotate")
@@ -43,6 +45,8 @@ func TestRecord(t *testing.T) {
 	r.writeAnswers(restoredFile)
 	r.allocate("held", 2)
 	r.lease(r.allocate("leased", 1))
+	r.endUnknownHistory()
+	r.must("tokens", "create", "colleague", "--cloud", "shop/described", "--expires-in", "36500d")
 	r.must("tokens", "create", "new", "--role", "viewer", "--expires-in", "36500d")
 	r.writeSnapshot()
 	r.writeAnswers(answersFile)
@@ -51,7 +55,7 @@ func TestRecord(t *testing.T) {
 		require.NoError(t, r.nodes.AwaitEnd(t.Context(), i))
 	}
 	require.NoError(t, r.chain.Close())
-	pack(t, dir, filepath.Join(released, foldersFile))
+	pack(t, dir, from.file(foldersFile))
 }
 
 // recording is a cluster of the released version that gets data of every kind.
@@ -119,7 +123,7 @@ func (r *recording) release(a *wire.Allocation, confirm bool) {
 // deposits are newer than the backup.
 func (r *recording) restoreBackup() {
 	r.t.Helper()
-	file := filepath.Join(released, backupFile)
+	file := r.from.file(backupFile)
 	require.NoError(r.t, os.RemoveAll(file))
 	r.must("backup", "--output", file)
 	r.allocate("after-the-backup", 4)
@@ -132,7 +136,7 @@ func (r *recording) writeAnswers(file string) {
 	r.awaitIdle()
 	text, err := json.MarshalIndent(readAll(r.t, r.leader(), r.nodes.AdminToken()), "", " ")
 	require.NoError(r.t, err)
-	require.NoError(r.t, os.WriteFile(filepath.Join(released, file), append(text, '\n'), 0o600))
+	require.NoError(r.t, os.WriteFile(r.from.file(file), append(text, '\n'), 0o600))
 }
 
 func (r *recording) lease(a *wire.Allocation) {
@@ -167,10 +171,43 @@ func (r *recording) createKeys() {
 	for _, s := range secrets[:2] {
 		key, err := r.client.Key(t.Context(), s.PublicKey())
 		require.NoError(t, err)
-		require.NoError(t, r.client.ConfirmStopped(t.Context(), s.PublicKey(), key.Fence))
+		require.NoError(t, r.client.ConfirmStoppedWithoutDeposit(t.Context(), s.PublicKey(), key.Fence))
 	}
 	_, err = r.client.RetireKey(t.Context(), secrets[1].PublicKey(), "for the test data", true)
 	require.NoError(t, err)
+}
+
+// sign gives a key with the remote signer a signing history.
+func (r *recording) sign(slot int64) {
+	r.t.Helper()
+	r.await("the feature level", func() bool {
+		c, err := r.client.Cluster(r.t.Context())
+		return err == nil && c.FeatureLevel == r.from.level
+	})
+	key, signer := allocateRemote(r.t, r.nodes, r.client, "remote")
+	for _, message := range [][]byte{r.nodes.Beacon().Attestation(slot, 0), r.nodes.Beacon().Block(slot, 0)} {
+		_, err := signer.Sign(r.t.Context(), key, message)
+		require.NoError(r.t, err)
+	}
+}
+
+// endUnknownHistory asks for attestations until the key signs again after the restore.
+func (r *recording) endUnknownHistory() {
+	r.t.Helper()
+	key, signer := allocateRemote(r.t, r.nodes, r.client, "remote")
+	chain := r.nodes.Beacon()
+	r.await("a signature", func() bool {
+		_, err := signer.Sign(r.t.Context(), key, chain.Attestation(chain.Slot(time.Now()), 0))
+		return err == nil
+	})
+}
+
+func (r *recording) exportAndTopUp() {
+	r.t.Helper()
+	a := r.allocate("exported", 1)
+	r.must("deposits", "top-up", a.Keys[0], "--amount-eth", "1.5", "--yes", "--wait")
+	r.release(a, true)
+	r.must("keys", "export", a.Keys[0], "--out", filepath.Join(r.t.TempDir(), "exported"), "--layout", "teku", "--yes")
 }
 
 func (r *recording) createTokens() {
@@ -239,7 +276,7 @@ func (r *recording) writeSnapshot() {
 	t.Helper()
 	points := failpoint.Folder(t.TempDir())
 	require.NoError(t, points.SnapshotOften())
-	r.nodes.Use(releasedProgram(t, "failpoints"))
+	r.nodes.Use(r.from.program(t, "failpoints"))
 	r.start(failpoint.Variable + "=" + string(points)) // affects only nodes that start later
 	r.restart(2)
 	r.await("there is a snapshot", func() bool {

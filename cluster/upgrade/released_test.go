@@ -34,40 +34,62 @@ var (
 // last one has a snapshot and the end of the log, the others have the whole log.
 func TestReleasedFoldersOpen(t *testing.T) {
 	t.Parallel()
-	c := openReleased(t)
-	c.startChain()
-	c.start()
-	for _, api := range c.nodes.APIs() {
-		c.requireSameAnswers(api, answersFile, runtimeValues, waitReason, displayText)
-	}
-	c.must("audit", "verify")
-	c.requireSecrets()
+	forEachRelease(t, func(t *testing.T, from release) {
+		t.Helper()
+		c := openReleased(t, from)
+		c.startChain()
+		c.start()
+		for _, api := range c.nodes.APIs() {
+			c.requireSameAnswers(api, answersFile, runtimeValues, waitReason, displayText)
+		}
+		c.must("audit", "verify")
+		c.requireSecrets()
+		if from.hasSigner() {
+			c.requireSigningHistory()
+		}
+	})
+}
+
+// requireSigningHistory requires that the key refuses a slot of the recorded time, and signs a present one.
+func (c *cluster) requireSigningHistory() {
+	c.t.Helper()
+	key, signer := allocateRemote(c.t, c.nodes, c.client, "remote")
+	chain := c.nodes.Beacon()
+	_, err := signer.Sign(c.t.Context(), key, chain.Block(signedSlot, 1))
+	require.ErrorContains(c.t, err, "412")
+	_, err = signer.Sign(c.t.Context(), key, chain.Block(chain.Slot(time.Now()), 0))
+	require.NoError(c.t, err, "its history is known")
 }
 
 // A backup of the released version is restored into a new cluster of this version, with the
 // same outcome as in the released version.
 func TestReleasedBackupIsRestored(t *testing.T) {
 	t.Parallel()
-	c := openReleased(t, "n1", "n2", "n3")
+	forEachRelease(t, restoreReleasedBackup)
+}
+
+func restoreReleasedBackup(t *testing.T, from release) {
+	t.Helper()
+	c := openReleased(t, from, "n1", "n2", "n3")
 	c.startChain()
 	c.start()
 	empty, err := c.client.Cluster(t.Context())
 	require.NoError(t, err)
-	c.must("restore", filepath.Join(released, backupFile), "--replace-cluster", empty.ClusterID, "--yes")
+	c.must("restore", from.file(backupFile), "--replace-cluster", empty.ClusterID, "--yes")
 	c.confirmRestore()
 	// Members, clouds' keys, and values that depend on the time of the restore differ.
 	others := regexp.MustCompile(`^\./v1/(cluster|seal|restore|audit)\.|\.(fence|since|time|revision|generation|requestName|commonName)$`)
 	c.requireSameAnswers(c.nodes.APIs()[0], restoredFile, runtimeValues, waitReason, displayText, others)
-	require.Equal(t, history(t, readAnswers(t, restoredFile)), history(t, readAll(t, c.nodes.APIs()[0], c.nodes.AdminToken())))
+	require.Equal(t, history(t, readAnswers(t, from.file(restoredFile))), history(t, readAll(t, c.nodes.APIs()[0], c.nodes.AdminToken())))
 	c.must("audit", "verify")
 	c.requireSecrets()
 }
 
 // openReleased prepares a copy of the released folder without some of its files.
-func openReleased(t *testing.T, without ...string) *cluster {
+func openReleased(t *testing.T, from release, without ...string) *cluster {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "cluster")
-	unpack(t, filepath.Join(released, foldersFile), dir)
+	unpack(t, from.file(foldersFile), dir)
 	for _, name := range without {
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, name)))
 	}
@@ -75,15 +97,15 @@ func openReleased(t *testing.T, without ...string) *cluster {
 		file := filepath.Join(dir, "launcher.json")
 		launcher, err := os.ReadFile(file)
 		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(file, bytes.ReplaceAll(launcher, []byte("1931"), []byte("1935")), 0o600))
+		require.NoError(t, os.WriteFile(file, bytes.ReplaceAll(launcher, []byte(" "+from.ports+"1"), []byte(" "+from.ports+"5")), 0o600))
 	}
-	return openCluster(t, dir, programs.Path(t, "keysteward"))
+	return openCluster(t, from, dir, programs.Path(t, "keysteward"))
 }
 
 // readAnswers reads the answers of the released version.
 func readAnswers(t *testing.T, file string) (a answers) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(released, file))
+	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
@@ -109,7 +131,7 @@ func history(t *testing.T, a answers) (records []any) {
 func (c *cluster) requireSameAnswers(api, file string, except ...*regexp.Regexp) {
 	t := c.t
 	t.Helper()
-	before := readAnswers(t, file)
+	before := readAnswers(t, c.from.file(file))
 	var differences []string
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); { // members announce their keys and addresses after the start
 		now := readAll(t, api, c.nodes.AdminToken())
@@ -134,11 +156,15 @@ func (c *cluster) requireSecrets() {
 			require.NoError(t, c.client.Release(t.Context(), client.ReleaseOptions{Namespace: a.Namespace, Pod: a.Pod, PodUID: a.PodUID, Fence: a.Fence, ConfirmStopped: true}))
 			continue
 		}
+		if a.Pod == "remote" {
+			have = append(have, a.Keys...)
+			continue
+		}
 		have = append(have, c.secrets(a.Pod, a.PodUID, len(a.Keys))...)
 	}
 	have = append(have, c.secrets("resting", "its-next-uid", 1)...)
 	c.must("keys", "confirm-stopped", "--all-adopted")
-	c.must("keys", "confirm-stopped", "--all-imported")
+	c.must("keys", "confirm-stopped", "--all-imported", "--without-deposit")
 	var all []string
 	for key, err := range c.client.Keys(t.Context(), "") {
 		require.NoError(t, err)

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -30,12 +31,12 @@ import (
 	"github.com/keysteward/keysteward/scripts/programs"
 )
 
-func newRolling(t *testing.T) *rolling {
+func newRolling(t *testing.T, from release) *rolling {
 	t.Helper()
 	r := &rolling{t: t, newer: programs.Path(t, "keysteward")}
 	var err error
 	r.nodes, err = local.OpenNodes(t.Context(), local.NodesOptions{
-		Dir: filepath.Join(t.TempDir(), "nodes"), Keysteward: releasedProgram(t), Count: members, WithoutSigner: true,
+		Dir: filepath.Join(t.TempDir(), "nodes"), Keysteward: from.program(t), Count: members, WithoutSigner: !from.hasSigner(),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() {
@@ -95,6 +96,7 @@ func (r *rolling) restart(i int) {
 type load struct {
 	workers sync.WaitGroup
 	stop    context.CancelFunc
+	ended   <-chan struct{}
 	done    atomic.Int64
 	mu      sync.Mutex
 	failed  error
@@ -103,7 +105,7 @@ type load struct {
 func (r *rolling) load(pods int) *load {
 	r.t.Helper()
 	ctx, cancel := context.WithCancel(r.t.Context())
-	l := &load{stop: cancel}
+	l := &load{stop: cancel, ended: ctx.Done()}
 	for i := range pods {
 		c := r.newClient()
 		l.workers.Go(func() {
@@ -127,6 +129,29 @@ func (l *load) once(ctx context.Context, c *client.Client, pod string) error {
 	}
 	l.done.Add(1)
 	return c.Release(ctx, client.ReleaseOptions{Namespace: a.Namespace, Pod: pod, PodUID: a.PodUID, Fence: a.Fence})
+}
+
+// signUnderLoad adds a pod that asks for a block in every slot, and then for a conflicting one.
+func (r *rolling) signUnderLoad(l *load) {
+	r.t.Helper()
+	key, signer := allocateRemote(r.t, r.nodes, r.client, "remote")
+	chain := r.nodes.Beacon()
+	l.workers.Go(func() {
+		signed := 0
+		for slots := time.Tick(time.Duration(chain.SecondsPerSlot) * time.Second); ; {
+			select {
+			case <-l.ended:
+				assert.Positive(r.t, signed)
+				return
+			case now := <-slots:
+				if _, err := signer.Sign(r.t.Context(), key, chain.Block(chain.Slot(now), 0)); err == nil {
+					signed++
+					_, err = signer.Sign(r.t.Context(), key, chain.Block(chain.Slot(now), 1))
+					assert.Error(r.t, err, "two blocks in one slot")
+				}
+			}
+		}
+	})
 }
 
 func (l *load) wait() {
@@ -178,30 +203,43 @@ func (r *rolling) makeNewVersionLead(old int) {
 // feature level is raised when the last node has the new version.
 func TestRollingUpgradeFromReleasedVersion(t *testing.T) {
 	t.Parallel()
-	r := newRolling(t)
+	forEachRelease(t, upgradeNodeByNode)
+}
+
+func upgradeNodeByNode(t *testing.T, from release) {
+	t.Helper()
+	r := newRolling(t, from)
+	const coded = "nothing-to-release pod=%s"
+	refusal := coded
+	if from.level < 2 {
+		refusal = "pod %s holds no keys and waits for none"
+	}
 	held, err := allocate(t.Context(), r.client, "holder", 3)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { // 0 until all members have announced theirs
 		r.older = r.level()
-		return r.older > 0
+		return r.older == from.level
 	}, patience, 50*time.Millisecond, "the older version does not raise its own level")
 	l := r.load(3)
+	if from.hasSigner() {
+		r.signUnderLoad(l)
+	}
 	r.awaitAllocations(l)
 
 	r.nodes.Use(r.newer)
 	for i := members - 1; i >= 0; i-- { // as a StatefulSet does
 		require.Equal(t, r.older, r.level(), "%d nodes still have the old version", i+1)
-		r.causeRefusal("pod %s holds no keys and waits for none")
+		r.causeRefusal(refusal)
 		r.requireRefusals()
 		r.restart(i)
 		r.awaitAllocations(l)
 		if i == 1 {
 			r.makeNewVersionLead(0)
-			r.causeRefusal("pod %s holds no keys and waits for none")
+			r.causeRefusal(refusal)
 			r.requireRefusals()
 			r.requireSameHash()
 			r.awaitAllocations(l)
-			for _, program := range []string{releasedProgram(t), r.newer} { // downgrade a member, and upgrade it again
+			for _, program := range []string{from.program(t), r.newer} { // downgrade a member, and upgrade it again
 				r.nodes.Use(program)
 				r.restart(i)
 				r.awaitAllocations(l)
@@ -209,10 +247,10 @@ func TestRollingUpgradeFromReleasedVersion(t *testing.T) {
 		}
 	}
 	require.Eventually(t, func() bool { return r.level() == fsm.FeatureLevel }, patience, 50*time.Millisecond, "the feature level is not raised")
-	r.causeRefusal("nothing-to-release pod=%s")
+	r.causeRefusal(coded)
 	r.awaitAllocations(l)
 	r.restart(0) // replays entries that only the new version supports
-	r.causeRefusal("nothing-to-release pod=%s")
+	r.causeRefusal(coded)
 	r.awaitAllocations(l)
 	l.wait()
 	require.NoError(t, l.failed)
