@@ -19,7 +19,8 @@ import (
 //   - 2: audit records have the reason of a refusal with arguments, not its text.
 //   - 3: remote signing.
 //   - 4: exporting keys; imported keys without a deposit; stake changes; changes of live clouds.
-const FeatureLevel = 4
+//   - 5: keys in quarantine are waited for; custody and quarantine outlast a release; tokens of pods.
+const FeatureLevel = 5
 
 // FeatureRefused means that the cluster's feature level is too low for the command.
 const FeatureRefused Code = "feature-level"
@@ -59,8 +60,10 @@ func levelOf(command protoreflect.FieldNumber) uint32 {
 		return 1
 	case command < 140:
 		return 3
+	case command <= 180:
+		return 4
 	}
-	return 4
+	return 5
 }
 
 // raiseFeatureLevel raises the level. A lower or equal one changes nothing.
