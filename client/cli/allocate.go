@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -118,6 +120,10 @@ func (f *allocateFlags) plan(cmd *cobra.Command) (plan, error) {
 	if p.kem = kems[strings.ToLower(f.kem)]; p.kem == 0 {
 		return p, usagef("--kem %q: choose one of mlkem768x25519, x25519", f.kem)
 	}
+	// The flag shortens a quarantine, so the file must be one that can be imported.
+	if info, err := os.Stat(f.slashingProtection); err == nil && !info.Mode().IsRegular() {
+		return p, usagef("--slashing-protection %s: not a regular file: name the file that the validator client imports", f.slashingProtection)
+	}
 	p.password, err = readPassword(f.passwordFile)
 	return p, err
 }
@@ -221,6 +227,9 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *app) error {
 	if errors.Is(err, keystore.ErrOtherKeys) { // lost during the request
 		return f.mustNotSign(err)
 	}
+	if err == nil && f.importsIntoPrysm() {
+		err = preparePrysmData(f.out)
+	}
 	if err != nil {
 		return err
 	}
@@ -296,6 +305,10 @@ func (f *allocateFlags) protect(a *app, held wire.Allocation) error {
 	return interchange.Write(f.slashingProtection, data)
 }
 
+func (f *allocateFlags) importsIntoPrysm() bool {
+	return f.layout == string(keystore.Prysm) && f.slashingProtection != ""
+}
+
 // write writes the keystores to a folder.
 func (p plan) write(ctx context.Context, a *app, dir string, set *client.KeySet, m *meter) (keystore.Result, error) {
 	keys := make([]keystore.Key, len(set.Keys))
@@ -343,6 +356,10 @@ func (f *allocateFlags) heldText(a wire.Allocation) string {
 }
 
 func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.Result) {
+	if f.importsIntoPrysm() {
+		fmt.Fprintf(w, "give Prysm --datadir=%s --enable-minimal-slashing-protection, for the import and for the start: "+
+			"otherwise it ignores the file or can disable keys\n", filepath.Join(f.out, keystore.PrysmData))
+	}
 	if result.Ended > 0 {
 		fmt.Fprintf(w, "%s of exited validators kept in %s\n", plural(result.Ended, "key"), f.out)
 	}

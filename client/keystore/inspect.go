@@ -61,7 +61,7 @@ func (f *folder) requireEmpty(layout Layout) error {
 		return fmt.Errorf("inspect folder %s: %w", f.path, err)
 	}
 	if layout.roots() != nil {
-		names = slices.DeleteFunc(names, func(name string) bool { return protects(f.at(name)) })
+		names = slices.DeleteFunc(names, func(name string) bool { return protects(f.at(name)) || layout == Prysm && name == PrysmData })
 	}
 	if len(names) > 0 {
 		return fmt.Errorf("%w: %s contains %s, but no manifest of keysteward: %s", ErrOccupied, f.path, several(names), wayOut)

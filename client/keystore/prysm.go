@@ -19,6 +19,9 @@ const (
 	prysmOptionsText = `{"direct_eip_version": "EIP-2335"}`
 )
 
+// PrysmData is the folder in the destination for Prysm's --datadir. It can be a volume of its own.
+const PrysmData = "prysm-data"
+
 // prysmKeystore is the content of prysmAccounts.
 type prysmKeystore struct {
 	Crypto  Crypto `json:"crypto"`

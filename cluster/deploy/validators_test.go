@@ -16,7 +16,7 @@ import (
 )
 
 // variants of the example of validators, by the folder below validators.
-var variants = []string{".", "lighthouse"}
+var variants = []string{".", "lighthouse", "prysm"}
 
 // kustomized returns the output of kubectl kustomize for a folder.
 func kustomized(t *testing.T, path ...string) (objects []unstructured.Unstructured, text string) {
@@ -66,7 +66,7 @@ func TestValidators(t *testing.T) {
 			// A slashing protection file must be imported, because the nodes rely on it.
 			written := slices.Contains(spec.InitContainers[0].Args, "--slashing-protection=/keys/slashing-protection.json")
 			require.Equal(t, written, slices.Contains(names, "slashing-protection"))
-			require.Equal(t, variant == "lighthouse", written)
+			require.Equal(t, variant != ".", written)
 			requireFlags(t, objects)
 		})
 	}
