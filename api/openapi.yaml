@@ -3363,7 +3363,7 @@ components:
       additionalProperties: false
       required: [code, detail]
       properties:
-        code: {type: string, description: "`seed-search`: search for deposits of the seed's keys; `account`: next nonce of a funding account."}
+        code: {type: string, description: "`seed-search`: search for deposits of the seed's keys; `account`: next nonce of a funding account; `liveness` (only in `/v1/restore`): the beacon node has not shown that no validator runs elsewhere."}
         detail: {type: string}
     RestoreWord:
       type: object
@@ -3760,7 +3760,10 @@ components:
         state:
           type: string
           enum: [planned, pending, final, failed, unknown]
-          description: "`final`: the transaction succeeded in a finalized block; the beacon chain processes it later. `unknown`: it may have been executed."
+          description: "`final`: the transaction succeeded in a finalized block; see `beaconChain`. `failed`: not signed, reverted, or ignored by the beacon chain. `unknown`: it may have been executed."
+        beaconChain:
+          type: string
+          description: "What the beacon chain did with a finalized withdrawal, exit or consolidation: `awaited`, `accepted`, `ignored` or `unknown`. Absent if it is not checked, as without a beacon node."
         reason: {type: string, description: "Why it failed, or why its outcome is unknown."}
         chainId: {type: integer, format: int64}
         account: {type: string}

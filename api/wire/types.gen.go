@@ -2791,7 +2791,7 @@ type Restore struct {
 
 // RestoreMissing defines model for RestoreMissing.
 type RestoreMissing struct {
-	// Code `seed-search`: search for deposits of the seed's keys; `account`: next nonce of a funding account.
+	// Code `seed-search`: search for deposits of the seed's keys; `account`: next nonce of a funding account; `liveness` (only in `/v1/restore`): the beacon node has not shown that no validator runs elsewhere.
 	Code   string `json:"code"`
 	Detail string `json:"detail"`
 }
@@ -3086,8 +3086,11 @@ type Stake struct {
 
 // StakeChange defines model for StakeChange.
 type StakeChange struct {
-	Account     string         `json:"account"`
-	Attempts    []Attempt      `json:"attempts"`
+	Account  string    `json:"account"`
+	Attempts []Attempt `json:"attempts"`
+
+	// BeaconChain What the beacon chain did with a finalized withdrawal, exit or consolidation: `awaited`, `accepted`, `ignored` or `unknown`. Absent if it is not checked, as without a beacon node.
+	BeaconChain string         `json:"beaconChain,omitempty,omitzero"`
 	BlockNumber int64          `json:"blockNumber,omitempty,omitzero"`
 	ChainID     int64          `json:"chainId"`
 	ID          string         `json:"id"`
@@ -3097,14 +3100,14 @@ type StakeChange struct {
 	// Reason Why it failed, or why its outcome is unknown.
 	Reason string `json:"reason,omitempty,omitzero"`
 
-	// State `final`: the transaction succeeded in a finalized block; the beacon chain processes it later. `unknown`: it may have been executed.
+	// State `final`: the transaction succeeded in a finalized block; see `beaconChain`. `failed`: not signed, reverted, or ignored by the beacon chain. `unknown`: it may have been executed.
 	State StakeChangeState `json:"state"`
 
 	// TxHash The finalized transaction, else the newest attempt.
 	TxHash string `json:"txHash,omitempty,omitzero"`
 }
 
-// StakeChangeState `final`: the transaction succeeded in a finalized block; the beacon chain processes it later. `unknown`: it may have been executed.
+// StakeChangeState `final`: the transaction succeeded in a finalized block; see `beaconChain`. `failed`: not signed, reverted, or ignored by the beacon chain. `unknown`: it may have been executed.
 type StakeChangeState string
 
 // StakeChangePage defines model for StakeChangePage.

@@ -246,6 +246,64 @@ func (DepositState) EnumDescriptor() ([]byte, []int) {
 	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{3}
 }
 
+// Verdict is what the beacon chain did with the request of a finalized transaction.
+type Verdict int32
+
+const (
+	// Not a request, or not finalized.
+	Verdict_VERDICT_UNSPECIFIED Verdict = 0
+	Verdict_VERDICT_AWAITED     Verdict = 1
+	Verdict_VERDICT_ACCEPTED    Verdict = 2
+	Verdict_VERDICT_IGNORED     Verdict = 3
+	// The beacon state no longer shows it.
+	Verdict_VERDICT_UNKNOWN Verdict = 4
+)
+
+// Enum value maps for Verdict.
+var (
+	Verdict_name = map[int32]string{
+		0: "VERDICT_UNSPECIFIED",
+		1: "VERDICT_AWAITED",
+		2: "VERDICT_ACCEPTED",
+		3: "VERDICT_IGNORED",
+		4: "VERDICT_UNKNOWN",
+	}
+	Verdict_value = map[string]int32{
+		"VERDICT_UNSPECIFIED": 0,
+		"VERDICT_AWAITED":     1,
+		"VERDICT_ACCEPTED":    2,
+		"VERDICT_IGNORED":     3,
+		"VERDICT_UNKNOWN":     4,
+	}
+)
+
+func (x Verdict) Enum() *Verdict {
+	p := new(Verdict)
+	*p = x
+	return p
+}
+
+func (x Verdict) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Verdict) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_fsmpb_fsm_proto_enumTypes[4].Descriptor()
+}
+
+func (Verdict) Type() protoreflect.EnumType {
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[4]
+}
+
+func (x Verdict) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Verdict.Descriptor instead.
+func (Verdict) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{4}
+}
+
 // UserCredential is how users log in to a Kubernetes cluster.
 type UserCredential int32
 
@@ -281,11 +339,11 @@ func (x UserCredential) String() string {
 }
 
 func (UserCredential) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[4].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[5].Descriptor()
 }
 
 func (UserCredential) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[4]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[5]
 }
 
 func (x UserCredential) Number() protoreflect.EnumNumber {
@@ -294,7 +352,7 @@ func (x UserCredential) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UserCredential.Descriptor instead.
 func (UserCredential) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{4}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{5}
 }
 
 type CloudState int32
@@ -345,11 +403,11 @@ func (x CloudState) String() string {
 }
 
 func (CloudState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[5].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[6].Descriptor()
 }
 
 func (CloudState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[5]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[6]
 }
 
 func (x CloudState) Number() protoreflect.EnumNumber {
@@ -358,7 +416,7 @@ func (x CloudState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CloudState.Descriptor instead.
 func (CloudState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{5}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{6}
 }
 
 type CertificateState int32
@@ -411,11 +469,11 @@ func (x CertificateState) String() string {
 }
 
 func (CertificateState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[6].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[7].Descriptor()
 }
 
 func (CertificateState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[6]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[7]
 }
 
 func (x CertificateState) Number() protoreflect.EnumNumber {
@@ -424,7 +482,7 @@ func (x CertificateState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateState.Descriptor instead.
 func (CertificateState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{6}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{7}
 }
 
 type UpdateKeyring_Change int32
@@ -474,11 +532,11 @@ func (x UpdateKeyring_Change) String() string {
 }
 
 func (UpdateKeyring_Change) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[7].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[8].Descriptor()
 }
 
 func (UpdateKeyring_Change) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[7]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[8]
 }
 
 func (x UpdateKeyring_Change) Number() protoreflect.EnumNumber {
@@ -531,11 +589,11 @@ func (x PodObservation_Kind) String() string {
 }
 
 func (PodObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[8].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[9].Descriptor()
 }
 
 func (PodObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[8]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[9]
 }
 
 func (x PodObservation_Kind) Number() protoreflect.EnumNumber {
@@ -593,11 +651,11 @@ func (x Observation_Kind) String() string {
 }
 
 func (Observation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[9].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[10].Descriptor()
 }
 
 func (Observation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[9]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[10]
 }
 
 func (x Observation_Kind) Number() protoreflect.EnumNumber {
@@ -660,11 +718,11 @@ func (x Proof_Kind) String() string {
 }
 
 func (Proof_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[10].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[11].Descriptor()
 }
 
 func (Proof_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[10]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[11]
 }
 
 func (x Proof_Kind) Number() protoreflect.EnumNumber {
@@ -684,7 +742,7 @@ const (
 	// Signed, and not in a finalized block.
 	StakeChange_STATE_PENDING StakeChange_State = 2
 	StakeChange_STATE_FINAL   StakeChange_State = 3
-	// Never signed, or reverted.
+	// Never signed, reverted, or ignored by the beacon chain.
 	StakeChange_STATE_FAILED StakeChange_State = 4
 	// It may have been executed.
 	StakeChange_STATE_UNKNOWN StakeChange_State = 5
@@ -721,11 +779,11 @@ func (x StakeChange_State) String() string {
 }
 
 func (StakeChange_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[11].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[12].Descriptor()
 }
 
 func (StakeChange_State) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[11]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[12]
 }
 
 func (x StakeChange_State) Number() protoreflect.EnumNumber {
@@ -778,11 +836,11 @@ func (x StakeOperation_Kind) String() string {
 }
 
 func (StakeOperation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[12].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
 }
 
 func (StakeOperation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[12]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
 }
 
 func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
@@ -791,7 +849,7 @@ func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeOperation_Kind.Descriptor instead.
 func (StakeOperation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95, 0}
 }
 
 type ActOnCloud_Action int32
@@ -836,11 +894,11 @@ func (x ActOnCloud_Action) String() string {
 }
 
 func (ActOnCloud_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
 }
 
 func (ActOnCloud_Action) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
 }
 
 func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
@@ -849,7 +907,7 @@ func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActOnCloud_Action.Descriptor instead.
 func (ActOnCloud_Action) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125, 0}
 }
 
 type CertificateObservation_Kind int32
@@ -919,11 +977,11 @@ func (x CertificateObservation_Kind) String() string {
 }
 
 func (CertificateObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[15].Descriptor()
 }
 
 func (CertificateObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[15]
 }
 
 func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
@@ -932,7 +990,7 @@ func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateObservation_Kind.Descriptor instead.
 func (CertificateObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130, 0}
 }
 
 // Batch is one Raft log entry: commands that waited together. Each is decided on its own.
@@ -4792,7 +4850,7 @@ func (x *ExportKeys) GetAgain() bool {
 type RetireKeys struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Pubkeys [][]byte               `protobuf:"bytes,1,rep,name=pubkeys,proto3" json:"pubkeys,omitempty"`
-	// One of: exited, slashed, withdrawn, operator.
+	// One of: exited, slashed, withdrawn, operator; from feature level 5 also foreign.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// What was seen, or the operator's explanation.
 	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
@@ -9243,6 +9301,9 @@ type StakeChange struct {
 	// When it was planned, in cluster time and by wall clock.
 	PlannedAtMs   uint64 `protobuf:"varint,11,opt,name=planned_at_ms,json=plannedAtMs,proto3" json:"planned_at_ms,omitempty"`
 	PlannedWallMs int64  `protobuf:"varint,12,opt,name=planned_wall_ms,json=plannedWallMs,proto3" json:"planned_wall_ms,omitempty"`
+	// From feature level 5.
+	Verdict       Verdict             `protobuf:"varint,13,opt,name=verdict,proto3,enum=keysteward.fsm.v1.Verdict" json:"verdict,omitempty"`
+	Earlier       *PendingWithdrawals `protobuf:"bytes,14,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9361,6 +9422,75 @@ func (x *StakeChange) GetPlannedWallMs() int64 {
 	return 0
 }
 
+func (x *StakeChange) GetVerdict() Verdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return Verdict_VERDICT_UNSPECIFIED
+}
+
+func (x *StakeChange) GetEarlier() *PendingWithdrawals {
+	if x != nil {
+		return x.Earlier
+	}
+	return nil
+}
+
+// PendingWithdrawals are the partial withdrawals that a validator had in the beacon
+// chain's queue before another was planned.
+type PendingWithdrawals struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Gwei  uint64                 `protobuf:"varint,1,opt,name=gwei,proto3" json:"gwei,omitempty"`
+	// From which the last one is paid.
+	LastEpoch     uint64 `protobuf:"varint,2,opt,name=last_epoch,json=lastEpoch,proto3" json:"last_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PendingWithdrawals) Reset() {
+	*x = PendingWithdrawals{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PendingWithdrawals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PendingWithdrawals) ProtoMessage() {}
+
+func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PendingWithdrawals.ProtoReflect.Descriptor instead.
+func (*PendingWithdrawals) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *PendingWithdrawals) GetGwei() uint64 {
+	if x != nil {
+		return x.Gwei
+	}
+	return 0
+}
+
+func (x *PendingWithdrawals) GetLastEpoch() uint64 {
+	if x != nil {
+		return x.LastEpoch
+	}
+	return 0
+}
+
 // StakeOperation is what an operator asks for.
 type StakeOperation struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -9375,7 +9505,7 @@ type StakeOperation struct {
 
 func (x *StakeOperation) Reset() {
 	*x = StakeOperation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9387,7 +9517,7 @@ func (x *StakeOperation) String() string {
 func (*StakeOperation) ProtoMessage() {}
 
 func (x *StakeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9400,7 +9530,7 @@ func (x *StakeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeOperation.ProtoReflect.Descriptor instead.
 func (*StakeOperation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *StakeOperation) GetKind() StakeOperation_Kind {
@@ -9433,19 +9563,21 @@ func (x *StakeOperation) GetAmountGwei() uint64 {
 
 // PlanStakeChange adds a StakeChange. Repeating it changes nothing.
 type PlanStakeChange struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Operation     *StakeOperation        `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	ChainId       uint64                 `protobuf:"varint,3,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
-	Account       []byte                 `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
-	Credentials   []byte                 `protobuf:"bytes,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Operation   *StakeOperation        `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	ChainId     uint64                 `protobuf:"varint,3,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
+	Account     []byte                 `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
+	Credentials []byte                 `protobuf:"bytes,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	// From feature level 5.
+	Earlier       *PendingWithdrawals `protobuf:"bytes,6,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlanStakeChange) Reset() {
 	*x = PlanStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9457,7 +9589,7 @@ func (x *PlanStakeChange) String() string {
 func (*PlanStakeChange) ProtoMessage() {}
 
 func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9470,7 +9602,7 @@ func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanStakeChange.ProtoReflect.Descriptor instead.
 func (*PlanStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *PlanStakeChange) GetId() string {
@@ -9508,6 +9640,13 @@ func (x *PlanStakeChange) GetCredentials() []byte {
 	return nil
 }
 
+func (x *PlanStakeChange) GetEarlier() *PendingWithdrawals {
+	if x != nil {
+		return x.Earlier
+	}
+	return nil
+}
+
 // SignStakeChange records the first or a replacement transaction before it is sent.
 type SignStakeChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9519,7 +9658,7 @@ type SignStakeChange struct {
 
 func (x *SignStakeChange) Reset() {
 	*x = SignStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9531,7 +9670,7 @@ func (x *SignStakeChange) String() string {
 func (*SignStakeChange) ProtoMessage() {}
 
 func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9544,7 +9683,7 @@ func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignStakeChange.ProtoReflect.Descriptor instead.
 func (*SignStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SignStakeChange) GetId() string {
@@ -9566,18 +9705,20 @@ type FinishStakeChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// The state that the leader saw, and the new one.
-	From          StakeChange_State `protobuf:"varint,2,opt,name=from,proto3,enum=keysteward.fsm.v1.StakeChange_State" json:"from,omitempty"`
-	To            StakeChange_State `protobuf:"varint,3,opt,name=to,proto3,enum=keysteward.fsm.v1.StakeChange_State" json:"to,omitempty"`
-	TxHash        []byte            `protobuf:"bytes,4,opt,name=tx_hash,json=txHash,proto3" json:"tx_hash,omitempty"`
-	BlockNumber   uint64            `protobuf:"varint,5,opt,name=block_number,json=blockNumber,proto3" json:"block_number,omitempty"`
-	Reason        string            `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	From        StakeChange_State `protobuf:"varint,2,opt,name=from,proto3,enum=keysteward.fsm.v1.StakeChange_State" json:"from,omitempty"`
+	To          StakeChange_State `protobuf:"varint,3,opt,name=to,proto3,enum=keysteward.fsm.v1.StakeChange_State" json:"to,omitempty"`
+	TxHash      []byte            `protobuf:"bytes,4,opt,name=tx_hash,json=txHash,proto3" json:"tx_hash,omitempty"`
+	BlockNumber uint64            `protobuf:"varint,5,opt,name=block_number,json=blockNumber,proto3" json:"block_number,omitempty"`
+	Reason      string            `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// From feature level 5, for a change that is final and awaits it.
+	Verdict       Verdict `protobuf:"varint,7,opt,name=verdict,proto3,enum=keysteward.fsm.v1.Verdict" json:"verdict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FinishStakeChange) Reset() {
 	*x = FinishStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9589,7 +9730,7 @@ func (x *FinishStakeChange) String() string {
 func (*FinishStakeChange) ProtoMessage() {}
 
 func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9602,7 +9743,7 @@ func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishStakeChange.ProtoReflect.Descriptor instead.
 func (*FinishStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *FinishStakeChange) GetId() string {
@@ -9647,6 +9788,13 @@ func (x *FinishStakeChange) GetReason() string {
 	return ""
 }
 
+func (x *FinishStakeChange) GetVerdict() Verdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return Verdict_VERDICT_UNSPECIFIED
+}
+
 // Metadata is common to all objects of the logical clouds' API.
 type Metadata struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9660,7 +9808,7 @@ type Metadata struct {
 
 func (x *Metadata) Reset() {
 	*x = Metadata{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9672,7 +9820,7 @@ func (x *Metadata) String() string {
 func (*Metadata) ProtoMessage() {}
 
 func (x *Metadata) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9685,7 +9833,7 @@ func (x *Metadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metadata.ProtoReflect.Descriptor instead.
 func (*Metadata) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Metadata) GetName() string {
@@ -9743,7 +9891,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9755,7 +9903,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9768,7 +9916,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Object) GetKind() isObject_Kind {
@@ -9985,7 +10133,7 @@ type Project struct {
 
 func (x *Project) Reset() {
 	*x = Project{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9997,7 +10145,7 @@ func (x *Project) String() string {
 func (*Project) ProtoMessage() {}
 
 func (x *Project) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10010,7 +10158,7 @@ func (x *Project) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Project.ProtoReflect.Descriptor instead.
 func (*Project) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Project) GetMetadata() *Metadata {
@@ -10031,7 +10179,7 @@ type ClusterProvider struct {
 
 func (x *ClusterProvider) Reset() {
 	*x = ClusterProvider{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10043,7 +10191,7 @@ func (x *ClusterProvider) String() string {
 func (*ClusterProvider) ProtoMessage() {}
 
 func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10056,7 +10204,7 @@ func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterProvider.ProtoReflect.Descriptor instead.
 func (*ClusterProvider) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ClusterProvider) GetMetadata() *Metadata {
@@ -10086,7 +10234,7 @@ type Rsync struct {
 
 func (x *Rsync) Reset() {
 	*x = Rsync{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10098,7 +10246,7 @@ func (x *Rsync) String() string {
 func (*Rsync) ProtoMessage() {}
 
 func (x *Rsync) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10111,7 +10259,7 @@ func (x *Rsync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rsync.ProtoReflect.Descriptor instead.
 func (*Rsync) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Rsync) GetAddress() string {
@@ -10164,7 +10312,7 @@ type KubernetesCluster struct {
 
 func (x *KubernetesCluster) Reset() {
 	*x = KubernetesCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10176,7 +10324,7 @@ func (x *KubernetesCluster) String() string {
 func (*KubernetesCluster) ProtoMessage() {}
 
 func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10189,7 +10337,7 @@ func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesCluster.ProtoReflect.Descriptor instead.
 func (*KubernetesCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *KubernetesCluster) GetProvider() string {
@@ -10292,7 +10440,7 @@ type ClusterHealth struct {
 
 func (x *ClusterHealth) Reset() {
 	*x = ClusterHealth{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10304,7 +10452,7 @@ func (x *ClusterHealth) String() string {
 func (*ClusterHealth) ProtoMessage() {}
 
 func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10317,7 +10465,7 @@ func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHealth.ProtoReflect.Descriptor instead.
 func (*ClusterHealth) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ClusterHealth) GetCode() string {
@@ -10368,7 +10516,7 @@ type ObserveCluster struct {
 
 func (x *ObserveCluster) Reset() {
 	*x = ObserveCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10380,7 +10528,7 @@ func (x *ObserveCluster) String() string {
 func (*ObserveCluster) ProtoMessage() {}
 
 func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10393,7 +10541,7 @@ func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCluster.ProtoReflect.Descriptor instead.
 func (*ObserveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ObserveCluster) GetProvider() string {
@@ -10460,7 +10608,7 @@ type LogicalCloud struct {
 
 func (x *LogicalCloud) Reset() {
 	*x = LogicalCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10472,7 +10620,7 @@ func (x *LogicalCloud) String() string {
 func (*LogicalCloud) ProtoMessage() {}
 
 func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10485,7 +10633,7 @@ func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogicalCloud.ProtoReflect.Descriptor instead.
 func (*LogicalCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *LogicalCloud) GetProject() string {
@@ -10622,7 +10770,7 @@ type CloudPlan struct {
 
 func (x *CloudPlan) Reset() {
 	*x = CloudPlan{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10634,7 +10782,7 @@ func (x *CloudPlan) String() string {
 func (*CloudPlan) ProtoMessage() {}
 
 func (x *CloudPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10647,7 +10795,7 @@ func (x *CloudPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudPlan.ProtoReflect.Descriptor instead.
 func (*CloudPlan) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *CloudPlan) GetRevision() uint64 {
@@ -10700,7 +10848,7 @@ type CloudSettings struct {
 
 func (x *CloudSettings) Reset() {
 	*x = CloudSettings{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10712,7 +10860,7 @@ func (x *CloudSettings) String() string {
 func (*CloudSettings) ProtoMessage() {}
 
 func (x *CloudSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10725,7 +10873,7 @@ func (x *CloudSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudSettings.ProtoReflect.Descriptor instead.
 func (*CloudSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *CloudSettings) GetLabels() map[string]string {
@@ -10775,7 +10923,7 @@ type CloudUser struct {
 
 func (x *CloudUser) Reset() {
 	*x = CloudUser{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10787,7 +10935,7 @@ func (x *CloudUser) String() string {
 func (*CloudUser) ProtoMessage() {}
 
 func (x *CloudUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10800,7 +10948,7 @@ func (x *CloudUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudUser.ProtoReflect.Descriptor instead.
 func (*CloudUser) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *CloudUser) GetName() string {
@@ -10830,7 +10978,7 @@ type UserKey struct {
 
 func (x *UserKey) Reset() {
 	*x = UserKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10842,7 +10990,7 @@ func (x *UserKey) String() string {
 func (*UserKey) ProtoMessage() {}
 
 func (x *UserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10855,7 +11003,7 @@ func (x *UserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
 func (*UserKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *UserKey) GetProject() string {
@@ -10899,7 +11047,7 @@ type ClusterRoleGrant struct {
 
 func (x *ClusterRoleGrant) Reset() {
 	*x = ClusterRoleGrant{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10911,7 +11059,7 @@ func (x *ClusterRoleGrant) String() string {
 func (*ClusterRoleGrant) ProtoMessage() {}
 
 func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10924,7 +11072,7 @@ func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRoleGrant.ProtoReflect.Descriptor instead.
 func (*ClusterRoleGrant) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ClusterRoleGrant) GetName() string {
@@ -10964,7 +11112,7 @@ type CloudKey struct {
 
 func (x *CloudKey) Reset() {
 	*x = CloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10976,7 +11124,7 @@ func (x *CloudKey) String() string {
 func (*CloudKey) ProtoMessage() {}
 
 func (x *CloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10989,7 +11137,7 @@ func (x *CloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudKey.ProtoReflect.Descriptor instead.
 func (*CloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CloudKey) GetSealed() []byte {
@@ -11033,7 +11181,7 @@ type CloudAction struct {
 
 func (x *CloudAction) Reset() {
 	*x = CloudAction{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11045,7 +11193,7 @@ func (x *CloudAction) String() string {
 func (*CloudAction) ProtoMessage() {}
 
 func (x *CloudAction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11058,7 +11206,7 @@ func (x *CloudAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudAction.ProtoReflect.Descriptor instead.
 func (*CloudAction) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *CloudAction) GetAction() string {
@@ -11110,7 +11258,7 @@ type ClusterReference struct {
 
 func (x *ClusterReference) Reset() {
 	*x = ClusterReference{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11122,7 +11270,7 @@ func (x *ClusterReference) String() string {
 func (*ClusterReference) ProtoMessage() {}
 
 func (x *ClusterReference) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11135,7 +11283,7 @@ func (x *ClusterReference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterReference.ProtoReflect.Descriptor instead.
 func (*ClusterReference) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ClusterReference) GetProject() string {
@@ -11200,7 +11348,7 @@ type UserPermission struct {
 
 func (x *UserPermission) Reset() {
 	*x = UserPermission{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11212,7 +11360,7 @@ func (x *UserPermission) String() string {
 func (*UserPermission) ProtoMessage() {}
 
 func (x *UserPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11225,7 +11373,7 @@ func (x *UserPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPermission.ProtoReflect.Descriptor instead.
 func (*UserPermission) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *UserPermission) GetProject() string {
@@ -11311,7 +11459,7 @@ type ClusterQuota struct {
 
 func (x *ClusterQuota) Reset() {
 	*x = ClusterQuota{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11323,7 +11471,7 @@ func (x *ClusterQuota) String() string {
 func (*ClusterQuota) ProtoMessage() {}
 
 func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11336,7 +11484,7 @@ func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterQuota.ProtoReflect.Descriptor instead.
 func (*ClusterQuota) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ClusterQuota) GetProject() string {
@@ -11380,7 +11528,7 @@ type KeyValues struct {
 
 func (x *KeyValues) Reset() {
 	*x = KeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11392,7 +11540,7 @@ func (x *KeyValues) String() string {
 func (*KeyValues) ProtoMessage() {}
 
 func (x *KeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11405,7 +11553,7 @@ func (x *KeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValues.ProtoReflect.Descriptor instead.
 func (*KeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *KeyValues) GetProject() string {
@@ -11448,7 +11596,7 @@ type ClusterLabel struct {
 
 func (x *ClusterLabel) Reset() {
 	*x = ClusterLabel{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11460,7 +11608,7 @@ func (x *ClusterLabel) String() string {
 func (*ClusterLabel) ProtoMessage() {}
 
 func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11473,7 +11621,7 @@ func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterLabel.ProtoReflect.Descriptor instead.
 func (*ClusterLabel) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ClusterLabel) GetProvider() string {
@@ -11510,7 +11658,7 @@ type ClusterKeyValues struct {
 
 func (x *ClusterKeyValues) Reset() {
 	*x = ClusterKeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11522,7 +11670,7 @@ func (x *ClusterKeyValues) String() string {
 func (*ClusterKeyValues) ProtoMessage() {}
 
 func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11535,7 +11683,7 @@ func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKeyValues.ProtoReflect.Descriptor instead.
 func (*ClusterKeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ClusterKeyValues) GetProvider() string {
@@ -11582,7 +11730,7 @@ type Controller struct {
 
 func (x *Controller) Reset() {
 	*x = Controller{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11594,7 +11742,7 @@ func (x *Controller) String() string {
 func (*Controller) ProtoMessage() {}
 
 func (x *Controller) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11607,7 +11755,7 @@ func (x *Controller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Controller.ProtoReflect.Descriptor instead.
 func (*Controller) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Controller) GetCollection() string {
@@ -11701,7 +11849,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11713,7 +11861,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11726,7 +11874,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Certificate) GetProject() string {
@@ -11930,7 +12078,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11942,7 +12090,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11955,7 +12103,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *PutObject) GetObject() *Object {
@@ -11982,7 +12130,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11994,7 +12142,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12007,7 +12155,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DeleteObject) GetObject() *Object {
@@ -12032,7 +12180,7 @@ type ActOnCloud struct {
 
 func (x *ActOnCloud) Reset() {
 	*x = ActOnCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12044,7 +12192,7 @@ func (x *ActOnCloud) String() string {
 func (*ActOnCloud) ProtoMessage() {}
 
 func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12057,7 +12205,7 @@ func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActOnCloud.ProtoReflect.Descriptor instead.
 func (*ActOnCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ActOnCloud) GetProject() string {
@@ -12103,7 +12251,7 @@ type InstallCloudKey struct {
 
 func (x *InstallCloudKey) Reset() {
 	*x = InstallCloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12115,7 +12263,7 @@ func (x *InstallCloudKey) String() string {
 func (*InstallCloudKey) ProtoMessage() {}
 
 func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12128,7 +12276,7 @@ func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallCloudKey.ProtoReflect.Descriptor instead.
 func (*InstallCloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *InstallCloudKey) GetProject() string {
@@ -12176,7 +12324,7 @@ type RequestCertificates struct {
 
 func (x *RequestCertificates) Reset() {
 	*x = RequestCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12188,7 +12336,7 @@ func (x *RequestCertificates) String() string {
 func (*RequestCertificates) ProtoMessage() {}
 
 func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12201,7 +12349,7 @@ func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCertificates.ProtoReflect.Descriptor instead.
 func (*RequestCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RequestCertificates) GetRequests() []*CertificateRequest {
@@ -12226,7 +12374,7 @@ type CertificateRequest struct {
 
 func (x *CertificateRequest) Reset() {
 	*x = CertificateRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12238,7 +12386,7 @@ func (x *CertificateRequest) String() string {
 func (*CertificateRequest) ProtoMessage() {}
 
 func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12251,7 +12399,7 @@ func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *CertificateRequest) GetProject() string {
@@ -12306,7 +12454,7 @@ type ObserveCertificates struct {
 
 func (x *ObserveCertificates) Reset() {
 	*x = ObserveCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12318,7 +12466,7 @@ func (x *ObserveCertificates) String() string {
 func (*ObserveCertificates) ProtoMessage() {}
 
 func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12331,7 +12479,7 @@ func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCertificates.ProtoReflect.Descriptor instead.
 func (*ObserveCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ObserveCertificates) GetObservations() []*CertificateObservation {
@@ -12370,7 +12518,7 @@ type CertificateObservation struct {
 
 func (x *CertificateObservation) Reset() {
 	*x = CertificateObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12382,7 +12530,7 @@ func (x *CertificateObservation) String() string {
 func (*CertificateObservation) ProtoMessage() {}
 
 func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12395,7 +12543,7 @@ func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateObservation.ProtoReflect.Descriptor instead.
 func (*CertificateObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *CertificateObservation) GetKind() CertificateObservation_Kind {
@@ -12522,7 +12670,7 @@ type IdentifyCluster struct {
 
 func (x *IdentifyCluster) Reset() {
 	*x = IdentifyCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12534,7 +12682,7 @@ func (x *IdentifyCluster) String() string {
 func (*IdentifyCluster) ProtoMessage() {}
 
 func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12547,7 +12695,7 @@ func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyCluster.ProtoReflect.Descriptor instead.
 func (*IdentifyCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *IdentifyCluster) GetProvider() string {
@@ -12584,7 +12732,7 @@ type DiscloseKubeconfig struct {
 
 func (x *DiscloseKubeconfig) Reset() {
 	*x = DiscloseKubeconfig{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12596,7 +12744,7 @@ func (x *DiscloseKubeconfig) String() string {
 func (*DiscloseKubeconfig) ProtoMessage() {}
 
 func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12609,7 +12757,7 @@ func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscloseKubeconfig.ProtoReflect.Descriptor instead.
 func (*DiscloseKubeconfig) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *DiscloseKubeconfig) GetProject() string {
@@ -13359,7 +13507,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04hash\x18\t \x01(\fR\x04hash\x12\x18\n" +
 	"\aversion\x18\x14 \x01(\rR\aversion\x12\x12\n" +
 	"\x04term\x18\x15 \x01(\x04R\x04term\x12\x18\n" +
-	"\aoutcome\x18\x16 \x01(\tR\aoutcome\"\xc5\x04\n" +
+	"\aoutcome\x18\x16 \x01(\tR\aoutcome\"\xbc\x05\n" +
 	"\vStakeChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
 	"\toperation\x18\x02 \x01(\v2!.keysteward.fsm.v1.StakeOperationR\toperation\x12:\n" +
@@ -13373,14 +13521,20 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06reason\x18\n" +
 	" \x01(\tR\x06reason\x12\"\n" +
 	"\rplanned_at_ms\x18\v \x01(\x04R\vplannedAtMs\x12&\n" +
-	"\x0fplanned_wall_ms\x18\f \x01(\x03R\rplannedWallMs\"z\n" +
+	"\x0fplanned_wall_ms\x18\f \x01(\x03R\rplannedWallMs\x124\n" +
+	"\averdict\x18\r \x01(\x0e2\x1a.keysteward.fsm.v1.VerdictR\averdict\x12?\n" +
+	"\aearlier\x18\x0e \x01(\v2%.keysteward.fsm.v1.PendingWithdrawalsR\aearlier\"z\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_PLANNED\x10\x01\x12\x11\n" +
 	"\rSTATE_PENDING\x10\x02\x12\x0f\n" +
 	"\vSTATE_FINAL\x10\x03\x12\x10\n" +
 	"\fSTATE_FAILED\x10\x04\x12\x11\n" +
-	"\rSTATE_UNKNOWN\x10\x05\"\x88\x02\n" +
+	"\rSTATE_UNKNOWN\x10\x05\"G\n" +
+	"\x12PendingWithdrawals\x12\x12\n" +
+	"\x04gwei\x18\x01 \x01(\x04R\x04gwei\x12\x1d\n" +
+	"\n" +
+	"last_epoch\x18\x02 \x01(\x04R\tlastEpoch\"\x88\x02\n" +
 	"\x0eStakeOperation\x12:\n" +
 	"\x04kind\x18\x01 \x01(\x0e2&.keysteward.fsm.v1.StakeOperation.KindR\x04kind\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x16\n" +
@@ -13392,23 +13546,25 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vKIND_TOP_UP\x10\x01\x12\x13\n" +
 	"\x0fKIND_WITHDRAWAL\x10\x02\x12\r\n" +
 	"\tKIND_EXIT\x10\x03\x12\x16\n" +
-	"\x12KIND_CONSOLIDATION\x10\x04\"\xb9\x01\n" +
+	"\x12KIND_CONSOLIDATION\x10\x04\"\xfa\x01\n" +
 	"\x0fPlanStakeChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
 	"\toperation\x18\x02 \x01(\v2!.keysteward.fsm.v1.StakeOperationR\toperation\x12\x19\n" +
 	"\bchain_id\x18\x03 \x01(\x04R\achainId\x12\x18\n" +
 	"\aaccount\x18\x04 \x01(\fR\aaccount\x12 \n" +
-	"\vcredentials\x18\x05 \x01(\fR\vcredentials\"W\n" +
+	"\vcredentials\x18\x05 \x01(\fR\vcredentials\x12?\n" +
+	"\aearlier\x18\x06 \x01(\v2%.keysteward.fsm.v1.PendingWithdrawalsR\aearlier\"W\n" +
 	"\x0fSignStakeChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
-	"\aattempt\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.AttemptR\aattempt\"\xe7\x01\n" +
+	"\aattempt\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.AttemptR\aattempt\"\x9d\x02\n" +
 	"\x11FinishStakeChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x128\n" +
 	"\x04from\x18\x02 \x01(\x0e2$.keysteward.fsm.v1.StakeChange.StateR\x04from\x124\n" +
 	"\x02to\x18\x03 \x01(\x0e2$.keysteward.fsm.v1.StakeChange.StateR\x02to\x12\x17\n" +
 	"\atx_hash\x18\x04 \x01(\fR\x06txHash\x12!\n" +
 	"\fblock_number\x18\x05 \x01(\x04R\vblockNumber\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"~\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x124\n" +
+	"\averdict\x18\a \x01(\x0e2\x1a.keysteward.fsm.v1.VerdictR\averdict\"~\n" +
 	"\bMetadata\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x1d\n" +
@@ -13739,7 +13895,13 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x14DEPOSIT_STATE_SIGNED\x10\x02\x12\x16\n" +
 	"\x12DEPOSIT_STATE_SENT\x10\x03\x12\x17\n" +
 	"\x13DEPOSIT_STATE_MINED\x10\x04\x12\x17\n" +
-	"\x13DEPOSIT_STATE_FINAL\x10\x05*m\n" +
+	"\x13DEPOSIT_STATE_FINAL\x10\x05*w\n" +
+	"\aVerdict\x12\x17\n" +
+	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fVERDICT_AWAITED\x10\x01\x12\x14\n" +
+	"\x10VERDICT_ACCEPTED\x10\x02\x12\x13\n" +
+	"\x0fVERDICT_IGNORED\x10\x03\x12\x13\n" +
+	"\x0fVERDICT_UNKNOWN\x10\x04*m\n" +
 	"\x0eUserCredential\x12\x1f\n" +
 	"\x1bUSER_CREDENTIAL_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bUSER_CREDENTIAL_CERTIFICATE\x10\x01\x12\x19\n" +
@@ -13776,368 +13938,374 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 	return file_fsm_fsmpb_fsm_proto_rawDescData
 }
 
-var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 135)
+var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 16)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 136)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(KeyState)(0),                    // 0: keysteward.fsm.v1.KeyState
 	(DepositCheck)(0),                // 1: keysteward.fsm.v1.DepositCheck
 	(AllocationState)(0),             // 2: keysteward.fsm.v1.AllocationState
 	(DepositState)(0),                // 3: keysteward.fsm.v1.DepositState
-	(UserCredential)(0),              // 4: keysteward.fsm.v1.UserCredential
-	(CloudState)(0),                  // 5: keysteward.fsm.v1.CloudState
-	(CertificateState)(0),            // 6: keysteward.fsm.v1.CertificateState
-	(UpdateKeyring_Change)(0),        // 7: keysteward.fsm.v1.UpdateKeyring.Change
-	(PodObservation_Kind)(0),         // 8: keysteward.fsm.v1.PodObservation.Kind
-	(Observation_Kind)(0),            // 9: keysteward.fsm.v1.Observation.Kind
-	(Proof_Kind)(0),                  // 10: keysteward.fsm.v1.Proof.Kind
-	(StakeChange_State)(0),           // 11: keysteward.fsm.v1.StakeChange.State
-	(StakeOperation_Kind)(0),         // 12: keysteward.fsm.v1.StakeOperation.Kind
-	(ActOnCloud_Action)(0),           // 13: keysteward.fsm.v1.ActOnCloud.Action
-	(CertificateObservation_Kind)(0), // 14: keysteward.fsm.v1.CertificateObservation.Kind
-	(*Batch)(nil),                    // 15: keysteward.fsm.v1.Batch
-	(*Command)(nil),                  // 16: keysteward.fsm.v1.Command
-	(*AllocateToSigner)(nil),         // 17: keysteward.fsm.v1.AllocateToSigner
-	(*DecideSignatures)(nil),         // 18: keysteward.fsm.v1.DecideSignatures
-	(*SigningRequest)(nil),           // 19: keysteward.fsm.v1.SigningRequest
-	(*KeysOfPod)(nil),                // 20: keysteward.fsm.v1.KeysOfPod
-	(*ImportHistory)(nil),            // 21: keysteward.fsm.v1.ImportHistory
-	(*RaiseFeatureLevel)(nil),        // 22: keysteward.fsm.v1.RaiseFeatureLevel
-	(*Checkpoint)(nil),               // 23: keysteward.fsm.v1.Checkpoint
-	(*Mark)(nil),                     // 24: keysteward.fsm.v1.Mark
-	(*Caller)(nil),                   // 25: keysteward.fsm.v1.Caller
-	(*CreateToken)(nil),              // 26: keysteward.fsm.v1.CreateToken
-	(*RevokeToken)(nil),              // 27: keysteward.fsm.v1.RevokeToken
-	(*ConfirmToken)(nil),             // 28: keysteward.fsm.v1.ConfirmToken
-	(*RecordAct)(nil),                // 29: keysteward.fsm.v1.RecordAct
-	(*BeginSession)(nil),             // 30: keysteward.fsm.v1.BeginSession
-	(*Tick)(nil),                     // 31: keysteward.fsm.v1.Tick
-	(*SetMember)(nil),                // 32: keysteward.fsm.v1.SetMember
-	(*RemoveMember)(nil),             // 33: keysteward.fsm.v1.RemoveMember
-	(*InstallKeyring)(nil),           // 34: keysteward.fsm.v1.InstallKeyring
-	(*UpdateKeyring)(nil),            // 35: keysteward.fsm.v1.UpdateKeyring
-	(*Reseal)(nil),                   // 36: keysteward.fsm.v1.Reseal
-	(*Resealed)(nil),                 // 37: keysteward.fsm.v1.Resealed
-	(*InstallSeed)(nil),              // 38: keysteward.fsm.v1.InstallSeed
-	(*Allocate)(nil),                 // 39: keysteward.fsm.v1.Allocate
-	(*Release)(nil),                  // 40: keysteward.fsm.v1.Release
-	(*ObservePods)(nil),              // 41: keysteward.fsm.v1.ObservePods
-	(*PodObservation)(nil),           // 42: keysteward.fsm.v1.PodObservation
-	(*RenewLease)(nil),               // 43: keysteward.fsm.v1.RenewLease
-	(*GenerateKeys)(nil),             // 44: keysteward.fsm.v1.GenerateKeys
-	(*OpenAccount)(nil),              // 45: keysteward.fsm.v1.OpenAccount
-	(*SignDeposits)(nil),             // 46: keysteward.fsm.v1.SignDeposits
-	(*SignedDeposit)(nil),            // 47: keysteward.fsm.v1.SignedDeposit
-	(*ObserveDeposits)(nil),          // 48: keysteward.fsm.v1.ObserveDeposits
-	(*Observation)(nil),              // 49: keysteward.fsm.v1.Observation
-	(*SetDepositStatus)(nil),         // 50: keysteward.fsm.v1.SetDepositStatus
-	(*SetSpareKeys)(nil),             // 51: keysteward.fsm.v1.SetSpareKeys
-	(*StopAccount)(nil),              // 52: keysteward.fsm.v1.StopAccount
-	(*ResumeDeposits)(nil),           // 53: keysteward.fsm.v1.ResumeDeposits
-	(*AdvanceNonce)(nil),             // 54: keysteward.fsm.v1.AdvanceNonce
-	(*ReplaceDeposit)(nil),           // 55: keysteward.fsm.v1.ReplaceDeposit
-	(*ImportKeys)(nil),               // 56: keysteward.fsm.v1.ImportKeys
-	(*ImportedKey)(nil),              // 57: keysteward.fsm.v1.ImportedKey
-	(*ConfirmStopped)(nil),           // 58: keysteward.fsm.v1.ConfirmStopped
-	(*ObserveImports)(nil),           // 59: keysteward.fsm.v1.ObserveImports
-	(*WaiveDeposit)(nil),             // 60: keysteward.fsm.v1.WaiveDeposit
-	(*ExportKeys)(nil),               // 61: keysteward.fsm.v1.ExportKeys
-	(*RetireKeys)(nil),               // 62: keysteward.fsm.v1.RetireKeys
-	(*ObserveValidators)(nil),        // 63: keysteward.fsm.v1.ObserveValidators
-	(*Validator)(nil),                // 64: keysteward.fsm.v1.Validator
-	(*AdoptKeys)(nil),                // 65: keysteward.fsm.v1.AdoptKeys
-	(*FoundKey)(nil),                 // 66: keysteward.fsm.v1.FoundKey
-	(*AdoptMoreKeys)(nil),            // 67: keysteward.fsm.v1.AdoptMoreKeys
-	(*StageRestore)(nil),             // 68: keysteward.fsm.v1.StageRestore
-	(*AbandonRestore)(nil),           // 69: keysteward.fsm.v1.AbandonRestore
-	(*FinishRestore)(nil),            // 70: keysteward.fsm.v1.FinishRestore
-	(*ConfirmRestore)(nil),           // 71: keysteward.fsm.v1.ConfirmRestore
-	(*SettleAccount)(nil),            // 72: keysteward.fsm.v1.SettleAccount
-	(*SeeFinal)(nil),                 // 73: keysteward.fsm.v1.SeeFinal
-	(*Record)(nil),                   // 74: keysteward.fsm.v1.Record
-	(*Header)(nil),                   // 75: keysteward.fsm.v1.Header
-	(*Trailer)(nil),                  // 76: keysteward.fsm.v1.Trailer
-	(*Meta)(nil),                     // 77: keysteward.fsm.v1.Meta
-	(*Restore)(nil),                  // 78: keysteward.fsm.v1.Restore
-	(*Staging)(nil),                  // 79: keysteward.fsm.v1.Staging
-	(*Staged)(nil),                   // 80: keysteward.fsm.v1.Staged
-	(*SealState)(nil),                // 81: keysteward.fsm.v1.SealState
-	(*SealTerm)(nil),                 // 82: keysteward.fsm.v1.SealTerm
-	(*SeedSearch)(nil),               // 83: keysteward.fsm.v1.SeedSearch
-	(*FinalBlock)(nil),               // 84: keysteward.fsm.v1.FinalBlock
-	(*Stake)(nil),                    // 85: keysteward.fsm.v1.Stake
-	(*Member)(nil),                   // 86: keysteward.fsm.v1.Member
-	(*KeyEncryptionKey)(nil),         // 87: keysteward.fsm.v1.KeyEncryptionKey
-	(*Secret)(nil),                   // 88: keysteward.fsm.v1.Secret
-	(*Token)(nil),                    // 89: keysteward.fsm.v1.Token
-	(*Pod)(nil),                      // 90: keysteward.fsm.v1.Pod
-	(*Key)(nil),                      // 91: keysteward.fsm.v1.Key
-	(*Request)(nil),                  // 92: keysteward.fsm.v1.Request
-	(*Proof)(nil),                    // 93: keysteward.fsm.v1.Proof
-	(*Allocation)(nil),               // 94: keysteward.fsm.v1.Allocation
-	(*SigningHistory)(nil),           // 95: keysteward.fsm.v1.SigningHistory
-	(*SignedBlock)(nil),              // 96: keysteward.fsm.v1.SignedBlock
-	(*SignedAttestation)(nil),        // 97: keysteward.fsm.v1.SignedAttestation
-	(*SigningRefusal)(nil),           // 98: keysteward.fsm.v1.SigningRefusal
-	(*Deposit)(nil),                  // 99: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                  // 100: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                     // 101: keysteward.fsm.v1.Loss
-	(*Account)(nil),                  // 102: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),               // 103: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                     // 104: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),            // 105: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                    // 106: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                    // 107: keysteward.fsm.v1.Audit
-	(*StakeChange)(nil),              // 108: keysteward.fsm.v1.StakeChange
-	(*StakeOperation)(nil),           // 109: keysteward.fsm.v1.StakeOperation
-	(*PlanStakeChange)(nil),          // 110: keysteward.fsm.v1.PlanStakeChange
-	(*SignStakeChange)(nil),          // 111: keysteward.fsm.v1.SignStakeChange
-	(*FinishStakeChange)(nil),        // 112: keysteward.fsm.v1.FinishStakeChange
-	(*Metadata)(nil),                 // 113: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                   // 114: keysteward.fsm.v1.Object
-	(*Project)(nil),                  // 115: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),          // 116: keysteward.fsm.v1.ClusterProvider
-	(*Rsync)(nil),                    // 117: keysteward.fsm.v1.Rsync
-	(*KubernetesCluster)(nil),        // 118: keysteward.fsm.v1.KubernetesCluster
-	(*ClusterHealth)(nil),            // 119: keysteward.fsm.v1.ClusterHealth
-	(*ObserveCluster)(nil),           // 120: keysteward.fsm.v1.ObserveCluster
-	(*LogicalCloud)(nil),             // 121: keysteward.fsm.v1.LogicalCloud
-	(*CloudPlan)(nil),                // 122: keysteward.fsm.v1.CloudPlan
-	(*CloudSettings)(nil),            // 123: keysteward.fsm.v1.CloudSettings
-	(*CloudUser)(nil),                // 124: keysteward.fsm.v1.CloudUser
-	(*UserKey)(nil),                  // 125: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),         // 126: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                 // 127: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),              // 128: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),         // 129: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),           // 130: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),             // 131: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                // 132: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),             // 133: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),         // 134: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),               // 135: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),              // 136: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                // 137: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),             // 138: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),               // 139: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),          // 140: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),      // 141: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),       // 142: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),      // 143: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),   // 144: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),          // 145: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),       // 146: keysteward.fsm.v1.DiscloseKubeconfig
-	nil,                              // 147: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                              // 148: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                              // 149: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(Verdict)(0),                     // 4: keysteward.fsm.v1.Verdict
+	(UserCredential)(0),              // 5: keysteward.fsm.v1.UserCredential
+	(CloudState)(0),                  // 6: keysteward.fsm.v1.CloudState
+	(CertificateState)(0),            // 7: keysteward.fsm.v1.CertificateState
+	(UpdateKeyring_Change)(0),        // 8: keysteward.fsm.v1.UpdateKeyring.Change
+	(PodObservation_Kind)(0),         // 9: keysteward.fsm.v1.PodObservation.Kind
+	(Observation_Kind)(0),            // 10: keysteward.fsm.v1.Observation.Kind
+	(Proof_Kind)(0),                  // 11: keysteward.fsm.v1.Proof.Kind
+	(StakeChange_State)(0),           // 12: keysteward.fsm.v1.StakeChange.State
+	(StakeOperation_Kind)(0),         // 13: keysteward.fsm.v1.StakeOperation.Kind
+	(ActOnCloud_Action)(0),           // 14: keysteward.fsm.v1.ActOnCloud.Action
+	(CertificateObservation_Kind)(0), // 15: keysteward.fsm.v1.CertificateObservation.Kind
+	(*Batch)(nil),                    // 16: keysteward.fsm.v1.Batch
+	(*Command)(nil),                  // 17: keysteward.fsm.v1.Command
+	(*AllocateToSigner)(nil),         // 18: keysteward.fsm.v1.AllocateToSigner
+	(*DecideSignatures)(nil),         // 19: keysteward.fsm.v1.DecideSignatures
+	(*SigningRequest)(nil),           // 20: keysteward.fsm.v1.SigningRequest
+	(*KeysOfPod)(nil),                // 21: keysteward.fsm.v1.KeysOfPod
+	(*ImportHistory)(nil),            // 22: keysteward.fsm.v1.ImportHistory
+	(*RaiseFeatureLevel)(nil),        // 23: keysteward.fsm.v1.RaiseFeatureLevel
+	(*Checkpoint)(nil),               // 24: keysteward.fsm.v1.Checkpoint
+	(*Mark)(nil),                     // 25: keysteward.fsm.v1.Mark
+	(*Caller)(nil),                   // 26: keysteward.fsm.v1.Caller
+	(*CreateToken)(nil),              // 27: keysteward.fsm.v1.CreateToken
+	(*RevokeToken)(nil),              // 28: keysteward.fsm.v1.RevokeToken
+	(*ConfirmToken)(nil),             // 29: keysteward.fsm.v1.ConfirmToken
+	(*RecordAct)(nil),                // 30: keysteward.fsm.v1.RecordAct
+	(*BeginSession)(nil),             // 31: keysteward.fsm.v1.BeginSession
+	(*Tick)(nil),                     // 32: keysteward.fsm.v1.Tick
+	(*SetMember)(nil),                // 33: keysteward.fsm.v1.SetMember
+	(*RemoveMember)(nil),             // 34: keysteward.fsm.v1.RemoveMember
+	(*InstallKeyring)(nil),           // 35: keysteward.fsm.v1.InstallKeyring
+	(*UpdateKeyring)(nil),            // 36: keysteward.fsm.v1.UpdateKeyring
+	(*Reseal)(nil),                   // 37: keysteward.fsm.v1.Reseal
+	(*Resealed)(nil),                 // 38: keysteward.fsm.v1.Resealed
+	(*InstallSeed)(nil),              // 39: keysteward.fsm.v1.InstallSeed
+	(*Allocate)(nil),                 // 40: keysteward.fsm.v1.Allocate
+	(*Release)(nil),                  // 41: keysteward.fsm.v1.Release
+	(*ObservePods)(nil),              // 42: keysteward.fsm.v1.ObservePods
+	(*PodObservation)(nil),           // 43: keysteward.fsm.v1.PodObservation
+	(*RenewLease)(nil),               // 44: keysteward.fsm.v1.RenewLease
+	(*GenerateKeys)(nil),             // 45: keysteward.fsm.v1.GenerateKeys
+	(*OpenAccount)(nil),              // 46: keysteward.fsm.v1.OpenAccount
+	(*SignDeposits)(nil),             // 47: keysteward.fsm.v1.SignDeposits
+	(*SignedDeposit)(nil),            // 48: keysteward.fsm.v1.SignedDeposit
+	(*ObserveDeposits)(nil),          // 49: keysteward.fsm.v1.ObserveDeposits
+	(*Observation)(nil),              // 50: keysteward.fsm.v1.Observation
+	(*SetDepositStatus)(nil),         // 51: keysteward.fsm.v1.SetDepositStatus
+	(*SetSpareKeys)(nil),             // 52: keysteward.fsm.v1.SetSpareKeys
+	(*StopAccount)(nil),              // 53: keysteward.fsm.v1.StopAccount
+	(*ResumeDeposits)(nil),           // 54: keysteward.fsm.v1.ResumeDeposits
+	(*AdvanceNonce)(nil),             // 55: keysteward.fsm.v1.AdvanceNonce
+	(*ReplaceDeposit)(nil),           // 56: keysteward.fsm.v1.ReplaceDeposit
+	(*ImportKeys)(nil),               // 57: keysteward.fsm.v1.ImportKeys
+	(*ImportedKey)(nil),              // 58: keysteward.fsm.v1.ImportedKey
+	(*ConfirmStopped)(nil),           // 59: keysteward.fsm.v1.ConfirmStopped
+	(*ObserveImports)(nil),           // 60: keysteward.fsm.v1.ObserveImports
+	(*WaiveDeposit)(nil),             // 61: keysteward.fsm.v1.WaiveDeposit
+	(*ExportKeys)(nil),               // 62: keysteward.fsm.v1.ExportKeys
+	(*RetireKeys)(nil),               // 63: keysteward.fsm.v1.RetireKeys
+	(*ObserveValidators)(nil),        // 64: keysteward.fsm.v1.ObserveValidators
+	(*Validator)(nil),                // 65: keysteward.fsm.v1.Validator
+	(*AdoptKeys)(nil),                // 66: keysteward.fsm.v1.AdoptKeys
+	(*FoundKey)(nil),                 // 67: keysteward.fsm.v1.FoundKey
+	(*AdoptMoreKeys)(nil),            // 68: keysteward.fsm.v1.AdoptMoreKeys
+	(*StageRestore)(nil),             // 69: keysteward.fsm.v1.StageRestore
+	(*AbandonRestore)(nil),           // 70: keysteward.fsm.v1.AbandonRestore
+	(*FinishRestore)(nil),            // 71: keysteward.fsm.v1.FinishRestore
+	(*ConfirmRestore)(nil),           // 72: keysteward.fsm.v1.ConfirmRestore
+	(*SettleAccount)(nil),            // 73: keysteward.fsm.v1.SettleAccount
+	(*SeeFinal)(nil),                 // 74: keysteward.fsm.v1.SeeFinal
+	(*Record)(nil),                   // 75: keysteward.fsm.v1.Record
+	(*Header)(nil),                   // 76: keysteward.fsm.v1.Header
+	(*Trailer)(nil),                  // 77: keysteward.fsm.v1.Trailer
+	(*Meta)(nil),                     // 78: keysteward.fsm.v1.Meta
+	(*Restore)(nil),                  // 79: keysteward.fsm.v1.Restore
+	(*Staging)(nil),                  // 80: keysteward.fsm.v1.Staging
+	(*Staged)(nil),                   // 81: keysteward.fsm.v1.Staged
+	(*SealState)(nil),                // 82: keysteward.fsm.v1.SealState
+	(*SealTerm)(nil),                 // 83: keysteward.fsm.v1.SealTerm
+	(*SeedSearch)(nil),               // 84: keysteward.fsm.v1.SeedSearch
+	(*FinalBlock)(nil),               // 85: keysteward.fsm.v1.FinalBlock
+	(*Stake)(nil),                    // 86: keysteward.fsm.v1.Stake
+	(*Member)(nil),                   // 87: keysteward.fsm.v1.Member
+	(*KeyEncryptionKey)(nil),         // 88: keysteward.fsm.v1.KeyEncryptionKey
+	(*Secret)(nil),                   // 89: keysteward.fsm.v1.Secret
+	(*Token)(nil),                    // 90: keysteward.fsm.v1.Token
+	(*Pod)(nil),                      // 91: keysteward.fsm.v1.Pod
+	(*Key)(nil),                      // 92: keysteward.fsm.v1.Key
+	(*Request)(nil),                  // 93: keysteward.fsm.v1.Request
+	(*Proof)(nil),                    // 94: keysteward.fsm.v1.Proof
+	(*Allocation)(nil),               // 95: keysteward.fsm.v1.Allocation
+	(*SigningHistory)(nil),           // 96: keysteward.fsm.v1.SigningHistory
+	(*SignedBlock)(nil),              // 97: keysteward.fsm.v1.SignedBlock
+	(*SignedAttestation)(nil),        // 98: keysteward.fsm.v1.SignedAttestation
+	(*SigningRefusal)(nil),           // 99: keysteward.fsm.v1.SigningRefusal
+	(*Deposit)(nil),                  // 100: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                  // 101: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                     // 102: keysteward.fsm.v1.Loss
+	(*Account)(nil),                  // 103: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),               // 104: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                     // 105: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),            // 106: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                    // 107: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                    // 108: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),              // 109: keysteward.fsm.v1.StakeChange
+	(*PendingWithdrawals)(nil),       // 110: keysteward.fsm.v1.PendingWithdrawals
+	(*StakeOperation)(nil),           // 111: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),          // 112: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),          // 113: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),        // 114: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                 // 115: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                   // 116: keysteward.fsm.v1.Object
+	(*Project)(nil),                  // 117: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),          // 118: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                    // 119: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),        // 120: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),            // 121: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),           // 122: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),             // 123: keysteward.fsm.v1.LogicalCloud
+	(*CloudPlan)(nil),                // 124: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),            // 125: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                // 126: keysteward.fsm.v1.CloudUser
+	(*UserKey)(nil),                  // 127: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),         // 128: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                 // 129: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),              // 130: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),         // 131: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),           // 132: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),             // 133: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                // 134: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),             // 135: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),         // 136: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),               // 137: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),              // 138: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                // 139: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),             // 140: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),               // 141: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),          // 142: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),      // 143: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),       // 144: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),      // 145: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),   // 146: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),          // 147: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),       // 148: keysteward.fsm.v1.DiscloseKubeconfig
+	nil,                              // 149: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                              // 150: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                              // 151: keysteward.fsm.v1.ClusterQuota.HardEntry
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
-	16,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
-	25,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
-	30,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
-	31,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
-	32,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
-	33,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
-	34,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
-	38,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
-	39,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
-	40,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
-	44,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
-	45,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
-	46,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
-	48,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
-	50,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
-	52,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
-	53,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
-	54,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
-	55,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
-	51,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
-	62,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
-	65,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
-	73,  // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
-	56,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
-	58,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
-	63,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
-	35,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
-	36,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
-	26,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
-	27,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
-	137, // 30: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	138, // 31: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	139, // 32: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	140, // 33: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	141, // 34: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	143, // 35: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	146, // 36: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	145, // 37: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
-	41,  // 38: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
-	43,  // 39: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
-	22,  // 40: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
-	23,  // 41: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
-	68,  // 42: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
-	70,  // 43: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
-	69,  // 44: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
-	71,  // 45: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
-	72,  // 46: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
-	28,  // 47: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
-	29,  // 48: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
-	17,  // 49: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
-	18,  // 50: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
-	21,  // 51: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
-	61,  // 52: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
-	59,  // 53: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
-	60,  // 54: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
-	110, // 55: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
-	111, // 56: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
-	112, // 57: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
-	67,  // 58: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
-	120, // 59: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
-	90,  // 60: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	19,  // 61: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	96,  // 62: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	97,  // 63: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	20,  // 64: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	90,  // 65: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	95,  // 66: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	24,  // 67: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	89,  // 68: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	86,  // 69: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	7,   // 70: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	37,  // 71: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	90,  // 72: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	93,  // 73: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	42,  // 74: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	8,   // 75: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	90,  // 76: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	93,  // 77: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	90,  // 78: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	102, // 79: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	47,  // 80: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	100, // 81: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	49,  // 82: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	9,   // 83: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	106, // 84: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	104, // 85: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	100, // 86: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	57,  // 87: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	93,  // 88: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	64,  // 89: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	83,  // 90: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	66,  // 91: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	85,  // 92: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	66,  // 93: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	93,  // 94: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	84,  // 95: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	75,  // 96: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	77,  // 97: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	86,  // 98: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	88,  // 99: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	91,  // 100: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	92,  // 101: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	94,  // 102: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	99,  // 103: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	102, // 104: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	105, // 105: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	107, // 106: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	76,  // 107: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	89,  // 108: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	114, // 109: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	136, // 110: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	80,  // 111: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	95,  // 112: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	98,  // 113: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	108, // 114: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	83,  // 115: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	84,  // 116: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	81,  // 117: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	24,  // 118: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	78,  // 119: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	79,  // 120: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	82,  // 121: keysteward.fsm.v1.SealState.terms:type_name -> keysteward.fsm.v1.SealTerm
-	87,  // 122: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	17,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
+	26,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
+	31,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
+	32,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
+	33,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
+	34,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
+	35,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
+	39,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
+	40,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
+	41,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
+	45,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
+	46,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
+	47,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
+	49,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
+	51,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
+	53,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
+	54,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
+	55,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
+	56,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
+	52,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
+	63,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
+	66,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
+	74,  // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
+	57,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
+	59,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
+	64,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
+	36,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
+	37,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
+	27,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
+	28,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
+	139, // 30: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	140, // 31: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	141, // 32: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	142, // 33: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	143, // 34: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	145, // 35: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	148, // 36: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	147, // 37: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	42,  // 38: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
+	44,  // 39: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
+	23,  // 40: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
+	24,  // 41: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
+	69,  // 42: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
+	71,  // 43: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
+	70,  // 44: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
+	72,  // 45: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
+	73,  // 46: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
+	29,  // 47: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
+	30,  // 48: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
+	18,  // 49: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
+	19,  // 50: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
+	22,  // 51: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
+	62,  // 52: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
+	60,  // 53: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
+	61,  // 54: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
+	112, // 55: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	113, // 56: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	114, // 57: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	68,  // 58: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
+	122, // 59: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	91,  // 60: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	20,  // 61: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	97,  // 62: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	98,  // 63: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	21,  // 64: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	91,  // 65: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	96,  // 66: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	25,  // 67: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	90,  // 68: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	87,  // 69: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	8,   // 70: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	38,  // 71: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	91,  // 72: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	94,  // 73: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	43,  // 74: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	9,   // 75: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	91,  // 76: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	94,  // 77: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	91,  // 78: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	103, // 79: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	48,  // 80: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	101, // 81: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	50,  // 82: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	10,  // 83: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	107, // 84: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	105, // 85: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	101, // 86: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	58,  // 87: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	94,  // 88: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	65,  // 89: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	84,  // 90: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	67,  // 91: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	86,  // 92: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	67,  // 93: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	94,  // 94: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	85,  // 95: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	76,  // 96: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	78,  // 97: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	87,  // 98: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	89,  // 99: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	92,  // 100: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	93,  // 101: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	95,  // 102: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	100, // 103: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	103, // 104: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	106, // 105: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	108, // 106: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	77,  // 107: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	90,  // 108: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	116, // 109: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	138, // 110: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	81,  // 111: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	96,  // 112: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	99,  // 113: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	109, // 114: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	84,  // 115: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	85,  // 116: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	82,  // 117: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	25,  // 118: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	79,  // 119: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	80,  // 120: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	83,  // 121: keysteward.fsm.v1.SealState.terms:type_name -> keysteward.fsm.v1.SealTerm
+	88,  // 122: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
 	0,   // 123: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	90,  // 124: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	93,  // 125: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	85,  // 126: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	91,  // 124: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	94,  // 125: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	86,  // 126: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
 	1,   // 127: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	90,  // 128: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	10,  // 129: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	90,  // 130: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	91,  // 128: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	11,  // 129: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	91,  // 130: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
 	2,   // 131: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	93,  // 132: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	96,  // 133: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	97,  // 134: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	94,  // 132: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	97,  // 133: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	98,  // 134: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
 	3,   // 135: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	100, // 136: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	101, // 137: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	104, // 138: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	103, // 139: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	106, // 140: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	25,  // 141: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	109, // 142: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	11,  // 143: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	100, // 144: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	12,  // 145: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	109, // 146: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	100, // 147: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	11,  // 148: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	11,  // 149: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	115, // 150: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	116, // 151: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	118, // 152: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	121, // 153: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	129, // 154: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	130, // 155: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	131, // 156: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	132, // 157: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	125, // 158: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	133, // 159: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	134, // 160: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	135, // 161: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	113, // 162: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	113, // 163: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	117, // 164: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	113, // 165: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	119, // 166: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	4,   // 167: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	119, // 168: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	4,   // 169: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	113, // 170: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 171: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	126, // 172: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	5,   // 173: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	122, // 174: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	127, // 175: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	128, // 176: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	130, // 177: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	131, // 178: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	123, // 179: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	148, // 180: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	124, // 181: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	126, // 182: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	127, // 183: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	113, // 184: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	113, // 185: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	113, // 186: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	149, // 187: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	113, // 188: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	113, // 189: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	113, // 190: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	113, // 191: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	6,   // 192: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	114, // 193: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	114, // 194: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	13,  // 195: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	140, // 196: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	127, // 197: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	142, // 198: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	142, // 199: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	144, // 200: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	14,  // 201: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	202, // [202:202] is the sub-list for method output_type
-	202, // [202:202] is the sub-list for method input_type
-	202, // [202:202] is the sub-list for extension type_name
-	202, // [202:202] is the sub-list for extension extendee
-	0,   // [0:202] is the sub-list for field type_name
+	101, // 136: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	102, // 137: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	105, // 138: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	104, // 139: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	107, // 140: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	26,  // 141: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	111, // 142: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	12,  // 143: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	101, // 144: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	4,   // 145: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	110, // 146: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	13,  // 147: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	111, // 148: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	110, // 149: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	101, // 150: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	12,  // 151: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	12,  // 152: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	4,   // 153: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	117, // 154: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	118, // 155: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	120, // 156: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	123, // 157: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	131, // 158: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	132, // 159: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	133, // 160: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	134, // 161: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	127, // 162: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	135, // 163: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	136, // 164: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	137, // 165: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	115, // 166: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 167: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	119, // 168: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	115, // 169: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	121, // 170: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 171: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	121, // 172: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 173: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	115, // 174: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	149, // 175: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	128, // 176: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	6,   // 177: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	124, // 178: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	129, // 179: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	130, // 180: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	132, // 181: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	133, // 182: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	125, // 183: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	150, // 184: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	126, // 185: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	128, // 186: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	129, // 187: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	115, // 188: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 189: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 190: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	151, // 191: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	115, // 192: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 193: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 194: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 195: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	7,   // 196: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	116, // 197: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	116, // 198: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	14,  // 199: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	142, // 200: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	129, // 201: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	144, // 202: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	144, // 203: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	146, // 204: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	15,  // 205: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	206, // [206:206] is the sub-list for method output_type
+	206, // [206:206] is the sub-list for method input_type
+	206, // [206:206] is the sub-list for extension type_name
+	206, // [206:206] is the sub-list for extension extendee
+	0,   // [0:206] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -14226,7 +14394,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Record_SigningRefusal)(nil),
 		(*Record_StakeChange)(nil),
 	}
-	file_fsm_fsmpb_fsm_proto_msgTypes[99].OneofWrappers = []any{
+	file_fsm_fsmpb_fsm_proto_msgTypes[100].OneofWrappers = []any{
 		(*Object_Project)(nil),
 		(*Object_Provider)(nil),
 		(*Object_Cluster)(nil),
@@ -14245,8 +14413,8 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
-			NumEnums:      15,
-			NumMessages:   135,
+			NumEnums:      16,
+			NumMessages:   136,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
