@@ -20,8 +20,8 @@ import (
 )
 
 // MaxBody is the maximum length of a request in bytes: a proposer that builds its own payload
-// sends every transaction of it.
-const MaxBody = 16 << 20
+// sends every transaction of it. The largest block (EIP-7934) has about 24 MiB in JSON.
+const MaxBody = 32 << 20
 
 const (
 	headerTimeout = 10 * time.Second
@@ -49,8 +49,7 @@ type Config struct {
 	Signer Signer
 	// Holders authenticates callers.
 	Holders *access.Holders
-	// GenesisForkVersion of the network, for validator registrations.
-	GenesisForkVersion [4]byte
+	Network message.Network
 	MaxConnections     int
 	Logger             *slog.Logger
 }

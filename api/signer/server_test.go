@@ -96,7 +96,7 @@ func newHarness(t *testing.T) *harness {
 	require.NoError(t, err)
 	gate, err := access.NewGate(access.Config{Tokens: tokens}, state.View, prometheus.NewRegistry())
 	require.NoError(t, err)
-	h.server = New(Config{Signer: h.signer, Holders: gate.Holders(), Logger: slog.New(slog.DiscardHandler)})
+	h.server = New(Config{Signer: h.signer, Holders: gate.Holders(), Network: message.Network{SlotsPerEpoch: 32}, Logger: slog.New(slog.DiscardHandler)})
 	return h
 }
 

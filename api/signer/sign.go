@@ -30,7 +30,7 @@ func (s *Server) sign(w http.ResponseWriter, r *http.Request) {
 		answerError(w, err)
 		return
 	}
-	m, err := message.Parse(body, s.cfg.GenesisForkVersion)
+	m, err := message.Parse(body, s.cfg.Network)
 	if err != nil {
 		answerError(w, err)
 		return

@@ -33,7 +33,7 @@ Web3Signer.
 
 Validator clients send no token and do not repeat a failed request. The proxy adds the
 token, and asks the next node if one does not answer or fails, for 2.5 s in all. This is
-safe: the cluster never signs two conflicting messages. Requests are limited to 16 MiB.
+safe: the cluster never signs two conflicting messages. Requests are limited to 32 MiB.
 
 A pod authenticates with its projected service-account token. Outside Kubernetes use an
 access token, or a client certificate, with the --pod-uid that requested the keys.

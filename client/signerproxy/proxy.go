@@ -21,7 +21,12 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// MaxBody is the maximum length of a request in bytes. Longer ones are answered 400.
+// MaxRequest is the maximum length of a request in bytes. Longer ones are answered 400.
+const MaxRequest = 32 << 20
+
+// MaxBody is a length in bytes that is always accepted.
+//
+// Deprecated: The limit is [MaxRequest].
 const MaxBody = 16 << 20
 
 const (
@@ -106,7 +111,7 @@ func (p *Proxy) Serve(ctx context.Context, ln net.Listener) error {
 }
 
 func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxRequest))
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
 		answerError(w, http.StatusBadRequest, fmt.Errorf("the request has more than %d bytes", tooLarge.Limit))
 		return

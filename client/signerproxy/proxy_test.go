@@ -162,12 +162,12 @@ func TestBodyLimit(t *testing.T) {
 	t.Parallel()
 	n := start(t, func(w http.ResponseWriter, r *http.Request) {
 		length, _ := io.Copy(io.Discard, r.Body)
-		if length == MaxBody {
+		if length == MaxRequest {
 			_, _ = io.WriteString(w, "complete")
 		}
 	})
 	p := newProxy(t, "", "token", n.URL)
-	body := string(bytes.Repeat([]byte("a"), MaxBody))
+	body := string(bytes.Repeat([]byte("a"), MaxRequest))
 	require.Equal(t, "complete", send(p, http.MethodPost, signPath, body).Body.String())
 	require.Equal(t, http.StatusBadRequest, send(p, http.MethodPost, signPath, body+"a").Code)
 	require.Equal(t, int64(1), n.requests.Load())

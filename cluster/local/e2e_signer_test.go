@@ -89,7 +89,7 @@ func (p *signingPod) refused(node int, key string, request []byte, status int) s
 
 func requireSignature(t *testing.T, key string, request []byte, signature string) {
 	t.Helper()
-	m, err := message.Parse(request, [4]byte{})
+	m, err := message.Parse(request, message.Network{SlotsPerEpoch: 32})
 	require.NoError(t, err)
 	pubkey, err := validator.ParsePublicKey(key)
 	require.NoError(t, err)

@@ -32,6 +32,9 @@ that they have no data. A node with data continues from it. A node without data
 joins the existing cluster; /readyz says what it waits for.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := o.learnNetwork(cmd.Context()); err != nil {
+				return err
+			}
 			if err := o.check(); err != nil {
 				return cli.UsageError(err)
 			}

@@ -34,6 +34,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/statefulset"
 	"github.com/keysteward/keysteward/node/seal"
 	"github.com/keysteward/keysteward/node/signer"
+	"github.com/keysteward/keysteward/node/signer/message"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
@@ -64,7 +65,7 @@ type components struct {
 
 	// The remote signer; nil without --signer-addr.
 	signer         *signer.Signer
-	signerChain    signer.Chain
+	signerNetwork  message.Network
 	signerAPI      *signerapi.Server
 	signerListener net.Listener
 
@@ -114,6 +115,9 @@ func (o *options) assemble(ctx context.Context, log *slog.Logger) (_ *components
 		return nil, cli.UsageError(err)
 	}
 	if err := o.node.open(c); err != nil {
+		return nil, err
+	}
+	if err := o.deposits.storeNetwork(o.node.dataDir); err != nil {
 		return nil, err
 	}
 	return c, o.addServices(ctx, c, deposits, callers)
@@ -184,7 +188,7 @@ func (o *options) addAPI(c *components, seeds *keys.Store, chain *validators.Cha
 	}
 	if c.signer != nil {
 		c.signerAPI = signerapi.New(signerapi.Config{
-			Signer: c.signer, Holders: holders, GenesisForkVersion: c.signerChain.GenesisForkVersion, MaxConnections: o.listen.maxConnections, Logger: c.log,
+			Signer: c.signer, Holders: holders, Network: c.signerNetwork, MaxConnections: o.listen.maxConnections, Logger: c.log,
 		})
 	}
 	return nil

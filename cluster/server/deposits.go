@@ -30,6 +30,8 @@ type depositOptions struct {
 	genesisRoot            string
 	secondsPerSlot         int64
 	slotsPerEpoch          int64
+	preset                 string
+	learned                map[string]string // flags of a custom network, as its beacon node answered them
 	contract, forkVersion  string
 	confirmations          uint64
 	startBlock             uint64
@@ -53,12 +55,13 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.SortFlags = false
 	o.flags = f
 	f.StringSliceVar(&o.rpc, "execution-rpc", nil, "JSON-RPC URL of an execution client; repeat for failover; without it, no deposits are made")
-	f.StringVar(&o.network, "network", "", "mainnet, hoodi, sepolia (deposits need its gating token) or custom; holesky is shut down")
+	f.StringVar(&o.network, "network", "", "mainnet, hoodi, sepolia (deposits need its gating token) or custom, whose flags default to the answers of --beacon-api; holesky is shut down")
 	f.Uint64Var(&o.chainID, "chain-id", 0, "chain ID of a custom network")
 	f.Int64Var(&o.genesisTime, "genesis-time", 0, "beacon chain genesis of a custom network in Unix seconds, for slashing protection")
 	f.StringVar(&o.genesisRoot, "genesis-validators-root", "", "genesis validators root of a custom network, 0x…, for slashing protection (EIP-3076)")
 	f.Int64Var(&o.secondsPerSlot, "seconds-per-slot", 12, "length of a slot of a custom network")
 	f.Int64Var(&o.slotsPerEpoch, "slots-per-epoch", 32, "length of an epoch of a custom network")
+	f.StringVar(&o.preset, "preset", "", "preset of a custom network: mainnet or minimal (default: minimal if an epoch has 8 slots)")
 	f.StringVar(&o.contract, "deposit-contract", "", "deposit contract of a custom network, 0x…")
 	f.StringVar(&o.forkVersion, "fork-version", "", "genesis fork version of a custom network, 0x and 8 hex digits")
 	f.Uint64Var(&o.confirmations, "confirmations", 0, "blocks until a deposit is final, on a custom network (default: the finalized block)")
@@ -135,7 +138,7 @@ func (o *depositOptions) off() bool { return o.onOff == "off" }
 // checkUnused rejects flags that would have no effect without deposits. The network has one:
 // it also limits --rest-after-proof.
 func (o *depositOptions) checkUnused(exits bool) (err error) {
-	used := []string{"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot", "slots-per-epoch", flagDeposits}
+	used := []string{"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot", "slots-per-epoch", "preset", flagDeposits}
 	if exits {
 		used = append(used, "chain-id", "fork-version", "deposit-contract")
 	}

@@ -11,7 +11,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-const networkCustom = "custom"
+const (
+	networkCustom = "custom"
+	presetMinimal = "minimal"
+)
+
+func (o *depositOptions) isMinimal() bool {
+	return o.preset == presetMinimal || o.preset == "" && o.slotsPerEpoch == 8
+}
 
 func (o *depositOptions) networkOf() (validator.Network, error) {
 	custom := o.chainID != 0 || o.contract != "" || o.forkVersion != "" || o.confirmations != 0
@@ -46,6 +53,9 @@ func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 	if c.SecondsPerSlot < 1 || c.SlotsPerEpoch < 1 {
 		return nil, fmt.Errorf("--seconds-per-slot %d, --slots-per-epoch %d: at least 1", c.SecondsPerSlot, c.SlotsPerEpoch)
 	}
+	if o.preset != "" && o.preset != "mainnet" && o.preset != presetMinimal {
+		return nil, fmt.Errorf("--preset %q: expected mainnet, which has the sizes of Gnosis Chain too, or minimal", o.preset)
+	}
 	if o.network == "" || o.network == networkCustom {
 		if o.genesisTime == 0 && o.genesisRoot == "" {
 			return nil, nil
@@ -57,8 +67,8 @@ func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 		c.GenesisTime, c.GenesisValidatorsRoot = time.Unix(o.genesisTime, 0), [32]byte(root)
 		return c, nil
 	}
-	if o.genesisTime != 0 || o.genesisRoot != "" || o.secondsPerSlot != 12 || o.slotsPerEpoch != 32 {
-		return nil, errors.New("--genesis-time, --genesis-validators-root, --seconds-per-slot and --slots-per-epoch need --network custom")
+	if o.genesisTime != 0 || o.genesisRoot != "" || o.secondsPerSlot != 12 || o.slotsPerEpoch != 32 || o.preset != "" {
+		return nil, errors.New("--genesis-time, --genesis-validators-root, --seconds-per-slot, --preset and --slots-per-epoch need --network custom")
 	}
 	n, err := validator.NetworkByName(o.network)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/node/signer"
+	"github.com/keysteward/keysteward/node/signer/message"
 )
 
 // signerOptions are the flags of the remote signer.
@@ -42,17 +43,21 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 		return nil
 	}
 	if chain == nil {
-		return errors.New("--signer-addr needs --network, and for a custom one --genesis-time and --genesis-validators-root: slashing protection depends on the chain's clock")
+		return errors.New("--signer-addr needs --network, and for a custom one --beacon-api, or --genesis-time and " +
+			"--genesis-validators-root: slashing protection depends on the chain's clock")
 	}
 	version, err := o.deposits.genesisForkVersion()
 	if err != nil {
 		return err
 	}
-	c.signerChain = signer.Chain{
-		GenesisTime: chain.GenesisTime, GenesisValidatorsRoot: chain.GenesisValidatorsRoot, GenesisForkVersion: version,
+	c.signerNetwork = message.Network{
+		GenesisForkVersion: version, SlotsPerEpoch: uint64(chain.SlotsPerEpoch), Minimal: o.deposits.isMinimal(), //nolint:gosec // positive
+	}
+	clock := signer.Chain{
+		GenesisTime: chain.GenesisTime, GenesisValidatorsRoot: chain.GenesisValidatorsRoot,
 		SecondsPerSlot: chain.SecondsPerSlot, SlotsPerEpoch: chain.SlotsPerEpoch,
 	}
-	if c.signer, err = signer.New(signer.Config{Node: c.node, Link: c.link, Keys: keys, Chain: c.signerChain, Registry: c.metrics}); err != nil {
+	if c.signer, err = signer.New(signer.Config{Node: c.node, Link: c.link, Keys: keys, Chain: clock, Registry: c.metrics}); err != nil {
 		return err
 	}
 	var lc net.ListenConfig

@@ -78,7 +78,8 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	c.must("restore", from.file(backupFile), "--replace-cluster", empty.ClusterID, "--yes")
 	c.confirmRestore()
 	// Members, clouds' keys, and values that depend on the time of the restore differ.
-	others := regexp.MustCompile(`^\./v1/(cluster|seal|restore|audit)\.|\.(fence|since|time|revision|generation|requestName|commonName)$`)
+	others := regexp.MustCompile(`^\./v1/(cluster|seal|restore|audit)\.|\.(fence|since|time|revision|generation|requestName|commonName)$` +
+		`|\.(instance|statusctxid|resources\[\d\]\.name)$`)
 	c.requireSameAnswers(c.nodes.APIs()[0], restoredFile, runtimeValues, waitReason, displayText, others)
 	require.Equal(t, history(t, readAnswers(t, from.file(restoredFile))), history(t, readAll(t, c.nodes.APIs()[0], c.nodes.AdminToken())))
 	c.must("audit", "verify")

@@ -11,7 +11,6 @@ import (
 type Chain struct {
 	GenesisTime           time.Time
 	GenesisValidatorsRoot [32]byte
-	GenesisForkVersion    [4]byte
 	SecondsPerSlot        int64
 	SlotsPerEpoch         int64
 }

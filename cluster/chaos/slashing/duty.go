@@ -67,7 +67,7 @@ func read(body []byte) (d duty, err error) {
 	if err := json.Unmarshal(body, &request); err != nil {
 		return d, fmt.Errorf("read a message: %w", err)
 	}
-	m, err := message.Parse(body, [4]byte{})
+	m, err := message.Parse(body, message.Network{SlotsPerEpoch: 32})
 	if err != nil {
 		return d, fmt.Errorf("signing root: %w", err)
 	}

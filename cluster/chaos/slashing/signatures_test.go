@@ -57,7 +57,7 @@ func TestSignaturesAreVerified(t *testing.T) {
 	secret, err := validator.SecretKeyFromBytes(append(make([]byte, 31), 7))
 	require.NoError(t, err)
 	body := chain.Block(20, 1)
-	m, err := message.Parse(body, [4]byte{})
+	m, err := message.Parse(body, message.Network{SlotsPerEpoch: 32})
 	require.NoError(t, err)
 	s := New()
 	valid := Signature{Pubkey: secret.PublicKey().String(), Message: body, Value: secret.Sign(m.Root).String()}

@@ -23,7 +23,7 @@ var versionedBlock = choice(func(payload map[string][]byte) schema {
 var (
 	phase0Block = block(phase0Body)
 	altairBlock = block(append(phase0Body[:len(phase0Body):len(phase0Body)], field{"sync_aggregate", container{
-		{"sync_committee_bits", vector(64)},
+		{"sync_committee_bits", byPreset{vector(64), vector(4)}},
 		{"sync_committee_signature", signatures},
 	}}))
 )

@@ -124,6 +124,16 @@ func (c choice) read(r *reader) ([32]byte, *Error) {
 	return c(members).read(r)
 }
 
+// byPreset is a type whose size depends on the network's preset.
+type byPreset struct{ mainnet, minimal schema }
+
+func (p byPreset) read(r *reader) ([32]byte, *Error) {
+	if r.minimal {
+		return p.minimal.read(r)
+	}
+	return p.mainnet.read(r)
+}
+
 // keep notes the root of a basic value in the reader, besides reading it.
 type keep struct {
 	schema schema

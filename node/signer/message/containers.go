@@ -1,6 +1,9 @@
 package message
 
-import "strings"
+import (
+	"bytes"
+	"strings"
+)
 
 // The objects that validators sign, by the field names of the consensus specification.
 
@@ -9,6 +12,8 @@ var (
 	addresses  = vector(20)
 	publicKeys = vector(48)
 	signatures = vector(96)
+	// committeeBits has 64 or 4 bits.
+	committeeBits = byPreset{vector(8), vector(1)}
 )
 
 var checkpoint = container{{"epoch", uint64s{}}, {"root", roots}}
@@ -31,16 +36,16 @@ var (
 		{"signature", signatures},
 	}
 	electraAttestation = container{
-		{"aggregation_bits", bitlist(131072)},
+		{"aggregation_bits", byPreset{bitlist(64 * 2048), bitlist(4 * 2048)}},
 		{"data", attestationData},
 		{"signature", signatures},
-		{"committee_bits", vector(8)},
+		{"committee_bits", committeeBits},
 	}
 	gloasAttestation = progressive{
 		{"aggregation_bits", bitlist(0)},
 		{"data", attestationData},
 		{"signature", signatures},
-		{"committee_bits", vector(8)},
+		{"committee_bits", committeeBits},
 	}
 )
 
@@ -69,12 +74,16 @@ var anyAggregate = choice(func(payload map[string][]byte) schema {
 // laterAggregate is for requests without version: in JSON, aggregates of Electra and Gloas are alike.
 var laterAggregate = choice(func(payload map[string][]byte) schema { return eitherShape(payload, gloasAggregate) })
 
-// eitherShape accepts the aggregate itself and {"version", "data"}. Both come under either type.
-func eitherShape(payload map[string][]byte, aggregate schema) schema {
-	if payload["data"] != nil {
-		return container{{"data", aggregate}}
+// eitherShape accepts the object itself and {"version", "data"}: clients send both under one type.
+func eitherShape(payload map[string][]byte, object schema) schema {
+	if bytes.HasPrefix(payload["data"], []byte("{")) {
+		return container{{"data", object}}
 	}
-	return aggregate
+	return object
+}
+
+func versioned(object schema) schema {
+	return choice(func(payload map[string][]byte) schema { return eitherShape(payload, object) })
 }
 
 var beforeGloas = map[string]bool{
@@ -95,7 +104,7 @@ var syncContribution = container{
 		{"slot", keep{uint64s{}, slot}},
 		{"beacon_block_root", roots},
 		{"subcommittee_index", uint64s{}},
-		{"aggregation_bits", vector(16)},
+		{"aggregation_bits", byPreset{vector(16), vector(1)}},
 		{"signature", signatures},
 	}},
 	{"selection_proof", signatures},

@@ -36,7 +36,6 @@ func TestRejectedRequests(t *testing.T) {
 		},
 		"deposit":         {`{"type":"DEPOSIT"}`, NotSigned, "DEPOSIT"},
 		"bid":             {`{"type":"EXECUTION_PAYLOAD_BID"}`, NotSigned, "only builders"},
-		"builder request": {`{"type":"BUILDER_REQUEST_AUTH"}`, NotSigned, "only builders"},
 
 		"no payload":      {`{"type":"ATTESTATION",` + forkInfoJSON + `}`, Incomplete, "attestation: missing"},
 		"null":            {`{"type":"ATTESTATION","attestation":null,` + forkInfoJSON + `}`, Incomplete, "attestation: missing"},
@@ -58,7 +57,7 @@ func TestRejectedRequests(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			message, err := Parse([]byte(rejected.body), [4]byte{})
+			message, err := Parse([]byte(rejected.body), Network{SlotsPerEpoch: 32})
 			require.Nil(t, message)
 			var typed *Error
 			require.ErrorAs(t, err, &typed)

@@ -20,25 +20,34 @@ type Block struct{ Slot uint64 }
 // Attestation has what the slashing rules need to know of an attestation, and its slot.
 type Attestation struct{ Slot, Source, Target uint64 }
 
-// Parse reads the body of a signing request. The genesis fork version of the network is needed for
-// validator registrations. Errors are of type *Error.
-func Parse(body []byte, genesisForkVersion [4]byte) (*Message, error) {
-	message, err := parse(body, genesisForkVersion)
+// Network has what signing roots depend on besides the request.
+type Network struct {
+	// GenesisForkVersion is for messages that belong to no fork.
+	GenesisForkVersion [4]byte
+	// SlotsPerEpoch tells the fork of a slot. It must not be 0.
+	SlotsPerEpoch uint64
+	// Minimal selects the sizes of the minimal preset. Gnosis Chain has those of mainnet.
+	Minimal bool
+}
+
+// Parse reads the body of a signing request. Errors are of type *Error.
+func Parse(body []byte, network Network) (*Message, error) {
+	message, err := parse(body, network)
 	if err != nil {
 		return nil, err
 	}
 	return message, nil
 }
 
-func parse(body []byte, genesisForkVersion [4]byte) (*Message, *Error) {
+func parse(body []byte, network Network) (*Message, *Error) {
 	name, err := typeOf(body)
 	if err != nil {
 		return nil, err
 	}
 	spec := specs[name]
-	message, err := spec.read(body, name, spec.schema, genesisForkVersion)
+	message, err := spec.read(body, name, spec.schema, network)
 	if err != nil && err.Kind == WrongRoot && spec.alternative != nil {
-		if other, wrong := spec.read(body, name, spec.alternative, genesisForkVersion); wrong == nil {
+		if other, wrong := spec.read(body, name, spec.alternative, network); wrong == nil {
 			message, err = other, nil
 		}
 	}

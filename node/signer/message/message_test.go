@@ -49,7 +49,7 @@ func TestPublishedSigningRoots(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			message, err := Parse([]byte(vector.body), [4]byte{0, 0, 0, 1})
+			message, err := Parse([]byte(vector.body), Network{GenesisForkVersion: [4]byte{0, 0, 0, 1}, SlotsPerEpoch: 32})
 			require.NoError(t, err)
 			require.Equal(t, vector.root, hex.EncodeToString(message.Root[:]))
 		})
@@ -65,8 +65,8 @@ type recorded struct {
 	Request map[string]any
 }
 
-// recordedFork is the genesis fork version of the recorded registration.
-var recordedFork = [4]byte{0x10, 0, 9, 0x10}
+// recordedFork has the genesis fork version of the recorded registration.
+var recordedFork = Network{GenesisForkVersion: [4]byte{0x10, 0, 9, 0x10}, SlotsPerEpoch: 32}
 
 func readRecorded(t testing.TB) []recorded {
 	t.Helper()
@@ -123,7 +123,7 @@ func TestRecordedSigningRoots(t *testing.T) {
 			recorded.check(t, message, err)
 		})
 	}
-	require.Len(t, types, len(specs), "each type has a recorded request")
+	require.Len(t, types, len(specs)-2, "each type has a recorded request, or is in clients_test.go")
 }
 
 func TestEpochsOfAttestation(t *testing.T) {
@@ -131,7 +131,7 @@ func TestEpochsOfAttestation(t *testing.T) {
 	body := strings.Replace(attestationJSON, `"source":{"epoch":"0"`, `"source":{"epoch":"7"`, 1)
 	body = strings.Replace(body, `"target":{"epoch":"0"`, `"target":{"epoch":"8"`, 1)
 	body = strings.Replace(body, "signingRoot", "ignored", 1)
-	message, err := Parse([]byte(body), [4]byte{})
+	message, err := Parse([]byte(body), Network{SlotsPerEpoch: 32})
 	require.NoError(t, err)
 	require.Equal(t, &Attestation{Slot: 32, Source: 7, Target: 8}, message.Attestation)
 }
@@ -175,7 +175,7 @@ func BenchmarkAttestation(b *testing.B) {
 	body := []byte(attestationJSON)
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Parse(body, [4]byte{}); err != nil {
+		if _, err := Parse(body, Network{SlotsPerEpoch: 32}); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -195,7 +195,7 @@ func BenchmarkEnvelope(b *testing.B) {
 	b.SetBytes(int64(len(body)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Parse(body, [4]byte{}); err != nil {
+		if _, err := Parse(body, Network{SlotsPerEpoch: 32}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -18,6 +18,8 @@ var proposerPreferences = container{
 	{"target_gas_limit", uint64s{}},
 }
 
+var builderRequestAuth = container{{"data", byteList(4096)}, {"slot", uint64s{}}}
+
 var payloadEnvelope = progressive{
 	{"payload", executionPayload},
 	{"execution_requests", executionRequests},

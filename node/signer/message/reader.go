@@ -8,9 +8,10 @@ import (
 
 // reader reads JSON without copying it: a signing request can be megabytes long.
 type reader struct {
-	data []byte
-	at   int
-	kept [keptValues][32]byte
+	data    []byte
+	at      int
+	minimal bool // the preset
+	kept    [keptValues][32]byte
 }
 
 // peek skips white space and returns the next byte, 0 at the end.

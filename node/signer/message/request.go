@@ -7,9 +7,6 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// slotsPerEpoch is SLOTS_PER_EPOCH of the mainnet preset, which the public testnets use too.
-const slotsPerEpoch = 32
-
 var forkInfo = record{container{
 	{"fork", record{container{
 		{"previous_version", keep{vector(4), previousVersion}},
@@ -20,10 +17,10 @@ var forkInfo = record{container{
 }, genesisValidatorsRoot}
 
 // read computes the signing root with this schema of the payload.
-func (s *spec) read(body []byte, name Type, payload schema, genesisForkVersion [4]byte) (*Message, *Error) {
+func (s *spec) read(body []byte, name Type, payload schema, network Network) (*Message, *Error) {
 	// Bits and roots of the fields have this order.
 	request := [...]field{{s.payload, payload}, {"fork_info", forkInfo}, {"signingRoot", roots}, {"signing_root", roots}, {"type", texts{}}}
-	r := reader{data: body}
+	r := reader{data: body, minimal: network.Minimal}
 	var found [mostFields][32]byte
 	missing, err := container(request[:]).fields(&r, &found)
 	switch {
@@ -38,9 +35,9 @@ func (s *spec) read(body []byte, name Type, payload schema, genesisForkVersion [
 	}
 
 	message := s.message(name, &r)
-	version := genesisForkVersion
+	version := network.GenesisForkVersion
 	if !s.genesis {
-		version = s.forkVersion(&r)
+		version = s.forkVersion(&r, network.SlotsPerEpoch)
 	}
 	message.Root = validator.SigningRoot(found[0], validator.Domain(s.domain, version, message.GenesisValidatorsRoot))
 	for i := 2; i <= 3; i++ {
@@ -67,7 +64,7 @@ func (s *spec) message(name Type, r *reader) *Message {
 }
 
 // forkVersion is the version of the fork that the message's epoch belongs to.
-func (s *spec) forkVersion(r *reader) [4]byte {
+func (s *spec) forkVersion(r *reader, slotsPerEpoch uint64) [4]byte {
 	at := r.number(s.epoch)
 	if s.epoch == slot {
 		at /= slotsPerEpoch

@@ -21,6 +21,9 @@ const (
 	TypePayloadAttestationMessage         Type = "PAYLOAD_ATTESTATION_MESSAGE"
 	TypeProposerPreferences               Type = "PROPOSER_PREFERENCES"
 	TypeExecutionPayloadEnvelope          Type = "EXECUTION_PAYLOAD_ENVELOPE"
+	TypeBuilderRequestAuth                Type = "BUILDER_REQUEST_AUTH"
+	// TypePayloadAttestation is what early Gloas builds of Lighthouse send for PAYLOAD_ATTESTATION_MESSAGE.
+	TypePayloadAttestation Type = "PAYLOAD_ATTESTATION"
 )
 
 // notSigned says why this signer rejects the other types of the API.
@@ -28,7 +31,6 @@ var notSigned = map[Type]string{
 	"VOLUNTARY_EXIT":        "exits are signed with keysteward keys exit",
 	"DEPOSIT":               "the cluster signs its deposits itself",
 	"EXECUTION_PAYLOAD_BID": "only builders sign bids",
-	"BUILDER_REQUEST_AUTH":  "only builders sign their requests",
 }
 
 // spec tells how the messages of a type are signed.
@@ -61,14 +63,12 @@ var specs = map[Type]*spec{
 	TypeValidatorRegistration: {
 		payload: "validator_registration", domain: [4]byte{0, 0, 0, 1}, schema: registration, genesis: true,
 	},
-	TypePayloadAttestationMessage: {
-		payload: "payload_attestation_message", domain: [4]byte{12}, schema: container{{"data", payloadVote}},
-	},
-	TypeProposerPreferences: {
-		payload: "proposer_preferences", domain: [4]byte{13}, schema: container{{"data", proposerPreferences}},
-	},
-	TypeExecutionPayloadEnvelope: {
-		payload: "execution_payload_envelope", domain: [4]byte{11}, schema: container{{"data", payloadEnvelope}},
+	TypePayloadAttestationMessage: {payload: "payload_attestation_message", domain: [4]byte{12}, schema: versioned(payloadVote)},
+	TypePayloadAttestation:        {payload: "payload_attestation_data", domain: [4]byte{12}, schema: versioned(payloadVote)},
+	TypeProposerPreferences:       {payload: "proposer_preferences", domain: [4]byte{13}, schema: versioned(proposerPreferences)},
+	TypeExecutionPayloadEnvelope:  {payload: "execution_payload_envelope", domain: [4]byte{11}, schema: versioned(payloadEnvelope)},
+	TypeBuilderRequestAuth: {
+		payload: "builder_request_auth", domain: [4]byte{11, 0, 0, 1}, schema: versioned(builderRequestAuth), genesis: true,
 	},
 }
 

@@ -1,0 +1,94 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/client/cli"
+	"github.com/keysteward/keysteward/node/atomicfile"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+// networkFile in the data folder has the beacon node's answers by flag, so that a node can start and sign while
+// its beacon node is down.
+const networkFile = "network.json"
+
+const networkTimeout = 5 * time.Second
+
+// learnNetwork sets the flags of a custom network that were not given to the answers of its beacon node, and
+// refuses those that differ.
+func (o *options) learnNetwork(ctx context.Context) error {
+	d := &o.deposits
+	if o.beaconAPI == "" || d.network != networkCustom {
+		return nil
+	}
+	var stored map[string]string
+	if text, err := os.ReadFile(filepath.Join(o.node.dataDir, networkFile)); err == nil && json.Unmarshal(text, &stored) == nil {
+		if d.compareNetwork(stored) == nil {
+			return d.setNetwork(stored)
+		}
+	}
+	p, err := beacon.AskParameters(ctx, beacon.Config{URL: o.beaconAPI, Timeout: networkTimeout})
+	if err != nil {
+		if _, missing := d.networkOf(); missing != nil {
+			return cli.UsageError(fmt.Errorf("%w, unless the beacon node answers: %w", missing, err))
+		}
+		return nil // the flags suffice
+	}
+	d.learned = map[string]string{
+		"chain-id": p.ChainID, "deposit-contract": p.DepositContract, "fork-version": p.GenesisForkVersion,
+		"genesis-time": p.GenesisTime, "genesis-validators-root": p.GenesisValidatorsRoot,
+		"seconds-per-slot": p.SecondsPerSlot, "slots-per-epoch": p.SlotsPerEpoch,
+		"preset": map[string]string{"64": "mainnet", "4": presetMinimal}[p.MaxCommitteesPerSlot],
+	}
+	maps.DeleteFunc(d.learned, func(_, value string) bool { return value == "" })
+	if err := d.compareNetwork(d.learned); err != nil {
+		return cli.UsageError(err)
+	}
+	return d.setNetwork(d.learned)
+}
+
+func (o *depositOptions) compareNetwork(answers map[string]string) (err error) {
+	plain := func(value string) string { return strings.TrimPrefix(strings.ToLower(value), "0x") }
+	for _, name := range slices.Sorted(maps.Keys(answers)) {
+		if f := o.flags.Lookup(name); f != nil && f.Changed && plain(f.Value.String()) != plain(answers[name]) {
+			err = errors.Join(err, fmt.Errorf("--%s is %s, but the beacon node answers %q: omit the flag, or correct it or --beacon-api",
+				name, f.Value, answers[name]))
+		}
+	}
+	return err
+}
+
+func (o *depositOptions) setNetwork(answers map[string]string) error {
+	for name, value := range answers {
+		if f := o.flags.Lookup(name); f != nil && !f.Changed {
+			if err := f.Value.Set(value); err != nil {
+				return fmt.Errorf("the beacon node's value %q for --%s is not supported: %w", value, name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// storeNetwork stores new answers of the beacon node in the open data folder.
+func (o *depositOptions) storeNetwork(dataDir string) error {
+	if o.learned == nil {
+		return nil
+	}
+	text, err := json.Marshal(o.learned)
+	if err == nil {
+		err = atomicfile.Write(filepath.Join(dataDir, networkFile), text)
+	}
+	if err != nil {
+		return fmt.Errorf("store the parameters of the network: %w", err)
+	}
+	return nil
+}

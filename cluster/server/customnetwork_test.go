@@ -1,0 +1,60 @@
+package server
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+)
+
+func minimalBeaconNode(t *testing.T) *httptest.Server {
+	t.Helper()
+	answers := map[string]string{
+		"/eth/v1/config/deposit_contract": `{"chain_id":"32382","address":"0x00000000219ab540356cBB839Cbe05303d7705Fa"}`,
+		"/eth/v1/config/spec":             `{"SLOT_DURATION_MS":"4000","SLOTS_PER_EPOCH":"6","MAX_COMMITTEES_PER_SLOT":"4","BLOB_SCHEDULE":[]}`,
+		"/eth/v1/beacon/genesis": `{"genesis_time":"1798000000","genesis_fork_version":"0x10000038",` +
+			`"genesis_validators_root":"0x` + strings.Repeat("5a", 32) + `"}`,
+	}
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, `{"data":`+answers[r.URL.Path]+`}`)
+	}))
+	t.Cleanup(node.Close)
+	return node
+}
+
+func TestCustomNetworkComesFromTheBeaconNode(t *testing.T) {
+	t.Parallel()
+	node, dir := minimalBeaconNode(t), t.TempDir()
+	learn := func(more ...string) (*depositOptions, error) {
+		o, f := &options{}, pflag.NewFlagSet("", pflag.ContinueOnError)
+		o.bind(f)
+		require.NoError(t, f.Parse(append([]string{"--data-dir", dir, "--network", "custom", "--beacon-api", node.URL}, more...)))
+		return &o.deposits, o.learnNetwork(t.Context())
+	}
+	requireLearned := func(d *depositOptions, err error) {
+		require.NoError(t, err)
+		network, err := d.networkOf()
+		require.NoError(t, err)
+		require.EqualValues(t, 32382, network.ChainID)
+		require.Equal(t, [4]byte{0x10, 0, 0, 0x38}, network.ForkVersion)
+		chain, err := d.beaconChain()
+		require.NoError(t, err)
+		require.Equal(t, []int64{1798000000, 4, 6}, []int64{chain.GenesisTime.Unix(), chain.SecondsPerSlot, chain.SlotsPerEpoch})
+		require.True(t, d.isMinimal())
+		require.NoError(t, d.storeNetwork(dir))
+	}
+	requireLearned(learn())
+	requireLearned(learn("--deposit-contract", "0x00000000219ab540356cbb839cbe05303d7705fa", "--fork-version", "10000038"))
+
+	_, err := learn("--slots-per-epoch", "32")
+	require.ErrorContains(t, err, `--slots-per-epoch is 32, but the beacon node answers "6"`)
+
+	node.Close()
+	requireLearned(learn())
+	_, err = learn("--data-dir", t.TempDir())
+	require.ErrorContains(t, err, "--chain-id is required with --network custom, unless the beacon node answers")
+}
