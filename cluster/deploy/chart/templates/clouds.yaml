@@ -16,7 +16,7 @@ metadata:
   name: {{ $clusterName | quote }}
   labels: {{- include "keysteward.labels" . | nindent 4 }}
 rules:
-  - {apiGroups: [""], resources: [namespaces, resourcequotas, serviceaccounts], verbs: [get, list, create, patch, delete]}
+  - {apiGroups: [""], resources: [namespaces, resourcequotas, limitranges, serviceaccounts], verbs: [get, list, create, patch, delete]}
   - {apiGroups: [""], resources: [serviceaccounts/token], verbs: [create]}
   - {apiGroups: [rbac.authorization.k8s.io], resources: [roles, clusterroles], verbs: [get, list, create, patch, delete, bind, escalate]}
   - {apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings, clusterrolebindings], verbs: [get, list, create, patch, delete]}
