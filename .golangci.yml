@@ -130,6 +130,7 @@ linters:
           list-mode: lax
           files: ["${config-path}/client/**.go", "!${config-path}/client/clienttest/*.go"]
           allow:
+            - github.com/keysteward/keysteward/node/reload
             - github.com/keysteward/keysteward/client
             - github.com/keysteward/keysteward/api/wire
             - github.com/keysteward/keysteward/node/ethereum/signinghistory
@@ -250,6 +251,7 @@ linters:
           list-mode: lax
           files: ["${config-path}/node/seal/**.go"]
           allow:
+            - github.com/keysteward/keysteward/node/harden
             - github.com/keysteward/keysteward/node$
             - github.com/keysteward/keysteward/node/backup$
             - github.com/keysteward/keysteward/fsm
@@ -273,6 +275,7 @@ linters:
           list-mode: lax
           files: ["${config-path}/node/pki/**.go"]
           allow:
+            - github.com/keysteward/keysteward/node/reload
             - github.com/keysteward/keysteward/node/pki
             - github.com/keysteward/keysteward/node/failpoint
             - github.com/keysteward/keysteward/node/gauge
@@ -283,6 +286,7 @@ linters:
           list-mode: lax
           files: ["${config-path}/node/kubernetes/**.go"]
           allow:
+            - github.com/keysteward/keysteward/node/reload
             - github.com/keysteward/keysteward/node$
             - github.com/keysteward/keysteward/node/failpoint
             - github.com/keysteward/keysteward/node/gauge
@@ -383,13 +387,14 @@ linters:
             - "${config-path}/node/failpoint/*.go"
             - "${config-path}/node/gauge/*.go"
             - "${config-path}/node/harden/*.go"
+            - "${config-path}/node/reload/*.go"
             - "${config-path}/node/kubernetes/podproof/*.go"
             - "${config-path}/node/logtest/*.go"
           deny: *ours
         leaf-textfile:
           list-mode: lax
           files: ["${config-path}/node/textfile/**.go", "${config-path}/node/tracing/*.go"]
-          allow: [github.com/keysteward/keysteward/node/textfile]
+          allow: [github.com/keysteward/keysteward/node/reload, github.com/keysteward/keysteward/node/textfile]
           deny: *ours
         leaf-atomicfile:
           list-mode: lax
