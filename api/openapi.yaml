@@ -1964,6 +1964,93 @@ paths:
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
+  /v2/clm-controllers:
+    post:
+      operationId: createClusterController
+      tags: [clouds]
+      summary: Create a cluster controller of EMCO
+      description: "It is stored and returned, and has no other effect. Not for limited callers. Roles: admin, operator."
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          description: The created object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: listClusterControllers
+      tags: [clouds]
+      summary: List cluster controllers of EMCO
+      description: "Not for limited callers. Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The complete list.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/clm-controllers/{controller}:
+    parameters:
+      - {$ref: "#/components/parameters/ControllerName"}
+    get:
+      operationId: getClusterController
+      tags: [clouds]
+      summary: Get a cluster controller of EMCO
+      description: "Not for limited callers. Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The object.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putClusterController
+      tags: [clouds]
+      summary: Create or change a cluster controller of EMCO
+      description: "Not for limited callers. Roles: admin, operator."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          description: The stored object.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteClusterController
+      tags: [clouds]
+      summary: Delete a cluster controller of EMCO
+      description: "Not for limited callers. Roles: admin, operator."
+      responses:
+        "204":
+          description: Deleted.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
   /v2/projects/{project}/logical-clouds:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
@@ -4186,6 +4273,14 @@ components:
           type: array
           maxItems: 64
           items: {$ref: "#/components/schemas/CloudClusterRole"}
+        defaultRequests:
+          type: object
+          description: "Requests of containers that state none, by `cpu`, `memory` or `ephemeral-storage`; without one, the default limit. Needs feature level 5."
+          additionalProperties: {type: string}
+        defaultLimits:
+          type: object
+          description: "Limits of containers that state none, by the same names. Both become a LimitRange in the namespace. Needs feature level 5."
+          additionalProperties: {type: string}
         keyAlgorithm: {$ref: "#/components/schemas/KeyAlgorithm"}
         expirationSeconds:
           type: integer
@@ -4315,7 +4410,7 @@ components:
       additionalProperties: false
       required: [kind, change]
       properties:
-        kind: {type: string, description: "`reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `expiration` or `default-user`."}
+        kind: {type: string, description: "`reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `default-request`, `default-limit`, `expiration` or `default-user`."}
         name: {type: string}
         change: {type: string, description: "`added`, `changed` or `removed`."}
     CloudAction:
@@ -4360,7 +4455,7 @@ components:
         remarks:
           type: array
           x-go-type-skip-optional-pointer: false
-          description: "What does not work although nothing waits: permissions that match no resource, kubeconfigs that no longer log in."
+          description: "What does not work although nothing waits: permissions that match no resource, labels that cannot be set, quotas without the defaults that they need, kubeconfigs that no longer log in, a namespace that a removal kept."
           items: {type: string}
         connectivity: {type: string, description: "Available, Retrying or Unknown."}
         resources: {type: array, x-go-type-skip-optional-pointer: false, items: {$ref: "#/components/schemas/CloudResource"}}

@@ -59,7 +59,7 @@ func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal 
 		return nil
 	}
 	mustInsert(w.txn, tableCertificates, row)
-	if row.GetRemoved() && w.isLeaving(row) {
+	if row.GetRemoved() && w.isLeaving(row) && len(row.GetRemarks()) == 0 { // remarks stay until the next action
 		mustDelete(w.txn, tableCertificates, row)
 	}
 	w.updateCloudState(o.GetProject(), o.GetCloud())
@@ -73,6 +73,9 @@ func (w *entryTxn) observeRemoval(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 			w.record("cloud.remove", certificatePath(row), fmt.Sprintf("generation %d", row.GetGeneration()))
 		}
 		row.Removed = true
+		if w.meta.GetFeatureLevel() >= cloudDefaultsLevel {
+			row.Remarks = remarksOf(o)
+		}
 	case o.GetKind() != fsmpb.CertificateObservation_KIND_STUCK:
 		return refuse(StaleGeneration, "certificate-in-removal", certificatePath(row))
 	case o.GetCode() != CodeStuck:
@@ -86,16 +89,20 @@ func (w *entryTxn) observeApplied(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 		return refuse(Invalid, "revision-invalid", o.GetRevision(), row.GetWanted())
 	}
 	if o.GetRevision() >= row.GetApplied() {
-		row.Remarks = nil
-		for _, remark := range o.GetRemarks()[:min(len(o.GetRemarks()), maxRemarks)] {
-			row.Remarks = append(row.Remarks, truncate(remark))
-		}
+		row.Remarks = remarksOf(o)
 	}
 	if o.GetRevision() > row.GetApplied() {
 		row.Applied = o.GetRevision()
 		w.record("cloud.apply", certificatePath(row), fmt.Sprintf("generation %d, revision %d", row.GetGeneration(), o.GetRevision()))
 	}
 	return nil
+}
+
+func remarksOf(o *fsmpb.CertificateObservation) (list []string) {
+	for _, remark := range o.GetRemarks()[:min(len(o.GetRemarks()), maxRemarks)] {
+		list = append(list, truncate(remark))
+	}
+	return list
 }
 
 // observeRequest records the progress of a CertificateSigningRequest.

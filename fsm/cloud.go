@@ -75,6 +75,7 @@ func copyCloud(o *fsmpb.Object) (*fsmpb.Object, *fsmpb.LogicalCloud) {
 		Algorithm: old.GetAlgorithm(), ExpirationSeconds: old.GetExpirationSeconds(), State: old.GetState(), Generation: old.GetGeneration(),
 		Plan: old.GetPlan(), Key: old.GetKey(), Actions: old.GetActions(), SinceMs: old.GetSinceMs(),
 		Users: old.GetUsers(), Groups: old.GetGroups(), ClusterRoles: old.GetClusterRoles(), Admin: old.GetAdmin(),
+		DefaultRequests: old.GetDefaultRequests(), DefaultLimits: old.GetDefaultLimits(),
 	}
 	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: c}, CreatedWith: o.GetCreatedWith(), CreatedWallMs: o.GetCreatedWallMs()}, c
 }
@@ -120,6 +121,7 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 		return Result{Refusal: no}
 	}
 	w.remember(c, actionTexts[a.GetAction()])
+	w.dropRemarked(c)
 	w.putObject(next)
 	w.updateCloudState(a.GetProject(), a.GetCloud())
 	w.record("cloud."+actionTexts[a.GetAction()], objectPath(o), fmt.Sprintf("generation %d, revision %d", c.GetGeneration(), c.GetPlan().GetRevision()))

@@ -7,7 +7,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-const liveChangesLevel = 4
+const (
+	liveChangesLevel = 4
+	// cloudDefaultsLevel brought default requests and limits, and remarks of removals.
+	cloudDefaultsLevel = 5
+)
 
 // LiveChanges reports whether the feature level allows to change users, labels and references of
 // live clouds, and to record the health of Kubernetes clusters.
@@ -17,6 +21,9 @@ func LiveChanges(m *fsmpb.Meta) bool { return m.GetFeatureLevel() >= liveChanges
 func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
 	o := cmd.GetPutObject().GetObject()
 	c, p := o.GetCloud(), o.GetPermission()
+	if len(c.GetDefaultRequests())+len(c.GetDefaultLimits()) > 0 {
+		return cloudDefaultsLevel
+	}
 	set := len(c.GetUsers()) + len(c.GetGroups()) + len(c.GetClusterRoles()) +
 		len(p.GetResourceNames()) + len(p.GetUsers()) + len(p.GetGroups()) + len(o.GetCluster().GetUserEndpoint())
 	if set > 0 || isForEMCO(cmd) || slices.ContainsFunc(cmd.GetObserveCertificates().GetObservations(), func(o *fsmpb.CertificateObservation) bool {

@@ -66,7 +66,7 @@ func planWithRevision(p *fsmpb.CloudPlan, revision uint64) *fsmpb.CloudPlan {
 func WantedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	s := &fsmpb.CloudSettings{
 		Labels: c.GetLabels(), ExpirationSeconds: c.GetExpirationSeconds(), Groups: c.GetGroups(), ClusterRoles: c.GetClusterRoles(),
-		Users: []*fsmpb.CloudUser{{Name: c.GetUser()}},
+		Users: []*fsmpb.CloudUser{{Name: c.GetUser()}}, DefaultRequests: c.GetDefaultRequests(), DefaultLimits: c.GetDefaultLimits(),
 	}
 	for _, name := range c.GetUsers() {
 		s.Users = append(s.Users, &fsmpb.CloudUser{Name: name})

@@ -24,6 +24,15 @@ func (w *entryTxn) referenceOf(c *fsmpb.LogicalCloud, name string) *fsmpb.Cluste
 	return w.object(kindReference, c.GetProject(), c.GetMetadata().GetName(), name).GetReference()
 }
 
+// dropRemarked deletes the rows of clusters that a cloud has left, which were kept for their remarks.
+func (w *entryTxn) dropRemarked(c *fsmpb.LogicalCloud) {
+	for _, row := range w.rowsOf(c) {
+		if row.GetRemoved() && len(row.GetRemarks()) > 0 && w.isLeaving(row) {
+			mustDelete(w.txn, tableCertificates, row)
+		}
+	}
+}
+
 // location is a registered Kubernetes cluster, as rows and references name it.
 type location interface {
 	GetProvider() string
@@ -151,11 +160,15 @@ func (w *entryTxn) removeRow(old *fsmpb.Certificate) {
 		mustDelete(w.txn, tableCertificates, old)
 		return
 	}
-	mustInsert(w.txn, tableCertificates, &fsmpb.Certificate{
+	row := &fsmpb.Certificate{
 		Project: old.GetProject(), Cloud: old.GetCloud(), Reference: old.GetReference(), Provider: old.GetProvider(), Cluster: old.GetCluster(),
 		Generation: old.GetGeneration(), State: certificateWanted, Round: old.GetRound(),
 		Removing: true, Removed: old.GetRemoved(), SinceWallMs: w.cmd.GetWallMs(),
-	})
+	}
+	if old.GetRemoved() {
+		row.Remarks = old.GetRemarks()
+	}
+	mustInsert(w.txn, tableCertificates, row)
 }
 
 // isLeaving reports whether a row is of a cluster that was taken out of its cloud's plan.

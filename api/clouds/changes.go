@@ -50,6 +50,8 @@ func changedSettings(planned, wanted *fsmpb.CloudSettings) []wire.CloudChange {
 		compare("group", groups(planned), groups(wanted), equal),
 		compare("cluster-role", roles(planned), roles(wanted), equalMessages),
 		compare("label", planned.GetLabels(), wanted.GetLabels(), equal),
+		compare("default-request", planned.GetDefaultRequests(), wanted.GetDefaultRequests(), equal),
+		compare("default-limit", planned.GetDefaultLimits(), wanted.GetDefaultLimits(), equal),
 	)
 	if planned.GetExpirationSeconds() != wanted.GetExpirationSeconds() {
 		list = append(list, wire.CloudChange{Kind: "expiration", Change: "changed"})

@@ -80,6 +80,7 @@ func cloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
 		User:         wire.CloudUser{UserName: k.GetUser(), Type: "certificate"},
 		KeyAlgorithm: wire.KeyAlgorithm(k.GetAlgorithm()), ExpirationSeconds: int64(k.GetExpirationSeconds()),
 		Users: k.GetUsers(), Groups: k.GetGroups(), ClusterRoles: clusterRolesOf(k),
+		DefaultRequests: k.GetDefaultRequests(), DefaultLimits: k.GetDefaultLimits(),
 	}}
 }
 
@@ -111,6 +112,7 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	_ = user.Finish(true)
 	readMembers(spec, k)
 	k.Labels = labels(spec)
+	readDefaults(spec, k)
 	algorithm, err := certificate.ParseAlgorithm(spec.Text("keyAlgorithm"))
 	if err != nil {
 		spec.Fail("keyAlgorithm", "must be ECDSA-P256, RSA-4096 or Ed25519")

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -98,12 +97,8 @@ func readQuota(_ *httpserver.Call, body *jsonbody.Object, q *fsmpb.ClusterQuota)
 		if err := apiresources.CheckQuota(name); err != nil {
 			spec.Fail(problem.QuoteName(name), "%v", err)
 		}
-		amount, err := resource.ParseQuantity(q.GetHard()[name])
-		switch {
-		case err != nil:
-			spec.Fail(problem.QuoteName(name), "invalid Kubernetes quantity %s: expected a value such as 500m, 4 or 16Gi", problem.Quote(q.GetHard()[name]))
-		case amount.Sign() < 0:
-			spec.Fail(problem.QuoteName(name), "%s is negative", problem.Quote(q.GetHard()[name]))
+		if amount := readQuantity(spec, name, q.GetHard()[name]); apiresources.IsCount(name) && amount.MilliValue()%1000 != 0 {
+			spec.Fail(problem.QuoteName(name), "%s is not a whole number", problem.Quote(q.GetHard()[name]))
 		}
 	}
 	return body.Finish(false)

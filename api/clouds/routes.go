@@ -103,6 +103,7 @@ func (s *Service) emcoRoutes() []httpserver.Route {
 		},
 		clusterLabels.routes(clusterPath+"/labels", changers, sharedReaders),
 		controllers("controllers").routes("/v2/controllers", changers, readers),
+		controllers("clm-controllers").routes("/v2/clm-controllers", changers, readers),
 		controllers("dtc-controllers").routes("/v2/dtc-controllers", changers, readers),
 	)
 }

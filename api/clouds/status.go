@@ -54,7 +54,7 @@ func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, er
 	return w, nil
 }
 
-// clusterStatuses contains all references, and deleted ones whose objects are not removed yet.
+// clusterStatuses contains all references, and deleted ones whose removal is pending or has remarks.
 func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStatus {
 	project, name := k.GetProject(), k.GetMetadata().GetName()
 	all := make(map[string]wire.CloudClusterStatus)
@@ -65,7 +65,7 @@ func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStat
 		}
 	}
 	for row := range v.Certificates(project, name) {
-		if _, there := all[row.GetReference()]; there || !row.GetRemoved() {
+		if _, there := all[row.GetReference()]; there || !row.GetRemoved() || len(row.GetRemarks()) > 0 {
 			all[row.GetReference()] = clusterStatus(v, k, row, failpoint.Now())
 		}
 	}
@@ -81,10 +81,13 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 		Step: nextStep(k, main), Reason: reasonOf(main, now),
 	}
 	if main.GetRemoving() {
+		if remarks := main.GetRemarks(); len(remarks) > 0 {
+			w.Remarks = &remarks
+		}
 		return w
 	}
 	cluster := v.KubernetesCluster(main.GetProvider(), main.GetCluster())
-	remarks := slices.Concat(main.GetRemarks(), movedRemark(k, cluster))
+	remarks := slices.Concat(main.GetRemarks(), defaultsRemarks(k), movedRemark(k, cluster))
 	var users []wire.CloudUserStatus
 	for _, u := range fsm.PlannedSettings(k).GetUsers() {
 		row := v.CertificateFor(main.GetProject(), main.GetCloud(), main.GetReference(), u.GetGeneration())

@@ -139,6 +139,7 @@ var cloudRights = func() map[string]rights {
 	const cluster = "/v2/cluster-providers/{provider}/clusters/{cluster}"
 	for one, readers := range map[string]rights{
 		"/v2/controllers/{controller}": {roles: read}, "/v2/dtc-controllers/{controller}": {roles: read},
+		"/v2/clm-controllers/{controller}":    {roles: read},
 		cluster + "/kv-pairs/{keyValuesName}": {roles: read}, cluster + "/labels/{label}": {roles: read, limited: shown},
 	} {
 		list := one[:strings.LastIndex(one, "/")]

@@ -28,6 +28,7 @@ func (h *harness) withObjectsOfEMCO() {
 	h.Helper()
 	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
 	h.made("/v2/controllers", `{"metadata":{"name":"rsync"}}`)
+	h.made("/v2/clm-controllers", `{"metadata":{"name":"rsync"}}`)
 	h.made("/v2/dtc-controllers", `{"metadata":{"name":"rsync"}}`)
 	h.made(clustersPath+"/one/labels", `{"clusterLabel":"edge"}`)
 	h.made(clustersPath+"/one/kv-pairs", `{"metadata":{"name":"kv"}}`)
@@ -46,6 +47,31 @@ func (h *harness) script(lines string) {
 	}
 }
 
+func TestDefaultsOfContainers(t *testing.T) {
+	t.Parallel()
+	cloud := func(more string) string {
+		return `CLOUDS/d {"metadata":{"name":"d"},"spec":{"namespace":"d","user":{"userName":"u"},"clusterRoles":[{"name":"edit"}]` + more + `}}`
+	}
+	h := withEMCOLevel(t)
+	h.script(`
+		201 POST ` + strings.Replace(cloud(""), "/d", "", 1) + `
+		201 POST CLOUDS/d/cluster-references {"metadata":{"name":"r"},"spec":{"clusterProvider":"cp","cluster":"one"}}
+		400 POST CLOUDS/d/cluster-quotas {"metadata":{"name":"q"},"spec":{"pods":"1.5"}} => not a whole number
+		201 POST CLOUDS/d/cluster-quotas {"metadata":{"name":"q"},"spec":{"limits.memory":"1Gi","cpu":"1.5"}}
+		202 POST CLOUDS/d/instantiate => do not state cpu, limits.memory,
+		400 PUT ` + cloud(`,"defaultLimits":{"limits.cpu":"1"}`) + ` => expected cpu, memory
+		400 PUT ` + cloud(`,"defaultLimits":{"cpu":"-1"}`) + ` => negative
+		400 PUT ` + cloud(`,"defaultLimits":{"cpu":"1u"}`) + ` => more precise
+		400 PUT ` + cloud(`,"defaultLimits":{"cpu":"1"},"defaultRequests":{"cpu":"2"}`) + ` => exceeds its default limit
+		200 PUT ` + cloud(`,"defaultLimits":{"cpu":"2"},"defaultRequests":{"memory":"1Mi"}`) + ` => "defaultLimits":{"cpu":"2"}
+		200 GET CLOUDS/d/status => "kind":"default-limit"
+		202 POST CLOUDS/d/update => do not state limits.memory,
+		200 GET CLOUDS/d/status => with the default 2: it exceeds cpu=1.5
+		200 PUT ` + cloud(`,"defaultLimits":{"cpu":"1","memory":"1Mi"}`) + `
+		202 POST CLOUDS/d/update`)
+	require.NotContains(t, h.do(access.RoleOperator, http.MethodGet, "/v2/projects/p/logical-clouds/d/status", "").Body.String(), "remarks")
+}
+
 func TestObjectsOfEMCO(t *testing.T) {
 	t.Parallel()
 	h := withEMCOLevel(t)
@@ -62,6 +88,10 @@ func TestObjectsOfEMCO(t *testing.T) {
 		400 PUT /v2/controllers/rsync {"metadata":{"name":"rsync"},"spec":{"port":65536}}
 		200 GET /v2/controllers => "port":1,
 		200 GET /v2/dtc-controllers => []
+		201 POST /v2/clm-controllers {"metadata":{"name":"hpa"},"spec":{"host":"hpaplc","port":9099,"priority":1}}
+		200 GET /v2/clm-controllers/hpa => "priority":1
+		404 GET /v2/controllers/hpa
+		204 DELETE /v2/clm-controllers/hpa
 		204 DELETE /v2/controllers/rsync
 		404 GET /v2/controllers/rsync
 		200 PUT /v2/cluster-providers/cp {"METADATA":{"Name":"cp","userdata1":"x"}} => "userData1":"x"

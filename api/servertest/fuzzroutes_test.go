@@ -171,7 +171,8 @@ func addCloudBodies(bodies map[string]string) {
 	const cluster, controller = "/v2/cluster-providers/{provider}/clusters/{cluster}", `{"metadata":{"name":"rsync"},"spec":{"host":"h","port":1}}`
 	for one, body := range map[string]string{
 		"/v2/controllers/{controller}": controller, "/v2/dtc-controllers/{controller}": controller,
-		cluster + "/labels/{label}": `{"clusterLabel":"edge"}`, cluster + "/kv-pairs/{keyValuesName}": `{"metadata":{"name":"kv"},"spec":{"kv":[{"a":1}]}}`,
+		"/v2/clm-controllers/{controller}": controller,
+		cluster + "/labels/{label}":        `{"clusterLabel":"edge"}`, cluster + "/kv-pairs/{keyValuesName}": `{"metadata":{"name":"kv"},"spec":{"kv":[{"a":1}]}}`,
 	} {
 		bodies["PUT "+one], bodies["POST "+one[:strings.LastIndex(one, "/")]] = body, body
 	}

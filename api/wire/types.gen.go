@@ -812,6 +812,42 @@ func (e ListTokensParamsConsistency) Valid() bool {
 	}
 }
 
+// Defines values for ListClusterControllersParamsConsistency.
+const (
+	ListClusterControllersParamsConsistencyLinearizable ListClusterControllersParamsConsistency = "linearizable"
+	ListClusterControllersParamsConsistencyStale        ListClusterControllersParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListClusterControllersParamsConsistency enum.
+func (e ListClusterControllersParamsConsistency) Valid() bool {
+	switch e {
+	case ListClusterControllersParamsConsistencyLinearizable:
+		return true
+	case ListClusterControllersParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for GetClusterControllerParamsConsistency.
+const (
+	GetClusterControllerParamsConsistencyLinearizable GetClusterControllerParamsConsistency = "linearizable"
+	GetClusterControllerParamsConsistencyStale        GetClusterControllerParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the GetClusterControllerParamsConsistency enum.
+func (e GetClusterControllerParamsConsistency) Valid() bool {
+	switch e {
+	case GetClusterControllerParamsConsistencyLinearizable:
+		return true
+	case GetClusterControllerParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for ListClusterProvidersParamsConsistency.
 const (
 	ListClusterProvidersParamsConsistencyLinearizable ListClusterProvidersParamsConsistency = "linearizable"
@@ -1570,7 +1606,7 @@ type CloudChange struct {
 	// Change `added`, `changed` or `removed`.
 	Change string `json:"change"`
 
-	// Kind `reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `expiration` or `default-user`.
+	// Kind `reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `default-request`, `default-limit`, `expiration` or `default-user`.
 	Kind string `json:"kind"`
 	Name string `json:"name,omitempty,omitzero"`
 }
@@ -1602,7 +1638,7 @@ type CloudClusterStatus struct {
 	Reason    WaitReason `json:"reason,omitempty,omitzero"`
 	Reference string     `json:"reference"`
 
-	// Remarks What does not work although nothing waits: permissions that match no resource, kubeconfigs that no longer log in.
+	// Remarks What does not work although nothing waits: permissions that match no resource, labels that cannot be set, quotas without the defaults that they need, kubeconfigs that no longer log in, a namespace that a removal kept.
 	Remarks   *[]string        `json:"remarks,omitempty"`
 	Resources *[]CloudResource `json:"resources,omitempty"`
 
@@ -2332,6 +2368,12 @@ type LogicalCloud struct {
 // LogicalCloudSpec defines model for LogicalCloudSpec.
 type LogicalCloudSpec struct {
 	ClusterRoles []CloudClusterRole `json:"clusterRoles,omitempty,omitzero"`
+
+	// DefaultLimits Limits of containers that state none, by the same names. Both become a LimitRange in the namespace. Needs feature level 5.
+	DefaultLimits map[string]string `json:"defaultLimits,omitempty,omitzero"`
+
+	// DefaultRequests Requests of containers that state none, by `cpu`, `memory` or `ephemeral-storage`; without one, the default limit. Needs feature level 5.
+	DefaultRequests map[string]string `json:"defaultRequests,omitempty,omitzero"`
 
 	// ExpirationSeconds Lifetime of the certificates, 600 to 315360000 (ten years); the signer decides if absent or 0.
 	ExpirationSeconds int64 `json:"expirationSeconds,omitempty,omitzero"`
@@ -3615,6 +3657,30 @@ type ListTokensParams struct {
 // ListTokensParamsConsistency defines parameters for ListTokens.
 type ListTokensParamsConsistency string
 
+// ListClusterControllersParams defines parameters for ListClusterControllers.
+type ListClusterControllersParams struct {
+	Consistency ListClusterControllersParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListClusterControllersParamsConsistency defines parameters for ListClusterControllers.
+type ListClusterControllersParamsConsistency string
+
+// CreateClusterControllerParams defines parameters for CreateClusterController.
+type CreateClusterControllerParams struct {
+	// IdempotencyKey 1 to 255 printable characters, new for each creation. If the same caller repeats
+	// a request with the same key and body, the answer is the created object; without
+	// a key it is 409 `exists`.
+	IdempotencyKey IdempotencyKey `json:"Idempotency-Key,omitempty,omitzero"`
+}
+
+// GetClusterControllerParams defines parameters for GetClusterController.
+type GetClusterControllerParams struct {
+	Consistency GetClusterControllerParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// GetClusterControllerParamsConsistency defines parameters for GetClusterController.
+type GetClusterControllerParamsConsistency string
+
 // ListClusterProvidersParams defines parameters for ListClusterProviders.
 type ListClusterProvidersParams struct {
 	Consistency ListClusterProvidersParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
@@ -4030,6 +4096,12 @@ type PreviewStakeChangeJSONRequestBody = StakeOperation
 
 // CreateTokenJSONRequestBody defines body for CreateToken for application/json ContentType.
 type CreateTokenJSONRequestBody = NewToken
+
+// CreateClusterControllerJSONRequestBody defines body for CreateClusterController for application/json ContentType.
+type CreateClusterControllerJSONRequestBody = Controller
+
+// PutClusterControllerJSONRequestBody defines body for PutClusterController for application/json ContentType.
+type PutClusterControllerJSONRequestBody = Controller
 
 // CreateClusterProviderJSONRequestBody defines body for CreateClusterProvider for application/json ContentType.
 type CreateClusterProviderJSONRequestBody = ClusterProvider

@@ -10590,6 +10590,9 @@ type LogicalCloud struct {
 	ClusterRoles []*ClusterRoleGrant `protobuf:"bytes,10,rep,name=cluster_roles,json=clusterRoles,proto3" json:"cluster_roles,omitempty"`
 	// EMCO's level "0": it has no namespace, no users, and an empty plan.
 	Admin bool `protobuf:"varint,11,opt,name=admin,proto3" json:"admin,omitempty"`
+	// Of containers that state none, as in a LimitRange.
+	DefaultRequests map[string]string `protobuf:"bytes,12,rep,name=default_requests,json=defaultRequests,proto3" json:"default_requests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	DefaultLimits   map[string]string `protobuf:"bytes,13,rep,name=default_limits,json=defaultLimits,proto3" json:"default_limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Set by the state machine:
 	State CloudState `protobuf:"varint,20,opt,name=state,proto3,enum=keysteward.fsm.v1.CloudState" json:"state,omitempty"`
 	// Grows with instantiate and rotate-key, and differs between clouds; 0 before the
@@ -10711,6 +10714,20 @@ func (x *LogicalCloud) GetAdmin() bool {
 		return x.Admin
 	}
 	return false
+}
+
+func (x *LogicalCloud) GetDefaultRequests() map[string]string {
+	if x != nil {
+		return x.DefaultRequests
+	}
+	return nil
+}
+
+func (x *LogicalCloud) GetDefaultLimits() map[string]string {
+	if x != nil {
+		return x.DefaultLimits
+	}
+	return nil
 }
 
 func (x *LogicalCloud) GetState() CloudState {
@@ -10839,11 +10856,13 @@ type CloudSettings struct {
 	Labels            map[string]string      `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	ExpirationSeconds uint32                 `protobuf:"varint,2,opt,name=expiration_seconds,json=expirationSeconds,proto3" json:"expiration_seconds,omitempty"`
 	// The default user is first.
-	Users         []*CloudUser        `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"`
-	Groups        []string            `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
-	ClusterRoles  []*ClusterRoleGrant `protobuf:"bytes,5,rep,name=cluster_roles,json=clusterRoles,proto3" json:"cluster_roles,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Users           []*CloudUser        `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"`
+	Groups          []string            `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
+	ClusterRoles    []*ClusterRoleGrant `protobuf:"bytes,5,rep,name=cluster_roles,json=clusterRoles,proto3" json:"cluster_roles,omitempty"`
+	DefaultRequests map[string]string   `protobuf:"bytes,6,rep,name=default_requests,json=defaultRequests,proto3" json:"default_requests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	DefaultLimits   map[string]string   `protobuf:"bytes,7,rep,name=default_limits,json=defaultLimits,proto3" json:"default_limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CloudSettings) Reset() {
@@ -10907,6 +10926,20 @@ func (x *CloudSettings) GetGroups() []string {
 func (x *CloudSettings) GetClusterRoles() []*ClusterRoleGrant {
 	if x != nil {
 		return x.ClusterRoles
+	}
+	return nil
+}
+
+func (x *CloudSettings) GetDefaultRequests() map[string]string {
+	if x != nil {
+		return x.DefaultRequests
+	}
+	return nil
+}
+
+func (x *CloudSettings) GetDefaultLimits() map[string]string {
+	if x != nil {
+		return x.DefaultLimits
 	}
 	return nil
 }
@@ -11841,7 +11874,7 @@ type Certificate struct {
 	// The last certificate that the cluster stopped accepting before its expiry.
 	RejectedSerial string `protobuf:"bytes,42,opt,name=rejected_serial,json=rejectedSerial,proto3" json:"rejected_serial,omitempty"`
 	RejectedWallMs int64  `protobuf:"varint,43,opt,name=rejected_wall_ms,json=rejectedWallMs,proto3" json:"rejected_wall_ms,omitempty"`
-	// Parts of the applied plan that match nothing in the cluster.
+	// Parts of the applied plan that have no effect in the cluster, or what a removal left there.
 	Remarks       []string `protobuf:"bytes,44,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12510,7 +12543,7 @@ type CertificateObservation struct {
 	Detail string `protobuf:"bytes,14,opt,name=detail,proto3" json:"detail,omitempty"`
 	// Of KIND_ISSUED: the certificate is not renewed before this time.
 	RenewWallMs int64 `protobuf:"varint,15,opt,name=renew_wall_ms,json=renewWallMs,proto3" json:"renew_wall_ms,omitempty"`
-	// Of KIND_APPLIED.
+	// Of KIND_APPLIED and KIND_REMOVED.
 	Remarks       []string `protobuf:"bytes,16,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -13627,7 +13660,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x128\n" +
 	"\x06health\x18\x03 \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
-	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xf9\x05\n" +
+	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xbb\b\n" +
 	"\fLogicalCloud\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x127\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x1c\n" +
@@ -13640,7 +13673,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06groups\x18\t \x03(\tR\x06groups\x12H\n" +
 	"\rcluster_roles\x18\n" +
 	" \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantR\fclusterRoles\x12\x14\n" +
-	"\x05admin\x18\v \x01(\bR\x05admin\x123\n" +
+	"\x05admin\x18\v \x01(\bR\x05admin\x12_\n" +
+	"\x10default_requests\x18\f \x03(\v24.keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntryR\x0fdefaultRequests\x12Y\n" +
+	"\x0edefault_limits\x18\r \x03(\v22.keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntryR\rdefaultLimits\x123\n" +
 	"\x05state\x18\x14 \x01(\x0e2\x1d.keysteward.fsm.v1.CloudStateR\x05state\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x15 \x01(\x04R\n" +
@@ -13651,6 +13686,12 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bsince_ms\x18\x19 \x01(\x04R\asinceMs\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
+	"\x14DefaultRequestsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
+	"\x12DefaultLimitsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x02\n" +
 	"\tCloudPlan\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1e\n" +
@@ -13659,14 +13700,22 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"references\x12C\n" +
 	"\vpermissions\x18\x03 \x03(\v2!.keysteward.fsm.v1.UserPermissionR\vpermissions\x127\n" +
 	"\x06quotas\x18\x04 \x03(\v2\x1f.keysteward.fsm.v1.ClusterQuotaR\x06quotas\x12<\n" +
-	"\bsettings\x18\x05 \x01(\v2 .keysteward.fsm.v1.CloudSettingsR\bsettings\"\xd5\x02\n" +
+	"\bsettings\x18\x05 \x01(\v2 .keysteward.fsm.v1.CloudSettingsR\bsettings\"\x99\x05\n" +
 	"\rCloudSettings\x12D\n" +
 	"\x06labels\x18\x01 \x03(\v2,.keysteward.fsm.v1.CloudSettings.LabelsEntryR\x06labels\x12-\n" +
 	"\x12expiration_seconds\x18\x02 \x01(\rR\x11expirationSeconds\x122\n" +
 	"\x05users\x18\x03 \x03(\v2\x1c.keysteward.fsm.v1.CloudUserR\x05users\x12\x16\n" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12H\n" +
-	"\rcluster_roles\x18\x05 \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantR\fclusterRoles\x1a9\n" +
+	"\rcluster_roles\x18\x05 \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantR\fclusterRoles\x12`\n" +
+	"\x10default_requests\x18\x06 \x03(\v25.keysteward.fsm.v1.CloudSettings.DefaultRequestsEntryR\x0fdefaultRequests\x12Z\n" +
+	"\x0edefault_limits\x18\a \x03(\v23.keysteward.fsm.v1.CloudSettings.DefaultLimitsEntryR\rdefaultLimits\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
+	"\x14DefaultRequestsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
+	"\x12DefaultLimitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"?\n" +
 	"\tCloudUser\x12\x12\n" +
@@ -13939,7 +13988,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 16)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 136)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 140)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(KeyState)(0),                    // 0: keysteward.fsm.v1.KeyState
 	(DepositCheck)(0),                // 1: keysteward.fsm.v1.DepositCheck
@@ -14091,8 +14140,12 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*IdentifyCluster)(nil),          // 147: keysteward.fsm.v1.IdentifyCluster
 	(*DiscloseKubeconfig)(nil),       // 148: keysteward.fsm.v1.DiscloseKubeconfig
 	nil,                              // 149: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                              // 150: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                              // 151: keysteward.fsm.v1.ClusterQuota.HardEntry
+	nil,                              // 150: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                              // 151: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                              // 152: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                              // 153: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                              // 154: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                              // 155: keysteward.fsm.v1.ClusterQuota.HardEntry
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	17,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -14272,40 +14325,44 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	115, // 174: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
 	149, // 175: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
 	128, // 176: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	6,   // 177: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	124, // 178: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	129, // 179: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	130, // 180: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	132, // 181: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	133, // 182: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	125, // 183: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	150, // 184: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	126, // 185: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	128, // 186: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	129, // 187: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	115, // 188: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 189: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 190: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	151, // 191: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	115, // 192: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 193: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 194: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 195: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	7,   // 196: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	116, // 197: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	116, // 198: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	14,  // 199: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	142, // 200: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	129, // 201: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	144, // 202: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	144, // 203: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	146, // 204: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	15,  // 205: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	206, // [206:206] is the sub-list for method output_type
-	206, // [206:206] is the sub-list for method input_type
-	206, // [206:206] is the sub-list for extension type_name
-	206, // [206:206] is the sub-list for extension extendee
-	0,   // [0:206] is the sub-list for field type_name
+	150, // 177: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	151, // 178: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	6,   // 179: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	124, // 180: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	129, // 181: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	130, // 182: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	132, // 183: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	133, // 184: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	125, // 185: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	152, // 186: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	126, // 187: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	128, // 188: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	153, // 189: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	154, // 190: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	129, // 191: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	115, // 192: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 193: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 194: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	155, // 195: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	115, // 196: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 197: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 198: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	115, // 199: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	7,   // 200: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	116, // 201: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	116, // 202: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	14,  // 203: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	142, // 204: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	129, // 205: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	144, // 206: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	144, // 207: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	146, // 208: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	15,  // 209: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	210, // [210:210] is the sub-list for method output_type
+	210, // [210:210] is the sub-list for method input_type
+	210, // [210:210] is the sub-list for extension type_name
+	210, // [210:210] is the sub-list for extension extendee
+	0,   // [0:210] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -14414,7 +14471,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      16,
-			NumMessages:   136,
+			NumMessages:   140,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -56,6 +56,14 @@ func CheckVerb(verb string, groups []string) error {
 var standardQuota = regexp.MustCompile(`^((requests\.|limits\.)?(cpu|memory|ephemeral-storage)|requests\.storage|(requests\.)?hugepages-.+|` +
 	`pods|services(\.nodeports|\.loadbalancers)?|replicationcontrollers|resourcequotas|secrets|configmaps|persistentvolumeclaims)$`)
 
+// IsCount reports whether a limit of a quota is a number of things, which Kubernetes wants whole.
+func IsCount(name string) bool {
+	if strings.Contains(name, "/") {
+		return !strings.HasPrefix(name, "requests.") && !strings.Contains(name, "kubernetes.io/")
+	}
+	return !slices.ContainsFunc([]string{"cpu", "memory", "storage", "hugepages-"}, func(part string) bool { return strings.Contains(name, part) })
+}
+
 // CheckQuota returns why a name limits nothing in any cluster.
 func CheckQuota(name string) error {
 	prefix, _, qualified := strings.Cut(name, "/")

@@ -1,0 +1,83 @@
+package clouds
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/keysteward/keysteward/api/jsonbody"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// readDefaults reads the requests and limits of containers that state none.
+func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
+	read := func(field string) map[string]string {
+		o := spec.Object(field)
+		all := o.TextMap()
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			if !slices.Contains([]string{"cpu", "memory", "ephemeral-storage"}, name) {
+				o.Fail(problem.QuoteName(name), "expected cpu, memory or ephemeral-storage")
+			}
+			// Kubernetes would round a smaller unit up, which would look like drift.
+			if amount := readQuantity(o, name, all[name]); !amount.RoundUp(resource.Milli) {
+				o.Fail(name, "%s is more precise than 1m", problem.Quote(all[name]))
+			}
+		}
+		return all
+	}
+	k.DefaultRequests, k.DefaultLimits = read("defaultRequests"), read("defaultLimits")
+	for _, name := range slices.Sorted(maps.Keys(k.GetDefaultRequests())) {
+		if request, limit := k.GetDefaultRequests()[name], k.GetDefaultLimits()[name]; exceeds(request, limit) {
+			spec.Fail("defaultRequests", "%s %s exceeds its default limit %s", problem.QuoteName(name), problem.Quote(request), problem.Quote(limit))
+		}
+	}
+}
+
+func readQuantity(o *jsonbody.Object, name, text string) resource.Quantity {
+	amount, err := resource.ParseQuantity(text)
+	switch {
+	case err != nil:
+		o.Fail(problem.QuoteName(name), "invalid Kubernetes quantity %s: expected a value such as 500m, 4 or 16Gi", problem.Quote(text))
+	case amount.Sign() < 0:
+		o.Fail(problem.QuoteName(name), "%s is negative", problem.Quote(text))
+	}
+	return amount
+}
+
+// exceeds is false if a quantity is missing.
+func exceeds(amount, limit string) bool {
+	a, badAmount := resource.ParseQuantity(amount)
+	l, badLimit := resource.ParseQuantity(limit)
+	return badAmount == nil && badLimit == nil && a.Cmp(l) > 0
+}
+
+// defaultsRemarks names the quotas of a cloud's plan that reject a pod without requests and limits.
+func defaultsRemarks(k *fsmpb.LogicalCloud) (list []string) {
+	s := fsm.PlannedSettings(k)
+	for _, q := range k.GetPlan().GetQuotas() {
+		var missing []string
+		for _, name := range []string{"cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"} {
+			of := name[strings.Index(name, ".")+1:]
+			value := s.GetDefaultLimits()[of]
+			if request, ok := s.GetDefaultRequests()[of]; ok && !strings.HasPrefix(name, "limits.") {
+				value = request
+			}
+			switch hard, limited := q.GetHard()[name]; {
+			case limited && value == "":
+				missing = append(missing, name)
+			case exceeds(value, hard):
+				list = append(list, fmt.Sprintf("quota %s rejects pods with the default %s: it exceeds %s=%s", nameOf(q), value, name, hard))
+			}
+		}
+		if len(missing) > 0 {
+			list = append(list, fmt.Sprintf("quota %s rejects pods that do not state %s, unless the namespace has a LimitRange: "+
+				"give the cloud defaultLimits or defaultRequests (--default-limits, --default-requests)", nameOf(q), strings.Join(missing, ", ")))
+		}
+	}
+	return list
+}
