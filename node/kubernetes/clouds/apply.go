@@ -41,7 +41,7 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 	}
 	o := newObservation(row, fsmpb.CertificateObservation_KIND_APPLIED, t.otherReason())
 	o.Revision = cloud.GetPlan().GetRevision()
-	o.Remarks = c.remarks(ctx, view, row)
+	o.Remarks = t.worker.remarks(ctx, c, view, row, t.namespace)
 	if err := t.recordResult(ctx, o); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cl
 		return err
 	}
 	defer release()
-	if err := t.worker.prepareNamespace(ctx, c, cloud, cloud.GetGeneration()); err != nil {
+	if t.namespace, err = t.worker.prepareNamespace(ctx, c, cloud); err != nil {
 		return err
 	}
 	var errs []error // a permission with a missing namespace must not stop the others

@@ -2,10 +2,13 @@ package clouds
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
+	core "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -82,11 +85,20 @@ func (c *connection) readCatalog(ctx context.Context) (*apiresources.Catalog, er
 	return apiresources.Parse(names, responses...)
 }
 
-// remarks returns the parts of a row's plan that match nothing in the cluster.
-func (c *connection) remarks(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) []string {
+// remarks returns the parts of a row's applied plan that have no effect in the cluster.
+func (w *worker) remarks(ctx context.Context, c *connection, view *fsm.View, row *fsmpb.Certificate, n *core.Namespace) []string {
+	if !fsm.LiveChanges(view.Meta()) {
+		return nil
+	}
+	list := slices.Concat(w.labelRemarks(view, cloudOf(view, row), n), c.mismatches(ctx, view, row))
+	return list[:min(len(list), maxRemarks)]
+}
+
+// mismatches returns the parts of a row's plan that match nothing in the cluster.
+func (c *connection) mismatches(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) []string {
 	catalog := c.catalog(ctx, false)
-	if catalog == nil || !fsm.LiveChanges(view.Meta()) {
-		return row.GetRemarks()
+	if catalog == nil {
+		return slices.DeleteFunc(slices.Clone(row.GetRemarks()), func(r string) bool { return strings.HasPrefix(r, labelRemark) })
 	}
 	var list []string
 	add := func(what string, found []apiresources.Mismatch) {
@@ -104,5 +116,5 @@ func (c *connection) remarks(ctx context.Context, view *fsm.View, row *fsmpb.Cer
 	for _, r := range fsm.PlannedSettings(cloud).GetClusterRoles() {
 		add("", catalog.ClusterRole(r.GetName()))
 	}
-	return list[:min(len(list), maxRemarks)]
+	return list
 }

@@ -62,6 +62,13 @@ func (w *worker) check(ctx context.Context, r *Report) error {
 	if r.Problems, err = c.missingRights(ctx, c.neededRights()); err != nil || len(r.Problems) > 0 {
 		return err
 	}
+	optional, err := c.missingRights(ctx, defaultsRights)
+	if err != nil {
+		return err
+	}
+	for _, p := range optional {
+		r.Notes = append(r.Notes, "for clouds with default requests or limits, "+p.Detail)
+	}
 	if err := w.checkCredential(ctx, c, r); err != nil || len(r.Problems) > 0 {
 		return err
 	}

@@ -36,7 +36,9 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtest nee
 			"another cluster": testOtherCluster, "label taken": testLabelTaken, "two Keystewards": testTwoKeystewards, "another role": testOtherRole, "algorithms": testAlgorithms,
 			"several users": testSeveralUsers, "groups and roles": testGroupsAndRoles, "expiration": testExpirationChanges, "cluster taken out": testClusterTakenOut,
 			"reference renamed": testReferenceRenamed, "withdrawal does not wait": testWithdrawalDoesNotWait, "label drift": testLabelDrift,
-			"check": testCheck, "remarks": testRemarks, "catalog": testCatalog, "certificate rejected": testCertificateRejected,
+			"labels from EMCO": testLabelsFromEMCO, "label of two parties": testLabelOfTwoParties, "defaults": testDefaults,
+			"cluster behind rsync": testOtherClusterBehindRsync,
+			"check":                testCheck, "remarks": testRemarks, "catalog": testCatalog, "certificate rejected": testCertificateRejected,
 			"traced": testTraced, "result is logged": testResultIsLogged, "leader dies": testLeaderDies, "response lost": testAnswerLost, "leader paused": testLeaderPaused,
 		} {
 			t.Run(name, func(t *testing.T) {

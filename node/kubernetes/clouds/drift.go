@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -144,22 +144,22 @@ func (s *driftCheck) wasApplied(row *fsmpb.Certificate) bool {
 // checkClouds schedules plans to be applied again if labels of their namespace or their remarks
 // have changed.
 func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inventory) {
-	have := make(map[string]labels.Set)
+	have := make(map[string]*core.Namespace)
 	for _, n := range found.namespaces {
-		have[n.Name] = n.Labels
+		have[n.Name] = n
 	}
 	for row := range view.CertificatesOn(s.worker.key.provider, s.worker.key.name) {
 		if !s.wasApplied(row) {
 			continue
 		}
 		cloud := cloudOf(view, row)
-		set, exists := have[cloud.GetNamespace()]
-		labeled := labels.ValidatedSetSelector(cloud.GetLabels()).Matches(set)
-		if !labeled { // another cloud in the namespace may set the same label
+		n := have[cloud.GetNamespace()]
+		labeled := n != nil && len(differing(cloud.GetLabels(), n.Labels)) == 0
+		if n != nil && !labeled { // another cloud in the namespace may set the same label
 			merged, _ := s.worker.namespaceLabels(view, cloud.GetNamespace())
-			labeled = labels.ValidatedSetSelector(merged).Matches(set)
+			labeled = len(differing(merged, n.Labels)) == 0
 		}
-		if !exists || !labeled || !slices.Equal(s.c.remarks(ctx, view, row), row.GetRemarks()) {
+		if !labeled || !slices.Equal(s.worker.remarks(ctx, s.c, view, row, n), row.GetRemarks()) {
 			s.worker.scheduleReapply(row)
 		}
 	}
@@ -248,7 +248,7 @@ func (s *driftCheck) releaseNamespaces(ctx context.Context, found *inventory) er
 		if s.usedNamespaces[n.Name] || n.DeletionTimestamp != nil {
 			continue
 		}
-		if err := s.worker.releaseNamespace(ctx, s.c, n.Name); err != nil && explain(err).code != CodeNamespaceTerminating {
+		if _, err := s.worker.releaseNamespace(ctx, s.c, n.Name); err != nil && explain(err).code != CodeNamespaceTerminating {
 			errs = append(errs, err)
 		}
 	}

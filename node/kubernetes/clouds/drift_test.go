@@ -43,7 +43,7 @@ func testDriftCheck(t *testing.T, s *scene) {
 	s.terminate("c")
 	s.awaitTerminated("c")
 	late := &worker{controller: &Controller{}, key: clusterKey{provider, "k0"}, session: s, namespaceLocks: make(map[string]*sync.Mutex)}
-	require.NoError(t, late.prepareNamespace(t.Context(), c, cloud, cloud.GetGeneration()))
+	must(late.prepareNamespace(t.Context(), c, cloud))(t)
 	for i := range list {
 		require.NoError(t, list[i].apply(t.Context(), c))
 	}

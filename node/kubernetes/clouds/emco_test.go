@@ -31,6 +31,7 @@ type emco struct {
 	rsync   *emcotest.Rsync
 	monitor *emcotest.Monitor
 	etcd    string
+	created int // namespaces that rsync created; their contexts stay
 }
 
 // TestWithEMCO uses a real etcd, API server and signer. rsync and monitor are fakes.
@@ -71,6 +72,10 @@ func TestWithEMCO(t *testing.T) {
 		"unknown cluster": testRsyncUnknownCluster, "second approval": testRsyncSecondApproval, "no interruption": testRsyncKeepsAccess,
 		"shared namespace": testRsyncSharedNamespace,
 	})
+	run("rsync", tests{
+		"foreign namespace": testRsyncForeignNamespace, "own namespace": testRsyncOwnNamespace, "earlier version": testRsyncAfterUpgrade,
+		"one quota": testRsyncOneQuota, "defaults": func(t *testing.T, s emco) { t.Helper(); testDefaults(t, s.scene) },
+	})
 	run("rsync", tests{"leader dies": rsyncFaults(leaderDies)})
 	run("rsync", tests{"response lost": rsyncFaults(responseLost)})
 	run("rsync", tests{"leader paused": rsyncFaults(leaderPaused)})
@@ -82,7 +87,7 @@ func blindKubeconfig(kube *kubetest.Cluster) string {
 	rule := func(group, resources, verbs string) rbac.PolicyRule {
 		return rbac.PolicyRule{APIGroups: []string{group}, Resources: strings.Fields(resources), Verbs: strings.Fields(verbs)}
 	}
-	return kube.UserKubeconfig("blind", rule("", "namespaces resourcequotas", "*"), rule(rbac.GroupName, "*", "*"),
+	return kube.UserKubeconfig("blind", rule("", "namespaces resourcequotas limitranges", "*"), rule(rbac.GroupName, "*", "*"),
 		rule(certificates.GroupName, "certificatesigningrequests", "create delete"),
 		rule(certificates.GroupName, "certificatesigningrequests/approval signers", "update approve"),
 		rule("k8splugin.io", "resourcebundlestates", "get list create delete"))
@@ -134,7 +139,7 @@ func (s *emco) describe() {
 	s.cloud("c", []int{0})
 }
 
-func (s *emco) requireNamespace() *core.Namespace {
+func (s *scene) requireNamespace() *core.Namespace {
 	namespace, err := s.admin(0).CoreV1().Namespaces().Get(s.t.Context(), s.namespace("c"), metav1.GetOptions{})
 	require.NoError(s.t, err)
 	require.Nil(s.t, namespace.DeletionTimestamp)
@@ -157,7 +162,7 @@ func (s *emco) requireRemoved() {
 	require.Empty(s.t, found.requests)
 	s.requireNamespace()
 	if s.rsync != nil {
-		s.eventually(func() bool { return len(s.contexts()) == 0 }, "c", "no context should remain")
+		s.eventually(func() bool { return len(s.contexts()) == s.created }, "c", "no other context should remain")
 	}
 }
 
@@ -180,7 +185,7 @@ func testLifeWithEMCO(t *testing.T, s emco) {
 	s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: s.View().UserPermission(project, "c", "wide")}})
 	s.update()
 	require.Len(t, s.found().policyObjects, 4)
-	require.Equal(t, "a", s.requireNamespace().Labels["team"])
+	require.Equal(t, s.rsync == nil, s.requireNamespace().Labels["team"] == "a", "rsync must not patch a namespace that existed")
 	bob, eve := s.requireAccess("bob"), s.requireAccess("eve")
 	s.eventually(func() bool {
 		_, err := bob.CoreV1().Services(s.namespace("c")).List(t.Context(), metav1.ListOptions{})

@@ -1,9 +1,14 @@
 package clouds
 
 import (
+	"cmp"
 	"context"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/url"
+	"slices"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -54,17 +59,37 @@ const (
 // the objects of another.
 func (w *worker) matchingClusters(view *fsm.View) map[clusterKey]clusterMatch {
 	found := make(map[clusterKey]clusterMatch)
-	mine := view.KubernetesCluster(w.key.provider, w.key.name).GetUid()
+	registered := view.KubernetesCluster(w.key.provider, w.key.name)
+	mine := registered.GetUid()
 	for c := range view.AllKubernetesClusters() {
 		key := clusterKey{c.GetProvider(), c.GetMetadata().GetName()}
 		switch {
 		case key == w.key, mine != "" && mine == c.GetUid():
 			found[key] = same
+		case rsyncOf(view, key) != nil && !looksAlike(registered, c): // its UID will never be known
 		case mine == "" || c.GetUid() == "":
 			found[key] = possiblySame
 		}
 	}
 	return found
+}
+
+// looksAlike reports whether two registrations have an address or a CA in common.
+func looksAlike(a, b *fsmpb.KubernetesCluster) bool {
+	ours := traitsOf(a)
+	return slices.ContainsFunc(traitsOf(b), func(trait string) bool { return slices.Contains(ours, trait) })
+}
+
+func traitsOf(c *fsmpb.KubernetesCluster) (list []string) {
+	for _, address := range []string{c.GetServer(), c.GetUserEndpoint()} {
+		if u, err := url.Parse(address); err == nil && u.Host != "" {
+			list = append(list, strings.ToLower(u.Hostname())+":"+cmp.Or(u.Port(), "443")+strings.TrimSuffix(u.Path, "/"))
+		}
+	}
+	for block, rest := pem.Decode([]byte(c.GetAuthority())); block != nil; block, rest = pem.Decode(rest) {
+		list = append(list, string(block.Bytes))
+	}
+	return list
 }
 
 // rowsInCluster calls do for the rows of all clouds that are or may be in this Kubernetes cluster.

@@ -41,7 +41,7 @@ func (c *connection) inventory(ctx context.Context, clusterID string) (*inventor
 	found := &inventory{policyObjects: make(map[objectID]metav1.Object)}
 	for _, of := range resources {
 		err := listAll(of.Resource, c.selector, func(o metav1.ListOptions) (string, error) { return c.listPage(ctx, of, o, found) })
-		if err != nil && !hasNoAccounts(of, err) {
+		if err != nil && !lacksOptionalRight(of, err) {
 			return nil, err
 		}
 	}
@@ -87,6 +87,9 @@ func (c *connection) listPage(ctx context.Context, of schema.GroupVersionResourc
 		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] }, func() int { return len(list.Items) })
 	case serviceAccounts:
 		list, err := c.core.ServiceAccounts(AccountNamespace).List(ctx, o)
+		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] }, func() int { return len(list.Items) })
+	case limitRanges:
+		list, err := c.core.LimitRanges("").List(ctx, o)
 		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] }, func() int { return len(list.Items) })
 	default:
 		list, err := c.core.ResourceQuotas("").List(ctx, o)

@@ -34,48 +34,52 @@ func (w *worker) lockNamespace(name string) (unlock func()) {
 	return lock.Unlock
 }
 
-// namespaceLabels returns the labels that all clouds of the cluster want for a namespace, and
-// whether any cloud may use it.
-func (w *worker) namespaceLabels(view *fsm.View, namespace string) (labels map[string]string, used bool) {
+// namespaceLabels returns the labels that all clouds of the cluster want for a namespace, and who may
+// use it, in words; that is empty if nobody does.
+func (w *worker) namespaceLabels(view *fsm.View, namespace string) (labels map[string]string, usedBy string) {
 	labels = make(map[string]string)
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, k clusterMatch) {
 		cloud := view.Cloud(row.GetProject(), row.GetCloud())
-		if row.GetRemoving() || cloud.GetNamespace() != namespace || !fsm.IsUp(cloud) {
-			return
-		}
-		if used = true; k == same {
+		switch {
+		case row.GetRemoving() || cloud.GetNamespace() != namespace || !fsm.IsUp(cloud):
+		case k == same:
+			usedBy = "another logical cloud uses it"
 			maps.Copy(labels, fsm.PlannedSettings(cloud).GetLabels())
+		case usedBy == "":
+			usedBy = "a logical cloud uses it in " + row.GetProvider() + "/" + row.GetCluster() + ", which may be the same Kubernetes cluster"
 		}
 	})
-	return labels, used
+	return labels, usedBy
 }
 
-// prepareNamespace creates the namespace of a cloud if necessary, and sets the labels of all clouds
-// in it.
-func (w *worker) prepareNamespace(ctx context.Context, c *connection, cloud *fsmpb.LogicalCloud, generation uint64) error {
+// prepareNamespace creates the namespace of a cloud if necessary, sets the labels of all clouds in it,
+// and returns it.
+func (w *worker) prepareNamespace(ctx context.Context, c *connection, cloud *fsmpb.LogicalCloud) (*core.Namespace, error) {
 	name := cloud.GetNamespace()
 	defer w.lockNamespace(name)()
 	view := w.session.View()
 	id := view.Meta().GetClusterId()
-	_, err := c.core.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{
+	labels, _ := w.namespaceLabels(view, name)
+	found, err := c.core.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{
 		Name: name,
 		Labels: map[string]string{
 			certificate.LabelManagedBy: certificate.ManagedBy, certificate.LabelClusterID: id,
-			certificate.LabelGeneration: strconv.FormatUint(generation, 10),
+			certificate.LabelGeneration: strconv.FormatUint(cloud.GetGeneration(), 10),
 		},
 		Annotations: map[string]string{annotationCreatedBy: id},
 	}}, metav1.CreateOptions{FieldManager: certificate.FieldManager})
 	switch {
 	case apierrors.IsAlreadyExists(err):
-		if err := c.checkNotShared(ctx, name, id); err != nil {
-			return err
+		if found, err = c.getUnshared(ctx, name, id); err == nil {
+			err = w.takeOverLabels(ctx, c, view, found, labels)
+		}
+		if err != nil {
+			return nil, err
 		}
 	case err != nil:
-		return fmt.Errorf("create namespace %s: %w", name, err)
-	}
-	labels, _ := w.namespaceLabels(view, name)
-	if err == nil && len(labels) == 0 {
-		return nil
+		return nil, fmt.Errorf("create namespace %s: %w", name, err)
+	case len(labels) == 0:
+		return found, nil
 	}
 	return c.labelNamespace(ctx, name, id, labels)
 }
@@ -86,7 +90,7 @@ func namespaceConfiguration(meta kubeclient.ApplyMeta) *kubeclient.ApplyConfigur
 
 // labelNamespace applies our labels to a namespace, and removes those that we applied earlier. It
 // does not set the managed-by label, since others may manage the namespace.
-func (c *connection) labelNamespace(ctx context.Context, name, id string, labels map[string]string) error {
+func (c *connection) labelNamespace(ctx context.Context, name, id string, labels map[string]string) (*core.Namespace, error) {
 	all := maps.Clone(labels)
 	all[certificate.LabelClusterID] = id
 	configuration := namespaceConfiguration(kubeclient.ApplyMeta{Name: name, Labels: all})
@@ -100,24 +104,25 @@ func (c *connection) labelNamespace(ctx context.Context, name, id string, labels
 	}
 	switch {
 	case err != nil:
-		return fmt.Errorf("apply namespace %s: %w", name, err)
+		return nil, fmt.Errorf("apply namespace %s: %w", name, err)
 	case done.DeletionTimestamp != nil:
-		return terminating(name)
+		return nil, terminating(name)
 	}
-	return nil
+	return done, nil
 }
 
-// checkNotShared returns an error if another Keysteward has clouds in a namespace: they would
-// remove each other's labels, and one of them the namespace.
-func (c *connection) checkNotShared(ctx context.Context, name, id string) error {
+// getUnshared returns a namespace unless another Keysteward has clouds in it: they would remove each
+// other's labels, and one of them the namespace.
+func (c *connection) getUnshared(ctx context.Context, name, id string) (*core.Namespace, error) {
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return fmt.Errorf("get namespace %s: %w", name, err)
+		return nil, fmt.Errorf("get namespace %s: %w", name, err)
 	}
 	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != id {
-		return reasonErrorf(CodeLabelTaken, "namespace %s is used by another Keysteward cluster, %s: terminate its logical cloud there or use another namespace", name, by)
+		return nil, reasonErrorf(CodeLabelTaken,
+			"namespace %s is used by another Keysteward cluster, %s: terminate its logical cloud there or use another namespace", name, by)
 	}
-	return nil
+	return found, nil
 }
 
 // mayForce returns nil if we created a namespace and so may overwrite its labels; otherwise why
@@ -151,42 +156,46 @@ func terminating(name string) error {
 }
 
 // releaseNamespace deletes a cloud's namespace if we created it and no other cloud uses it;
-// otherwise it removes unused labels. It returns nil once that is complete, not while the namespace
-// is being deleted.
-func (w *worker) releaseNamespace(ctx context.Context, c *connection, name string) error {
+// otherwise it removes unused labels. It succeeds once that is complete, not while the namespace
+// is being deleted, and returns why it keeps a namespace that we created.
+func (w *worker) releaseNamespace(ctx context.Context, c *connection, name string) (kept string, err error) {
 	defer w.lockNamespace(name)()
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return nil
+		return "", nil
 	}
 	if err != nil {
-		return fmt.Errorf("get namespace %s: %w", name, err)
+		return "", fmt.Errorf("get namespace %s: %w", name, err)
 	}
 	view := w.session.View()
 	id := view.Meta().GetClusterId()
-	labels, used := w.namespaceLabels(view, name)
-	switch {
-	case used:
-		return c.labelNamespace(ctx, name, id, labels)
-	case found.Annotations[annotationCreatedBy] != id:
-		return c.unlabelNamespace(ctx, found, id)
+	labels, usedBy := w.namespaceLabels(view, name)
+	switch ours := found.Annotations[annotationCreatedBy] == id; {
+	case usedBy != "":
+		if _, err = c.labelNamespace(ctx, name, id, labels); ours {
+			kept = usedBy
+		}
+		return kept, err
+	case !ours:
+		return "", c.unlabelNamespace(ctx, found, id)
 	case generationOf(found) > view.Meta().GetGeneration():
 		w.log.Warn("skipped: created by a newer cluster state", "namespace", name)
-		return nil
+		return "it was created after the backup that was restored", nil
 	case found.DeletionTimestamp != nil:
-		return terminating(name)
+		return "", terminating(name)
 	}
-	if others, err := c.usedByOthers(ctx, found, id); err != nil || others {
-		if others {
-			w.log.Warn("namespace kept: used by another Keysteward", "namespace", name)
-		}
-		return err
+	switch others, err := c.usedByOthers(ctx, found, id); {
+	case err != nil:
+		return "", err
+	case others:
+		w.log.Warn("namespace kept: used by another Keysteward", "namespace", name)
+		return "another Keysteward uses it", nil
 	}
 	if err := c.core.Namespaces().Delete(ctx, name, deleteOptions(found.UID, found.ResourceVersion)); err != nil {
-		return fmt.Errorf("delete namespace %s: %w", name, err)
+		return "", fmt.Errorf("delete namespace %s: %w", name, err)
 	}
 	w.log.Info("namespace deleted", "namespace", name)
-	return terminating(name)
+	return "", terminating(name)
 }
 
 // unlabelNamespace removes our labels from a namespace that we did not create.

@@ -1,6 +1,8 @@
 package clouds
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	core "k8s.io/api/core/v1"
@@ -15,7 +17,7 @@ import (
 // policyObjects returns the objects of a cloud's plan: quotas first and bindings last, so that
 // limits apply before access is granted. withTokens are the users who need a service account.
 func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, withTokens ...string) ([]policyObject, error) {
-	list, err := quotaObjects(who, cloud)
+	list, err := limitObjects(who, cloud)
 	if err != nil {
 		return nil, err
 	}
@@ -53,19 +55,42 @@ func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, withTokens 
 	return append(list, bindings...), nil
 }
 
-func quotaObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
+// limitObjects returns the defaults before the quotas, which reject pods without them.
+func limitObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
 	var list []policyObject
+	if s := fsm.PlannedSettings(cloud); len(s.GetDefaultRequests())+len(s.GetDefaultLimits()) > 0 {
+		asked := make(map[string]string) // as the API server would complete them
+		maps.Copy(asked, s.GetDefaultLimits())
+		maps.Copy(asked, s.GetDefaultRequests())
+		requests, badRequest := resourceList("default requests", asked)
+		limits, badLimit := resourceList("default limits", s.GetDefaultLimits())
+		if err := cmp.Or(badLimit, badRequest); err != nil {
+			return nil, err
+		}
+		list = append(list, policyObject{
+			objectID: objectID{limitRanges, cloud.GetNamespace(), who.ObjectName(kindDefaults, "")}, owner: who,
+			defaults: core.LimitRangeItem{Type: core.LimitTypeContainer, DefaultRequest: requests, Default: limits},
+		})
+	}
 	for _, q := range cloud.GetPlan().GetQuotas() {
-		hard := core.ResourceList{}
-		for name, text := range q.GetHard() {
-			amount, err := resource.ParseQuantity(text)
-			if err != nil {
-				return nil, reasonErrorf(CodeApplyFailed, "quota %s: %s has the invalid quantity %.64q", q.GetMetadata().GetName(), name, text)
-			}
-			hard[core.ResourceName(name)] = amount
+		hard, err := resourceList("quota "+q.GetMetadata().GetName(), q.GetHard())
+		if err != nil {
+			return nil, err
 		}
 		id := objectID{quotas, cloud.GetNamespace(), who.ObjectName(kindQuota, q.GetMetadata().GetName())}
 		list = append(list, policyObject{objectID: id, owner: who, hard: hard})
+	}
+	return list, nil
+}
+
+func resourceList(what string, texts map[string]string) (core.ResourceList, error) {
+	list := core.ResourceList{}
+	for name, text := range texts {
+		amount, err := resource.ParseQuantity(text)
+		if err != nil {
+			return nil, reasonErrorf(CodeApplyFailed, "%s: %s has the invalid quantity %.64q", what, name, text)
+		}
+		list[core.ResourceName(name)] = amount
 	}
 	return list, nil
 }

@@ -3,13 +3,12 @@ package clouds
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	certificates "k8s.io/api/certificates/v1"
 	core "k8s.io/api/core/v1"
 	rbac "k8s.io/api/rbac/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -21,6 +20,7 @@ import (
 const (
 	kindPermission  = "permission"
 	kindQuota       = "quota"
+	kindDefaults    = "defaults"
 	kindClusterRole = "cluster-role"
 	kindUser        = "user"
 )
@@ -32,11 +32,13 @@ var (
 	clusterRoles        = rbac.SchemeGroupVersion.WithResource("clusterroles")
 	roles               = rbac.SchemeGroupVersion.WithResource("roles")
 	quotas              = core.SchemeGroupVersion.WithResource("resourcequotas")
+	limitRanges         = core.SchemeGroupVersion.WithResource("limitranges")
 	requestsResource    = certificates.SchemeGroupVersion.WithResource("certificatesigningrequests")
 	serviceAccounts     = core.SchemeGroupVersion.WithResource("serviceaccounts")
 
 	accessResources = []schema.GroupVersionResource{clusterRoleBindings, roleBindings, clusterRoles, roles, serviceAccounts}
-	resources       = append(slices.Clone(accessResources), quotas)
+	limitResources  = []schema.GroupVersionResource{quotas, limitRanges}
+	resources       = slices.Concat(accessResources, limitResources)
 )
 
 // objectID identifies an object in a cluster.
@@ -56,10 +58,11 @@ func (p objectID) String() string {
 type policyObject struct {
 	objectID
 	owner    certificate.Owner
-	rule     rbac.PolicyRule   // of roles
-	subjects []rbac.Subject    // of bindings
-	role     rbac.RoleRef      // of bindings
-	hard     core.ResourceList // of quotas
+	rule     rbac.PolicyRule     // of roles
+	subjects []rbac.Subject      // of bindings
+	role     rbac.RoleRef        // of bindings
+	hard     core.ResourceList   // of quotas
+	defaults core.LimitRangeItem // of limit ranges
 }
 
 var applyOptions = metav1.ApplyOptions{FieldManager: certificate.FieldManager, Force: true}
@@ -70,6 +73,8 @@ func (p *policyObject) apply(ctx context.Context, c *connection) error {
 	switch configuration := p.configuration(); p.resource {
 	case quotas:
 		_, err = c.core.ResourceQuotas(p.namespace).Apply(ctx, configuration, applyOptions)
+	case limitRanges:
+		_, err = c.core.LimitRanges(p.namespace).Apply(ctx, configuration, applyOptions)
 	case serviceAccounts:
 		err = c.applyAccount(ctx, configuration)
 	case roles:
@@ -105,9 +110,13 @@ func (p *policyObject) configuration() *kubeclient.ApplyConfiguration {
 	}
 	switch p.resource {
 	case quotas:
-		quota := of("ResourceQuota")
-		quota.Spec = &kubeclient.ApplyQuota{Hard: p.hard}
+		quota := of(kindResourceQuota)
+		quota.Spec = &kubeclient.ApplyLimits{Hard: p.hard}
 		return quota
+	case limitRanges:
+		limits := of(kindLimitRange)
+		limits.Spec = &kubeclient.ApplyLimits{Limits: []core.LimitRangeItem{p.defaults}}
+		return limits
 	case serviceAccounts:
 		return of("ServiceAccount")
 	case roles:
@@ -131,7 +140,9 @@ func (p *policyObject) matches(found metav1.Object) bool {
 	}
 	switch o := found.(type) {
 	case *core.ResourceQuota:
-		return maps.EqualFunc(o.Spec.Hard, p.hard, func(a, b resource.Quantity) bool { return a.Cmp(b) == 0 })
+		return equality.Semantic.DeepEqual(o.Spec.Hard, p.hard)
+	case *core.LimitRange:
+		return equality.Semantic.DeepEqual(o.Spec.Limits, []core.LimitRangeItem{p.defaults})
 	case *core.ServiceAccount:
 		return true
 	case *rbac.Role:

@@ -31,18 +31,28 @@ func (t *task) remove(ctx context.Context, c *connection) error {
 		}
 		t.onlyNamespaceLeft = true
 	}
-	if err := t.worker.releaseNamespace(ctx, c, cloud.GetNamespace()); err != nil {
+	kept, err := t.worker.releaseNamespace(ctx, c, cloud.GetNamespace())
+	if err != nil {
 		return err
 	}
 	if failpoint.Enabled {
 		failpoint.Reach(PointCloudRemoved)
 	}
-	if err := t.recordResult(ctx, newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})); err != nil {
+	if err := t.recordResult(ctx, t.worker.removed(view, row, kept)); err != nil {
 		return err
 	}
 	t.worker.checkDriftSoon()
 	t.worker.log.Info("logical cloud removed from cluster", t.logAttrs()...)
 	return nil
+}
+
+// removed is the observation that ends a removal. kept is why the namespace stays, if that needs a remark.
+func (w *worker) removed(view *fsm.View, row *fsmpb.Certificate, kept string) *fsmpb.CertificateObservation {
+	o := newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
+	if kept != "" && fsm.LiveChanges(view.Meta()) && !w.hasOtherReference(view, row) {
+		o.Remarks = []string{shorten("namespace " + cloudOf(view, row).GetNamespace() + " was kept with its content: " + kept)}
+	}
+	return o
 }
 
 // hasOtherReference reports whether a row's cloud stays in this cluster, as when its reference is

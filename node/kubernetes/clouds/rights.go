@@ -10,6 +10,8 @@ import (
 	authorization "k8s.io/api/authorization/v1"
 	certificates "k8s.io/api/certificates/v1"
 	rbac "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/keysteward/keysteward/node/kubernetes/certificate"
 	"github.com/keysteward/keysteward/node/kubernetes/monitor"
@@ -32,11 +34,18 @@ var (
 		{group: certificates.GroupName, resource: "certificatesigningrequests/approval", verbs: "update"},
 		{group: certificates.GroupName, resource: "signers", name: certificate.Signer, verbs: "approve"},
 	}
-	tokenRights = []right{
+	defaultsRights = []right{{resource: "limitranges", verbs: manage}}
+	tokenRights    = []right{
 		{resource: "serviceaccounts", namespace: AccountNamespace, verbs: manage},
 		{resource: "serviceaccounts/token", namespace: AccountNamespace, verbs: "create"},
 	}
 )
+
+// lacksOptionalRight reports whether a list failed because the registered credentials have no access
+// to service accounts or limit ranges, which they need only for tokens and defaults.
+func lacksOptionalRight(kind schema.GroupVersionResource, err error) bool {
+	return (kind == serviceAccounts || kind == limitRanges) && apierrors.IsForbidden(err)
+}
 
 func (c *connection) neededRights() []right {
 	if c.monitor == nil {

@@ -141,6 +141,7 @@ func testRsyncSharedNamespace(t *testing.T, s emco) {
 	twin := &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: "direct", Metadata: named("twin")}}}
 	must(s.secrets.PutCluster(t.Context(), &fsmpb.PutObject{Object: twin}, must(os.ReadFile(s.kube[0].AdminKubeconfig))(t), nil, ""))(t)
 	leader, _ := s.lead()
+	s.created = 1
 	for _, name := range []string{"c", "d"} {
 		s.cloud(name, []int{0}, func(c *fsmpb.LogicalCloud) { c.Namespace, c.Labels = s.namespace("c"), map[string]string{name: "yes"} })
 	}

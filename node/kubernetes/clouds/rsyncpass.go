@@ -16,9 +16,13 @@ type rsyncPass struct {
 	cluster *rsync.Cluster
 	view    *fsm.View
 
-	wanted    map[string]bool     // IDs
-	replacing map[string]bool     // slots whose next context is neither applied nor failed
-	unlimited map[cloudName]bool  // not all of its quotas are applied
+	wanted    map[string]bool         // IDs
+	replacing map[string]bool         // slots whose next context is neither applied nor failed
+	unlimited map[cloudName]bool      // not all of its quotas are applied
+	limiting  map[string]bool         // slots of quotas that are not applied
+	replaced  map[string]rsync.Record // contexts that are patched, by the ID of the one that could not be created
+	blocked   []*rsync.Context        // quotas that cannot be created
+	remarks   map[cloudName][]string
 	objects   map[cloudName]stage // installations and removals
 	requests  map[cloudName]stage // removals of CSRs
 
@@ -40,10 +44,17 @@ func (s stage) and(other stage) stage { return stage{s.open || other.open, cmp.O
 func (s stage) pending() bool { return s.open && s.why.code == "" }
 
 func newRsyncPass(w *worker, cluster *rsync.Cluster) *rsyncPass {
-	return &rsyncPass{
+	p := &rsyncPass{
 		worker: w, cluster: cluster, view: w.session.View(), wanted: make(map[string]bool), replacing: make(map[string]bool),
 		unlimited: make(map[cloudName]bool), objects: make(map[cloudName]stage), requests: make(map[cloudName]stage),
+		limiting: make(map[string]bool), replaced: make(map[string]rsync.Record), remarks: make(map[cloudName][]string),
 	}
+	for _, r := range cluster.Records() {
+		if isLimit(&r) && r.Version != "" && !r.Retired && !r.Emptied {
+			p.replaced[r.Version] = r
+		}
+	}
+	return p
 }
 
 func (p *rsyncPass) run(ctx context.Context) {
@@ -61,21 +72,24 @@ func (p *rsyncPass) run(ctx context.Context) {
 		}
 	}
 	for name, rows := range byNamespace {
-		namespace := p.install(ctx, p.namespaceContext(name, rows), stage{})
+		id, namespace := p.installNamespace(ctx, name, rows)
 		for _, row := range rows {
-			p.applyPlan(ctx, row, namespace)
+			if p.applyPlan(ctx, row, namespace).why.code != "" && !namespace.open {
+				p.cluster.RetryNamespace(id)
+			}
 		}
 	}
+	p.replaceBlocked(ctx)
 	p.removeObsolete(ctx)
 	if p.err == nil {
 		p.err = p.report(ctx, tasks)
 	}
 }
 
-// install takes a step with a context once an earlier stage is done.
+// install takes a step with a context that was begun, or else once an earlier stage is done.
 func (p *rsyncPass) install(ctx context.Context, c *rsync.Context, earlier stage) stage {
 	p.wanted[c.ID] = true
-	if earlier.open || p.err != nil {
+	if earlier.open && !p.cluster.Has(c.ID) || p.err != nil {
 		return stage{true, earlier.why}
 	}
 	return p.note(p.cluster.Install(ctx, c))
@@ -96,11 +110,11 @@ func (p *rsyncPass) note(progress rsync.Progress, err error) stage {
 }
 
 // applyPlan installs the quotas, then the permissions.
-func (p *rsyncPass) applyPlan(ctx context.Context, row *fsmpb.Certificate, namespace stage) {
+func (p *rsyncPass) applyPlan(ctx context.Context, row *fsmpb.Certificate, namespace stage) stage {
 	limits, access, err := p.planContexts(row)
 	name, all, earlier := cloudName{row.GetProject(), row.GetCloud()}, namespace.and(stage{err != nil, explain(err)}), namespace
 	for _, c := range limits {
-		quota := p.install(ctx, c, namespace)
+		quota := p.installLimit(ctx, c, namespace)
 		if all = all.and(quota); quota.pending() {
 			earlier = quota
 		}
@@ -112,6 +126,7 @@ func (p *rsyncPass) applyPlan(ctx context.Context, row *fsmpb.Certificate, names
 		all = all.and(permission)
 	}
 	p.objects[name] = p.objects[name].and(all)
+	return all
 }
 
 // removeObsolete removes contexts that are not wanted. A permission stays until its successor is
@@ -120,7 +135,8 @@ func (p *rsyncPass) removeObsolete(ctx context.Context) {
 	for _, r := range p.cluster.Records() {
 		name := cloudName{r.Project, r.Cloud}
 		switch {
-		case p.err != nil, p.wanted[r.ID], p.replacing[r.Slot], r.Has(kindResourceQuota) && p.unlimited[name]:
+		case p.err != nil, p.wanted[r.ID], p.replacing[r.Slot], isLimit(&r) && p.unlimited[name]:
+		case r.Created: // the namespace stays, and may be used again
 		case r.Generation > p.view.Meta().GetGeneration(): // an older backup was restored
 		case r.Has(rsync.KindRequest):
 			p.requests[name] = p.requests[name].and(p.note(p.cluster.Remove(ctx, r.ID)))
@@ -139,9 +155,9 @@ func (p *rsyncPass) report(ctx context.Context, tasks []*task) error {
 		}
 		name, row := cloudName{t.key.project, t.key.cloud}, p.worker.rowIn(p.view, t.key.rowKey)
 		result, o := p.objects[name], newObservation(row, fsmpb.CertificateObservation_KIND_APPLIED, t.otherReason())
-		o.Revision = row.GetWanted()
+		o.Revision, o.Remarks = row.GetWanted(), p.remarks[name]
 		if t.key.kind == taskRemoval {
-			result, o = result.and(p.requests[name]), newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
+			result, o = result.and(p.requests[name]), p.worker.removed(p.view, row, "no namespace is deleted through rsync")
 		}
 		if !result.open {
 			seen = append(seen, o)

@@ -1,6 +1,7 @@
 package clouds
 
 import (
+	"context"
 	"maps"
 	"path"
 	"slices"
@@ -17,6 +18,7 @@ const (
 	// Kubernetes cluster, which does not know their names.
 	managedThroughRsync = certificate.ManagedBy + "-rsync"
 	kindResourceQuota   = "ResourceQuota"
+	kindLimitRange      = "LimitRange"
 )
 
 func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...any) *rsync.Context {
@@ -26,18 +28,29 @@ func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...a
 	}}
 }
 
-// namespaceContext returns the context of the namespace that the clouds of these rows share. Its ID
-// stays, because each ID leaves a ResourceBundleState behind.
-func (p *rsyncPass) namespaceContext(name string, rows []*fsmpb.Certificate) *rsync.Context {
+// installNamespace takes a step with the namespace that the clouds of these rows share. Its context
+// keeps its ID, which remembers whether we created it.
+func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result stage) {
 	labels, revision := make(map[string]string), uint64(0)
 	for _, row := range rows {
 		maps.Copy(labels, fsm.PlannedSettings(cloudOf(p.view, row)).GetLabels())
 		revision = max(revision, row.GetWanted())
 	}
-	c := p.newContext(nil, "namespace "+name)
-	c.Version = rsync.ID(labels, revision)
-	c.Add(namespaceConfiguration(kubeclient.ApplyMeta{Name: name, Labels: labels}))
-	return c
+	r := p.newContext(nil, "namespace "+name).Record
+	if r.Version, p.wanted[r.ID] = rsync.ID(labels, revision), true; p.err != nil {
+		return r.ID, stage{open: true}
+	}
+	progress, err := p.cluster.InstallNamespace(ctx, r, name, labels)
+	const why = ", because through rsync Keysteward changes only a namespace that it is known to have created (use kubectl label)"
+	for _, row := range rows {
+		own := fsm.PlannedSettings(cloudOf(p.view, row)).GetLabels()
+		others := differing(own, labels)
+		p.remarks[cloudName{row.GetProject(), row.GetCloud()}] = slices.Concat(
+			remarkOnLabels("are not set"+why, without(differing(own, progress.Labels), others)),
+			remarkOnLabels("stay"+why, without(progress.Labels, labels)), remarkOnLabels(overruled, others),
+		)
+	}
+	return r.ID, p.note(progress, err)
 }
 
 // planContexts returns a context for each quota, and for each binding with its role: rsync gives up
@@ -63,7 +76,7 @@ func (p *rsyncPass) planContexts(row *fsmpb.Certificate) (limits, access []*rsyn
 			}
 			c.Add(o)
 		}
-		if c.Has(kindResourceQuota) {
+		if isLimit(&c.Record) {
 			limits = append(limits, c)
 		} else {
 			access = append(access, c)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	core "k8s.io/api/core/v1"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -29,8 +31,9 @@ type task struct {
 	key               taskKey
 	cancel            context.CancelFunc
 	began             time.Time
-	onlyNamespaceLeft bool          // of a removal
-	planChanged       chan struct{} // ends a pause, because permissions may have to be withdrawn
+	onlyNamespaceLeft bool            // of a removal
+	planChanged       chan struct{}   // ends a pause, because permissions may have to be withdrawn
+	namespace         *core.Namespace // as it was applied
 	request           rsyncRequest
 
 	// Guarded by the worker's mutex.

@@ -67,9 +67,3 @@ func namespaceOf(kind schema.GroupVersionResource) string {
 	}
 	return ""
 }
-
-// hasNoAccounts reports whether a list failed because the registered credentials have no access to
-// service accounts, which they need only for tokens.
-func hasNoAccounts(kind schema.GroupVersionResource, err error) bool {
-	return kind == serviceAccounts && apierrors.IsForbidden(err)
-}

@@ -77,7 +77,7 @@ func (t *task) deleteObsoleteQuotas(ctx context.Context, c *connection, list []p
 		return err
 	}
 	defer release()
-	return t.deleteObsolete(ctx, c, []schema.GroupVersionResource{quotas}, list, make(map[objectID]bool))
+	return t.deleteObsolete(ctx, c, limitResources, list, make(map[objectID]bool))
 }
 
 // deleteObsolete deletes objects of the cloud, of this or earlier generations, that are not in the
@@ -106,7 +106,7 @@ func (t *task) eachObject(ctx context.Context, c *connection, kinds []schema.Gro
 	var errs []error
 	for _, of := range kinds {
 		list, err := c.metadata.Resource(of).Namespace(namespaceOf(of)).List(ctx, metav1.ListOptions{LabelSelector: selector})
-		if hasNoAccounts(of, err) {
+		if lacksOptionalRight(of, err) {
 			continue
 		}
 		if err != nil {

@@ -2,13 +2,20 @@ package emcotest
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
+	core "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/jsonmergepatch"
 	"k8s.io/apimachinery/pkg/watch"
 )
+
+const manager = "rsync"
 
 // job is one call for a context.
 type job struct {
@@ -29,7 +36,9 @@ func (r *Rsync) handle(id string, install bool) {
 		return
 	}
 	r.setStatus(root, verb+"ing")
-	if j.connect() && do(readText[map[string][]string](r, j.key+"resource/instruction/order/")["resorder"]) {
+	order := readText[map[string][]string](r, j.key+"resource/instruction/order/")
+	hooks := readText[map[string]map[string][]string](r, j.key+"resource/instruction/dependency/")
+	if j.connect() && do(hooks["resdependency"]["crd-install"], order["resorder"]) {
 		r.setStatus(root, verb+"ed")
 	} else {
 		r.setStatus(root, verb+"eFailed")
@@ -50,11 +59,14 @@ func (j job) connect() bool {
 	return true
 }
 
-func (j job) install(names []string) bool {
-	for _, name := range names {
-		key := j.key + "resource/" + name + "/"
-		j.setStatus(key, "Pending")
-		o, err := j.apply(readText[object](j.Rsync, key))
+func (j job) install(createOnly, names []string) bool {
+	for i, name := range slices.Concat(createOnly, names) {
+		key, send := j.key+"resource/"+name+"/", j.create
+		if i >= len(createOnly) {
+			j.setStatus(key, "Pending")
+			send = j.apply
+		}
+		o, err := send(j.tagged(readText[object](j.Rsync, key)))
 		if approval := readText[object](j.Rsync, key+"subresource/approval/"); err == nil && approval != nil {
 			err = j.approve(o, approval)
 		}
@@ -67,12 +79,39 @@ func (j job) install(names []string) bool {
 	return true
 }
 
-func (j job) apply(content object) (*unstructured.Unstructured, error) {
+func (j job) tagged(content object) *unstructured.Unstructured {
 	o := &unstructured.Unstructured{Object: content}
 	all := map[string]string{label: j.bundle}
 	maps.Copy(all, o.GetLabels())
 	o.SetLabels(all)
-	return resourceOf(j.kube, o).Apply(j.ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: "kubectl"})
+	return o
+}
+
+func (j job) create(o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	return resourceOf(j.kube, o).Create(j.ctx, o, metav1.CreateOptions{FieldManager: manager})
+}
+
+// apply is client-side, as kubectl apply. The real rsync sends a strategic merge patch, which is the
+// same for objects without merge keys.
+func (j job) apply(o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	annotations := map[string]string{core.LastAppliedConfigAnnotation: string(encode(o.Object))}
+	maps.Copy(annotations, o.GetAnnotations())
+	o.SetAnnotations(annotations)
+	live, err := resourceOf(j.kube, o).Get(j.ctx, o.GetName(), metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return j.create(o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	last := []byte(live.GetAnnotations()[core.LastAppliedConfigAnnotation])
+	if patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch(last, encode(o.Object), encode(live.Object)); err == nil {
+		patched, err := resourceOf(j.kube, o).Patch(j.ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{FieldManager: manager})
+		if err == nil {
+			return patched, nil
+		}
+	}
+	return live, nil // the real rsync drops the errors of a patch
 }
 
 // approve also tracks the CSR. The real rsync tracks every context.
@@ -82,10 +121,10 @@ func (j job) approve(csr *unstructured.Unstructured, approval object) error {
 	if _, err := j.kube.Resource(requests).Update(j.ctx, csr, metav1.UpdateOptions{}, "approval"); err != nil {
 		return err
 	}
-	_, err := j.apply(object{
+	_, err := j.apply(j.tagged(object{
 		"apiVersion": "k8splugin.io/v1alpha1", "kind": "ResourceBundleState", "metadata": object{"name": j.bundle, "namespace": "default"},
 		"spec": object{"selector": object{"matchLabels": object{label: j.bundle}}},
-	})
+	}))
 	j.owned.Go(func() {
 		follow(j.ctx, bundles(j.kube), label+"="+j.bundle, func(event watch.EventType, o *unstructured.Unstructured) bool {
 			if event == watch.Deleted || read[string](j.Rsync, j.root) == "" {
@@ -98,8 +137,8 @@ func (j job) approve(csr *unstructured.Unstructured, approval object) error {
 	return err
 }
 
-func (j job) uninstall(names []string) bool {
-	for _, name := range names {
+func (j job) uninstall(createOnly, names []string) bool {
+	for _, name := range slices.Concat(names, createOnly) {
 		key, result := j.key+"resource/"+name+"/", "Deleted"
 		o := &unstructured.Unstructured{Object: readText[object](j.Rsync, key)}
 		if j.NoDelete.Load() || resourceOf(j.kube, o).Delete(j.ctx, o.GetName(), metav1.DeleteOptions{}) != nil {

@@ -23,8 +23,8 @@ import (
 )
 
 // Rsync serves InstallApp and UninstallApp for one Kubernetes cluster. Like the real one it stops at
-// the first object that it cannot apply, approves any CSR, deletes namespaces, and reports
-// Terminated even if deletions failed. Deleting a missing object fails.
+// the first object that it cannot apply, overwrites what kubectl applied, approves any CSR, deletes
+// namespaces, and reports success even if patches or deletions failed. Deleting a missing object fails.
 type Rsync struct {
 	// Address is its host and port.
 	Address string

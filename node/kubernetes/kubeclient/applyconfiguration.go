@@ -15,7 +15,7 @@ type ApplyConfiguration struct {
 	metav1.TypeMeta `json:",inline"`
 
 	Metadata ApplyMeta         `json:"metadata"`
-	Spec     *ApplyQuota       `json:"spec,omitempty"`     // of a ResourceQuota
+	Spec     *ApplyLimits      `json:"spec,omitempty"`     // of a ResourceQuota or LimitRange
 	Rules    []rbac.PolicyRule `json:"rules,omitempty"`    // of a Role or ClusterRole
 	Subjects []rbac.Subject    `json:"subjects,omitempty"` // of a RoleBinding or ClusterRoleBinding
 	RoleRef  *rbac.RoleRef     `json:"roleRef,omitempty"`  // of the same
@@ -30,9 +30,10 @@ type ApplyMeta struct {
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
-// ApplyQuota is the specification of a ResourceQuota.
-type ApplyQuota struct {
-	Hard core.ResourceList `json:"hard"`
+// ApplyLimits is the specification of a ResourceQuota or LimitRange.
+type ApplyLimits struct {
+	Hard   core.ResourceList     `json:"hard,omitempty"`
+	Limits []core.LimitRangeItem `json:"limits,omitempty"`
 }
 
 // NewApplyConfiguration returns a configuration with only the metadata.

@@ -25,6 +25,8 @@ type (
 	ServiceAccounts = Resource[*core.ServiceAccount, *core.ServiceAccountList]
 	// ResourceQuotas is the client of ResourceQuota objects.
 	ResourceQuotas = Resource[*core.ResourceQuota, *core.ResourceQuotaList]
+	// LimitRanges is the client of LimitRange objects.
+	LimitRanges = Resource[*core.LimitRange, *core.LimitRangeList]
 	// StatefulSets is the client of StatefulSet objects.
 	StatefulSets = Resource[*apps.StatefulSet, *apps.StatefulSetList]
 	// Roles is the client of Role objects.
@@ -91,6 +93,11 @@ func (g *Core) REST() rest.Interface { return g.client }
 // ResourceQuotas returns the client of resourcequotas in a namespace, or in all if it is empty.
 func (g *Core) ResourceQuotas(namespace string) *ResourceQuotas {
 	return newResource[core.ResourceQuota, core.ResourceQuotaList](g.client, "resourcequotas", namespace)
+}
+
+// LimitRanges returns the client of limitranges in a namespace, or in all if it is empty.
+func (g *Core) LimitRanges(namespace string) *LimitRanges {
+	return newResource[core.LimitRange, core.LimitRangeList](g.client, "limitranges", namespace)
 }
 
 // Apps is the client of apps/v1.

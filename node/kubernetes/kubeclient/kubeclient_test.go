@@ -138,7 +138,7 @@ func (c clients) applies(ctx context.Context) map[string][2]func() error {
 	meta := ApplyMeta{Name: "x", Namespace: "n", Labels: labels, Annotations: notes}
 	hard := core.ResourceList{"pods": resource.MustParse("5"), "requests.cpu": resource.MustParse("1500m")}
 	quota := NewApplyConfiguration(core.SchemeGroupVersion, "ResourceQuota", meta)
-	quota.Spec = &ApplyQuota{Hard: hard}
+	quota.Spec = &ApplyLimits{Hard: hard}
 	rule := rbac.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get", "list"}}
 	role := NewApplyConfiguration(rbac.SchemeGroupVersion, "Role", meta)
 	role.Rules = []rbac.PolicyRule{rule}

@@ -37,9 +37,10 @@ type Cluster struct {
 type tracked struct {
 	Record
 
-	appliedAt                 time.Time // when it was last seen applied
-	problem                   string    // stays during retries
-	install, uninstall, empty attempts
+	appliedAt                   time.Time // when it was last seen applied
+	problem                     string    // stays during retries
+	again                       bool      // see RetryNamespace
+	install, uninstall, rewrite attempts
 }
 
 type attempts struct {
@@ -103,6 +104,16 @@ func (c *Cluster) Records() []Record {
 		list = append(list, c.contexts[id].Record)
 	}
 	return list
+}
+
+// Has reports whether a context was written.
+func (c *Cluster) Has(id string) bool { return c.contexts[id] != nil }
+
+// Exists reports whether rsync has created the objects of a context, and their removal has not begun.
+func (c *Cluster) Exists(ctx context.Context, id string) (bool, error) {
+	t := c.contexts[id]
+	s, err := c.read(ctx, id)
+	return err == nil && !t.Retired && !t.Emptied && (t.Version != "" || s.status() == instantiated), err
 }
 
 func (c *Cluster) read(ctx context.Context, id string) (*state, error) {

@@ -26,7 +26,8 @@ const (
 type Record struct {
 	// ID is from [ID]. Two contexts must never contain the same object.
 	ID string `json:"id"`
-	// Version differs if a context with this ID must be written and applied again.
+	// Version differs if a context with this ID must be written and applied again. Only namespaces
+	// and the results of [Context.InPlaceOf] have one.
 	Version string `json:"version,omitempty"`
 	// Project, Cloud, Generation and Slot are for the caller.
 	Project    string `json:"project,omitempty"`
@@ -42,6 +43,12 @@ type Record struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Emptied objects grant nothing, and are only applied to be deleted.
 	Emptied bool `json:"emptied,omitempty"`
+
+	// Step is the present form of a namespace's context. Created means that we created the namespace;
+	// Labels are those that we gave it last.
+	Step    string            `json:"step,omitempty"`
+	Created bool              `json:"created,omitempty"`
+	Labels  map[string]string `json:"labels,omitempty"`
 }
 
 // Has reports whether the context contains an object of a kind.
@@ -65,6 +72,19 @@ func ID(parts ...any) string {
 // Add adds an object.
 func (c *Context) Add(o *kubeclient.ApplyConfiguration) {
 	c.Resources, c.objects = append(c.Resources, o.Metadata.Name+"+"+o.Kind), append(c.objects, o)
+}
+
+// InPlaceOf returns a context that patches the only object of an old one to become the only one of c.
+// Its version is the ID of c.
+func (c *Context) InPlaceOf(old Record) *Context {
+	next := &Context{Record: c.Record}
+	next.ID, next.Version, next.Resources = old.ID, c.ID, nil
+	if o, ok := c.objects[0].(*kubeclient.ApplyConfiguration); ok {
+		renamed := *o
+		renamed.Metadata.Name, _, _ = strings.Cut(old.Resources[0], "+")
+		next.Add(&renamed)
+	}
+	return next
 }
 
 // AddRequest adds a CSR unless [certificate.Approve] rejects it: rsync approves whatever it gets.
@@ -99,6 +119,10 @@ func (c *Context) values(l layout) map[string]any {
 		l.root + "app/instruction/dependency/": `{"appdependency":{"` + app + `":"go"}}`,
 		l.cluster:                              l.clusterName,
 		l.resource("instruction/order"):        jsonText(map[string]any{"resorder": c.Resources}),
+	}
+	if c.Step == stepCreate { // meant for Helm's CRDs, which are never patched
+		values[l.resource("instruction/order")] = `{"resorder":[]}`
+		values[l.resource("instruction/dependency")] = jsonText(map[string]any{"resdependency": map[string]any{"crd-install": c.Resources}})
 	}
 	for i, name := range c.Resources {
 		key := l.resource(name)

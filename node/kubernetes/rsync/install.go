@@ -25,6 +25,8 @@ type Progress struct {
 	Problem string
 	// Reported has the CSRs of the context.
 	Reported monitor.Status
+	// Labels are those that we have given a namespace.
+	Labels map[string]string
 }
 
 // Install takes the next step to have a context applied, without waiting for rsync.
@@ -88,7 +90,7 @@ func (c *Cluster) write(ctx context.Context, s *state, t *tracked, want *Context
 	if err := c.commit(ctx, s, writes...); err != nil {
 		return err
 	}
-	*t = tracked{Record: want.Record, empty: t.empty, problem: t.problem}
+	*t = tracked{Record: want.Record, rewrite: t.rewrite, problem: t.problem}
 	c.contexts[t.ID] = t
 	return c.callIfDue(ctx, &t.install, methodInstall, t.ID)
 }

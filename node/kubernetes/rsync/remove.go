@@ -8,7 +8,7 @@ import (
 // Remove takes the next step to delete the objects of a context, and then the context.
 //
 // A context with a Namespace is never uninstalled, only deleted from etcd: rsync would delete the
-// namespace with its content, and does not tell whether it created it.
+// namespace with its content, even if another party has created it again.
 func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 	t := c.contexts[id]
 	s, err := c.read(ctx, id)
@@ -29,8 +29,11 @@ func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 
 // finished reports whether the context can be deleted from etcd.
 func (t *tracked) finished(s *state) bool {
-	return !s.busy() && (t.Has(KindNamespace) || !s.started() && !t.Emptied || s.uninstalled() && s.removed(&t.Record))
+	return !s.busy() && (t.isNamespace() || !s.started() && !t.patches() || s.uninstalled() && s.removed(&t.Record))
 }
+
+// patches reports whether the objects may exist although rsync has not applied the context.
+func (r *Record) patches() bool { return r.Emptied || r.Version != "" }
 
 func (t *tracked) notDeleted() string {
 	return "rsync cannot delete " + cmp.Or(t.Slot, t.Resources[0]) + ": its log has the reason; if the namespace was deleted, create it again"
@@ -38,7 +41,7 @@ func (t *tracked) notDeleted() string {
 
 func (c *Cluster) uninstall(ctx context.Context, s *state, t *tracked) error {
 	switch {
-	case t.Has(KindNamespace):
+	case t.isNamespace():
 		return nil
 	case s.busy():
 		if t.Emptied || !s.unreachable() || s.status() != instantiating {
@@ -48,13 +51,13 @@ func (c *Cluster) uninstall(ctx context.Context, s *state, t *tracked) error {
 	case s.status() == terminated:
 		// The objects may remain, or may have been missing. rsync does not say which, and does not
 		// uninstall twice. Applying them without content withdraws access, and makes them exist.
-		if !c.due(&t.empty) {
+		if !c.due(&t.rewrite) {
 			return nil
 		}
 		return c.write(ctx, s, t, s.emptied(&t.Record))
 	case s.status() == terminateFailed:
 		t.problem = t.notDeleted()
-	case t.Emptied && !t.Retired && s.status() != instantiated:
+	case t.Emptied && !t.Retired && s.status() != instantiated, !s.started():
 		return c.installAgain(ctx, s, t)
 	}
 	if err := c.retire(ctx, s, t); err != nil {
@@ -69,7 +72,7 @@ func (c *Cluster) retire(ctx context.Context, s *state, t *tracked) error {
 		return nil
 	}
 	r := t.Record
-	r.Retired, r.Incomplete = true, !r.Emptied && !s.uninstalled() && !s.complete(&r)
+	r.Retired, r.Incomplete = true, !r.patches() && !s.uninstalled() && !s.complete(&r)
 	if err := c.commit(ctx, s, put(c.prefix+r.ID, r)); err != nil {
 		return err
 	}

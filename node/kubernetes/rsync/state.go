@@ -18,6 +18,7 @@ const (
 
 	pending = "Pending"
 	applied = "Applied"
+	failed  = "Failed"
 	deleted = "Deleted"
 )
 
@@ -72,13 +73,17 @@ func (s *state) reported() (status monitor.Status) {
 	return status
 }
 
+func (s *state) object(key string) (o kubeclient.ApplyConfiguration) {
+	_ = json.Unmarshal([]byte(value[string](s.entries, key)), &o) // rsync reports an invalid object
+	return o
+}
+
 // emptied returns the context with objects that grant and limit nothing.
 func (s *state) emptied(r *Record) *Context {
 	c := &Context{Record: *r}
 	c.Retired, c.Incomplete, c.Emptied = false, false, true
 	for _, name := range r.Resources {
-		var o kubeclient.ApplyConfiguration
-		_ = json.Unmarshal([]byte(value[string](s.entries, s.resource(name))), &o) // rsync reports an invalid object
+		o := s.object(s.resource(name))
 		o.Rules, o.Subjects, o.Spec = nil, nil, nil
 		c.objects = append(c.objects, &o)
 	}

@@ -1,0 +1,127 @@
+package rsync
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	core "k8s.io/api/core/v1"
+	rbac "k8s.io/api/rbac/v1"
+
+	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
+)
+
+// rsync cannot read for us, and its patch removes whatever kubectl applied earlier. So the context of
+// a namespace has two forms. Each change begins with the first.
+const (
+	// stepCreate creates the namespace, and then a marker in it: a RoleBinding without subjects. It
+	// fails at an existing namespace, and leaves it untouched.
+	stepCreate = "create"
+	// stepLabel follows if we created the namespace earlier. It applies the marker without its role,
+	// which is valid only as a patch. So it ends there if another party has created the namespace again.
+	stepLabel = "label"
+)
+
+// InstallNamespace takes the next step to create a namespace with labels, or to set them if we created
+// it. It is also done if neither is possible: [Progress.Labels] tells.
+func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string, labels map[string]string) (Progress, error) {
+	t := c.contexts[want.ID]
+	if t == nil {
+		t = &tracked{}
+	}
+	if t.Version == want.Version && time.Since(t.appliedAt) < rereadAfter {
+		return Progress{Done: true, Labels: t.Labels}, nil
+	}
+	s, err := c.read(ctx, want.ID)
+	if err != nil {
+		return Progress{}, err
+	}
+	namespace, marker := s.resource(name+"+"+KindNamespace), s.resource(markerName(want.ID)+"+"+kindMarker)
+	want.Created, want.Labels = s.namespaceResult(&t.Record, namespace, marker)
+	attempted := s.status() == instantiated || s.status() == instantiateFailed && s.statusOf(namespace)+s.statusOf(marker) != ""
+	done := false
+	switch {
+	case s.busy():
+	case t.Step == "", t.Version != want.Version, t.again, s.uninstalled(), s.revision(s.root) == 0:
+		t.problem = ""
+		err = c.write(ctx, s, t, creating(want, name, labels))
+	case !attempted:
+		err = c.installAgain(ctx, s, t)
+	case t.Step == stepCreate && want.Created && s.statusOf(marker) != applied:
+		err = c.write(ctx, s, t, labeling(want, name, labels))
+	default:
+		done, err = true, c.keepResult(ctx, s, t, want)
+	}
+	p, err := t.progress(s, done, err)
+	p.Labels = want.Labels
+	return p, err
+}
+
+// RetryNamespace has [Cluster.InstallNamespace] begin again after a pause. rsync does not tell
+// whether a creation failed because the namespace exists.
+func (c *Cluster) RetryNamespace(id string) {
+	if t := c.contexts[id]; t != nil && c.due(&t.rewrite) {
+		t.again, t.appliedAt = true, time.Time{}
+	}
+}
+
+// namespaceResult adds the result of the context's last run to what its record knows. The marker's
+// status outlasts a repeated call, which fails at the namespace.
+func (s *state) namespaceResult(r *Record, namespace, marker string) (created bool, labels map[string]string) {
+	justCreated := r.Step == stepCreate && s.statusOf(marker) == applied
+	switch {
+	case justCreated, s.statusOf(namespace) == applied:
+		labels = s.object(namespace).Metadata.Labels
+	case s.statusOf(marker) != failed:
+		labels = r.Labels
+	}
+	return r.Created || justCreated, labels
+}
+
+func (c *Cluster) keepResult(ctx context.Context, s *state, t *tracked, result Record) error {
+	r := t.Record
+	if r.Created, r.Labels = result.Created, result.Labels; r.Created != t.Created || !maps.Equal(r.Labels, t.Labels) {
+		if err := c.commit(ctx, s, put(c.prefix+r.ID, r)); err != nil {
+			return err
+		}
+	}
+	t.Record, t.appliedAt, t.problem = r, time.Now(), ""
+	return nil
+}
+
+func creating(r Record, name string, labels map[string]string) *Context {
+	c := &Context{Record: r}
+	c.Step = stepCreate
+	namespace, marker := namespaceObject(name, labels), markerObject(r.ID, name)
+	// Without this, a later patch would not remove labels.
+	namespace.Metadata.Annotations = map[string]string{core.LastAppliedConfigAnnotation: jsonText(namespace)}
+	marker.RoleRef = &rbac.RoleRef{APIGroup: rbac.GroupName, Kind: "Role", Name: marker.Metadata.Name}
+	c.Add(namespace)
+	c.Add(marker)
+	return c
+}
+
+func labeling(r Record, name string, labels map[string]string) *Context {
+	c := &Context{Record: r}
+	c.Step = stepLabel
+	c.Add(markerObject(r.ID, name))
+	if !maps.Equal(r.Labels, labels) {
+		c.Add(namespaceObject(name, labels))
+	}
+	return c
+}
+
+func namespaceObject(name string, labels map[string]string) *kubeclient.ApplyConfiguration {
+	return kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, KindNamespace, kubeclient.ApplyMeta{Name: name, Labels: labels})
+}
+
+const kindMarker = "RoleBinding"
+
+func markerName(id string) string { return "keysteward-created-" + id }
+
+func markerObject(id, namespace string) *kubeclient.ApplyConfiguration {
+	return kubeclient.NewApplyConfiguration(rbac.SchemeGroupVersion, kindMarker, kubeclient.ApplyMeta{Name: markerName(id), Namespace: namespace})
+}
+
+// isNamespace is also true for contexts of earlier versions, which have no step and patch any namespace.
+func (r *Record) isNamespace() bool { return r.Step != "" || r.Has(KindNamespace) }
