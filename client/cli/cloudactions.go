@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -72,7 +73,10 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *app, args []string) error 
 			return err
 		}
 		sentence := fmt.Sprintf("logical cloud %s/%s is %s", args[0], args[1], status.State)
-		if started && !f.wait {
+		switch {
+		case f.action == client.Update && !cloudfile.IsLive(status.State), status.State == wire.CloudStateCreated:
+			sentence += ": nothing was changed in its clusters"
+		case started && !f.wait:
 			sentence = fmt.Sprintf("%s of logical cloud %s/%s started: see keysteward clouds status %[2]s %[3]s", f.action, args[0], args[1])
 		}
 		if !f.quiet {
@@ -105,7 +109,9 @@ func (f *cloudActionFlags) start(ctx context.Context, c *client.Client, project,
 func (a *app) awaitCloud(ctx context.Context, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool) (wire.LogicalCloudStatus, error) {
 	p := &clusterProgress{meter: a.meter(cmd.ErrOrStderr(), quiet)}
 	status, err := c.AwaitCloud(ctx, project, cloud, func(s wire.LogicalCloudStatus) bool {
-		return s.State != wire.CloudStateInstantiating && s.State != wire.CloudStateTerminating
+		// The state does not wait for a cluster that the cloud leaves, because that may be lost.
+		leaving := slices.ContainsFunc(s.Clusters, func(c wire.CloudClusterStatus) bool { return c.Step == wire.CloudStepRemove && c.Reason.Code == "" })
+		return s.State != wire.CloudStateInstantiating && s.State != wire.CloudStateTerminating && (!leaving || s.State != wire.CloudStateInstantiated)
 	}, p.show)
 	if err != nil {
 		return status, err

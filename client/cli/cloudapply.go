@@ -23,11 +23,12 @@ clouds get PROJECT CLOUD -o yaml" writes such a file:
     namespace: web
     clusters: [acme/eu]
     users: [alice, bob]
-    clusterRoles: [view]
+    clusterRoles: [view, {name: edit, users: [bob]}]
     permissions:
       - {name: restart, resources: [pods], verbs: [delete], users: [alice]}
     quotas:
-      - {name: small, hard: {pods: 20}}
+      - {name: small, hard: {pods: 20, limits.memory: 8Gi}}
+    defaultLimits: {memory: 256Mi}
 
 Users, permissions and quotas that a file does not name are removed. Leaving a cluster
 DELETES the namespace there with its content, if Keysteward created it, so it needs --prune.
@@ -83,7 +84,7 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *app, c *cli
 			return errors.Join(r.failed, ctx.Err())
 		}
 	}
-	r.pruneOthers(ctx, c, clouds)
+	r.pruneOthers(ctx, cmd, c, clouds)
 	for _, plan := range started {
 		status, err := a.awaitCloud(ctx, cmd, c, plan.Project, plan.Cloud, client.Update, f.quiet || plan.Action == "")
 		if r.failed = errors.Join(r.failed, err); err == nil && plan.Action != "" {
@@ -127,7 +128,7 @@ func (r *applyRun) succeeded(plan *cloudfile.Plan, err error) bool {
 }
 
 // pruneOthers deletes nothing after a failure: the failed cloud may be the successor of another.
-func (r *applyRun) pruneOthers(ctx context.Context, c *client.Client, clouds []*cloudfile.Cloud) {
+func (r *applyRun) pruneOthers(ctx context.Context, cmd *cobra.Command, c *client.Client, clouds []*cloudfile.Cloud) {
 	if !r.flags.all || r.failed != nil {
 		return
 	}
@@ -139,7 +140,8 @@ func (r *applyRun) pruneOthers(ctx context.Context, c *client.Client, clouds []*
 		}
 	}
 	for _, plan := range started {
-		if r.succeeded(plan, plan.Delete(ctx)) {
+		status, err := plan.Delete(ctx)
+		if printNotes(cmd, clusterWarnings(status)...); r.succeeded(plan, err) {
 			r.say("logical cloud %s/%s deleted", plan.Project, plan.Cloud)
 		}
 	}

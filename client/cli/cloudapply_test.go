@@ -102,3 +102,13 @@ func TestApplyReadsFolders(t *testing.T) {
 	require.Equal(t, ExitUsage, got.code)
 	require.Contains(t, got.err, "duplicate logical cloud lab/api")
 }
+
+func TestDefaultsByFileAndFlags(t *testing.T) {
+	t.Parallel()
+	_, sh := described(t)
+	sh.do(t, applyWith(t, "expiration: 30d", "defaultLimits: {cpu: 1, memory: 1Gi}"))
+	sh.do(t, "clouds change lab api --default-requests cpu=100m")
+	require.Regexp(t, `(?s)defaultLimits:\s+cpu: "1".*defaultRequests:\s+cpu: 100m`, sh.do(t, "clouds get lab api -o yaml"))
+	sh.do(t, "clouds change lab api --default-limits=")
+	require.NotContains(t, sh.do(t, "clouds get lab api -o yaml"), "defaultLimits")
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,7 +16,7 @@ import (
 
 type cloudFields struct {
 	namespace, algorithm, expiration, podSecurity string
-	users, groups, roles                          []string
+	users, groups, roles, requests, limits        []string
 	labels                                        map[string]string
 
 	key     wire.KeyAlgorithm
@@ -29,6 +30,8 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.groups, "group", nil, "group that the clusters authenticate themselves; repeat the flag to name all groups")
 	flags.StringSliceVar(&f.roles, "cluster-role", nil, "existing ClusterRoles that all users and groups get in the namespace, such as view or edit")
 	flags.StringToStringVar(&f.labels, "label", nil, "namespace labels, such as team=web; repeat the flag or separate them by commas")
+	flags.StringSliceVar(&f.requests, "default-requests", nil, "requests of containers that state none, such as cpu=100m,memory=128Mi; '': none")
+	flags.StringSliceVar(&f.limits, "default-limits", nil, "limits of containers that state none, such as cpu=500m,memory=512Mi; '': none")
 	flags.StringVar(&f.podSecurity, "pod-security", "", "Pod Security Standard of the namespace: "+strings.Join(cloudfile.PodSecurityLevels, ", "))
 	flags.StringVar(&f.algorithm, "key-algorithm", cloudfile.KeyAlgorithms[0], "algorithm of the users' keys: "+strings.Join(cloudfile.KeyAlgorithms, ", "))
 	flags.StringVar(&f.expiration, "expiration", "0", "certificate lifetime, 10m to 3650d; 0: default of the cluster's signer")
@@ -64,6 +67,11 @@ func (f *cloudFields) check(cmd *cobra.Command, fresh bool) (err error) {
 	if _, err := cloudfile.WithPodSecurity(nil, cmp.Or(f.podSecurity, "none")); err != nil {
 		return usagef("--pod-security %w", err)
 	}
+	for _, pair := range slices.Concat(f.requests, f.limits) {
+		if !strings.Contains(pair, "=") {
+			return usagef("--default-requests and --default-limits: %.64q: expected NAME=QUANTITY, such as memory=512Mi", pair)
+		}
+	}
 	for _, user := range f.users {
 		if strings.Contains(user, ",") {
 			printNotes(cmd, "warning: "+quoted([]string{user})+" is the name of one user: repeat --user for several")
@@ -76,12 +84,14 @@ func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Cli
 	s, fresh := &l.Spec, l.Spec.Namespace == ""
 	l.Status = wire.LogicalCloudSummary{}
 	for flag, set := range map[string]func(){
-		"namespace":     func() { s.Namespace = f.namespace },
-		"user":          func() { cloudfile.SetUsers(s, f.users) },
-		"group":         func() { s.Groups = f.groups },
-		"label":         func() { s.Labels = replaceLabels(s.Labels, f.labels) },
-		"key-algorithm": func() { s.KeyAlgorithm = f.key },
-		"expiration":    func() { s.ExpirationSeconds = f.seconds },
+		"namespace":        func() { s.Namespace = f.namespace },
+		"user":             func() { cloudfile.SetUsers(s, f.users) },
+		"group":            func() { s.Groups = f.groups },
+		"label":            func() { s.Labels = replaceLabels(s.Labels, f.labels) },
+		"key-algorithm":    func() { s.KeyAlgorithm = f.key },
+		"expiration":       func() { s.ExpirationSeconds = f.seconds },
+		"default-requests": func() { s.DefaultRequests = quantities(f.requests) },
+		"default-limits":   func() { s.DefaultLimits = quantities(f.limits) },
 		"cluster-role": func() {
 			s.ClusterRoles = each(f.roles, func(name string) wire.CloudClusterRole { return wire.CloudClusterRole{Name: name} })
 		},
@@ -95,6 +105,15 @@ func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Cli
 		s.Labels, err = cloudfile.WithPodSecurity(s.Labels, f.podSecurity)
 	}
 	return err
+}
+
+func quantities(list []string) map[string]string {
+	all := map[string]string{}
+	for _, pair := range list {
+		name, amount, _ := strings.Cut(pair, "=")
+		all[name] = amount
+	}
+	return all
 }
 
 // replaceLabels keeps pod security, which only --pod-security none removes.

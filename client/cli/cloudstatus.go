@@ -126,7 +126,11 @@ func clusterWarnings(s wire.LogicalCloudStatus) (lines []string) {
 		for _, remark := range pointedTo(cluster.Remarks) {
 			lines = append(lines, prefix+remark)
 		}
-		if cluster.Step == wire.CloudStepRemove && cloudfile.IsLive(s.State) {
+		switch {
+		case cluster.Step != wire.CloudStepRemove || !cloudfile.IsLive(s.State):
+		case cluster.Reason.Code == "namespace-terminating":
+			lines = append(lines, prefix+cluster.Reason.Message)
+		default:
 			lines = append(lines, prefix+"removal is not finished; users keep their access there until Keysteward reaches the cluster")
 		}
 	}

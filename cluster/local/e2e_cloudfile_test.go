@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
@@ -48,17 +49,22 @@ func TestCloudInThreeCommands(t *testing.T) {
 	require.Regexp(t, "^bob:", d.whoami(bob))
 	alice := d.kubeconfig("web", "eu")
 	for question, want := range map[string][2]string{
-		"list pods": {"yes", "yes"}, "delete pods": {"no", "yes"}, "get secret/database": {"yes", "no"}, "get secret/other": {"no", "no"},
+		"list pods": {"yes", "yes"}, "create pods": {"no", "yes"}, "delete pods": {"yes", "yes"},
+		"get secret/database": {"yes", "yes"}, "get secret/other": {"no", "yes"},
 	} {
 		requireAnswer(alice, question, want[0])
 		requireAnswer(bob, question, want[1])
 	}
+	require.EventuallyWithT(t, func(t *assert.CollectT) { // controllers prepare the quota and the service account
+		out, err := d.runKubectl(bob, "run", "web", "--image", "nginx")
+		require.NoError(t, err, out)
+	}, patience, pollTime)
 	apply("- {name: restart", "#")
-	requireAnswer(bob, "delete pods", "no")
+	requireAnswer(alice, "delete pods", "no")
 
 	plain := d.writeKubeconfig([]byte(d.must("kubeconfig", "get", "shop", "web", "--user", "bob", "-q")))
 	requireAnswer(plain, "list pods", "yes")
-	apply("alice, bob", "alice")
+	apply("alice, bob", "alice", ", {name: edit, users: [bob]}", "")
 	requireAnswer(plain, "list pods", "no")
 	requireAnswer(bob, "list pods", "keysteward: the access token of this kubeconfig has expired or was revoked")
 	requireAnswer(alice, "list pods", "yes")

@@ -121,14 +121,15 @@ func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud) ([]*Plan
 	return plans, nil
 }
 
-// Delete follows Apply for a plan of [PlanOthers]. A cloud that is left in a cluster stays listed.
-func (p *Plan) Delete(ctx context.Context) error {
+// Delete follows Apply for a plan of [PlanOthers], and returns the cloud's last status. A cloud that
+// is left in a cluster stays listed.
+func (p *Plan) Delete(ctx context.Context) (wire.LogicalCloudStatus, error) {
 	status, err := p.awaitTermination(ctx)
 	if err != nil {
-		return err
+		return status, err
 	}
 	if status.State == wire.CloudStateTerminateFailed {
-		return fmt.Errorf("it is %s: see keysteward clouds status %s %s", status.State, p.Project, p.Cloud)
+		return status, fmt.Errorf("it is %s: see keysteward clouds status %s %s", status.State, p.Project, p.Cloud)
 	}
-	return p.client.LogicalClouds(p.Project).Delete(ctx, p.Cloud)
+	return status, p.client.LogicalClouds(p.Project).Delete(ctx, p.Cloud)
 }

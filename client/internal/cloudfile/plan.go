@@ -54,7 +54,7 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, prune bool) (
 	}
 	// The server checks permissions against the cloud's users and clusters, so those come first.
 	p.compareCloud()
-	p.compareClusters(prune)
+	p.compareClusters(ctx, prune)
 	was, is := p.old.Spec, wanted.Spec
 	compare(p, "permission", c.Permissions(p.Project, p.Cloud), was.Permissions, is.Permissions)
 	compare(p, "quota", c.Quotas(p.Project, p.Cloud), was.Quotas, is.Quotas)
@@ -134,7 +134,7 @@ func (p *Plan) compareCloud() {
 	}
 }
 
-func (p *Plan) compareClusters(prune bool) {
+func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 	first, wanted := len(p.Changes), p.wanted.Spec.Clusters
 	compare(p, "cluster", p.client.References(p.Project, p.Cloud), p.old.Spec.Clusters, wanted)
 	for i := first; i < len(p.Changes) && IsLive(p.state); i++ {
@@ -143,7 +143,11 @@ func (p *Plan) compareClusters(prune bool) {
 		if is, _ := find(wanted, c.Name); !existed || was.Provider == is.Provider && was.Cluster == is.Cluster {
 			continue
 		}
-		effect := fmt.Sprintf("deletes namespace %s in %s/%s with its content, if Keysteward created it", p.old.Spec.Namespace, was.Provider, was.Cluster)
+		effect := fmt.Sprintf("deletes namespace %s in %s/%s with its content, if Keysteward created it and no cloud may still use it",
+			p.old.Spec.Namespace, was.Provider, was.Cluster)
+		if provider, err := p.client.ClusterProviders().Get(ctx, was.Provider); err == nil && provider.Status != nil {
+			effect = fmt.Sprintf("withdraws access in %s/%s; through rsync, namespace %s stays", was.Provider, was.Cluster, p.old.Spec.Namespace)
+		}
 		if !prune {
 			c.Operation, c.send, effect = Keep, nil, "needs --prune, which "+effect
 		}
