@@ -142,3 +142,23 @@ func TestKeysImportWithSlashingProtection(t *testing.T) {
 	require.Contains(t, got.out, "slashing protection of 1 key imported from "+given)
 	require.Contains(t, got.out, "--slashing-protection names another file")
 }
+
+func TestHistoryWithoutSignaturesIsNoProtection(t *testing.T) {
+	t.Parallel()
+	cluster, dir, keys := importSetup(t, 3)
+	sh := at(cluster)
+	empty := `{"pubkey":"` + keys[1].String() + `","signed_blocks":[{"slot":"0"}],"signed_attestations":[{}]}`
+	with := func(history string) string { return strings.Replace(history, `"data": [`, `"data": [`+empty, 1) }
+	history := strings.Replace(with(protection(t, 2, keys[0])), empty, empty+",", 1)
+	dir.put("deleted.json", fmt.Appendf(nil, `{"data":[{"status":"deleted"}],"slashing_protection":%q}`, history))
+	for _, more := range [][]string{{"--dry-run"}, nil, nil} { // the last time the keys are known
+		report, got := sh.report(t, append(more, dir.path)...)
+		require.Zero(t, got.code, got.err)
+		for _, row := range report.Keys {
+			require.Equal(t, row.Pubkey == keys[1].String() || row.Pubkey == keys[2].String(), row.NoHistory, row)
+		}
+	}
+	require.Contains(t, sh.prints(t, "keys import "+dir.path), "slashing protection of 1 key imported")
+	require.Contains(t, sh.prints(t, "keys history import "+filepath.Join(dir.path, "deleted.json")), "imported 1, empty 1")
+	sh.rejects(t, "keys history import "+writeFile(t, with(protection(t, 2))), ExitFailure, "protects nothing")
+}

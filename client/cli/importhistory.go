@@ -31,7 +31,8 @@ func (a *app) importHistoryCommand() *cobra.Command {
 		Short: "Import slashing protection that another signer exported",
 		Long: `Import slashing protection that another signer exported in the interchange format of
 validator clients (EIP-3076), complete or minimal. Stop that signer permanently before you
-export its file: what it signs later is not in the file.
+export its file: what it signs later is not in the file. The answer of the keymanager API to
+DELETE /eth/v1/keystores is read too.
 
 The cluster keeps the highest slot and epochs of each key, so the command can be repeated, and
 older files do not lower the protection. The remote signer refuses everything up to them.
@@ -54,12 +55,25 @@ Rejected are:
 			defer m.close()
 			results, err := c.ImportHistory(ctx, file, a.now(), func(done int) { m.show("slashing protection imported", done, len(file.Keys)) })
 			m.close()
+			for i := range results {
+				markEmpty(&results[i], file.Keys[i])
+			}
 			return errors.Join(f.report(cmd, results), err, notImported(results))
 		})),
 	}
 	f.connection.addTo(cmd, defaultTimeout)
 	f.output.addTo(cmd)
 	return cmd
+}
+
+// resultEmpty is for a key of which a file has no signature. It is part of the JSON output.
+const resultEmpty wire.HistoryResult = "empty"
+
+// markEmpty keeps an entry that forbids nothing from counting as imported protection.
+func markEmpty(result *wire.ImportedHistory, entry signinghistory.Key) {
+	if result.Result == wire.HistoryResultImported && entry.IsEmpty() {
+		result.Result, result.Reason = resultEmpty, "the file has no signature of this key, so it protects nothing"
+	}
 }
 
 // readHistory reads a slashing protection file with at least one key.
@@ -91,17 +105,24 @@ func (f *importHistoryFlags) report(cmd *cobra.Command, results []wire.ImportedH
 		for _, r := range results {
 			g.row(r.Pubkey, r.Result, r.Reason)
 		}
-		g.note("total: %s", counts(inAll, []string{string(wire.HistoryResultImported), string(wire.HistoryResultUnknown), string(wire.HistoryResultRejected)}))
+		g.note("total: %s", counts(inAll, []string{
+			string(wire.HistoryResultImported), string(resultEmpty), string(wire.HistoryResultUnknown), string(wire.HistoryResultRejected),
+		}))
 	})
 }
 
-// notImported returns an error if a key was left out.
+// notImported returns an error if a key was left out, or if the file protects none.
 func notImported(results []wire.ImportedHistory) error {
-	n := 0
+	n, empty := 0, 0
 	for _, r := range results {
-		if r.Result != wire.HistoryResultImported {
+		if r.Result == resultEmpty {
+			empty++
+		} else if r.Result != wire.HistoryResultImported {
 			n++
 		}
+	}
+	if empty > 0 && empty == len(results) {
+		return errors.New("the file has no signatures, so it protects nothing: if the keys ever signed, export it from the data folder of their validator")
 	}
 	if n == 0 {
 		return nil

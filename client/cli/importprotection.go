@@ -36,6 +36,11 @@ func (h *histories) add(name string, file *signinghistory.File) {
 	h.roots = append(h.roots, file.GenesisValidatorsRoot)
 }
 
+// protects reports whether the import stores a signature of the key.
+func (h *histories) protects(key validator.PublicKey) bool {
+	return !h.unsupported && slices.ContainsFunc(h.byKey[key], func(entry historyEntry) bool { return !entry.IsEmpty() })
+}
+
 // readHistories reads the file of --slashing-protection, or else those that were found. It lists
 // the latter as skipped files.
 func (f *importFlags) readHistories(files *keystore.Inventory) (*histories, error) {
@@ -126,6 +131,7 @@ func (r *importRun) postHistories(ctx context.Context, keys []batchKey, result f
 			return err
 		}
 		for i, key := range keys {
+			markEmpty(&results[i], entries[i])
 			result(key, &h.files[h.byKey[key.public][round].file], results[i])
 		}
 	}
@@ -135,11 +141,11 @@ func (r *importRun) postHistories(ctx context.Context, keys []batchKey, result f
 // of returning keys already, so a dry run leaves those out.
 func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 	keys = slices.DeleteFunc(r.withResult(keys, resultWould), func(key batchKey) bool {
-		r.rows[key.row].NoHistory = len(r.histories.byKey[key.public]) == 0
+		r.rows[key.row].NoHistory = !r.histories.protects(key.public)
 		return r.flags.dryRun && r.known[key.public].reimportable
 	})
 	return r.postHistories(ctx, keys, func(key batchKey, file *importedProtection, result wire.ImportedHistory) {
-		if row := &r.rows[key.row]; result.Result != wire.HistoryResultImported && result.Reason != "" {
+		if row := &r.rows[key.row]; result.Result != wire.HistoryResultImported && result.Result != resultEmpty && result.Reason != "" {
 			row.Result, row.Reason = resultRefused, fmt.Sprintf("slashing protection in %s: %s", file.File, result.Reason)
 		}
 	})
@@ -147,14 +153,24 @@ func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 
 // importHistories includes known keys: an earlier run can have ended before their histories.
 func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error {
+	for _, key := range keys {
+		// The warning asks to repeat the command with a file, which can be the wrong one.
+		if known := r.known[key.public]; known.imported && known.state == wire.KeyStateResting && len(r.histories.files) > 0 {
+			r.rows[key.row].NoHistory = !r.histories.protects(key.public)
+		}
+	}
 	if r.flags.dryRun {
-		r.eachHistory(keys, func(row *importRow, file *importedProtection) {
-			file.Keys = append(file.Keys, wire.ImportedHistory{Pubkey: row.Pubkey, Result: resultWould})
+		r.eachHistory(keys, func(row *importRow, file *importedProtection, entry signinghistory.Key) {
+			result := wire.ImportedHistory{Pubkey: row.Pubkey, Result: wire.HistoryResultImported}
+			if markEmpty(&result, entry); result.Result != resultEmpty {
+				result.Result = resultWould
+			}
+			file.Keys = append(file.Keys, result)
 		})
 		return nil
 	}
 	err := r.postHistories(ctx, keys, func(key batchKey, file *importedProtection, result wire.ImportedHistory) {
-		if file.Keys = append(file.Keys, result); result.Result == wire.HistoryResultImported {
+		if file.Keys = append(file.Keys, result); result.Result == wire.HistoryResultImported || result.Result == resultEmpty {
 			return
 		}
 		file.Error = "the cluster rejected it for some keys"
@@ -164,18 +180,20 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 		}
 	})
 	if err != nil {
-		r.eachHistory(keys, func(row *importRow, file *importedProtection) { row.HistoryFailed, file.Error = true, err.Error() })
+		r.eachHistory(keys, func(row *importRow, file *importedProtection, _ signinghistory.Key) {
+			row.HistoryFailed, file.Error = true, err.Error()
+		})
 	}
 	return err
 }
 
-func (r *importRun) eachHistory(keys []batchKey, do func(*importRow, *importedProtection)) {
+func (r *importRun) eachHistory(keys []batchKey, do func(*importRow, *importedProtection, signinghistory.Key)) {
 	if r.histories.unsupported {
 		return
 	}
 	for _, key := range keys {
 		for _, entry := range r.histories.byKey[key.public] {
-			do(&r.rows[key.row], &r.histories.files[entry.file])
+			do(&r.rows[key.row], &r.histories.files[entry.file], entry.Key)
 		}
 	}
 }

@@ -28,7 +28,7 @@ type importRow struct {
 	Reason    string `json:"reason,omitempty"`
 	NoDeposit bool   `json:"noDeposit,omitempty"`
 	Disabled  bool   `json:"disabled,omitempty"`
-	// NoHistory marks a new key that no slashing protection file lists.
+	// NoHistory marks a key for which the import stores no signature.
 	NoHistory bool `json:"noHistory,omitempty"`
 	// HistoryFailed marks a key that is in the cluster without the slashing protection of its file.
 	HistoryFailed bool `json:"historyFailed,omitempty"`
@@ -123,6 +123,7 @@ func (p importedProtection) notes(g *grid) {
 			done++
 		case wire.HistoryResultImported:
 			done++
+		case resultEmpty: // counted in the warnings
 		default:
 			g.note("slashing protection of key %s %s: %s", key.Pubkey, key.Result, key.Reason)
 		}

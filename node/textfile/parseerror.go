@@ -36,19 +36,60 @@ func JSONError(err error, text []byte) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && !strings.HasPrefix(syntax.Error(), "unexpected end") {
 		return fmt.Errorf("invalid JSON: unexpected character%s", position(text, syntax.Offset))
 	} else if ok || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-		return errors.New("unexpected end of JSON: the text is empty or incomplete")
+		return fmt.Errorf("unexpected end of JSON%s: the text is empty or incomplete", Line(text, len(bytes.TrimRight(text, " \t\r\n"))-1))
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		kind, _, _ := strings.Cut(wrong.Value, " ") // a number's digits follow
 		return fmt.Errorf("invalid JSON: unexpected %s for %s%s", kind, cmp.Or(wrong.Field, "the value"), position(text, wrong.Offset))
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
-		return fmt.Errorf("invalid JSON: unknown field %s", Quote(strings.Trim(name, `"`)))
+		return fmt.Errorf("invalid JSON: unknown field %s%s", Quote(strings.Trim(name, `"`)), Line(text, memberAt(text, name)))
 	}
-	if _, ok := errors.AsType[*time.ParseError](err); ok {
-		return errors.New("invalid JSON: a time must have the form 2027-01-31T00:00:00Z")
+	if wrong, ok := errors.AsType[*time.ParseError](err); ok {
+		at := bytes.Index(text, []byte(`"`+wrong.Value+`"`))
+		return fmt.Errorf("invalid JSON%s: a time must have the form 2027-01-31T00:00:00Z", Line(text, at))
 	}
 	return errors.New("invalid JSON: a value has the wrong format")
+}
+
+// Line returns " at line N" for an offset in the text, and nothing for one outside it.
+func Line(text []byte, offset int) string {
+	if offset < 0 || offset >= len(text) {
+		return ""
+	}
+	return fmt.Sprintf(" at line %d", bytes.Count(text[:offset], []byte("\n"))+1)
+}
+
+// memberAt returns the offset of the first member with this quoted name, or -1.
+func memberAt(text []byte, name string) int {
+	for from := 0; ; {
+		i := bytes.Index(text[from:], []byte(name))
+		if i < 0 {
+			return -1
+		}
+		if from += i + len(name); bytes.HasPrefix(bytes.TrimLeft(text[from:], " \t\r\n"), []byte(":")) {
+			return from - len(name)
+		}
+	}
+}
+
+// ItemLine is Line for an item, from 0, of the list in a member of a valid JSON object.
+func ItemLine(text []byte, member string, item int) string {
+	start := memberAt(text, strconv.Quote(member))
+	if start < 0 {
+		return ""
+	}
+	start += max(0, bytes.IndexByte(text[start:], '['))
+	decoder := json.NewDecoder(bytes.NewReader(text[start:]))
+	_, err := decoder.Token()
+	var value json.RawMessage
+	for i := 0; i <= item && err == nil; i++ {
+		err = decoder.Decode(&value)
+	}
+	if err != nil {
+		return ""
+	}
+	return Line(text, start+int(decoder.InputOffset())-len(value))
 }
 
 // position describes the last of the first count bytes.

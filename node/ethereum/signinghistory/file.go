@@ -37,6 +37,8 @@ type keyJSON struct {
 	PublicKey    *validator.PublicKey `json:"pubkey"`
 	Blocks       []blockJSON          `json:"signed_blocks"`
 	Attestations []attestationJSON    `json:"signed_attestations"`
+	// Status is in the answer of the keymanager API, whose data are results instead of keys.
+	Status json.RawMessage `json:"status,omitempty"`
 }
 
 type blockJSON struct {

@@ -97,19 +97,22 @@ func TestDecodeRejectsOtherFiles(t *testing.T) {
 	t.Parallel()
 	entry := func(rest string) string { return file(`{"pubkey":"` + first + `",` + rest + `}`) }
 	for text, want := range map[string]string{
-		"[]":                "not a slashing protection file",
-		"{}":                "metadata is missing",
-		`{"crypto":{}}`:     "metadata is missing",
-		complete[:200]:      "unexpected end of JSON",
-		complete + complete: "after top-level value",
-		strings.Replace(complete, `"5"`, `"4"`, 1):            `version is "4"`,
-		strings.Replace(complete, chainRoot, "0x4b", 1):       "not a root of 32 bytes",
-		file(`{"signed_blocks":[]}`):                          "entry 1 has no pubkey",
-		file(`{"pubkey":"0x12"}`):                             "malformed BLS public key",
-		entry(`"signed_blocks":[{}]`):                         "a block has no slot",
-		entry(`"signed_blocks":[{"slot":"-1"}]`):              "not a slot or epoch",
-		entry(`"signed_blocks":[{"slot":1.5}]`):               "not a slot or epoch",
-		entry(`"signed_attestations":[{"source_epoch":"1"}]`): "lacks source_epoch or target_epoch",
+		"[]":            "not a slashing protection file",
+		"{}":            "metadata is missing",
+		`{"crypto":{}}`: "metadata is missing",
+		complete[:200]:  "unexpected end of JSON",
+		complete + "]":  "unexpected character",
+		complete + strings.Replace(complete, "0x4b", "0x5c", 1):                "two chains",
+		`{"data":[{"status":"deleted"}]}`:                                      "metadata is missing",
+		entry(`"signed_attestations":[{"sourceEpoch":"1","targetEpoch":"2"}]`): "lacks source_epoch",
+		strings.Replace(complete, `"5"`, `"4"`, 1):                             `version is "4"`,
+		strings.Replace(complete, chainRoot, "0x4b", 1):                        "not a root of 32 bytes",
+		file(`{"signed_blocks":[]}`):                                           "entry 1: it has no pubkey",
+		file(`{"pubkey":"0x12"}`):                                              "malformed BLS public key",
+		entry(`"signed_blocks":[{"height":1}]`):                                "a block has no slot",
+		entry(`"signed_blocks":[{"slot":"-1"}]`):                               "not a slot or epoch",
+		entry(`"signed_blocks":[{"slot":1.5}]`):                                "not a slot or epoch",
+		entry(`"signed_attestations":[{"source_epoch":"1"}]`):                  "lacks source_epoch or target_epoch",
 	} {
 		_, err := Decode([]byte(text))
 		require.ErrorContains(t, err, want, text)

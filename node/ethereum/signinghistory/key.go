@@ -2,7 +2,10 @@ package signinghistory
 
 import (
 	"bytes"
-	"errors"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -39,20 +42,41 @@ func (k Key) LastEpoch(slotsPerEpoch uint64) uint64 {
 	return epoch
 }
 
-func (k *Key) add(d keyJSON) error {
-	for _, b := range d.Blocks {
-		if b.Slot == nil {
-			return errors.New("a block has no slot")
-		}
-		k.addBlock(Block{Slot: uint64(*b.Slot), Root: b.Root})
+// IsEmpty reports whether the entry forbids nothing. Teku exports slot 0 for a key that never proposed.
+func (k Key) IsEmpty() bool {
+	return (k.Block == nil || k.Block.Slot == 0) && (k.Attestation == nil || k.Attestation.Target == 0)
+}
+
+// add merges an entry, whose text is raw.
+func (k *Key) add(d keyJSON, raw []byte) error {
+	// Older Teku wrote {} for none. A record with other members may be a signature in an unknown format.
+	type members struct {
+		Blocks       []map[string]any `json:"signed_blocks"`
+		Attestations []map[string]any `json:"signed_attestations"`
 	}
-	for _, a := range d.Attestations {
-		if a.Source == nil || a.Target == nil {
-			return errors.New("an attestation lacks source_epoch or target_epoch")
+	records := sync.OnceValue(func() (all members) {
+		_ = json.Unmarshal(raw, &all) // it was decoded into d
+		return all
+	})
+	for i, b := range d.Blocks {
+		if b.Slot != nil {
+			k.addBlock(Block{Slot: uint64(*b.Slot), Root: b.Root})
+		} else if hasValues(records().Blocks, i) {
+			return faultf("a block has no slot (number %d of the entry)", i+1)
 		}
-		k.addAttestation(Attestation{Source: uint64(*a.Source), Target: uint64(*a.Target), Root: a.Root})
+	}
+	for i, a := range d.Attestations {
+		if a.Source != nil && a.Target != nil {
+			k.addAttestation(Attestation{Source: uint64(*a.Source), Target: uint64(*a.Target), Root: a.Root})
+		} else if hasValues(records().Attestations, i) {
+			return faultf("an attestation lacks source_epoch or target_epoch (number %d of the entry)", i+1)
+		}
 	}
 	return nil
+}
+
+func hasValues(records []map[string]any, i int) bool {
+	return i >= len(records) || slices.ContainsFunc(slices.Collect(maps.Values(records[i])), func(value any) bool { return value != nil })
 }
 
 func (k *Key) addBlock(b Block) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -15,10 +16,22 @@ import (
 // maxEntry is the maximum size of one entry in bytes. A year of attestations has about 16 MB.
 const maxEntry = 256 << 20
 
-// fault is an error that contains no secret, unlike those of package json.
-type fault struct{ error }
+// maxDepth limits how deep a history is inside other values.
+const maxDepth = 4
 
-func faultf(format string, args ...any) error { return fault{fmt.Errorf(format, args...)} }
+// wrappers are the members in which APIs return a history, as an object or as a string: that of the keymanager API
+// in both spellings, and that of Prysm's own.
+var wrappers = []string{"slashing_protection", "slashingprotection", "file"}
+
+var errNoMetadata = faultf("metadata is missing")
+
+// fault is an error that contains no secret, unlike those of package json.
+type fault struct {
+	error
+	value string // as it is in the file, to find its line
+}
+
+func faultf(format string, args ...any) error { return fault{error: fmt.Errorf(format, args...)} }
 
 // Decode is Read for a file in memory.
 func Decode(raw []byte) (*File, error) { return Read(bytes.NewReader(raw)) }
@@ -26,28 +39,27 @@ func Decode(raw []byte) (*File, error) { return Read(bytes.NewReader(raw)) }
 // Read reads a file as people save it: with numbers as strings or not, in any encoding of package
 // textfile. Several entries of a key become one. The file can have any size, since only one entry
 // is in memory at a time.
+//
+// It also reads the answers of validator clients that contain a history, and several histories of
+// one chain, one after the other or in a list. Errors name the line.
 func Read(in io.Reader) (*File, error) { return read(in, maxEntry) }
 
 func read(in io.Reader, limit int64) (*File, error) {
-	r := &reader{text: textfile.NewReader(in), limit: limit, places: make(map[validator.PublicKey]int)}
-	r.decoder = json.NewDecoder(r)
-	err := r.file()
+	all := &merged{places: make(map[validator.PublicKey]int)}
+	r := newReader(textfile.NewReader(in), limit, all)
+	err := r.values(0)
 	switch {
 	case r.failure != nil:
 		return nil, r.failure
-	case errors.Is(err, io.EOF) && !r.begun:
-		return nil, textfile.ErrEmpty
+	case errors.Is(err, textfile.ErrEmpty):
+		return nil, err
 	case err != nil:
-		return nil, fmt.Errorf("not a slashing protection file (EIP-3076): %w", withoutContent(err))
-	case r.metadata.Version == "" || len(r.metadata.Root) == 0:
-		return nil, errors.New("not a slashing protection file (EIP-3076): metadata is missing")
-	case r.metadata.Version != version:
-		return nil, fmt.Errorf("interchange_format_version is %s: only %s is supported", textfile.Quote(string(r.metadata.Version)), version)
+		return nil, fmt.Errorf("not a slashing protection file (EIP-3076): %w", err)
 	}
-	for i := range r.keys {
-		r.keys[i].raiseTarget()
+	for i := range all.keys {
+		all.keys[i].raiseTarget()
 	}
-	return &File{GenesisValidatorsRoot: [32]byte(r.metadata.Root), Keys: r.keys}, nil
+	return &File{GenesisValidatorsRoot: [32]byte(all.root), Keys: all.keys}, nil
 }
 
 func withoutContent(err error) error {
@@ -57,17 +69,29 @@ func withoutContent(err error) error {
 	return textfile.JSONError(err, nil)
 }
 
+// merged is what all histories of a file contain.
+type merged struct {
+	root   root
+	keys   []Key
+	places map[validator.PublicKey]int
+}
+
 type reader struct {
+	*merged
 	text    io.Reader
 	size    int64 // bytes read from text
+	lines   int   // line ends in them
 	limit   int64
 	failure error // of text
 	decoder *json.Decoder
-	begun   bool
+	// back is the number of lines from an error to the decoder's position.
+	back int
+}
 
-	metadata metadataJSON
-	keys     []Key
-	places   map[validator.PublicKey]int
+func newReader(text io.Reader, limit int64, into *merged) *reader {
+	r := &reader{merged: into, text: text, limit: limit}
+	r.decoder = json.NewDecoder(r)
+	return r
 }
 
 // Read bounds the decoder's buffer. It fills p, because the decoder scans white space again after
@@ -83,48 +107,159 @@ func (r *reader) Read(p []byte) (n int, err error) {
 		n += more
 	}
 	r.size += int64(n)
+	r.lines += lineEnds(p[:n])
 	if err != nil && !errors.Is(err, io.EOF) {
 		r.failure = err
 	}
 	return n, err
 }
 
-func (r *reader) file() error {
+func lineEnds(text []byte) int { return bytes.Count(text, []byte("\n")) }
+
+// values reads the whole text.
+func (r *reader) values(depth int) error {
+	for n := 0; ; n++ {
+		start, err := r.decoder.Token()
+		switch {
+		case errors.Is(err, io.EOF) && n == 0:
+			return textfile.ErrEmpty
+		case errors.Is(err, io.EOF) && !r.decoder.More() && len(bytes.TrimSpace(r.unread())) == 0:
+			return nil
+		case err == nil:
+			err = r.value(start, depth)
+		}
+		if err != nil {
+			return faultf("line %d: %w", r.lineOf(err), withoutContent(err))
+		}
+	}
+}
+
+func (r *reader) unread() []byte {
+	rest, _ := io.ReadAll(r.decoder.Buffered()) // from memory
+	return rest
+}
+
+// lineOf returns the line of the error with which reading ended.
+func (r *reader) lineOf(err error) int {
+	rest := r.unread()
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return r.lines + 1 - lineEnds(rest[len(bytes.TrimRight(rest, " \t\n")):])
+	}
+	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
+		// The decoder is before the value, and its offsets do not count tokens. If the value is valid, a separator is missing.
+		rest = bytes.TrimLeft(rest, " \t\n,:")
+		if again, ok := errors.AsType[*json.SyntaxError](json.NewDecoder(bytes.NewReader(rest)).Decode(new(json.RawMessage))); ok {
+			rest = rest[min(max(0, again.Offset-1), int64(len(rest))):]
+		}
+	}
+	return r.lines + 1 - lineEnds(rest) - r.back
+}
+
+// value reads a history, a list of them, or a string with one. Its first token is start.
+func (r *reader) value(start json.Token, depth int) error {
+	text, isText := start.(string)
+	switch {
+	case depth > maxDepth:
+	case start == json.Delim('{'):
+		return r.object(depth)
+	case start == json.Delim('[') && r.decoder.More():
+		for r.decoder.More() {
+			if err := r.next(depth + 1); err != nil {
+				return err
+			}
+		}
+		_, err := r.decoder.Token()
+		return err
+	case isText && strings.HasPrefix(strings.TrimSpace(text), "{"):
+		if err := newReader(strings.NewReader(text), r.limit, r.merged).values(depth + 1); err != nil {
+			return faultf("in the string: %w", err)
+		}
+		return nil
+	}
+	return faultf("expected a JSON object with a history")
+}
+
+func (r *reader) next(depth int) error {
 	start, err := r.decoder.Token()
 	if err != nil {
 		return err
 	}
-	if r.begun = true; start != json.Delim('{') {
-		return faultf("expected a JSON object")
-	}
+	return r.value(start, depth)
+}
+
+// object reads a history, or an answer that contains one.
+func (r *reader) object(depth int) error {
+	var hasMetadata, hasKeys, wraps bool
 	for r.decoder.More() {
-		if err := r.member(); err != nil {
+		token, err := r.decoder.Token()
+		name, _ := token.(string)
+		switch name = strings.ToLower(name); {
+		case err != nil:
+		case name == "metadata":
+			hasMetadata, err = true, r.metadata()
+		case name == "data":
+			err = r.entries(&hasKeys)
+		case slices.Contains(wrappers, name) && !hasMetadata:
+			wraps, err = true, r.next(depth+1)
+		default:
+			err = r.decoder.Decode(new(json.RawMessage))
+		}
+		if err != nil {
 			return err
 		}
 	}
 	if _, err := r.decoder.Token(); err != nil {
 		return err
 	}
-	if _, err := r.decoder.Token(); !errors.Is(err, io.EOF) {
-		return faultf("unexpected data after top-level value")
+	if !hasMetadata && (hasKeys || !wraps) {
+		return errNoMetadata
 	}
 	return nil
 }
 
-func (r *reader) member() error {
-	token, err := r.decoder.Token()
-	switch name, _ := token.(string); {
-	case err != nil:
+// decode reads the next value into a struct, and then calls check.
+func (r *reader) decode(into any, check func(raw []byte) error) error {
+	var raw json.RawMessage
+	if err := r.decoder.Decode(&raw); err != nil {
 		return err
-	case strings.EqualFold(name, "metadata"):
-		return r.decoder.Decode(&r.metadata)
-	case strings.EqualFold(name, "data"):
-		return r.entries()
 	}
-	return r.decoder.Decode(new(json.RawMessage))
+	err := json.Unmarshal(raw, into)
+	if err == nil {
+		err = check(raw)
+	}
+	if err == nil {
+		return nil
+	}
+	at := 0
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		at = min(int(wrong.Offset), len(raw))
+	} else if ours, ok := errors.AsType[fault](err); ok {
+		at = bytes.Index(raw, []byte(ours.value))
+	} else if errors.Is(err, validator.ErrPublicKey) {
+		at = bytes.Index(raw, []byte(`"pubkey"`))
+	}
+	r.back = lineEnds(raw[max(0, at):])
+	return fault{error: withoutContent(err)}
 }
 
-func (r *reader) entries() error {
+func (r *reader) metadata() error {
+	var m metadataJSON
+	return r.decode(&m, func([]byte) error {
+		switch {
+		case m.Version == "" || len(m.Root) == 0:
+			return errNoMetadata
+		case m.Version != version:
+			err := fmt.Errorf("interchange_format_version is %s: only %s is supported", textfile.Quote(string(m.Version)), version)
+			return fault{err, "interchange_format_version"}
+		case r.root != nil && !bytes.Equal(r.root, m.Root):
+			return fault{errors.New("the file has histories of two chains"), "genesis_validators_root"}
+		}
+		r.root = m.Root
+		return nil
+	})
+}
+
+func (r *reader) entries(hasKeys *bool) error {
 	start, err := r.decoder.Token()
 	if err != nil || start == nil {
 		return err
@@ -134,22 +269,36 @@ func (r *reader) entries() error {
 	}
 	for n := 1; r.decoder.More(); n++ {
 		var entry keyJSON
-		if err := r.decoder.Decode(&entry); err != nil {
-			return faultf("entry %d: %w", n, withoutContent(err))
+		err := r.decode(&entry, func(raw []byte) error {
+			switch {
+			case entry.Status != nil && entry.Blocks == nil && entry.Attestations == nil:
+				return nil
+			case entry.PublicKey == nil:
+				return faultf("it has no pubkey")
+			}
+			*hasKeys = true
+			return r.add(entry, raw)
+		})
+		if _, ours := errors.AsType[fault](err); ours {
+			return faultf("entry %d: %w", n, err)
 		}
-		if entry.PublicKey == nil {
-			return faultf("entry %d has no pubkey", n)
-		}
-		place, again := r.places[*entry.PublicKey]
-		if !again {
-			place = len(r.keys)
-			r.places[*entry.PublicKey] = place
-			r.keys = append(r.keys, Key{PublicKey: *entry.PublicKey})
-		}
-		if err := r.keys[place].add(entry); err != nil {
-			return faultf("key %s: %w", entry.PublicKey, err)
+		if err != nil {
+			return err
 		}
 	}
 	_, err = r.decoder.Token()
 	return err
+}
+
+func (m *merged) add(entry keyJSON, raw []byte) error {
+	place, again := m.places[*entry.PublicKey]
+	if !again {
+		place = len(m.keys)
+		m.places[*entry.PublicKey] = place
+		m.keys = append(m.keys, Key{PublicKey: *entry.PublicKey})
+	}
+	if err := m.keys[place].add(entry, raw); err != nil {
+		return faultf("key %s: %w", entry.PublicKey, err)
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package signinghistory
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -40,4 +41,45 @@ func TestReadBoundsEntriesButNotTheFile(t *testing.T) {
 	require.EqualValues(t, 7, got.Keys[0].Block.Slot)
 	_, err = read(strings.NewReader(file(entry(strings.Repeat(`{"slot":1},`, 100)+`{"slot":7}`))), 1000)
 	require.ErrorContains(t, err, "an entry has more than 1000 bytes")
+}
+
+func TestReadAcceptsAnswersOfClients(t *testing.T) {
+	t.Parallel()
+	want, err := Decode([]byte(complete))
+	require.NoError(t, err)
+	quoted, statuses := strconv.Quote(complete), `"data":[{"status":"deleted","message":""},{"status":"not_found"}]`
+	for _, text := range []string{
+		`{` + statuses + `,"slashing_protection":` + quoted + `}`,
+		`{"slashing_protection":` + complete + `,` + statuses + `}`,
+		`{"file":` + quoted + `}`,
+		quoted,
+		file("") + "\n" + complete,
+		"[" + complete + "," + quoted + "]",
+		strings.Replace(complete, `"signed_attestations":[]`, `"signed_attestations":[{}]`, 1),
+	} {
+		got, err := Decode([]byte(text))
+		require.NoError(t, err, text)
+		require.Equal(t, want, got, text)
+		for n := len(text) - 40; n < len(text); n++ {
+			_, err := Decode([]byte(text[:n]))
+			require.Error(t, err, text[:n])
+		}
+	}
+}
+
+func TestErrorsNameTheLine(t *testing.T) {
+	t.Parallel()
+	far := strings.Repeat(`{"pubkey":"`+first+`"},`+"\n", 1000) // more than one buffer
+	for entries, line := range map[string]int{
+		"{\n\"pubkey\":\n'x'\n}":                                    3,
+		"{\n\"pubkey\":\"0x12\"\n}":                                 2,
+		"\n{\n\"signed_blocks\":[]\n}":                              2,
+		"{\n\"signed_blocks\":\n7\n}":                               3,
+		"{\"signed_blocks\":[\n{\"slot\":1},\n{\"slot\":\"x\"}\n]}": 3,
+		`{"pubkey":"` + first + "\"}\n{\n\n}":                       2,
+		`{"pubkey":"` + first + "\"},\n\n":                          3,
+	} {
+		_, err := Decode([]byte(file(far + entries)))
+		require.ErrorContains(t, err, "line "+strconv.Itoa(1000+line)+":", entries)
+	}
 }

@@ -30,6 +30,8 @@ var (
 	databaseName = regexp.MustCompile(`^(slashing_protection\.sqlite3?|validator\.db)$`)
 
 	historyStart = regexp.MustCompile(`^\{\s*"(metadata"\s*:\s*\{\s*"(interchange_format|genesis_validators_root)|data"\s*:\s*\[\s*\{\s*"(pubkey|signed_))`)
+	// answerStart begins the answer of the keymanager API to DELETE, which has a history and no keystores.
+	answerStart = regexp.MustCompile(`^\{\s*"data"\s*:\s*\[\s*\{\s*"(status|message)"`)
 	// keyRemains matches what is left of keys in a file that cannot be parsed.
 	keyRemains = regexp.MustCompile(`^[\[{\s]+"(cry|keystores"|voting_keystore)|"crypto"\s*:\s*\{\s*($|"(k|c))|"kdf\\?"\s*:|"interchange_format_version\\?"\s*:|` +
 		`(?s:checksum.*aes-128-ctr|aes-128-ctr.*checksum)|(?m:^[\s-]*(voting_public_key|voting_keystore_path|keystorefile|privatekey):|^\s*type:\W*file-)`)
@@ -64,6 +66,9 @@ func hasMarker(sketched []byte) bool {
 
 // isHistory needs only the start of a file: complete histories have gigabytes.
 func isHistory(sketched []byte) bool {
+	if answerStart.Match(sketched) {
+		return bytes.Contains(sketched, []byte(`"slashing_protection"`))
+	}
 	return historyStart.Match(sketched) && (bytes.Contains(sketched, []byte(`"interchange_format`)) || bytes.Contains(sketched, []byte(`"signed_`)))
 }
 
@@ -169,7 +174,7 @@ func (f *finder) examineDocument(one file, named bool, sketched []byte) {
 
 func (f *finder) invalid(one file, sketched []byte, err error) {
 	switch {
-	case bytes.Contains(sketched, []byte(`"interchange_format_version"`)) && !bytes.Contains(sketched, []byte("crypto")):
+	case bytes.Contains(sketched, []byte(`"interchange_format_version`)) && !bytes.Contains(sketched, []byte("crypto")):
 		f.Histories = append(f.Histories, one.Source) // its keys must not be imported without it
 	case filepath.Base(one.Name) == definitionsFile:
 		f.leave(one.Name, Unavailable, cause(err))
