@@ -19,5 +19,5 @@
 //   - Repeating a run with the same keys changes nothing if every file still has its hash and
 //     mode. Only missing and damaged keys are written; a requested key is never removed.
 //   - Keys of exited validators may stay in the folder, and revoked keys are removed, if the
-//     caller names them.
+//     caller names them. Lighthouse's validator_definitions.yml loses the entries of removed keys.
 package keystore

@@ -97,3 +97,29 @@ func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error)
 	}
 	return secrets, nil
 }
+
+// requireOwnWallet fails if Prysm added keys to the wallet, which would be lost when it is rewritten. A wallet that
+// cannot be decrypted is damaged, and is replaced.
+func (f *folder) requireOwnWallet(found held, wanted []Key) error {
+	ours := map[validator.PublicKey]bool{} // a killed run can have written them without its manifest
+	for _, key := range wanted {
+		ours[key.name()] = true
+	}
+	var secrets []*validator.SecretKey
+	raw, err := textfile.ReadUpTo(f.at(prysmAccounts), maxFileSize)
+	if password, unreadable := readPassword(f.at(prysmPassword)); err == nil && unreadable == nil {
+		secrets, _ = decryptPrysm(raw, password)
+		password.Zero()
+	}
+	var foreign []string
+	for _, secret := range secrets {
+		if key := secret.PublicKey(); !found.keys[key] && !ours[key] {
+			foreign = append(foreign, key.String())
+		}
+		secret.Zero()
+	}
+	if len(foreign) > 0 {
+		return fmt.Errorf("%w: %s contains keys of other programs: %s: move them to another wallet", ErrOccupied, f.at(prysmAccounts), several(foreign))
+	}
+	return nil
+}

@@ -9,6 +9,8 @@ import (
 	"path"
 	"slices"
 
+	"github.com/keysteward/keysteward/client/internal/clientconfig"
+	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -55,6 +57,47 @@ func (f *folder) takeOut(ctx context.Context, layout Layout, revoked []validator
 		return err
 	}
 	return f.exchange(ctx, layout, nil, encoded, random)
+}
+
+// pruneDefinitions removes keys that have lost their keystores from Lighthouse's list of validators: it never does so
+// itself, and does not start with them. Every run does this, because an earlier one can have been killed before.
+func (f *folder) pruneDefinitions(found held, wanted []Key, ended []validator.PublicKey) error {
+	if found.manifest == nil {
+		return nil
+	}
+	gone := map[validator.PublicKey]bool{}
+	for _, key := range slices.Concat(found.manifest.Revoked, ended) {
+		if !found.keys[key] || found.broken(Lighthouse, key) {
+			gone[key] = true
+		}
+	}
+	for _, key := range wanted { // a retired key can return
+		delete(gone, key.name())
+	}
+	if len(gone) == 0 {
+		return nil
+	}
+	file, all, err := clientconfig.ReadDefinitions(f.path)
+	if err != nil {
+		return err
+	}
+	file.Root.Content = nil
+	for _, d := range all {
+		if !gone[d.PublicKey] {
+			file.Root.Content = append(file.Root.Content, d.Node)
+		}
+	}
+	if len(file.Root.Content) == len(all) {
+		return nil
+	}
+	data, err := file.Encode()
+	if err == nil {
+		err = atomicfile.Write(f.at(clientconfig.DefinitionsFile), data)
+	}
+	if err != nil {
+		return fmt.Errorf("remove retired keys from Lighthouse's validators: %w", err)
+	}
+	return nil
 }
 
 // removeFile removes a file, and its folder if that is for one key and empty, and syncs.

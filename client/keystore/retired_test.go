@@ -157,3 +157,40 @@ func exploreTakingOut(t *testing.T, layout Layout, killed bool) {
 		}
 	}
 }
+
+func TestLighthouseListsNoRemovedKey(t *testing.T) {
+	t.Parallel()
+	dir, keys := t.TempDir(), testKeys(t, 3)
+	mustWrite(t, dir, Lighthouse, keys)
+	entry := func(key Key, more string) string {
+		return "- voting_public_key: \"" + key.Secret.PublicKey().String() + "\"\n  type: local_keystore\n" + more
+	}
+	staying := entry(keys[0], "  enabled: false # paused\n  graffiti: ours\n") + entry(keys[1], "  enabled: true\n")
+	name := filepath.Join(dir, "validators", "validator_definitions.yml")
+	requireAfter := func(wanted []Key, options Options, want string) {
+		t.Helper()
+		put(t, name, staying+entry(keys[2], ""))
+		_, err := Write(t.Context(), dir, Lighthouse, wanted, options)
+		require.NoError(t, err)
+		text, err := os.ReadFile(name)
+		require.NoError(t, err)
+		require.Equal(t, want, string(text))
+	}
+	requireAfter(keys[:2], ended(keys[2]), staying+entry(keys[2], ""))
+	requireAfter(keys[:2], revoked(keys[2]), staying)
+	requireAfter(keys[:2], cheapOptions(), staying) // after a run that was killed, or of a released version
+	requireAfter(keys, cheapOptions(), staying+entry(keys[2], ""))
+}
+
+func TestKeysThatPrysmAddedAreNotLost(t *testing.T) {
+	t.Parallel()
+	dir, keys := t.TempDir(), testKeys(t, 2)
+	mustWrite(t, dir, Prysm, keys[:1])
+	manifest, err := os.ReadFile(filepath.Join(dir, ManifestFile))
+	require.NoError(t, err)
+	mustWrite(t, dir, Prysm, keys)
+	put(t, filepath.Join(dir, ManifestFile), string(manifest))
+	_, err = Write(t.Context(), dir, Prysm, keys[:1], cheapOptions())
+	require.ErrorIs(t, err, ErrOccupied)
+	require.ErrorContains(t, err, keys[1].Secret.PublicKey().String())
+}

@@ -99,6 +99,11 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 	if err != nil {
 		return Result{}, err
 	}
+	if layout == Prysm && found.damaged[prysmAccounts] {
+		if err := f.requireOwnWallet(found, keys); err != nil {
+			return Result{}, err
+		}
+	}
 	revoked := found.ofManifest(options.Revoked)
 	if len(revoked) > 0 && layout != Prysm {
 		if err := f.takeOut(ctx, layout, revoked, found, options.Rand); err != nil {
@@ -110,6 +115,11 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 	}
 	if len(need) > 0 {
 		if err := f.add(ctx, layout, keys, need, found, options); err != nil {
+			return Result{}, err
+		}
+	}
+	if layout == Lighthouse {
+		if err := f.pruneDefinitions(found, keys, options.Ended); err != nil {
 			return Result{}, err
 		}
 	}

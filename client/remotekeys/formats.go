@@ -7,14 +7,17 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/keysteward/keysteward/client/internal/clientconfig"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-var lighthouseFile = filepath.Join("validators", "validator_definitions.yml")
+var lighthouseFile = clientconfig.DefinitionsFile
 
 const (
 	nimbusFolder, nimbusFile = "validators", "remote_keystore.json"
@@ -22,114 +25,107 @@ const (
 	web3signer = "web3signer"
 )
 
-// quoted is a text in quotes: some YAML parsers read 0x… as a number.
-type quoted string
-
-// MarshalYAML implements [yaml.Marshaler].
-func (q quoted) MarshalYAML() (any, error) {
-	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Style: yaml.DoubleQuotedStyle, Value: string(q)}, nil
-}
-
-// definition is an entry of Lighthouse's validator_definitions.yml.
-type definition struct {
-	Enabled   bool   `yaml:"enabled"`
-	PublicKey quoted `yaml:"voting_public_key"`
-	Type      string `yaml:"type"`
-	URL       string `yaml:"url,omitempty"`
-	// More are settings such as the fee recipient, which Lighthouse's API writes here.
-	More map[string]yaml.Node `yaml:",inline"`
-}
-
-func readDefinitions(dir string) ([]definition, error) {
-	path := filepath.Join(dir, lighthouseFile)
-	data, err := textfile.ReadDocument(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read validator definitions: %w", err)
-	}
-	var all []definition
-	if err := yaml.Unmarshal(data, &all); err != nil {
-		return nil, fmt.Errorf("read %s: %w: correct the file or move it away", path, textfile.YAMLError(err))
-	}
-	return all, nil
-}
-
 // hasLocalDefinitions reports whether Lighthouse would load keystores, which can be elsewhere.
 func hasLocalDefinitions(dir string) (bool, error) {
-	all, err := readDefinitions(dir)
-	for _, d := range all {
-		if d.Type != web3signer {
-			return true, nil
-		}
-	}
-	return false, err
+	_, all, err := clientconfig.ReadDefinitions(dir)
+	return slices.ContainsFunc(all, func(d clientconfig.Definition) bool { return d.Type != web3signer }), err
 }
 
-func lighthouse(before, url string, keys []validator.PublicKey) (map[string][]byte, error) {
-	old, err := readDefinitions(before)
+// lighthouse keeps everything of an entry but its URL: enabled, fee recipient and others.
+func lighthouse(dir, url string, keys []validator.PublicKey) (map[string][]byte, error) {
+	file, old, err := clientconfig.ReadDefinitions(dir)
 	if err != nil {
 		return nil, err
 	}
-	kept := map[string]map[string]yaml.Node{}
+	entries := map[validator.PublicKey][]*yaml.Node{}
 	for _, d := range old {
-		kept[string(d.PublicKey)] = d.More
+		entries[d.PublicKey] = append(entries[d.PublicKey], d.Node)
 	}
-	all := make([]definition, len(keys))
-	for i, key := range keys {
-		all[i] = definition{Enabled: true, PublicKey: quoted(key.String()), Type: web3signer, URL: url, More: kept[key.String()]}
+	file.Root.Content = nil
+	for _, key := range keys {
+		if entries[key] == nil {
+			entry := &yaml.Node{Kind: yaml.MappingNode}
+			clientconfig.Set(entry, "enabled", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
+			clientconfig.Set(entry, "voting_public_key", clientconfig.Text(key.String()))
+			clientconfig.Set(entry, "type", clientconfig.Text(web3signer))
+			entries[key] = []*yaml.Node{entry}
+		}
+		for _, entry := range entries[key] {
+			clientconfig.Set(entry, "url", clientconfig.Text(url))
+		}
+		file.Root.Content = append(file.Root.Content, entries[key]...)
 	}
-	return encodeYAML(lighthouseFile, all)
+	data, err := file.Encode()
+	return map[string][]byte{lighthouseFile: data}, err
 }
 
-// externalSigner has the options of Teku and Prysm, which have the same names.
-func externalSigner(_, url string, keys []validator.PublicKey) (map[string][]byte, error) {
-	return encodeYAML(configFile, struct {
-		URL  string   `yaml:"validators-external-signer-url"`
-		Keys []quoted `yaml:"validators-external-signer-public-keys"`
-	}{url, names(keys)})
+// options are the names of a client's options for the signer's URL and the public keys.
+type options struct{ url, keys string }
+
+var (
+	tekuAndPrysm = options{"validators-external-signer-url", "validators-external-signer-public-keys"}
+	lodestar     = options{"externalSigner.url", "externalSigner.pubkeys"}
+)
+
+// encode keeps other options: these clients read only one configuration file.
+func (o options) encode(dir, url string, keys []validator.PublicKey) (map[string][]byte, error) {
+	file, err := clientconfig.Read(filepath.Join(dir, configFile), yaml.MappingNode)
+	if err != nil {
+		return nil, err
+	}
+	for _, other := range []options{tekuAndPrysm, lodestar} {
+		if other != o { // the folder was for another client
+			clientconfig.Delete(file.Root, other.url)
+			clientconfig.Delete(file.Root, other.keys)
+		}
+	}
+	list := &yaml.Node{Kind: yaml.SequenceNode}
+	for _, key := range keys {
+		list.Content = append(list.Content, clientconfig.Text(key.String()))
+	}
+	clientconfig.Set(file.Root, o.url, clientconfig.Text(url))
+	clientconfig.Set(file.Root, o.keys, list)
+	data, err := file.Encode()
+	return map[string][]byte{configFile: data}, err
 }
 
-func lodestar(_, url string, keys []validator.PublicKey) (map[string][]byte, error) {
-	return encodeYAML(configFile, struct {
-		URL  string   `yaml:"externalSigner.url"`
-		Keys []quoted `yaml:"externalSigner.pubkeys"`
-	}{url, names(keys)})
-}
-
-func nimbus(_, url string, keys []validator.PublicKey) (map[string][]byte, error) {
+func nimbus(dir, url string, keys []validator.PublicKey) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, key := range keys {
-		data, err := json.MarshalIndent(struct {
-			Version   int    `json:"version"`
-			Type      string `json:"type"`
-			PublicKey string `json:"pubkey"`
-			Remote    string `json:"remote"`
-			Insecure  bool   `json:"ignore_ssl_verification"`
-		}{3, web3signer, key.String(), url, false}, "", "  ")
-		if err != nil {
-			return nil, fmt.Errorf("encode: %w", err)
+		name := filepath.Join(nimbusFolder, key.String(), nimbusFile)
+		text, err := textfile.ReadDocument(filepath.Join(dir, name))
+		if errors.Is(err, fs.ErrNotExist) {
+			text, err = []byte(`{"version":3,"type":"web3signer","pubkey":"","remote":"","ignore_ssl_verification":false}`), nil
 		}
-		files[filepath.Join(nimbusFolder, key.String(), nimbusFile)] = append(data, '\n')
+		if err == nil {
+			files[name], err = remoteKeystore(text, key, url)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w: correct the file or move it away", filepath.Join(dir, name), err)
+		}
 	}
 	return files, nil
 }
 
-func names(keys []validator.PublicKey) []quoted {
-	list := make([]quoted, len(keys))
-	for i, key := range keys {
-		list[i] = quoted(key.String())
+// remoteKeystore sets key and URL. The other members keep their order, on which Nimbus depends.
+func remoteKeystore(text []byte, key validator.PublicKey, url string) ([]byte, error) {
+	var values map[string]json.RawMessage
+	if err := json.Unmarshal(text, &values); err != nil {
+		return nil, textfile.JSONError(err, text)
 	}
-	return list
-}
-
-func encodeYAML(name string, value any) (map[string][]byte, error) {
-	var b bytes.Buffer
-	encoder := yaml.NewEncoder(&b)
-	encoder.SetIndent(2)
-	if err := encoder.Encode(value); err != nil {
-		return nil, fmt.Errorf("encode %s: %w", name, err)
+	if values["pubkey"] == nil || values["remote"] == nil {
+		return nil, errors.New(`expected the members "pubkey" and "remote"`)
 	}
-	return map[string][]byte{name: b.Bytes()}, encoder.Close()
+	quote := func(s string) []byte { quoted, _ := json.Marshal(s); return quoted } //nolint:errchkjson // a string
+	values["pubkey"], values["remote"] = quote(key.String()), quote(url)
+	var members []string
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	for _, err := decoder.Token(); err == nil && decoder.More(); err = decoder.Decode(new(json.RawMessage)) {
+		token, _ := decoder.Token() // the text is valid
+		name, _ := token.(string)
+		members = append(members, fmt.Sprintf("%s:%s", quote(name), values[name]))
+	}
+	var lines bytes.Buffer
+	err := json.Indent(&lines, []byte("{"+strings.Join(members, ",")+"}\n"), "", "  ")
+	return lines.Bytes(), err
 }

@@ -3,7 +3,8 @@
 //
 // The folder must have no keystores: a volume can outlive its pod, and a validator client would
 // sign with them although the keys may be with another pod by now. Files are replaced atomically.
-// A repeat with the same keys gives the same files, and other keys disappear from them.
+// A repeat with the same keys gives the same files, and other keys disappear from them. Whatever else the
+// operator or the client has set in them stays.
 package remotekeys
 
 import (
@@ -30,9 +31,9 @@ const configFile = "remote-signer.yaml"
 var encoders = map[keystore.Layout]func(before, url string, keys []validator.PublicKey) (map[string][]byte, error){
 	keystore.Lighthouse: lighthouse,
 	keystore.Nimbus:     nimbus,
-	keystore.Teku:       externalSigner,
-	keystore.Prysm:      externalSigner,
-	keystore.Lodestar:   lodestar,
+	keystore.Teku:       tekuAndPrysm.encode,
+	keystore.Prysm:      tekuAndPrysm.encode,
+	keystore.Lodestar:   lodestar.encode,
 }
 
 // Check returns an error that wraps [ErrKeystores] if a validator client could find keystores in

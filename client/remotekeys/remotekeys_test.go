@@ -109,3 +109,26 @@ func TestFolderWithKeystoresIsRejected(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("{"), 0o600))
 	require.ErrorContains(t, Check(dir), "correct the file")
 }
+
+func TestWhatTheOperatorSetStays(t *testing.T) {
+	t.Parallel()
+	nimbusKey := filepath.Join(nimbusFolder, key(1).String(), nimbusFile)
+	for layout, c := range map[keystore.Layout]struct{ file, old, set string }{
+		keystore.Lighthouse: {lighthouseFile, "enabled: true", "enabled: false # runs elsewhere"},
+		keystore.Teku:       {configFile, "validators-", "# ours\nvalidators-graffiti: \"007\"\nvalidators-"},
+		keystore.Prysm:      {configFile, "validators-", "suggested-fee-recipient: 0x0000000000000000000000000000000000000001\nvalidators-"},
+		keystore.Lodestar:   {configFile, "externalSigner", "beaconNodes: ['http://beacon']\nexternalSigner"},
+		keystore.Nimbus:     {nimbusKey, `"type": "web3signer"`, "\"type\": \"verifying-web3signer\",\n  \"proven_block_properties\": []"},
+	} {
+		dir := t.TempDir()
+		require.NoError(t, Write(dir, layout, signer, []validator.PublicKey{key(1), key(2)}))
+		edited := "\ufeff" + strings.ReplaceAll(strings.Replace(read(t, dir, c.file), c.old, c.set, 1), "\n", "\r\n")
+		require.NoError(t, os.WriteFile(filepath.Join(dir, c.file), []byte(edited), 0o600))
+		require.NoError(t, Write(dir, layout, "https://other", []validator.PublicKey{key(1), key(3)}))
+		text := read(t, dir, c.file)
+		require.Contains(t, text, c.set, layout)
+		require.Contains(t, text, "https://other", layout)
+		require.NotContains(t, text, signer, layout)
+		require.NotContains(t, text, key(2).String(), layout)
+	}
+}

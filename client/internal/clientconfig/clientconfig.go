@@ -1,0 +1,138 @@
+// Package clientconfig edits YAML files that belong to a validator client and its operator. Settings, their order
+// and comments stay, except for what the caller changes.
+package clientconfig
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// DefinitionsFile is Lighthouse's list of validators, below its data folder.
+var DefinitionsFile = filepath.Join("validators", "validator_definitions.yml")
+
+// File is a YAML file.
+type File struct {
+	// Root is its list or mapping.
+	Root *yaml.Node
+
+	path     string
+	document yaml.Node
+}
+
+// Read returns a file whose root has this kind. A missing file is empty.
+func Read(path string, kind yaml.Kind) (*File, error) {
+	text, err := textfile.ReadDocument(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the validator client's configuration: %w", err)
+	}
+	f := &File{path: path}
+	if err := yaml.Unmarshal(text, &f.document); err != nil {
+		return nil, f.invalid(textfile.YAMLError(err))
+	}
+	if len(f.document.Content) == 0 || f.document.Content[0].Tag == "!!null" {
+		f.document.Kind, f.document.Content = yaml.DocumentNode, []*yaml.Node{{Kind: kind}}
+	}
+	if f.Root = f.document.Content[0]; f.Root.Kind != kind {
+		return nil, f.invalid(fmt.Errorf("line %d: expected %s", f.Root.Line, map[yaml.Kind]string{
+			yaml.SequenceNode: "a list", yaml.MappingNode: "options with their values",
+		}[kind]))
+	}
+	if len(f.Root.Content) == 0 {
+		f.Root.Style = 0 // what is added to [] gets lines of its own
+	}
+	return f, nil
+}
+
+func (f *File) invalid(cause error) error {
+	return fmt.Errorf("read %s: %w: correct the file or move it away", f.path, cause)
+}
+
+// Encode returns the new content of the file.
+func (f *File) Encode() ([]byte, error) {
+	var b bytes.Buffer
+	encoder := yaml.NewEncoder(&b)
+	encoder.SetIndent(2)
+	if err := errors.Join(encoder.Encode(&f.document), encoder.Close()); err != nil {
+		return nil, fmt.Errorf("encode %s: %w", f.path, err)
+	}
+	if yaml.Unmarshal(b.Bytes(), new(yaml.Node)) != nil {
+		return nil, fmt.Errorf("%s has an alias (*) of a value that must be removed: write the value in its place", f.path)
+	}
+	return b.Bytes(), nil
+}
+
+// Definition is an entry of DefinitionsFile.
+type Definition struct {
+	Node      *yaml.Node
+	PublicKey validator.PublicKey
+	Type      string
+}
+
+// ReadDefinitions reads DefinitionsFile in Lighthouse's data folder.
+func ReadDefinitions(dir string) (*File, []Definition, error) {
+	f, err := Read(filepath.Join(dir, DefinitionsFile), yaml.SequenceNode)
+	if err != nil {
+		return nil, nil, err
+	}
+	all := make([]Definition, len(f.Root.Content))
+	for i, node := range f.Root.Content {
+		var fields struct {
+			PublicKey string `yaml:"voting_public_key"`
+			Type      string `yaml:"type"`
+		}
+		if err := node.Decode(&fields); err != nil {
+			return nil, nil, f.invalid(textfile.YAMLError(err))
+		}
+		key, err := validator.ParsePublicKey(fields.PublicKey)
+		if err != nil {
+			return nil, nil, f.invalid(fmt.Errorf("line %d: voting_public_key: %w", node.Line, err))
+		}
+		all[i] = Definition{Node: node, PublicKey: key, Type: fields.Type}
+	}
+	return f, all, nil
+}
+
+// Text is a string. One that begins with 0x gets quotes, because some parsers read it as a number.
+func Text(value string) *yaml.Node {
+	node := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
+	if len(value) > 2 && value[:2] == "0x" {
+		node.Style = yaml.DoubleQuotedStyle
+	}
+	return node
+}
+
+// Set replaces the value of a name in a mapping, or adds it.
+func Set(mapping *yaml.Node, name string, value *yaml.Node) {
+	i := place(mapping, name)
+	if i < 0 {
+		mapping.Content = append(mapping.Content, Text(name), value)
+		return
+	}
+	value.Anchor, value.LineComment = mapping.Content[i+1].Anchor, mapping.Content[i+1].LineComment
+	mapping.Content[i+1] = value
+}
+
+// Delete removes a name from a mapping.
+func Delete(mapping *yaml.Node, name string) {
+	if i := place(mapping, name); i >= 0 {
+		mapping.Content = slices.Delete(mapping.Content, i, i+2)
+	}
+}
+
+func place(mapping *yaml.Node, name string) int {
+	for i := 0; i < len(mapping.Content); i += 2 {
+		if mapping.Content[i].Value == name {
+			return i
+		}
+	}
+	return -1
+}
