@@ -107,6 +107,13 @@ func (f *verifyFlags) run(ctx context.Context, cmd *cobra.Command, a *app, c *cl
 		}
 	}
 	cfg.Retrying = func(err error) { m.say(err.Error() + ": retrying") }
+	cfg.Rechecking = func(differences int) {
+		found := "DepositEvents are missing"
+		if differences > 0 {
+			found = plural(differences, "difference") + " found"
+		}
+		m.say(fmt.Sprintf("%s: rechecking for up to %s, because pending deposits can differ briefly; --settle 0 reports at once", found, f.settle))
+	}
 	report, err := verify.Run(ctx, cfg)
 	m.close()
 	if errors.Is(err, verify.ErrOtherChain) && f.contract == "" {

@@ -73,6 +73,16 @@ func (c *Chain) notes(books *Books) (notes []string) {
 	if c.Unproven != "" {
 		notes = append(notes, c.Unproven)
 	}
+	genesis := 0
+	for _, k := range books.Keys {
+		if key, err := validator.ParsePublicKey(k.Pubkey); err == nil && c.mayPrecedeEvents(k) && len(c.Events[key]) == 0 {
+			genesis++
+		}
+	}
+	if genesis > 0 {
+		notes = append(notes, fmt.Sprintf("keys without a DepositEvent whose validators the servers' beacon node knows: %d; "+
+			"they are genesis validators, or older than the start block", genesis))
+	}
 	keys, gwei := 0, uint64(0)
 	for key, why := range books.retired() {
 		if events := c.Events[key]; why == retiredForeign && len(events) > 0 {

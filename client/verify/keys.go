@@ -23,9 +23,11 @@ func (c *comparison) key(key validator.PublicKey, k wire.Key) {
 			c.differ(NotPaid, key, "the key is %s, but its deposit is %s", k.State, d.State)
 		}
 	case k.Adopted != (wire.Stake{}):
-		c.adopted(key, k.Adopted, events)
+		c.adopted(key, k, events)
 	case k.Imported && len(events) == 0:
-		c.differ(NotOnChain, key, "the imported key has no DepositEvent")
+		if !c.chain.mayPrecedeEvents(k) {
+			c.differ(NotOnChain, key, "the imported key has no DepositEvent; a genesis validator is recognized only if the servers have --beacon-api")
+		}
 	case k.Imported || k.RetiredReason == retiredForeign:
 		c.foreign(key, events, true)
 	case usable:
@@ -52,8 +54,8 @@ func (c *comparison) foreign(key validator.PublicKey, events []Event, known bool
 }
 
 // adopted compares an adopted key with the deposit with which it was found.
-func (c *comparison) adopted(key validator.PublicKey, stake wire.Stake, events []Event) {
-	found := false
+func (c *comparison) adopted(key validator.PublicKey, k wire.Key, events []Event) {
+	stake, found := k.Adopted, false
 	for _, e := range events {
 		tx := c.chain.Transactions[e.TxHash]
 		switch {
@@ -71,7 +73,16 @@ func (c *comparison) adopted(key validator.PublicKey, stake wire.Stake, events [
 			c.differ(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d, in addition to the deposit with which the key was found", tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
 	}
-	if !found {
+	if !found && !c.chain.mayPrecedeEvents(k) {
 		c.differ(NotOnChain, key, "the key was found with a deposit in transaction %s, block %d, which has no DepositEvent", stake.TxHash, stake.BlockNumber)
 	}
+}
+
+// mayPrecedeEvents reports whether a key needs no DepositEvent among those that were read. The cluster did not pay
+// for it, and the beacon chain has its validator: from its genesis state, or from a deposit before the first block.
+// Mainnet's genesis validators made deposits.
+func (c *Chain) mayPrecedeEvents(k wire.Key) bool {
+	const mainnet = 1
+	fromState := k.Adopted != (wire.Stake{}) && sameHash(k.Adopted.TxHash, [32]byte{})
+	return c.ID != mainnet && k.ValidatorIndex != nil && (k.Imported || fromState)
 }

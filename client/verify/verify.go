@@ -40,6 +40,8 @@ type Config struct {
 	Progress func(done, total uint64)
 	// Retrying receives the error of a request that will be repeated; it may be nil.
 	Retrying func(error)
+	// Rechecking receives the number of differences before each pause; it may be nil. That is 0 if events are missing.
+	Rechecking func(differences int)
 }
 
 // Report is the result of a comparison.
@@ -98,6 +100,9 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 				return report(books, chain, lasting, append(notes, chain.notes(books)...)), nil
 			}
 		}
+		if cfg.Rechecking != nil {
+			cfg.Rechecking(len(lasting))
+		}
 		if err := wait(ctx, cmp.Or(cfg.Pause, 3*time.Second)); err != nil {
 			return nil, fmt.Errorf("wait for pending deposits: %w", err)
 		}
@@ -141,7 +146,7 @@ func open(ctx context.Context, cfg Config, books *Books) (r *reader, fork *[4]by
 		if e.contract == (common.Address{}) {
 			e.contract = network.DepositContract
 		}
-		fork = &network.ForkVersion
+		fork = cmp.Or(fork, &network.ForkVersion)
 	}
 	if e.contract == (common.Address{}) {
 		return nil, nil, nil, fmt.Errorf("%w: chain %d is not a public network, so its deposit contract is required", ErrOtherChain, chain.ID)

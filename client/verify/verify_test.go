@@ -269,6 +269,17 @@ func TestKeysWithThirdPartyDeposits(t *testing.T) {
 	}
 	list(func(k *wire.Key) { k.Imported, k.State = true, wire.KeyStateResting })
 	require.Equal(t, []Kind{NotOnChain}, kinds(s.run()))
+	for _, genesis := range []func(*wire.Key){
+		func(k *wire.Key) { k.Imported, k.State, k.ValidatorIndex = true, wire.KeyStateResting, new(int64(0)) },
+		func(k *wire.Key) {
+			k.Adopted, k.ValidatorIndex = wire.Stake{TxHash: common.Hash{}.Hex(), BlockNumber: 9}, new(int64(0))
+		},
+	} {
+		list(genesis)
+		r := s.run()
+		require.Empty(t, r.Differences)
+		require.Contains(t, r.Notes[0], "genesis validators")
+	}
 	list(func(k *wire.Key) { k.State = wire.KeyStateFree })
 	require.Equal(t, []Kind{NotPaid}, kinds(s.run()))
 
