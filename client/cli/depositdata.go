@@ -19,6 +19,7 @@ type depositDataFlags struct {
 	mnemonicFlags
 
 	network           string
+	forkVersion       string
 	start             uint64
 	count             int
 	amountGwei        uint64
@@ -47,7 +48,9 @@ Withdrawal credentials have no default, because wrong ones lose the stake.`,
 	}
 	f.addTo(cmd, "file with the mnemonic")
 	flags := cmd.Flags()
-	flags.StringVar(&f.network, "network", "", "network of the deposits: "+strings.Join(validator.NetworkNames(), ", "))
+	flags.StringVar(&f.network, "network", "", "network of the deposits: "+strings.Join(validator.NetworkNames(), ", ")+
+		", or any other name, such as custom, with --fork-version")
+	flags.StringVar(&f.forkVersion, "fork-version", "", "genesis fork version of a custom network")
 	flags.Uint64Var(&f.start, "start", 0, "index of the first key")
 	flags.IntVar(&f.count, "count", 0, "number of keys")
 	flags.Uint64Var(&f.amountGwei, "amount-gwei", validator.ActivationGwei, "stake of each key in gwei")
@@ -114,9 +117,9 @@ func (f *depositDataFlags) plan(cmd *cobra.Command) (validator.Network, credenti
 	if err := requireFlags(cmd, "mnemonic-file", "network", "count"); err != nil {
 		return network, nil, err
 	}
-	network, err := validator.NetworkByName(f.network)
+	network, err := networkOf(f.network, f.forkVersion)
 	if err != nil {
-		return network, nil, usagef("--network: %w", err)
+		return network, nil, err
 	}
 	if f.count < 1 || f.count > maxDeposits {
 		return network, nil, usagef("--count %d: must be 1 to %d", f.count, maxDeposits)
@@ -132,6 +135,27 @@ func (f *depositDataFlags) plan(cmd *cobra.Command) (validator.Network, credenti
 		return network, nil, usagef("--amount-gwei: %w", err)
 	}
 	return network, credentials, nil
+}
+
+// networkOf returns the network of the flags --network and --fork-version.
+func networkOf(name, forkVersion string) (validator.Network, error) {
+	network, unknown := validator.NetworkByName(strings.ToLower(name))
+	if forkVersion == "" {
+		if unknown != nil {
+			return network, usagef("--network: %w; for a custom network, also give --fork-version", unknown)
+		}
+		return network, nil
+	}
+	version, err := parseForkVersion(forkVersion)
+	switch {
+	case err != nil:
+		return network, err
+	case unknown != nil:
+		return validator.Network{Name: name, ForkVersion: version}, nil
+	case version != network.ForkVersion: // a deposit with the wrong one is lost
+		return network, usagef("--fork-version %s: %s has 0x%x: omit it, or give --network custom", forkVersion, network.Name, network.ForkVersion)
+	}
+	return network, nil
 }
 
 // credentials also returns a sample for checking the amount.

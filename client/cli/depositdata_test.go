@@ -107,3 +107,15 @@ func TestDepositDataErrors(t *testing.T) {
 	require.Equal(t, ExitUsage, got.code)
 	require.Contains(t, got.err, "--mnemonic-file is required")
 }
+
+func TestDepositDataForCustomNetwork(t *testing.T) {
+	t.Parallel()
+	run := func(more ...string) said {
+		return shell{}.run(t, depositArgs(t, append(more, "--bls-withdrawal")...)...)
+	}
+	got := run("--network", "custom", "--fork-version", "0x10000910")
+	require.Zero(t, got.code, got.err)
+	require.Equal(t, strings.Replace(run().out, "hoodi", "custom", 1), got.out, "that is the fork version of hoodi")
+	require.Contains(t, run("--network", "custom").err, "also give --fork-version")
+	require.Contains(t, run("--fork-version", "0x10000038").err, "hoodi has 0x10000910")
+}

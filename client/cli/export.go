@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -91,17 +90,19 @@ func (f *exportFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 
 // network returns the deposits' network. Verifying their signatures detects a wrong one.
 func (f *exportFlags) network(chainID int64) (validator.Network, error) {
+	if f.networkName != "" {
+		return networkOf(f.networkName, f.forkVersion)
+	}
 	for _, name := range validator.NetworkNames() {
-		n, err := validator.NetworkByName(name)
-		if err == nil && (n.Name == f.networkName || f.networkName == "" && n.ChainID == uint64(chainID)) { //nolint:gosec // chain IDs are below 2^63
+		// A custom network can have the chain ID of a public one.
+		if n, err := networkOf(name, f.forkVersion); err == nil && n.ChainID == uint64(chainID) { //nolint:gosec // chain IDs are below 2^63
 			return n, nil
 		}
 	}
 	if f.forkVersion == "" {
 		return validator.Network{}, usagef("chain %d is not a public network: give --network and --fork-version", chainID)
 	}
-	version, err := parseForkVersion(f.forkVersion)
-	return validator.Network{Name: cmp.Or(f.networkName, "custom"), ChainID: uint64(chainID), ForkVersion: version}, err //nolint:gosec // as above
+	return networkOf("custom", f.forkVersion)
 }
 
 func depositDataOf(d wire.Deposit) (validator.DepositData, error) {
