@@ -26,7 +26,21 @@ func pending(view *fsm.View, body allocationBody) wire.PendingAllocation {
 	if r.GetPod().GetUid() != body.PodUID {
 		return superseded(view, body, r)
 	}
-	return PendingOf(view, r)
+	p := PendingOf(view, r)
+	if (p.Depositing > 0 || p.Reason.Code == reasonGenerating) && awaitsConfirmation(view) {
+		p.Reason.Detail += "; warning: new keys are paid for while imported or adopted keys await keysteward keys confirm-stopped"
+	}
+	return p
+}
+
+// awaitsConfirmation reports whether keys from outside could be used, if an operator confirmed that they are stopped.
+func awaitsConfirmation(view *fsm.View) bool {
+	for k := range view.QuarantinedWithoutPod() {
+		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // PendingOf describes a request of the state.

@@ -102,7 +102,7 @@ func TestAllocateMoreAndFewer(t *testing.T) {
 	got = sh.run(t, allocateArgs(dir, "a", "3", "teku")...)
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.out, "holds 3 keys, fence 2; 1 keystore written to "+dir+" for teku, 2 kept\n")
-	require.Len(t, files(t, dir), 3*2+2)
+	require.Len(t, files(t, dir), 3*2+3)
 }
 
 func TestAllocateKeepsItsUID(t *testing.T) {
@@ -115,9 +115,8 @@ func TestAllocateKeepsItsUID(t *testing.T) {
 	require.Contains(t, got.err, "1 of 1 keys pending")
 	raw, err := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile))
 	require.NoError(t, err)
-	minted, pod, _ := strings.Cut(strings.TrimSpace(string(raw)), "\n")
+	minted := strings.TrimSuffix(string(raw), "\n")
 	require.Regexp(t, `^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, minted)
-	require.Equal(t, "default/a", pod)
 
 	cluster.PendingFor = 0
 	require.Zero(t, at(cluster).run(t, allocateArgs(dir, "a", "1", "teku")...).code)
@@ -231,7 +230,39 @@ func TestReplacedPodUsesItsVolume(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, keystore.PodUIDFile), []byte("1\ndefault/a\n"), 0o600))
 	got := at(cluster).run(t, allocateArgs(dir, "a", "1", "teku", "--pod-uid", "2")...)
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, "2\ndefault/a\nb3f0c1de-test 1\n", files(t, dir)["/"+keystore.PodUIDFile])
+	require.Equal(t, "2\ndefault/a\nb3f0c1de-test 1\n", files(t, dir)["/"+claimFile])
+	require.Equal(t, "2\n", files(t, dir)["/"+keystore.PodUIDFile])
+}
+
+func TestClaimOfReleasedVersionStays(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const released = "1\ndefault/a\ncluster 7\n"
+	require.NoError(t, os.WriteFile(filepath.Join(dir, keystore.PodUIDFile), []byte(released), 0o600))
+	for range 2 {
+		folder, err := claimFolder(dir, "default", "a", "")
+		require.NoError(t, err)
+		require.Equal(t, []any{"1", "cluster", int64(7)}, []any{folder.podUID, folder.cluster, folder.fence})
+		require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + claimFile: released}, files(t, dir))
+		require.NoError(t, os.Remove(filepath.Join(dir, keystore.PodUIDFile)), "as after a run that was killed before it wrote the copy")
+	}
+}
+
+func TestAllocateWarnsOfDepositsWhileImportedKeysWait(t *testing.T) {
+	t.Parallel()
+	cluster, dir, _ := importSetup(t, 1)
+	cluster.PendingFor = 1
+	sh := at(cluster)
+	const warning = "warning: new keys are paid for while imported"
+	require.NotContains(t, sh.run(t, allocateArgs(t.TempDir(), "a", "1", "teku")...).err, warning)
+	got := sh.run(t, "keys", "import", dir.path)
+	require.Zero(t, got.code, got.err)
+	require.NotContains(t, got.err, "pays deposits", "there is no funding account")
+	require.Contains(t, sh.run(t, allocateArgs(t.TempDir(), "b", "1", "teku")...).err, warning)
+
+	cluster.LackMoney()
+	dir.put("more.json", cheapKeystore(t, foreignKey(t, 9), "p"))
+	require.Contains(t, sh.run(t, "keys", "import", dir.path).err, "the cluster pays deposits for new ones")
 }
 
 func TestDamagedClaim(t *testing.T) {
@@ -264,7 +295,7 @@ func TestConcurrentClaimsUseOneUID(t *testing.T) {
 	for range cap(uids) - 1 {
 		require.Equal(t, first, <-uids)
 	}
-	require.Len(t, files(t, dir), 1, "no temporary file is left")
+	require.Len(t, files(t, dir), 2, "no temporary file is left")
 }
 
 func TestAllocateFails(t *testing.T) {
@@ -287,7 +318,7 @@ func TestAllocateFails(t *testing.T) {
 		got := at(cluster).run(t, allocateArgs(dir, "a", "1", "teku")...)
 		require.Equal(t, ExitFailure, got.code)
 		require.Contains(t, got.err, "cannot be trusted")
-		require.Len(t, files(t, dir), 1, "only the UID")
+		require.Len(t, files(t, dir), 2, "only the UID")
 	})
 	t.Run("no server", func(t *testing.T) {
 		t.Parallel()
@@ -322,7 +353,7 @@ func TestAllocateFails(t *testing.T) {
 		dir := t.TempDir()
 		got := sh.run(t, allocateArgs(dir, "a", "1", "teku")...)
 		require.Equal(t, ExitPending, got.code, got.err)
-		require.Len(t, files(t, dir), 1, "only the UID")
+		require.Len(t, files(t, dir), 2, "only the UID")
 	})
 	t.Run("folder becomes unusable", func(t *testing.T) {
 		t.Parallel()

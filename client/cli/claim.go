@@ -17,7 +17,11 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// claim is the content of keystore.PodUIDFile: lines with the pod UID, namespace/pod and, after the
+// claimFile has the claim. keystore.PodUIDFile is a copy of its first line for scripts; released versions kept the
+// whole claim there. Package keystore knows both files by the beginning of their names.
+const claimFile = keystore.PodUIDFile + ".claim"
+
+// claim is the content of claimFile: lines with the pod UID, namespace/pod and, after the
 // first answer, the cluster and its highest fencing token. Later runs reject answers of another
 // cluster, or with a lower token: the server may have an outdated state.
 type claim struct {
@@ -87,6 +91,16 @@ func claimFolder(dir, namespace, pod, given string) (*claimed, error) {
 	}
 	c.podUID, c.cluster, c.fence = kept.podUID, kept.cluster, kept.fence
 	if given == "" || given == kept.podUID {
+		if text, _ := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile)); string(text) == kept.podUID+"\n" {
+			return c, nil
+		}
+		// The claim is new, or in the file of a released version.
+		if _, err = kept.writeFirst(dir); err == nil {
+			err = replaceIn(dir, keystore.PodUIDFile, kept.podUID+"\n")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("claim folder %s: %w", dir, err)
+		}
 		return c, nil
 	}
 	wanted.cluster, wanted.fence = kept.cluster, kept.fence
@@ -121,6 +135,7 @@ func (c *claimed) undo() {
 			_ = c.before.replace(c.dir)
 		default:
 			_ = os.Remove(filepath.Join(c.dir, keystore.PodUIDFile))
+			_ = os.Remove(filepath.Join(c.dir, claimFile))
 		}
 	}
 	for _, folder := range slices.Backward(c.made) {
@@ -130,8 +145,12 @@ func (c *claimed) undo() {
 
 // readClaim returns nil if there is no claim.
 func readClaim(dir string) (*claim, error) {
+	// The UID is read first: another run writes it after its claim.
 	name := filepath.Join(dir, keystore.PodUIDFile)
 	raw, err := os.ReadFile(name)
+	if whole, other := os.ReadFile(filepath.Join(dir, claimFile)); !errors.Is(other, os.ErrNotExist) {
+		name, raw, err = filepath.Join(dir, claimFile), whole, other
+	}
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
@@ -162,17 +181,17 @@ func parseClaim(text string) (claim, bool) {
 
 // writeFirst writes the claim unless another run did, and returns the one in the file.
 func (c claim) writeFirst(dir string) (*claim, error) {
-	temporary, err := c.writeTemporary(dir)
+	temporary, err := writeTemporary(dir, c.text())
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.Remove(temporary) }()
-	err = os.Link(temporary, filepath.Join(dir, keystore.PodUIDFile))
+	err = os.Link(temporary, filepath.Join(dir, claimFile))
 	if errors.Is(err, os.ErrExist) {
 		return readClaim(dir)
 	}
 	if err != nil { // a file system without hard links
-		err = os.Rename(temporary, filepath.Join(dir, keystore.PodUIDFile))
+		err = os.Rename(temporary, filepath.Join(dir, claimFile))
 	}
 	if err != nil {
 		return nil, err
@@ -181,24 +200,31 @@ func (c claim) writeFirst(dir string) (*claim, error) {
 }
 
 func (c claim) replace(dir string) error {
-	temporary, err := c.writeTemporary(dir)
+	if err := replaceIn(dir, claimFile, c.text()); err != nil {
+		return err
+	}
+	return replaceIn(dir, keystore.PodUIDFile, c.podUID+"\n")
+}
+
+func replaceIn(dir, name, text string) error {
+	temporary, err := writeTemporary(dir, text)
 	if err != nil {
 		return err
 	}
-	if err := os.Rename(temporary, filepath.Join(dir, keystore.PodUIDFile)); err != nil {
+	if err := os.Rename(temporary, filepath.Join(dir, name)); err != nil {
 		_ = os.Remove(temporary)
 		return err
 	}
 	return atomicfile.SyncFolder(dir)
 }
 
-// writeTemporary writes the claim to a temporary file, which package keystore recognizes by its name.
-func (c claim) writeTemporary(dir string) (string, error) {
+// writeTemporary writes a temporary file, which package keystore recognizes by its name.
+func writeTemporary(dir, text string) (string, error) {
 	f, err := os.CreateTemp(dir, keystore.PodUIDFile+".tmp-*") // of mode 0600
 	if err != nil {
 		return "", err
 	}
-	_, err = f.WriteString(c.text())
+	_, err = f.WriteString(text)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		_ = os.Remove(f.Name())
 		return "", err

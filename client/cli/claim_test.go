@@ -122,7 +122,7 @@ func TestRejectedAllocationRemovesClaim(t *testing.T) {
 			for _, more := range [][]string{nil, {"--pod-uid", "2"}} {
 				got = at(cluster).run(t, allocateArgs(ours, "a", "1", "teku", more...)...)
 				require.Equal(t, ExitFailure, got.code, got.err)
-				require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\ndefault/a\n"}, files(t, ours))
+				require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + claimFile: "1\ndefault/a\n"}, files(t, ours))
 			}
 		}
 	}
@@ -146,7 +146,7 @@ func TestRejectionAfterUncertainAttemptKeepsUID(t *testing.T) {
 		dir := t.TempDir()
 		got := at(cluster).run(t, allocateArgs(dir, "a", "1", "teku")...)
 		require.Equal(t, ExitFailure, got.code, got.err)
-		require.Len(t, files(t, dir), 1, "the UID")
+		require.Len(t, files(t, dir), 2, "the UID")
 	})
 	t.Run("keys were pending", func(t *testing.T) {
 		t.Parallel()
@@ -159,7 +159,7 @@ func TestRejectionAfterUncertainAttemptKeepsUID(t *testing.T) {
 		dir := t.TempDir()
 		got := at(cluster).run(t, allocateArgs(dir, "a", "1", "teku")...)
 		require.Equal(t, ExitFailure, got.code, got.err)
-		require.Len(t, files(t, dir), 1, "the UID")
+		require.Len(t, files(t, dir), 2, "the UID")
 	})
 }
 
@@ -171,7 +171,7 @@ func TestUndoKeepsClaimOfOtherRun(t *testing.T) {
 	_, err = claimFolder(dir, "default", "a", "2")
 	require.NoError(t, err)
 	mine.undo()
-	require.Equal(t, "2\ndefault/a\n", files(t, dir)["/"+keystore.PodUIDFile])
+	require.Equal(t, "2\ndefault/a\n", files(t, dir)["/"+claimFile])
 }
 
 func TestExistingKeystoresKeepKDFAndPassword(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/keystore"
 )
 
@@ -97,7 +98,12 @@ func (f *importFlags) run(cmd *cobra.Command, a *app, path string) (err error) {
 	err = r.all(ctx, files)
 	r.meter.close()
 	report := newImportReport(r.rows, r.histories.files)
-	return errors.Join(f.print(cmd.OutOrStdout(), report, report.table), err, r.historyFailure(), r.refusal(path))
+	printed := f.print(cmd.OutOrStdout(), report, report.table)
+	if err == nil && report.Counts[string(wire.ImportResultImported)] > 0 && r.clusterPays(ctx) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: until you confirm the imported keys, the cluster pays deposits for new ones if pods or "+
+			"--spare-keys need more than are free: confirm them before you start pods")
+	}
+	return errors.Join(printed, err, r.historyFailure(), r.refusal(path))
 }
 
 // readExistingPassword is readPassword for keystores of other programs.

@@ -50,6 +50,14 @@ func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]know
 	return known, nil
 }
 
+// clusterPays reports whether the leader has a funding account and makes deposits. It is false if that is unknown.
+func (r *importRun) clusterPays(ctx context.Context) bool {
+	ctx, cancel := r.flags.limit(ctx)
+	defer cancel()
+	page, err := r.client.DepositPage(ctx, wire.DepositStatePlanned, "")
+	return err == nil && page.Funds.Account != "" && !page.Pace.Off
+}
+
 // all imports batch after batch. Every file has a row afterwards, also with an error.
 func (r *importRun) all(ctx context.Context, files keystore.Inventory) (err error) {
 	found := slices.DeleteFunc(files.Found, func(one keystore.Found) bool {
