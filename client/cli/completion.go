@@ -107,11 +107,8 @@ func (a *app) candidatesFor(cmd *cobra.Command, subject string, args []string, t
 	if err := a.prepare(cmd); err != nil { // cobra runs no hooks of the completed command
 		return nil, err
 	}
-	n := &connection{quiet: true, noRetries: true}
-	n.servers, _ = cmd.Flags().GetStringSlice("server")
-	for flag, value := range n.files() {
-		*value = flagText(cmd, flag)
-	}
+	n := connectionOf(cmd)
+	n.quiet, n.verbose, n.noRetries = true, false, true
 	c, err := n.open(cmd, a)
 	if err != nil {
 		return nil, err
@@ -120,6 +117,19 @@ func (a *app) candidatesFor(cmd *cobra.Command, subject string, args []string, t
 	ctx, cancel := context.WithTimeout(cmd.Context(), cmp.Or(a.completionTimeout, completionTimeout))
 	defer cancel()
 	return completers[subject](ctx, c, commandLine{typed, givenSubjects(cmd, args)})
+}
+
+// connectionOf returns the connection that the flags of a command describe, for requests before its own.
+func connectionOf(cmd *cobra.Command) *connection {
+	n, flags := &connection{}, cmd.Flags()
+	n.servers, _ = flags.GetStringSlice("server")
+	n.timeout, _ = flags.GetDuration("timeout")
+	n.quiet, _ = flags.GetBool("quiet")
+	n.verbose, _ = flags.GetBool("verbose")
+	for flag, value := range n.files() {
+		*value = flagText(cmd, flag)
+	}
+	return n
 }
 
 // givenSubjects returns the names that the command line already has.

@@ -49,7 +49,7 @@ For the keys of a stopped pod use keysteward release --confirm-stopped.
 	cmd.Flags().BoolVar(&f.allImported, "all-imported", false, "confirm all imported keys in quarantine")
 	cmd.Flags().BoolVar(&f.allAdopted, "all-adopted", false, "confirm all adopted keys in quarantine")
 	cmd.Flags().BoolVar(&f.withoutDeposit, "without-deposit", false, "allocate imported keys even if the chain has no deposit for them")
-	return cmd
+	return a.takeKeys(cmd, severalKeys)
 }
 
 func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *app, c *client.Client, args []string) error {
@@ -102,12 +102,9 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 		}
 		return keys, nil
 	}
-	wanted := make([]validator.PublicKey, len(args))
-	for i, arg := range args {
-		var err error
-		if wanted[i], err = validator.ParsePublicKey(arg); err != nil {
-			return nil, usageError{err}
-		}
+	wanted, err := publicKeys(args)
+	if err != nil {
+		return nil, err
 	}
 	for _, pubkey := range wanted {
 		key, err := c.Key(ctx, pubkey)

@@ -55,7 +55,7 @@ servers this needs --validator-index.
 	flags.BoolVar(&f.print, "print", false, "print the signed exits instead of submitting them")
 	flags.Int64Var(&f.validatorIndex, "validator-index", 0, "index of the validator on the beacon chain, for one key (needs --print)")
 	flags.StringVar(&f.capellaVersion, "capella-fork-version", "", "Capella fork version of a custom network (default: that of the servers' beacon node)")
-	return cmd
+	return a.takeKeys(cmd, severalKeys)
 }
 
 func (f *exitFlags) run(cmd *cobra.Command, c *client.Client, args []string) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -43,7 +42,7 @@ a key that signs in two places is slashed. Stop its validator and release its ke
 	f.addTo(cmd, defaultTimeout)
 	cmd.Flags().StringVar(&f.out, "out", "", "write to this new file (required)")
 	cmd.Flags().BoolVar(&f.force, "force", false, "export keys even if their holders may still sign")
-	return cmd
+	return a.takeKeys(cmd, severalKeys)
 }
 
 func (f *exportHistoryFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
@@ -77,21 +76,6 @@ func (f *exportHistoryFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 		fmt.Fprintf(cmd.OutOrStdout(), "slashing protection of %s written to %s\n", plural(len(keys), "key"), f.out)
 	}
 	return nil
-}
-
-// publicKeys parses arguments, each key once.
-func publicKeys(args []string) ([]validator.PublicKey, error) {
-	keys := make([]validator.PublicKey, 0, len(args))
-	for _, arg := range args {
-		key, err := validator.ParsePublicKey(arg)
-		if err != nil {
-			return nil, usageError{err}
-		}
-		if !slices.Contains(keys, key) {
-			keys = append(keys, key)
-		}
-	}
-	return keys, nil
 }
 
 func everyKey(ctx context.Context, c *client.Client) (keys []validator.PublicKey, err error) {

@@ -58,7 +58,7 @@ func (a *app) exportKeysCommand() *cobra.Command {
 	complete(cmd, "layout", layoutNames()...)
 	complete(cmd, "kdf", string(keystore.PBKDF2), string(keystore.Scrypt))
 	_ = cmd.MarkFlagDirname("out")
-	return cmd
+	return a.takeKeys(cmd, severalKeys)
 }
 
 func (f *exportKeysFlags) run(cmd *cobra.Command, a *app, args []string) error {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 const (
@@ -30,25 +29,18 @@ func keysWithPrefix(ctx context.Context, c *client.Client, digits string) (keys 
 	return keys, page.NextCursor != "" && len(keys) == len(page.Keys), err
 }
 
-// findKey also accepts an abbreviated public key. Commands that change a key do not.
-func findKey(ctx context.Context, c *client.Client, text string) (none validator.PublicKey, _ error) {
-	parts := shortKey.FindStringSubmatch(strings.ToLower(text))
-	if parts == nil {
-		key, err := validator.ParsePublicKey(text)
-		if err != nil {
-			return none, usagef("%w; give all of its digits, or at least the first four", err)
-		}
-		return key, nil
-	}
+// keyOfAbbreviation returns the only key that matches a shortKey.
+func keyOfAbbreviation(ctx context.Context, c *client.Client, text string) (string, error) {
+	parts := shortKey.FindStringSubmatch(text)
 	keys, more, err := keysWithPrefix(ctx, c, parts[1])
 	keys = slices.DeleteFunc(keys, func(key wire.Key) bool { return !strings.HasSuffix(key.Pubkey, parts[2]) })
 	switch {
 	case err != nil:
-		return none, err
+		return "", err
 	case more || len(keys) > 1:
-		return none, fmt.Errorf("several public keys begin with %s: give more digits", text)
+		return "", fmt.Errorf("several public keys begin with %s: give more digits", text)
 	case len(keys) == 0:
-		return none, fmt.Errorf("no public key matches %s: see keysteward keys list", abbreviated("0x"+strings.TrimPrefix(parts[0], "0x")))
+		return "", fmt.Errorf("no public key matches %s: see keysteward keys list", abbreviated("0x"+strings.TrimPrefix(parts[0], "0x")))
 	}
-	return validator.ParsePublicKey(keys[0].Pubkey)
+	return keys[0].Pubkey, nil
 }

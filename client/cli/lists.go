@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 var (
@@ -72,7 +73,7 @@ func (a *app) keysCommand() *cobra.Command {
 	list, show := &listing{}, &listing{}
 	return group("keys", "Manage validator keys",
 		list.byState(list.byPod(list.list(a, "list", "List keys", noArguments, list.keys)), keyStates),
-		show.command(a, "show PUBLICKEY", "Show a key and its pod; its first digits are enough", oneArgument("public key"), show.key),
+		a.takeKeys(show.command(a, "show PUBLICKEY", "Show a key and its pod; its first digits are enough", nil, show.key), shownKey),
 		a.importCommand(), a.exportKeysCommand(), a.confirmStoppedCommand(), a.retireCommand(), a.exitValidatorCommand(), a.checkKeysCommand(), a.historyCommand())
 }
 
@@ -97,7 +98,7 @@ func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client
 }
 
 func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-	pubkey, err := findKey(ctx, c, args[0])
+	pubkey, err := validator.ParsePublicKey(args[0])
 	if err != nil {
 		return err
 	}
@@ -172,7 +173,7 @@ func (a *app) depositsCommand() *cobra.Command {
 	list, show := &listing{}, &listing{}
 	return group("deposits", "List and verify deposits",
 		list.byState(list.byPod(list.list(a, "list", "List deposits, their cost, and what they wait for", noArguments, list.deposits)), depositStates),
-		show.command(a, "show PUBLICKEY", "Show the deposit for a key", oneArgument("public key"), show.deposit),
+		a.takeKeys(show.command(a, "show PUBLICKEY", "Show the deposit for a key", nil, show.deposit), shownKey),
 		a.exportCommand(), a.verifyCommand(), a.resumeCommand(),
 		a.topUpCommand(), a.withdrawCommand(), a.consolidateCommand(), a.compoundCommand(), a.stakeChangesCommand())
 }
@@ -223,7 +224,7 @@ func (l *listing) depositsOfPods(ctx context.Context, c *client.Client, all []wi
 }
 
 func (l *listing) deposit(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-	pubkey, err := findKey(ctx, c, args[0])
+	pubkey, err := validator.ParsePublicKey(args[0])
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ type retireFlags struct {
 func (a *app) retireCommand() *cobra.Command {
 	f := &retireFlags{}
 	cmd := &cobra.Command{
-		Use:   "retire PUBLICKEY --reason TEXT",
+		Use:   "retire PUBLICKEY… --reason TEXT",
 		Short: "Retire a key permanently",
 		Long: `Retire a key permanently: it is never allocated again. Only an imported or adopted key
 can return, with keysteward keys import. If the servers have a beacon node, keys of exited,
@@ -45,14 +45,13 @@ Imported keys and keys in use are retired only with --force:
     you exit it.
 
 ` + exitHelp,
-		Args: oneArgument("public key"),
 		RunE: f.with(a, f.run),
 	}
 	f.addTo(cmd, defaultTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&f.reason, "reason", "", "reason, kept with the key and in the audit log (required)")
 	flags.BoolVar(&f.force, "force", false, "retire the key even if it is held, quarantined, imported, or has a pending deposit")
-	return cmd
+	return a.takeKeys(cmd, severalKeys)
 }
 
 func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
@@ -62,10 +61,26 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if strings.TrimSpace(f.reason) == "" {
 		return usagef("--reason is empty")
 	}
-	pubkey, err := validator.ParsePublicKey(args[0])
+	keys, err := publicKeys(args)
 	if err != nil {
-		return usageError{err}
+		return err
 	}
+	if len(keys) == 0 {
+		return usagef("keys retire needs a public key, got none")
+	}
+	for i, key := range keys {
+		err := f.retire(ctx, cmd, c, key)
+		if err != nil && len(keys) > 1 {
+			return fmt.Errorf("%d of %d keys retired: %w", i, len(keys), err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *retireFlags) retire(ctx context.Context, cmd *cobra.Command, c *client.Client, pubkey validator.PublicKey) error {
 	key, err := c.RetireKey(ctx, pubkey, f.reason, f.force)
 	if client.IsType(err, client.TypeKeyInUse) || client.IsType(err, client.TypeOnlyCopy) {
 		return fmt.Errorf("%w; see --help for the effects of --force", err)

@@ -46,7 +46,7 @@ func TestUsageErrors(t *testing.T) {
 		{"keys list --server SERVER --output xml", "choose one of table, json, yaml"},
 		{"keys show 0x12 --server SERVER", "public key"},
 		{"keys show --server SERVER", "keys show needs a public key, got none"},
-		{"keys show 0x1 0x2 --server SERVER", `keys show takes one public key, got "0x1", "0x2"`},
+		{"keys show 0x8123 0x9123 --server SERVER", "keys show takes one public key, got 2"},
 		{"allocate a b", `allocate takes no arguments, got "a", "b"`},
 		{"completion bogus", `unknown command "bogus" for "keysteward completion"`},
 		{"completion bash more", `completion bash takes no arguments, got "more"`},

@@ -31,7 +31,7 @@ above 32 ETH earns rewards only if the validator is compounding.
 		return err
 	})
 	cmd.Flags().StringVar(&amount, "amount-eth", "", "ETH to add, at least 1 (required)")
-	return cmd
+	return a.takeKeys(cmd, oneKey)
 }
 
 func (a *app) withdrawCommand() *cobra.Command {
@@ -52,7 +52,7 @@ validator permanently: keep it running until the exit takes effect.
 	})
 	cmd.Flags().StringVar(&amount, "amount-eth", "", "ETH to withdraw")
 	cmd.Flags().BoolVar(&exit, "exit", false, "exit the validator permanently and withdraw everything")
-	return cmd
+	return a.takeKeys(cmd, oneKey)
 }
 
 func (a *app) consolidateCommand() *cobra.Command {
@@ -72,18 +72,19 @@ must be a compounding validator of this cluster with the same withdrawal address
 		op.Kind, op.Target = wire.StakeOperationKindConsolidation, target.String()
 		return nil
 	})
-	cmd.Flags().StringVar(&into, "into", "", "public key of the validator that gets the stake (required)")
-	return cmd
+	cmd.Flags().StringVar(&into, "into", "", "public key or index of the validator that gets the stake (required)")
+	return a.takeKeys(cmd, oneKey)
 }
 
 func (a *app) compoundCommand() *cobra.Command {
-	return a.stakeCommand("compound PUBLICKEY", "Make a validator compounding", `
+	cmd := a.stakeCommand("compound PUBLICKEY", "Make a validator compounding", `
 Its credentials change from 0x01 to 0x02 permanently (EIP-7251). Up to 2,048 ETH then earn
 rewards, and rewards are no longer withdrawn automatically.
 `+ownerHelp, func(op *wire.StakeOperation) error {
 		op.Kind, op.Target = wire.StakeOperationKindConsolidation, op.Pubkey
 		return nil
 	})
+	return a.takeKeys(cmd, oneKey)
 }
 
 func (a *app) stakeChangesCommand() *cobra.Command {

@@ -1,0 +1,130 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/textfile/texttest"
+)
+
+func TestEveryCommandWithKeysTakesAFile(t *testing.T) {
+	t.Parallel()
+	n := 0
+	var visit func(*cobra.Command)
+	visit = func(cmd *cobra.Command) {
+		if strings.Contains(cmd.Use, "PUBLICKEY") {
+			n++
+			require.NotNil(t, cmd.Flags().Lookup(flagKeysFile), cmd.CommandPath())
+		}
+		for _, sub := range cmd.Commands() {
+			visit(sub)
+		}
+	}
+	visit((&app{}).root())
+	require.GreaterOrEqual(t, n, 11)
+}
+
+// indexed returns a cluster that lists these keys, and a function that runs keys retire and returns the keys that
+// it tried to retire.
+func indexed(t *testing.T, keys ...wire.Key) (shell, func(stdin string, args ...string) ([]string, said)) {
+	t.Helper()
+	cluster := clienttest.Start(t, 1)
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		var answer any = wire.KeyPage{Keys: keys}
+		if parts := strings.Split(r.URL.Path, "/"); len(parts) > 3 {
+			answer = wire.Key{Pubkey: parts[3], State: wire.KeyStateRetired}
+		}
+		w.Header().Set("Content-Type", "application/json")
+		return json.NewEncoder(w).Encode(answer) == nil
+	}
+	return at(cluster), func(stdin string, args ...string) (retired []string, got said) {
+		sh := at(cluster)
+		sh.stdin = strings.NewReader(stdin)
+		before := len(cluster.Requests())
+		got = sh.run(t, slices.Concat([]string{"keys", "retire", "--reason", "x"}, args)...)
+		for _, r := range cluster.Requests()[before:] {
+			if r.Method != http.MethodGet {
+				retired = append(retired, strings.Split(r.Path, "/")[3])
+			}
+		}
+		return retired, got
+	}
+}
+
+func keyWith(digits string, validatorIndex int64) wire.Key {
+	return wire.Key{Pubkey: "0x" + digits + strings.Repeat("e", 96-len(digits)), ValidatorIndex: &validatorIndex}
+}
+
+func TestListsOfKeys(t *testing.T) {
+	t.Parallel()
+	one, two := keyWith("a1", 250850), keyWith("b2", 7)
+	a, b := one.Pubkey, two.Pubkey
+	_, retire := indexed(t, one, two)
+	takes := func(stdin string, args ...string) {
+		t.Helper()
+		retired, got := retire(stdin, args...)
+		require.Zero(t, got.code, "%q %q: %s", args, stdin, got.err)
+		require.Equal(t, []string{a, b}, retired, "%q %q", args, stdin)
+	}
+	for _, list := range []string{
+		a + "\r\n" + b + "\r\n", "\ufeff" + a + "\n" + b, a + "," + b + ",", a + "; " + b + " " + a, `["` + a + `", "` + b + `"]`,
+		strings.ToUpper(a) + "\t" + b[2:], "250850\n7\n", "250850,7", "[250850,7]", "index:250850\n" + b,
+	} {
+		takes("", strings.FieldsFunc(list, func(r rune) bool { return r == ' ' || r == '\n' })...) // as $(cat FILE)
+		takes(list, "-")
+	}
+	for _, saved := range texttest.Forms(t, "# of a customer\n- "+a+"\n\n7 # the second\n") {
+		takes("", "--keys-file", writeFile(t, saved))
+	}
+	secret := strings.Repeat("5c", 32)
+	for list, says := range map[string]string{
+		"":                     "the list of keys is empty",
+		a + "\n" + secret:      "line 2: malformed BLS public key: expected 96 hexadecimal digits, got 64",
+		a + "," + b[:50] + "o": "line 1, item 2: malformed BLS public key: character 51 is not",
+		a[:20]:                 "give all of its digits",
+		"007":                  "give all of its digits",
+		"7," + a:               "has public keys and numbers",
+		"250,850":              "can be one validator index or several",
+		"250'850":              "can be one validator index or several",
+		"7\n8":                 "no key of the cluster has the validator index 8",
+	} {
+		retired, got := retire(list, "--keys-file", "-")
+		require.NotZero(t, got.code, list)
+		require.Contains(t, got.err, says)
+		require.NotContains(t, got.err, secret[:8])
+		require.Empty(t, retired, list)
+	}
+}
+
+func TestNumberIsNeverTakenForAnotherKey(t *testing.T) {
+	t.Parallel()
+	begins, withIndex, derived := keyWith("81239", 3), keyWith("a1", 8123), keyWith("b2", 900)
+	derived.Index, derived.Path = 3, "m/12381/3600/3/0/0"
+	sh, retire := indexed(t, begins, withIndex, derived)
+	for number, says := range map[string]string{
+		"8123":  "and the beginning of " + begins.Pubkey,
+		"3":     "and the derivation index of " + derived.Pubkey,
+		"81239": "no key of the cluster has the validator index",
+	} {
+		retired, got := retire("", number)
+		require.Contains(t, got.err, says)
+		require.Empty(t, retired)
+	}
+	retired, _ := retire("", "index:8123", "index:3")
+	require.Equal(t, []string{withIndex.Pubkey, begins.Pubkey}, retired)
+
+	sh.rejects(t, "keys show 8123", ExitFailure, "write index:8123")
+	for name, key := range map[string]wire.Key{"81239": begins, "0x8123": begins, "900": derived, "3": begins} {
+		require.Contains(t, sh.prints(t, "keys show "+name), key.Pubkey, name)
+	}
+	sh.rejects(t, "deposits top-up 900,index:3 --amount-eth 1", ExitUsage, "takes one public key, got 2")
+	sh.rejects(t, "deposits consolidate "+derived.Pubkey+" --into 900", ExitUsage, "--into is the same key")
+}
