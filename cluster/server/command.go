@@ -8,7 +8,6 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/node/failpoint"
-	"github.com/keysteward/keysteward/node/seal"
 )
 
 // AddCommands adds the commands that work on a node itself: server and cluster recover. Version
@@ -25,7 +24,8 @@ func newServerCommand(version string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a cluster member",
-		Long: `Run a cluster member until SIGTERM or Ctrl-C.
+		Long: `Run a cluster member until SIGTERM or Ctrl-C. Certificates, CAs and tokens are read
+again when their files change, and after SIGHUP.
 
 The first node of --peers bootstraps a new cluster once all of them have answered
 that they have no data. A node with data continues from it. A node without data
@@ -54,9 +54,6 @@ func serve(ctx context.Context, o *options) error {
 	c, err := o.assemble(ctx, log)
 	if err != nil {
 		return err
-	}
-	if err := seal.LockedMemory(); err != nil {
-		log.Warn("memory not locked: keys can be swapped to disk", "error", err)
 	}
 	if failpoint.Enabled {
 		log.Warn("failpoints enabled: for tests only")

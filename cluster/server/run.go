@@ -64,6 +64,7 @@ func (c *components) background() []func(context.Context) error {
 		func(ctx context.Context) error { return c.api.Serve(ctx, c.listener, c.tls) },
 		func(ctx context.Context) error { c.overview.Reports.Run(ctx, c.node.Status); return nil },
 		c.cluster.Run,
+		c.logUnlockedMemory,
 	}
 	for _, source := range c.certificates.sources() {
 		list = append(list, func(ctx context.Context) error { source.Run(ctx); return nil })

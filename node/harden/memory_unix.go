@@ -3,3 +3,8 @@
 package harden
 
 func hideMemory() error { return nil }
+
+func excludeFromDumps([]byte) {}
+
+// MaySwap reports false only if the system is known to have no swap space.
+func MaySwap() bool { return true }

@@ -20,3 +20,16 @@ func Process() error {
 	}
 	return errors.Join(append(failures, hideMemory())...)
 }
+
+// mapLocked returns usable memory also with an error.
+func mapLocked(size int) ([]byte, error) {
+	pages, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
+	if err != nil {
+		return make([]byte, size), err
+	}
+	excludeFromDumps(pages)
+	return pages, unix.Mlock(pages)
+}
+
+// unmap also unlocks. It leaves memory of Go's heap alone.
+func unmap(pages []byte) { _ = unix.Munmap(pages) }

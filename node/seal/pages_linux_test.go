@@ -14,12 +14,11 @@ import (
 // The pages of secrets are locked and excluded from core dumps: the kernel's flags lo and dd.
 func TestPagesAreLockedAndNotDumped(t *testing.T) {
 	t.Parallel()
-	require.NoError(t, LockedMemory(), "the tests need a little locked memory")
 	s := takeSecret(bytes.Repeat([]byte{7}, KeySize))
 	t.Cleanup(s.destroy)
 	require.NoError(t, s.use(func(b []byte) error {
 		flags := flagsOf(t, uintptr(unsafe.Pointer(&b[0]))) //nolint:gosec // only compared
-		require.Contains(t, flags, "lo")
+		require.Contains(t, flags, "lo", "the tests need a little locked memory")
 		require.Contains(t, flags, "dd")
 		return nil
 	}))

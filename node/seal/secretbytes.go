@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"runtime"
 	"sync"
+
+	"github.com/keysteward/keysteward/node/harden"
 )
 
 // errDestroyed says that a secret was used after it was destroyed.
@@ -14,7 +16,7 @@ var errDestroyed = errors.New("secret was cleared from memory")
 
 // secretBytes is a short secret in memory pages of its own, outside of Go's heap. They are
 // locked against swapping and excluded from core dumps where the system allows it
-// ([LockedMemory]). It prints as redacted, and is safe for concurrent use.
+// ([harden.NewPages]). It prints as redacted, and is safe for concurrent use.
 type secretBytes struct{ inner *secretPages }
 
 // secretPages are behind a pointer, so that printing the structure prints an address.
@@ -27,11 +29,11 @@ type secretPages struct {
 // takeSecret moves a secret into its own pages and clears the original.
 func takeSecret(secret []byte) *secretBytes {
 	defer clear(secret)
-	pages := newPages(len(secret))
+	pages := harden.NewPages(len(secret))
 	copy(pages, secret)
 	s := &secretBytes{inner: &secretPages{bytes: pages[:len(secret)]}}
 	// Clears the secret if it becomes unreachable without destroy.
-	s.inner.clean = runtime.AddCleanup(s.inner, freePages, pages)
+	s.inner.clean = runtime.AddCleanup(s.inner, harden.FreePages, pages)
 	return s
 }
 
@@ -57,7 +59,7 @@ func (s *secretBytes) destroy() {
 		return
 	}
 	s.inner.clean.Stop()
-	freePages(s.inner.bytes[:cap(s.inner.bytes)])
+	harden.FreePages(s.inner.bytes[:cap(s.inner.bytes)])
 	s.inner.bytes = nil
 }
 
@@ -79,7 +81,3 @@ func (secretBytes) LogValue() slog.Value { return slog.StringValue(redacted) }
 
 // MarshalJSON redacts the secret.
 func (secretBytes) MarshalJSON() ([]byte, error) { return json.Marshal(redacted) }
-
-// LockedMemory returns why secrets of this process can be swapped to disk, and how to
-// prevent it; nil if they cannot.
-func LockedMemory() error { return tryLock() }

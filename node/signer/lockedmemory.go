@@ -1,18 +1,13 @@
 package signer
 
-import (
-	"fmt"
-
-	"golang.org/x/sys/unix"
-)
+import "github.com/keysteward/keysteward/node/harden"
 
 const (
 	secretLength    = 32
 	secretsPerBlock = 2048 // 64 KiB
 )
 
-// lockedMemory stores secrets outside of Go's heap, in memory that is not swapped out if the
-// process may lock so much.
+// lockedMemory stores secrets side by side in blocks of [harden.NewPages].
 type lockedMemory struct {
 	blocks [][]byte
 	used   uint32
@@ -21,12 +16,7 @@ type lockedMemory struct {
 // add returns the place of the stored copy.
 func (m *lockedMemory) add(secret []byte) uint32 {
 	if m.used == uint32(len(m.blocks))*secretsPerBlock { //nolint:gosec // far below 2^32 keys
-		block, err := unix.Mmap(-1, 0, secretLength*secretsPerBlock, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
-		if err != nil {
-			panic(fmt.Sprintf("memory for secrets: %v", err)) // as for any other allocation
-		}
-		_ = unix.Mlock(block) // package seal reports a too low limit
-		m.blocks = append(m.blocks, block)
+		m.blocks = append(m.blocks, harden.NewPages(secretLength*secretsPerBlock))
 	}
 	place := m.used
 	m.used++
@@ -41,8 +31,7 @@ func (m *lockedMemory) at(place uint32) []byte {
 
 func (m *lockedMemory) free() {
 	for _, block := range m.blocks {
-		clear(block)
-		_ = unix.Munmap(block)
+		harden.FreePages(block)
 	}
 	*m = lockedMemory{}
 }
