@@ -24,6 +24,8 @@ type Member struct {
 	ID      string
 	Address string // host:port
 	Voter   bool
+	// Stored is the address in the configuration while the member is at another one: see [Node.UseAddress].
+	Stored string
 }
 
 // Name returns the node's name, empty if the ID is invalid.
@@ -84,9 +86,18 @@ func (n *Node) Configuration() (Configuration, error) {
 		return c, fmt.Errorf("read members: %w", err)
 	}
 	for _, s := range f.Configuration().Servers {
-		c.Members = append(c.Members, Member{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
+		n.trans.moves.forgetOutdated(s)
+		c.Members = append(c.Members, n.member(s))
 	}
 	return c, nil
+}
+
+func (n *Node) member(stored raft.Server) Member {
+	m := Member{ID: string(stored.ID), Address: string(n.trans.moves.address(stored.ID, stored.Address)), Voter: stored.Suffrage == raft.Voter}
+	if m.Address != string(stored.Address) {
+		m.Stored = string(stored.Address)
+	}
+	return m
 }
 
 // membersIndex returns the index of the newest committed configuration, 0 if unknown.

@@ -30,7 +30,7 @@ func (n *Node) Status() Status {
 	if s.IsLeader {
 		n.RecordReport(n.ID(), MemberReport{Applied: s.AppliedIndex, Sealed: s.Sealed, LowDisk: s.LowDisk, FeatureLevel: fsm.FeatureLevel, Mark: view.Meta().GetMark()})
 	}
-	for _, server := range n.servers() {
+	for _, server := range n.storedServers() {
 		s.Peers = append(s.Peers, n.peer(server, s))
 	}
 	return s
@@ -46,7 +46,8 @@ func inSession(view *fsm.View, s Status) bool {
 }
 
 func (n *Node) peer(server raft.Server, s Status) Peer {
-	p := Peer{ID: string(server.ID), Raft: string(server.Address), Voter: server.Suffrage == raft.Voter, Lag: -1}
+	member := n.member(server)
+	p := Peer{ID: member.ID, Raft: member.Address, Voter: member.Voter, Moved: member.Stored != "", Lag: -1}
 	if m := n.View().Member(p.ID); m != nil {
 		p.API, p.DepositSettings = m.GetApiUrl(), m.GetTerms()
 	}
@@ -91,14 +92,6 @@ func (n *Node) lastReportOf(nodeID string) (h lastReport, ok bool) {
 	v, _ := n.indexes.Load(nodeID)
 	h, ok = v.(lastReport)
 	return h, ok
-}
-
-func (n *Node) servers() []raft.Server {
-	f := n.raft.GetConfiguration()
-	if f.Error() != nil {
-		return nil
-	}
-	return f.Configuration().Servers
 }
 
 // RecordReport stores a member's answer. The leader derives the member's lag from it.

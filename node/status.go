@@ -41,6 +41,8 @@ type Peer struct {
 	Raft  string
 	API   string
 	Voter bool
+	// Moved is true while the Raft configuration has another address than Raft.
+	Moved bool
 	// DepositSettings that the peer has announced.
 	DepositSettings string
 	// Lag is the number of log entries that the peer has not applied, -1 if unknown.

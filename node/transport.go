@@ -1,11 +1,13 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,6 +27,8 @@ const (
 //     raise the term while the leader's loop runs: a deposed leader would then write
 //     commands in a term that it never led.
 //   - It names the node that it wants to reach, and a node answers only for itself.
+//   - It adds a candidate's ID to its address, by which alone the library remembers a vote. A member that
+//     took over the address of another would get a second vote in the same term.
 //   - It records the first commit index that a leader sends.
 //   - It passes on the acknowledgement of an entry only when this node has written it, too.
 type transport struct {
@@ -33,6 +37,7 @@ type transport struct {
 	closed  chan struct{}
 	once    sync.Once
 	running sync.WaitGroup
+	moves   moves
 	// committed is the first commit index that a leader sent, 0 until then.
 	committed atomic.Uint64
 	// stuckAfter bounds the wait of a request in a pipeline.
@@ -77,6 +82,9 @@ func (t *transport) forward() {
 			if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex > 0 {
 				t.committed.CompareAndSwap(0, r.LeaderCommitIndex)
 			}
+			if r, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(r.Addr) > 0 {
+				r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
+			}
 			select {
 			case t.rpcs <- rpc:
 			case <-t.closed: // the library answers the request
@@ -104,14 +112,19 @@ func (t *transport) Close() error {
 	return nil
 }
 
-// at returns an address that includes the ID of the intended node.
-func at(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
-	return raft.ServerAddress(id) + "@" + address
+// at returns the present address of the intended node, with its ID.
+func (t *transport) at(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
+	return raft.ServerAddress(id) + "@" + t.moves.address(id, stored)
+}
+
+// DecodePeer implements raft.Transport. It removes the ID that forward adds.
+func (t *transport) DecodePeer(peer []byte) raft.ServerAddress {
+	return raft.ServerAddress(peer[bytes.IndexByte(peer, '@')+1:])
 }
 
 // AppendEntriesPipeline implements raft.Transport.
 func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
-	p, err := t.NetworkTransport.AppendEntriesPipeline(id, at(id, to))
+	p, err := t.NetworkTransport.AppendEntriesPipeline(id, t.at(id, to))
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +133,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 
 // AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	if err := t.NetworkTransport.AppendEntries(id, at(id, to), q, a); err != nil {
+	if err := t.NetworkTransport.AppendEntries(id, t.at(id, to), q, a); err != nil {
 		return err
 	}
 	return t.awaitOwnCopy(q)
@@ -136,22 +149,22 @@ func (t *transport) awaitOwnCopy(q *raft.AppendEntriesRequest) error {
 
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	return t.NetworkTransport.RequestVote(id, at(id, to), q, a)
+	return t.NetworkTransport.RequestVote(id, t.at(id, to), q, a)
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
-	return t.NetworkTransport.RequestPreVote(id, at(id, to), q, a)
+	return t.NetworkTransport.RequestPreVote(id, t.at(id, to), q, a)
 }
 
 // InstallSnapshot implements raft.Transport.
 func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
-	return t.NetworkTransport.InstallSnapshot(id, at(id, to), q, a, data)
+	return t.NetworkTransport.InstallSnapshot(id, t.at(id, to), q, a, data)
 }
 
 // TimeoutNow implements raft.Transport.
 func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
-	return t.NetworkTransport.TimeoutNow(id, at(id, to), q, a)
+	return t.NetworkTransport.TimeoutNow(id, t.at(id, to), q, a)
 }
 
 // stream implements raft.StreamLayer.

@@ -28,7 +28,7 @@ func (s *snapshot) leaderItems(status node.Status) []item {
 	it := item{
 		code: "no-leader", title: "No leader", concerns: everybody, command: clusterStatus,
 		text:   "Nothing can be changed, and the remote signer signs no blocks or attestations. A majority of the nodes must reach each other.",
-		action: "Start the stopped nodes, or repair the network between them.",
+		action: "Start the stopped nodes, or repair the network between them. If addresses have changed, give all nodes the new --peers.",
 	}
 	if status.LastContact >= 0 {
 		it.age, it.grace = status.LastContact, electionGrace
@@ -41,6 +41,9 @@ func (s *snapshot) leaderItems(status node.Status) []item {
 	}
 	if len(unreachable) > 0 {
 		it.text += " Unreachable: " + strings.Join(unreachable, ", ") + "."
+		if slices.ContainsFunc(status.Peers, func(p node.Peer) bool { return p.Moved }) {
+			it.action = "Members have new addresses: start all nodes, each with all new addresses in --peers. /readyz names the old ones."
+		}
 	} else {
 		it.action = "Check that all nodes run and are unsealed: /readyz of each says what it waits for."
 	}
@@ -80,10 +83,12 @@ func (s *snapshot) memberItems() (items []item) {
 func (s *snapshot) unreachableItem(m wire.MemberFigures) item {
 	it := item{
 		code: "member-unreachable", object: m.ID, title: m.Name + " is unreachable", since: m.Heard, grace: electionGrace,
-		text: "The cluster stops if another node fails.", action: "Start the node, or repair its network.", command: clusterStatus,
+		text: "The cluster stops if another node fails.", command: clusterStatus,
+		action: "Start the node, or repair its network. If it has a new address, run keysteward cluster join with that address.",
 	}
 	if n := s.cluster.FailureTolerance; s.cluster.Leader == "" {
 		it.text = "It cannot help to elect a leader."
+		it.action = "Start the node, or repair its network. If it has a new address, restart the others with that in --peers."
 	} else if n > 0 {
 		it.text = "The cluster can lose " + httpserver.Plural(n, "more node", "more nodes") + "."
 	}

@@ -75,6 +75,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	g, within := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.serve(within, cfg.Link.PeerListener()) })
 	g.Go(func() error { return discover(within, p) })
+	g.Go(func() error { return locateMembers(within, p) })
 	g.Go(func() error { return reconcile(within, p) })
 	g.Go(func() error { return keepAnnounced(within, cfg, p) })
 	g.Go(func() error { return queryMembers(within, p) })

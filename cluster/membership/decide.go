@@ -41,7 +41,7 @@ func (c *joinContext) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	case q.ClusterID != "" && q.ClusterID != c.clusterID && q.ClusterID != c.previousClusterID:
 		return answer(verdictOther, "%s has data of cluster %s, but this is cluster %s", q.ID, q.ClusterID, c.clusterID)
 	case member && m.Address != q.Raft:
-		return answer(verdictRefused, "%s is a member at %s, not at %s", q.ID, m.Address, q.Raft)
+		return answer(verdictRefused, "%s is a member at %s, not at %s: if it has moved, run keysteward cluster join %[3]s", q.ID, m.Address, q.Raft)
 	case member:
 		return answer(verdictMember, "")
 	case q.HasState && !q.Joining && q.ClusterID == "":
@@ -70,7 +70,8 @@ func (c *joinContext) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 		sameName, sameAddress := m.Name() == q.Name, m.Address == q.Raft
 		switch {
 		case sameName && !sameAddress:
-			return answer(verdictRefused, "%s at %s has the same name as %s at %s", m.ID, m.Address, q.ID, q.Raft)
+			return answer(verdictRefused, "%s at %s has the same name as %s at %s: if its disk is lost, run keysteward cluster remove %[1]s",
+				m.ID, m.Address, q.ID, q.Raft)
 		case sameAddress && !sameName:
 			return answer(verdictRefused, "%s already uses the address %s", m.ID, m.Address)
 		case sameAddress:

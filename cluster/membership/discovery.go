@@ -92,7 +92,7 @@ func (s *discovery) noLeaderReason(ctx context.Context, config node.Configuratio
 
 // missingMembers describes members that are unreachable or lost their disks.
 func (s *discovery) missingMembers(ctx context.Context, config node.Configuration) string {
-	var list []string
+	list := s.moveNotes(config)
 	lost, silent := 0, 0
 	for _, m := range config.Members {
 		if m.ID == s.node.ID() {
@@ -103,6 +103,8 @@ func (s *discovery) missingMembers(ctx context.Context, config node.Configuratio
 		case err != nil:
 			list = append(list, fmt.Sprintf("%s at %s %s", m.ID, m.Address, describeFailure(err)))
 			silent++
+		case id.ID != m.ID && id.Name != m.Name():
+			list = append(list, fmt.Sprintf("%s is no longer at %s, %s is: give its new address in --peers", m.ID, m.Address, id.ID))
 		case id.ID != m.ID:
 			list = append(list, fmt.Sprintf("%s lost its disk: %s is at %s", m.ID, id.ID, m.Address))
 			lost++

@@ -87,6 +87,7 @@ func (p *peers) serveJoin(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
+	p.noteClaim(r.Context(), q)
 	answer := p.handleJoin(r.Context(), q)
 	p.logVerdict(q, answer)
 	w.Header().Set("Content-Type", "application/json")

@@ -19,7 +19,7 @@ const (
 
 // Join adds the node at an address (host:port). It must have no data, and --peers of this cluster;
 // its name does not matter. It becomes a voter automatically once it has caught up. For a member,
-// Join does nothing. Errors are [node.MembershipError], and [node.ErrNotLeader] and
+// Join only follows a new address. Errors are [node.MembershipError], and [node.ErrNotLeader] and
 // [node.ErrUnknownOutcome] as for [node.Node.Propose].
 func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (joined node.Member, err error) {
 	if host, port, err := net.SplitHostPort(address); err != nil || host == "" || port == "" {
@@ -33,6 +33,11 @@ func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (
 		var member bool
 		if joined, member = known.config.Find(q.ID); member && joined.Address == address {
 			return nil
+		}
+		if member {
+			was := joined
+			joined.Address = address
+			return c.move(ctx, by, was, address)
 		}
 		if known.canJoin(q) {
 			joined, err = c.awaitJoin(ctx, q)

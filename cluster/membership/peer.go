@@ -39,6 +39,8 @@ type Identity struct {
 	Mark *fsmpb.Mark `json:"mark,omitempty"`
 	// Restore is the highest number of a restore that it has applied or heard of. Older versions omit it.
 	Restore uint64 `json:"restore,omitempty"`
+	// Raft is the address that it advertises. Older versions omit it.
+	Raft string `json:"raft,omitempty"`
 	// Founders is its --peers. Founders compare it.
 	Founders string `json:"founders"`
 }
@@ -64,6 +66,9 @@ type peers struct {
 	http     *http.Client
 	log      *slog.Logger
 
+	claimed sync.Map // member's ID → other address from which it asked to join
+	unmoved sync.Map // member's ID → why its new address is not used
+
 	mu       sync.Mutex
 	verdicts map[string]string // last logged verdict by name
 }
@@ -81,13 +86,23 @@ func newPeers(cfg Config) *peers {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
 			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-				return cfg.Link.Dial(ctx, address)
+				conn, err := cfg.Link.Dial(ctx, address)
+				if err != nil {
+					return nil, connectError{err}
+				}
+				return conn, nil
 			},
 			DisableKeepAlives: true,
 		},
 	}
 	return p
 }
+
+// connectError says that nothing listens at an address, or with TLS nothing that has a member's certificate for it.
+type connectError struct{ error }
+
+// Unwrap returns the cause.
+func (e connectError) Unwrap() error { return e.error }
 
 // connKey is the key of the connection in a request's context.
 type connKey struct{}
@@ -143,7 +158,7 @@ func (p *peers) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 		ID: p.node.ID(), Name: p.node.Name(), ClusterID: p.node.ClusterID(),
 		HasState: p.node.HasState(), Joining: p.node.Joining(), Applied: status.AppliedIndex, Sealed: status.Sealed, LowDisk: status.LowDisk, Unfit: status.Unfit,
 		FeatureLevel: fsm.FeatureLevel, Mark: lastMark(p.node), Restore: p.node.LastRestore(),
-		Founders: describe(p.founders),
+		Raft: p.address, Founders: describe(p.founders),
 	})
 }
 

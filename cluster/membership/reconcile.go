@@ -41,8 +41,8 @@ type reconciler struct {
 	lastProblem   string         // last logged problem
 }
 
-// reconcile promotes members that have caught up, removes excess ones, and deletes records of former
-// ones.
+// reconcile stores new addresses, promotes members that have caught up, removes excess ones, and deletes
+// records of former ones.
 func reconcile(ctx context.Context, p *peers) error {
 	t := &reconciler{peers: p}
 	for {
@@ -67,6 +67,9 @@ func (t *reconciler) reconcile(ctx context.Context, status node.Status) {
 	err = t.deleteFormerRecords(ctx, c)
 	changed := false
 	if err == nil {
+		changed, err = t.storeMove(c)
+	}
+	if err == nil && !changed {
 		changed, err = t.promote(ctx, c, status)
 	}
 	if err == nil && !changed && t.scale != nil && c.replicaCount > 0 { // 0 replicas: a stop, not a removal

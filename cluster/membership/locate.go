@@ -1,0 +1,147 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node"
+)
+
+// locateMembers looks for members, this one included, at other addresses than those of the configuration, until the
+// context ends. It asks nobody while all addresses agree.
+func locateMembers(ctx context.Context, p *peers) error {
+	listed := make(map[string]string) // by name
+	for _, peer := range slices.Concat(p.pattern.others(p.founders, maxOthers), p.founders) {
+		listed[peer.Name] = peer.Raft
+	}
+	for {
+		config, _ := p.node.Configuration() // without members while the node closes
+		var asked sync.WaitGroup
+		for _, m := range config.Members {
+			asked.Go(func() { p.locate(ctx, m, listed[m.Name()]) })
+		}
+		asked.Wait()
+		if err := pause(ctx, discoveryInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// locate tries the address that --peers gives for a member, the one that it claims, and the stored one.
+func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
+	v, _ := p.claimed.LoadAndDelete(m.ID)
+	claimed, _ := v.(string)
+	if m.ID == p.node.ID() {
+		claimed = p.address
+	}
+	problem := ""
+	for _, address := range slices.Compact([]string{listed, claimed, m.Stored}) {
+		if address == "" || address == m.Address {
+			continue
+		}
+		id, err := p.identity(ctx, address)
+		if err != nil || id.ID != m.ID {
+			continue
+		}
+		var moved bool
+		if moved, problem = p.hasMoved(ctx, m, address, id, address == listed); moved {
+			p.log.Info("member found at new address", "node", m.ID, "old", m.Address, "new", address)
+			p.node.UseAddress(m, address)
+			break
+		}
+	}
+	if problem != "" && v != nil {
+		p.claimed.LoadOrStore(m.ID, v)
+	}
+	if was, _ := p.unmoved.Swap(m.ID, problem); problem != "" && problem != was && ctx.Err() == nil {
+		p.log.Warn("new address of member not used", "reason", problem)
+	}
+}
+
+// hasMoved decides about a member that has answered as found at another address. It must have left its known one: copies
+// of the data folders must not become a second cluster beside the first. One process that answers at both has moved only
+// if an operator has named the address, and the node advertises it.
+func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (moved bool, problem string) {
+	old, err := p.identity(ctx, m.Address)
+	_, vacant := errors.AsType[connectError](err)
+	switch {
+	case ctx.Err() != nil:
+		return false, "the check of " + m.Address + " was interrupted"
+	case vacant, err == nil && old.ID != m.ID:
+	case err != nil:
+		return false, fmt.Sprintf("%s is at %s, but a program that may be the same member still listens at its old address %s: stop that one",
+			m.ID, address, m.Address)
+	case old.Raft != found.Raft:
+		return false, fmt.Sprintf("%s runs twice, at %s and at %s: stop the copy and delete its data folder", m.ID, m.Address, address)
+	case !named || found.Raft != address:
+		return false, ""
+	}
+	return true, ""
+}
+
+// noteClaim accepts the new address in a member's join request as a hint if its certificate is also for the old one. So
+// no member can pass for another.
+func (p *peers) noteClaim(ctx context.Context, q joinRequest) {
+	config, _ := p.node.Configuration()
+	if m, member := config.Find(q.ID); member && m.Address != q.Raft && verifySender(ctx, m.Address) == nil {
+		p.claimed.Store(m.ID, q.Raft)
+	}
+}
+
+// moveNotes describes, for a node without a leader, its own new address and those that it does not use.
+func (p *peers) moveNotes(config node.Configuration) (list []string) {
+	for _, m := range config.Members {
+		v, _ := p.unmoved.Load(m.ID)
+		if problem, _ := v.(string); problem != "" {
+			list = append(list, problem)
+		} else if m.ID == p.node.ID() && m.Stored != "" {
+			list = append(list, fmt.Sprintf("this node has moved from %s to %s: start all nodes with the new addresses in --peers, "+
+				"or, while the others have a leader, run keysteward cluster join %[2]s", m.Stored, m.Address))
+		}
+	}
+	return list
+}
+
+// storeMove changes the configuration at most once.
+func (t *reconciler) storeMove(c *joinContext) (changed bool, err error) {
+	for _, m := range c.config.Members {
+		if m.Stored == "" {
+			continue
+		}
+		if changed, err = t.node.StoreAddress(m, c.config.Index); changed {
+			t.log.Info("new address of member stored", "node", m.ID, "old", m.Stored, "new", m.Address)
+		}
+		if changed || err != nil {
+			break
+		}
+	}
+	return changed, err
+}
+
+// move follows a member to the address that an operator gives. The reconciler stores it.
+func (c *Cluster) move(ctx context.Context, by node.Requester, m node.Member, address string) error {
+	found, err := c.peers.identity(ctx, address)
+	if err != nil || found.ID != m.ID || found.Raft != address {
+		return node.MembershipErrorf(node.CannotJoin, "%s is a member at %s, and does not advertise %s: check its --advertise-raft",
+			m.ID, m.Address, address)
+	}
+	if moved, problem := c.peers.hasMoved(ctx, m, address, found, true); !moved {
+		return node.MembershipErrorf(node.CannotJoin, "%s", problem)
+	}
+	record := &fsmpb.Member{NodeId: m.ID, Name: m.Name()}
+	proto.Merge(record, c.peers.node.View().Member(m.ID))
+	record.RaftAddress = address
+	set := &fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{Member: record}}}
+	if err := c.propose(ctx, by, set); err != nil {
+		return err
+	}
+	c.peers.log.Info("member moved by operator", "node", m.ID, "old", m.Address, "new", address, "caller", by.Caller.GetName())
+	c.peers.node.UseAddress(m, address)
+	return nil
+}
