@@ -11,6 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/raftlog"
+	"github.com/keysteward/keysteward/node/stablestore"
 )
 
 // heldLog holds the write of entries that contain "held" until release is called.
@@ -73,14 +76,28 @@ func TestNothingIsCommittedBeforeLeaderHasWritten(t *testing.T) {
 // It would acknowledge the entry to its successor without having it.
 func TestFormerLeaderKeepsItsTermUntilItHasWritten(t *testing.T) {
 	t.Parallel()
-	c, former, release := holdLeader(t, 3)
-	term := former.raft.CurrentTerm()
-	c.isolate(former, true)
-	c.leader(former)
-	c.isolate(former, false)
-	require.Never(t, func() bool { return former.raft.CurrentTerm() > term }, 3*time.Second, 10*time.Millisecond)
-	release()
-	c.agree()
+	dir, term := t.TempDir(), []byte(raftlog.KeyCurrentTerm)
+	require.NoError(t, stablestore.Create(dir, stablestore.Values{}))
+	synctest.Test(t, func(t *testing.T) {
+		store, err := stablestore.Open(dir, raft.NewInmemStore(), func(err error) { t.Error(err) })
+		require.NoError(t, err)
+		defer store.Close()
+		disk := newHeldLog(raft.NewInmemStore())
+		defer disk.release()
+		stable := stableStore{store, &backgroundLog{LogStore: disk, needsFollowers: func() bool { return true }}}
+		stored := func() uint64 {
+			synctest.Wait()
+			v, err := stable.GetUint64(term)
+			require.NoError(t, err)
+			return v
+		}
+		require.NoError(t, stable.SetUint64(term, 1))
+		require.NoError(t, stable.log.StoreLog(&raft.Log{Index: 2, Term: 1, Data: []byte("held")}))
+		go func() { _ = stable.SetUint64(term, 2) }() // as Raft does before it answers a successor
+		require.EqualValues(t, 1, stored())
+		disk.release()
+		require.EqualValues(t, 2, stored())
+	})
 }
 
 func TestSingleRequestWaitsForOwnDisk(t *testing.T) {

@@ -4,11 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 )
 
 func TestSealedOpensOnlyWithSameInfo(t *testing.T) {
@@ -87,15 +85,23 @@ func TestRecipientOfLowOrder(t *testing.T) {
 // Different requests never have the same info, even if their names combine to the same text.
 func TestInfoIsUnambiguous(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		parts := rapid.SliceOfN(rapid.StringN(0, 4, 8), 4, 4)
-		a, b := parts.Draw(t, "a"), parts.Draw(t, "b")
-		same := strings.Join(a, "\x00") == strings.Join(b, "\x00")
-		if same {
-			return
+	// Every way to cut one text into four names, with the characters that could pass for a separator or a length.
+	for _, text := range []string{"abcd", "////", "a\x00b\x00c\x00d", "\x00\x00\x00\x01a\x00\x00\x00\x00"} {
+		seen := make(map[string][4]string)
+		for i := range len(text) + 1 {
+			for j := i; j <= len(text); j++ {
+				for k := j; k <= len(text); k++ {
+					names := [4]string{text[:i], text[i:j], text[j:k], text[k:]}
+					info := string(AllocationInfo(names[0], names[1], names[2], names[3]))
+					require.NotContains(t, seen, info, "%q and %q", names, seen[info])
+					seen[info] = names
+				}
+			}
 		}
-		require.NotEqual(t, AllocationInfo(a[0], a[1], a[2], a[3]), AllocationInfo(b[0], b[1], b[2], b[3]))
-	})
+	}
+	for _, separator := range []string{"\x00", "/", "\x00\x00\x00\x01"} {
+		require.NotEqual(t, AllocationInfo("a"+separator+"b", "c", "d", "e"), AllocationInfo("a", "b"+separator+"c", "d", "e"))
+	}
 }
 
 func TestSecretsAreRedacted(t *testing.T) {

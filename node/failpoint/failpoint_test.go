@@ -93,7 +93,13 @@ func TestReach(t *testing.T) {
 	}
 }
 
+// An empty variable does not mean the working directory.
 func TestReachWithoutAFolder(t *testing.T) {
+	f := Folder(t.TempDir())
+	t.Chdir(string(f))
 	t.Setenv(Variable, "")
+	require.NoError(t, f.Arm("a"))
+	require.False(t, Armed("a"))
 	Reach("a")
+	require.FileExists(t, f.armed("a"), "the point has caught this process")
 }
