@@ -3,10 +3,12 @@ package client
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -77,4 +79,52 @@ func TestClientCertificate(t *testing.T) {
 		_, err := New(bad)
 		require.Error(t, err, name)
 	}
+}
+
+// A sidecar keeps one connection for days, and the server rejects the certificate of that connection once it expires.
+func TestOpenClientFollowsItsCertificateAndCAFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	var pair atomic.Pointer[tls.Certificate]
+	replaceAll := func(caller string) Config {
+		folder, err := pki.InitFolder(t.TempDir(), nil, time.Hour, time.Now())
+		require.NoError(t, err)
+		node, err := folder.IssueNode(pki.Node{Name: "n1", Hosts: []string{"127.0.0.1"}}, nil, time.Hour)
+		require.NoError(t, err)
+		issued, err := folder.IssueCaller(pki.Caller{Name: caller, Role: "admin"}, time.Hour)
+		require.NoError(t, err)
+		next, err := tls.LoadX509KeyPair(filepath.Join(node, "api.crt"), filepath.Join(node, "api.key"))
+		require.NoError(t, err)
+		pair.Store(&next)
+		c := Config{CAFile: filepath.Join(dir, "ca"), CertFile: filepath.Join(dir, "crt"), KeyFile: filepath.Join(dir, "key")}
+		for from, to := range map[string]string{filepath.Join(node, "api-ca.crt"): c.CAFile, issued + ".crt": c.CertFile, issued + ".key": c.KeyFile} {
+			require.NoError(t, os.Rename(from, to))
+		}
+		return c
+	}
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, r.TLS.PeerCertificates[0].Subject.CommonName)
+	}))
+	server.TLS = &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		return &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*pair.Load()}, ClientAuth: tls.RequireAnyClientCert}, nil
+	}}
+	config := replaceAll("alice")
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	config.Servers = []string{server.URL}
+	_, transport, err := config.Open()
+	require.NoError(t, err)
+	t.Cleanup(transport.CloseIdleConnections)
+	callerIs := func(name string) bool {
+		answer, err := transport.RoundTrip(httptest.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil))
+		if err != nil {
+			return false
+		}
+		defer answer.Body.Close()
+		body, _ := io.ReadAll(answer.Body)
+		return string(body) == name
+	}
+	require.True(t, callerIs("alice"))
+	replaceAll("bob")
+	require.Eventually(t, func() bool { return callerIs("bob") }, 20*time.Second, 20*time.Millisecond)
 }

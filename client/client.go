@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -18,7 +19,7 @@ type Client struct {
 	config  Config
 	servers []*url.URL // configured ones
 	// transport, unlike an http.Client, follows no redirects and keeps no cookies.
-	transport   *http.Transport
+	transport   Transport
 	silentAfter time.Duration // silentAfter, except in tests
 
 	mu      sync.Mutex
@@ -35,25 +36,51 @@ type podID struct{ namespace, pod, uid string }
 func New(config Config) (*Client, error) {
 	c := &Client{config: config.complete(), silentAfter: silentAfter, fences: map[podID]int64{}}
 	var err error
-	if c.servers, c.transport, err = c.config.Connect(); err != nil {
+	if c.servers, c.transport, err = c.config.Open(); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// Connect checks a configuration and returns its servers with a transport, for requests that
-// [Client] does not know. It sends nothing. The transport adds no token.
+// Transport sends requests to the servers. It adds no token.
+type Transport interface {
+	http.RoundTripper
+	CloseIdleConnections()
+}
+
+// Open checks a configuration and returns its servers with a transport, for requests that [Client] does not know. It
+// sends nothing. When CAFile, CertFile or KeyFile change, the transport makes new connections with them.
+func (c Config) Open() (servers []*url.URL, _ Transport, err error) {
+	transport, err := reload.NewTransport("CA and client certificate", c.Logger, func(files *reload.Files) (reload.Transport, error) {
+		files.Add(c.CAFile, c.CertFile, c.KeyFile)
+		_, transport, err := c.Connect()
+		return transport, err
+	})
+	if err == nil {
+		servers, err = c.parseServers()
+	}
+	return servers, transport, err
+}
+
+func (c Config) parseServers() (servers []*url.URL, err error) {
+	if len(c.Servers) == 0 {
+		return nil, fmt.Errorf("%w: none given", ErrServer)
+	}
+	servers = make([]*url.URL, len(c.Servers))
+	for i, text := range c.Servers {
+		if servers[i], err = parseServer(text); err != nil {
+			return nil, err
+		}
+	}
+	return servers, nil
+}
+
+// Connect is [Config.Open] for a short use: the transport keeps the CAs and connections that it has.
 func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
 	c = c.complete()
-	if len(c.Servers) == 0 {
-		return nil, nil, fmt.Errorf("%w: none given", ErrServer)
-	}
-	servers := make([]*url.URL, len(c.Servers))
-	for i, text := range c.Servers {
-		var err error
-		if servers[i], err = parseServer(text); err != nil {
-			return nil, nil, err
-		}
+	servers, err := c.parseServers()
+	if err != nil {
+		return nil, nil, err
 	}
 	if c.Token != "" && c.TokenFile != "" {
 		return nil, nil, fmt.Errorf("%w: both a token and a token file are given", ErrToken)

@@ -16,13 +16,14 @@ type Config struct {
 	// TokenFile contains the bearer token. It is read for every request, because
 	// projected tokens are replaced while the process runs.
 	TokenFile string
-	// CAFile contains the PEM certificates of the members' CAs; the system's if empty.
+	// CAFile contains the PEM certificates of the members' CAs; the system's if empty. It is
+	// read again when it changes.
 	CAFile string
 	// CA has these certificates themselves, and overrides CAFile.
 	CA []byte
 	// CertFile and KeyFile contain a client certificate, with intermediate ones, and its
-	// private key, PEM. They are read for every connection, because short-lived ones are
-	// replaced. They need https Servers.
+	// private key, PEM. Connections are replaced when they change, because short-lived ones
+	// expire. They need https Servers.
 	CertFile, KeyFile string
 	// DialTimeout bounds connecting, and the TLS handshake: 3 s each if zero.
 	DialTimeout time.Duration

@@ -28,6 +28,8 @@ func (h *hostile) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
+func (*hostile) CloseIdleConnections() {}
+
 // FuzzAnswers: whatever a server answers, and wherever it redirects, the token is sent only to
 // configured servers and to members that they list with https; the call ends, with one answer or an
 // error.
@@ -47,8 +49,7 @@ func FuzzAnswers(f *testing.F) {
 		c, err := New(Config{Servers: []string{"https://member.example"}, Token: "kst_fuzz", Clock: &fakeClock{now: time.Unix(1_700_000_000, 0)}, RetryFor: time.Second})
 		require.NoError(t, err)
 		defer c.Close()
-		c.transport.RegisterProtocol("https", h) // so that nothing is sent to real hosts
-		c.transport.RegisterProtocol("http", h)
+		c.transport = h // so that nothing is sent to real hosts
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		allocation, pending, err := c.Allocate(ctx, ask("a", 1), 0)

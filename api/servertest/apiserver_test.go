@@ -24,7 +24,7 @@ import (
 func TestPodsOfKubernetes(t *testing.T) {
 	t.Parallel()
 	k := kubetest.Start(t)
-	config, err := kubernetes.Config(k.Kubeconfig)
+	config, err := kubernetes.Config(k.Kubeconfig, nil)
 	require.NoError(t, err)
 	const audience = "keysteward"
 	log := &logtest.Log{}

@@ -78,11 +78,13 @@ func exitCode(err error) int {
 
 // Main runs a root command with the arguments, streams and signals of the process and returns its
 // exit code. The first SIGINT or SIGTERM cancels the command's context; a second one ends the
-// process.
+// process. SIGHUP reloads certificates, CAs and tokens.
 func Main(root *cobra.Command) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
+	cmd, _, _ := root.Find(os.Args[1:])
+	handleHangups(ctx, isService(cmd), stop)
 	// The caller's trace, in OpenTelemetry's variable.
 	return Run(propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": os.Getenv("TRACEPARENT")}), root)
 }

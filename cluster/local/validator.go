@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/google/uuid"
@@ -40,8 +41,13 @@ func validatorCommand(signals <-chan os.Signal) *cobra.Command {
 			ctx, cancel := context.WithCancel(cmd.Context())
 			defer cancel()
 			go func() {
-				<-signals // until the program ends
-				cancel()
+				defer cancel()
+				terminals := terminals()
+				for s := range signals { // until the program ends
+					if s != syscall.SIGHUP || hungUp(terminals) {
+						return
+					}
+				}
 			}()
 			v, err := openValidator(ctx, dir, args[0], cmd.OutOrStdout())
 			if err != nil {

@@ -77,6 +77,7 @@ func (o *backupOptions) addSchedule(c *components, program string, registry prom
 	if o.every == 0 {
 		return nil
 	}
+	o.s3.Logger = c.log
 	store, err := o.store()
 	if err != nil {
 		return err

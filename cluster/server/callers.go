@@ -81,7 +81,7 @@ func (o *callerOptions) addTo(c *access.Config, log *slog.Logger) (err error) {
 	if c.Pods, err = access.ParsePodRules(o.pods, o.maxKeysPerPod); err != nil {
 		return fmt.Errorf("--pods: %w", err)
 	}
-	config, err := kubernetes.Config(o.kubernetes)
+	config, err := kubernetes.Config(o.kubernetes, log)
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}

@@ -50,7 +50,7 @@ func newInitSecretsCommand() *cobra.Command {
 				}
 				namespace = strings.TrimSpace(string(text))
 			}
-			config, err := kubernetes.Config(source)
+			config, err := kubernetes.Config(source, nil)
 			if err != nil {
 				return cli.UsageError(fmt.Errorf("--kubernetes: %w", err))
 			}

@@ -63,7 +63,7 @@ func (o *quarantineOptions) watchPods(c *components, callers *callerOptions, reg
 	if o.witness != validators.WitnessKubernetes {
 		return nil
 	}
-	config, err := kubernetes.Config(callers.kubernetes)
+	config, err := kubernetes.Config(callers.kubernetes, c.log)
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}

@@ -48,7 +48,7 @@ func (o *statefulSetOptions) open(c *components, source string) error {
 	if source == "" {
 		return nil
 	}
-	config, err := kubernetes.Config(source)
+	config, err := kubernetes.Config(source, c.log)
 	if err != nil {
 		return cli.UsageError(fmt.Errorf("--kubernetes: %w", err))
 	}

@@ -17,7 +17,7 @@ import (
 
 func reviewerOf(t *testing.T, source string) *Reviewer {
 	t.Helper()
-	config, err := Config(source)
+	config, err := Config(source, nil)
 	require.NoError(t, err)
 	r, err := NewReviewer(config, audience, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)

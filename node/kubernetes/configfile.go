@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -20,7 +21,8 @@ import (
 var mentionedField = regexp.MustCompile(`client-key|client-cert|certificate-authority|proxy-url|context|server|exec`)
 
 // fromFile reads the current context of a kubeconfig.
-func fromFile(name string) (*rest.Config, error) {
+func fromFile(name string, files *reload.Files) (*rest.Config, error) {
+	files.Add(name)
 	raw, err := textfile.ReadUpTo(name, textfile.MaxDocument)
 	if err != nil {
 		return nil, err
@@ -46,6 +48,7 @@ func fromFile(name string) (*rest.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s is missing, invalid or unreadable: check it with kubectl --kubeconfig FILE version", cmp.Or(mentionedField.FindString(err.Error()), "current-context"))
 	}
+	files.Add(config.CAFile, config.CertFile, config.KeyFile, config.BearerTokenFile)
 	embedMarked(&config.CAFile, &config.CAData)
 	embedMarked(&config.CertFile, &config.CertData)
 	embedMarked(&config.KeyFile, &config.KeyData)
@@ -58,7 +61,6 @@ func fromFile(name string) (*rest.Config, error) {
 }
 
 // embedMarked replaces a file with a byte-order mark, which client-go cannot read, by its text.
-// Other files stay, so that client-go reloads them.
 func embedMarked(name *string, data *[]byte) {
 	raw, err := textfile.ReadUpTo(*name, textfile.MaxDocument)
 	defer clear(raw)

@@ -1,10 +1,13 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,10 +17,12 @@ import (
 	authentication "k8s.io/api/authentication/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
+	"github.com/keysteward/keysteward/node/reload"
 )
 
 // InCluster selects the configuration that Kubernetes mounts into every pod.
@@ -28,6 +33,9 @@ var ErrConfig = errors.New("invalid Kubernetes configuration")
 
 // requestTimeout bounds each request.
 const requestTimeout = 10 * time.Second
+
+// dialTimeout bounds connecting, and is the interval of keep-alive probes.
+const dialTimeout = 5 * time.Second
 
 // Extra fields of a reviewed service account (KEP-1205, KEP-4193).
 const (
@@ -40,25 +48,48 @@ const serviceAccountPrefix = "system:serviceaccount:"
 // Config returns the connection settings from a kubeconfig file, or [InCluster], without
 // connecting. Errors wrap [ErrConfig]. It rejects settings that would trust any server, because
 // that server decides which pods exist.
-func Config(source string) (*rest.Config, error) {
-	var config *rest.Config
-	var err error
-	if source == InCluster {
-		config, err = rest.InClusterConfig()
-	} else {
-		config, err = fromFile(source)
-	}
+//
+// The settings have a transport instead of credentials. It follows the kubeconfig and the files that this names; only
+// another server needs a restart. log may be nil.
+func Config(source string, log *slog.Logger) (*rest.Config, error) {
+	var first *rest.Config
+	transport, err := reload.NewTransport("--kubernetes", log, func(files *reload.Files) (reload.Transport, error) {
+		config, err := readConfig(source, files)
+		if err != nil {
+			return nil, err
+		}
+		if first = cmp.Or(first, config); config.Host != first.Host {
+			return nil, errors.New("the server has changed: restart this node")
+		}
+		config.Dial = (&net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
+		transport, err := rest.TransportFor(config)
+		return idleCloser{transport}, err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrConfig, source, err)
 	}
-	if err := requireTLS(config); err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrConfig, source, err)
-	}
-	config.Timeout = requestTimeout
-	config.QPS = -1 // callers have their own limits
-	config.UserAgent = "keysteward"
-	return config, nil
+	server, _, _ := rest.DefaultServerUrlFor(first) // its scheme can follow from the credentials
+	// No limit of queries: callers have their own.
+	return &rest.Config{Host: server.String(), Transport: transport, Timeout: requestTimeout, QPS: -1, UserAgent: "keysteward"}, nil
 }
+
+func readConfig(source string, files *reload.Files) (config *rest.Config, err error) {
+	if source != InCluster {
+		config, err = fromFile(source, files)
+	} else if config, err = rest.InClusterConfig(); err == nil {
+		files.Add(config.CAFile, config.BearerTokenFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return config, requireTLS(config)
+}
+
+// idleCloser reaches the connections below client-go's wrappers.
+type idleCloser struct{ http.RoundTripper }
+
+// CloseIdleConnections implements reload.Transport.
+func (t idleCloser) CloseIdleConnections() { utilnet.CloseIdleConnectionsFor(t.RoundTripper) }
 
 // requireTLS requires an authenticated server, except on loopback.
 func requireTLS(config *rest.Config) error {

@@ -1,14 +1,20 @@
 package kubernetes
 
 import (
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	authentication "k8s.io/api/authentication/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
+	"github.com/keysteward/keysteward/node/pki/pkitest"
 )
 
 const audience = "keysteward"
@@ -51,7 +57,7 @@ func TestPodOf(t *testing.T) {
 func TestInvalidConfig(t *testing.T) {
 	t.Parallel()
 	for _, source := range []string{InCluster, "/no/such/file"} { // this process is not in a pod
-		_, err := Config(source)
+		_, err := Config(source, nil)
 		require.ErrorIs(t, err, ErrConfig)
 		require.ErrorContains(t, err, source)
 	}
@@ -62,7 +68,7 @@ func TestConfigErrorRepeatsNoSecret(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "kubeconfig")
 	text := "apiVersion: v1\nkind: Config\nusers:\n- {name: u, user: {token: s3cr3t}}\n- {name: u, user: {token: s3cr3t}}\n"
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	_, err := Config(file)
+	_, err := Config(file, nil)
 	require.ErrorIs(t, err, ErrConfig)
 	require.ErrorContains(t, err, `duplicate name "u"`)
 	require.NotContains(t, err.Error(), "s3cr3t")
@@ -86,7 +92,7 @@ func TestConfigRequiresAuthenticatedServer(t *testing.T) {
 		text := "apiVersion: v1\nkind: Config\ncurrent-context: c\nclusters:\n- name: k\n  cluster:\n    " + c.cluster +
 			"\ncontexts:\n- name: c\n  context: {cluster: k, user: u}\nusers:\n- name: u\n  user: {token: x}\n"
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-		_, err := Config(file)
+		_, err := Config(file, nil)
 		if c.says == "" {
 			require.NoError(t, err, name)
 			continue
@@ -94,4 +100,38 @@ func TestConfigRequiresAuthenticatedServer(t *testing.T) {
 		require.ErrorIs(t, err, ErrConfig, name)
 		require.ErrorContains(t, err, c.says, name)
 	}
+}
+
+func TestConfigFollowsItsFiles(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Seen", r.Header.Get("Authorization"))
+	}))
+	t.Cleanup(server.Close)
+	dir := t.TempDir()
+	write := func(name, text string) { pkitest.Replace(t, filepath.Join(dir, name), []byte(text)) }
+	kubeconfig := func(user string) {
+		write("config", "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"+
+			"clusters: [{name: k, cluster: {server: '"+server.URL+"', certificate-authority: ca}}]\nusers: [{name: u, user: {"+user+"}}]\n")
+	}
+	write("ca", string(pkitest.NewAuthority(t, "former").PEM()))
+	write("token", "\ufeffsecond\r\n")
+	kubeconfig("token: first")
+	config, err := Config(filepath.Join(dir, "config"), nil)
+	require.NoError(t, err)
+	client, err := rest.HTTPClientFor(config)
+	require.NoError(t, err)
+	sends := func(token string) func() bool {
+		return func() bool {
+			answer, err := client.Transport.RoundTrip(httptest.NewRequestWithContext(t.Context(), http.MethodGet, config.Host, nil))
+			return err == nil && answer.Body.Close() == nil && answer.Header.Get("Seen") == "Bearer "+token
+		}
+	}
+	require.False(t, sends("first")(), "the CA is another one")
+	write("ca", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	require.Eventually(t, sends("first"), 20*time.Second, 50*time.Millisecond)
+	kubeconfig("tokenFile: token")
+	require.Eventually(t, sends("second"), 20*time.Second, 50*time.Millisecond)
+	write("token", "\ufeffthird\r\n")
+	require.Eventually(t, sends("third"), 20*time.Second, 50*time.Millisecond)
 }

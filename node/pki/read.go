@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"syscall"
 
+	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -140,23 +142,14 @@ func readFile(path string, forbidden os.FileMode) ([]byte, error) {
 	return text, nil
 }
 
-// fingerprint changes when a file is replaced. It does not read the files.
-func (f Files) fingerprint() string {
-	var seen bytes.Buffer
-	for _, path := range []string{f.Cert, f.Key, f.CA} {
-		if path == "" {
-			continue
-		}
-		info, err := os.Stat(path)
-		if err != nil {
-			fmt.Fprintf(&seen, "%v;", err)
-			continue
-		}
-		var inode uint64
-		if s, ok := info.Sys().(*syscall.Stat_t); ok {
-			inode = s.Ino
-		}
-		fmt.Fprintf(&seen, "%d %v %d %d;", inode, info.Mode(), info.Size(), info.ModTime().UnixNano())
-	}
-	return seen.String()
+// observe is called before read.
+func (f Files) observe() *reload.Files {
+	seen := new(reload.Files)
+	seen.Add(f.Cert, f.Key, f.CA)
+	return seen
+}
+
+func (m *Material) equal(other *Material) bool {
+	return slices.EqualFunc(m.chain, other.chain, (*x509.Certificate).Equal) &&
+		slices.EqualFunc(m.authorities, other.authorities, (*x509.Certificate).Equal)
 }

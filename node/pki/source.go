@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/reload"
 )
 
 const (
 	// reloadInterval is the minimum time between two checks of the files.
-	reloadInterval = time.Second
+	reloadInterval = reload.Interval
 	// Intervals at which the log repeats problems and warnings.
 	repeatBad  = time.Hour
 	repeatSoon = 24 * time.Hour
@@ -45,8 +46,8 @@ type Source struct {
 
 	mu       sync.Mutex
 	lastLook time.Time
-	seen     string // fingerprint of the files read last
-	failure  error  // why the present files are not in use; nil if they are
+	seen     *reload.Files // as they were read last
+	failure  error         // why the present files are not in use; nil if they are
 	reloads  uint64
 	said     string // last logged state
 	saidAt   time.Time
@@ -61,7 +62,7 @@ func Open(cfg Config) (*Source, error) {
 	if cfg.Now == nil {
 		cfg.Now = failpoint.Now
 	}
-	s := &Source{cfg: cfg, seen: cfg.fingerprint(), lastLook: cfg.Now()}
+	s := &Source{cfg: cfg, seen: cfg.observe(), lastLook: cfg.Now()}
 	m, err := cfg.read()
 	if err != nil {
 		return nil, err
@@ -128,13 +129,14 @@ func (s *Source) reload() {
 		return
 	}
 	// After an error, unchanged files are read again: a certificate may have become valid.
-	if is := s.cfg.fingerprint(); is != seen || failed {
-		s.replace(is, now)
+	if seen.Changed() || failed {
+		s.replace(now)
 	}
 }
 
 // replace starts using the files, or records why not.
-func (s *Source) replace(seen string, now time.Time) {
+func (s *Source) replace(now time.Time) {
+	seen := s.cfg.observe()
 	m, err := s.cfg.read()
 	if err == nil {
 		err = m.check(s.cfg, now)
@@ -142,15 +144,16 @@ func (s *Source) replace(seen string, now time.Time) {
 	if err == nil {
 		err = s.checkValidity(m, now)
 	}
+	differs := err == nil && !m.equal(s.current.Load())
 	s.mu.Lock()
 	s.seen, s.failure = seen, err
-	if err == nil {
+	if differs {
 		s.reloads++
 		s.current.Store(m)
 		s.server.Store(nil)
 	}
 	s.mu.Unlock()
-	if err == nil {
+	if differs {
 		s.cfg.Logger.Info("certificates replaced", "port", s.cfg.Port, "file", s.cfg.Cert,
 			"serial", fmt.Sprintf("%x", m.chain[0].SerialNumber), "notAfter", stamp(m.chain[0].NotAfter))
 	}

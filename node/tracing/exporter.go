@@ -16,6 +16,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -32,17 +33,15 @@ type exporter struct {
 var _ sdktrace.SpanExporter = (*exporter)(nil)
 
 func newExporter(s *settings, log *slog.Logger) (*exporter, error) {
-	transport := &http.Transport{
-		Proxy:           http.ProxyFromEnvironment,
-		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13},
-		IdleConnTimeout: time.Minute,
-	}
-	if s.caFile != "" {
-		roots, err := textfile.ReadAuthorities(s.caFile)
-		if err != nil {
-			return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_CERTIFICATE: %w", ErrConfig, err)
+	transport, err := reload.NewTransport("OTEL_EXPORTER_OTLP_CERTIFICATE", log, func(files *reload.Files) (_ reload.Transport, err error) {
+		secure := &tls.Config{MinVersion: tls.VersionTLS13}
+		if files.Add(s.caFile); s.caFile != "" {
+			secure.RootCAs, err = textfile.ReadAuthorities(s.caFile)
 		}
-		transport.TLSClientConfig.RootCAs = roots
+		return &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, IdleConnTimeout: time.Minute}, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_CERTIFICATE: %w", ErrConfig, err)
 	}
 	return &exporter{
 		settings: s, log: log,

@@ -53,7 +53,7 @@ func newScene(t *testing.T, pods int) *scene {
 	require.NoError(t, err)
 	s.pods = admin.Pods(namespace)
 	s.config, err = kubernetes.Config(s.kube.UserKubeconfig("member",
-		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get", "list", "watch", "patch"}}))
+		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get", "list", "watch", "patch"}}), nil)
 	require.NoError(t, err)
 	for i := range pods {
 		s.pod(fmt.Sprintf("ks-%d", i), "the set")

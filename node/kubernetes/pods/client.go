@@ -3,7 +3,6 @@ package pods
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"time"
 
@@ -16,10 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-const (
-	dialTimeout    = 5 * time.Second
-	requestTimeout = 10 * time.Second
-)
+const requestTimeout = 10 * time.Second
 
 type client struct {
 	api       *kubeclient.Core // with a timeout per request
@@ -32,7 +28,6 @@ func newClient(from *rest.Config, wrap func(http.RoundTripper) http.RoundTripper
 	config.Timeout, config.QPS = 0, -1 // callers have their own limits
 	config.UserAgent = "keysteward"
 	config.WarningHandler = rest.NoWarnings{}
-	config.Dial = (&net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
 	config.ContentType = runtime.ContentTypeProtobuf
 	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
 	if wrap != nil {

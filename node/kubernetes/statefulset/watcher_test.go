@@ -62,7 +62,7 @@ func TestReplicasAreWatched(t *testing.T) {
 	rights := func(name string) rbacv1.PolicyRule {
 		return rbacv1.PolicyRule{APIGroups: []string{"apps"}, Resources: []string{"statefulsets"}, ResourceNames: []string{name}, Verbs: []string{"get", "list", "watch"}}
 	}
-	config, err := kubernetes.Config(kube.UserKubeconfig("member", rights("ks")))
+	config, err := kubernetes.Config(kube.UserKubeconfig("member", rights("ks")), nil)
 	require.NoError(t, err)
 	w, j := watching(t, config, "ks")
 	none, _ := watching(t, config, "other") // without permission

@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"github.com/keysteward/keysteward/node/textfile/texttest"
+)
+
+// startOnTerminal runs a command as a process with a terminal of its own, which ends with the returned file.
+func startOnTerminal(t *testing.T, args ...string) (_ *os.Process, master *os.File, ended <-chan struct{}) {
+	t.Helper()
+	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	require.NoError(t, err)
+	require.NoError(t, unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)
+	require.NoError(t, err)
+	terminal, err := os.OpenFile("/dev/pts/"+strconv.Itoa(number), os.O_RDWR|unix.O_NOCTTY, 0)
+	require.NoError(t, err)
+	defer terminal.Close()
+	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
+	cmd.Env = []string{asPlugin + "=1", "HOME=" + t.TempDir()}
+	cmd.Stdin, cmd.SysProcAttr = terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	require.NoError(t, cmd.Start())
+	done := make(chan struct{})
+	go func() { _ = cmd.Wait(); close(done) }()
+	t.Cleanup(func() { _ = master.Close(); <-done })
+	return cmd.Process, master, done
+}
+
+func TestWatchOutlivesSIGHUPButNotItsTerminal(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	t.Cleanup(server.Close)
+	awaitRequests := func(n int64) {
+		n += requests.Load()
+		require.Eventually(t, func() bool { return requests.Load() >= n }, time.Minute, 10*time.Millisecond)
+	}
+	process, terminal, ended := startOnTerminal(t, "keys", "list", "--watch", "--server", server.URL, "--token-file", texttest.File(t, "t"))
+	awaitRequests(1)
+	require.NoError(t, process.Signal(syscall.SIGHUP))
+	awaitRequests(4)
+	require.NoError(t, terminal.Close())
+	select {
+	case <-ended:
+	case <-time.After(20 * time.Second):
+		t.Fatal("it runs without a terminal")
+	}
+}
+
+func TestServiceOutlivesItsTerminal(t *testing.T) {
+	t.Parallel()
+	signer, reserved := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})), httptest.NewServer(nil)
+	t.Cleanup(signer.Close)
+	reserved.Close()
+	_, terminal, ended := startOnTerminal(t, "signer-proxy", "--signer", signer.URL, "--listen", reserved.Listener.Addr().String(),
+		"--pod-uid", "u", "--token-file", texttest.File(t, "t"))
+	answers := func() bool {
+		answer, err := reserved.Client().Transport.RoundTrip(httptest.NewRequestWithContext(t.Context(), http.MethodGet, reserved.URL, nil))
+		return err == nil && answer.Body.Close() == nil
+	}
+	require.Eventually(t, answers, time.Minute, 10*time.Millisecond)
+	require.NoError(t, terminal.Close()) // the kernel sends SIGHUP
+	for range 100 {
+		require.True(t, answers())
+	}
+	select {
+	case <-ended:
+		t.Fatal("it ended")
+	default:
+	}
+}

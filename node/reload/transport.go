@@ -1,0 +1,43 @@
+package reload
+
+import (
+	"log/slog"
+	"net/http"
+)
+
+// Transport is an HTTP transport that closes its idle connections on request.
+type Transport interface {
+	http.RoundTripper
+	CloseIdleConnections()
+}
+
+// NewTransport is [Watch] for a transport that is built from CAs or credentials. After a change, requests use new
+// connections: an open one would present the old certificate even after its expiry. Running requests continue.
+func NewTransport(what string, log *slog.Logger, build func(*Files) (Transport, error)) (Transport, error) {
+	var last Transport
+	value, err := Watch(what, log, func(files *Files) (Transport, error) {
+		next, err := build(files)
+		if err != nil {
+			return nil, err
+		}
+		if last != nil {
+			last.CloseIdleConnections()
+		}
+		last = next
+		return next, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return replaceable{value}, nil
+}
+
+type replaceable struct{ value *Value[Transport] }
+
+// RoundTrip implements http.RoundTripper.
+func (t replaceable) RoundTrip(r *http.Request) (*http.Response, error) {
+	return t.value.Current().RoundTrip(r)
+}
+
+// CloseIdleConnections implements Transport.
+func (t replaceable) CloseIdleConnections() { t.value.Current().CloseIdleConnections() }
