@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"path"
 	"strings"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -30,13 +33,18 @@ type BucketConfig struct {
 	// PathStyle puts the bucket into the URL's path instead of the host name.
 	PathStyle bool
 	// CredentialsFile is a shared credentials file (INI) with the Profile. It is read again
-	// when credentials are needed. Without it, the variables AWS_ACCESS_KEY_ID,
+	// when it changes. Without it, the variables AWS_ACCESS_KEY_ID,
 	// AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN apply, or the credentials of the machine
 	// or pod (IAM).
 	CredentialsFile, Profile string
 	// CAFile contains the endpoint's certificate authorities in PEM; empty means the
 	// system's.
 	CAFile string
+	// Logger reports changes of CAFile; may be nil.
+	Logger *slog.Logger
+
+	// roleEndpoint replaces AWS's STS and the machine's metadata service in tests.
+	roleEndpoint string
 }
 
 // partBytes is the size of an uploaded part, one of which is in memory. S3's maximum of
@@ -66,7 +74,10 @@ func NewBucket(cfg BucketConfig) (*Bucket, error) {
 	if cfg.PathStyle {
 		lookup = minio.BucketLookupPath
 	}
-	transport, err := cfg.transport(secure)
+	transport, err := reload.NewTransport("--backup-s3-ca-file", cfg.Logger, func(files *reload.Files) (reload.Transport, error) {
+		files.Add(cfg.CAFile)
+		return cfg.transport(secure)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -99,21 +110,47 @@ func (c *BucketConfig) credentials() *credentials.Credentials {
 	if c.CredentialsFile != "" {
 		return credentials.New(&fileCredentials{path: c.CredentialsFile, profile: c.Profile})
 	}
-	return credentials.NewChainCredentials([]credentials.Provider{
-		&credentials.EnvAWS{}, &credentials.IAM{Client: &http.Client{Timeout: 10 * time.Second}},
-	})
+	if v, err := new(credentials.EnvAWS).RetrieveWithCredContext(nil); err == nil && v.AccessKeyID != "" && v.SecretAccessKey != "" {
+		return credentials.NewEnvAWS()
+	}
+	return credentials.New(roleCredentials{&credentials.IAM{Endpoint: c.roleEndpoint, Client: &http.Client{Timeout: 10 * time.Second}}})
 }
 
-// fileCredentials reads the file again every few minutes, because it can be replaced.
+// roleCredentials reports why a role cannot be assumed. minio-go's chain would drop the error and send requests unsigned.
+type roleCredentials struct{ *credentials.IAM }
+
+// RetrieveWithCredContext implements credentials.Provider.
+func (r roleCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	v, err := r.IAM.RetrieveWithCredContext(cc)
+	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
+		r.SetExpiration(time.Time{}, 0)
+		err = errors.New("the answer has no access key")
+	}
+	if err == nil {
+		return v, nil
+	}
+	role := "the role of this machine or pod"
+	if arn := os.Getenv("AWS_ROLE_ARN"); arn != "" && os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "" {
+		role = "the role " + arn
+	}
+	//nolint:errorlint // not wrapped: a network error here does not mean that the bucket is unreachable
+	return v, fmt.Errorf("%w: cannot assume %s: %v; correct the role, or set --backup-s3-credentials-file, "+
+		"or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", errNoCredentials, role, err)
+}
+
+// fileCredentials reads the file again when it changes, and every few minutes for a credential_process.
 type fileCredentials struct {
 	path, profile string
 	read          time.Time
+	seen          reload.Files
 }
 
 const credentialsLife = 5 * time.Minute
 
 // Retrieve implements credentials.Provider.
 func (f *fileCredentials) Retrieve() (credentials.Value, error) {
+	f.seen, f.read = reload.Files{}, time.Time{}
+	f.seen.Add(f.path)
 	v, err := readCredentials(f.path, f.profile)
 	if err != nil {
 		return v, fmt.Errorf("%w: credentials file %s: %w", ErrDenied, f.path, err)
@@ -128,7 +165,9 @@ func (f *fileCredentials) RetrieveWithCredContext(*credentials.CredContext) (cre
 }
 
 // IsExpired implements credentials.Provider.
-func (f *fileCredentials) IsExpired() bool { return time.Since(f.read) > credentialsLife }
+func (f *fileCredentials) IsExpired() bool {
+	return time.Since(f.read) > credentialsLife || f.seen.Changed()
+}
 
 // String implements Store.
 func (b *Bucket) String() string { return "s3://" + path.Join(b.cfg.Bucket, b.cfg.Prefix) }

@@ -20,7 +20,8 @@ var (
 	// authority.
 	ErrUntrusted = errors.New("certificate of the backup destination is not trusted: check --backup-s3-ca-file")
 	// ErrNotAsWritten says that reading the backup back gave other data than was written.
-	ErrNotAsWritten = errors.New("backup differs from what was written")
+	ErrNotAsWritten  = errors.New("backup differs from what was written")
+	errNoCredentials = errors.New("no credentials for the backup destination")
 )
 
 // Codes of the reasons in metrics and status.
@@ -46,6 +47,7 @@ func reasonOf(err error) string {
 	}{
 		{ErrMissing, ReasonMissing},
 		{ErrDenied, ReasonDenied},
+		{errNoCredentials, ReasonDenied},
 		{ErrFull, ReasonFull},
 		{ErrAway, ReasonAway},
 		{ErrUntrusted, ReasonUntrusted},
