@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/signin"
 )
 
 type signInForm struct {
@@ -23,7 +24,11 @@ var signInErrors = map[string]string{
 }
 
 func showSignIn(c *httpserver.Call) (httpserver.Answer, error) {
-	return sendSignIn(c, http.StatusOK, c.Query.Get("next"), signInErrors[c.Query.Get("error")])
+	failure := signInErrors[c.Query.Get("error")]
+	if details := signin.Explanation(c); failure != "" && details != "" {
+		failure += " Details: " + details
+	}
+	return sendSignIn(c, http.StatusOK, c.Query.Get("next"), failure)
 }
 
 func sendSignIn(c *httpserver.Call, status int, next, failure string) (httpserver.Answer, error) {

@@ -1,7 +1,10 @@
 package servertest
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
+	"html"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -12,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
 	"github.com/oauth2-proxy/mockoidc"
 	"github.com/stretchr/testify/require"
 
@@ -42,7 +46,7 @@ func newOIDCTest(t *testing.T) *oidcTest {
 	o.harness = newHarness(t, sharedKey, func(c *api.Config) {
 		c.Access.Users = users
 		c.OIDC = signin.OIDC{
-			Issuer: provider.Issuer(), ClientID: provider.ClientID, ClientSecret: provider.ClientSecret, Transport: o.transport,
+			Issuer: provider.Issuer(), ClientID: provider.ClientID, ClientSecret: func() string { return provider.ClientSecret }, Transport: o.transport,
 			RedirectURL: "http://127.0.0.1" + signin.CallbackPath, Scopes: []string{"email", "groups"}, GroupsClaim: "groups",
 		}
 	})
@@ -52,7 +56,12 @@ func newOIDCTest(t *testing.T) *oidcTest {
 // visit signs in at the provider, after replacing texts in its URL, and returns the callback's answer.
 func (o *oidcTest) visit(user mockoidc.MockUser, next string, replace ...string) *httptest.ResponseRecorder {
 	o.Helper()
-	o.provider.QueueUser(&user)
+	return o.visitAs(&user, next, replace...)
+}
+
+func (o *oidcTest) visitAs(user mockoidc.User, next string, replace ...string) *httptest.ResponseRecorder {
+	o.Helper()
+	o.provider.QueueUser(user)
 	start := o.do("", http.MethodGet, "/v1/session/oidc?next="+url.QueryEscape(next), "")
 	require.Contains(o, start.Header().Get("Set-Cookie"), "SameSite=Lax")
 	r, err := http.NewRequest(http.MethodGet, strings.NewReplacer(replace...).Replace(start.Header().Get("Location")), nil)
@@ -108,8 +117,8 @@ func TestFailedOIDCSignInIsExplained(t *testing.T) {
 	fails(o.visit(known, "/", "code_challenge=", "code_challenge=x"), "oidc-failed", "invalid_grant")
 	o.provider.FastForward(-time.Hour)
 	fails(o.visit(known, "/"), "oidc-failed", "token is expired")
-	o.cfg.OIDC.ClientSecret = "mistyped-secret"
-	fails(o.visit(known, "/"), "oidc-failed", "invalid_client")
+	o.cfg.OIDC.ClientSecret = func() string { return "mistyped-secret" }
+	fails(o.visit(known, "/"), "oidc-failed", "invalid_client (Invalid client secret: [redacted])")
 	require.NotContains(t, o.log.String(), "mistyped-secret")
 	o.change(func(c *api.Config) { c.OIDC.Issuer += "/other" })
 	fails(o.do("", http.MethodGet, "/v1/session/oidc", ""), "oidc-unavailable", "discover --oidc-issuer")
@@ -122,4 +131,66 @@ func TestFailedOIDCSignInIsExplained(t *testing.T) {
 		_, err := access.OpenUserRoles(o.roles, nil)
 		require.ErrorContains(t, err, want)
 	}
+}
+
+// splitUser has the given JSON members in its ID token and as its UserInfo.
+type splitUser struct{ token, userInfo string }
+
+func (splitUser) ID() string { return "s-9" }
+
+func (u splitUser) Userinfo([]string) ([]byte, error) { return []byte("{" + u.userInfo + "}"), nil }
+
+func (u splitUser) Claims(_ []string, base *mockoidc.IDTokenClaims) (jwt.Claims, error) {
+	claims := jwt.MapClaims{}
+	text, err := json.Marshal(base)
+	return claims, errors.Join(err, json.Unmarshal(text, &claims), json.Unmarshal([]byte("{"+u.token+"}"), &claims))
+}
+
+// form returns the sign-in form to which a failed sign-in leads.
+func (o *oidcTest) form(w *httptest.ResponseRecorder) string {
+	o.Helper()
+	return o.do("", http.MethodGet, w.Header().Get("Location"), "", cookiesOf(w)).Body.String()
+}
+
+func TestOIDCClaimsComeFromUserInfoOrAreNamedAsMissing(t *testing.T) {
+	t.Parallel()
+	o := newOIDCTest(t)
+	const sub, kim, verified = `"sub":"s-9"`, `"email":"kim@example.org"`, `"email_verified":true`
+	const overage = `"_claim_names":{"groups":"src1"},"_claim_sources":{"src1":{"endpoint":"http://127.0.0.1:1/groups"}}`
+	for user, role := range map[splitUser]string{
+		{``, sub + `,` + kim + `,` + verified}:              "admin",
+		{kim, sub + `,` + kim + `,` + verified}:             "admin",
+		{``, sub + `,"groups":["staking"]`}:                 "operator",
+		{`"groups":["staking"]`, `an answer that is wrong`}: "operator",
+	} {
+		require.EqualValues(t, role, read[wire.Session](t, o.get("/v1/session", cookiesOf(o.visitAs(user, "/")))).Role, user)
+	}
+	for user, want := range map[splitUser]string{
+		{``, sub}:                   `the provider sent no claim "email"; the provider sent no claim "groups"`,
+		{overage, sub}:              "more than 200 groups",
+		{kim, sub + `,` + verified}: `"email_verified" is not true`,
+		{verified, sub + `,` + kim}: `"email_verified" is not true`,
+		{`"groups":[]`, sub + `,"groups":"staking"`}: "has no role",
+		{``, `"sub":"s-1",` + kim + `,` + verified}:  "did not confirm your identity",
+	} {
+		require.Contains(t, html.UnescapeString(o.form(o.visitAs(user, "/"))), want, user)
+	}
+	require.Contains(t, o.log.String(), "more than 200 groups")
+	require.Contains(t, o.log.String(), "another subject")
+}
+
+func TestOIDCErrorDescriptionIsShownAsText(t *testing.T) {
+	t.Parallel()
+	o := newOIDCTest(t)
+	start := o.do("", http.MethodGet, "/v1/session/oidc", "")
+	to, err := url.Parse(start.Header().Get("Location"))
+	require.NoError(t, err)
+	answer := url.Values{"error": {"access_denied"}, "error_description": {"<b>Not assigned</b>\r\nTrace; " + strings.Repeat("é", 2000)}}
+	require.NotContains(t, o.form(o.do("", http.MethodGet, signin.CallbackPath+"?"+answer.Encode(), "", cookiesOf(start))), "Not assigned",
+		"a link without the state must not choose the words")
+	answer.Set("state", to.Query().Get("state"))
+	w := o.do("", http.MethodGet, signin.CallbackPath+"?"+answer.Encode(), "", cookiesOf(start))
+	require.Contains(t, o.form(w), "access_denied (&lt;b&gt;Not assigned&lt;/b&gt; Trace; éé")
+	require.Less(t, len(strings.Join(w.Header().Values("Set-Cookie"), "")), 4000)
+	require.Contains(t, o.log.String(), "Not assigned")
 }

@@ -8,6 +8,7 @@ import (
 	"html"
 	"io"
 	"net/http"
+	"net/url"
 	"regexp"
 	"time"
 
@@ -23,9 +24,10 @@ import (
 const CallbackPath = startPath + "/callback"
 
 const (
-	startPath     = "/v1/session/oidc"
-	attemptCookie = "keysteward-sign-in"
-	attemptLife   = 10 * time.Minute
+	startPath         = "/v1/session/oidc"
+	attemptCookie     = "keysteward-sign-in"
+	explanationCookie = "keysteward-sign-in-failure"
+	attemptLife       = 10 * time.Minute
 )
 
 // attempt is one authorization code flow with PKCE. It is in a cookie, so that any node can finish it,
@@ -80,16 +82,25 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	c.SetCookie(access.ExpiredCookie(c.Request(), attemptCookie))
 	if query.Has("error") {
-		return s.failed(c, "oidc-failed", fmt.Errorf("the provider answered %s", problem.Quote(query.Get("error")))), nil
+		answer := "the provider answered " + providerError(query.Get("error"), query.Get("error_description"), "")
+		explain(c, answer)
+		return s.failed(c, "oidc-failed", errors.New(answer)), nil
 	}
 	if wait := s.exchanges.Take(c.Caller.Key(), time.Now()); wait > 0 {
 		return httpserver.Answer{}, c.DenyRepeat(wait, "too many sign-ins from this address")
 	}
-	user, err := s.provider.user(c.Context(), query.Get("code"), a)
+	id, err := s.provider.identify(c.Context(), query.Get("code"), a)
 	if err != nil {
 		return s.failed(c, "oidc-failed", err), nil
 	}
-	if err := c.SignInUser(user); err != nil {
+	if err := c.SignInUser(id.user()); err != nil {
+		if missing := id.missing(); missing != "" {
+			explain(c, missing)
+			err = fmt.Errorf("%w; %s", err, missing)
+		}
+		if id.userInfoFailure != "" {
+			err = fmt.Errorf("%w; UserInfo failed: %s", err, id.userInfoFailure)
+		}
 		return s.failed(c, "oidc-no-role", err), nil
 	}
 	return continueAt(a.Next), nil
@@ -105,6 +116,25 @@ func continueAt(path string) httpserver.Answer {
 	})
 	answer.Header = http.Header{"Content-Security-Policy": {"default-src 'none'; frame-ancestors 'none'"}, "Referrer-Policy": {"no-referrer"}}
 	return answer
+}
+
+// explain passes a text to the sign-in form. It is in a cookie, because in the URL any link could choose the form's words.
+func explain(c *httpserver.Call, text string) {
+	cookie := access.ExpiredCookie(c.Request(), explanationCookie) //nolint:gosec // it has the attributes
+	cookie.Value, cookie.MaxAge, cookie.SameSite = url.QueryEscape(text), 60, http.SameSiteLaxMode
+	c.SetCookie(cookie)
+}
+
+// Explanation returns, once, why this browser's sign-in has just failed; empty if there are no details.
+func Explanation(c *httpserver.Call) string {
+	expired := access.ExpiredCookie(c.Request(), explanationCookie)
+	cookie, err := c.Request().Cookie(expired.Name)
+	if err != nil {
+		return ""
+	}
+	c.SetCookie(expired)
+	text, _ := url.QueryUnescape(cookie.Value)
+	return text
 }
 
 func (s *service) failed(c *httpserver.Call, code string, err error) httpserver.Answer {

@@ -5,14 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
+	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
-
-	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/problem"
 )
 
 const (
@@ -26,8 +26,8 @@ const (
 // OIDC describes an OpenID Connect provider and this cluster's client there.
 type OIDC struct {
 	Issuer, ClientID string
-	// ClientSecret is empty for a public client.
-	ClientSecret string
+	// ClientSecret returns the present one; nil for a public client.
+	ClientSecret func() string
 	// RedirectURL is [CallbackPath] as browsers reach it.
 	RedirectURL string
 	// Scopes are requested besides openid.
@@ -63,52 +63,72 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config
 	if p.err != nil {
 		return nil, nil, fmt.Errorf("discover --oidc-issuer %s: %w", p.Issuer, p.err)
 	}
+	secret := ""
+	if p.ClientSecret != nil {
+		secret = p.ClientSecret()
+	}
 	return p.discovered, &oauth2.Config{
-		ClientID: p.ClientID, ClientSecret: p.ClientSecret, RedirectURL: p.RedirectURL,
+		ClientID: p.ClientID, ClientSecret: secret, RedirectURL: p.RedirectURL,
 		Endpoint: p.discovered.Endpoint(), Scopes: append([]string{oidc.ScopeOpenID}, p.Scopes...),
 	}, nil
 }
 
-// user exchanges the code for an ID token, and verifies its signature, issuer, audience, expiry and
-// nonce (OpenID Connect Core, section 3.1.3.7).
-func (p *provider) user(ctx context.Context, code string, a attempt) (access.User, error) {
+// identify exchanges the code for an ID token, and verifies its signature, issuer, audience, expiry and
+// nonce (OpenID Connect Core, section 3.1.3.7). Claims that it lacks come from UserInfo.
+func (p *provider) identify(ctx context.Context, code string, a attempt) (*identity, error) {
 	discovered, client, err := p.discover(ctx)
 	if err != nil {
-		return access.User{}, err
+		return nil, err
 	}
 	tokens, err := client.Exchange(p.withClient(ctx), code, oauth2.VerifierOption(a.Verifier))
 	if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text can repeat the client secret
-		return access.User{}, fmt.Errorf("the provider rejected the code with status %d and error %s: check --oidc-client-id and --oidc-client-secret-file",
-			rejected.Response.StatusCode, problem.Quote(rejected.ErrorCode))
+		return nil, fmt.Errorf("the provider rejected the code with status %d and error %s: check --oidc-client-id and --oidc-client-secret-file",
+			rejected.Response.StatusCode, providerError(rejected.ErrorCode, rejected.ErrorDescription, client.ClientSecret))
 	}
 	if err != nil {
-		return access.User{}, fmt.Errorf("exchange the code: %w", err)
+		return nil, fmt.Errorf("exchange the code: %w", err)
 	}
 	raw, _ := tokens.Extra("id_token").(string)
 	token, err := discovered.Verifier(&oidc.Config{ClientID: p.ClientID}).Verify(ctx, raw)
 	if err != nil {
-		return access.User{}, fmt.Errorf("invalid ID token: %w", err)
+		return nil, fmt.Errorf("invalid ID token: %w", err)
 	}
-	var claims map[string]any
-	if token.Claims(&claims) != nil || token.Nonce != a.Nonce || token.Subject == "" {
-		return access.User{}, errors.New("invalid ID token: wrong nonce or no subject")
+	id := &identity{subject: token.Subject, groupsClaim: p.GroupsClaim}
+	if token.Claims(&id.claims) != nil || token.Nonce != a.Nonce || token.Subject == "" {
+		return nil, errors.New("invalid ID token: wrong nonce or no subject")
 	}
-	return userOf(token.Subject, claims, p.GroupsClaim), nil
+	if id.hasEmail() && id.hasGroups() || discovered.UserInfoEndpoint() == "" {
+		return id, nil
+	}
+	var more map[string]any
+	info, err := discovered.UserInfo(p.withClient(ctx), oauth2.StaticTokenSource(tokens))
+	switch {
+	case err != nil: // the ID token may be enough for a role
+		id.userInfoFailure = providerText(err.Error(), tokens.AccessToken)
+	case info.Subject != token.Subject || info.Claims(&more) != nil: // section 5.3.2
+		return nil, errors.New("the provider's UserInfo is about another subject than its ID token")
+	}
+	id.complete(more)
+	return id, nil
 }
 
-func userOf(subject string, claims map[string]any, groupsClaim string) access.User {
-	u := access.User{Subject: subject}
-	if verified := claims["email_verified"]; verified == true || verified == "true" { // else users can choose it
-		u.Email, _ = claims["email"].(string)
+// providerError describes an error response of OAuth 2.0 (RFC 6749, sections 4.1.2.1 and 5.2).
+func providerError(code, description, secret string) string {
+	if description != "" {
+		code += " (" + description + ")"
 	}
-	groups, isList := claims[groupsClaim].([]any)
-	if !isList {
-		groups = []any{claims[groupsClaim]}
+	return providerText(code, secret)
+}
+
+// providerText makes a provider's text one short line without a secret that was sent to it.
+func providerText(text, secret string) string {
+	const most = 400
+	if secret != "" {
+		text = strings.NewReplacer(secret, "[redacted]", url.QueryEscape(secret), "[redacted]").Replace(text)
 	}
-	for _, group := range groups {
-		if name, ok := group.(string); ok {
-			u.Groups = append(u.Groups, name)
-		}
+	text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
+	if len(text) > most {
+		text = strings.ToValidUTF8(text[:most], "") + "…"
 	}
-	return u
+	return text
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/signin"
+	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -78,22 +79,37 @@ func (o *signInOptions) open(c *access.Config, log *slog.Logger) (_ signin.OIDC,
 		return cfg, fmt.Errorf("--oidc-roles: %w", err)
 	}
 	if o.secretFile != "" {
-		secret, err := textfile.ReadDocument(o.secretFile)
+		secret, err := reload.Watch("--oidc-client-secret-file", log, o.readSecret)
 		if err != nil {
-			return cfg, fmt.Errorf("--oidc-client-secret-file: %w", err)
+			return cfg, err
 		}
-		if cfg.ClientSecret = strings.TrimSpace(string(secret)); cfg.ClientSecret == "" || strings.Contains(cfg.ClientSecret, "\n") {
-			return cfg, fmt.Errorf("--oidc-client-secret-file %s: expected one line with the secret", o.secretFile)
-		}
+		cfg.ClientSecret = secret.Current
 	}
 	if o.caFile != "" {
-		roots, err := textfile.ReadAuthorities(o.caFile)
-		if err != nil {
+		if cfg.Transport, err = reload.NewTransport("--oidc-ca-file", log, o.transport); err != nil {
 			return cfg, fmt.Errorf("--oidc-ca-file: %w", err)
-		}
-		cfg.Transport = &http.Transport{
-			Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
 		}
 	}
 	return cfg, nil
+}
+
+func (o *signInOptions) readSecret(files *reload.Files) (string, error) {
+	files.Add(o.secretFile)
+	text, err := textfile.ReadDocument(o.secretFile)
+	if err != nil {
+		return "", fmt.Errorf("--oidc-client-secret-file: %w", err)
+	}
+	secret := strings.TrimSpace(string(text))
+	if secret == "" || strings.Contains(secret, "\n") {
+		return "", fmt.Errorf("--oidc-client-secret-file %s: expected one line with the secret", o.secretFile)
+	}
+	return secret, nil
+}
+
+func (o *signInOptions) transport(files *reload.Files) (reload.Transport, error) {
+	files.Add(o.caFile)
+	roots, err := textfile.ReadAuthorities(o.caFile)
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+	}, err
 }
