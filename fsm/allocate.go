@@ -38,6 +38,9 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 		return Result{Refusal: no}
 	}
 	held := w.allocation(p)
+	if held.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
+		w.dueChanged = true
+	}
 	switch {
 	case held == nil:
 		w.requestKeys(c, n)
@@ -132,6 +135,7 @@ func (w *entryTxn) grantKey(k *fsmpb.Key, a *fsmpb.Allocation, p *fsmpb.Pod) {
 
 func (w *entryTxn) granted(r *fsmpb.Request, a *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
+	w.rememberRemote(a)
 	w.record("allocation.grant", podName(r.GetPod()), plural(int(r.GetWant()), "key")+w.holderText(a))
 }
 
@@ -184,6 +188,7 @@ func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return a
 	}
+	w.dueChanged = true
 	a = copyAllocation(a)
 	a.State, a.Proof, a.FreeAtMs = fsmpb.AllocationState_ALLOCATION_STATE_HELD, nil, 0
 	a.Code, a.Detail, a.LeaseUntilMs, a.LeaseWaitMs = "", "", 0, 0

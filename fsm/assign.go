@@ -8,32 +8,51 @@ import (
 )
 
 // assignKeys gives unreserved keys to requests, the oldest first: keys of the pool, then keys
-// with a pending deposit, then generated ones. Remaining keys of the first two kinds replace
-// reserved ones whose deposit was never signed, which saves that deposit. Every replacement
-// drops one planned deposit and plans none, so this ends. Spare keys come last.
+// with a pending deposit, then generated ones for what the [dueKeys] will not cover. Remaining
+// keys of the first two kinds, and due ones, replace reserved ones whose deposit was never
+// signed, which saves that deposit. Every replacement drops one planned deposit and plans none,
+// so this ends. Spare keys come last.
 func (w *entryTxn) assignKeys() {
 	w.fillRequests()
 	w.planSpareKeys()
 }
 
 func (w *entryTxn) fillRequests() {
-	for {
-		r := lowest[*fsmpb.Request](w.txn, tableRequests, indexUnfilled)
-		if r == nil || !w.reserveKeys(copyRequest(r)) {
-			break
-		}
+	if lowest[*fsmpb.Request](w.txn, tableRequests, indexUnfilled) != nil {
+		w.reserveForAll()
 	}
-	for {
-		d := w.firstUnpaidDeposit()
-		if d == nil {
-			return
-		}
+	for d := w.firstUnpaidDeposit(); d != nil; d = w.firstUnpaidDeposit() {
 		k := w.firstPaidKey()
 		if k == nil {
+			w.dropCoveredDeposits()
 			return
 		}
 		w.swap(d, k)
 	}
+}
+
+func (w *entryTxn) reserveForAll() {
+	from := func(next func() *fsmpb.Key) {
+		for {
+			r := lowest[*fsmpb.Request](w.txn, tableRequests, indexUnfilled)
+			if r == nil || !w.reserveKeys(copyRequest(r), next) {
+				return
+			}
+		}
+	}
+	due := dueKeys(w.txn, w.meta)
+	if due == 0 {
+		from(w.firstAvailable)
+		return
+	}
+	from(w.firstPaidKey)
+	left := lackingKeys(w.txn) - due
+	from(func() *fsmpb.Key {
+		if left--; left < 0 {
+			return nil
+		}
+		return w.firstAvailable()
+	})
 }
 
 // firstPaidKey returns an unreserved key that needs no further deposit: one of the pool, else
@@ -52,9 +71,9 @@ func (w *entryTxn) firstPaidKey() *fsmpb.Key {
 
 // reserveKeys reserves keys for the request until it has all or none are left, and reports
 // whether it has all.
-func (w *entryTxn) reserveKeys(r *fsmpb.Request) bool {
+func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func() *fsmpb.Key) bool {
 	for len(r.GetReserved()) < int(r.GetWant()) {
-		k := w.firstAvailable()
+		k := next()
 		if k == nil {
 			break
 		}

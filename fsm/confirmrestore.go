@@ -106,9 +106,10 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	}
 	r = proto.CloneOf(r)
 	r.Open, r.ConfirmedBy, r.ConfirmedWallMs = false, truncate(w.cmd.GetCaller().GetName()), w.cmd.GetWallMs()
+	r.ConfirmedSecond = w.second()
 	w.meta.Restore = r
 	w.record("restore.confirm", w.meta.GetClusterId(), fmt.Sprintf("restore %d: %s by %s", r.GetNumber(), c.GetProof().GetDetail(), c.GetProof().GetBy()))
-	w.resumeRemote()
+	w.resumeRemote(min(c.GetWaitMs(), maxWaitMS))
 	w.endRestored(c)
 	return Result{}
 }

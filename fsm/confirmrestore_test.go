@@ -114,8 +114,8 @@ func TestRewindOfKeys(t *testing.T) {
 	var free, held, proven, reserved, pending, retired []byte
 	r := restored(t, func(r *replica) {
 		r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(900), Sealed: under(1, "x")}, {Pubkey: pubkey(901), Sealed: under(1, "x")}}})
-		r.ok(&fsmpb.ConfirmStopped{Pubkey: pubkey(901), Fence: r.View().Key(pubkey(901)).GetFence(), Proof: proof(), WaitMs: 1000})
 		keys := r.stock(5)
+		r.ok(&fsmpb.ConfirmStopped{Pubkey: pubkey(901), Fence: r.View().Key(pubkey(901)).GetFence(), Proof: proof(), WaitMs: 1000})
 		held = r.ask("held", "1", 1).Allocation.GetKeys()[0]
 		proven = r.ask("proven", "1", 1).Allocation.GetKeys()[0]
 		r.free("proven", proof(), 50_000)

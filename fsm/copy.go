@@ -18,7 +18,7 @@ func copyKey(k *fsmpb.Key) *fsmpb.Key {
 		RetiredReason: k.GetRetiredReason(), RetiredDetail: k.GetRetiredDetail(),
 		ValidatorStatus: k.GetValidatorStatus(), ValidatorIndex: k.GetValidatorIndex(), EffectiveBalanceGwei: k.GetEffectiveBalanceGwei(),
 		Adopted: k.GetAdopted(), ProvenWallMs: k.GetProvenWallMs(), Restored: k.GetRestored(),
-		Returned: k.GetReturned(), DepositCheck: k.GetDepositCheck(),
+		Returned: k.GetReturned(), DepositCheck: k.GetDepositCheck(), ProvenSecond: k.GetProvenSecond(),
 	}
 }
 
@@ -62,7 +62,7 @@ func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
 		Seal: copySeal(m.GetSeal()), AuditAnchor: m.GetAuditAnchor(), AuditKept: m.GetAuditKept(), AuditRefusals: m.GetAuditRefusals(),
 		AuditRefusalsAtMs: m.GetAuditRefusalsAtMs(), AuditLeftOut: m.GetAuditLeftOut(), Generation: m.GetGeneration(),
 		RunningHash: m.GetRunningHash(), Mark: m.GetMark(), Restore: m.GetRestore(), NextSigningRefusal: m.GetNextSigningRefusal(),
-		Staging: m.GetStaging(),
+		Staging: m.GetStaging(), NextRemotePod: m.GetNextRemotePod(),
 	}
 	if unknown := m.ProtoReflect().GetUnknown(); len(unknown) > 0 { // counters of a later version
 		c.ProtoReflect().SetUnknown(unknown)

@@ -21,6 +21,8 @@ type entryTxn struct {
 	// large reports whether the entry may contain a command that is too long.
 	large    bool
 	recorded recorded
+	// dueChanged is set by a command that may have changed the number of [dueKeys].
+	dueChanged bool
 	// auditLog is nil until the entry changes it.
 	auditLog *auditLog
 	// unreadable is why this node cannot read the entry, nil if it can.
@@ -53,6 +55,7 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	if old != nil {
 		w.meta.KeyCounts[old.GetState()]--
 	}
+	w.dueChanged = w.dueChanged || quarantineEnds(k)
 	w.countCiphertext(old.GetSealed(), k.GetSealed())
 	w.meta.KeyCounts[k.GetState()]++
 	mustInsert(w.txn, tableKeys, k)

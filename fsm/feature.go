@@ -19,7 +19,8 @@ import (
 //   - 2: audit records have the reason of a refusal with arguments, not its text.
 //   - 3: remote signing.
 //   - 4: exporting keys; imported keys without a deposit; stake changes; changes of live clouds.
-//   - 5: keys in quarantine are waited for; custody and quarantine outlast a release; tokens of pods.
+//   - 5: keys in quarantine are waited for; custody and quarantine outlast a release; histories are raised to the proof;
+//     tokens of pods; front-run keys; what the beacon chain did with a stake change.
 const FeatureLevel = 5
 
 // FeatureRefused means that the cluster's feature level is too low for the command.
@@ -73,9 +74,13 @@ func (w *entryTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	}
 	w.meta.FeatureLevel = b.GetLevel()
 	w.beginRunning()
+	w.dueChanged = true
 	w.record("feature-level.raise", strconv.FormatUint(uint64(b.GetLevel()), 10), "")
 	return Result{}
 }
+
+// atLevel reports whether the cluster has at least this feature level.
+func (w *entryTxn) atLevel(level uint32) bool { return w.meta.GetFeatureLevel() >= level }
 
 // requireLevel refuses a command below its feature level.
 func (w *entryTxn) requireLevel(level uint32) *Refusal {

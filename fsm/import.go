@@ -98,6 +98,9 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	}
 	k := copyKey(old)
 	k.Proof, k.FreeAtMs = c.GetProof(), w.meta.GetClusterTimeMs()+min(c.GetWaitMs(), maxWaitMS)
+	if w.atLevel(5) {
+		k.ProvenSecond, k.ProvenWallMs = w.second(), max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+	}
 	w.putKey(k)
 	w.record("key.proof", hexName(k.GetPubkey()), k.GetProof().GetKind().String()+" by "+k.GetProof().GetBy())
 	w.endQuarantinesWithoutPod()

@@ -90,6 +90,9 @@ func (c *checker) checkRequests() {
 			c.failf("request %s of UID %s is blocked: %t, beside an allocation of UID %q", name, r.GetPod().GetUid(), r.GetBlocked(), a.GetPod().GetUid())
 		}
 	}
+	if k := (&entryTxn{txn: c.view.txn}).firstPaidKey(); k != nil && lackingKeys(c.view.txn) > 0 {
+		c.failf("requests lack keys while key %x is to be had", k.GetPubkey())
+	}
 	if c.view.Shortfall() == 0 {
 		return
 	}
@@ -175,7 +178,7 @@ func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 		c.failf("key %x is %v without a deposit", k.GetPubkey(), k.GetState())
 	}
 	waits := WaitsForDeposit(k) || quarantineEnds(k) && k.GetFreeAtMs() > c.meta.GetClusterTimeMs()
-	if !waits && (k.GetProof() != nil || k.GetFreeAtMs() != 0) {
+	if !waits && (k.GetProof() != nil || k.GetFreeAtMs() != 0 && k.GetHolder() == nil) {
 		c.failf("key %x (%v) is free at %d ms, it is %d, by the proof %v", k.GetPubkey(), k.GetState(), k.GetFreeAtMs(), c.meta.GetClusterTimeMs(), k.GetProof())
 	}
 }
@@ -233,6 +236,8 @@ func (c *checker) checkNeedlessDeposits() {
 	w := &entryTxn{txn: c.view.txn}
 	if d, k := w.firstUnpaidDeposit(), w.firstPaidKey(); d != nil && k != nil {
 		c.failf("a deposit for %x is planned while key %x needs none and is reserved by nobody", d.GetPubkey(), k.GetPubkey())
+	} else if n := unclaimedDueKeys(c.view.txn, c.meta); d != nil && n > 0 {
+		c.failf("a deposit for %x is planned while %d keys that no request needs will be free by time alone", d.GetPubkey(), n)
 	}
 }
 

@@ -77,6 +77,26 @@ func (w *stateCopy) planned() int {
 	return n
 }
 
+// due counts the unreserved keys that will be free by time alone, without those of one pod, less what requests lack.
+func (w *stateCopy) due(without string) (n int) {
+	if w.meta.GetFeatureLevel() < 5 {
+		return 0
+	}
+	for _, k := range w.keys {
+		a := w.allocations[podName(k.GetHolder())]
+		ends := k.GetProof() != nil && !WaitsForDeposit(k) || a.GetProof() != nil || a.GetLeaseUntilMs() > 0
+		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetReservedBy() == "" && ends && (a == nil || podName(a.GetPod()) != without) {
+			n++
+		}
+	}
+	for _, r := range w.requests {
+		if !r.GetBlocked() {
+			n -= int(r.GetWant()) - len(r.GetReserved())
+		}
+	}
+	return max(0, n)
+}
+
 // ledger follows the accepted commands with plain maps, and checks the state after each of
 // them.
 type ledger struct {
@@ -87,6 +107,7 @@ type ledger struct {
 	nonces   map[string]string       // account and nonce → public key
 	last     map[string]string       // public key → last holder
 	rested   map[string]bool         // public keys with proof of termination of the last holder
+	waits    map[string]uint64       // public key → end of the wait after that proof, even if a successor took it earlier
 	births   map[string]uint64       // public key → derivation index
 	accounts map[string]*accountUse  // accounts that were ever stopped
 	spares   int                     // wanted spare keys
@@ -126,8 +147,8 @@ func newLedger() *ledger {
 	return &ledger{
 		pods: map[string]*holding{}, deposits: map[string]*paid{}, nonces: map[string]string{},
 		last: map[string]string{}, rested: map[string]bool{}, births: map[string]uint64{},
-		accounts: map[string]*accountUse{},
-		retired:  map[string]string{}, seen: map[string]string{},
+		accounts: map[string]*accountUse{}, waits: map[string]uint64{},
+		retired: map[string]string{}, seen: map[string]string{},
 		imports: map[string]*imported{}, searches: map[string]*searched{},
 		tokens: map[string]*fsmpb.Token{},
 	}
@@ -199,13 +220,28 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 		l.account(t, c, before)
 	}
 	l.checkTokens(t, after)
+	proven := map[string]uint64{}
 	for name, h := range l.pods {
+		for _, k := range before.allocations[name].GetKeys() {
+			if h.proven && before.allocations[name].GetProof() == nil && l.retired[string(k)] == "" {
+				h.deadline = max(h.deadline, l.waits[string(k)])
+			}
+		}
+		proven[name] = h.deadline
 		if h.proven && l.clock >= h.deadline {
 			l.ended[name] = true
 			delete(l.pods, name)
 		}
 	}
 	l.follow(t, c, before, after)
+	for pubkey, k := range before.keys {
+		if name := podName(k.GetHolder()); l.ended[name] && after.meta.GetFeatureLevel() >= 5 {
+			l.waits[pubkey] = proven[name]
+		}
+		if l.retired[pubkey] != "" {
+			delete(l.waits, pubkey)
+		}
+	}
 	require.Equal(t, l.clock, after.meta.GetClusterTimeMs())
 	l.checkHolders(t, before, after)
 	l.checkAllocations(t, c, before, after)
@@ -238,6 +274,8 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 	joined := asked.GetPod().GetUid() == uid && asked.GetKeys() >= n
 	grown := after.planned() - before.planned()
 	switch {
+	case had.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && before.meta.GetFeatureLevel() >= 5:
+		// Others may have waited for the keys that the pod takes back.
 	case enough || joined:
 		require.Equal(t, before.meta.GetNextDeposit(), after.meta.GetNextDeposit(), "a repeat planned deposits")
 	case had != nil && !mine:
@@ -412,6 +450,9 @@ func checkRequests(t rapid.TB, after *stateCopy) {
 			require.NotContains(t, reserved, string(k), "reserved twice")
 			reserved[string(k)] = name
 		}
+	}
+	if after.due("") > 0 {
+		require.Zero(t, after.planned(), "a deposit is planned while a key will be free by time alone")
 	}
 	for pubkey, k := range after.keys {
 		require.Equal(t, reserved[pubkey], k.GetReservedBy())

@@ -103,6 +103,7 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 			return nil, err
 		}
 		results[i] = w.apply(c)
+		w.followDueKeys()
 		if w.unreadable != nil {
 			return nil, fmt.Errorf("log entry %d: %w", index, w.unreadable)
 		}

@@ -20,6 +20,10 @@ func (w *entryTxn) checkPool(c *fsmpb.Allocate) *Refusal {
 			return nil
 		}
 	}
+	_, own := dueKeysOf(w.txn, w.allocation(c.GetPod())) // missingKeys has counted them
+	if free+unclaimedDueKeys(w.txn, w.meta)-own >= lacks {
+		return nil
+	}
 	return refuse(PoolShort, "pool-short", podName(c.GetPod()), plural(lacks, "key"), free)
 }
 

@@ -87,11 +87,15 @@ func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, afte
 			free[pubkey] = true
 		}
 	}
-	require.Equal(t, !joins && len(own)+len(free) < int(c.GetKeys()), refused, "%d of its own, %d in the pool", len(own), len(free))
+	require.Equal(t, !joins && len(own)+len(free)+before.due(name) < int(c.GetKeys()), refused, "%d of its own, %d in the pool", len(own), len(free))
 	if refused || joins {
 		return
 	}
 	for _, k := range after.requests[name].GetReserved() {
+		if before.due(name) > 0 { // a key that is paid for is better than one to wait for
+			require.False(t, isUnpaid(after.deposits[string(k)]))
+			continue
+		}
 		require.True(t, own[string(k)] || free[string(k)], "something was planned for a request that is for the pool only")
 	}
 }

@@ -77,6 +77,8 @@ const (
 	Slashable Code = "slashable"
 	// HistoryUnknown: another party may have signed with the key until the end of this epoch.
 	HistoryUnknown Code = "history-unknown"
+	// LowWatermark: another party may have signed a conflicting message before the key came to the remote signer.
+	LowWatermark Code = "low-watermark"
 	// ClockDiffers: the slot of an attestation is more than an epoch from the leader's.
 	ClockDiffers Code = "clock-differs"
 	// NotPending: the deposit is not signed and waiting for inclusion.

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"math"
+
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -68,6 +70,7 @@ func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	}
 	if old.GetRemote() {
 		why.proof, why.waitMS = remoteProof(), 0
+		w.rememberRemote(old)
 	}
 	a := copyAllocation(old)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
@@ -92,6 +95,7 @@ func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	if held {
 		w.quarantineKeys(a)
 	}
+	w.dueChanged = true
 	mustInsert(w.txn, tableAllocations, a)
 }
 
@@ -115,8 +119,12 @@ func because(code string) string {
 func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 	a.Proof = &fsmpb.Proof{
 		Kind: why.proof.GetKind(), By: truncate(why.proof.GetBy()), Detail: truncate(why.proof.GetDetail()), WallMs: w.cmd.GetWallMs(),
+		Second: w.second(),
 	}
 	a.FreeAtMs = w.meta.GetClusterTimeMs() + min(why.waitMS, maxWaitMS)
+	for _, pubkey := range a.GetKeys() {
+		a.FreeAtMs = max(a.GetFreeAtMs(), w.key(pubkey).GetFreeAtMs())
+	}
 	w.record("allocation.proof", podName(a.GetPod()), a.GetProof().GetKind().String()+" by "+a.GetProof().GetBy()+w.holderText(a))
 }
 
@@ -126,6 +134,14 @@ func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	r, n := w.request(a.GetPod()), size(a.GetKeys())
 	return r.GetBlocked() && (r.GetSlashingProtection() || r.GetRemote()) && r.GetWant() == n && size(r.GetReserved()) == n
+}
+
+// second is the present second of cluster time, counted from 1. It is 0 below feature level 5.
+func (w *entryTxn) second() uint32 {
+	if !w.atLevel(5) {
+		return 0
+	}
+	return uint32(min(w.meta.GetClusterTimeMs()/1000+1, math.MaxUint32))
 }
 
 // maxWaitMS keeps sums of cluster time within 64 bits.
@@ -140,6 +156,12 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 	for i, pubkey := range a.GetKeys() {
 		k := copyKey(w.key(pubkey))
 		k.Holder, k.ProofFence, k.ProvenWallMs = nil, k.GetFence(), max(k.GetProvenWallMs(), a.GetProof().GetWallMs())
+		if !a.GetRemote() {
+			k.ProvenSecond = a.GetProof().GetSecond()
+		}
+		if k.FreeAtMs = 0; w.atLevel(5) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // the successor takes it early
+			k.FreeAtMs = a.GetFreeAtMs()
+		}
 		keys[i] = k
 	}
 	w.record("allocation.free", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))

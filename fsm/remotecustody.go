@@ -26,7 +26,51 @@ func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
 	if r := w.request(c.GetPod()); r.GetPod().GetUid() == c.GetPod().GetUid() && r.GetRemote() != c.remote {
 		return refuse(CustodyFixed, "custody-differs", podName(c.GetPod()), r.GetRemote())
 	}
+	if !c.remote && first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(c.GetPod())) != nil {
+		return refuse(CustodyFixed, "custody-was-remote", podName(c.GetPod()), c.GetPod().GetUid())
+	}
+	if c.remote && w.atLevel(5) {
+		sameNamespace := func(p *fsmpb.Pod) bool { return p.GetNamespace() == c.GetPod().GetNamespace() }
+		return (&View{txn: w.txn}).RefuseSharedUID(c.GetPod(), sameNamespace)
+	}
 	return nil
+}
+
+// RefuseSharedUID refuses a pod that is new to the remote signer, if one of the selected other pods has its UID
+// there: callers that name only the UID could not tell them apart.
+func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (no *Refusal) {
+	pods := v.RemotePods(p.GetUid())
+	for r := range rows[*fsmpb.Request](v.txn, tableRequests, indexUID, []byte(p.GetUid()+"\x00")...) {
+		pods = append(pods, r.GetPod())
+	}
+	for _, other := range pods {
+		switch {
+		case podName(other) == podName(p):
+			return nil
+		case no == nil && selected(other):
+			no = refuse(Exists, "uid-taken", p.GetUid(), podName(other))
+		}
+	}
+	return no
+}
+
+// maxRemotePods is how many pods are remembered to have used the remote signer.
+const maxRemotePods = 100_000
+
+// rememberRemote lets the custody of a pod outlast its allocation.
+func (w *entryTxn) rememberRemote(a *fsmpb.Allocation) {
+	if !a.GetRemote() || !w.atLevel(5) || first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
+		return
+	}
+	w.meta.NextRemotePod++
+	mustInsert(w.txn, tableRemotePods, &fsmpb.RemotePod{Seq: w.meta.GetNextRemotePod(), Pod: a.GetPod()})
+	if oldest := lowest[*fsmpb.RemotePod](w.txn, tableRemotePods, indexOrder); w.meta.GetNextRemotePod()-oldest.GetSeq() >= maxRemotePods {
+		mustDelete(w.txn, tableRemotePods, oldest)
+	}
+}
+
+func uidKey(p *fsmpb.Pod) []byte {
+	return []byte(p.GetUid() + "\x00" + p.GetNamespace() + "\x00" + p.GetName())
 }
 
 // beginCustody notes before a key gets a holder whether another party may have signed with it,
@@ -58,11 +102,17 @@ func remoteProof() *fsmpb.Proof {
 }
 
 // resumeRemote gives keys of the remote signer back to their holders once a restore is
-// confirmed. Their histories are unknown.
-func (w *entryTxn) resumeRemote() {
+// confirmed. Their histories are unknown, and other pods get them only after the wait.
+func (w *entryTxn) resumeRemote(waitMS uint64) {
 	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
-		if a.GetRemote() && a.GetProof() == nil {
-			w.resumeHolding(a)
+		if !a.GetRemote() || a.GetProof() != nil {
+			continue
+		}
+		for _, pubkey := range w.resumeHolding(a).GetKeys() {
+			if k := copyKey(w.key(pubkey)); w.atLevel(5) {
+				k.FreeAtMs, k.ProvenWallMs = w.meta.GetClusterTimeMs()+waitMS, max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+				w.putKey(k)
+			}
 		}
 	}
 }

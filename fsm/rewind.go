@@ -63,6 +63,9 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	k := copyKey(old)
 	k.ReservedBy = ""
+	if k.GetHolder() != nil { // the restore has a wait of its own
+		k.FreeAtMs = 0
+	}
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_GENERATED:
 		w.dropKey(old)

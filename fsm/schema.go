@@ -24,6 +24,7 @@ const (
 
 	tableSigningHistory  = "signing_history"
 	tableSigningRefusals = "signing_refusals"
+	tableRemotePods      = "remote_pods"
 )
 
 // Indexes besides "id". All are partial: a row that does not qualify is absent.
@@ -40,8 +41,9 @@ const (
 	indexLease    = "lease"    // allocations with a lease and without proof, by the cluster time at which it expires
 	indexState    = "state"    // deposits that are not final, by state, then order
 	indexHash     = "hash"     // tokens, by SHA-256
-	indexUID      = "uid"      // allocations with the remote signer, by the pod's UID
-	indexOrder    = "order"    // signing refusals, oldest first
+	indexUID      = "uid"      // allocations and requests with the remote signer, by the pod's UID
+	indexOrder    = "order"    // signing refusals and remote pods, oldest first
+	indexDue      = "due"      // quarantined allocations that end by time alone
 )
 
 func schema() *memdb.DBSchema {
@@ -59,6 +61,8 @@ func schema() *memdb.DBSchema {
 		tableSigningHistory: table(tableSigningHistory, func(h *fsmpb.SigningHistory) []byte { return h.GetPubkey() }),
 		tableSigningRefusals: table(tableSigningRefusals, signingRefusalKey,
 			partial(indexOrder, nil, func(r *fsmpb.SigningRefusal) []byte { return orderKey(r.GetSeq()) })),
+		tableRemotePods: table(tableRemotePods, func(r *fsmpb.RemotePod) []byte { return uidKey(r.GetPod()) },
+			partial(indexOrder, nil, func(r *fsmpb.RemotePod) []byte { return orderKey(r.GetSeq()) })),
 
 		tableStaging: table(tableStaging, func(s *fsmpb.Staged) []byte { return orderKey(uint64(s.GetSequence())) }),
 
@@ -70,6 +74,7 @@ func schema() *memdb.DBSchema {
 			tableRequests,
 			func(r *fsmpb.Request) []byte { return podKey(r.GetPod().GetNamespace(), r.GetPod().GetName()) },
 			partial(indexUnfilled, isUnfilled, func(r *fsmpb.Request) []byte { return orderKey(r.GetSeq()) }),
+			partial(indexUID, (*fsmpb.Request).GetRemote, func(r *fsmpb.Request) []byte { return uidKey(r.GetPod()) }),
 		)),
 		tableAllocations: rowsWatched(table(
 			tableAllocations,
@@ -80,6 +85,7 @@ func schema() *memdb.DBSchema {
 			partial(indexUID, (*fsmpb.Allocation).GetRemote, func(a *fsmpb.Allocation) []byte {
 				return append([]byte(a.GetPod().GetUid()+"\x00"), orderKey(a.GetFence())...)
 			}),
+			partial(indexDue, isDue, func(a *fsmpb.Allocation) []byte { return orderKey(a.GetFence()) }),
 			partial(indexLease, isLeased, func(a *fsmpb.Allocation) []byte {
 				return append(orderKey(a.GetLeaseUntilMs()), orderKey(a.GetFence())...)
 			}),

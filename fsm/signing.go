@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/audit"
@@ -96,8 +98,14 @@ func refuseSigner(a *fsmpb.Allocation, p *fsmpb.Pod, k *fsmpb.Key, pubkey []byte
 func (w *entryTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, pubkey []byte) *Refusal {
 	h := w.signingHistory(pubkey)
 	next, no := decideMessage(h, r)
-	if h.GetUnknown() && (next != nil || no != nil) {
+	switch {
+	case next == nil && no == nil: // a repeat
+	case h.GetUnknown() && w.atLevel(5):
+		next, no = w.decideAfterOthers(h, r, c)
+	case h.GetUnknown():
 		next, no = decideUnknown(h, r, c.GetPresentSlot(), c.GetSlotsPerEpoch())
+	case w.atLevel(5):
+		no = explainWatermark(h, r, no)
 	}
 	if next != nil {
 		mustInsert(w.txn, tableSigningHistory, next)
@@ -113,7 +121,54 @@ func decideMessage(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest) (*fsmpb.Sig
 	return decideBlock(h, r.GetBlock())
 }
 
-// decideUnknown refuses to sign with a key that another party may have used. An attestation ends
+// decideAfterOthers decides the first message of a key that another party may have used. It raises the history to
+// the end of the epoch in which that party was proven to be stopped. That epoch is counted back from the later of two
+// clocks, the request's and the leader's. If they differ by more than an epoch, one is wrong and nothing is stored.
+func (w *entryTxn) decideAfterOthers(
+	h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, c *fsmpb.DecideSignatures,
+) (*fsmpb.SigningHistory, *Refusal) {
+	slot, present, length := max(r.GetAttestationSlot(), r.GetBlock().GetSlot()), c.GetPresentSlot(), c.GetSlotsPerEpoch()
+	if max(slot, present)-min(slot, present) > length {
+		return nil, refuse(ClockDiffers, "signing-clocks-differ", slot, present)
+	}
+	last := max(slot, present) + unknownMarginSlots
+	if c.GetSlotMs() > 0 {
+		last -= min(last, w.sinceOthersStopped(w.key(h.GetPubkey()))/c.GetSlotMs())
+	}
+	// An imported history can show that the key signed after its confirmation.
+	raised := endUnknownHistory(h, max(last/length, h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/length), length)
+	next, no := decideMessage(raised, r)
+	return cmp.Or(next, raised), explainWatermark(raised, r, no)
+}
+
+// sinceOthersStopped returns for how many milliseconds only the remote signer can have used the key, 0 if that is
+// unknown. It is the shorter of two measurements, because wall clocks can be wrong, and cluster time advances in steps.
+func (w *entryTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
+	restore := w.meta.GetRestore()
+	second := max(k.GetProvenSecond(), restore.GetConfirmedSecond())
+	byWall := w.cmd.GetWallMs() - max(k.GetProvenWallMs(), restore.GetConfirmedWallMs())
+	if second == 0 || second > w.second() || byWall < 0 {
+		return 0
+	}
+	return min(uint64(w.second()-second)*1000, uint64(byWall))
+}
+
+// explainWatermark gives its own reason to a refusal by a mark without a signing root. Such a mark was raised or
+// imported: no conflicting message is known to exist.
+func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, no *Refusal) *Refusal {
+	asked, last := r.GetAttestation(), h.GetAttestation()
+	switch {
+	case no == nil:
+	case asked == nil && len(h.GetBlock().GetSigningRoot()) == 0:
+		return refuse(LowWatermark, "block-below-watermark", h.GetPubkey(), r.GetBlock().GetSlot(), h.GetBlock().GetSlot())
+	case asked != nil && len(last.GetSigningRoot()) == 0 && asked.GetSource() <= asked.GetTarget():
+		return refuse(LowWatermark, "attestation-below-watermark",
+			h.GetPubkey(), asked.GetSource(), asked.GetTarget(), last.GetSource(), last.GetTarget())
+	}
+	return no
+}
+
+// decideUnknown is decideAfterOthers below feature level 5, which always refuses. An attestation ends
 // that: it raises the history to the end of the epoch by the later of two clocks, that of the
 // request and the leader's. If they differ by more than an epoch, one is wrong and nothing is
 // stored.

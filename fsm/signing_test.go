@@ -13,7 +13,8 @@ import (
 )
 
 // TestNoSlashablePairInAnyHistory lets validators sign through the cluster and with keystores
-// while their keys move, are exported and return, and backups are restored. All clocks are within two slots of each other.
+// while their keys move, are exported and return, and backups are restored. The clocks of those who sign are within two
+// slots of each other.
 // What was signed with a key, wherever, never has a slashable pair.
 func TestNoSlashablePairInAnyHistory(t *testing.T) {
 	t.Parallel()
@@ -52,14 +53,27 @@ func (v *validators) clock(whose string) uint64 {
 	return v.slot + rapid.Uint64Range(0, 2).Draw(v.t, whose) - 1
 }
 
-func (v *validators) wait() { v.slot += rapid.Uint64Range(1, 6).Draw(v.t, "slots") }
+// wait lets time pass, sometimes without a leader. The next leader's wall clock can be wrong by days.
+func (v *validators) wait() {
+	slots := rapid.Uint64Range(1, 10).Draw(v.t, "slots")
+	if v.slot += slots; !oneIn(v.t, 5, "no leader") {
+		v.r.passSlots(slots)
+	}
+	v.r.wall = 1<<40 + int64(v.slot)*slotMS + rapid.SampledFrom([]int64{0, 0, 0, -1 << 28, 1 << 28}).Draw(v.t, "wrong clock")
+}
 
-func (v *validators) askRemote() { v.r.do(&fsmpb.AllocateToSigner{Pod: drawPod(v.t), Keys: 2}) }
+func (v *validators) pod() *fsmpb.Pod {
+	p := drawPod(v.t)
+	p.Uid += p.GetName()
+	return p
+}
+
+func (v *validators) askRemote() { v.r.do(&fsmpb.AllocateToSigner{Pod: v.pod(), Keys: 2}) }
 
 // askKeystores starts a validator with keystores. Its slashing protection starts with the later one of the
 // cluster's history and an estimate by clock.
 func (v *validators) askKeystores() {
-	p := drawPod(v.t)
+	p := v.pod()
 	got, _ := v.r.do(&fsmpb.Allocate{Pod: p, Keys: 2, Disclose: true}).Value.(Allocated)
 	if got.Request != nil || got.Allocation == nil {
 		return
@@ -81,13 +95,13 @@ func (v *validators) askKeystores() {
 
 // release releases a pod's keys without proof for its keystores.
 func (v *validators) release() {
-	p := drawPod(v.t)
+	p := v.pod()
 	v.r.do(&fsmpb.Release{Namespace: "ns", Pod: p.GetName(), Fence: v.r.View().Allocation("ns", p.GetName()).GetFence()})
 }
 
 // stop stops a pod's validator, with operator confirmation.
 func (v *validators) stop() {
-	a := v.r.View().Allocation("ns", drawPod(v.t).GetName())
+	a := v.r.View().Allocation("ns", v.pod().GetName())
 	delete(v.runs, podName(a.GetPod())+"#"+a.GetPod().GetUid())
 	v.r.do(&fsmpb.Release{Namespace: "ns", Pod: a.GetPod().GetName(), Fence: a.GetFence(), Proof: proof()})
 }
@@ -102,7 +116,7 @@ func (v *validators) export() {
 		v.runs[id] = map[string]*fsmpb.SigningHistory{}
 	}
 	view := v.r.View()
-	v.runs[id][string(key)] = view.HistoryForOthers(view.Key(key), v.clock("leader's clock"), testSlotsPerEpoch)
+	v.runs[id][string(key)] = view.HistoryForOthers(view.Key(key), id, v.clock("leader's clock"), testSlotsPerEpoch)
 }
 
 // bringBack stops an exported key and imports it without its history.
@@ -119,7 +133,7 @@ func (v *validators) bringBack() {
 
 func (v *validators) signRemotely() {
 	r := drawSigningRequest(v.t, v.clock("pod's clock"))
-	p := drawPod(v.t)
+	p := v.pod()
 	a := v.r.View().Allocation("ns", p.GetName())
 	if a == nil {
 		return
@@ -129,6 +143,7 @@ func (v *validators) signRemotely() {
 	}
 	r.Signers = []*fsmpb.KeysOfPod{{Pod: p, Pubkeys: a.GetKeys()}}
 	c := &fsmpb.DecideSignatures{Requests: []*fsmpb.SigningRequest{r}, PresentSlot: v.clock("leader's clock"), SlotsPerEpoch: testSlotsPerEpoch}
+	c.SlotMs = slotMS
 	foreseen := v.foresee(r)
 	res := v.r.do(c)
 	list, _ := res.Value.(SignatureDecisions)
@@ -267,33 +282,89 @@ func TestSigningByTheHolderOnly(t *testing.T) {
 	require.Equal(t, allowed, sign(q, 352, 4))
 }
 
-func TestUnknownHistoryDelaysSigning(t *testing.T) {
+const slotMS = 12_000
+
+// passSlots lets cluster time and the wall clock advance.
+func (r *replica) passSlots(slots uint64) {
+	for range slots {
+		r.wall += slotMS
+		r.do(&fsmpb.Tick{ElapsedMs: slotMS})
+	}
+}
+
+// decide returns the decision for the first key of the remote pod p, "" if it may sign.
+func (r *replica) decide(present uint64, request *fsmpb.SigningRequest) Code {
+	r.t.Helper()
+	a := r.View().Allocation("ns", "p")
+	request.Signers = []*fsmpb.KeysOfPod{{Pod: a.GetPod(), Pubkeys: a.GetKeys()}}
+	c := &fsmpb.DecideSignatures{PresentSlot: present, SlotsPerEpoch: 32, SlotMs: slotMS, Requests: []*fsmpb.SigningRequest{request}}
+	if no := r.ok(c).(SignatureDecisions)[0]; no != nil {
+		return no.Code
+	}
+	return ""
+}
+
+func vote(source, slot uint64) *fsmpb.SigningRequest {
+	a := &fsmpb.SignedAttestation{Source: source, Target: slot / 32, SigningRoot: hash32(byte(source), byte(slot))}
+	return &fsmpb.SigningRequest{AttestationSlot: slot, Attestation: a}
+}
+
+func proposal(slot uint64, root byte) *fsmpb.SigningRequest {
+	return &fsmpb.SigningRequest{Block: &fsmpb.SignedBlock{Slot: slot, SigningRoot: hash32(root)}}
+}
+
+func TestKeyThatJustLeftAKeystoreWaitsForTheNextEpoch(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.stock(1)
-	r.ask("old", "1", 1)
-	r.free("old", proof(), 0)
 	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "2"), Keys: 1})
-	decide := func(present uint64, request *fsmpb.SigningRequest) *Refusal {
-		request.Signers = []*fsmpb.KeysOfPod{{Pod: testPod("p", "2"), Pubkeys: keys}}
-		got, ok := r.ok(&fsmpb.DecideSignatures{PresentSlot: present, SlotsPerEpoch: 32, Requests: []*fsmpb.SigningRequest{request}}).(SignatureDecisions)
-		require.True(t, ok)
-		return got[0]
-	}
-	attest := func(slot uint64) *fsmpb.SigningRequest {
-		return &fsmpb.SigningRequest{AttestationSlot: slot, Attestation: &fsmpb.SignedAttestation{Source: slot/32 - 1, Target: slot / 32, SigningRoot: hash32(1)}}
-	}
-	block := func(slot uint64) *fsmpb.SigningRequest {
-		return &fsmpb.SigningRequest{Block: &fsmpb.SignedBlock{Slot: slot, SigningRoot: hash32(1)}}
-	}
-	require.Equal(t, HistoryUnknown, decide(640, block(640)).Code)
-	require.Equal(t, ClockDiffers, decide(640, attest(680)).Code)
+	require.Equal(t, ClockDiffers, r.decide(640, vote(20, 680)))
 	require.True(t, r.View().SigningHistory(keys[0]).GetUnknown(), "a wrong clock changes nothing")
-	require.Equal(t, HistoryUnknown, decide(640, attest(639)).Code, "until the end of epoch 20, the later one")
-	require.Equal(t, Slashable, decide(650, attest(650)).Code)
-	require.Equal(t, Slashable, decide(671, block(671)).Code)
-	require.Nil(t, decide(672, block(672)))
-	require.Nil(t, decide(672, attest(672)))
+	require.Equal(t, LowWatermark, r.decide(640, vote(18, 639)), "until the end of epoch 20, the later one")
+	require.Equal(t, LowWatermark, r.decide(650, vote(19, 650)), "no conflicting message is known")
+	require.Equal(t, LowWatermark, r.decide(671, proposal(671, 1)))
+	require.Empty(t, r.decide(672, proposal(672, 1)))
+	require.Empty(t, r.decide(672, vote(20, 672)))
+	require.Equal(t, Slashable, r.decide(672, proposal(672, 2)))
+	require.Equal(t, Slashable, r.decide(673, vote(20, 673)))
+}
+
+// In each case, the other party stopped in slot 640, of epoch 20.
+func TestKeySignsAtOnceAfterItsQuarantine(t *testing.T) {
+	t.Parallel()
+	const wait = 64 * slotMS
+	for name, stop := range map[string]func(*replica){
+		"keystore": func(r *replica) {
+			r.unused(1)
+			r.ask("old", "1", 1)
+			r.free("old", proof(), wait)
+		},
+		"import": func(r *replica) {
+			r.importNew(pubkey(100))
+			r.passSlots(100)
+			r.confirm(pubkey(100), wait)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			movedIn := func(clockAtProof int64) *replica {
+				r := newReplica(t)
+				r.wall = 1 << 40
+				r.wall += clockAtProof
+				stop(r)
+				r.wall -= clockAtProof
+				r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "2"), Keys: 1})
+				r.passSlots(64)
+				return r
+			}
+			require.Empty(t, movedIn(0).decide(704, proposal(704, 1)))
+			require.Empty(t, movedIn(0).decide(704, vote(19, 704)))
+			const day = 24 * 3600 * 1000
+			for _, clock := range []int64{0, -day, day} {
+				require.Equal(t, LowWatermark, movedIn(clock).decide(704, vote(18, 704)), "it could surround the vote 19 to 20")
+			}
+		})
+	}
 }
 
 // Requests of several pods share a command: one that is invalid must not stop the others.

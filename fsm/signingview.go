@@ -8,13 +8,13 @@ func (v *View) SigningHistory(pubkey []byte) *fsmpb.SigningHistory {
 }
 
 // HistoryForOthers returns what the key can have signed until the present slot, for a signer outside
-// the cluster.
-func (v *View) HistoryForOthers(k *fsmpb.Key, present, slotsPerEpoch uint64) *fsmpb.SigningHistory {
+// the cluster. A retired key may sign elsewhere, unless the caller names the export that has just taken it.
+func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, present, slotsPerEpoch uint64) *fsmpb.SigningHistory {
 	h := v.SigningHistory(k.GetPubkey())
 	if h == nil {
 		h = &fsmpb.SigningHistory{Pubkey: k.GetPubkey(), Unknown: !neverSigned(v.Meta(), k)}
 	}
-	if !h.GetUnknown() {
+	if !h.GetUnknown() && (k.GetRetiredReason() == "" || k.GetRetiredReason() == RetiredExported && k.GetRetiredDetail() == exportID) {
 		return h
 	}
 	return endUnknownHistory(h, (present+unknownMarginSlots)/slotsPerEpoch, slotsPerEpoch)
@@ -42,17 +42,19 @@ func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningReq
 	if h.GetUnknown() || no.Code != Slashable {
 		return no, false
 	}
+	if v.Meta().GetFeatureLevel() >= 5 {
+		no = explainWatermark(h, r, no)
+	}
 	recorded := signingRefusalKey(&fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(no.Code)})
 	return no, first[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, recorded) != nil
 }
 
-// RemoteAllocation returns the allocation of a pod that uses the remote signer, nil if the UID
-// has none.
-func (v *View) RemoteAllocation(uid string) *fsmpb.Allocation {
+// RemotePods returns the pods with this UID that have an allocation with the remote signer.
+func (v *View) RemotePods(uid string) (pods []*fsmpb.Pod) {
 	for a := range rows[*fsmpb.Allocation](v.txn, tableAllocations, indexUID, []byte(uid+"\x00")...) {
-		return a
+		pods = append(pods, a.GetPod())
 	}
-	return nil
+	return pods
 }
 
 // RefuseSlot refuses a message for an epoch beyond the next one, which is never proposed: the key

@@ -103,6 +103,8 @@ func (v *View) eachLater(yield func(*fsmpb.Record) bool) bool {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningHistory{SigningHistory: h}}
 	}) && each(v, tableSigningRefusals, yield, func(r *fsmpb.SigningRefusal) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningRefusal{SigningRefusal: r}}
+	}) && each(v, tableRemotePods, yield, func(r *fsmpb.RemotePod) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_RemotePod{RemotePod: r}}
 	}) && each(v, tableStakeChanges, yield, func(s *fsmpb.StakeChange) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_StakeChange{StakeChange: s}}
 	})

@@ -53,7 +53,9 @@ func (w *entryTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 func (w *entryTxn) planSpareKeys() {
 	wanted := int(w.depositStatus().GetSpareKeys())
 	have, planned := unreservedDeposits(w.txn)
-	have += countPool(w.txn, wanted-have)
+	if wanted > 0 {
+		have += countPool(w.txn, wanted-have) + unclaimedDueKeys(w.txn, w.meta)
+	}
 	for len(planned) > 0 && have+len(planned) > wanted {
 		last := len(planned) - 1
 		w.unreserve(copyKey(w.key(planned[last].GetPubkey())))
@@ -120,14 +122,14 @@ func (v *View) SpareShortfall() int {
 		return 0
 	}
 	signed, planned := unreservedDeposits(v.txn)
-	have := signed + len(planned)
+	have := signed + len(planned) + unclaimedDueKeys(v.txn, v.Meta())
 	return max(0, wanted-have-countPool(v.txn, wanted-have))
 }
 
 // checkSpares checks that the right number of spare deposits is planned.
 func (c *checker) checkSpares() {
 	s := c.view.Spares()
-	if s.Planned > 0 && s.Free+s.OnTheirWay+s.Planned > s.Wanted {
+	if s.Planned > 0 && s.Free+s.OnTheirWay+s.Planned+unclaimedDueKeys(c.view.txn, c.meta) > s.Wanted {
 		c.failf("%d deposits are planned for nobody, beside %d free keys and %d on their way, while %d spare keys are wanted", s.Planned, s.Free, s.OnTheirWay, s.Wanted)
 	}
 	k := lowest[*fsmpb.Key](c.view.txn, tableKeys, indexSpare)

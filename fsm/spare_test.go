@@ -139,7 +139,7 @@ func TestImportedKeyIsASpare(t *testing.T) {
 // checkSpares counts with plain sets.
 func (l *ledger) checkSpares(t rapid.TB, after *stateCopy) {
 	t.Helper()
-	have, planned, generated := 0, 0, 0
+	have, planned, generated := after.due(""), 0, 0
 	for pubkey, k := range after.keys {
 		d := after.deposits[pubkey]
 		switch {

@@ -24,7 +24,15 @@ const (
 	maxTokenName   = 128
 )
 
-// tokenRoles are the roles of access tokens besides roleUser. Pods authenticate otherwise.
+// PodTokenLevel is the feature level of tokens with the role pod.
+const PodTokenLevel = 5
+
+func isPodToken(t *fsmpb.Token, level uint32) bool {
+	return level >= PodTokenLevel && t.GetRole() == "pod" && len(t.GetNamespaces()) == 1 && len(t.GetProjects()) == 0 &&
+		t.GetPod() != "" && len(t.GetPod()) <= maxName && t.GetMaxKeys() > 0
+}
+
+// tokenRoles are the roles of access tokens besides those of users and pods.
 var tokenRoles = []string{"admin", "operator", "viewer"}
 
 // tokenTable has the tokens by ID and by hash.
@@ -75,6 +83,9 @@ func (w *entryTxn) createToken(asked *fsmpb.Token) Result {
 		Namespaces: asked.GetNamespaces(), Projects: asked.GetProjects(),
 		Sha256: asked.GetSha256(), ExpiresWallMs: asked.GetExpiresWallMs(),
 		CreatedWallMs: w.cmd.GetWallMs(), CreatedBy: truncate(w.cmd.GetCaller().GetName()),
+	}
+	if isPodToken(asked, w.meta.GetFeatureLevel()) {
+		t.Pod, t.MaxKeys = asked.GetPod(), asked.GetMaxKeys()
 	}
 	if t.GetRole() == roleUser && asked.GetCloud() != "" {
 		if no := w.setTokenUser(t, asked.GetCloud(), asked.GetUser()); no != nil {
@@ -145,6 +156,9 @@ func tokenText(t *fsmpb.Token) string {
 	if t.GetCloud() != "" {
 		text += " as " + t.GetUser() + " of cloud " + t.GetCloud()
 	}
+	if t.GetPod() != "" {
+		text += " for pod " + t.GetPod() + " with at most " + plural(int(t.GetMaxKeys()), "key")
+	}
 	if t.GetExpiresWallMs() != 0 {
 		text += fmt.Sprintf(" until %d ms", t.GetExpiresWallMs())
 	}
@@ -159,7 +173,7 @@ func checkTokenAt(t *fsmpb.Token, level uint32) *Refusal {
 		return refuse(Invalid, "token-hash-invalid", sha256.Size, len(t.GetSha256()))
 	case t.GetName() == "" || len(t.GetName()) > maxTokenName:
 		return refuse(Invalid, "token-name-invalid", maxTokenName)
-	case !slices.Contains(tokenRoles, t.GetRole()) && !isUserToken(t, level):
+	case !slices.Contains(tokenRoles, t.GetRole()) && !isUserToken(t, level) && !isPodToken(t, level):
 		return refuse(Invalid, "token-role-invalid", truncate(t.GetRole()), strings.Join(tokenRoles, ", "))
 	case t.GetExpiresWallMs() < 0:
 		return refuse(Invalid, "token-expiry-invalid")

@@ -54,11 +54,11 @@ func (v *View) Requests() iter.Seq[*fsmpb.Request] {
 
 // Shortfall is how many keys have to be generated for pending requests.
 func (v *View) Shortfall() int {
-	n := 0
-	for r := range rows[*fsmpb.Request](v.txn, tableRequests, indexUnfilled) {
-		n += int(r.GetWant()) - len(r.GetReserved())
+	lacking := lackingKeys(v.txn)
+	if lacking == 0 {
+		return 0
 	}
-	return n
+	return max(0, lacking-dueKeys(v.txn, v.Meta()))
 }
 
 // Deposit returns the deposit for the public key, nil if there is none.

@@ -792,7 +792,7 @@ func (x StakeChange_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeChange_State.Descriptor instead.
 func (StakeChange_State) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94, 0}
 }
 
 type StakeOperation_Kind int32
@@ -849,7 +849,7 @@ func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeOperation_Kind.Descriptor instead.
 func (StakeOperation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96, 0}
 }
 
 type ActOnCloud_Action int32
@@ -907,7 +907,7 @@ func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActOnCloud_Action.Descriptor instead.
 func (ActOnCloud_Action) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126, 0}
 }
 
 type CertificateObservation_Kind int32
@@ -990,7 +990,7 @@ func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateObservation_Kind.Descriptor instead.
 func (CertificateObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131, 0}
 }
 
 // Batch is one Raft log entry: commands that waited together. Each is decided on its own.
@@ -2145,6 +2145,8 @@ type DecideSignatures struct {
 	// Present slot by the leader's clock, and the length of an epoch.
 	PresentSlot   uint64 `protobuf:"varint,2,opt,name=present_slot,json=presentSlot,proto3" json:"present_slot,omitempty"`
 	SlotsPerEpoch uint64 `protobuf:"varint,3,opt,name=slots_per_epoch,json=slotsPerEpoch,proto3" json:"slots_per_epoch,omitempty"`
+	// Length of a slot; ignored below feature level 5.
+	SlotMs        uint64 `protobuf:"varint,4,opt,name=slot_ms,json=slotMs,proto3" json:"slot_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2196,6 +2198,13 @@ func (x *DecideSignatures) GetPresentSlot() uint64 {
 func (x *DecideSignatures) GetSlotsPerEpoch() uint64 {
 	if x != nil {
 		return x.SlotsPerEpoch
+	}
+	return 0
+}
+
+func (x *DecideSignatures) GetSlotMs() uint64 {
+	if x != nil {
+		return x.SlotMs
 	}
 	return 0
 }
@@ -5624,6 +5633,7 @@ type Record struct {
 	//	*Record_Staged
 	//	*Record_SigningHistory
 	//	*Record_SigningRefusal
+	//	*Record_RemotePod
 	//	*Record_StakeChange
 	Record        isRecord_Record `protobuf_oneof:"record"`
 	unknownFields protoimpl.UnknownFields
@@ -5829,6 +5839,15 @@ func (x *Record) GetSigningRefusal() *SigningRefusal {
 	return nil
 }
 
+func (x *Record) GetRemotePod() *RemotePod {
+	if x != nil {
+		if x, ok := x.Record.(*Record_RemotePod); ok {
+			return x.RemotePod
+		}
+	}
+	return nil
+}
+
 func (x *Record) GetStakeChange() *StakeChange {
 	if x != nil {
 		if x, ok := x.Record.(*Record_StakeChange); ok {
@@ -5914,6 +5933,10 @@ type Record_SigningRefusal struct {
 	SigningRefusal *SigningRefusal `protobuf:"bytes,51,opt,name=signing_refusal,json=signingRefusal,proto3,oneof"`
 }
 
+type Record_RemotePod struct {
+	RemotePod *RemotePod `protobuf:"bytes,52,opt,name=remote_pod,json=remotePod,proto3,oneof"`
+}
+
 type Record_StakeChange struct {
 	StakeChange *StakeChange `protobuf:"bytes,55,opt,name=stake_change,json=stakeChange,proto3,oneof"`
 }
@@ -5953,6 +5976,8 @@ func (*Record_Staged) isRecord_Record() {}
 func (*Record_SigningHistory) isRecord_Record() {}
 
 func (*Record_SigningRefusal) isRecord_Record() {}
+
+func (*Record_RemotePod) isRecord_Record() {}
 
 func (*Record_StakeChange) isRecord_Record() {}
 
@@ -6106,6 +6131,8 @@ type Meta struct {
 	Restore *Restore `protobuf:"bytes,70,opt,name=restore,proto3" json:"restore,omitempty"`
 	// Last sequence number of a signing refusal.
 	NextSigningRefusal uint64 `protobuf:"varint,72,opt,name=next_signing_refusal,json=nextSigningRefusal,proto3" json:"next_signing_refusal,omitempty"`
+	// Last sequence number of a remote pod.
+	NextRemotePod uint64 `protobuf:"varint,73,opt,name=next_remote_pod,json=nextRemotePod,proto3" json:"next_remote_pod,omitempty"`
 	// The present upload of a backup.
 	Staging       *Staging `protobuf:"bytes,71,opt,name=staging,proto3" json:"staging,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6345,6 +6372,13 @@ func (x *Meta) GetNextSigningRefusal() uint64 {
 	return 0
 }
 
+func (x *Meta) GetNextRemotePod() uint64 {
+	if x != nil {
+		return x.NextRemotePod
+	}
+	return 0
+}
+
 func (x *Meta) GetStaging() *Staging {
 	if x != nil {
 		return x.Staging
@@ -6372,6 +6406,8 @@ type Restore struct {
 	// Who confirmed it, and when.
 	ConfirmedBy     string `protobuf:"bytes,9,opt,name=confirmed_by,json=confirmedBy,proto3" json:"confirmed_by,omitempty"`
 	ConfirmedWallMs int64  `protobuf:"varint,10,opt,name=confirmed_wall_ms,json=confirmedWallMs,proto3" json:"confirmed_wall_ms,omitempty"`
+	// As Proof.second.
+	ConfirmedSecond uint32 `protobuf:"varint,18,opt,name=confirmed_second,json=confirmedSecond,proto3" json:"confirmed_second,omitempty"`
 	// The lost history may have used seed indexes from first_index to before
 	// next_index.
 	FirstIndex uint64 `protobuf:"varint,11,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
@@ -6485,6 +6521,13 @@ func (x *Restore) GetConfirmedBy() string {
 func (x *Restore) GetConfirmedWallMs() int64 {
 	if x != nil {
 		return x.ConfirmedWallMs
+	}
+	return 0
+}
+
+func (x *Restore) GetConfirmedSecond() uint32 {
+	if x != nil {
+		return x.ConfirmedSecond
 	}
 	return 0
 }
@@ -7270,7 +7313,7 @@ type Token struct {
 	// The first 8 bytes of the hash, in hex.
 	Id   string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// One of: admin, operator, viewer; from feature level 4, user.
+	// One of: admin, operator, viewer; from feature level 4, user; from 5, pod.
 	Role string `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
 	// Limits of the token; the whole cluster if both are empty.
 	Namespaces    []string `protobuf:"bytes,4,rep,name=namespaces,proto3" json:"namespaces,omitempty"`
@@ -7284,6 +7327,9 @@ type Token struct {
 	// Of the role user: a cloud of its only project, and a user of it. Empty until it is bound.
 	Cloud string `protobuf:"bytes,10,opt,name=cloud,proto3" json:"cloud,omitempty"`
 	User  string `protobuf:"bytes,11,opt,name=user,proto3" json:"user,omitempty"`
+	// Of the role pod: a pod in its only namespace, and how many keys it may request.
+	Pod     string `protobuf:"bytes,12,opt,name=pod,proto3" json:"pod,omitempty"`
+	MaxKeys uint32 `protobuf:"varint,13,opt,name=max_keys,json=maxKeys,proto3" json:"max_keys,omitempty"`
 	// Unusable until a ConfirmToken: it came with a restore, and may have been
 	// revoked after the backup.
 	Suspended     bool `protobuf:"varint,20,opt,name=suspended,proto3" json:"suspended,omitempty"`
@@ -7398,6 +7444,20 @@ func (x *Token) GetUser() string {
 	return ""
 }
 
+func (x *Token) GetPod() string {
+	if x != nil {
+		return x.Pod
+	}
+	return ""
+}
+
+func (x *Token) GetMaxKeys() uint32 {
+	if x != nil {
+		return x.MaxKeys
+	}
+	return 0
+}
+
 func (x *Token) GetSuspended() bool {
 	if x != nil {
 		return x.Suspended
@@ -7506,15 +7566,18 @@ type Key struct {
 	// Proof that no other validator uses an imported or adopted key, until its
 	// quarantine ends.
 	Proof *Proof `protobuf:"bytes,32,opt,name=proof,proto3" json:"proof,omitempty"`
-	// Cluster time at which such a quarantine ends.
+	// Cluster time at which such a quarantine ends. From feature level 5 a held key
+	// has the end of a quarantine that its holder was spared: others still wait for it.
 	FreeAtMs uint64 `protobuf:"varint,33,opt,name=free_at_ms,json=freeAtMs,proto3" json:"free_at_ms,omitempty"`
 	// The deposit with which a key of the seed was found. Like an imported key it is
 	// quarantined until a ConfirmStopped.
 	Adopted *Stake `protobuf:"bytes,34,opt,name=adopted,proto3" json:"adopted,omitempty"`
 	// Wall clock, in milliseconds since 1970, of the last proof that a holder can no
 	// longer sign; 0 if there never was a holder.
-	ProvenWallMs  int64        `protobuf:"varint,35,opt,name=proven_wall_ms,json=provenWallMs,proto3" json:"proven_wall_ms,omitempty"`
-	DepositCheck  DepositCheck `protobuf:"varint,46,opt,name=deposit_check,json=depositCheck,proto3,enum=keysteward.fsm.v1.DepositCheck" json:"deposit_check,omitempty"`
+	ProvenWallMs int64        `protobuf:"varint,35,opt,name=proven_wall_ms,json=provenWallMs,proto3" json:"proven_wall_ms,omitempty"`
+	DepositCheck DepositCheck `protobuf:"varint,46,opt,name=deposit_check,json=depositCheck,proto3,enum=keysteward.fsm.v1.DepositCheck" json:"deposit_check,omitempty"`
+	// The Proof.second after which only the remote signer can have signed; 0 if unknown.
+	ProvenSecond  uint32 `protobuf:"varint,47,opt,name=proven_second,json=provenSecond,proto3" json:"proven_second,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7703,6 +7766,13 @@ func (x *Key) GetDepositCheck() DepositCheck {
 	return DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
 }
 
+func (x *Key) GetProvenSecond() uint32 {
+	if x != nil {
+		return x.ProvenSecond
+	}
+	return 0
+}
+
 // Request is a pod's pending request for keys.
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7835,7 +7905,9 @@ type Proof struct {
 	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
 	// Wall clock of the proposer, in milliseconds since 1970: the holder signed
 	// nothing later.
-	WallMs        int64 `protobuf:"varint,4,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
+	WallMs int64 `protobuf:"varint,4,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
+	// The same moment in cluster time, whose first second is 1; from feature level 5.
+	Second        uint32 `protobuf:"varint,5,opt,name=second,proto3" json:"second,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7894,6 +7966,13 @@ func (x *Proof) GetDetail() string {
 func (x *Proof) GetWallMs() int64 {
 	if x != nil {
 		return x.WallMs
+	}
+	return 0
+}
+
+func (x *Proof) GetSecond() uint32 {
+	if x != nil {
+		return x.Second
 	}
 	return 0
 }
@@ -8315,6 +8394,60 @@ func (x *SigningRefusal) GetCode() string {
 	return ""
 }
 
+// RemotePod is a pod that had keys with the remote signer, and never gets keystores;
+// from feature level 5.
+type RemotePod struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
+	Pod           *Pod                   `protobuf:"bytes,2,opt,name=pod,proto3" json:"pod,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemotePod) Reset() {
+	*x = RemotePod{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemotePod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemotePod) ProtoMessage() {}
+
+func (x *RemotePod) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemotePod.ProtoReflect.Descriptor instead.
+func (*RemotePod) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *RemotePod) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *RemotePod) GetPod() *Pod {
+	if x != nil {
+		return x.Pod
+	}
+	return nil
+}
+
 // Deposit is the deposit for one key.
 type Deposit struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -8350,7 +8483,7 @@ type Deposit struct {
 
 func (x *Deposit) Reset() {
 	*x = Deposit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8362,7 +8495,7 @@ func (x *Deposit) String() string {
 func (*Deposit) ProtoMessage() {}
 
 func (x *Deposit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8375,7 +8508,7 @@ func (x *Deposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deposit.ProtoReflect.Descriptor instead.
 func (*Deposit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{84}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Deposit) GetPubkey() []byte {
@@ -8537,7 +8670,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8549,7 +8682,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8562,7 +8695,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{85}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Attempt) GetNonce() uint64 {
@@ -8627,7 +8760,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8639,7 +8772,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8652,7 +8785,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{86}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Loss) GetNonce() uint64 {
@@ -8716,7 +8849,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8728,7 +8861,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8741,7 +8874,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Account) GetChainId() uint64 {
@@ -8818,7 +8951,7 @@ type NonceRange struct {
 
 func (x *NonceRange) Reset() {
 	*x = NonceRange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8830,7 +8963,7 @@ func (x *NonceRange) String() string {
 func (*NonceRange) ProtoMessage() {}
 
 func (x *NonceRange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8843,7 +8976,7 @@ func (x *NonceRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NonceRange.ProtoReflect.Descriptor instead.
 func (*NonceRange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *NonceRange) GetFirst() uint64 {
@@ -8873,7 +9006,7 @@ type Stop struct {
 
 func (x *Stop) Reset() {
 	*x = Stop{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8885,7 +9018,7 @@ func (x *Stop) String() string {
 func (*Stop) ProtoMessage() {}
 
 func (x *Stop) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8898,7 +9031,7 @@ func (x *Stop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stop.ProtoReflect.Descriptor instead.
 func (*Stop) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{89}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Stop) GetReason() string {
@@ -8936,7 +9069,7 @@ type DepositStatus struct {
 
 func (x *DepositStatus) Reset() {
 	*x = DepositStatus{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8948,7 +9081,7 @@ func (x *DepositStatus) String() string {
 func (*DepositStatus) ProtoMessage() {}
 
 func (x *DepositStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8961,7 +9094,7 @@ func (x *DepositStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DepositStatus.ProtoReflect.Descriptor instead.
 func (*DepositStatus) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{90}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DepositStatus) GetCode() string {
@@ -9029,7 +9162,7 @@ type Funds struct {
 
 func (x *Funds) Reset() {
 	*x = Funds{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9041,7 +9174,7 @@ func (x *Funds) String() string {
 func (*Funds) ProtoMessage() {}
 
 func (x *Funds) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9054,7 +9187,7 @@ func (x *Funds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Funds.ProtoReflect.Descriptor instead.
 func (*Funds) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{91}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Funds) GetChainId() uint64 {
@@ -9166,7 +9299,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9178,7 +9311,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9191,7 +9324,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{92}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Audit) GetSeq() uint64 {
@@ -9310,7 +9443,7 @@ type StakeChange struct {
 
 func (x *StakeChange) Reset() {
 	*x = StakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9322,7 +9455,7 @@ func (x *StakeChange) String() string {
 func (*StakeChange) ProtoMessage() {}
 
 func (x *StakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9335,7 +9468,7 @@ func (x *StakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeChange.ProtoReflect.Descriptor instead.
 func (*StakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *StakeChange) GetId() string {
@@ -9449,7 +9582,7 @@ type PendingWithdrawals struct {
 
 func (x *PendingWithdrawals) Reset() {
 	*x = PendingWithdrawals{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9461,7 +9594,7 @@ func (x *PendingWithdrawals) String() string {
 func (*PendingWithdrawals) ProtoMessage() {}
 
 func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9474,7 +9607,7 @@ func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingWithdrawals.ProtoReflect.Descriptor instead.
 func (*PendingWithdrawals) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PendingWithdrawals) GetGwei() uint64 {
@@ -9505,7 +9638,7 @@ type StakeOperation struct {
 
 func (x *StakeOperation) Reset() {
 	*x = StakeOperation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9517,7 +9650,7 @@ func (x *StakeOperation) String() string {
 func (*StakeOperation) ProtoMessage() {}
 
 func (x *StakeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9530,7 +9663,7 @@ func (x *StakeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeOperation.ProtoReflect.Descriptor instead.
 func (*StakeOperation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *StakeOperation) GetKind() StakeOperation_Kind {
@@ -9577,7 +9710,7 @@ type PlanStakeChange struct {
 
 func (x *PlanStakeChange) Reset() {
 	*x = PlanStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9589,7 +9722,7 @@ func (x *PlanStakeChange) String() string {
 func (*PlanStakeChange) ProtoMessage() {}
 
 func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9602,7 +9735,7 @@ func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanStakeChange.ProtoReflect.Descriptor instead.
 func (*PlanStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PlanStakeChange) GetId() string {
@@ -9658,7 +9791,7 @@ type SignStakeChange struct {
 
 func (x *SignStakeChange) Reset() {
 	*x = SignStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9670,7 +9803,7 @@ func (x *SignStakeChange) String() string {
 func (*SignStakeChange) ProtoMessage() {}
 
 func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9683,7 +9816,7 @@ func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignStakeChange.ProtoReflect.Descriptor instead.
 func (*SignStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SignStakeChange) GetId() string {
@@ -9718,7 +9851,7 @@ type FinishStakeChange struct {
 
 func (x *FinishStakeChange) Reset() {
 	*x = FinishStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9730,7 +9863,7 @@ func (x *FinishStakeChange) String() string {
 func (*FinishStakeChange) ProtoMessage() {}
 
 func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9743,7 +9876,7 @@ func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishStakeChange.ProtoReflect.Descriptor instead.
 func (*FinishStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *FinishStakeChange) GetId() string {
@@ -9808,7 +9941,7 @@ type Metadata struct {
 
 func (x *Metadata) Reset() {
 	*x = Metadata{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9820,7 +9953,7 @@ func (x *Metadata) String() string {
 func (*Metadata) ProtoMessage() {}
 
 func (x *Metadata) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9833,7 +9966,7 @@ func (x *Metadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metadata.ProtoReflect.Descriptor instead.
 func (*Metadata) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Metadata) GetName() string {
@@ -9891,7 +10024,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9903,7 +10036,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9916,7 +10049,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Object) GetKind() isObject_Kind {
@@ -10133,7 +10266,7 @@ type Project struct {
 
 func (x *Project) Reset() {
 	*x = Project{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10145,7 +10278,7 @@ func (x *Project) String() string {
 func (*Project) ProtoMessage() {}
 
 func (x *Project) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10158,7 +10291,7 @@ func (x *Project) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Project.ProtoReflect.Descriptor instead.
 func (*Project) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Project) GetMetadata() *Metadata {
@@ -10179,7 +10312,7 @@ type ClusterProvider struct {
 
 func (x *ClusterProvider) Reset() {
 	*x = ClusterProvider{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10191,7 +10324,7 @@ func (x *ClusterProvider) String() string {
 func (*ClusterProvider) ProtoMessage() {}
 
 func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10204,7 +10337,7 @@ func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterProvider.ProtoReflect.Descriptor instead.
 func (*ClusterProvider) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ClusterProvider) GetMetadata() *Metadata {
@@ -10234,7 +10367,7 @@ type Rsync struct {
 
 func (x *Rsync) Reset() {
 	*x = Rsync{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10246,7 +10379,7 @@ func (x *Rsync) String() string {
 func (*Rsync) ProtoMessage() {}
 
 func (x *Rsync) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10259,7 +10392,7 @@ func (x *Rsync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rsync.ProtoReflect.Descriptor instead.
 func (*Rsync) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Rsync) GetAddress() string {
@@ -10312,7 +10445,7 @@ type KubernetesCluster struct {
 
 func (x *KubernetesCluster) Reset() {
 	*x = KubernetesCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10324,7 +10457,7 @@ func (x *KubernetesCluster) String() string {
 func (*KubernetesCluster) ProtoMessage() {}
 
 func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10337,7 +10470,7 @@ func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesCluster.ProtoReflect.Descriptor instead.
 func (*KubernetesCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *KubernetesCluster) GetProvider() string {
@@ -10440,7 +10573,7 @@ type ClusterHealth struct {
 
 func (x *ClusterHealth) Reset() {
 	*x = ClusterHealth{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10452,7 +10585,7 @@ func (x *ClusterHealth) String() string {
 func (*ClusterHealth) ProtoMessage() {}
 
 func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10465,7 +10598,7 @@ func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHealth.ProtoReflect.Descriptor instead.
 func (*ClusterHealth) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ClusterHealth) GetCode() string {
@@ -10516,7 +10649,7 @@ type ObserveCluster struct {
 
 func (x *ObserveCluster) Reset() {
 	*x = ObserveCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10528,7 +10661,7 @@ func (x *ObserveCluster) String() string {
 func (*ObserveCluster) ProtoMessage() {}
 
 func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10541,7 +10674,7 @@ func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCluster.ProtoReflect.Descriptor instead.
 func (*ObserveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ObserveCluster) GetProvider() string {
@@ -10611,7 +10744,7 @@ type LogicalCloud struct {
 
 func (x *LogicalCloud) Reset() {
 	*x = LogicalCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10623,7 +10756,7 @@ func (x *LogicalCloud) String() string {
 func (*LogicalCloud) ProtoMessage() {}
 
 func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10636,7 +10769,7 @@ func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogicalCloud.ProtoReflect.Descriptor instead.
 func (*LogicalCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *LogicalCloud) GetProject() string {
@@ -10787,7 +10920,7 @@ type CloudPlan struct {
 
 func (x *CloudPlan) Reset() {
 	*x = CloudPlan{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10799,7 +10932,7 @@ func (x *CloudPlan) String() string {
 func (*CloudPlan) ProtoMessage() {}
 
 func (x *CloudPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10812,7 +10945,7 @@ func (x *CloudPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudPlan.ProtoReflect.Descriptor instead.
 func (*CloudPlan) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *CloudPlan) GetRevision() uint64 {
@@ -10867,7 +11000,7 @@ type CloudSettings struct {
 
 func (x *CloudSettings) Reset() {
 	*x = CloudSettings{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10879,7 +11012,7 @@ func (x *CloudSettings) String() string {
 func (*CloudSettings) ProtoMessage() {}
 
 func (x *CloudSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10892,7 +11025,7 @@ func (x *CloudSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudSettings.ProtoReflect.Descriptor instead.
 func (*CloudSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *CloudSettings) GetLabels() map[string]string {
@@ -10956,7 +11089,7 @@ type CloudUser struct {
 
 func (x *CloudUser) Reset() {
 	*x = CloudUser{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10968,7 +11101,7 @@ func (x *CloudUser) String() string {
 func (*CloudUser) ProtoMessage() {}
 
 func (x *CloudUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10981,7 +11114,7 @@ func (x *CloudUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudUser.ProtoReflect.Descriptor instead.
 func (*CloudUser) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *CloudUser) GetName() string {
@@ -11011,7 +11144,7 @@ type UserKey struct {
 
 func (x *UserKey) Reset() {
 	*x = UserKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11023,7 +11156,7 @@ func (x *UserKey) String() string {
 func (*UserKey) ProtoMessage() {}
 
 func (x *UserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11036,7 +11169,7 @@ func (x *UserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
 func (*UserKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *UserKey) GetProject() string {
@@ -11080,7 +11213,7 @@ type ClusterRoleGrant struct {
 
 func (x *ClusterRoleGrant) Reset() {
 	*x = ClusterRoleGrant{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11092,7 +11225,7 @@ func (x *ClusterRoleGrant) String() string {
 func (*ClusterRoleGrant) ProtoMessage() {}
 
 func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11105,7 +11238,7 @@ func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRoleGrant.ProtoReflect.Descriptor instead.
 func (*ClusterRoleGrant) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ClusterRoleGrant) GetName() string {
@@ -11145,7 +11278,7 @@ type CloudKey struct {
 
 func (x *CloudKey) Reset() {
 	*x = CloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11157,7 +11290,7 @@ func (x *CloudKey) String() string {
 func (*CloudKey) ProtoMessage() {}
 
 func (x *CloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11170,7 +11303,7 @@ func (x *CloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudKey.ProtoReflect.Descriptor instead.
 func (*CloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *CloudKey) GetSealed() []byte {
@@ -11214,7 +11347,7 @@ type CloudAction struct {
 
 func (x *CloudAction) Reset() {
 	*x = CloudAction{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11226,7 +11359,7 @@ func (x *CloudAction) String() string {
 func (*CloudAction) ProtoMessage() {}
 
 func (x *CloudAction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11239,7 +11372,7 @@ func (x *CloudAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudAction.ProtoReflect.Descriptor instead.
 func (*CloudAction) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *CloudAction) GetAction() string {
@@ -11291,7 +11424,7 @@ type ClusterReference struct {
 
 func (x *ClusterReference) Reset() {
 	*x = ClusterReference{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11303,7 +11436,7 @@ func (x *ClusterReference) String() string {
 func (*ClusterReference) ProtoMessage() {}
 
 func (x *ClusterReference) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11316,7 +11449,7 @@ func (x *ClusterReference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterReference.ProtoReflect.Descriptor instead.
 func (*ClusterReference) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ClusterReference) GetProject() string {
@@ -11381,7 +11514,7 @@ type UserPermission struct {
 
 func (x *UserPermission) Reset() {
 	*x = UserPermission{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11393,7 +11526,7 @@ func (x *UserPermission) String() string {
 func (*UserPermission) ProtoMessage() {}
 
 func (x *UserPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11406,7 +11539,7 @@ func (x *UserPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPermission.ProtoReflect.Descriptor instead.
 func (*UserPermission) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *UserPermission) GetProject() string {
@@ -11492,7 +11625,7 @@ type ClusterQuota struct {
 
 func (x *ClusterQuota) Reset() {
 	*x = ClusterQuota{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11504,7 +11637,7 @@ func (x *ClusterQuota) String() string {
 func (*ClusterQuota) ProtoMessage() {}
 
 func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11517,7 +11650,7 @@ func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterQuota.ProtoReflect.Descriptor instead.
 func (*ClusterQuota) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ClusterQuota) GetProject() string {
@@ -11561,7 +11694,7 @@ type KeyValues struct {
 
 func (x *KeyValues) Reset() {
 	*x = KeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11573,7 +11706,7 @@ func (x *KeyValues) String() string {
 func (*KeyValues) ProtoMessage() {}
 
 func (x *KeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11586,7 +11719,7 @@ func (x *KeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValues.ProtoReflect.Descriptor instead.
 func (*KeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *KeyValues) GetProject() string {
@@ -11629,7 +11762,7 @@ type ClusterLabel struct {
 
 func (x *ClusterLabel) Reset() {
 	*x = ClusterLabel{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11641,7 +11774,7 @@ func (x *ClusterLabel) String() string {
 func (*ClusterLabel) ProtoMessage() {}
 
 func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11654,7 +11787,7 @@ func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterLabel.ProtoReflect.Descriptor instead.
 func (*ClusterLabel) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ClusterLabel) GetProvider() string {
@@ -11691,7 +11824,7 @@ type ClusterKeyValues struct {
 
 func (x *ClusterKeyValues) Reset() {
 	*x = ClusterKeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11703,7 +11836,7 @@ func (x *ClusterKeyValues) String() string {
 func (*ClusterKeyValues) ProtoMessage() {}
 
 func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11716,7 +11849,7 @@ func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKeyValues.ProtoReflect.Descriptor instead.
 func (*ClusterKeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ClusterKeyValues) GetProvider() string {
@@ -11763,7 +11896,7 @@ type Controller struct {
 
 func (x *Controller) Reset() {
 	*x = Controller{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11775,7 +11908,7 @@ func (x *Controller) String() string {
 func (*Controller) ProtoMessage() {}
 
 func (x *Controller) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11788,7 +11921,7 @@ func (x *Controller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Controller.ProtoReflect.Descriptor instead.
 func (*Controller) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Controller) GetCollection() string {
@@ -11882,7 +12015,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11894,7 +12027,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11907,7 +12040,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Certificate) GetProject() string {
@@ -12111,7 +12244,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12123,7 +12256,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12136,7 +12269,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *PutObject) GetObject() *Object {
@@ -12163,7 +12296,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12175,7 +12308,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12188,7 +12321,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DeleteObject) GetObject() *Object {
@@ -12213,7 +12346,7 @@ type ActOnCloud struct {
 
 func (x *ActOnCloud) Reset() {
 	*x = ActOnCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12225,7 +12358,7 @@ func (x *ActOnCloud) String() string {
 func (*ActOnCloud) ProtoMessage() {}
 
 func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12238,7 +12371,7 @@ func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActOnCloud.ProtoReflect.Descriptor instead.
 func (*ActOnCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ActOnCloud) GetProject() string {
@@ -12284,7 +12417,7 @@ type InstallCloudKey struct {
 
 func (x *InstallCloudKey) Reset() {
 	*x = InstallCloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12296,7 +12429,7 @@ func (x *InstallCloudKey) String() string {
 func (*InstallCloudKey) ProtoMessage() {}
 
 func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12309,7 +12442,7 @@ func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallCloudKey.ProtoReflect.Descriptor instead.
 func (*InstallCloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *InstallCloudKey) GetProject() string {
@@ -12357,7 +12490,7 @@ type RequestCertificates struct {
 
 func (x *RequestCertificates) Reset() {
 	*x = RequestCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12369,7 +12502,7 @@ func (x *RequestCertificates) String() string {
 func (*RequestCertificates) ProtoMessage() {}
 
 func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12382,7 +12515,7 @@ func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCertificates.ProtoReflect.Descriptor instead.
 func (*RequestCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *RequestCertificates) GetRequests() []*CertificateRequest {
@@ -12407,7 +12540,7 @@ type CertificateRequest struct {
 
 func (x *CertificateRequest) Reset() {
 	*x = CertificateRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12419,7 +12552,7 @@ func (x *CertificateRequest) String() string {
 func (*CertificateRequest) ProtoMessage() {}
 
 func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12432,7 +12565,7 @@ func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *CertificateRequest) GetProject() string {
@@ -12487,7 +12620,7 @@ type ObserveCertificates struct {
 
 func (x *ObserveCertificates) Reset() {
 	*x = ObserveCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12499,7 +12632,7 @@ func (x *ObserveCertificates) String() string {
 func (*ObserveCertificates) ProtoMessage() {}
 
 func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12512,7 +12645,7 @@ func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCertificates.ProtoReflect.Descriptor instead.
 func (*ObserveCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ObserveCertificates) GetObservations() []*CertificateObservation {
@@ -12551,7 +12684,7 @@ type CertificateObservation struct {
 
 func (x *CertificateObservation) Reset() {
 	*x = CertificateObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12563,7 +12696,7 @@ func (x *CertificateObservation) String() string {
 func (*CertificateObservation) ProtoMessage() {}
 
 func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12576,7 +12709,7 @@ func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateObservation.ProtoReflect.Descriptor instead.
 func (*CertificateObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *CertificateObservation) GetKind() CertificateObservation_Kind {
@@ -12703,7 +12836,7 @@ type IdentifyCluster struct {
 
 func (x *IdentifyCluster) Reset() {
 	*x = IdentifyCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12715,7 +12848,7 @@ func (x *IdentifyCluster) String() string {
 func (*IdentifyCluster) ProtoMessage() {}
 
 func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12728,7 +12861,7 @@ func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyCluster.ProtoReflect.Descriptor instead.
 func (*IdentifyCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *IdentifyCluster) GetProvider() string {
@@ -12765,7 +12898,7 @@ type DiscloseKubeconfig struct {
 
 func (x *DiscloseKubeconfig) Reset() {
 	*x = DiscloseKubeconfig{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12777,7 +12910,7 @@ func (x *DiscloseKubeconfig) String() string {
 func (*DiscloseKubeconfig) ProtoMessage() {}
 
 func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12790,7 +12923,7 @@ func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscloseKubeconfig.ProtoReflect.Descriptor instead.
 func (*DiscloseKubeconfig) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DiscloseKubeconfig) GetProject() string {
@@ -12909,11 +13042,12 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x10AllocateToSigner\x12(\n" +
 	"\x03pod\x18\x01 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\rR\x04keys\x12\x1b\n" +
-	"\tpool_only\x18\x03 \x01(\bR\bpoolOnly\"\x9c\x01\n" +
+	"\tpool_only\x18\x03 \x01(\bR\bpoolOnly\"\xb5\x01\n" +
 	"\x10DecideSignatures\x12=\n" +
 	"\brequests\x18\x01 \x03(\v2!.keysteward.fsm.v1.SigningRequestR\brequests\x12!\n" +
 	"\fpresent_slot\x18\x02 \x01(\x04R\vpresentSlot\x12&\n" +
-	"\x0fslots_per_epoch\x18\x03 \x01(\x04R\rslotsPerEpoch\"\xf1\x01\n" +
+	"\x0fslots_per_epoch\x18\x03 \x01(\x04R\rslotsPerEpoch\x12\x17\n" +
+	"\aslot_ms\x18\x04 \x01(\x04R\x06slotMs\"\xf1\x01\n" +
 	"\x0eSigningRequest\x124\n" +
 	"\x05block\x18\x01 \x01(\v2\x1e.keysteward.fsm.v1.SignedBlockR\x05block\x12F\n" +
 	"\vattestation\x18\x02 \x01(\v2$.keysteward.fsm.v1.SignedAttestationR\vattestation\x12)\n" +
@@ -13179,7 +13313,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"next_nonce\x18\x03 \x01(\x04R\tnextNonce\x12!\n" +
 	"\fblock_number\x18\x04 \x01(\x04R\vblockNumber\"?\n" +
 	"\bSeeFinal\x123\n" +
-	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xeb\b\n" +
+	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xaa\t\n" +
 	"\x06Record\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.HeaderH\x00R\x06header\x12-\n" +
 	"\x04meta\x18\x02 \x01(\v2\x17.keysteward.fsm.v1.MetaH\x00R\x04meta\x123\n" +
@@ -13201,14 +13335,16 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vcertificate\x18\x1f \x01(\v2\x1e.keysteward.fsm.v1.CertificateH\x00R\vcertificate\x123\n" +
 	"\x06staged\x18( \x01(\v2\x19.keysteward.fsm.v1.StagedH\x00R\x06staged\x12L\n" +
 	"\x0fsigning_history\x182 \x01(\v2!.keysteward.fsm.v1.SigningHistoryH\x00R\x0esigningHistory\x12L\n" +
-	"\x0fsigning_refusal\x183 \x01(\v2!.keysteward.fsm.v1.SigningRefusalH\x00R\x0esigningRefusal\x12C\n" +
+	"\x0fsigning_refusal\x183 \x01(\v2!.keysteward.fsm.v1.SigningRefusalH\x00R\x0esigningRefusal\x12=\n" +
+	"\n" +
+	"remote_pod\x184 \x01(\v2\x1c.keysteward.fsm.v1.RemotePodH\x00R\tremotePod\x12C\n" +
 	"\fstake_change\x187 \x01(\v2\x1e.keysteward.fsm.v1.StakeChangeH\x00R\vstakeChangeB\b\n" +
 	"\x06record\" \n" +
 	"\x06Header\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\";\n" +
 	"\aTrailer\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x04R\arecords\x12\x16\n" +
-	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\x93\t\n" +
+	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\xbb\t\n" +
 	"\x04Meta\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n" +
@@ -13249,8 +13385,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\frunning_hash\x18< \x01(\fR\vrunningHash\x12+\n" +
 	"\x04mark\x18= \x01(\v2\x17.keysteward.fsm.v1.MarkR\x04mark\x124\n" +
 	"\arestore\x18F \x01(\v2\x1a.keysteward.fsm.v1.RestoreR\arestore\x120\n" +
-	"\x14next_signing_refusal\x18H \x01(\x04R\x12nextSigningRefusal\x124\n" +
-	"\astaging\x18G \x01(\v2\x1a.keysteward.fsm.v1.StagingR\astaging\"\xa1\x04\n" +
+	"\x14next_signing_refusal\x18H \x01(\x04R\x12nextSigningRefusal\x12&\n" +
+	"\x0fnext_remote_pod\x18I \x01(\x04R\rnextRemotePod\x124\n" +
+	"\astaging\x18G \x01(\v2\x1a.keysteward.fsm.v1.StagingR\astaging\"\xcc\x04\n" +
 	"\aRestore\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x0e\n" +
@@ -13263,7 +13400,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\awall_ms\x18\b \x01(\x03R\x06wallMs\x12!\n" +
 	"\fconfirmed_by\x18\t \x01(\tR\vconfirmedBy\x12*\n" +
 	"\x11confirmed_wall_ms\x18\n" +
-	" \x01(\x03R\x0fconfirmedWallMs\x12\x1f\n" +
+	" \x01(\x03R\x0fconfirmedWallMs\x12)\n" +
+	"\x10confirmed_second\x18\x12 \x01(\rR\x0fconfirmedSecond\x12\x1f\n" +
 	"\vfirst_index\x18\v \x01(\x04R\n" +
 	"firstIndex\x12\x1d\n" +
 	"\n" +
@@ -13332,7 +13470,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06Secret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12 \n" +
-	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xca\x02\n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xf7\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -13348,12 +13486,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"created_by\x18\t \x01(\tR\tcreatedBy\x12\x14\n" +
 	"\x05cloud\x18\n" +
 	" \x01(\tR\x05cloud\x12\x12\n" +
-	"\x04user\x18\v \x01(\tR\x04user\x12\x1c\n" +
+	"\x04user\x18\v \x01(\tR\x04user\x12\x10\n" +
+	"\x03pod\x18\f \x01(\tR\x03pod\x12\x19\n" +
+	"\bmax_keys\x18\r \x01(\rR\amaxKeys\x12\x1c\n" +
 	"\tsuspended\x18\x14 \x01(\bR\tsuspended\"I\n" +
 	"\x03Pod\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
-	"\x03uid\x18\x03 \x01(\tR\x03uid\"\xc0\x06\n" +
+	"\x03uid\x18\x03 \x01(\tR\x03uid\"\xe5\x06\n" +
 	"\x03Key\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.keysteward.fsm.v1.KeyStateR\x05state\x12\x1a\n" +
@@ -13379,7 +13519,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"free_at_ms\x18! \x01(\x04R\bfreeAtMs\x122\n" +
 	"\aadopted\x18\" \x01(\v2\x18.keysteward.fsm.v1.StakeR\aadopted\x12$\n" +
 	"\x0eproven_wall_ms\x18# \x01(\x03R\fprovenWallMs\x12D\n" +
-	"\rdeposit_check\x18. \x01(\x0e2\x1f.keysteward.fsm.v1.DepositCheckR\fdepositCheckJ\x04\b\x14\x10\x15\"\xa6\x02\n" +
+	"\rdeposit_check\x18. \x01(\x0e2\x1f.keysteward.fsm.v1.DepositCheckR\fdepositCheck\x12#\n" +
+	"\rproven_second\x18/ \x01(\rR\fprovenSecondJ\x04\b\x14\x10\x15\"\xa6\x02\n" +
 	"\aRequest\x12(\n" +
 	"\x03pod\x18\x01 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\rR\x04keys\x12\x12\n" +
@@ -13391,12 +13532,13 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\rsince_wall_ms\x18\b \x01(\x03R\vsinceWallMs\x12/\n" +
 	"\x13slashing_protection\x18\t \x01(\bR\x12slashingProtection\x12\x16\n" +
 	"\x06remote\x18\n" +
-	" \x01(\bR\x06remote\"\xa0\x02\n" +
+	" \x01(\bR\x06remote\"\xb8\x02\n" +
 	"\x05Proof\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.keysteward.fsm.v1.Proof.KindR\x04kind\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x16\n" +
 	"\x06detail\x18\x03 \x01(\tR\x06detail\x12\x17\n" +
-	"\awall_ms\x18\x04 \x01(\x03R\x06wallMs\"\xa2\x01\n" +
+	"\awall_ms\x18\x04 \x01(\x03R\x06wallMs\x12\x16\n" +
+	"\x06second\x18\x05 \x01(\rR\x06second\"\xa2\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_CALLER\x10\x01\x12\x11\n" +
@@ -13439,7 +13581,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0eSigningRefusal\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x17\n" +
 	"\apod_uid\x18\x02 \x01(\tR\x06podUid\x12\x12\n" +
-	"\x04code\x18\x03 \x01(\tR\x04code\"\xc8\x05\n" +
+	"\x04code\x18\x03 \x01(\tR\x04code\"G\n" +
+	"\tRemotePod\x12\x10\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12(\n" +
+	"\x03pod\x18\x02 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\"\xc8\x05\n" +
 	"\aDeposit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x125\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1f.keysteward.fsm.v1.DepositStateR\x05state\x12\x10\n" +
@@ -13988,7 +14133,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 16)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 140)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 141)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(KeyState)(0),                    // 0: keysteward.fsm.v1.KeyState
 	(DepositCheck)(0),                // 1: keysteward.fsm.v1.DepositCheck
@@ -14090,62 +14235,63 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*SignedBlock)(nil),              // 97: keysteward.fsm.v1.SignedBlock
 	(*SignedAttestation)(nil),        // 98: keysteward.fsm.v1.SignedAttestation
 	(*SigningRefusal)(nil),           // 99: keysteward.fsm.v1.SigningRefusal
-	(*Deposit)(nil),                  // 100: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                  // 101: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                     // 102: keysteward.fsm.v1.Loss
-	(*Account)(nil),                  // 103: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),               // 104: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                     // 105: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),            // 106: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                    // 107: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                    // 108: keysteward.fsm.v1.Audit
-	(*StakeChange)(nil),              // 109: keysteward.fsm.v1.StakeChange
-	(*PendingWithdrawals)(nil),       // 110: keysteward.fsm.v1.PendingWithdrawals
-	(*StakeOperation)(nil),           // 111: keysteward.fsm.v1.StakeOperation
-	(*PlanStakeChange)(nil),          // 112: keysteward.fsm.v1.PlanStakeChange
-	(*SignStakeChange)(nil),          // 113: keysteward.fsm.v1.SignStakeChange
-	(*FinishStakeChange)(nil),        // 114: keysteward.fsm.v1.FinishStakeChange
-	(*Metadata)(nil),                 // 115: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                   // 116: keysteward.fsm.v1.Object
-	(*Project)(nil),                  // 117: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),          // 118: keysteward.fsm.v1.ClusterProvider
-	(*Rsync)(nil),                    // 119: keysteward.fsm.v1.Rsync
-	(*KubernetesCluster)(nil),        // 120: keysteward.fsm.v1.KubernetesCluster
-	(*ClusterHealth)(nil),            // 121: keysteward.fsm.v1.ClusterHealth
-	(*ObserveCluster)(nil),           // 122: keysteward.fsm.v1.ObserveCluster
-	(*LogicalCloud)(nil),             // 123: keysteward.fsm.v1.LogicalCloud
-	(*CloudPlan)(nil),                // 124: keysteward.fsm.v1.CloudPlan
-	(*CloudSettings)(nil),            // 125: keysteward.fsm.v1.CloudSettings
-	(*CloudUser)(nil),                // 126: keysteward.fsm.v1.CloudUser
-	(*UserKey)(nil),                  // 127: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),         // 128: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                 // 129: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),              // 130: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),         // 131: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),           // 132: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),             // 133: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                // 134: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),             // 135: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),         // 136: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),               // 137: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),              // 138: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                // 139: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),             // 140: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),               // 141: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),          // 142: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),      // 143: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),       // 144: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),      // 145: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),   // 146: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),          // 147: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),       // 148: keysteward.fsm.v1.DiscloseKubeconfig
-	nil,                              // 149: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                              // 150: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                              // 151: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                              // 152: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                              // 153: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                              // 154: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                              // 155: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*RemotePod)(nil),                // 100: keysteward.fsm.v1.RemotePod
+	(*Deposit)(nil),                  // 101: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                  // 102: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                     // 103: keysteward.fsm.v1.Loss
+	(*Account)(nil),                  // 104: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),               // 105: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                     // 106: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),            // 107: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                    // 108: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                    // 109: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),              // 110: keysteward.fsm.v1.StakeChange
+	(*PendingWithdrawals)(nil),       // 111: keysteward.fsm.v1.PendingWithdrawals
+	(*StakeOperation)(nil),           // 112: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),          // 113: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),          // 114: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),        // 115: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                 // 116: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                   // 117: keysteward.fsm.v1.Object
+	(*Project)(nil),                  // 118: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),          // 119: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                    // 120: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),        // 121: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),            // 122: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),           // 123: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),             // 124: keysteward.fsm.v1.LogicalCloud
+	(*CloudPlan)(nil),                // 125: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),            // 126: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                // 127: keysteward.fsm.v1.CloudUser
+	(*UserKey)(nil),                  // 128: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),         // 129: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                 // 130: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),              // 131: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),         // 132: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),           // 133: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),             // 134: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                // 135: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),             // 136: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),         // 137: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),               // 138: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),              // 139: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                // 140: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),             // 141: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),               // 142: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),          // 143: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),      // 144: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),       // 145: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),      // 146: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),   // 147: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),          // 148: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),       // 149: keysteward.fsm.v1.DiscloseKubeconfig
+	nil,                              // 150: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                              // 151: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                              // 152: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                              // 153: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                              // 154: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                              // 155: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                              // 156: keysteward.fsm.v1.ClusterQuota.HardEntry
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	17,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -14178,14 +14324,14 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	37,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
 	27,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
 	28,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
-	139, // 30: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	140, // 31: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	141, // 32: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	142, // 33: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	143, // 34: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	145, // 35: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	148, // 36: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	147, // 37: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	140, // 30: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	141, // 31: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	142, // 32: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	143, // 33: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	144, // 34: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	146, // 35: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	149, // 36: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	148, // 37: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
 	42,  // 38: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
 	44,  // 39: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
 	23,  // 40: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
@@ -14203,11 +14349,11 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	62,  // 52: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
 	60,  // 53: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
 	61,  // 54: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
-	112, // 55: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
-	113, // 56: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
-	114, // 57: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	113, // 55: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	114, // 56: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	115, // 57: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
 	68,  // 58: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
-	122, // 59: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	123, // 59: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
 	91,  // 60: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
 	20,  // 61: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
 	97,  // 62: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
@@ -14227,14 +14373,14 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	91,  // 76: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
 	94,  // 77: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
 	91,  // 78: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	103, // 79: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	104, // 79: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
 	48,  // 80: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	101, // 81: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	102, // 81: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
 	50,  // 82: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
 	10,  // 83: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	107, // 84: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	105, // 85: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	101, // 86: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	108, // 84: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	106, // 85: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	102, // 86: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
 	58,  // 87: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
 	94,  // 88: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
 	65,  // 89: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
@@ -14251,118 +14397,120 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	92,  // 100: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
 	93,  // 101: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
 	95,  // 102: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	100, // 103: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	103, // 104: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	106, // 105: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	108, // 106: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	101, // 103: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	104, // 104: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	107, // 105: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	109, // 106: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
 	77,  // 107: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
 	90,  // 108: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	116, // 109: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	138, // 110: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	117, // 109: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	139, // 110: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
 	81,  // 111: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
 	96,  // 112: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
 	99,  // 113: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	109, // 114: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	84,  // 115: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	85,  // 116: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	82,  // 117: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	25,  // 118: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	79,  // 119: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	80,  // 120: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	83,  // 121: keysteward.fsm.v1.SealState.terms:type_name -> keysteward.fsm.v1.SealTerm
-	88,  // 122: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	0,   // 123: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	91,  // 124: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	94,  // 125: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	86,  // 126: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	1,   // 127: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	91,  // 128: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	11,  // 129: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	91,  // 130: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	2,   // 131: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	94,  // 132: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	97,  // 133: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	98,  // 134: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	3,   // 135: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	101, // 136: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	102, // 137: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	105, // 138: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	104, // 139: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	107, // 140: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	26,  // 141: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	111, // 142: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	12,  // 143: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	101, // 144: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	4,   // 145: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	110, // 146: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	13,  // 147: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	111, // 148: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	110, // 149: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	101, // 150: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	12,  // 151: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	12,  // 152: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	4,   // 153: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	117, // 154: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	118, // 155: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	120, // 156: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	123, // 157: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	131, // 158: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	132, // 159: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	133, // 160: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	134, // 161: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	127, // 162: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	135, // 163: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	136, // 164: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	137, // 165: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	115, // 166: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 167: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	119, // 168: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	115, // 169: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	121, // 170: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 171: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	121, // 172: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 173: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	115, // 174: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	149, // 175: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	128, // 176: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	150, // 177: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	151, // 178: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	6,   // 179: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	124, // 180: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	129, // 181: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	130, // 182: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	132, // 183: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	133, // 184: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	125, // 185: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	152, // 186: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	126, // 187: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	128, // 188: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	153, // 189: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	154, // 190: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	129, // 191: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	115, // 192: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 193: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 194: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 195: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	115, // 196: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 197: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 198: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	115, // 199: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	7,   // 200: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	116, // 201: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	116, // 202: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	14,  // 203: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	142, // 204: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	129, // 205: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	144, // 206: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	144, // 207: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	146, // 208: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	15,  // 209: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	210, // [210:210] is the sub-list for method output_type
-	210, // [210:210] is the sub-list for method input_type
-	210, // [210:210] is the sub-list for extension type_name
-	210, // [210:210] is the sub-list for extension extendee
-	0,   // [0:210] is the sub-list for field type_name
+	100, // 114: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	110, // 115: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	84,  // 116: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	85,  // 117: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	82,  // 118: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	25,  // 119: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	79,  // 120: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	80,  // 121: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	83,  // 122: keysteward.fsm.v1.SealState.terms:type_name -> keysteward.fsm.v1.SealTerm
+	88,  // 123: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	0,   // 124: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	91,  // 125: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	94,  // 126: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	86,  // 127: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	1,   // 128: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	91,  // 129: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	11,  // 130: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	91,  // 131: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	2,   // 132: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	94,  // 133: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	97,  // 134: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	98,  // 135: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	91,  // 136: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	3,   // 137: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	102, // 138: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	103, // 139: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	106, // 140: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	105, // 141: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	108, // 142: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	26,  // 143: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	112, // 144: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	12,  // 145: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	102, // 146: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	4,   // 147: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	111, // 148: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	13,  // 149: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	112, // 150: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	111, // 151: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	102, // 152: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	12,  // 153: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	12,  // 154: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	4,   // 155: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	118, // 156: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	119, // 157: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	121, // 158: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	124, // 159: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	132, // 160: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	133, // 161: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	134, // 162: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	135, // 163: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	128, // 164: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	136, // 165: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	137, // 166: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	138, // 167: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	116, // 168: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	116, // 169: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	120, // 170: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	116, // 171: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	122, // 172: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 173: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	122, // 174: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 175: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	116, // 176: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	150, // 177: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	129, // 178: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	151, // 179: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	152, // 180: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	6,   // 181: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	125, // 182: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	130, // 183: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	131, // 184: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	133, // 185: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	134, // 186: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	126, // 187: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	153, // 188: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	127, // 189: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	129, // 190: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	154, // 191: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	155, // 192: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	130, // 193: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	116, // 194: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	116, // 195: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	116, // 196: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	156, // 197: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	116, // 198: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	116, // 199: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	116, // 200: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	116, // 201: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	7,   // 202: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	117, // 203: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	117, // 204: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	14,  // 205: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	143, // 206: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	130, // 207: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	145, // 208: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	145, // 209: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	147, // 210: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	15,  // 211: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	212, // [212:212] is the sub-list for method output_type
+	212, // [212:212] is the sub-list for method input_type
+	212, // [212:212] is the sub-list for extension type_name
+	212, // [212:212] is the sub-list for extension extendee
+	0,   // [0:212] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -14449,9 +14597,10 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Record_Staged)(nil),
 		(*Record_SigningHistory)(nil),
 		(*Record_SigningRefusal)(nil),
+		(*Record_RemotePod)(nil),
 		(*Record_StakeChange)(nil),
 	}
-	file_fsm_fsmpb_fsm_proto_msgTypes[100].OneofWrappers = []any{
+	file_fsm_fsmpb_fsm_proto_msgTypes[101].OneofWrappers = []any{
 		(*Object_Project)(nil),
 		(*Object_Provider)(nil),
 		(*Object_Cluster)(nil),
@@ -14471,7 +14620,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      16,
-			NumMessages:   140,
+			NumMessages:   141,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

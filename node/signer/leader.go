@@ -96,6 +96,7 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 	c.PresentSlot, c.SlotsPerEpoch = l.chain.slot(now), uint64(l.chain.SlotsPerEpoch) //nolint:gosec // positive
 	early := make(map[int]*fsm.Refusal)
 	c, keys := l.withoutEarly(c, now, early)
+	c.SlotMs = uint64(l.chain.SecondsPerSlot) * 1000 //nolint:gosec // positive
 	decided := fsm.SignatureDecisions{}
 	if len(c.GetRequests()) > 0 {
 		value, err := l.node.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: c}})
