@@ -3319,6 +3319,7 @@ components:
             `depositing`, `generating`, `other-uid` (the keys of an earlier UID of the pod
             are still held or quarantined), `recently-signed` (the remote signer used the
             keys in this epoch or the one before; no wait with `slashingProtection`),
+            `quarantine` (keys will be free by time alone, so none are paid for),
             `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
         detail: {type: string}
         since: {type: string, format: date-time}
@@ -3381,7 +3382,7 @@ components:
         amountGwei: {type: integer, format: int64}
     TokenRole:
       type: string
-      enum: [admin, operator, viewer, user]
+      enum: [admin, operator, viewer, user, pod]
     NewToken:
       type: object
       additionalProperties: false
@@ -3400,6 +3401,8 @@ components:
           items: {type: string}
         cloud: {type: string, description: "For the role user, which needs exactly one project: its logical cloud. Without it, the token's first request for a kubeconfig decides, permanently."}
         user: {type: string, description: "With `cloud`: one of its users; `spec.user` by default."}
+        pod: {type: string, description: "For the role pod, which needs exactly one namespace: the pod's name. It gets keys with the remote signer only."}
+        maxKeys: {type: integer, description: "For the role pod: how many keys it may request."}
         sha256: {type: string, description: "SHA-256 of the token as sent in the header, 64 hex digits."}
         expires: {type: string, format: date-time, description: Expiry; never if absent.}
     Token:
@@ -3421,6 +3424,8 @@ components:
         expires: {type: string, format: date-time}
         cloud: {type: string, description: Of the role user.}
         user: {type: string, description: Of the role user.}
+        pod: {type: string, description: Of the role pod.}
+        maxKeys: {type: integer, description: Of the role pod.}
         expired: {type: boolean, description: By the clock of the answering node.}
         suspended: {type: boolean, description: "The token comes from a restored backup and is rejected until it is confirmed."}
     Restore:
@@ -3791,6 +3796,7 @@ components:
           description: 1 to 1,000 public keys.
           items: {type: string}
         force: {type: boolean, description: Export keys whose holders may still sign.}
+        exportId: {type: string, description: "Of the export that has just retired the keys, before their new place signs. Without it, the history of a retired key reaches to the end of the present epoch."}
     ExitPreview:
       type: object
       additionalProperties: false
@@ -4663,6 +4669,7 @@ components:
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}
         duties: {$ref: "#/components/schemas/Duties"}
+        signingRefusals: {type: array, items: {$ref: "#/components/schemas/SigningRefusals"}, description: "Most frequent first."}
         clouds: {$ref: "#/components/schemas/CloudFigures"}
         cluster: {$ref: "#/components/schemas/ClusterFigures"}
     KeyFigures:
@@ -4715,6 +4722,20 @@ components:
         signed: {type: integer, format: int64}
         missed: {type: integer, format: int64, description: "Requests without a signature."}
         hours: {type: array, items: {$ref: "#/components/schemas/DutyHour"}, description: "24 hours, oldest first."}
+    SigningRefusals:
+      type: object
+      additionalProperties: false
+      required: [reason, detail, count, first, last]
+      description: "Requests of one pod that the remote signer did not answer with 200, for one reason, summed over the members. Listed until 15 minutes after the last one. What is unknown of the pod is absent."
+      properties:
+        namespace: {type: string}
+        pod: {type: string}
+        podUid: {type: string}
+        reason: {type: string, description: "As in the metric keysteward_signatures_refused_total."}
+        detail: {type: string, description: "The last answer."}
+        count: {type: integer, format: int64}
+        first: {type: string, format: date-time}
+        last: {type: string, format: date-time}
     DutyHour:
       type: object
       additionalProperties: false

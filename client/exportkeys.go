@@ -23,7 +23,7 @@ type ExportOptions struct {
 }
 
 // ExportKeys retires distinct keys, all or none, and returns their secrets in the same order, in
-// a KeySet without an allocation, which the caller zeroes. Call ExportHistory afterwards for their
+// a KeySet without an allocation, which the caller zeroes. Call HistoryOfExport afterwards for their
 // slashing protection. A Problem of type key-in-use means that a key may still sign.
 func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, options ExportOptions) (*KeySet, error) {
 	clusterID, err := c.sameCluster(ctx, AllocateOptions{}, call{})

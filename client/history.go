@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -62,10 +63,24 @@ func checkHistories(keys []signinghistory.Key, results []wire.ImportedHistory) e
 // ExportHistory returns slashing protection for another signer, in the order of the keys. A Problem
 // of type key-in-use means that the holder of a key may still sign, which needs force.
 func (c *Client) ExportHistory(ctx context.Context, keys []validator.PublicKey, force bool) (*signinghistory.File, error) {
+	return c.exportHistory(ctx, keys, wire.HistoryExport{Force: force})
+}
+
+// HistoryOfExport is ExportHistory for keys that ExportKeys has just returned under this ID, before they sign
+// elsewhere. What the remote signer alone signed is then exact, so that no duty is lost.
+func (c *Client) HistoryOfExport(ctx context.Context, keys []validator.PublicKey, id string) (*signinghistory.File, error) {
+	file, err := c.exportHistory(ctx, keys, wire.HistoryExport{ExportID: id})
+	if p := (*Problem)(nil); errors.As(err, &p) && p.Status == http.StatusBadRequest { // older servers do not know the field
+		return c.ExportHistory(ctx, keys, false)
+	}
+	return file, err
+}
+
+func (c *Client) exportHistory(ctx context.Context, keys []validator.PublicKey, request wire.HistoryExport) (*signinghistory.File, error) {
 	all := &signinghistory.File{}
 	for len(all.Keys) < len(keys) {
 		batch := keys[len(all.Keys):min(len(all.Keys)+historyBatch, len(keys))]
-		file, err := c.exportBatch(ctx, batch, force)
+		file, err := c.exportBatch(ctx, batch, request)
 		if err != nil {
 			return nil, fmt.Errorf("export slashing protection: %w", err)
 		}
@@ -78,10 +93,9 @@ func (c *Client) ExportHistory(ctx context.Context, keys []validator.PublicKey, 
 	return all, nil
 }
 
-func (c *Client) exportBatch(ctx context.Context, keys []validator.PublicKey, force bool) (*signinghistory.File, error) {
-	request := wire.HistoryExport{Pubkeys: make([]string, len(keys)), Force: force}
-	for i, key := range keys {
-		request.Pubkeys[i] = key.String()
+func (c *Client) exportBatch(ctx context.Context, keys []validator.PublicKey, request wire.HistoryExport) (*signinghistory.File, error) {
+	for _, key := range keys {
+		request.Pubkeys = append(request.Pubkeys, key.String())
 	}
 	body, err := encode(request)
 	if err != nil {

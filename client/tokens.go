@@ -41,6 +41,9 @@ type TokenGrant struct {
 	// Cloud, of the only project, and User limit the role user. Without User it is the cloud's
 	// default user; without Cloud, the token's first request for a kubeconfig decides.
 	Cloud, User string
+	// Pod, in the only namespace, and MaxKeys limit the role pod.
+	Pod     string
+	MaxKeys int
 	// Expires is zero for a token that never expires.
 	Expires time.Time
 }
@@ -58,7 +61,7 @@ func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (w
 	}
 	body, err := encode(wire.NewToken{
 		Name: to.Name, Role: to.Role, Namespaces: to.Namespaces, Projects: to.Projects, Cloud: to.Cloud, User: to.User,
-		Expires: to.Expires, Sha256: hex.EncodeToString(hash[:]),
+		Pod: to.Pod, MaxKeys: to.MaxKeys, Expires: to.Expires, Sha256: hex.EncodeToString(hash[:]),
 	})
 	if err != nil {
 		return wire.Token{}, err

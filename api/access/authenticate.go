@@ -21,7 +21,7 @@ func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, 
 	if token, given := bearer(r); given {
 		return g.authenticateToken(r.Context(), token, remote, rule)
 	}
-	if s, valid := g.sessionOf(r); valid {
+	if s, valid := g.sessionOf(r); valid && !rule.signing {
 		caller, _, err := g.callerOfSession(s, remote)
 		return caller, err
 	}
@@ -103,7 +103,7 @@ func callerOf(t *fsmpb.Token) Caller {
 	return Caller{
 		Name: t.GetName(), Role: Role(t.GetRole()), Namespaces: t.GetNamespaces(), Projects: t.GetProjects(),
 		Method: byToken, Credential: t.GetId(),
-	}
+	}.forPod(t.GetPod(), int(t.GetMaxKeys()))
 }
 
 // HasBearer reports whether a request has a bearer token. No other credential counts then.

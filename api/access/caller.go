@@ -49,12 +49,22 @@ type Caller struct {
 	// Method is how the caller authenticated. Credential is the ID of its token, the serial number
 	// of its certificate, or the UID and service account of its pod.
 	Method, Credential string
-	// Pod is set for the role pod.
+	// Pod is set for the role pod. An access token names no UID, and stands for every UID of the pod's name.
 	Pod *podtoken.Pod
 	// MaxKeys limits the keys of a pod.
 	MaxKeys int
 	// RemoteKeysOnly: the pod may use keys through the remote signer only.
 	RemoteKeysOnly bool
+}
+
+// forPod limits a caller with the role pod to that pod of its only namespace. It gets no keystores, because it could
+// escape the custody of its keys under another UID.
+func (c Caller) forPod(name string, maxKeys int) Caller {
+	if c.Role == RolePod {
+		c.Pod, c.Namespaces = &podtoken.Pod{Namespace: c.Namespaces[0], Name: name}, nil
+		c.MaxKeys, c.RemoteKeysOnly = maxKeys, true
+	}
+	return c
 }
 
 // Proto is the caller in commands and audit records.

@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
+	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/api/naming"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -19,12 +22,14 @@ var (
 	ErrNoHolder = errors.New("no keys with the remote signer")
 	// ErrNotVisible: the caller has nothing to do with the key, or it does not exist.
 	ErrNotVisible = errors.New("unknown key")
+	// ErrAmbiguous: the caller gave only a UID, and sees several pods with it.
+	ErrAmbiguous = errors.New("several pods have the UID")
 )
 
 // Holders authenticates validator clients, which use HTTP Basic authentication. A pod gives its
 // service-account token as password (or as bearer token). Others give an access token, or a
 // client certificate, and the UID of the pod that holds the keys as user name, also as
-// NAMESPACE/POD/UID.
+// NAMESPACE/POD/UID; with the role pod they need none.
 type Holders struct {
 	gate  *Gate
 	state func() *fsm.View
@@ -34,25 +39,22 @@ type Holders struct {
 // pod sign at the same time.
 func (g *Gate) Holders() *Holders { return &Holders{gate: g, state: g.state} }
 
-// holderRule is for callers that ask for signatures. A pod that Kubernetes knew before is
-// accepted while Kubernetes does not answer, until its token expires.
-var holderRule = Rule{Roles: []Role{RoleAdmin, RoleOperator, RolePod}, RecallPods: true}
+// holderRule is for callers that ask for signatures.
+var holderRule = Rule{Roles: []Role{RoleAdmin, RoleOperator, RolePod}, signing: true}
 
 // Holder is an authenticated caller.
 type Holder struct {
 	caller Caller
-	user   string // UID, or NAMESPACE/POD/UID; unused for pods
+	named  *fsmpb.Pod // by the credential or the user name; it can lack the name or the UID
 	state  func() *fsm.View
 }
 
 // Authenticate returns a [problem.Problem] if the caller is unknown.
 func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
-	remote, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		remote = r.RemoteAddr
-	}
+	remote := remoteOf(r)
 	user, password, basic := r.BasicAuth()
 	var caller Caller
+	var err error
 	if basic && password != "" {
 		caller, err = h.gate.authenticateToken(r.Context(), password, remote, holderRule)
 	} else {
@@ -65,13 +67,30 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	if err := h.gate.inRole(caller, holderRule); err != nil {
 		return Holder{}, err
 	}
-	if !basic && caller.Method == byCertificate {
+	if !basic && caller.Method == byCertificate && caller.Pod == nil {
 		user = caller.Name
 	}
-	if caller.Pod == nil && user == "" {
-		return Holder{}, h.gate.Deny(remote, "no-holder", challenge("", "give the UID of the pod that holds the keys as user name"))
+	named, valid := podOfUser(user)
+	switch own := caller.Pod; {
+	case own != nil && (own.UID != "" || user == ""):
+		named = &fsmpb.Pod{Namespace: own.Namespace, Name: own.Name, Uid: own.UID}
+	case !valid:
+		return Holder{}, h.gate.Deny(remote, "no-holder",
+			challenge("", "give the UID of the pod that holds the keys, or NAMESPACE/POD/UID, as user name"))
 	}
-	return Holder{caller: caller, user: user, state: h.state}, nil
+	return Holder{caller: caller, named: named, state: h.state}, nil
+}
+
+// podOfUser reads a user name. It reaches the log, so it must be as valid as that of an allocation.
+func podOfUser(user string) (p *fsmpb.Pod, valid bool) {
+	switch parts := strings.SplitN(user, "/", 3); len(parts) {
+	case 1:
+		return &fsmpb.Pod{Uid: user}, naming.IsPodUID(user)
+	case 3:
+		p = &fsmpb.Pod{Namespace: parts[0], Name: parts[1], Uid: parts[2]}
+		return p, naming.CheckPod(p.GetNamespace(), p.GetName()) == nil && naming.IsPodUID(p.GetUid())
+	}
+	return nil, false
 }
 
 // LogDenied is [Gate.LogDenied].
@@ -80,36 +99,65 @@ func (h *Holders) LogDenied(err error, requestID string, log *slog.Logger) {
 }
 
 // Key identifies the caller for limits.
-func (h Holder) Key() string { return h.caller.Key() + " " + h.user }
+func (h Holder) Key() string { return h.caller.Key() + " " + h.named.GetUid() }
 
-// Pod returns the pod for which the caller signs, nil if the state does not know its UID.
-func (h Holder) Pod() *fsmpb.Pod {
-	if p := h.caller.Pod; p != nil {
-		return &fsmpb.Pod{Namespace: p.Namespace, Name: p.Name, Uid: p.UID}
-	}
-	p := h.state().RemoteAllocation(h.user[strings.LastIndexByte(h.user, '/')+1:]).GetPod()
-	if parts := strings.Split(h.user, "/"); p == nil && len(parts) == 3 {
-		p = &fsmpb.Pod{Namespace: parts[0], Name: parts[1], Uid: parts[2]}
-	}
-	if p == nil || !h.caller.Sees(p.GetNamespace(), p.GetName()) {
+// Named returns what is known of the caller's pod, for reports. It is nil for the zero Holder, and has no name that
+// the caller may not use.
+func (h Holder) Named() *fsmpb.Pod {
+	if h.named == nil {
 		return nil
 	}
-	return p
+	if pods := h.pods(); len(pods) == 1 {
+		return pods[0]
+	}
+	return &fsmpb.Pod{Uid: h.named.GetUid()}
 }
 
-// PodFor is [Holder.Pod], with an error that names the present holder of the key if the caller may
-// know it.
+// pods returns those that the caller can mean, among the pods that it sees.
+func (h Holder) pods() []*fsmpb.Pod {
+	pods := []*fsmpb.Pod{h.named}
+	switch namespace, name := h.named.GetNamespace(), h.named.GetName(); {
+	case name == "":
+		pods = h.state().RemotePods(h.named.GetUid())
+	case h.named.GetUid() == "":
+		if a := h.state().Allocation(namespace, name); a != nil {
+			return []*fsmpb.Pod{a.GetPod()}
+		}
+		return nil
+	}
+	return slices.DeleteFunc(pods, func(p *fsmpb.Pod) bool { return !h.caller.Sees(p.GetNamespace(), p.GetName()) })
+}
+
+// Pod returns the pod for which the caller signs, nil if the state does not know it.
+func (h Holder) Pod() (*fsmpb.Pod, error) {
+	switch pods := h.pods(); len(pods) {
+	case 0:
+		return nil, nil
+	case 1:
+		return pods[0], nil
+	}
+	return nil, fmt.Errorf("%w %s: give NAMESPACE/POD/UID as user name, or --namespace and --pod to signer-proxy", ErrAmbiguous, h.named.GetUid())
+}
+
+// PodFor is [Holder.Pod] for a key, which decides between pods of one UID. Its error names the present holder of the
+// key if the caller may know it.
 func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
-	if p := h.Pod(); p != nil {
-		return p, nil
+	pods := h.pods()
+	if len(pods) == 1 {
+		return pods[0], nil
 	}
 	k := h.state().Key(pubkey)
-	holder := k.GetHolder()
+	holder, who := k.GetHolder(), "the pod with UID "+problem.Quote(h.named.GetUid())
+	if h.named.GetUid() == "" {
+		who = "pod " + h.named.GetNamespace() + "/" + h.named.GetName()
+	}
 	switch {
+	case slices.ContainsFunc(pods, func(p *fsmpb.Pod) bool { return proto.Equal(p, holder) }):
+		return holder, nil
 	case k == nil, holder != nil && !h.caller.Sees(holder.GetNamespace(), holder.GetName()):
 		return nil, fmt.Errorf("%w 0x%x", ErrNotVisible, pubkey)
 	case holder == nil:
-		return nil, fmt.Errorf("the pod with UID %s has %w", problem.Quote(h.user), ErrNoHolder)
+		return nil, fmt.Errorf("%s has %w", who, ErrNoHolder)
 	}
-	return nil, fmt.Errorf("the pod with UID %s has %w: pod %s/%s holds the key now", problem.Quote(h.user), ErrNoHolder, holder.GetNamespace(), holder.GetName())
+	return nil, fmt.Errorf("%s has %w: pod %s/%s holds the key now", who, ErrNoHolder, holder.GetNamespace(), holder.GetName())
 }

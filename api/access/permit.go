@@ -14,6 +14,9 @@ type Rule struct {
 	// RecallPods accepts pod tokens that were verified before, while Kubernetes is unreachable. It
 	// is for routes on which a pod can only keep what it has.
 	RecallPods bool
+	// signing accepts such tokens at once and has them reviewed in the background, because a duty cannot wait for
+	// Kubernetes. It ignores the cookies of browsers, which send them to every port of a host.
+	signing bool
 }
 
 // Rules by role.
@@ -53,7 +56,7 @@ func (g *Gate) Permit(c Caller, o Object) error { //nolint:gocyclo // one table 
 	case !c.Sees(o.Namespace, o.Pod):
 		return g.DenyAccess(c, "pod "+o.Namespace+"/"+o.Pod)
 	case own == nil:
-	case o.UID != "" && o.UID != own.UID:
+	case o.UID != "" && own.UID != "" && o.UID != own.UID:
 		return g.Deny(c.Remote, "limits", problem.New(problem.Forbidden, "pod %s has UID %s, not %s", c.Name, own.UID, o.UID))
 	case o.ConfirmsStop:
 		return g.Deny(c.Remote, "limits", problem.New(problem.Forbidden, "only an operator can confirm that a pod is stopped"))

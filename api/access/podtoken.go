@@ -19,10 +19,18 @@ type PodTokens interface {
 	Review(ctx context.Context, token string) (podtoken.Pod, error)
 	// Recall returns the pod of a token that was reviewed before and has not expired.
 	Recall(token string) (podtoken.Pod, bool)
+	// Refresh begins another review of such a token if one is due, and does not wait for it.
+	Refresh(ctx context.Context, token string)
 }
 
 // authenticatePod has Kubernetes verify a token, within the limits.
 func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
+	if rule.signing {
+		if pod, known := g.cfg.PodTokens.Recall(token); known {
+			g.cfg.PodTokens.Refresh(ctx, token)
+			return g.callerOfPod(pod, remote)
+		}
+	}
 	if wait := g.logins.reviewWait(remote, token); wait > 0 {
 		return Caller{}, g.tooManyLogins(remote, wait)
 	}

@@ -49,8 +49,14 @@ func (c *connections) count() float64 {
 	return float64(c.open)
 }
 
-// listener counts the accepted connections.
-func (c *connections) listener(inner net.Listener) net.Listener {
+// LimitConnections returns a listener with which the server has at most so many connections. Another one replaces
+// the connection that has been idle longest.
+func LimitConnections(server *http.Server, ln net.Listener, limit int) net.Listener {
+	return newConnections(limit).limitOf(server, ln)
+}
+
+func (c *connections) limitOf(server *http.Server, inner net.Listener) net.Listener {
+	server.Handler, server.ConnContext = c.watch(server.Handler), c.remember
 	return &boundedListener{Listener: inner, connections: c}
 }
 

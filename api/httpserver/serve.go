@@ -23,7 +23,8 @@ const (
 	idleTimeout  = 2 * time.Minute
 	drainTimeout = 10 * time.Second
 
-	maxHeaderBytes = 32 << 10
+	// MaxHeaderBytes limits the headers of a request.
+	MaxHeaderBytes = 32 << 10
 
 	// HTTP/2: concurrent requests per connection, and the ping interval of silent connections.
 	maxStreams  = 100
@@ -41,17 +42,17 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Conf
 		return fmt.Errorf("listen on %s: %w", ln.Addr(), ErrPlainHTTP)
 	}
 	server := &http.Server{
-		Handler:           s.connections.watch(s.echo),
+		Handler:           s.echo,
 		ReadHeaderTimeout: headerTimeout,
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeaderBytes,
+		MaxHeaderBytes:    MaxHeaderBytes,
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: maxStreams, SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
-		ConnContext:       s.connections.remember,
 		ErrorLog:          slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 	}
+	limited := s.connections.limitOf(server, ln)
 	served := make(chan error, 1)
-	go func() { served <- listen(server, s.connections.listener(ln), tlsConfig) }()
+	go func() { served <- listen(server, limited, tlsConfig) }()
 	select {
 	case err := <-served:
 		s.Stop()

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"regexp"
@@ -8,8 +9,10 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/naming"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/failpoint"
 )
@@ -34,17 +37,17 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 		return httpserver.Answer{}, problem.BadField("name", "expected 1 to 128 of A-Z a-z 0-9 . _ : @ / -")
 	}
 	if !body.Role.Valid() {
-		return httpserver.Answer{}, problem.BadField("role", "%s must be admin, operator, viewer or user", problem.Quote(string(body.Role)))
+		return httpserver.Answer{}, problem.BadField("role", "%s must be admin, operator, viewer, user or pod", problem.Quote(string(body.Role)))
 	}
 	if err := access.CheckLimits(body.Namespaces, body.Projects); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if err := checkUserToken(c, body); err != nil {
+	if err := cmp.Or(checkUserToken(c, body), checkPodToken(c, body)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	token := &fsmpb.Token{
 		Name: body.Name, Role: string(body.Role), Namespaces: body.Namespaces, Projects: body.Projects, Sha256: hash,
-		Cloud: body.Cloud, User: body.User,
+		Cloud: body.Cloud, User: body.User, Pod: body.Pod, MaxKeys: uint32(body.MaxKeys), //nolint:gosec // checked
 	}
 	if !body.Expires.IsZero() {
 		if !body.Expires.After(failpoint.Now()) {
@@ -53,6 +56,24 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 		token.ExpiresWallMs = body.Expires.UnixMilli()
 	}
 	return answerToken(c, &fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: token}}})
+}
+
+// checkPodToken checks the fields that depend on the role pod.
+func checkPodToken(c *httpserver.Call, body wire.NewToken) error {
+	switch level := c.Node().View().Meta().GetFeatureLevel(); {
+	case body.Role != wire.TokenRolePod && (body.Pod != "" || body.MaxKeys != 0):
+		return problem.BadField("pod", "only the role pod has a pod and maxKeys")
+	case body.Role != wire.TokenRolePod:
+		return nil
+	case len(body.Namespaces) != 1 || len(body.Projects) > 0:
+		return problem.BadField("namespaces", "the role pod needs exactly one namespace, and no projects")
+	case body.MaxKeys < 1 || body.MaxKeys > fsm.MaxKeysPerPod:
+		return problem.BadField("maxKeys", "%d is not between 1 and %d", body.MaxKeys, fsm.MaxKeysPerPod)
+	case level < fsm.PodTokenLevel:
+		return problem.New(problem.FeatureLevel, "the role pod needs feature level %d, the cluster has %d: upgrade all members",
+			fsm.PodTokenLevel, level)
+	}
+	return naming.CheckPod(body.Namespaces[0], body.Pod)
 }
 
 func (s *Service) revokeToken(c *httpserver.Call) (httpserver.Answer, error) {
@@ -93,6 +114,6 @@ func tokenOf(t *fsmpb.Token) wire.Token {
 		Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Cloud: t.GetCloud(), User: t.GetUser(),
 		Created: httpserver.Time(t.GetCreatedWallMs()), CreatedBy: t.GetCreatedBy(),
 		Expires: expires, Expired: !expires.IsZero() && !failpoint.Now().Before(expires),
-		Suspended: t.GetSuspended(),
+		Suspended: t.GetSuspended(), Pod: t.GetPod(), MaxKeys: int(t.GetMaxKeys()),
 	}
 }

@@ -39,6 +39,7 @@ var kinds = map[string]kind{
 	"deposits-waiting":      {warning, wire.AreaDeposits},
 	"validator-slashed":     {critical, wire.AreaKeys},
 	"signature-refused":     {critical, wire.AreaKeys},
+	"signing-failed":        {warning, wire.AreaKeys},
 	"pod-waiting":           {warning, wire.AreaKeys},
 	"quarantine-unproven":   {warning, wire.AreaKeys},
 	"keys-unconfirmed":      {warning, wire.AreaKeys},

@@ -89,18 +89,18 @@ func (s *snapshot) conflictItems() (items []item) {
 			continue
 		}
 		for _, c := range s.reports[m.ID].Conflicts {
-			if other, known := pods[c.UID]; known {
+			if other, known := pods[c.Namespace+"/"+c.Pod+"/"+c.UID]; known {
 				times := []time.Time{c.First, c.Last, other.First, other.Last}
 				if other.Slashable {
 					c = other
 				}
 				c.First, c.Last = slices.MinFunc(times, time.Time.Compare), slices.MaxFunc(times, time.Time.Compare)
 			}
-			pods[c.UID] = c
+			pods[c.Namespace+"/"+c.Pod+"/"+c.UID] = c
 		}
 	}
-	for _, uid := range slices.Sorted(maps.Keys(pods)) {
-		if c := pods[uid]; c.Slashable || c.Last.Sub(c.First) >= conflictGrace {
+	for _, pod := range slices.Sorted(maps.Keys(pods)) {
+		if c := pods[pod]; c.Slashable || c.Last.Sub(c.First) >= conflictGrace {
 			items = append(items, conflictItem(c))
 		}
 	}

@@ -88,7 +88,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next.cluster.Leaders = s.history.namedLeaders(view)
 	next.items = s.due(now, slices.Concat(
 		next.leaderItems(status), next.memberItems(), next.backupItems(), restoreItems(view),
-		next.depositItems(view), next.conflictItems(), next.unconfirmedItems(), s.history.slashed,
+		next.depositItems(view), next.conflictItems(), next.refusalItems(), next.unconfirmedItems(), s.history.slashed,
 	))
 	s.last = next
 	return next
@@ -113,6 +113,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 		Attention: last.attention(&c), Clouds: last.cloudFigures(&c), Cluster: last.cluster,
 	}
 	o.Keys, o.Deposits = last.keyFigures(view, &c)
+	o.SigningRefusals = slices.DeleteFunc(last.refusals(), func(r wire.SigningRefusals) bool { return !c.Sees(r.Namespace, r.Pod) })
 	if c.Limited() {
 		o.Cluster = withoutDetails(o.Cluster)
 		return o

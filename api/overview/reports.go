@@ -33,12 +33,13 @@ type Report struct {
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
 	CertificateWarning string    `json:"certificateWarning,omitempty"`
 	// Failing has the details of the failing lines of /readyz, by name.
-	Failing   map[string]string   `json:"failing,omitempty"`
-	Commits   []wire.CommitMinute `json:"commits,omitempty"`
-	Backups   wire.Backups        `json:"backups,omitzero"`
-	Signer    bool                `json:"signer,omitempty"`
-	Duties    []wire.DutyHour     `json:"duties,omitempty"`
-	Conflicts []Conflict          `json:"conflicts,omitempty"`
+	Failing   map[string]string      `json:"failing,omitempty"`
+	Commits   []wire.CommitMinute    `json:"commits,omitempty"`
+	Backups   wire.Backups           `json:"backups,omitzero"`
+	Signer    bool                   `json:"signer,omitempty"`
+	Duties    []wire.DutyHour        `json:"duties,omitempty"`
+	Conflicts []Conflict             `json:"conflicts,omitempty"`
+	Refusals  []wire.SigningRefusals `json:"refusals,omitempty"`
 }
 
 // Conflict is a pod that asks for a slashable signature, or with a key that it does not hold.

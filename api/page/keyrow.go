@@ -27,6 +27,7 @@ var keyStates = [...]struct{ shape, filter string }{
 }
 
 func (v *visit) keyRow(k *fsmpb.Key) keyRow {
+	k = v.shown(k)
 	state := keyStates[k.GetState()]
 	row := keyRow{
 		Pubkey: httpserver.Hex(k.GetPubkey()), Pod: owner(k), Status: status{state.shape, capital(state.filter)},

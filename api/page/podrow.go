@@ -41,7 +41,7 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	var balance uint64
 	epoch, statuses, all := int64(-1), make(map[string]int), s.namesPod(p)
 	for _, pubkey := range a.GetKeys() {
-		k := v.state.Key(pubkey)
+		k := v.shown(v.state.Key(pubkey))
 		balance += k.GetEffectiveBalanceGwei()
 		statuses[k.GetValidatorStatus()]++
 		if a.GetRemote() {

@@ -38,7 +38,7 @@ func (v *visit) search() *search {
 	if m := keyStart.FindStringSubmatch(s.text); m != nil {
 		s.digits = []byte(m[1] + m[2])
 	}
-	if n, err := strconv.ParseUint(s.text, 10, 63); err == nil {
+	if n, err := strconv.ParseUint(s.text, 10, 63); err == nil && v.SignedIn() {
 		s.index = httpserver.Int(n)
 	}
 	return s
@@ -91,6 +91,9 @@ func (s *search) visiblePods() []pod {
 	slices.SortFunc(all, pod.compare)
 	holders := len(all)
 	for r := range s.state.Requests() {
+		if s.caller.Role == "" { // requests are not public
+			break
+		}
 		waiting := pod{Pod: r.GetPod(), request: r}
 		if i, found := slices.BinarySearchFunc(all[:holders], waiting, pod.compare); found {
 			all[i].request = r

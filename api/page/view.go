@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 type view struct {
@@ -90,10 +91,19 @@ func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, erro
 func (s *Service) newVisit(c *httpserver.Call) *visit {
 	v := &visit{Overview: s.cfg.Overview.Overview(c.Caller), Service: s, call: c, state: c.View}
 	if !v.SignedIn() { // --assignments-public does not cover the rest
-		v.Overview = wire.Overview{At: v.At, Network: v.Network, Keys: v.Keys, Cluster: wire.ClusterFigures{Leader: v.Cluster.Leader}}
+		held := wire.KeyFigures{Pods: v.Keys.Pods, Counts: map[string]int64{"held": v.Keys.Counts["held"]}}
+		v.Overview = wire.Overview{At: v.At, Network: v.Network, Keys: held, Cluster: wire.ClusterFigures{Leader: v.Cluster.Leader}}
 	}
 	v.AgeMs = c.AgeMs
 	return v
+}
+
+// shown returns a key as the caller may see it. Anonymous callers get what the JSON of /assignments has.
+func (v *visit) shown(k *fsmpb.Key) *fsmpb.Key {
+	if v.SignedIn() {
+		return k
+	}
+	return &fsmpb.Key{Pubkey: k.GetPubkey(), State: k.GetState(), Holder: k.GetHolder()}
 }
 
 func (v *visit) render(shown view) (main []byte, err error) {

@@ -87,6 +87,8 @@ func (f fakePods) Recall(token string) (podtoken.Pod, bool) {
 	return pod, known
 }
 
+func (fakePods) Refresh(context.Context, string) {}
+
 var anyPod = podRules("*/*=50")
 
 func podRules(entries ...string) access.PodRules {

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
@@ -157,4 +159,89 @@ func TestKeystoresAfterRemoteSigning(t *testing.T) {
 			require.GreaterOrEqual(t, protection.Slot, int64(slot-32*c.epochsAgo)/32*32, "covers the target epoch")
 		})
 	}
+}
+
+func TestUIDOfAnotherVisiblePodIsRefused(t *testing.T) {
+	t.Parallel()
+	h := withSigner(t)
+	h.remoteKeys("web-0", "host-1", 1)
+	second := remoteRequest("web-0", "host-1", 1)
+	second.Namespace = "team"
+	require.Contains(t, requireProblem(t, h.post(second, ""), http.StatusConflict, problem.Exists, "").Detail, "default/web-0")
+	require.Equal(t, http.StatusAccepted, h.post(second, "", h.limited(access.RoleOperator, []string{"team"}, nil)).Code)
+}
+
+func TestTokenOfOnePodManagesItsAllocationOnly(t *testing.T) {
+	t.Parallel()
+	h := withSigner(t)
+	other := h.remoteKeys("web-1", "uid-1", 1)
+	token, hash := access.NewToken()
+	create := func(fields string) *responseRecorder {
+		return h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", `{"name":"web-0","role":"pod","sha256":"`+hash+`",`+fields+`}`)
+	}
+	requireProblem(t, create(`"pod":"web-0","maxKeys":2`), http.StatusBadRequest, problem.InvalidField, "namespaces")
+	requireProblem(t, create(`"namespaces":["default"],"pod":"web-0"`), http.StatusBadRequest, problem.InvalidField, "maxKeys")
+	require.Equal(t, http.StatusOK, create(`"namespaces":["default"],"pod":"web-0","maxKeys":2`).Code)
+
+	own := bearing(token)
+	require.Equal(t, http.StatusAccepted, h.post(remoteRequest("web-0", "uid-0", 2), "", own).Code)
+	require.Equal(t, http.StatusBadRequest, h.post(remoteRequest("web-0", "uid-0", 3), "", own).Code)
+	for what, w := range map[string]*responseRecorder{
+		"another pod": h.post(remoteRequest("web-1", "uid-1", 1), "", own),
+		"keystores":   h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-2", Keys: 1}, "", own),
+		"release":     h.do("", http.MethodDelete, "/v1/allocations/default/web-1?fence="+number(other.Fence), "", own),
+		"confirm":     h.do("", http.MethodDelete, "/v1/allocations/default/web-0?fence=1&podUid=uid-0&confirmStopped=true", "", own),
+		"exit":        h.do("", http.MethodPost, "/v1/keys/"+other.Keys[0]+"/exit", "{}", own),
+		"tokens":      h.do("", http.MethodGet, "/v1/tokens", "", own),
+	} {
+		require.Equal(t, http.StatusForbidden, w.Code, "%s: %s", what, w.Body)
+	}
+}
+
+func TestRequestSaysUntilWhenItWaitsForKeysInQuarantine(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		a := h.held("web-0", "uid-0", 2)
+		require.Equal(h, http.StatusNoContent, h.release("default", "web-0", a.Fence, "&podUid=uid-0&confirmStopped=true").Code)
+		reason := read[wire.PendingAllocation](h.T, h.allocate("web-1", "uid-1", 2, "")).Reason
+		require.Equal(h, "quarantine", reason.Code)
+		require.Contains(h, reason.Detail, "until about "+time.Now().Add(time.Hour).UTC().Format(time.DateTime))
+	}, func(c *api.Config) {
+		c.Validators.Witness, c.Validators.RestAfterProof = validators.WitnessOperator, time.Hour
+	})
+}
+
+func TestPublicPageShowsNoRequests(t *testing.T) {
+	t.Parallel()
+	h := seeded(t, func(c *api.Config) { c.Validators.AssignmentsPublic = true })
+	h.held("web-0", "uid-0", 1)
+	require.Equal(t, http.StatusAccepted, h.allocate("web-1", "uid-1", 1, "").Code)
+	h.node.generate()
+	h.node.deposit("chain-unreachable", "execution client http://geth.internal:8545 does not answer")
+	page := func(role access.Role) string {
+		return h.do(role, http.MethodGet, "/assignments", "", header("Accept", "text/html")).Body.String()
+	}
+	require.Contains(t, page(""), "web-0")
+	for _, private := range []string{"web-1", "geth.internal"} {
+		require.Contains(t, page(access.RoleViewer), private)
+		require.NotContains(t, page(""), private)
+	}
+}
+
+func TestRefusedSigningRequestsAreShown(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		now := time.Now().UTC()
+		own := overview.Report{ID: "node-a", Signer: true, Refusals: []wire.SigningRefusals{
+			{Namespace: "team", Pod: "a", Reason: "malformed", Detail: "type: missing", Count: 1, First: now, Last: now},
+			{Namespace: "other", Pod: "b", Reason: "low-watermark", Count: 7, First: now.Add(-time.Hour), Last: now},
+		}}
+		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
+		h.change(func(c *api.Config) { c.Overview.Reports = reports })
+		go reports.Run(h.Context(), h.node.Status)
+		h.pass(time.Minute)
+		require.Contains(h, h.needs("signing-failed")[0].Text, "type: missing")
+		require.Len(h, h.overview().SigningRefusals, 2)
+		require.Equal(h, own.Refusals[:1], h.overview(h.limited(access.RoleViewer, []string{"team"}, nil)).SigningRefusals)
+	})
 }

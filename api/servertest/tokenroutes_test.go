@@ -79,7 +79,7 @@ func TestInvalidTokensAreRejected(t *testing.T) {
 	for field, change := range map[string]func(*wire.NewToken){
 		"sha256":     func(b *wire.NewToken) { b.Sha256 = "kst_" + b.Sha256[4:] },
 		"name":       func(b *wire.NewToken) { b.Name = "a b" },
-		"role":       func(b *wire.NewToken) { b.Role = "pod" },
+		"role":       func(b *wire.NewToken) { b.Role = "root" },
 		"namespaces": func(b *wire.NewToken) { b.Namespaces = []string{"a", "a"} },
 		"projects":   func(b *wire.NewToken) { b.Projects = make([]string, fsm.MaxTokenLimits+1) },
 		"expires":    func(b *wire.NewToken) { b.Expires = time.Now().Add(-time.Second) },

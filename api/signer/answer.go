@@ -2,41 +2,36 @@ package signer
 
 import (
 	"encoding/json"
-	"errors"
 	"io"
 	"net/http"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/node/signer"
 )
 
-func (s *Server) publicKeys(w http.ResponseWriter, r *http.Request) {
-	holder, err := s.cfg.Holders.Authenticate(r)
-	if err != nil {
-		s.deny(w, r, err)
-		return
-	}
-	list := s.keysOf(holder)
+func (s *Server) publicKeys(w http.ResponseWriter, r *http.Request, holder access.Holder, _ *signer.Failure) error {
+	list, err := s.keysOf(holder)
 	if len(list) == 0 { // this node may lag behind
-		if err := s.cfg.Signer.Update(r.Context()); err != nil {
-			answerError(w, err)
-			return
+		if err = s.cfg.Signer.Update(r.Context()); err == nil {
+			list, err = s.keysOf(holder)
 		}
-		list = s.keysOf(holder)
 	}
-	answerJSON(w, http.StatusOK, list)
+	if err == nil {
+		answerJSON(w, http.StatusOK, list)
+	}
+	return err
 }
 
-func (s *Server) keysOf(holder access.Holder) []string {
+func (s *Server) keysOf(holder access.Holder) ([]string, error) {
 	list := []string{}
-	if pod := holder.Pod(); pod != nil {
+	pod, err := holder.Pod()
+	if pod != nil {
 		for _, pubkey := range s.cfg.Signer.PublicKeys(pod) {
 			list = append(list, pubkey.String())
 		}
 	}
-	return list
+	return list, err
 }
 
 func upcheck(w http.ResponseWriter, _ *http.Request) { answerText(w, http.StatusOK, "OK") }
@@ -61,35 +56,6 @@ func (s *Server) healthcheck(w http.ResponseWriter, _ *http.Request) {
 	answerJSON(w, status, health{
 		Status: outcome, Outcome: outcome, Checks: []healthCheck{{ID: "slashing-protection-db-health-check", Status: outcome, Detail: detail}},
 	})
-}
-
-// deny answers a caller that is not authenticated. Clients send a password only after this
-// challenge.
-func (s *Server) deny(w http.ResponseWriter, r *http.Request, err error) {
-	s.cfg.Holders.LogDenied(err, r.Header.Get("X-Request-Id"), s.cfg.Logger)
-	var p *problem.Problem
-	if errors.As(err, &p) && p.Kind.Status != http.StatusUnauthorized && p.Kind.Status != http.StatusForbidden {
-		answerError(w, errors.Join(signer.ErrUnavailable, err)) // Kubernetes, or too many wrong tokens
-		return
-	}
-	w.Header().Set("WWW-Authenticate", `Basic realm="keysteward", charset="UTF-8"`)
-	answerMessage(w, http.StatusUnauthorized, detailOf(err))
-}
-
-func detailOf(err error) string {
-	if p := (*problem.Problem)(nil); errors.As(err, &p) {
-		return p.Detail
-	}
-	return err.Error()
-}
-
-func answerError(w http.ResponseWriter, err error) { answerMessage(w, statusOf(err), err.Error()) }
-
-func answerMessage(w http.ResponseWriter, status int, text string) {
-	answerJSON(w, status, struct {
-		Code    int    `json:"code"`
-		Message string `json:"message"`
-	}{status, text})
 }
 
 const jsonType = "application/json; charset=utf-8"

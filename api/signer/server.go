@@ -10,12 +10,11 @@ import (
 	"net/http"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/signer"
 	"github.com/keysteward/keysteward/node/signer/message"
 )
 
@@ -38,6 +37,10 @@ type Signer interface {
 	Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error)
 	// PublicKeys returns the keys that the pod can use.
 	PublicKeys(p *fsmpb.Pod) []validator.PublicKey
+	// Failed counts and logs a request that was not answered with 200.
+	Failed(f signer.Failure)
+	// Stale reports whether this node must not answer from its state before an Update.
+	Stale() bool
 	// Update applies what was committed before the call.
 	Update(ctx context.Context) error
 	// Healthy returns why signatures cannot be expected now, nil if they can.
@@ -48,10 +51,10 @@ type Signer interface {
 type Config struct {
 	Signer Signer
 	// Holders authenticates callers.
-	Holders *access.Holders
-	Network message.Network
-	MaxConnections     int
-	Logger             *slog.Logger
+	Holders        *access.Holders
+	Network        message.Network
+	MaxConnections int
+	Logger         *slog.Logger
 }
 
 // Server answers validator clients.
@@ -65,10 +68,11 @@ type Server struct {
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg}
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /api/v1/eth2/sign/{identifier}", s.sign)
-	mux.HandleFunc("GET /api/v1/eth2/publicKeys", s.publicKeys)
+	mux.HandleFunc("POST /api/v1/eth2/sign/{identifier}", s.handle(s.sign))
+	mux.HandleFunc("GET /api/v1/eth2/publicKeys", s.handle(s.publicKeys))
 	mux.HandleFunc("GET /upcheck", upcheck)
 	mux.HandleFunc("GET /healthcheck", s.healthcheck)
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { s.fail(w, r, signer.Failure{}, errPath) })
 	s.handler = mux
 	return s
 }
@@ -84,11 +88,11 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, config *tls.Config)
 		return fmt.Errorf("listen on %s for validator clients: %w", ln.Addr(), httpserver.ErrPlainHTTP)
 	}
 	server := &http.Server{
-		Handler: s, ReadHeaderTimeout: headerTimeout, ReadTimeout: bodyTimeout, IdleTimeout: idleTimeout,
+		Handler: s, ReadHeaderTimeout: headerTimeout, ReadTimeout: bodyTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: httpserver.MaxHeaderBytes,
 		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	if s.cfg.MaxConnections > 0 {
-		ln = netutil.LimitListener(ln, s.cfg.MaxConnections)
+		ln = httpserver.LimitConnections(server, ln, s.cfg.MaxConnections)
 	}
 	served := make(chan error, 1)
 	go func() { served <- listen(server, ln, config) }()

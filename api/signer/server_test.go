@@ -30,7 +30,13 @@ type fakeSigner struct {
 	err    error
 	pod    *fsmpb.Pod // of the last request
 	update func()     // applies what the state lacks
+	stale  bool
+	failed []signer.Failure
 }
+
+func (f *fakeSigner) Failed(failure signer.Failure) { f.failed = append(f.failed, failure) }
+
+func (f *fakeSigner) Stale() bool { return f.stale }
 
 func (f *fakeSigner) Sign(_ context.Context, p *fsmpb.Pod, _ validator.PublicKey, m *message.Message) (validator.Signature, error) {
 	f.pod = p
@@ -57,6 +63,8 @@ type harness struct {
 
 	signer   *fakeSigner
 	server   *Server
+	state    *apitest.State
+	gate     *access.Gate
 	allocate func(name, uid string)
 	tokens   map[access.Role]string
 }
@@ -94,8 +102,11 @@ func newHarness(t *testing.T) *harness {
 	require.NoError(t, os.WriteFile(path, data, 0o600))
 	tokens, err := access.OpenTokens(path, nil)
 	require.NoError(t, err)
-	gate, err := access.NewGate(access.Config{Tokens: tokens}, state.View, prometheus.NewRegistry())
+	pods, err := access.ParsePodRules([]string{"*/*"}, 10)
 	require.NoError(t, err)
+	gate, err := access.NewGate(access.Config{Tokens: tokens, PodTokens: hangingKubernetes{}, Pods: pods}, state.View, prometheus.NewRegistry())
+	require.NoError(t, err)
+	h.state, h.gate = state, gate
 	h.server = New(Config{Signer: h.signer, Holders: gate.Holders(), Network: message.Network{SlotsPerEpoch: 32}, Logger: slog.New(slog.DiscardHandler)})
 	return h
 }
@@ -172,10 +183,15 @@ func TestStatusCodes(t *testing.T) {
 			var answer struct {
 				Code    int
 				Message string
+				Error   string
 			}
 			require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
 			require.Equal(t, c.want, answer.Code)
 			require.Contains(t, answer.Message, c.message)
+			require.Equal(t, answer.Message, answer.Error, "for Nimbus")
+			require.Len(t, h.signer.failed, 1)
+			require.Equal(t, "p", h.signer.failed[0].Pod.GetName())
+			require.NotEmpty(t, h.signer.failed[0].Reason)
 		})
 	}
 }
@@ -224,6 +240,14 @@ func TestCallers(t *testing.T) {
 	require.Contains(t, moved.Body.String(), "pod ns/p holds the key now")
 	unknown := h.do(http.MethodPost, "/api/v1/eth2/sign/0x"+strings.Repeat("bb", 48), syncMessage, as("2", operator))
 	require.Equal(t, http.StatusNotFound, unknown.Code)
+	require.Equal(t, http.StatusNotFound, h.do(http.MethodPost, "/prefix"+target, syncMessage).Code)
+
+	var counted []string
+	for _, f := range h.signer.failed {
+		counted = append(counted, f.Reason+f.Pod.GetUid())
+	}
+	require.Equal(t, "no-credentials unauthenticated unauthenticated unauthenticated not-holder2 unknown-key2 unknown-path",
+		strings.Join(counted, " "))
 }
 
 func TestKeysAndHealth(t *testing.T) {

@@ -2,7 +2,6 @@ package signer
 
 import (
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,48 +13,41 @@ import (
 	"github.com/keysteward/keysteward/node/signer/message"
 )
 
-func (s *Server) sign(w http.ResponseWriter, r *http.Request) {
-	holder, err := s.cfg.Holders.Authenticate(r)
-	if err != nil {
-		s.deny(w, r, err)
-		return
-	}
+func (s *Server) sign(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {
 	pubkey, err := parseKey(r.PathValue("identifier"))
 	if err != nil {
-		answerError(w, err)
-		return
+		return err
 	}
+	f.Key = r.PathValue("identifier")
 	body, err := s.readBody(w, r, holder)
 	if err != nil {
-		answerError(w, err)
-		return
+		return err
 	}
 	m, err := message.Parse(body, s.cfg.Network)
 	if err != nil {
-		answerError(w, err)
-		return
+		f.Type = message.TypeOf(body)
+		return err
 	}
-	pod, err := holder.PodFor(pubkey[:])
-	if err != nil { // this node may lag behind
+	f.Type = m.Type
+	if f.Pod, err = holder.PodFor(pubkey[:]); err != nil { // this node may lag behind
 		if err = s.cfg.Signer.Update(r.Context()); err == nil {
-			pod, err = holder.PodFor(pubkey[:])
+			f.Pod, err = holder.PodFor(pubkey[:])
 		}
 	}
 	if err != nil {
-		answerError(w, err)
-		return
+		return err
 	}
-	signature, err := s.cfg.Signer.Sign(r.Context(), pod, pubkey, m)
+	signature, err := s.cfg.Signer.Sign(r.Context(), f.Pod, pubkey, m)
 	if err != nil {
-		answerError(w, err)
-		return
+		return err
 	}
 	if !wantsJSON(r) {
 		answerText(w, http.StatusOK, signature.String())
-		return
+		return nil
 	}
 	w.Header().Set("Content-Type", jsonType)
 	_, _ = io.WriteString(w, `{"signature":"`+signature.String()+"\"}\n") //nolint:gosec // hexadecimal digits
+	return nil
 }
 
 func (s *Server) readBody(w http.ResponseWriter, r *http.Request, holder access.Holder) ([]byte, error) {
@@ -73,9 +65,6 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request, holder access.
 	return body, nil
 }
 
-// errBody is an unreadable or too long body.
-var errBody = errors.New("read the request")
-
 // parseKey reads a public key in any case, with or without 0x.
 func parseKey(text string) (pubkey validator.PublicKey, err error) {
 	digits := strings.ToLower(text)
@@ -87,23 +76,4 @@ func parseKey(text string) (pubkey validator.PublicKey, err error) {
 		return pubkey, fmt.Errorf("%w: %w", signer.ErrUnknownKey, err)
 	}
 	return pubkey, nil
-}
-
-// statusOf is the status that validator clients understand.
-func statusOf(err error) int {
-	var invalid *message.Error
-	switch {
-	case errors.As(err, &invalid):
-		if invalid.Kind == message.Incomplete || invalid.Kind == message.WrongRoot {
-			return http.StatusInternalServerError
-		}
-		return http.StatusBadRequest
-	case errors.Is(err, errBody):
-		return http.StatusBadRequest
-	case errors.Is(err, signer.ErrUnknownKey), errors.Is(err, access.ErrNotVisible):
-		return http.StatusNotFound
-	case errors.Is(err, signer.ErrRefused), errors.Is(err, access.ErrNoHolder):
-		return http.StatusPreconditionFailed
-	}
-	return http.StatusInternalServerError
 }

@@ -122,6 +122,10 @@ func granted(got fsm.Allocated, body allocationBody) bool {
 
 func (s *Service) ask(c *httpserver.Call, body allocationBody) (fsm.Allocated, error) {
 	if body.RemoteSigner {
+		sees := func(p *fsmpb.Pod) bool { return c.Caller.Sees(p.GetNamespace(), p.GetName()) }
+		if no := c.Node().View().RefuseSharedUID(body.pod(), sees); no != nil {
+			return fsm.Allocated{}, no
+		}
 		return httpserver.ProposeFor[fsm.Allocated](c, &fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
 			Pod:      body.pod(),
 			Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod

@@ -153,7 +153,8 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 			return httpserver.Answer{}, problem.New(problem.KeyInUse, "key %s is %s and its holder may still sign: the file would be outdated at once. Stop the validator and release its keys first, or use force",
 				httpserver.Hex(pubkey), keyState(k.GetState()))
 		}
-		file.Keys = append(file.Keys, exportedHistory(view.HistoryForOthers(k, present, uint64(chain.SlotsPerEpoch)))) //nolint:gosec // positive
+		h := view.HistoryForOthers(k, body.ExportID, present, uint64(chain.SlotsPerEpoch)) //nolint:gosec // positive
+		file.Keys = append(file.Keys, exportedHistory(h))
 	}
 	return httpserver.OK(file), nil
 }

@@ -16,6 +16,7 @@ const (
 	reasonSeedMissing = "seed-missing"
 	reasonGenerating  = "generating"
 	reasonDepositing  = "depositing"
+	reasonQuarantine  = "quarantine"
 
 	reasonRecentlySigned = "recently-signed"
 )
@@ -96,6 +97,8 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 	switch {
 	case r.GetBlocked():
 		return reasonOtherUID
+	case lacks && view.Shortfall() == 0 && (status == "" || int(r.GetReady()) == len(r.GetReserved())):
+		return reasonQuarantine
 	case lacks && view.Secret(fsm.SecretSeed) == nil:
 		return reasonSeedMissing
 	case status != "" && status != reasonSeedMissing: // the state machine decides that one
@@ -111,6 +114,11 @@ func reasonFor(view *fsm.View, r *fsmpb.Request, a *fsmpb.Allocation, p wire.Pen
 	switch reason.Code {
 	case reasonOtherUID:
 		reason.Since, reason.Detail = httpserver.Time(a.GetSinceWallMs()), otherUID(view.Meta(), a)
+	case reasonQuarantine:
+		due, now := view.DueFor(r), view.Meta().GetClusterTimeMs()
+		left := time.Duration(httpserver.Int(due-min(due, now))) * time.Millisecond
+		reason.Detail = fmt.Sprintf("waiting for %s in quarantine instead of paying for new ones, until about %s",
+			httpserver.Plural(p.Missing, "key", "keys"), time.Now().Add(left).UTC().Format("2006-01-02 15:04:05 UTC"))
 	case reasonSeedMissing:
 		reason.Detail = "the cluster has no seed: run keysteward init"
 	case reasonGenerating:

@@ -81,7 +81,8 @@ func (s *Service) checkRequest(by access.Caller, r allocationBody) error {
 		return problem.BadField("keys", "%d is not between 1 and %d", r.Keys, most)
 	}
 	if by.RemoteKeysOnly && !r.RemoteSigner {
-		return problem.New(problem.Forbidden, "the servers' --pods allow pod %s no keystores: request keys with the remote signer (keysteward allocate --remote-signer)", by.Name)
+		return problem.New(problem.Forbidden, "the servers' --pods or its role allow pod %s no keystores: "+
+			"request keys with the remote signer (keysteward allocate --remote-signer)", by.Name)
 	}
 	if r.RemoteSigner && (r.Recipient != nil || r.SlashingProtection) {
 		return problem.BadField("remoteSigner", "keys with the remote signer have no keystores: omit recipient and slashingProtection")

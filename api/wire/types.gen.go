@@ -450,6 +450,7 @@ func (e StakeOperationKind) Valid() bool {
 const (
 	TokenRoleAdmin    TokenRole = "admin"
 	TokenRoleOperator TokenRole = "operator"
+	TokenRolePod      TokenRole = "pod"
 	TokenRoleUser     TokenRole = "user"
 	TokenRoleViewer   TokenRole = "viewer"
 )
@@ -460,6 +461,8 @@ func (e TokenRole) Valid() bool {
 	case TokenRoleAdmin:
 		return true
 	case TokenRoleOperator:
+		return true
+	case TokenRolePod:
 		return true
 	case TokenRoleUser:
 		return true
@@ -2117,6 +2120,9 @@ type Heartbeat struct {
 
 // HistoryExport defines model for HistoryExport.
 type HistoryExport struct {
+	// ExportID Of the export that has just retired the keys, before their new place signs. Without it, the history of a retired key reaches to the end of the present epoch.
+	ExportID string `json:"exportId,omitempty,omitzero"`
+
 	// Force Export keys whose holders may still sign.
 	Force bool `json:"force,omitempty,omitzero"`
 
@@ -2536,13 +2542,19 @@ type NewToken struct {
 	// Expires Expiry; never if absent.
 	Expires time.Time `json:"expires,omitempty,omitzero"`
 
+	// MaxKeys For the role pod: how many keys it may request.
+	MaxKeys int `json:"maxKeys,omitempty,omitzero"`
+
 	// Name Name of the caller in logs and audit records: A-Z a-z 0-9 . _ : @ / -
 	Name string `json:"name"`
 
 	// Namespaces Limits the caller to these namespaces. Without namespaces and projects it has access to the whole cluster.
-	Namespaces []string  `json:"namespaces,omitempty,omitzero"`
-	Projects   []string  `json:"projects,omitempty,omitzero"`
-	Role       TokenRole `json:"role"`
+	Namespaces []string `json:"namespaces,omitempty,omitzero"`
+
+	// Pod For the role pod, which needs exactly one namespace: the pod's name. It gets keys with the remote signer only.
+	Pod      string    `json:"pod,omitempty,omitzero"`
+	Projects []string  `json:"projects,omitempty,omitzero"`
+	Role     TokenRole `json:"role"`
 
 	// Sha256 SHA-256 of the token as sent in the header, 64 hex digits.
 	Sha256 string `json:"sha256"`
@@ -2636,6 +2648,9 @@ type Overview struct {
 
 	// Seeded Whether the cluster has a seed.
 	Seeded bool `json:"seeded"`
+
+	// SigningRefusals Most frequent first.
+	SigningRefusals []SigningRefusals `json:"signingRefusals,omitempty,omitzero"`
 }
 
 // Pace The leader's limits on new deposits.
@@ -2763,6 +2778,7 @@ type Reason struct {
 	// Code `depositing`, `generating`, `other-uid` (the keys of an earlier UID of the pod
 	// are still held or quarantined), `recently-signed` (the remote signer used the
 	// keys in this epoch or the one before; no wait with `slashingProtection`),
+	// `quarantine` (keys will be free by time alone, so none are paid for),
 	// `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
 	Code   string    `json:"code"`
 	Detail string    `json:"detail"`
@@ -3073,6 +3089,22 @@ type SignedExit struct {
 	ValidatorIndex int64  `json:"validatorIndex"`
 }
 
+// SigningRefusals Requests of one pod that the remote signer did not answer with 200, for one reason, summed over the members. Listed until 15 minutes after the last one. What is unknown of the pod is absent.
+type SigningRefusals struct {
+	Count int64 `json:"count"`
+
+	// Detail The last answer.
+	Detail    string    `json:"detail"`
+	First     time.Time `json:"first"`
+	Last      time.Time `json:"last"`
+	Namespace string    `json:"namespace,omitempty,omitzero"`
+	Pod       string    `json:"pod,omitempty,omitzero"`
+	PodUID    string    `json:"podUid,omitempty,omitzero"`
+
+	// Reason As in the metric keysteward_signatures_refused_total.
+	Reason string `json:"reason"`
+}
+
 // SlashingProtection Data for a slashing protection file (EIP-3076). Its low watermark is the later one
 // of `slot` and the present slot by the caller's clock.
 type SlashingProtection struct {
@@ -3214,13 +3246,19 @@ type Token struct {
 	CreatedBy string    `json:"createdBy"`
 
 	// Expired By the clock of the answering node.
-	Expired    bool      `json:"expired,omitempty,omitzero"`
-	Expires    time.Time `json:"expires,omitempty,omitzero"`
-	ID         string    `json:"id"`
-	Name       string    `json:"name"`
-	Namespaces []string  `json:"namespaces,omitempty,omitzero"`
-	Projects   []string  `json:"projects,omitempty,omitzero"`
-	Role       TokenRole `json:"role"`
+	Expired bool      `json:"expired,omitempty,omitzero"`
+	Expires time.Time `json:"expires,omitempty,omitzero"`
+	ID      string    `json:"id"`
+
+	// MaxKeys Of the role pod.
+	MaxKeys    int      `json:"maxKeys,omitempty,omitzero"`
+	Name       string   `json:"name"`
+	Namespaces []string `json:"namespaces,omitempty,omitzero"`
+
+	// Pod Of the role pod.
+	Pod      string    `json:"pod,omitempty,omitzero"`
+	Projects []string  `json:"projects,omitempty,omitzero"`
+	Role     TokenRole `json:"role"`
 
 	// Suspended The token comes from a restored backup and is rejected until it is confirmed.
 	Suspended bool `json:"suspended,omitempty,omitzero"`

@@ -30,8 +30,8 @@ func (a *app) exportHistoryCommand() *cobra.Command {
 		Long: `Export slashing protection for another signer, as a file in the interchange format of
 validator clients (EIP-3076). Without public keys it has all keys of the cluster.
 
-If a pod had the keystore of a key, or another validator used it, the file forbids to sign
-until the end of the present epoch. What the remote signer alone signed is exported exactly.
+If a pod had the keystore of a key, another validator used it, or it is retired or exported,
+the file forbids to sign until the end of the present epoch. Otherwise it is exact.
 
 A key whose holder may still sign is refused, because the file would be outdated at once, and
 a key that signs in two places is slashed. Stop its validator and release its keys first.

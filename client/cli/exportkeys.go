@@ -144,7 +144,7 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *app, c *client.Client, p
 		return fmt.Errorf("%w; keep %s to repeat the command", err, f.out)
 	}
 	defer set.Zero()
-	history, err := encodedHistory(ctx, c, keys)
+	history, err := encodedHistory(ctx, c, keys, folder.podUID)
 	if err == nil {
 		err = f.write(cmd, a, p, set, history)
 	}
@@ -155,8 +155,8 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *app, c *client.Client, p
 }
 
 // encodedHistory returns nil if the servers do not know the beacon chain.
-func encodedHistory(ctx context.Context, c *client.Client, keys []validator.PublicKey) ([]byte, error) {
-	file, err := c.ExportHistory(ctx, keys, false)
+func encodedHistory(ctx context.Context, c *client.Client, keys []validator.PublicKey, exportID string) ([]byte, error) {
+	file, err := c.HistoryOfExport(ctx, keys, exportID)
 	if client.IsType(err, client.TypeNoWatermarks) {
 		return nil, nil
 	}

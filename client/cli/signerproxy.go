@@ -15,6 +15,7 @@ type signerProxyFlags struct {
 	client.Config
 
 	listen, podUID string
+	namespace, pod string
 	anyAddress     bool
 	verbose        bool
 }
@@ -36,7 +37,9 @@ token, and asks the next node if one does not answer or fails, for 2.5 s in all.
 safe: the cluster never signs two conflicting messages. Requests are limited to 32 MiB.
 
 A pod authenticates with its projected service-account token. Outside Kubernetes use an
-access token, or a client certificate, with the --pod-uid that requested the keys.
+access token for this pod (keysteward tokens create --pod), or a client certificate, with
+the --pod-uid that requested the keys. Every answer but 200 is logged with its reason, at
+most once in 10 s for each status.
 
 Whoever reaches --listen can sign with the pod's keys. So it must be a loopback address,
 unless you give --listen-any-address.`,
@@ -48,6 +51,9 @@ unless you give --listen-any-address.`,
 	flags.StringSliceVar(&f.Servers, "signer", nil, "URLs of the nodes' --signer-addr, separated by commas; the next one is used if one fails (required)")
 	flags.StringVar(&f.TokenFile, "token-file", "", "file with the pod's service-account token, or with an access token")
 	flags.StringVar(&f.podUID, "pod-uid", "", "UID of the pod that holds the keys (needed unless --token-file is that pod's service-account token)")
+	flags.StringVar(&f.pod, "pod", "", "name of that pod, if others have the same --pod-uid")
+	flags.StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
+	withoutVariable(cmd, "pod") // released sidecars may have the variables of other commands
 	flags.StringVar(&f.CAFile, "ca-file", "", "PEM file with the CAs of the nodes' certificates (default: the system's)")
 	flags.StringVar(&f.CertFile, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
 	flags.StringVar(&f.KeyFile, "client-key", "", "PEM file with the private key of --client-cert")
@@ -104,7 +110,7 @@ func (f *signerProxyFlags) run(cmd *cobra.Command, _ *app) error {
 		level = slog.LevelDebug
 	}
 	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: level}))
-	proxy, err := signerproxy.New(signerproxy.Config{Client: f.Config, PodUID: f.podUID, Logger: log})
+	proxy, err := signerproxy.New(signerproxy.Config{Client: f.Config, PodUID: f.podUID, Namespace: f.namespace, Pod: f.pod, Logger: log})
 	if err != nil {
 		return err
 	}

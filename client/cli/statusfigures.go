@@ -127,6 +127,16 @@ func (v *statusView) duties() {
 	if d := v.Duties; len(d.Hours) > 0 {
 		v.figure("Duties", fmt.Sprintf("%d signed, %d missed within 24 hours", d.Signed, d.Missed))
 	}
+	label := "Refused"
+	for i, r := range v.SigningRefusals {
+		if i == itemsPerCode && !v.all {
+			v.figure("", fmt.Sprintf("and %d more pods or reasons (--all)", len(v.SigningRefusals)-i))
+			break
+		}
+		who := cmp.Or(joined("/", r.Namespace, r.Pod), r.PodUID, "unknown callers")
+		v.figure(label, fmt.Sprintf("%s of %s, last at %s: %s", plural(int(r.Count), "request"), who, r.Last.Local().Format(time.TimeOnly), r.Reason))
+		label = ""
+	}
 }
 
 func (v *statusView) clouds() {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,10 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-var tokenRoles = []string{string(wire.TokenRoleAdmin), string(wire.TokenRoleOperator), string(wire.TokenRoleViewer), string(wire.TokenRoleUser)}
+var tokenRoles = []string{
+	string(wire.TokenRoleAdmin), string(wire.TokenRoleOperator), string(wire.TokenRoleViewer), string(wire.TokenRoleUser),
+	string(wire.TokenRolePod),
+}
 
 func (a *app) tokensCommand() *cobra.Command {
 	list, revoke, confirm := &tokensListFlags{}, &tokensRevokeFlags{}, &tokensConfirmFlags{}
@@ -28,7 +32,8 @@ type tokensCreateFlags struct {
 	connection
 	output
 
-	role, user           string
+	role, user, pod      string
+	maxKeys              int
 	cloud                cloudName
 	namespaces, projects []string
 	expiresIn            string
@@ -46,8 +51,11 @@ SHA-256 hash.
 
 Roles: an admin may do everything, an operator may allocate and release keys, a viewer
 may read. With --namespace or --project the token is valid only for these, and not for
-requests about the whole cluster. Pods need no access token: they authenticate with their
-projected service-account token.
+requests about the whole cluster. Pods in Kubernetes need no access token: they authenticate
+with their projected service-account token.
+
+Elsewhere a validator gets the role pod (--pod, --max-keys): it may request and release
+that pod's keys with the remote signer, sign with them, and nothing else.
 
 A user may get the kubeconfigs of one user of one logical cloud (--cloud, --user), and
 nothing else. Operators may create these tokens too. With --project instead of --cloud,
@@ -65,12 +73,15 @@ the holder chooses: the first cloud that they request becomes the token's only o
 	flags.StringSliceVar(&f.projects, "project", nil, "limit the token to these projects of logical clouds")
 	flags.Var(&f.cloud, "cloud", "for the role user, which it implies: the logical cloud")
 	flags.StringVar(&f.user, "user", "", "with --cloud: user of the cloud (default: its first one)")
+	flags.StringVar(&f.pod, "pod", "", "for the role pod, which it implies: the pod's name, in --namespace or else in default")
+	flags.IntVar(&f.maxKeys, "max-keys", 0, "with --pod: maximum keys that it may request (required)")
 	flags.StringVar(&f.expiresIn, "expires-in", "90d", "validity, such as 12h or 30d; 0: no expiry")
 	flags.StringVar(&f.out, "out", "", "write the token to this new file")
 	complete(cmd, "role", tokenRoles...)
 	_ = cmd.MarkFlagFilename("out")
 	withoutVariable(cmd, "cloud")
 	withoutVariable(cmd, "user")
+	withoutVariable(cmd, "pod")
 	return cmd
 }
 
@@ -120,7 +131,11 @@ type createdToken struct {
 // grant checks the flags before the first request.
 func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.TokenGrant, error) {
 	grant := client.TokenGrant{Name: name, Role: wire.TokenRole(f.role), Namespaces: f.namespaces, Projects: f.projects}
-	if err := f.limitToCloud(cmd, &grant); err != nil {
+	limit := f.limitToCloud
+	if f.pod != "" || f.maxKeys != 0 || grant.Role == wire.TokenRolePod {
+		limit = f.limitToPod
+	}
+	if err := limit(cmd, &grant); err != nil {
 		return grant, err
 	}
 	if !slices.Contains(tokenRoles, string(grant.Role)) {
@@ -134,6 +149,17 @@ func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.Token
 	var err error
 	grant.Expires, err = expiryAfter(f.expiresIn)
 	return grant, err
+}
+
+func (f *tokensCreateFlags) limitToPod(_ *cobra.Command, grant *client.TokenGrant) error {
+	grant.Role, grant.Pod, grant.MaxKeys = cmp.Or(grant.Role, wire.TokenRolePod), f.pod, f.maxKeys
+	if len(grant.Namespaces) == 0 {
+		grant.Namespaces = []string{"default"}
+	}
+	if grant.Role != wire.TokenRolePod || f.pod == "" || f.maxKeys < 1 || len(grant.Namespaces) > 1 || len(f.projects) > 0 || f.cloud.cloud != "" {
+		return usagef("the role pod needs --pod and --max-keys, with at most one --namespace and no project or cloud")
+	}
+	return nil
 }
 
 // expiryAfter returns the zero time for no expiry.
@@ -194,11 +220,13 @@ func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client
 	return l.print(cmd.OutOrStdout(), wire.TokenList{Tokens: list}, func(g *grid) {
 		g.header("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY")
 		for _, t := range list {
-			g.row(t.ID, t.Name, t.Role, strings.Join(t.Namespaces, ","), projectsOf(t), expiry(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy)
+			g.row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiry(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy)
 		}
 		g.note("%s, without those of the servers' --token-hashes", plural(len(list), "token"))
 	})
 }
+
+func namespacesOf(t wire.Token) string { return joined("/", strings.Join(t.Namespaces, ","), t.Pod) }
 
 func tokenState(t wire.Token) string {
 	switch {
@@ -231,6 +259,8 @@ func expiryOf(t wire.Token) string {
 
 func limitsOf(t wire.Token) string {
 	switch {
+	case t.Pod != "":
+		return ", limited to pod " + namespacesOf(t) + " with at most " + plural(t.MaxKeys, "key")
 	case t.Cloud != "":
 		return ", limited to " + projectsOf(t)
 	case t.Role == wire.TokenRoleUser:

@@ -114,6 +114,8 @@ func (p *Proxy) authenticate(r *http.Request) error {
 		}
 	}
 	switch {
+	case p.cfg.PodUID != "" && p.cfg.Pod != "":
+		r.SetBasicAuth(p.cfg.Namespace+"/"+p.cfg.Pod+"/"+p.cfg.PodUID, string(token))
 	case p.cfg.PodUID != "":
 		r.SetBasicAuth(p.cfg.PodUID, string(token))
 	case token != "":

@@ -7,7 +7,6 @@ package signerproxy
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -55,7 +54,9 @@ type Config struct {
 	Client client.Config
 	// PodUID is the UID of the pod that holds the keys, unless the token is that of the pod.
 	PodUID string
-	Logger *slog.Logger
+	// Namespace and Pod tell pods with one UID apart. They are optional.
+	Namespace, Pod string
+	Logger         *slog.Logger
 }
 
 // Proxy is a handler for a validator client.
@@ -65,6 +66,7 @@ type Proxy struct {
 	transport *http.Transport
 	mux       *http.ServeMux
 	current   atomic.Int64 // index of the node that answered last
+	failures  failures
 
 	totalTime, tryTime time.Duration // shorter in tests
 }
@@ -82,6 +84,9 @@ func New(cfg Config) (*Proxy, error) {
 	} {
 		p.mux.HandleFunc(route, p.forward)
 	}
+	p.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		p.fail(w, r, http.StatusNotFound, errors.New("no such path or method: the signer's URL must have no path"))
+	})
 	return p, nil
 }
 
@@ -113,20 +118,22 @@ func (p *Proxy) Serve(ctx context.Context, ln net.Listener) error {
 func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxRequest))
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		answerError(w, http.StatusBadRequest, fmt.Errorf("the request has more than %d bytes", tooLarge.Limit))
+		p.fail(w, r, http.StatusBadRequest, fmt.Errorf("the request has more than %d bytes", tooLarge.Limit))
 		return
 	}
 	if err != nil {
-		answerError(w, http.StatusBadRequest, fmt.Errorf("read the request: %w", err))
+		p.fail(w, r, http.StatusBadRequest, fmt.Errorf("read the request: %w", err))
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), p.totalTime)
 	defer cancel()
 	a, err := p.ask(ctx, r, body)
 	if err != nil {
-		p.cfg.Logger.Warn("no signer answered", "error", err)
-		answerError(w, http.StatusInternalServerError, fmt.Errorf("no signer answered: %w", err))
+		p.fail(w, r, http.StatusInternalServerError, fmt.Errorf("no signer answered: %w", err))
 		return
+	}
+	if a.status != http.StatusOK {
+		p.logFailure(r, a.status, reasonIn(a.body))
 	}
 	for _, name := range passedBack {
 		if value := a.header.Get(name); value != "" {
@@ -148,13 +155,4 @@ func knownStatus(r *http.Request, status int) int {
 		return http.StatusInternalServerError
 	}
 	return status
-}
-
-func answerError(w http.ResponseWriter, status int, err error) {
-	w.Header().Set("Content-Type", "application/json; charset=utf-8")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(struct { //nolint:errchkjson // the client disconnected
-		Code    int    `json:"code"`
-		Message string `json:"message"`
-	}{status, err.Error()})
 }

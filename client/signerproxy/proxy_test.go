@@ -57,6 +57,23 @@ func silent(_ http.ResponseWriter, r *http.Request) {
 	<-r.Context().Done()
 }
 
+func TestRefusalsAreLoggedWithALimit(t *testing.T) {
+	t.Parallel()
+	var user string
+	n := start(t, func(w http.ResponseWriter, r *http.Request) {
+		user, _, _ = r.BasicAuth()
+		status(http.StatusPreconditionFailed, `{"message":"pod a/b holds the key now"}`)(w, r)
+	})
+	p, log := newProxy(t, "uid", "token", n.URL), new(strings.Builder)
+	p.cfg.Logger, p.cfg.Namespace, p.cfg.Pod = slog.New(slog.NewTextHandler(log, nil)), "ns", "p"
+	for range 50 {
+		p.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, signPath, nil))
+	}
+	require.Equal(t, "ns/p/uid", user)
+	require.Contains(t, log.String(), `status=412 count=1 path=`+signPath+` reason="pod a/b holds the key now"`)
+	require.Less(t, strings.Count(log.String(), "\n"), 10)
+}
+
 func tokenFile(t *testing.T, token string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "token")

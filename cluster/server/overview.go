@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/operation"
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 )
 
@@ -75,13 +76,18 @@ func (c *components) ownReport(version string) overview.Report {
 }
 
 func (c *components) reportDuties(r *overview.Report) {
-	hours, conflicts := c.signer.Duties()
+	hours, refusals := c.signer.Duties()
 	for _, h := range hours {
 		r.Duties = append(r.Duties, wire.DutyHour{Start: h.Start, Signed: h.Signed, Missed: h.Missed})
 	}
-	for _, k := range conflicts {
-		r.Conflicts = append(r.Conflicts, overview.Conflict{
-			Namespace: k.Namespace, Pod: k.Pod, UID: k.UID, Key: k.Key.String(), Slashable: k.Slashable, First: k.First, Last: k.Last,
+	for _, k := range refusals {
+		r.Refusals = append(r.Refusals, wire.SigningRefusals{
+			Namespace: k.Namespace, Pod: k.Pod, PodUID: k.UID, Reason: k.Reason, Detail: k.Detail, Count: k.Count, First: k.First, Last: k.Last,
 		})
+		if slashable := k.Reason == string(fsm.Slashable); slashable || k.Duty && k.Reason == string(fsm.NotHolder) {
+			r.Conflicts = append(r.Conflicts, overview.Conflict{
+				Namespace: k.Namespace, Pod: k.Pod, UID: k.UID, Key: k.Key, Slashable: slashable, First: k.First, Last: k.Last,
+			})
+		}
 	}
 }

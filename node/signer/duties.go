@@ -6,16 +6,22 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/signer/message"
 )
 
 const (
-	// conflictMemory is longer than two epochs, in which every validator attests.
-	conflictMemory = 15 * time.Minute
-	maxConflicts   = 100
+	// refusalMemory is longer than two epochs, in which every validator attests.
+	refusalMemory = 15 * time.Minute
+	// maxRefusals bounds memory and metrics. Further pods are counted together, without a name.
+	maxRefusals = 100
+	// logEvery is the time between two log lines for one pod and reason.
+	logEvery = 10 * time.Second
+	// maxDetail is in bytes.
+	maxDetail = 400
 )
 
 // DutyHour counts the requests for blocks and attestations of one hour.
@@ -24,66 +30,123 @@ type DutyHour struct {
 	Signed, Missed int64
 }
 
-// Conflict is a pod that asks for a slashable signature, or with a key that it does not hold.
-type Conflict struct {
-	Namespace, Pod, UID string
-	Key                 validator.PublicKey
-	Slashable           bool
-	First, Last         time.Time
+// Failure is a request of a validator client that was not answered with 200. What is unknown of it is empty.
+type Failure struct {
+	Pod    *fsmpb.Pod
+	Key    string
+	Type   message.Type
+	Reason string
+	Err    error
+}
+
+// Refusals sums up the recent failures of one pod for one reason. Key and Detail are those of the last one.
+type Refusals struct {
+	Namespace, Pod, UID, Reason string
+	Key, Detail                 string
+	Count                       int64
+	// Duty is true if a block or an attestation was among them.
+	Duty        bool
+	First, Last time.Time
+
+	logged time.Time
 }
 
 // duties are the recent requests to this node.
 type duties struct {
-	mu        sync.Mutex
-	hours     [24]DutyHour
-	conflicts []Conflict
+	mu       sync.Mutex
+	hours    [24]DutyHour
+	refusals []*Refusals
+	byPod    *prometheus.CounterVec
 }
 
-func (d *duties) observe(now time.Time, p *fsmpb.Pod, key validator.PublicKey, t message.Type, err error) {
-	if t != message.TypeAttestation && t != message.TypeBlock && t != message.TypeBlockV2 || errors.Is(err, ErrUnknownKey) {
-		return
-	}
+func isDuty(t message.Type) bool {
+	return t == message.TypeAttestation || t == message.TypeBlock || t == message.TypeBlockV2
+}
+
+func (d *duties) hour(now time.Time) *DutyHour {
 	start := now.UTC().Truncate(time.Hour)
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	h := &d.hours[start.Hour()]
 	if !h.Start.Equal(start) {
 		*h = DutyHour{Start: start}
 	}
-	switch {
-	case err == nil:
-		h.Signed++
-	case errors.Is(err, fsm.Refused(fsm.NotHolder)): // not missed: the holder may have signed
-		d.addConflict(now, p, key, false)
-	case errors.Is(err, fsm.Refused(fsm.Slashable)):
-		d.addConflict(now, p, key, true)
-		h.Missed++
-	default:
-		h.Missed++
+	return h
+}
+
+func (d *duties) signed(now time.Time, t message.Type) {
+	if isDuty(t) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.hour(now).Signed++
 	}
 }
 
-func (d *duties) addConflict(now time.Time, p *fsmpb.Pod, key validator.PublicKey, slashable bool) {
-	d.expire(now)
-	if i := slices.IndexFunc(d.conflicts, func(c Conflict) bool { return c.UID == p.GetUid() && c.Slashable == slashable }); i >= 0 {
-		d.conflicts[i].Last = now
-	} else if len(d.conflicts) < maxConflicts {
-		d.conflicts = append(d.conflicts, Conflict{p.GetNamespace(), p.GetName(), p.GetUid(), key, slashable, now, now})
+// failed counts a failure. It returns the sum if that is due to be logged.
+func (d *duties) failed(now time.Time, f Failure) (sum Refusals, log bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	// If another pod holds the key, that one may have signed.
+	if isDuty(f.Type) && f.Reason != string(fsm.NotHolder) && !errors.Is(f.Err, ErrUnknownKey) {
+		d.hour(now).Missed++
 	}
+	d.expire(now)
+	r := d.find(f.Pod, f.Reason)
+	if r == nil && len(d.refusals) >= maxRefusals {
+		f.Pod = nil
+		r = d.find(nil, f.Reason)
+	}
+	if r == nil {
+		r = &Refusals{Namespace: f.Pod.GetNamespace(), Pod: f.Pod.GetName(), UID: f.Pod.GetUid(), Reason: f.Reason, First: now}
+		d.refusals = append(d.refusals, r)
+	}
+	detail := f.Err.Error()
+	r.Key, r.Detail, r.Last, r.Duty = f.Key, detail[:min(len(detail), maxDetail)], now, r.Duty || isDuty(f.Type)
+	r.Count++
+	d.byPod.WithLabelValues(r.Namespace, r.Pod, r.Reason).Inc()
+	if log = now.Sub(r.logged) >= logEvery; log {
+		r.logged = now
+	}
+	return *r, log
+}
+
+func (d *duties) find(p *fsmpb.Pod, reason string) *Refusals {
+	for _, r := range d.refusals {
+		if r.UID == p.GetUid() && r.Reason == reason && r.Pod == p.GetName() && r.Namespace == p.GetNamespace() {
+			return r
+		}
+	}
+	return nil
 }
 
 func (d *duties) expire(now time.Time) {
-	d.conflicts = slices.DeleteFunc(d.conflicts, func(c Conflict) bool { return now.Sub(c.Last) > conflictMemory })
+	d.refusals = slices.DeleteFunc(d.refusals, func(r *Refusals) bool {
+		old := now.Sub(r.Last) > refusalMemory
+		if old {
+			d.byPod.DeleteLabelValues(r.Namespace, r.Pod, r.Reason)
+		}
+		return old
+	})
 }
 
-func (d *duties) recent(now time.Time) ([]DutyHour, []Conflict) {
+func (d *duties) recent(now time.Time) (hours []DutyHour, refusals []Refusals) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.expire(now)
-	hours := slices.DeleteFunc(slices.Clone(d.hours[:]), func(h DutyHour) bool { return now.Sub(h.Start) >= 24*time.Hour })
-	return hours, slices.Clone(d.conflicts)
+	for _, r := range d.refusals {
+		refusals = append(refusals, *r)
+	}
+	return slices.DeleteFunc(slices.Clone(d.hours[:]), func(h DutyHour) bool { return now.Sub(h.Start) >= 24*time.Hour }), refusals
 }
 
-// Duties returns the hours of the last day that had requests, in no order, and the conflicts of the
-// last 15 minutes, at most 100.
-func (s *Signer) Duties() ([]DutyHour, []Conflict) { return s.duties.recent(time.Now()) }
+// Duties returns the hours of the last day that had requests, in no order, and the refusals that went on within the
+// last 15 minutes.
+func (s *Signer) Duties() ([]DutyHour, []Refusals) { return s.duties.recent(time.Now()) }
+
+// Failed counts and logs a failure, whether [Signer.Sign] or its caller refused the request. Some validator clients
+// show their operator no reason.
+func (s *Signer) Failed(f Failure) {
+	s.metrics.refused.WithLabelValues(f.Reason).Inc()
+	if sum, due := s.duties.failed(time.Now(), f); due {
+		s.log.Warn("signing request refused", "namespace", sum.Namespace, "pod", sum.Pod, "uid", sum.UID, "reason", f.Reason,
+			"type", f.Type, "key", f.Key, "count", sum.Count, "error", sum.Detail)
+	}
+}

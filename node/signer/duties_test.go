@@ -1,29 +1,56 @@
 package signer
 
 import (
+	"errors"
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/signer/message"
 )
 
-func TestDutiesAndConflictsAreCountedAndExpire(t *testing.T) {
+func TestDutiesAndRefusalsAreCountedAndExpire(t *testing.T) {
 	t.Parallel()
-	var d duties
-	now, p := time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC), &fsmpb.Pod{Uid: "u"}
-	for i, err := range []error{fsm.Refused(fsm.NotHolder), fsm.Refused(fsm.Slashable), nil, ErrUnavailable, ErrUnknownKey, fsm.Refused(fsm.NotHolder)} {
-		d.observe(now.Add(time.Duration(i)*time.Minute), p, validator.PublicKey{}, message.TypeAttestation, err)
-		d.observe(now, p, validator.PublicKey{}, message.TypeRandaoReveal, err)
+	d := duties{byPod: newMetrics().byPod}
+	now, p := time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC), &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"}
+	d.signed(now, message.TypeAttestation)
+	d.signed(now, message.TypeRandaoReveal)
+	notHolder := fsm.Refused(fsm.NotHolder)
+	for i, err := range []error{notHolder, fsm.Refused(fsm.Slashable), ErrUnavailable, ErrUnknownKey, notHolder} {
+		at := now.Add(time.Duration(i) * time.Minute)
+		_, log := d.failed(at, Failure{Pod: p, Type: message.TypeAttestation, Reason: ReasonOf(err), Err: err})
+		require.True(t, log)
+		_, log = d.failed(at, Failure{Pod: p, Type: message.TypeRandaoReveal, Reason: ReasonOf(err), Err: err})
+		require.False(t, log, "one line for a burst")
 	}
-	hours, conflicts := d.recent(now.Add(17 * time.Minute))
+	hours, refusals := d.recent(now.Add(18*time.Minute + time.Second))
 	require.Equal(t, []DutyHour{{Start: now, Signed: 1, Missed: 2}}, hours)
-	require.Equal(t, []Conflict{{UID: "u", First: now, Last: now.Add(5 * time.Minute)}}, conflicts)
-	hours, conflicts = d.recent(now.Add(24 * time.Hour))
+	last := now.Add(4 * time.Minute)
+	require.Equal(t, []Refusals{{
+		Namespace: "ns", Pod: "p", UID: "u", Reason: "not-holder", Detail: notHolder.Error(), Count: 4, Duty: true,
+		First: now, Last: last, logged: last,
+	}}, refusals)
+	require.InDelta(t, 4, testutil.ToFloat64(d.byPod), 0)
+
+	hours, refusals = d.recent(now.Add(24 * time.Hour))
 	require.Empty(t, hours)
-	require.Empty(t, conflicts)
+	require.Empty(t, refusals)
+	require.Zero(t, testutil.CollectAndCount(d.byPod))
+}
+
+func TestRefusalsOfManyPodsAreCountedTogether(t *testing.T) {
+	t.Parallel()
+	d, now := duties{byPod: newMetrics().byPod}, time.Now()
+	for i := range maxRefusals + 50 {
+		d.failed(now, Failure{Pod: &fsmpb.Pod{Name: fmt.Sprint("p", i)}, Reason: "malformed", Err: errors.New("no")})
+	}
+	_, refusals := d.recent(now)
+	require.Len(t, refusals, maxRefusals+1)
+	require.EqualValues(t, 50, refusals[maxRefusals].Count)
+	require.Equal(t, maxRefusals+1, testutil.CollectAndCount(d.byPod))
 }

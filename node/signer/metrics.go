@@ -3,17 +3,16 @@ package signer
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/signer/message"
 )
 
 type metrics struct {
 	took    *prometheus.HistogramVec
 	refused *prometheus.CounterVec
+	byPod   *prometheus.CounterVec
 }
 
 func newMetrics() *metrics {
@@ -25,6 +24,9 @@ func newMetrics() *metrics {
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_signatures_refused_total", Help: "Signing requests without a signature, by reason.",
 		}, []string{"reason"}),
+		byPod: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "keysteward_pod_signatures_refused_total", Help: "The same by pod, until 15 minutes after its last refusal.",
+		}, []string{"pod_namespace", "pod_name", "reason"}),
 	}
 }
 
@@ -32,20 +34,14 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	if r == nil {
 		return nil
 	}
-	if err := errors.Join(r.Register(m.took), r.Register(m.refused)); err != nil {
+	if err := errors.Join(r.Register(m.took), r.Register(m.refused), r.Register(m.byPod)); err != nil {
 		return fmt.Errorf("metrics of the signer: %w", err)
 	}
 	return nil
 }
 
-func (m *metrics) observe(t message.Type, took time.Duration, err error) {
-	m.took.WithLabelValues(string(t)).Observe(took.Seconds())
-	if err != nil {
-		m.refused.WithLabelValues(reasonOf(err)).Inc()
-	}
-}
-
-func reasonOf(err error) string {
+// ReasonOf names an error of [Signer.Sign] for a [Failure].
+func ReasonOf(err error) string {
 	no := (*fsm.Refusal)(nil)
 	switch {
 	case errors.Is(err, ErrUnavailable):

@@ -1,9 +1,11 @@
 package signer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -27,6 +29,7 @@ type Config struct {
 	// Timeout bounds the wait for a decision, over changes of the leader; 0 is 2.5 seconds.
 	Timeout  time.Duration
 	Registry prometheus.Registerer
+	Logger   *slog.Logger
 }
 
 // answerWithin is the time in which validator clients want an answer at all.
@@ -43,14 +46,16 @@ type Signer struct {
 	timeout time.Duration
 	metrics *metrics
 	duties  duties
+	log     *slog.Logger
 }
 
 // New needs an open node. Decisions need [Signer.Run].
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
 		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), leader: newLeader(cfg.Node, cfg.Link, cfg.Chain),
-		turns: newTurns(), timeout: cfg.Timeout, metrics: newMetrics(),
+		turns: newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
+	s.duties.byPod = s.metrics.byPod
 	if s.timeout == 0 {
 		s.timeout = answerWithin
 	}
@@ -73,12 +78,14 @@ func (s *Signer) Run(ctx context.Context) error {
 }
 
 // Sign signs the message for the pod with one of its keys. Errors wrap [ErrUnknownKey],
-// [ErrRefused] or [ErrUnavailable].
+// [ErrRefused] or [ErrUnavailable]; the caller reports them with [Signer.Failed].
 func (s *Signer) Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {
 	began := time.Now()
 	signature, err := s.sign(ctx, p, pubkey, m)
-	s.metrics.observe(m.Type, time.Since(began), err)
-	s.duties.observe(began, p, pubkey, m.Type, err)
+	s.metrics.took.WithLabelValues(string(m.Type)).Observe(time.Since(began).Seconds())
+	if err == nil {
+		s.duties.signed(began, m.Type)
+	}
 	return signature, err
 }
 
@@ -116,6 +123,15 @@ func (s *Signer) Update(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	return s.retry(ctx, s.leader.update)
+}
+
+// staleAfter is how long a node without a leader answers from its own state. It is longer than an election.
+const staleAfter = 5 * time.Second
+
+// Stale reports whether this node may have missed for too long that keys moved or tokens were revoked.
+func (s *Signer) Stale() bool {
+	silent := s.node.LastContact()
+	return silent < 0 || silent > staleAfter
 }
 
 // Ready returns why this node signs nothing, nil if it does.

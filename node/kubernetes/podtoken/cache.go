@@ -47,15 +47,28 @@ type Cache struct {
 type acceptedPod struct {
 	pod     Pod
 	expires time.Time
+	refresh time.Time // when the next review is due
 }
 
 // Recall returns the pod of a token that Kubernetes accepted earlier, until the token expires or is
-// rejected. It is only for calls that keep a pod's present state, while Kubernetes is unreachable.
+// rejected. It is only for calls that keep a pod's present state.
 func (c *Cache) Recall(token string) (Pod, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v, known := c.accepted[sha256.Sum256([]byte(token))]
 	return v.pod, known && failpoint.Now().Before(v.expires)
+}
+
+// Refresh begins the review of a recalled token if one is due. The review ends within its own time limit.
+func (c *Cache) Refresh(ctx context.Context, token string) {
+	key, now := sha256.Sum256([]byte(token)), failpoint.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if v, known := c.accepted[key]; known && !now.Before(v.refresh) {
+		v.refresh = now.Add(reviewTimeout) // if this one fails
+		c.accepted[key] = v
+		go func() { _, _ = c.Review(context.WithoutCancel(ctx), token) }()
+	}
 }
 
 // updateAccepted updates what [Cache.Recall] returns.
@@ -65,7 +78,7 @@ func (c *Cache) updateAccepted(token string, r *result, expires time.Time) {
 	case errors.Is(r.err, ErrRefused):
 		delete(c.accepted, key)
 	case r.err == nil:
-		c.accepted[key] = acceptedPod{r.pod, expires}
+		c.accepted[key] = acceptedPod{r.pod, expires, now.Add(KeepAccepted)}
 	}
 	for old, v := range c.accepted {
 		if len(c.accepted) <= maxCached {

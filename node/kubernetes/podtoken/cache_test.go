@@ -38,6 +38,37 @@ func goodToken(n int, lasts time.Duration) string {
 	return jwt(claimsOf(fmt.Sprintf(`["keysteward","%d"]`, n), time.Now().Add(lasts).Unix()))
 }
 
+func TestRecalledTokenIsReviewedInTheBackground(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := always(testPod, nil)
+		cache, token := NewCache(r, "keysteward"), goodToken(1, time.Hour)
+		_, err := cache.Review(t.Context(), token)
+		require.NoError(t, err)
+		recalled := func(after time.Duration) bool {
+			<-time.After(after)
+			began := time.Now()
+			for range 100 {
+				cache.Refresh(t.Context(), token)
+			}
+			require.Equal(t, began, time.Now(), "it does not wait")
+			synctest.Wait()
+			_, known := cache.Recall(token)
+			return known
+		}
+		r.result = func(ctx context.Context, _ string) (Pod, error) {
+			<-ctx.Done()
+			return Pod{}, ErrUnavailable
+		}
+		require.True(t, recalled(time.Second))
+		require.True(t, recalled(KeepAccepted))
+		require.True(t, recalled(time.Minute))
+		require.EqualValues(t, 3, r.n.Load())
+		r.result = always(Pod{}, ErrRefused).result
+		require.False(t, recalled(time.Minute))
+	})
+}
+
 func TestResultsAreCachedBriefly(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -34,8 +34,8 @@ func TestRejectedRequests(t *testing.T) {
 			`{"type":"voluntary_exit"}`, NotSigned,
 			"type: VOLUNTARY_EXIT is not signed here: exits are signed with keysteward keys exit",
 		},
-		"deposit":         {`{"type":"DEPOSIT"}`, NotSigned, "DEPOSIT"},
-		"bid":             {`{"type":"EXECUTION_PAYLOAD_BID"}`, NotSigned, "only builders"},
+		"deposit": {`{"type":"DEPOSIT"}`, NotSigned, "DEPOSIT"},
+		"bid":     {`{"type":"EXECUTION_PAYLOAD_BID"}`, NotSigned, "only builders"},
 
 		"no payload":      {`{"type":"ATTESTATION",` + forkInfoJSON + `}`, Incomplete, "attestation: missing"},
 		"null":            {`{"type":"ATTESTATION","attestation":null,` + forkInfoJSON + `}`, Incomplete, "attestation: missing"},

@@ -57,6 +57,12 @@ func parse(body []byte, network Network) (*Message, *Error) {
 	return message, nil
 }
 
+// TypeOf returns the type of a request that may be invalid, "" if it has none that is signed.
+func TypeOf(body []byte) Type {
+	name, _ := typeOf(body)
+	return name
+}
+
 // typeOf reads the members of the body up to the type.
 func typeOf(body []byte) (Type, *Error) {
 	r := reader{data: body}

@@ -1,0 +1,58 @@
+package overview
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// refusals sums up the members' refusals, most frequent first.
+func (s *snapshot) refusals() []wire.SigningRefusals {
+	sums := make(map[[4]string]wire.SigningRefusals)
+	for _, m := range s.cluster.Members {
+		if m.State == wire.MemberStateUnreachable { // its refusals would never expire
+			continue
+		}
+		for _, r := range s.reports[m.ID].Refusals {
+			key := [...]string{r.Namespace, r.Pod, r.PodUID, r.Reason}
+			if other, known := sums[key]; known {
+				if other.Last.After(r.Last) {
+					r, other = other, r
+				}
+				r.Count, r.First = r.Count+other.Count, slices.MinFunc([]time.Time{r.First, other.First}, time.Time.Compare)
+			}
+			sums[key] = r
+		}
+	}
+	return slices.SortedFunc(maps.Values(sums), func(a, b wire.SigningRefusals) int {
+		return cmp.Or(cmp.Compare(b.Count, a.Count), a.First.Compare(b.First))
+	})
+}
+
+// refusalGraces have the reasons that need a person, and for how long they may go on before. Conflicts have items of
+// their own. A key that just moved in, and a client that waits for the challenge, are refused as they should be.
+var refusalGraces = map[string]time.Duration{
+	"malformed": 0, "invalid": 0, "clock-differs": conflictGrace, "unauthenticated": conflictGrace, "unknown-key": conflictGrace,
+}
+
+func (s *snapshot) refusalItems() (items []item) {
+	for _, r := range s.refusals() {
+		if grace, needs := refusalGraces[r.Reason]; !needs || r.Last.Sub(r.First) < grace {
+			continue
+		}
+		it := podItem("signing-failed", &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod}, r.First)
+		if r.Pod == "" {
+			it.object = cmp.Or(r.PodUID, "An unknown caller")
+		}
+		it.title = it.object + " gets no signatures: " + r.Reason
+		it.text = withReason("The remote signer refused "+httpserver.Plural(int(r.Count), "request", "requests"), r.Detail)
+		it.action = "Check the validator client's network, clock and credentials. Its validators miss these duties."
+		items = append(items, it)
+	}
+	return items
+}

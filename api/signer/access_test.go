@@ -1,0 +1,137 @@
+package signer
+
+import (
+	"context"
+	"crypto/sha256"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
+	"github.com/keysteward/keysteward/node/signer"
+)
+
+const keysPath = "/api/v1/eth2/publicKeys"
+
+var signPath = "/api/v1/eth2/sign/" + heldKey
+
+// hangingKubernetes has accepted every token before, as that of pod ns/p.
+type hangingKubernetes struct{}
+
+func (hangingKubernetes) CheckClaims(string) error        { return nil }
+func (hangingKubernetes) Refresh(context.Context, string) {}
+
+func (hangingKubernetes) Review(context.Context, string) (podtoken.Pod, error) {
+	panic("the request waits for Kubernetes")
+}
+
+func (hangingKubernetes) Recall(string) (podtoken.Pod, bool) {
+	return podtoken.Pod{Namespace: "ns", Name: "p", UID: "1"}, true
+}
+
+func (h *harness) token(t *fsmpb.Token) string {
+	token, _ := access.NewToken()
+	hash := sha256.Sum256([]byte(token))
+	t.Name, t.Sha256 = "t", hash[:]
+	h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: t}}})
+	return token
+}
+
+func bearer(token string) func(*http.Request) {
+	return func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+token) }
+}
+
+func TestKnownPodDoesNotWaitForKubernetes(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, http.StatusOK, newHarness(t).do(http.MethodPost, signPath, syncMessage, bearer("eyJ.a.b")).Code)
+}
+
+func TestPodsWithOneUIDAreToldApart(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
+		Pod: &fsmpb.Pod{Namespace: "other", Name: "p", Uid: "1"}, Keys: 1,
+	}}})
+	unlimited, limited := h.tokens[access.RoleOperator], h.token(&fsmpb.Token{Role: "operator", Namespaces: []string{"other"}})
+	for _, caller := range []func(*http.Request){as("1", limited), as("other/p/1", limited), as("other/p/1", unlimited)} {
+		require.Equal(t, http.StatusOK, h.do(http.MethodGet, keysPath, "", caller).Code)
+		require.Equal(t, "other", h.signer.pod.GetNamespace())
+	}
+	require.Contains(t, h.do(http.MethodGet, keysPath, "", as("1", unlimited)).Body.String(), "several pods have the UID 1")
+	require.Equal(t, http.StatusOK, h.do(http.MethodPost, "/api/v1/eth2/sign/"+strings.Repeat("cc", 48), syncMessage, as("1", unlimited)).Code)
+	require.Equal(t, "other", h.signer.pod.GetNamespace(), "no duty is lost")
+	require.Equal(t, http.StatusNotFound, h.do(http.MethodPost, signPath, syncMessage, as("ns/p/1", limited)).Code)
+}
+
+func TestTokenOfOnePodSignsForItAlone(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.allocate("q", "2")
+	token := h.token(&fsmpb.Token{Role: "pod", Namespaces: []string{"ns"}, Pod: "q", MaxKeys: 1})
+	for _, caller := range []func(*http.Request){bearer(token), as("2", token), as("ns/q/2", token)} {
+		require.Equal(t, http.StatusOK, h.do(http.MethodGet, keysPath, "", caller).Code)
+		require.Equal(t, "q", h.signer.pod.GetName())
+	}
+	for _, user := range []string{"1", "ns/p/1"} {
+		require.Equal(t, http.StatusNotFound, h.do(http.MethodPost, signPath, syncMessage, as(user, token)).Code)
+	}
+}
+
+func TestCookiesAndInvalidUserNamesGetNoSignature(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	operator := h.tokens[access.RoleOperator]
+	_, cookie, err := h.gate.SignIn(httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil), operator)
+	require.NoError(t, err)
+	browser := h.do(http.MethodPost, signPath, syncMessage, as("1", ""), func(r *http.Request) { r.AddCookie(cookie) })
+	require.Equal(t, http.StatusUnauthorized, browser.Code)
+	for _, user := range []string{"ns/\xff/1", "ns/" + strings.Repeat("x", 600_000) + "/1", "p/1", "a/b/c/1", strings.Repeat("1", 129)} {
+		require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, signPath, syncMessage, as(user, operator)).Code)
+	}
+	require.Nil(t, h.signer.pod)
+}
+
+func TestNodeThatWasCutOffAsksTheLeaderFirst(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	token := h.token(&fsmpb.Token{Role: "operator"})
+	h.signer.stale, h.signer.err = true, signer.ErrUnavailable
+	require.Equal(t, http.StatusInternalServerError, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
+	h.signer.err, h.signer.update = nil, func() {
+		id := h.state.View().TokenBySHA256(sha256.Sum256([]byte(token))).GetId()
+		h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_RevokeToken{RevokeToken: &fsmpb.RevokeToken{Id: id}}})
+	}
+	require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
+	require.Nil(t, h.signer.pod)
+}
+
+func TestIdleConnectionsDoNotLockValidatorsOut(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.server.cfg.MaxConnections = 3
+	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	served := make(chan error)
+	go func() { served <- h.server.Serve(t.Context(), ln, nil) }()
+	t.Cleanup(func() { require.NoError(t, <-served) })
+	var last net.Conn
+	for range 10 {
+		last, err = new(net.Dialer).DialContext(t.Context(), "tcp", ln.Addr().String())
+		require.NoError(t, err)
+		defer last.Close()
+	}
+	require.NoError(t, last.SetDeadline(time.Now().Add(headerTimeout/2)))
+	_, err = io.WriteString(last, "GET /upcheck HTTP/1.0\r\n\r\n")
+	require.NoError(t, err)
+	answer, err := io.ReadAll(last)
+	require.NoError(t, err)
+	require.Contains(t, string(answer), "200 OK")
+}

@@ -1,0 +1,90 @@
+package signer
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/signer"
+	"github.com/keysteward/keysteward/node/signer/message"
+)
+
+var (
+	// errBody is an unreadable or too long body.
+	errBody = errors.New("read the request")
+	errPath = errors.New("no such path or method: the signer's URL must have no path")
+)
+
+// handle authenticates the caller. Every failure is counted with what the handler has noted about it.
+func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.Holder, *signer.Failure) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var f signer.Failure
+		holder, err := s.cfg.Holders.Authenticate(r)
+		if err == nil && s.cfg.Signer.Stale() { // the token may be revoked, and the keys may have moved
+			if err = s.cfg.Signer.Update(r.Context()); err == nil {
+				holder, err = s.cfg.Holders.Authenticate(r)
+			}
+		}
+		if err == nil {
+			err = answer(w, r, holder, &f)
+		}
+		if err != nil {
+			if f.Pod == nil {
+				f.Pod = holder.Named()
+			}
+			s.fail(w, r, f, err)
+		}
+	}
+}
+
+func (s *Server) fail(w http.ResponseWriter, r *http.Request, f signer.Failure, err error) {
+	var status int
+	status, f.Reason = classify(r, err)
+	if p := (*problem.Problem)(nil); errors.As(err, &p) {
+		s.cfg.Holders.LogDenied(err, r.Header.Get("X-Request-Id"), s.cfg.Logger)
+		err = errors.New(p.Detail)
+	}
+	f.Err = err
+	s.cfg.Signer.Failed(f)
+	if status == http.StatusUnauthorized { // clients send a password only after this challenge
+		w.Header().Set("WWW-Authenticate", `Basic realm="keysteward", charset="UTF-8"`)
+	}
+	answerJSON(w, status, struct {
+		Code    int    `json:"code"`
+		Message string `json:"message"`
+		Error   string `json:"error"` // for Nimbus
+	}{status, err.Error(), err.Error()})
+}
+
+// classify returns a status that validator clients understand, and the reason for metrics and logs.
+func classify(r *http.Request, err error) (status int, reason string) {
+	var invalid *message.Error
+	var denied *problem.Problem
+	switch {
+	case errors.As(err, &denied):
+		if denied.Kind.Status != http.StatusUnauthorized && denied.Kind.Status != http.StatusForbidden {
+			return http.StatusInternalServerError, signer.ReasonOf(signer.ErrUnavailable) // Kubernetes, or too many wrong tokens
+		}
+		if r.Header.Get("Authorization") == "" && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0) {
+			return http.StatusUnauthorized, "no-credentials"
+		}
+		return http.StatusUnauthorized, "unauthenticated"
+	case errors.As(err, &invalid) && (invalid.Kind == message.Incomplete || invalid.Kind == message.WrongRoot):
+		return http.StatusInternalServerError, "malformed"
+	case invalid != nil && invalid.Kind == message.NotSigned:
+		return http.StatusBadRequest, "not-signed"
+	case invalid != nil, errors.Is(err, errBody):
+		return http.StatusBadRequest, "malformed"
+	case errors.Is(err, errPath):
+		return http.StatusNotFound, "unknown-path"
+	case errors.Is(err, signer.ErrUnknownKey), errors.Is(err, access.ErrNotVisible):
+		return http.StatusNotFound, signer.ReasonOf(signer.ErrUnknownKey)
+	case errors.Is(err, access.ErrNoHolder):
+		return http.StatusPreconditionFailed, string(fsm.NotHolder)
+	case errors.Is(err, signer.ErrRefused), errors.Is(err, access.ErrAmbiguous):
+		return http.StatusPreconditionFailed, signer.ReasonOf(err)
+	}
+	return http.StatusInternalServerError, signer.ReasonOf(signer.ErrUnavailable)
+}
