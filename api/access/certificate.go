@@ -64,16 +64,17 @@ func parseCertificateRoles(data []byte) ([]certificateEntry, error) {
 		return nil, err
 	}
 	for i, e := range file.Certificates {
+		entry := func() string { return fmt.Sprintf("certificate %d%s", i+1, textfile.ItemLine(data, "certificates", i)) }
 		limits := CheckLimits(e.Namespaces, e.Projects)
 		switch {
 		case e.CommonName+e.Organization+e.DNSName+e.Email+e.URI == "":
-			return nil, fmt.Errorf("certificate %d: matches every certificate: set commonName, organization, dnsName, email or uri", i+1)
+			return nil, fmt.Errorf("%s: matches every certificate: set commonName, organization, dnsName, email or uri", entry())
 		case e.Name != "" && !TokenName.MatchString(e.Name):
-			return nil, fmt.Errorf("certificate %d: invalid name %s", i+1, textfile.Quote(e.Name))
+			return nil, fmt.Errorf("%s: invalid name %s", entry(), textfile.Quote(e.Name))
 		case !slices.Contains(givenRoles, e.Role):
-			return nil, fmt.Errorf("certificate %d: role %s must be admin, operator or viewer", i+1, textfile.Quote(string(e.Role)))
+			return nil, fmt.Errorf("%s: role %s must be admin, operator or viewer", entry(), textfile.Quote(string(e.Role)))
 		case limits != nil:
-			return nil, fmt.Errorf("certificate %d: %w", i+1, limits)
+			return nil, fmt.Errorf("%s: %w", entry(), limits)
 		}
 	}
 	return file.Certificates, nil

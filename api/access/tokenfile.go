@@ -90,7 +90,7 @@ func decodeFile(data []byte, into any) error {
 		return textfile.JSONError(err, data)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("unexpected data after the JSON")
+		return fmt.Errorf("unexpected data after the JSON%s", textfile.Line(data, int(d.InputOffset())-1))
 	}
 	return nil
 }
@@ -103,21 +103,22 @@ func parseTokens(data []byte) (map[[sha256.Size]byte]fileToken, error) {
 	names := make(map[string]bool)
 	byHash := make(map[[sha256.Size]byte]fileToken)
 	for i, e := range file.Tokens {
+		entry := func() string { return fmt.Sprintf("token %d%s", i+1, textfile.ItemLine(data, "tokens", i)) }
 		hash, err := hex.DecodeString(e.SHA256)
 		limits := CheckLimits(e.Namespaces, e.Projects)
 		switch {
 		case err != nil || len(hash) != sha256.Size:
-			return nil, fmt.Errorf("token %d: sha256 must have 64 hex digits", i+1)
+			return nil, fmt.Errorf("%s: sha256 must have 64 hex digits", entry())
 		case !TokenName.MatchString(e.Name) || names[e.Name]:
-			return nil, fmt.Errorf("token %d: invalid or duplicate name %s", i+1, textfile.Quote(e.Name))
+			return nil, fmt.Errorf("%s: invalid or duplicate name %s", entry(), textfile.Quote(e.Name))
 		case !slices.Contains(givenRoles, e.Role):
-			return nil, fmt.Errorf("token %d: role %s must be admin, operator or viewer", i+1, textfile.Quote(string(e.Role)))
+			return nil, fmt.Errorf("%s: role %s must be admin, operator or viewer", entry(), textfile.Quote(string(e.Role)))
 		case limits != nil:
-			return nil, fmt.Errorf("token %d: %w", i+1, limits)
+			return nil, fmt.Errorf("%s: %w", entry(), limits)
 		}
 		key := [sha256.Size]byte(hash)
 		if _, taken := byHash[key]; taken {
-			return nil, fmt.Errorf("token %d: duplicate token", i+1)
+			return nil, fmt.Errorf("%s: duplicate token", entry())
 		}
 		names[e.Name] = true
 		byHash[key] = fileToken{expires: e.Expires, caller: Caller{

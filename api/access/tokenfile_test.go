@@ -137,3 +137,9 @@ func TestTokenFileIsReloaded(t *testing.T) {
 		require.Empty(t, role(second))
 	})
 }
+
+func TestInvalidEntryOfTokenFileNamesItsLine(t *testing.T) {
+	t.Parallel()
+	_, err := parseTokens([]byte("{\"tokens\": [\n\n{\"name\": \"a\"}\n]}"))
+	require.ErrorContains(t, err, "token 1 at line 3: sha256")
+}

@@ -68,15 +68,16 @@ func parseUserRoles(data []byte) ([]userEntry, error) {
 		return nil, err
 	}
 	for i, e := range file.Users {
+		entry := func() string { return fmt.Sprintf("user %d%s", i+1, textfile.ItemLine(data, "users", i)) }
 		switch limits := CheckLimits(e.Namespaces, e.Projects); {
 		case e.Subject+e.Email+e.Group == "":
-			return nil, fmt.Errorf("user %d: matches everybody: set subject, email or group", i+1)
+			return nil, fmt.Errorf("%s: matches everybody: set subject, email or group", entry())
 		case slices.ContainsFunc([]string{e.Subject, e.Email, e.Group}, func(s string) bool { return s != strings.TrimSpace(s) }):
-			return nil, fmt.Errorf("user %d: remove the spaces around subject, email or group", i+1)
+			return nil, fmt.Errorf("%s: remove the spaces around subject, email or group", entry())
 		case !slices.Contains(Readers.Roles, e.Role):
-			return nil, fmt.Errorf("user %d: role %s must be admin, operator or viewer", i+1, textfile.Quote(string(e.Role)))
+			return nil, fmt.Errorf("%s: role %s must be admin, operator or viewer", entry(), textfile.Quote(string(e.Role)))
 		case limits != nil:
-			return nil, fmt.Errorf("user %d: %w", i+1, limits)
+			return nil, fmt.Errorf("%s: %w", entry(), limits)
 		}
 	}
 	return file.Users, nil
