@@ -125,7 +125,7 @@ func FuzzRoleFile(f *testing.F) {
 		if err != nil {
 			return
 		}
-		r := &CertificateRoles{file: &watched[[]certificateEntry]{value: entries, checked: time.Now().Add(time.Hour)}}
+		r := &CertificateRoles{file: &watched[[]certificateEntry]{current: func() []certificateEntry { return entries }}}
 		caller, err := r.Lookup(certificateFor(cn, organization), time.Now())
 		if err == nil {
 			require.Contains(t, givenRoles, caller.Role)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/reload"
 )
 
 func FuzzTokenFile(f *testing.F) {
@@ -104,7 +106,7 @@ func TestTokenFileIsReloaded(t *testing.T) {
 			c, _, _ := tokens.lookup(sha256.Sum256([]byte(token)))
 			return c.Role
 		}
-		nextLook := func() { <-time.After(watchedAgain) } // by the bubble's clock
+		nextLook := func() { <-time.After(reload.Interval) } // by the bubble's clock
 		require.Equal(t, RoleAdmin, role(first))
 
 		require.NoError(t, os.Remove(path))

@@ -63,7 +63,7 @@ type Config struct {
 type Proxy struct {
 	cfg       Config
 	nodes     []*url.URL
-	transport *http.Transport
+	transport client.Transport
 	mux       *http.ServeMux
 	current   atomic.Int64 // index of the node that answered last
 	failures  failures
@@ -74,7 +74,7 @@ type Proxy struct {
 // New sends no request yet.
 func New(cfg Config) (*Proxy, error) {
 	cfg.Client.DialTimeout = dialTime
-	nodes, transport, err := cfg.Client.Connect()
+	nodes, transport, err := cfg.Client.Open()
 	if err != nil {
 		return nil, err
 	}
