@@ -235,7 +235,7 @@ func (c *components) checks() []node.Check {
 
 // notes are lines of /readyz that do not affect readiness.
 func (c *components) notes() []node.Check {
-	list := []node.Check{c.sealer.Check(c.node.View())}
+	list := append([]node.Check{c.sealer.Check(c.node.View())}, memoryNotes()...)
 	if c.auditFile != nil {
 		list = append(list, c.auditFile.Check())
 	}

@@ -84,7 +84,7 @@ func (o *observabilityOptions) start(ctx context.Context, version, name string, 
 func (c *components) registry() (*prometheus.Registry, error) {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	err := errors.Join(r.Register(c.link), r.Register(c.node.Disk()), r.Register(c.node.Metrics()),
+	err := errors.Join(r.Register(c.link), r.Register(c.node.Disk()), r.Register(c.node.Metrics()), r.Register(memoryMetric()),
 		r.Register(c.report.Metrics()), c.certificates.register(r), c.sealer.Register(r), c.tracing.Register(r))
 	if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
