@@ -41,6 +41,20 @@ func TestLostClusterIsTakenOut(t *testing.T) {
 	require.Nil(t, r.View().Certificate("p", "c", "s"))
 }
 
+func TestFormerClusterOfAReferenceIsTracked(t *testing.T) {
+	t.Parallel()
+	r := inTwoClusters(t)
+	r.put(testCluster("cp", "new"))
+	moved := testReference("p", "c", "s")
+	moved.GetReference().Cluster = "new"
+	r.ok(&fsmpb.PutObject{Object: moved, Replace: true})
+	r.act(update, "p", "c")
+	require.Equal(t, "new", r.View().Certificate("p", "c", "s").GetCluster())
+	require.True(t, r.View().Certificate("p", "c", "s@cp+lost").GetRemoving())
+	r.see(fsmpb.CertificateObservation_KIND_REMOVED, "p", "c", "s@cp+lost")
+	require.Nil(t, r.View().Certificate("p", "c", "s@cp+lost"))
+}
+
 func TestRotationAppliesNoPendingChange(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)

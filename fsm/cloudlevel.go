@@ -9,7 +9,8 @@ import (
 
 const (
 	liveChangesLevel = 4
-	// cloudDefaultsLevel brought default requests and limits, and remarks of removals.
+	// cloudDefaultsLevel brought default requests and limits, remarks of removals, and rows for the
+	// former cluster of a changed reference.
 	cloudDefaultsLevel = 5
 )
 
