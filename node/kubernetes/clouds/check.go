@@ -34,7 +34,7 @@ func (c *Controller) Check(ctx context.Context, provider, cluster string) Report
 	var r Report
 	w, err := c.worker(ctx, clusterKey{provider, cluster})
 	if err == nil {
-		err = w.check(ctx, &r)
+		err = w.route.check(ctx, &r)
 	}
 	if err != nil {
 		r.Problems = append(r.Problems, problemOf(err))
@@ -42,10 +42,7 @@ func (c *Controller) Check(ctx context.Context, provider, cluster string) Report
 	return r
 }
 
-func (w *worker) check(ctx context.Context, r *Report) error {
-	if w.viaRsync {
-		return w.checkRsync(ctx, r)
-	}
+func (w directRoute) check(ctx context.Context, r *Report) error {
 	c, err := w.open(ctx, w.registered()) // the worker's own connection may be in a pause
 	if err != nil {
 		return err

@@ -120,19 +120,19 @@ func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
 	for cluster := range view.AllKubernetesClusters() {
 		key := clusterKey{cluster.GetProvider(), cluster.GetMetadata().GetName()}
 		registered[key] = true
-		w, viaRsync := c.workers[key], rsyncOf(view, key) != nil
-		if w != nil && w.viaRsync != viaRsync { // registered again since the last pass
+		w := c.workers[key]
+		if w != nil && w.route != w.routeIn(view) { // registered again since the last pass
 			w.cancel()
 			w = nil
 		}
 		if w == nil {
 			w = newWorker(r, key)
-			w.viaRsync = viaRsync
+			w.route = w.routeIn(view)
 			c.workers[key] = w
 			ctx, cancel := context.WithCancel(ctx)
 			w.cancel = cancel
 			r.owned.Go(func() {
-				w.run(ctx)
+				w.route.run(ctx)
 				c.metrics.up.DeleteLabelValues(key.provider, key.name)
 			})
 		}
@@ -174,10 +174,8 @@ func (c *Controller) connection(ctx context.Context, key clusterKey) (*connectio
 		if err != nil {
 			return nil, nil, err
 		}
-		conn, why := w.state()
+		conn, why := w.route.connection()
 		switch {
-		case w.viaRsync:
-			return nil, nil, reasonErrorf(CodeUnreachable, "only rsync connects to cluster %s", key)
 		case conn != nil:
 			return conn, w.session.View(), nil
 		case why.code != "":

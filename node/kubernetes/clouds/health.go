@@ -23,12 +23,12 @@ const (
 
 // reportHealth records the state of the cluster when it changes. A watch cannot tell: it stays open
 // after its credentials were revoked.
-func (w *worker) reportHealth(ctx context.Context) {
+func (w directRoute) reportHealth(ctx context.Context) {
 	var tested *connection // whose logins were tested, without a failure since
 	var testedAt time.Time
 	for ctx.Err() == nil {
 		called, pause := w.called(), healthEvery
-		c, why := w.state()
+		c, why := w.connection()
 		version := ""
 		if c != nil {
 			var err error

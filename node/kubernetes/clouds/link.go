@@ -186,9 +186,8 @@ func (w *worker) connected(ctx context.Context) (*connection, error) {
 	}
 }
 
-// state returns the connection with the registered kubeconfig, or why there is none. Both are
-// empty during the first attempt.
-func (w *worker) state() (*connection, reason) {
+// connection returns none that was made with an earlier kubeconfig.
+func (w directRoute) connection() (*connection, reason) {
 	sealed := w.registered().GetSealed()
 	w.mu.Lock()
 	defer w.mu.Unlock()

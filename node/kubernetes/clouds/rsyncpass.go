@@ -12,7 +12,7 @@ import (
 
 // rsyncPass takes one step with each context of a cluster, toward one view of the state.
 type rsyncPass struct {
-	worker  *worker
+	worker  rsyncRoute
 	cluster *rsync.Cluster
 	view    *fsm.View
 
@@ -43,7 +43,7 @@ func (s stage) and(other stage) stage { return stage{s.open || other.open, cmp.O
 
 func (s stage) pending() bool { return s.open && s.why.code == "" }
 
-func newRsyncPass(w *worker, cluster *rsync.Cluster) *rsyncPass {
+func newRsyncPass(w rsyncRoute, cluster *rsync.Cluster) *rsyncPass {
 	p := &rsyncPass{
 		worker: w, cluster: cluster, view: w.session.View(), wanted: make(map[string]bool), replacing: make(map[string]bool),
 		unlimited: make(map[cloudName]bool), objects: make(map[cloudName]stage), requests: make(map[cloudName]stage),

@@ -25,7 +25,7 @@ type worker struct {
 	observer   *observer
 	keys       *keyGenerator
 	key        clusterKey
-	viaRsync   bool
+	route      route
 	cancel     context.CancelFunc
 
 	wake        chan struct{} // something may have changed
@@ -80,12 +80,7 @@ func (w *worker) registered() *fsmpb.KubernetesCluster {
 	return w.session.View().KubernetesCluster(w.key.provider, w.key.name)
 }
 
-// run works until ctx ends, and returns after all its goroutines have ended.
-func (w *worker) run(ctx context.Context) {
-	if w.viaRsync {
-		w.runThroughRsync(ctx)
-		return
-	}
+func (w directRoute) run(ctx context.Context) {
 	var owned sync.WaitGroup
 	defer owned.Wait()
 	owned.Go(func() { w.keepConnected(ctx) })
@@ -105,7 +100,7 @@ func (w *worker) run(ctx context.Context) {
 
 // assign starts missing tasks and cancels unnecessary ones, except those that are recording their
 // result, which end on their own.
-func (w *worker) assign(ctx context.Context, owned *sync.WaitGroup) {
+func (w directRoute) assign(ctx context.Context, owned *sync.WaitGroup) {
 	view := w.session.View()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -123,7 +118,7 @@ func (w *worker) assign(ctx context.Context, owned *sync.WaitGroup) {
 			continue
 		}
 		ctx, cancel := context.WithCancel(ctx)
-		t := &task{worker: w, key: key, cancel: cancel, began: time.Now(), planChanged: make(chan struct{}, 1), wanted: revision}
+		t := &task{worker: w.worker, key: key, cancel: cancel, began: time.Now(), planChanged: make(chan struct{}, 1), wanted: revision}
 		w.tasks[key] = t
 		owned.Go(func() {
 			defer w.ended(t)

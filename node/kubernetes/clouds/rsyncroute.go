@@ -22,9 +22,8 @@ func rsyncOf(view *fsm.View, key clusterKey) *fsmpb.Rsync {
 	return view.ClusterProvider(key.provider).GetRsync()
 }
 
-// runThroughRsync is run for a cluster that only EMCO reaches. rsync does the work concurrently, so
-// one loop serves all tasks.
-func (w *worker) runThroughRsync(ctx context.Context) {
+// run serves all tasks in one loop, because rsync does the work concurrently.
+func (w rsyncRoute) run(ctx context.Context) {
 	var owned sync.WaitGroup
 	defer owned.Wait()
 	owned.Go(func() { w.reportReasons(ctx) })
@@ -43,12 +42,12 @@ func (w *worker) runThroughRsync(ctx context.Context) {
 	}
 }
 
-func (w *worker) usesRsync(ctx context.Context, via *fsmpb.Rsync) bool {
+func (w rsyncRoute) usesRsync(ctx context.Context, via *fsmpb.Rsync) bool {
 	return ctx.Err() == nil && bytes.Equal(via.GetSealed(), rsyncOf(w.session.View(), w.key).GetSealed())
 }
 
 // useRsync works with one connection until it fails or another one is registered.
-func (w *worker) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time.Duration, err error) {
+func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time.Duration, err error) {
 	client, err := w.dialRsync(ctx, via)
 	if err != nil {
 		return 0, err
@@ -80,7 +79,7 @@ func (w *worker) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time.Du
 	return worked, nil
 }
 
-func (w *worker) dialRsync(ctx context.Context, via *fsmpb.Rsync) (*rsync.Client, error) {
+func (w rsyncRoute) dialRsync(ctx context.Context, via *fsmpb.Rsync) (*rsync.Client, error) {
 	text, err := w.cfg.Secrets.open(seal.KindRsync, w.key.provider, via.GetSealed())
 	if err != nil {
 		return nil, err
@@ -105,7 +104,7 @@ func rsyncError(err error) error {
 }
 
 // noteRsync records why the cluster cannot be used, or that it can.
-func (w *worker) noteRsync(ctx context.Context, why reason) {
+func (w rsyncRoute) noteRsync(ctx context.Context, why reason) {
 	if why.code != "" {
 		w.setUnreachable(nil, why)
 	} else {
@@ -118,20 +117,24 @@ func (w *worker) noteRsync(ctx context.Context, why reason) {
 }
 
 // passiveTasks is assign for tasks without goroutines.
-func (w *worker) passiveTasks(view *fsm.View) []*task {
+func (w rsyncRoute) passiveTasks(view *fsm.View) []*task {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	wanted := w.wantedLocked(view)
 	maps.DeleteFunc(w.tasks, func(key taskKey, _ *task) bool { return !wanted[key] })
 	for key := range wanted {
 		if w.tasks[key] == nil {
-			w.tasks[key] = &task{worker: w, key: key, began: time.Now()}
+			w.tasks[key] = &task{worker: w.worker, key: key, began: time.Now()}
 		}
 	}
 	return slices.Collect(maps.Values(w.tasks))
 }
 
-func (w *worker) checkRsync(ctx context.Context, r *Report) error {
+func (w rsyncRoute) connection() (*connection, reason) {
+	return nil, reason{CodeUnreachable, "only rsync connects to cluster " + w.key.String()}
+}
+
+func (w rsyncRoute) check(ctx context.Context, r *Report) error {
 	client, err := w.dialRsync(ctx, rsyncOf(w.session.View(), w.key))
 	if err != nil {
 		return err

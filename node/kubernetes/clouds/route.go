@@ -1,0 +1,33 @@
+package clouds
+
+import (
+	"context"
+
+	"github.com/keysteward/keysteward/fsm"
+)
+
+// route is the way by which a worker reaches its cluster. Values are comparable.
+type route interface {
+	// run does the worker's tasks until ctx ends, and returns after all its goroutines have ended.
+	run(ctx context.Context)
+	// check fills in the report of [Controller.Check].
+	check(ctx context.Context, r *Report) error
+	// connection returns the connection to the API server, or why there is none. Both are empty during
+	// the first attempt.
+	connection() (*connection, reason)
+}
+
+type (
+	// directRoute connects to the API server with the registered kubeconfig.
+	directRoute struct{ *worker }
+	// rsyncRoute has EMCO's rsync apply the objects.
+	rsyncRoute struct{ *worker }
+)
+
+// routeIn returns the route with which the worker's cluster is registered.
+func (w *worker) routeIn(view *fsm.View) route {
+	if rsyncOf(view, w.key) != nil {
+		return rsyncRoute{w}
+	}
+	return directRoute{w}
+}
