@@ -94,7 +94,7 @@ func testRsyncAfterUpgrade(t *testing.T, s emco) {
 	require.Contains(t, s.contexts(), old.ID)
 	require.Empty(t, s.remarks())
 	s.relabel(map[string]string{"tier": "1"})
-	require.Regexp(t, `^labels are not set.*: tier=1\nlabels stay.*: team=a$`, s.remarks())
+	require.Regexp(t, `^labels are not set.*: tier=1\nlabels are not removed.*: team=a$`, s.remarks())
 	s.terminate("c")
 	s.requireRemoved()
 	require.Equal(t, restored, s.requireNamespace())

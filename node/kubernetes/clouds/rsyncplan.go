@@ -47,7 +47,7 @@ func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*f
 		others := differing(own, labels)
 		p.remarks[cloudName{row.GetProject(), row.GetCloud()}] = slices.Concat(
 			remarkOnLabels("are not set"+why, without(differing(own, progress.Labels), others)),
-			remarkOnLabels("stay"+why, without(progress.Labels, labels)), remarkOnLabels(overruled, others),
+			remarkOnLabels("are not removed"+why, without(progress.Labels, labels)), remarkOnLabels(overruled, others),
 		)
 	}
 	return r.ID, p.note(progress, err)
