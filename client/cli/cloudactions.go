@@ -108,11 +108,7 @@ func (f *cloudActionFlags) start(ctx context.Context, c *client.Client, project,
 // awaitCloud reports the progress in each cluster until an action is done, then the warnings.
 func (a *app) awaitCloud(ctx context.Context, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool) (wire.LogicalCloudStatus, error) {
 	p := &clusterProgress{meter: a.meter(cmd.ErrOrStderr(), quiet)}
-	status, err := c.AwaitCloud(ctx, project, cloud, func(s wire.LogicalCloudStatus) bool {
-		// The state does not wait for a cluster that the cloud leaves, because that may be lost.
-		leaving := slices.ContainsFunc(s.Clusters, func(c wire.CloudClusterStatus) bool { return c.Step == wire.CloudStepRemove && c.Reason.Code == "" })
-		return s.State != wire.CloudStateInstantiating && s.State != wire.CloudStateTerminating && (!leaving || s.State != wire.CloudStateInstantiated)
-	}, p.show)
+	status, err := c.AwaitCloud(ctx, project, cloud, isSettled, p.show)
 	if err != nil {
 		return status, err
 	}
@@ -125,6 +121,16 @@ func (a *app) awaitCloud(ctx context.Context, cmd *cobra.Command, c *client.Clie
 		return status, fmt.Errorf("logical cloud %s/%s is %s%s", project, cloud, status.State, firstReason(status))
 	}
 	return status, nil
+}
+
+// isSettled also waits for a cluster that a cloud leaves, unless that has a problem. The cloud's state
+// does not, because the cluster may be lost.
+func isSettled(s wire.LogicalCloudStatus) bool {
+	if s.State == wire.CloudStateInstantiated {
+		leaving := func(c wire.CloudClusterStatus) bool { return c.Step == wire.CloudStepRemove && c.Reason.Code == "" }
+		return !slices.ContainsFunc(s.Clusters, leaving)
+	}
+	return s.State != wire.CloudStateInstantiating && s.State != wire.CloudStateTerminating
 }
 
 // firstReason describes the first cluster with a problem.

@@ -38,7 +38,8 @@ func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *app, c 
 			_, err = a.awaitCloud(ctx, cmd, c, project, cloud, client.Update, quiet)
 		}
 	case err == nil:
-		printNotes(cmd, fmt.Sprintf("warning: %s/%s is %s: the change is stored, and reaches no cluster until you instantiate it", project, cloud, status.State))
+		printNotes(cmd, fmt.Sprintf("warning: %s/%s is %s: the change reaches no cluster until you instantiate it",
+			project, cloud, status.State))
 	}
 	if err != nil {
 		return fmt.Errorf("the change is stored; continue with keysteward clouds update %s %s --wait: %w", project, cloud, err)

@@ -30,7 +30,7 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.groups, "group", nil, "group that the clusters authenticate themselves; repeat the flag to name all groups")
 	flags.StringSliceVar(&f.roles, "cluster-role", nil, "existing ClusterRoles that all users and groups get in the namespace, such as view or edit")
 	flags.StringToStringVar(&f.labels, "label", nil, "namespace labels, such as team=web; repeat the flag or separate them by commas")
-	flags.StringSliceVar(&f.requests, "default-requests", nil, "requests of containers that state none, such as cpu=100m,memory=128Mi; '': none")
+	flags.StringSliceVar(&f.requests, "default-requests", nil, "requests of containers that state none, such as cpu=100m; '': none")
 	flags.StringSliceVar(&f.limits, "default-limits", nil, "limits of containers that state none, such as cpu=500m,memory=512Mi; '': none")
 	flags.StringVar(&f.podSecurity, "pod-security", "", "Pod Security Standard of the namespace: "+strings.Join(cloudfile.PodSecurityLevels, ", "))
 	flags.StringVar(&f.algorithm, "key-algorithm", cloudfile.KeyAlgorithms[0], "algorithm of the users' keys: "+strings.Join(cloudfile.KeyAlgorithms, ", "))

@@ -61,7 +61,8 @@ func IsCount(name string) bool {
 	if strings.Contains(name, "/") {
 		return !strings.HasPrefix(name, "requests.") && !strings.Contains(name, "kubernetes.io/")
 	}
-	return !slices.ContainsFunc([]string{"cpu", "memory", "storage", "hugepages-"}, func(part string) bool { return strings.Contains(name, part) })
+	amounts := []string{"cpu", "memory", "storage", "hugepages-"}
+	return !slices.ContainsFunc(amounts, func(part string) bool { return strings.Contains(name, part) })
 }
 
 // CheckQuota returns why a name limits nothing in any cluster.

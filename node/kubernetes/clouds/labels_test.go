@@ -47,7 +47,7 @@ func (s *scene) remarks() string { return strings.Join(s.row("c", 0).GetRemarks(
 
 func testLabelsFromEMCO(t *testing.T, s *scene) {
 	t.Helper()
-	s.applyNamespace("rsync", map[string]string{enforce: "baseline", "team": "a", "old": "x", "unknown": "y", monitor.Label: "1-logical-cloud"})
+	s.applyNamespace("rsync", map[string]string{enforce: "baseline", "team": "a", "old": "x", "unknown": "y", monitor.Label: "1"})
 	s.lead()
 	s.cloud("c", []int{0}, withLabels(map[string]string{enforce: "baseline", "team": "b", "old": "x"}))
 	s.instantiate("c")

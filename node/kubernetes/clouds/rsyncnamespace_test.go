@@ -87,7 +87,8 @@ func testRsyncAfterUpgrade(t *testing.T, s emco) {
 		Labels:      map[string]string{enforce: "restricted"},
 		Annotations: map[string]string{core.LastAppliedConfigAnnotation: `{"metadata":{"labels":{"` + enforce + `":"restricted"}}}`},
 	}}))(t)
-	restored := must(s.admin(0).CoreV1().Namespaces().Patch(t.Context(), s.namespace("c"), types.MergePatchType, patch, metav1.PatchOptions{}))(t)
+	namespaces := s.admin(0).CoreV1().Namespaces()
+	restored := must(namespaces.Patch(t.Context(), s.namespace("c"), types.MergePatchType, patch, metav1.PatchOptions{}))(t)
 
 	s.lead()
 	s.requireAccess("user")

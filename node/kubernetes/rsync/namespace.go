@@ -120,7 +120,8 @@ const kindMarker = "RoleBinding"
 func markerName(id string) string { return "keysteward-created-" + id }
 
 func markerObject(id, namespace string) *kubeclient.ApplyConfiguration {
-	return kubeclient.NewApplyConfiguration(rbac.SchemeGroupVersion, kindMarker, kubeclient.ApplyMeta{Name: markerName(id), Namespace: namespace})
+	meta := kubeclient.ApplyMeta{Name: markerName(id), Namespace: namespace}
+	return kubeclient.NewApplyConfiguration(rbac.SchemeGroupVersion, kindMarker, meta)
 }
 
 // isNamespace is also true for contexts of earlier versions, which have no step and patch any namespace.
