@@ -87,7 +87,7 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 		return w
 	}
 	cluster := v.KubernetesCluster(main.GetProvider(), main.GetCluster())
-	remarks := slices.Concat(main.GetRemarks(), defaultsRemarks(k), movedRemark(k, cluster))
+	remarks := slices.Concat(main.GetRemarks(), movedRemark(k, cluster))
 	var users []wire.CloudUserStatus
 	for _, u := range fsm.PlannedSettings(k).GetUsers() {
 		row := v.CertificateFor(main.GetProject(), main.GetCloud(), main.GetReference(), u.GetGeneration())
@@ -103,7 +103,7 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 	}
 	w.Ready = waiting < 0 && main.GetApplied() >= main.GetWanted() && !slices.Contains(locksOutUsers, cluster.GetHealth().GetCode())
 	w.Reason, w.Certificate, w.Users = cmp.Or(w.Reason, healthReason(cluster)), users[0].Certificate, &users
-	if len(remarks) > 0 {
+	if remarks = append(remarks, defaultsRemarks(k)...); len(remarks) > 0 {
 		w.Remarks = &remarks
 	}
 	return w

@@ -42,10 +42,10 @@ func (q statusQuery) addResources(v *fsm.View, w *wire.LogicalCloudStatus) {
 	}
 }
 
-// readyStatus ignores clusters that the cloud is leaving, or enters only with the next update.
+// readyStatus ignores clusters that the cloud is leaving or has left, or enters only with the next update.
 func readyStatus(w *wire.LogicalCloudStatus) string {
 	waits := func(c wire.CloudClusterStatus) bool {
-		return !c.Ready && c.Step != wire.CloudStepUpdate && c.Step != wire.CloudStepRemove
+		return !c.Ready && c.Step != wire.CloudStepUpdate && c.Step != wire.CloudStepRemove && c.Step != wire.CloudStepRemoved
 	}
 	switch {
 	case w.State == wire.CloudStateTerminated:

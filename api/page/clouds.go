@@ -101,7 +101,8 @@ func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 		cell := cloudCell{c, cellStatus(c), mayDownload && c.Ready}
 		column := c.ClusterProvider + "/" + c.Cluster
 		row.Cells[column] = append(row.Cells[column], cell)
-		ready, failed = ready && c.Ready, failed || cell.Status.Shape == "bad"
+		left := fsm.IsUp(k) && c.Step == wire.CloudStepRemoved // listed for its remarks
+		ready, failed = ready && (c.Ready || left), failed || cell.Status.Shape == "bad"
 	}
 	row.MayDownload, row.MayUpdate = mayDownload && ready, v.May("update") && fsm.IsUp(k) && (failed || row.Changes > 0)
 	return row, nil

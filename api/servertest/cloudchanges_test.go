@@ -58,6 +58,18 @@ func TestStatusListsPendingChanges(t *testing.T) {
 	require.Equal(t, http.StatusOK, get("jane"))
 }
 
+func TestStatusSaysThatANamespaceWasKept(t *testing.T) {
+	t.Parallel()
+	h := liveCloud(t)
+	require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete, cloudUnderTest+"/cluster-references/r2", "").Code)
+	revision := uint64(h.act("update").Revision)
+	h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_APPLIED, func(o *fsmpb.CertificateObservation) { o.Revision = revision })
+	h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_REMOVED, func(o *fsmpb.CertificateObservation) { o.Remarks = []string{"kept"} })
+	status := h.liveStatus()
+	require.Equal(t, &[]string{"kept"}, status.Clusters[1].Remarks)
+	require.Equal(t, "Ready", status.ReadyStatus)
+}
+
 func TestStatusIsNotReadyIfNobodyCanLogIn(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
