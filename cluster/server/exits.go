@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,8 +22,32 @@ import (
 // epochs may be short.
 const customInterval = 12 * time.Second
 
+// urlList is a repeatable flag, kept with one URL per line. In a value, only a comma before a scheme
+// separates URLs: a password can contain one.
+type urlList string
+
+var nextURL = regexp.MustCompile(`(?i)\s*,\s*(https?://)`)
+
+// Set implements pflag.Value. An empty value removes earlier ones.
+func (l *urlList) Set(value string) error {
+	if *l != "" && value != "" {
+		value = string(*l) + "\n" + value
+	}
+	*l = urlList(nextURL.ReplaceAllString(value, "\n$1"))
+	return nil
+}
+
+// String implements pflag.Value.
+func (l *urlList) String() string { return strings.Join(l.urls(), ",") }
+
+// Type implements pflag.Value.
+func (*urlList) Type() string { return "string" }
+
+func (l *urlList) urls() []string { return strings.Split(string(*l), "\n") }
+
 func (o *options) beaconConfig() (beacon.Config, error) {
-	cfg := beacon.Config{URL: o.beaconAPI}
+	urls := o.beaconAPI.urls()
+	cfg := beacon.Config{URL: urls[0], Fallbacks: urls[1:]}
 	if o.deposits.network == "" {
 		return cfg, errors.New("--beacon-api needs --network: exits on another network must not retire keys")
 	}

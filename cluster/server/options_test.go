@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -276,5 +277,21 @@ func TestErrorNamesInvalidElectionFlag(t *testing.T) {
 		} else {
 			require.ErrorContains(t, err, flag)
 		}
+	}
+}
+
+func TestBeaconAPICanBeRepeated(t *testing.T) {
+	t.Parallel()
+	for want, values := range map[string][]string{
+		"http://a":                    {"http://a"},
+		`http://u:p,"q@a/x,y`:         {`http://u:p,"q@a/x,y`},
+		"http://a https://b http://c": {"http://a, https://b", "http://c"},
+		"":                            {"http://a", ""},
+	} {
+		var list urlList
+		for _, value := range values {
+			require.NoError(t, list.Set(value))
+		}
+		require.Equal(t, want, strings.Join(list.urls(), " "))
 	}
 }

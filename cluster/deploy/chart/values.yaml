@@ -86,7 +86,7 @@ network:
     # Beacon chain genesis in Unix seconds and its validators root, for slashing protection.
     genesisTime: 0
     genesisValidatorsRoot: ""
-# URL of a beacon node. With it, exited validators are retired.
+# URL of a beacon node, or several with commas between them for failover. With it, exited validators are retired.
 beaconApi: ""
 
 deposits:

@@ -33,16 +33,11 @@ func (c *client) checkpoints(ctx context.Context) (justified, finalized number, 
 // JustifiedEpoch returns the source of attestations in the epoch that begins with a slot. It fails
 // if the head is before that slot, because the end of an epoch can justify a later one.
 func (e *Exits) JustifiedEpoch(ctx context.Context, firstSlot uint64) (uint64, error) {
-	head, err := e.client.syncedHead(ctx)
-	if err != nil {
-		return 0, err
-	}
-	if head < firstSlot {
-		return 0, fmt.Errorf("%w: its head is slot %d, before the present epoch", errSyncing, head)
-	}
-	if err := e.client.checkNetwork(ctx); err != nil {
-		return 0, err
-	}
-	justified, _, err := e.client.checkpoints(ctx)
-	return uint64(justified), err
+	return askSynced(ctx, e.nodes, func(c *client, head uint64) (uint64, error) {
+		if head < firstSlot {
+			return 0, fmt.Errorf("%w: its head is slot %d, before the present epoch", errSyncing, head)
+		}
+		justified, _, err := c.checkpoints(ctx)
+		return uint64(justified), err
+	})
 }

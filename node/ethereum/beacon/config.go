@@ -32,6 +32,8 @@ const (
 type Config struct {
 	// URL of the Beacon API. Only its scheme and host appear in texts.
 	URL string
+	// Fallbacks are the URLs of further beacon nodes, for failover.
+	Fallbacks []string
 	// Network is the expected network.
 	Network validator.Network
 	// Every is the time between the starts of two sweeps; 0 means Epoch.
@@ -58,9 +60,11 @@ type Session interface {
 
 // Check validates the configuration. Errors wrap ErrConfig.
 func (c Config) Check() error {
-	u, err := url.Parse(c.URL)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-		return fmt.Errorf("%w: expected http://HOST:PORT or https://HOST:PORT, with an optional path", ErrConfig)
+	for _, text := range c.urls() {
+		u, err := url.Parse(text)
+		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
+			return fmt.Errorf("%w: expected http://HOST:PORT or https://HOST:PORT, with an optional path", ErrConfig)
+		}
 	}
 	if c.Network.ChainID == 0 {
 		return fmt.Errorf("%w: no network", ErrConfig)
@@ -70,6 +74,8 @@ func (c Config) Check() error {
 	}
 	return nil
 }
+
+func (c Config) urls() []string { return append([]string{c.URL}, c.Fallbacks...) }
 
 func (c Config) complete() Config {
 	c.URL = strings.TrimRight(c.URL, "/")

@@ -5,13 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"time"
 )
 
 // Controller periodically checks the validators of all keys.
 type Controller struct {
 	cfg     Config
-	client  *client
+	nodes   *nodes
+	client  *client // of the present sweep
 	log     *slog.Logger
 	metrics *metrics
 	from    []byte // public key at which the next sweep starts
@@ -21,19 +23,15 @@ type Controller struct {
 
 // New returns a controller without connecting. Errors wrap ErrConfig or are about metrics.
 func New(cfg Config) (*Controller, error) {
-	if err := cfg.Check(); err != nil {
-		return nil, err
-	}
-	cfg = cfg.complete()
-	c, err := newClient(cfg)
+	n, err := newNodes(cfg)
 	if err != nil {
 		return nil, err
 	}
-	m, err := newMetrics(cfg.Metrics)
+	m, err := newMetrics(n.cfg.Metrics)
 	if err != nil {
 		return nil, err
 	}
-	return &Controller{cfg: cfg, client: c, log: cfg.Logger, metrics: m}, nil
+	return &Controller{cfg: n.cfg, nodes: n, client: n.current(), log: n.cfg.Logger, metrics: m}, nil
 }
 
 // Run makes sweeps until ctx ends, and returns nil. Errors are logged and retried. A controller
@@ -114,6 +112,14 @@ const maxFailures = 3
 
 // sweep checks all keys from c.from on. An error means that some were not checked.
 func (c *Controller) sweep(ctx context.Context, s Session) error {
+	from, counted := c.from, maps.Clone(c.metrics.counting)
+	return c.nodes.try(ctx, func(node *client) error {
+		c.client, c.from, c.metrics.counting = node, from, maps.Clone(counted)
+		return c.sweepNode(ctx, s)
+	})
+}
+
+func (c *Controller) sweepNode(ctx context.Context, s Session) error {
 	if err := c.client.checkNode(ctx); err != nil {
 		return err
 	}

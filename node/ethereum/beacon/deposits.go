@@ -25,18 +25,21 @@ const (
 
 // Deposits reads deposits from the finalized state. Its errors are a *waiting.Reason, and also
 // wrap errors.ErrUnsupported if that state does not have, or does not show, all deposits.
-type Deposits struct{ client *client }
+// Callers take turns, and begin with FinalBlock.
+type Deposits struct {
+	nodes  *nodes
+	client *client // checked by the last FinalBlock
+	// queueRead keeps the next FinalBlock on the same node: only that one knows how new the queue's state can be.
+	queueRead bool
+}
 
 // NewDeposits does not connect. Errors wrap ErrConfig.
 func NewDeposits(cfg Config) (*Deposits, error) {
-	if err := cfg.Check(); err != nil {
-		return nil, err
-	}
-	c, err := newClient(cfg.complete())
+	n, err := newNodes(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &Deposits{client: c}, nil
+	return &Deposits{nodes: n, client: n.current()}, nil
 }
 
 // bytes32 is a hash or withdrawal credentials.
@@ -76,7 +79,18 @@ type blockAnswer struct {
 // FinalBlock checks the beacon node and returns the last execution block whose deposits its
 // finalized state has. From Gloas on the number is 0: beacon blocks have only the hash.
 func (d *Deposits) FinalBlock(ctx context.Context) (uint64, [32]byte, error) {
-	a, err := d.finalBlock(ctx)
+	var a blockAnswer
+	read := func(c *client) (err error) {
+		d.client = c
+		a, err = d.finalBlock(ctx)
+		return err
+	}
+	var err error
+	if d.queueRead {
+		d.queueRead, err = false, read(d.client)
+	} else {
+		err = d.nodes.try(ctx, read)
+	}
 	body := a.Data.Message.Body
 	if parent := body.Bid.Message.Parent; parent != (bytes32{}) {
 		return 0, parent, d.toReason(err) // the next block processes the payload of this one
@@ -122,6 +136,7 @@ func (d *Deposits) Validators(ctx context.Context, keys []validator.PublicKey) (
 	for batch := range slices.Chunk(keys, d.client.cfg.Batch) { // never empty, which would mean all validators
 		more, err := d.validators(ctx, batch)
 		if err != nil {
+			d.nodes.leave(d.client)
 			return nil, d.toReason(err)
 		}
 		found = append(found, more...)
@@ -180,9 +195,13 @@ func (e depositEntry) data() (validator.DepositData, error) {
 // Pending calls each for the deposits in the queue, without their signatures, as they arrive.
 // After an error the caller must discard them.
 func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
-	return d.toReason(d.read(ctx, "/eth/v1/beacon/states/finalized/pending_deposits", maxQueue, func(in *json.Decoder) error {
+	err := d.read(ctx, "/eth/v1/beacon/states/finalized/pending_deposits", maxQueue, func(in *json.Decoder) error {
 		return decodeQueue(in, each)
-	}))
+	})
+	if d.queueRead = err == nil; err != nil {
+		d.nodes.leave(d.client)
+	}
+	return d.toReason(err)
 }
 
 func decodeQueue(in *json.Decoder, each func(validator.DepositData)) error {

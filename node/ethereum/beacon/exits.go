@@ -19,18 +19,15 @@ var ErrExitRejected = errors.New("the beacon node rejected the exit")
 const NotScheduled = uint64(farFuture)
 
 // Exits reads validators and submits their voluntary exits.
-type Exits struct{ client *client }
+type Exits struct{ nodes *nodes }
 
 // NewExits does not connect. Errors wrap ErrConfig.
 func NewExits(cfg Config) (*Exits, error) {
-	if err := cfg.Check(); err != nil {
-		return nil, err
-	}
-	c, err := newClient(cfg.complete())
+	n, err := newNodes(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &Exits{client: c}, nil
+	return &Exits{nodes: n}, nil
 }
 
 // Validator is a validator on the beacon chain.
@@ -45,10 +42,11 @@ type Validator struct {
 
 // Validator returns the validator with a public key, nil if the chain does not know it.
 func (e *Exits) Validator(ctx context.Context, pubkey validator.PublicKey) (*Validator, error) {
-	if err := e.client.checkNode(ctx); err != nil {
-		return nil, err
-	}
-	answer, err := e.client.validators(ctx, stateHead, []string{pubkey.String()})
+	return askSynced(ctx, e.nodes, func(c *client, _ uint64) (*Validator, error) { return c.validator(ctx, pubkey) })
+}
+
+func (c *client) validator(ctx context.Context, pubkey validator.PublicKey) (*Validator, error) {
+	answer, err := c.validators(ctx, stateHead, []string{pubkey.String()})
 	if err != nil {
 		return nil, err
 	}
@@ -102,14 +100,18 @@ type specAnswer struct {
 
 // Rules reads the rules from the beacon node.
 func (e *Exits) Rules(ctx context.Context) (Rules, error) {
-	answer, err := ask[specAnswer](ctx, e.client, http.MethodGet, "/eth/v1/config/spec", nil)
+	return askSynced(ctx, e.nodes, func(c *client, _ uint64) (Rules, error) { return c.rules(ctx) })
+}
+
+func (c *client) rules(ctx context.Context) (Rules, error) {
+	answer, err := ask[specAnswer](ctx, c, http.MethodGet, "/eth/v1/config/spec", nil)
 	if err != nil {
 		return Rules{}, err
 	}
 	d := answer.Data
 	version, err := hex.DecodeString(strings.TrimPrefix(d.CapellaForkVersion, "0x"))
 	if err != nil || len(version) != 4 || d.CommitteePeriod == nil || d.SeedLookahead == nil || d.WithdrawalDelay == nil {
-		return Rules{}, fmt.Errorf("the specification of beacon node %s lacks rules for exits", e.client.url)
+		return Rules{}, fmt.Errorf("the specification of beacon node %s lacks rules for exits", c.url)
 	}
 	return Rules{
 		CapellaForkVersion: [4]byte(version), MinActiveEpochs: uint64(*d.CommitteePeriod),
@@ -143,12 +145,15 @@ func (e *Exits) Submit(ctx context.Context, x Exit) error {
 	if err != nil {
 		return fmt.Errorf("encode exit: %w", err)
 	}
-	_, err = e.client.send(ctx, http.MethodPost, "/eth/v1/beacon/pool/voluntary_exits", body)
-	if refused := (*statusError)(nil); errors.As(err, &refused) && refused.status == http.StatusBadRequest {
-		return fmt.Errorf("%w: %s", ErrExitRejected, refused.message)
-	}
-	if err != nil {
-		return fmt.Errorf("submit exit to beacon node %s: %w", e.client.url, err)
-	}
-	return nil
+	_, err = askSynced(ctx, e.nodes, func(c *client, _ uint64) ([]byte, error) {
+		_, err := c.send(ctx, http.MethodPost, "/eth/v1/beacon/pool/voluntary_exits", body)
+		if refused := (*statusError)(nil); errors.As(err, &refused) && refused.status == http.StatusBadRequest {
+			return nil, fmt.Errorf("%w: %s", ErrExitRejected, refused.message)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("submit exit to beacon node %s: %w", c.url, err)
+		}
+		return nil, nil
+	})
+	return err
 }

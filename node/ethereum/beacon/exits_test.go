@@ -54,7 +54,7 @@ func TestSubmitExit(t *testing.T) {
 	require.ErrorIs(t, err, ErrExitRejected)
 	require.ErrorContains(t, err, "validator is not active")
 
-	s.set(func(s *server) { s.replace = func(string) string { return `{"data":{}}` } })
+	s.set(func(s *server) { s.replace = replacing("/spec", `{"data":{}}`) })
 	_, err = e.Rules(t.Context())
 	require.ErrorContains(t, err, "lacks rules for exits")
 }

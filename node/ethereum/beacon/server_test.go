@@ -262,3 +262,13 @@ func encode(v any) []byte {
 	}
 	return b
 }
+
+// replacing answers requests whose path ends so with a text.
+func replacing(suffix, text string) func(string) string {
+	return func(path string) string {
+		if strings.HasSuffix(path, suffix) {
+			return text
+		}
+		return ""
+	}
+}

@@ -53,6 +53,8 @@ func (c *client) checkNode(ctx context.Context) error {
 
 // syncedHead returns the slot of the head.
 func (c *client) syncedHead(ctx context.Context) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout/3) // a node that hangs must leave time for the next one
+	defer cancel()
 	syncing, err := ask[syncingAnswer](ctx, c, http.MethodGet, "/eth/v1/node/syncing", nil)
 	if err != nil {
 		return 0, err

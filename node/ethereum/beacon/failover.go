@@ -1,0 +1,94 @@
+package beacon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+)
+
+// nodes are the configured beacon nodes, of which one serves until it fails. Whole operations fail
+// over, not requests: a node's answers count only after that node was checked.
+type nodes struct {
+	cfg     Config
+	clients []*client
+	serving atomic.Int64 // index in clients
+}
+
+// newNodes does not connect. Errors wrap ErrConfig.
+func newNodes(cfg Config) (*nodes, error) {
+	if err := cfg.Check(); err != nil {
+		return nil, err
+	}
+	n := &nodes{cfg: cfg.complete()}
+	for _, url := range cfg.urls() {
+		one := n.cfg
+		one.URL = url
+		c, err := newClient(one.complete())
+		if err != nil {
+			return nil, err
+		}
+		n.clients = append(n.clients, c)
+	}
+	return n, nil
+}
+
+func (n *nodes) current() *client { return n.clients[n.serving.Load()] }
+
+// leave lets the node after a failed one serve.
+func (n *nodes) leave(failed *client) {
+	n.serving.Store(int64((slices.Index(n.clients, failed) + 1) % len(n.clients)))
+}
+
+// try calls do with each node, from the serving one on, until one does not fail.
+func (n *nodes) try(ctx context.Context, do func(*client) error) (err error) {
+	first, count := n.serving.Load(), int64(len(n.clients))
+	for i := range count {
+		at := (first + i) % count
+		failure := do(n.clients[at])
+		if !isFaultOfNode(failure) {
+			n.serving.Store(at)
+			return failure
+		}
+		n.leave(n.clients[at]) // also if ctx has ended: the caller's next attempt must not hang on the same node
+		switch {
+		case count == 1:
+			return failure
+		case err == nil:
+			err = fmt.Errorf("%s: %w", n.clients[at].host, failure)
+		default: // the first failure decides the code
+			err = fmt.Errorf("%w; %s: %s", err, n.clients[at].host, failure.Error())
+		}
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return err
+}
+
+// isFaultOfNode reports whether another beacon node can succeed after this error.
+func isFaultOfNode(err error) bool {
+	for _, other := range []error{errCluster, errNotFinal, ErrExitRejected, ErrRunning} {
+		if errors.Is(err, other) {
+			return false
+		}
+	}
+	return err != nil
+}
+
+// askSynced calls read with a node that is synced and on the right network, and with the slot of its head.
+func askSynced[T any](ctx context.Context, n *nodes, read func(c *client, head uint64) (T, error)) (result T, err error) {
+	err = n.try(ctx, func(c *client) error {
+		head, err := c.syncedHead(ctx)
+		if err != nil {
+			return err
+		}
+		if err := c.checkNetwork(ctx); err != nil {
+			return err
+		}
+		result, err = read(c, head)
+		return err
+	})
+	return result, err
+}
