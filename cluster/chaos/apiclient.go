@@ -25,6 +25,7 @@ type nodeState struct {
 	Deposits    []wire.Deposit
 	Accounts    []wire.FundingAccount
 	Allocations []wire.Allocation
+	Changes     []wire.StakeChange
 }
 
 var errStatus = errors.New("unexpected status")
@@ -106,7 +107,7 @@ func staleQuery(cursor string) url.Values {
 	return q
 }
 
-// state reads all keys, deposits and allocations of a node.
+// state reads all keys, deposits, stake changes and allocations of a node.
 func (a apiClient) state(ctx context.Context, api string) (nodeState, error) {
 	var said nodeState
 	for cursor, more := "", true; more; more = cursor != "" {
@@ -123,6 +124,13 @@ func (a apiClient) state(ctx context.Context, api string) (nodeState, error) {
 		}
 		said.Deposits, cursor = append(said.Deposits, page.Deposits...), page.NextCursor
 		said.Accounts = page.Accounts
+	}
+	for cursor, more := "", true; more; more = cursor != "" {
+		var page wire.StakeChangePage
+		if err := a.ask(ctx, api, "/v1/stake-changes", staleQuery(cursor), &page); err != nil {
+			return said, err
+		}
+		said.Changes, cursor = append(said.Changes, page.Changes...), page.NextCursor
 	}
 	var assignments wire.Assignments
 	if err := a.ask(ctx, api, "/assignments", staleQuery(""), &assignments); err != nil {

@@ -43,7 +43,7 @@ func (p program) audit(ctx context.Context, out io.Writer, s *testCluster, w *wo
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	found = append(found, w.depositors.violations(said)...)
+	found = slices.Concat(found, w.depositors.violations(said), w.stakers.violations(said))
 	if w.clouds != nil {
 		found = append(found, w.clouds.violations(ctx)...)
 		w.clouds.close()
@@ -137,13 +137,13 @@ func (s *testCluster) compareNodes(ctx context.Context) (found []string, first n
 	if err != nil {
 		return append(found, err.Error()), first
 	}
-	return append(found, ledger.Violations(chain, first.Deposits, first.Accounts)...), first
+	return append(found, ledger.Violations(chain, first.Deposits, first.Accounts, first.Changes...)...), first
 }
 
 // difference returns the first difference.
 func difference(a, b nodeState) string {
 	return cmp.Or(differs("keys", a.Keys, b.Keys), differs("deposits", a.Deposits, b.Deposits),
-		differs("allocations", a.Allocations, b.Allocations), differs("accounts", a.Accounts, b.Accounts))
+		differs("allocations", a.Allocations, b.Allocations), differs("accounts", a.Accounts, b.Accounts), differs("stake changes", a.Changes, b.Changes))
 }
 
 func differs[T any](what string, a, b []T) string {

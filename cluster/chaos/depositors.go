@@ -112,6 +112,16 @@ func (d *depositors) violations(said nodeState) (found []string) {
 	return found
 }
 
+// keys returns the public keys that depositors have received.
+func (d *depositors) keys() (keys []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, one := range d.all {
+		keys = append(keys, one.got...)
+	}
+	return keys
+}
+
 // served returns the number of depositors with keys.
 func (d *depositors) served() (n int) {
 	d.mu.Lock()

@@ -25,6 +25,7 @@ func (p program) figures(w *workload, t *injector, k *supervisor, took time.Dura
 	if w.clouds != nil {
 		text += fmt.Sprintf(", %d kubeconfigs of %d generations", w.clouds.given, len(w.clouds.identities))
 	}
+	text += fmt.Sprintf(", %d stake changes", w.stakers.final)
 	text += "\n  " + w.validators.figures(w.rec, t.done)
 	if ended := k.exits(); len(ended) > 0 {
 		text += fmt.Sprintf("\n  %d unexpected exits:\n    %s", len(ended), strings.Join(ended, "\n    "))

@@ -86,7 +86,7 @@ func startCluster(ctx context.Context, p program, dir string) (s *testCluster, e
 	if s.ledger, err = ledger.Open(ctx, s.chain, s.Nodes.FundedAddress()); err != nil {
 		return s, err
 	}
-	return s, s.Start(ctx, ledger.ChainOf(s.Nodes), flags...)
+	return s, s.Start(ctx, ledger.ChainOf(s.Nodes), append(flags, ledger.Flags(s.Nodes)...)...)
 }
 
 // authenticate reads the token and CA for requests.

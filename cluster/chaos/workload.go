@@ -22,6 +22,7 @@ type workload struct {
 	signing    *history.Signing
 	seen       *observations
 	depositors *depositors
+	stakers    stakers
 	clouds     *clouds // nil without Kubernetes
 	validators *validators
 
@@ -45,6 +46,7 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 		w.running.Go(func() { one.run(ctx) })
 	}
 	w.startValidatorsAndDepositors(ctx)
+	w.running.Go(func() { w.stakers.run(ctx, w.depositors, w.random(500)) })
 	for i := range readers {
 		one := &reader{caller: w.newCaller(), r: w.random(uint64(200 + i)), think: p.think}
 		w.running.Go(func() { one.read(ctx) })

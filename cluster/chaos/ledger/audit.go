@@ -21,25 +21,28 @@ type audit struct {
 	deposits []wire.Deposit
 	accounts []wire.FundingAccount
 
-	events  map[string]int            // by public key
-	byTx    map[common.Hash]deposited // by transaction
-	claimed map[string]wire.Deposit   // by hash of the attempt, as text
-	found   []string
+	events   map[string]int            // by public key
+	byTx     map[common.Hash]deposited // by transaction
+	claimed  map[string]wire.Deposit   // by hash of the attempt, as text
+	changed  map[common.Hash]bool      // transactions of stake changes
+	toppedUp *big.Int                  // wei
+	found    []string
 }
 
-// Violations returns all differences between the chain and a node's deposits and accounts. No deposit
-// may be pending.
-func Violations(l *Ledger, deposits []wire.Deposit, accounts []wire.FundingAccount) []string {
+// Violations returns all differences between the chain and a node's deposits, accounts and stake
+// changes. Nothing may be pending.
+func Violations(l *Ledger, deposits []wire.Deposit, accounts []wire.FundingAccount, changes ...wire.StakeChange) []string {
 	a := &audit{
 		ledger: l, deposits: deposits, accounts: accounts,
 		events: map[string]int{}, byTx: map[common.Hash]deposited{}, claimed: map[string]wire.Deposit{},
 	}
+	a.auditChanges(changes)
 	for _, d := range deposits {
 		for _, attempt := range d.Attempts {
 			a.claimed[attempt.TxHash] = d
 		}
 	}
-	for _, e := range l.deposits {
+	for _, e := range a.ledger.deposits {
 		a.events[e.pubkey]++
 		a.byTx[e.tx] = e
 	}
@@ -90,13 +93,13 @@ func (a *audit) auditEvents() {
 		if e.gwei != stakeGwei {
 			a.note("%s has a deposit of %d gwei, not %d", e.pubkey, e.gwei, uint64(stakeGwei))
 		}
-		if e.credentials != Withdrawals() {
-			a.note("%s was deposited with credentials %s, not %s", e.pubkey, e.credentials, Withdrawals())
+		if e.credentials != a.ledger.withdrawals() {
+			a.note("%s was deposited with credentials %s, not %s", e.pubkey, e.credentials, a.ledger.withdrawals())
 		}
 	}
 }
 
-// auditPayments checks that each transaction of the account is one deposit, and that nonces have no gaps.
+// auditPayments checks that each transaction of the account is one deposit or stake change, and that nonces have no gaps.
 func (a *audit) auditPayments() {
 	for i, p := range a.ledger.payments {
 		if p.nonce != uint64(i) {
@@ -105,6 +108,7 @@ func (a *audit) auditPayments() {
 		d, logged := a.claimed[p.hash.Hex()]
 		event, paid := a.byTx[p.hash]
 		switch {
+		case a.changed[p.hash]:
 		case !logged:
 			a.note("nonce %d was used by transaction %s, which is not a logged attempt", p.nonce, p.hash)
 		case p.failed:
@@ -163,7 +167,7 @@ func (a *audit) auditAccount() {
 	}
 }
 
-// auditMoney checks that the account only paid deposits and fees.
+// auditMoney checks that the account only paid deposits, stake changes and fees.
 func (a *audit) auditMoney() {
 	left := new(big.Int).Set(a.ledger.first)
 	for _, p := range a.ledger.payments {
@@ -175,7 +179,7 @@ func (a *audit) auditMoney() {
 	if left.Cmp(a.ledger.balance) != 0 {
 		a.note("the account has %s wei instead of %s", a.ledger.balance, left)
 	}
-	if want := weiOf(len(a.deposits)); a.ledger.stake.Cmp(want) != 0 {
+	if want := new(big.Int).Add(weiOf(len(a.deposits)), a.toppedUp); a.ledger.stake.Cmp(want) != 0 {
 		a.note("the deposit contract has %s wei instead of %s", a.ledger.stake, want)
 	}
 }

@@ -31,7 +31,7 @@ func balanced() (*Ledger, *state) {
 	for i := range keys {
 		key, hash := pubkey(i), txHash(i)
 		l.payments = append(l.payments, payment{hash: hash, nonce: uint64(i), toStakes: true, wei: weiOf(1), feeWei: big.NewInt(fee)})
-		l.deposits = append(l.deposits, deposited{pubkey: key, credentials: Withdrawals(), gwei: stakeGwei, tx: hash})
+		l.deposits = append(l.deposits, deposited{pubkey: key, credentials: l.withdrawals(), gwei: stakeGwei, tx: hash})
 		said.Deposits = append(said.Deposits, wire.Deposit{
 			Pubkey: key, State: wire.DepositStateFinal, Nonce: int64(i), TxHash: hash.Hex(),
 			Attempts: []wire.Attempt{{Nonce: int64(i), TxHash: hash.Hex()}},
@@ -125,5 +125,34 @@ func TestViolations(t *testing.T) {
 			c.spoil(l, said)
 			require.Contains(t, fmt.Sprint(Violations(l, said.Deposits, said.Accounts)), c.says)
 		})
+	}
+}
+
+func TestViolationsOfStakeChanges(t *testing.T) {
+	t.Parallel()
+	// pay adds a top-up of one more stake.
+	pay := func(l *Ledger, said *state, tx common.Hash) {
+		l.payments = append(l.payments, payment{hash: tx, nonce: l.latest, toStakes: true, wei: weiOf(1), feeWei: new(big.Int)})
+		l.deposits = append(l.deposits, deposited{pubkey: pubkey(0), credentials: l.withdrawals(), gwei: stakeGwei, tx: tx})
+		l.balance.Sub(l.balance, weiOf(1))
+		l.stake.Add(l.stake, weiOf(1))
+		l.latest, l.pending, said.Accounts[0].NextNonce = l.latest+1, l.pending+1, said.Accounts[0].NextNonce+1
+	}
+	for says, spoil := range map[string]func(*Ledger, *state, *wire.StakeChange){
+		"[]":                        func(*Ledger, *state, *wire.StakeChange) {},
+		"has 2 of its transactions": func(l *Ledger, said *state, _ *wire.StakeChange) { pay(l, said, txHash(6)) },
+		"was deposited 2 times":     func(l *Ledger, said *state, _ *wire.StakeChange) { pay(l, said, txHash(7)) },
+		"is failed, not final":      func(_ *Ledger, _ *state, s *wire.StakeChange) { s.State = wire.StakeChangeStateFailed },
+		"is not stake change":       func(_ *Ledger, _ *state, s *wire.StakeChange) { s.Operation.AmountGwei-- },
+		"Kind:exit":                 func(_ *Ledger, _ *state, s *wire.StakeChange) { s.Operation.Kind = wire.StakeOperationKindExit },
+	} {
+		l, said := balanced()
+		pay(l, said, txHash(5))
+		s := wire.StakeChange{
+			ID: "a", State: wire.StakeChangeStateFinal, TxHash: txHash(5).Hex(), Attempts: []wire.Attempt{{TxHash: txHash(5).Hex()}, {TxHash: txHash(6).Hex()}},
+			Operation: wire.StakeOperation{Kind: wire.StakeOperationKindTopUp, Pubkey: pubkey(0), AmountGwei: stakeGwei},
+		}
+		spoil(l, said, &s)
+		require.Contains(t, fmt.Sprint(Violations(l, said.Deposits, said.Accounts, s)), says)
 	}
 }

@@ -76,7 +76,12 @@ func ChainOf(nodes *local.Nodes) local.ClusterChain {
 	}
 }
 
-// Withdrawals returns the withdrawal credentials of every deposit.
-func Withdrawals() string {
-	return "0x010000000000000000000000" + common.Bytes2Hex(common.HexToAddress(local.WithdrawalAddress).Bytes())
+// Flags make validators compounding and the funding account their owner, so that it can make every stake change.
+func Flags(nodes *local.Nodes) []string {
+	return []string{"--compounding", "--withdrawal-address", nodes.FundedAddress().Hex()}
+}
+
+// withdrawals returns the withdrawal credentials of every deposit.
+func (l *Ledger) withdrawals() string {
+	return "0x020000000000000000000000" + common.Bytes2Hex(l.account[:])
 }

@@ -3,6 +3,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/big"
@@ -20,6 +21,7 @@ import (
 // Ledger contains all transactions of the funding account and all deposits. It is read from blocks and
 // receipts, independently of the product's code.
 type Ledger struct {
+	account common.Address
 	head    uint64 // last block that was read
 	first   *big.Int
 	balance *big.Int // of the account at the head block, in wei; first is the initial one
@@ -35,6 +37,8 @@ type payment struct {
 	hash     common.Hash
 	nonce    uint64
 	toStakes bool // it calls the deposit contract
+	to       common.Address
+	input    []byte
 	wei      *big.Int
 	feeWei   *big.Int
 	failed   bool
@@ -60,7 +64,7 @@ func Open(ctx context.Context, chain *ethclient.Client, account common.Address) 
 	if err != nil {
 		return nil, fmt.Errorf("balance before the first deposit: %w", err)
 	}
-	return &Reader{chain: chain, account: account, ledger: Ledger{first: first}}, nil
+	return &Reader{chain: chain, account: account, ledger: Ledger{account: account, first: first}}, nil
 }
 
 // Read goes on to the head. What it returns is not changed later.
@@ -120,9 +124,9 @@ func (r *Reader) add(tx *types.Transaction, receipt *types.Receipt) error {
 		return err
 	}
 	if from == r.account {
-		fee := new(big.Int).SetUint64(receipt.GasUsed)
+		fee, to := new(big.Int).SetUint64(receipt.GasUsed), cmp.Or(tx.To(), &common.Address{})
 		r.ledger.payments = append(r.ledger.payments, payment{
-			hash: tx.Hash(), nonce: tx.Nonce(), toStakes: tx.To() != nil && *tx.To() == devchain.DepositContract(),
+			hash: tx.Hash(), nonce: tx.Nonce(), toStakes: *to == devchain.DepositContract(), to: *to, input: tx.Data(),
 			wei: tx.Value(), feeWei: fee.Mul(fee, receipt.EffectiveGasPrice), failed: receipt.Status != types.ReceiptStatusSuccessful,
 		})
 	}

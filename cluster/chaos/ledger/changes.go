@@ -1,0 +1,57 @@
+package ledger
+
+import (
+	"fmt"
+	"math/big"
+	"slices"
+
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/common/hexutil"
+	"github.com/ethereum/go-ethereum/params"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// maxRequestWei is the most that a request may pay its contract.
+const maxRequestWei = params.Ether / 100
+
+// auditChanges checks that the chain executed each final stake change once and as it was asked for,
+// and no other. It leaves only the events of first deposits in the ledger.
+func (a *audit) auditChanges(changes []wire.StakeChange) {
+	a.changed, a.toppedUp = map[common.Hash]bool{}, new(big.Int)
+	for _, s := range changes {
+		var paid []payment
+		for _, p := range a.ledger.payments {
+			if slices.ContainsFunc(s.Attempts, func(attempt wire.Attempt) bool { return attempt.TxHash == p.hash.Hex() }) {
+				paid, a.changed[p.hash] = append(paid, p), true
+			}
+		}
+		switch {
+		case s.State == wire.StakeChangeStateFailed && len(s.Attempts) == 0: // never signed
+		case s.State != wire.StakeChangeStateFinal:
+			a.note("stake change %s is %s, not final: %s", s.ID, s.State, s.Reason)
+		case len(paid) != 1 || paid[0].failed || paid[0].hash.Hex() != s.TxHash:
+			a.note("stake change %s is final in transaction %s, but the chain has %d of its transactions, or reverted it", s.ID, s.TxHash, len(paid))
+		case !a.executes(paid[0], s.Operation):
+			a.note("transaction %s is not stake change %s: %+v", s.TxHash, s.ID, s.Operation)
+		}
+	}
+	rest := *a.ledger
+	rest.deposits = slices.DeleteFunc(slices.Clone(rest.deposits), func(e deposited) bool { return a.changed[e.tx] })
+	a.ledger = &rest
+}
+
+// executes compares a transaction with the formats of EIP-7002 and EIP-7251, or with its DepositEvent.
+func (a *audit) executes(p payment, op wire.StakeOperation) bool {
+	contract, input := params.WithdrawalQueueAddress, fmt.Sprintf("%s%016x", op.Pubkey, op.AmountGwei)
+	switch op.Kind {
+	case wire.StakeOperationKindTopUp:
+		a.toppedUp.Add(a.toppedUp, p.wei)
+		event := deposited{pubkey: op.Pubkey, credentials: a.ledger.withdrawals(), gwei: uint64(op.AmountGwei), tx: p.hash} //nolint:gosec // positive
+		return p.toStakes && slices.Contains(a.ledger.deposits, event)
+	case wire.StakeOperationKindConsolidation:
+		contract, input = params.ConsolidationQueueAddress, op.Pubkey+op.Target[len("0x"):]
+	case wire.StakeOperationKindWithdrawal, wire.StakeOperationKindExit:
+	}
+	return p.to == contract && hexutil.Encode(p.input) == input && p.wei.Cmp(big.NewInt(maxRequestWei)) <= 0
+}
