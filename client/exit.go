@@ -12,6 +12,9 @@ import (
 // TypeNoBeaconNode is the type of a [Problem]: the servers cannot look up validators or submit exits.
 const TypeNoBeaconNode = "no-beacon-node"
 
+// TypeBeaconUnavailable is the type of a [Problem]: the servers answer, but cannot use their beacon node.
+const TypeBeaconUnavailable = "beacon-unavailable"
+
 // PreviewExit returns what a voluntary exit of the key's validator means.
 func (c *Client) PreviewExit(ctx context.Context, pubkey validator.PublicKey) (wire.ExitPreview, error) {
 	preview, err := get[wire.ExitPreview](ctx, c, call{method: http.MethodGet, path: exitPath(pubkey)})

@@ -30,6 +30,7 @@ type callState struct {
 	silent     map[string]bool // origins that did not answer in time: asked last, and for RequestTimeout
 	uncertain  bool            // an attempt may have succeeded
 	last       error
+	beacon     error   // the last answer that the servers' beacon node is unavailable
 	failures   []error // of this round, with their servers
 }
 
@@ -118,6 +119,9 @@ func (t *callState) record(server string, r reply, err error) (final bool) {
 		if !isTemporary(p.Status) {
 			return true
 		}
+		if p.Type == TypeBeaconUnavailable {
+			t.beacon = p
+		}
 		t.uncertain = t.uncertain || p.Type == TypeOutcomeUnknown && t.q.method != http.MethodGet
 		if wait := retryAfter(r.header); wait > 0 && (t.retryAfter == 0 || wait < t.retryAfter) {
 			t.retryAfter = wait
@@ -152,9 +156,12 @@ func (c *Client) backoff(ctx context.Context, t *callState) error {
 // error.
 func (t *callState) timeout(cause error) error {
 	what, why := ErrUnavailable, t.last
+	if t.beacon != nil {
+		what, why = unavailableError("no beacon node of the servers could answer"), t.beacon
+	}
 	for _, failure := range t.failures { // the former leader may be among the other ones
 		if IsType(failure, TypeNoLeader) {
-			what, why = noLeaderError{}, failure
+			what, why = unavailableError("no leader"), failure
 			break
 		}
 	}
@@ -168,13 +175,13 @@ func (t *callState) timeout(cause error) error {
 	}
 }
 
-// noLeaderError matches ErrUnavailable.
-type noLeaderError struct{}
+// unavailableError matches ErrUnavailable, and names what is missing although servers answer.
+type unavailableError string
 
-func (noLeaderError) Error() string { return "no leader" }
+func (e unavailableError) Error() string { return string(e) }
 
 // Is implements the interface of [errors.Is].
-func (noLeaderError) Is(target error) bool { return target == ErrUnavailable }
+func (unavailableError) Is(target error) bool { return target == ErrUnavailable }
 
 func (t *callState) withOutcome(err error) error {
 	switch {

@@ -31,6 +31,9 @@ func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 	}
 	g := newRetirement()
 	for _, pubkey := range c.GetPubkeys() {
+		if c.GetReason() == RetiredForeign {
+			w.stopAfterFrontRun(pubkey, c.GetDetail())
+		}
 		w.retire(g, w.key(pubkey), c.GetReason(), c.GetDetail())
 	}
 	w.dropRetired(g)
@@ -41,7 +44,8 @@ func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 // checkRetirement refuses an operator's command that affects a key in use, unless it is
 // forced.
 func (w *entryTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
-	if !slices.Contains([]string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator}, c.GetReason()) {
+	frontRun := c.GetReason() == RetiredForeign && w.meta.GetFeatureLevel() >= frontRunLevel
+	if !frontRun && !slices.Contains([]string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator}, c.GetReason()) {
 		return refuse(Invalid, "retire-reason-invalid", truncate(c.GetReason()))
 	}
 	for _, pubkey := range c.GetPubkeys() {

@@ -127,6 +127,7 @@ func keyTable() *memdb.TableSchema {
 		partial(indexSealed, hasSealed, func(k *fsmpb.Key) []byte {
 			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(k.GetSealed())), k.GetPubkey()...)
 		}),
+		partial(indexSlashed, isSlashedAndInUse, (*fsmpb.Key).GetPubkey),
 		partial(indexDepositCheck, lacksDeposit, depositCheckKey),
 		partial(indexImportFreeAt, quarantineEnds, func(k *fsmpb.Key) []byte {
 			return append(orderKey(k.GetFreeAtMs()), orderKey(k.GetOrdinal())...)

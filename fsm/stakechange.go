@@ -8,6 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+// VerdictLevel is the feature level from which the state has what the beacon chain did with a request.
+const VerdictLevel = 5
+
 // planStakeChange adds a top-up, withdrawal or consolidation. An ID is signed for at most once, so
 // repeating is safe. Its value is the [*fsmpb.StakeChange].
 func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
@@ -33,6 +36,9 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	s := &fsmpb.StakeChange{
 		Id: c.GetId(), Operation: op, State: fsmpb.StakeChange_STATE_PLANNED, ChainId: c.GetChainId(), Account: c.GetAccount(),
 		Credentials: c.GetCredentials(), PlannedAtMs: w.meta.GetClusterTimeMs(), PlannedWallMs: w.cmd.GetWallMs(),
+	}
+	if w.meta.GetFeatureLevel() >= VerdictLevel {
+		s.Earlier = c.GetEarlier()
 	}
 	w.putStakeChange(s, "stake.plan", fmt.Sprintf("%v gwei=%d target=%x", op.GetKind(), op.GetAmountGwei(), op.GetTarget()))
 	return Result{Value: s}
@@ -98,6 +104,9 @@ func (w *entryTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
 // so the account stops. Its value is nil.
 func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	s := w.stakeChange(c.GetId())
+	if awaitsVerdict(s) && c.GetFrom() == fsmpb.StakeChange_STATE_FINAL {
+		return w.recordVerdict(s, c)
+	}
 	if !isOpenChange(s) || s.GetState() != c.GetFrom() {
 		return Result{Refusal: refuse(WrongState, "stake-change-outdated", truncate(c.GetId()), s.GetState())}
 	}
@@ -106,10 +115,31 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	}
 	s = proto.CloneOf(s)
 	s.State, s.TxHash, s.BlockNumber, s.Reason = c.GetTo(), c.GetTxHash(), c.GetBlockNumber(), truncate(c.GetReason())
+	if w.meta.GetFeatureLevel() >= VerdictLevel && c.GetTo() == fsmpb.StakeChange_STATE_FINAL && c.GetVerdict() == fsmpb.Verdict_VERDICT_AWAITED {
+		s.Verdict = fsmpb.Verdict_VERDICT_AWAITED
+	}
 	dropSignedBytes(s.GetAttempts())
 	w.putStakeChange(s, "stake.finish", fmt.Sprintf("%v transaction=%x %s", s.GetState(), s.GetTxHash(), s.GetReason()))
 	if s.GetState() == fsmpb.StakeChange_STATE_UNKNOWN {
 		w.recordStop(w.account(s.GetChainId(), s.GetAccount()), s.GetReason(), s.GetAttempts()[0].GetNonce()+1)
+	}
+	return Result{}
+}
+
+// recordVerdict lets an ignored request fail. It keeps its transaction, so its ID is not signed again.
+func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) Result {
+	s = proto.CloneOf(s)
+	s.Verdict, s.Reason = c.GetVerdict(), truncate(c.GetReason())
+	switch s.GetVerdict() {
+	case fsmpb.Verdict_VERDICT_ACCEPTED:
+		w.putStakeChange(s, "stake.accepted", s.GetReason())
+	case fsmpb.Verdict_VERDICT_IGNORED:
+		s.State = fsmpb.StakeChange_STATE_FAILED
+		w.putStakeChange(s, "stake.ignored", s.GetReason())
+	case fsmpb.Verdict_VERDICT_UNKNOWN:
+		w.putStakeChange(s, "stake.unverified", s.GetReason())
+	default:
+		return Result{Refusal: refuse(Invalid, "stake-change-invalid", s.GetId())}
 	}
 	return Result{}
 }

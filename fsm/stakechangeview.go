@@ -15,6 +15,7 @@ const (
 	indexChangesOfKey = "key"     // by public key
 	indexOpenChanges  = "open"    // planned or pending, oldest first
 	indexTopUps       = "top_ups" // signed top-ups, oldest first
+	indexAwaited      = "awaited" // final, without the beacon chain's verdict, oldest first
 )
 
 func stakeChangeTable() *memdb.TableSchema {
@@ -26,6 +27,7 @@ func stakeChangeTable() *memdb.TableSchema {
 			return slices.Concat(s.GetOperation().GetPubkey(), []byte(s.GetId()))
 		}),
 		partial(indexOpenChanges, isOpenChange, byAge),
+		partial(indexAwaited, awaitsVerdict, byAge),
 		partial(indexTopUps, func(s *fsmpb.StakeChange) bool {
 			return s.GetOperation().GetKind() == fsmpb.StakeOperation_KIND_TOP_UP && len(s.GetAttempts()) > 0
 		}, byAge),
@@ -35,6 +37,8 @@ func stakeChangeTable() *memdb.TableSchema {
 func isOpenChange(s *fsmpb.StakeChange) bool {
 	return s.GetState() == fsmpb.StakeChange_STATE_PLANNED || s.GetState() == fsmpb.StakeChange_STATE_PENDING
 }
+
+func awaitsVerdict(s *fsmpb.StakeChange) bool { return s.GetVerdict() == fsmpb.Verdict_VERDICT_AWAITED }
 
 // StakeChange returns a top-up, withdrawal or consolidation, nil if the ID is unknown.
 func (v *View) StakeChange(id string) *fsmpb.StakeChange {
@@ -51,9 +55,24 @@ func (v *View) StakeChangesOf(pubkey []byte) iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexChangesOfKey, pubkey...)
 }
 
+// OpenStakeChangeOf returns the planned or pending change of a key, nil if there is none.
+func (v *View) OpenStakeChangeOf(pubkey []byte) *fsmpb.StakeChange {
+	for s := range v.StakeChangesOf(pubkey) {
+		if isOpenChange(s) {
+			return s
+		}
+	}
+	return nil
+}
+
 // OpenStakeChanges iterates over planned and pending changes, oldest first.
 func (v *View) OpenStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexOpenChanges)
+}
+
+// AwaitedStakeChanges iterates over final changes of which it is not known yet what the beacon chain did.
+func (v *View) AwaitedStakeChanges() iter.Seq[*fsmpb.StakeChange] {
+	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexAwaited)
 }
 
 // IsStakeChange reports whether the cluster signed the transaction to change the key's stake.

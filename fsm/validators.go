@@ -1,6 +1,9 @@
 package fsm
 
 import (
+	"iter"
+	"strings"
+
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -28,4 +31,15 @@ func (w *entryTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
 		w.putKey(k)
 	}
 	return Result{}
+}
+
+const indexSlashed = "slashed"
+
+func isSlashedAndInUse(k *fsmpb.Key) bool {
+	return strings.HasSuffix(k.GetValidatorStatus(), "_slashed") && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED
+}
+
+// SlashedKeys iterates over the keys whose validator is slashed, until that is final and they are retired.
+func (v *View) SlashedKeys() iter.Seq[*fsmpb.Key] {
+	return rows[*fsmpb.Key](v.txn, tableKeys, indexSlashed)
 }

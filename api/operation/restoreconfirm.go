@@ -11,7 +11,13 @@ import (
 )
 
 func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
-	return httpserver.OK(restoreOf(c.View)), nil
+	r := restoreOf(c.View)
+	if check := s.cfg.CheckRestored; check != nil && r.Open {
+		if err := check(c.Context(), c.View); err != nil {
+			r.Missing = append(r.Missing, wire.RestoreMissing{Code: "liveness", Detail: err.Error()})
+		}
+	}
+	return httpserver.OK(r), nil
 }
 
 // confirmRestore handles the operator confirmation, which ends the quarantine of a restore.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/big"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -46,6 +47,9 @@ func (c *census) depositItems(view *fsm.View) (items []item) {
 				text: withReason("Another program used the funding account", stop.GetReason()), concerns: c.podsWait,
 				action: "Find out who has the account's key and stop them, then resume. A second cluster with the same seed pays deposits twice.", command: "keysteward deposits resume",
 			})
+			if it := &items[len(items)-1]; strings.HasPrefix(stop.GetReason(), fsm.FrontRun) {
+				it.text, it.action = withReason("A deposit went to another owner", stop.GetReason()), frontRunAction
+			}
 		}
 	}
 	status, podsWait := view.DepositStatus(), c.podsWait(&access.Caller{})

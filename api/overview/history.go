@@ -13,8 +13,8 @@ import (
 
 const (
 	maxLeaders = 10
-	// slashedShown ends the item of a slashed validator, which no command can solve.
-	slashedShown = 24 * time.Hour
+	// eventShown ends the items about past events, which no command can solve.
+	eventShown = 24 * time.Hour
 )
 
 // history is what only audit records have. It reads each record once.
@@ -23,7 +23,7 @@ type history struct {
 	restore uint64
 	next    uint64
 	leaders []wire.Leadership // newest first, without names
-	slashed []item
+	events  []item
 }
 
 func (h *history) read(view *fsm.View, now time.Time) {
@@ -38,10 +38,14 @@ func (h *history) read(view *fsm.View, now time.Time) {
 			l := wire.Leadership{Node: a.GetObject(), Term: httpserver.Int(a.GetTerm()), Since: httpserver.Time(a.GetWallMs())}
 			h.leaders = slices.Insert(h.leaders[:min(len(h.leaders), maxLeaders-1)], 0, l)
 		case a.GetAction() == "key.retire" && strings.HasPrefix(a.GetDetail(), fsm.RetiredSlashed+":"):
-			h.slashed = append(h.slashed, slashedItem(a))
+			h.events = append(h.events, slashedItem(a))
+		case a.GetAction() == "key.retire" && isFrontRun(a.GetDetail()):
+			h.events = append(h.events, frontRunItem(a))
+		case a.GetAction() == "stake.ignored":
+			h.events = append(h.events, ignoredItem(a))
 		}
 	}
-	h.slashed = slices.DeleteFunc(h.slashed, func(it item) bool { return now.Sub(it.since) > slashedShown })
+	h.events = slices.DeleteFunc(h.events, func(it item) bool { return now.Sub(it.since) > eventShown })
 }
 
 // namedLeaders looks names up late: the first leader announces its own after the election.

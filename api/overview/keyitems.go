@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -66,19 +65,6 @@ func (c *census) unconfirmedItems() []item {
 		action:  "Stop that validator permanently, then run keysteward keys confirm-stopped. If it still runs, the keys are slashed.",
 		command: "keysteward keys list --state resting",
 	}}
-}
-
-func slashedItem(a *fsmpb.Audit) item {
-	it := item{
-		code: "validator-slashed", object: a.GetObject(), title: "A validator was slashed", since: httpserver.Time(a.GetWallMs()),
-		text:   withReason("Key "+a.GetObject()+" is retired", a.GetDetail()),
-		action: "Find and stop the second validator client: it may have more of your keys.", command: "keysteward keys list --state retired",
-	}
-	if _, holder, found := strings.Cut(a.GetDetail(), "; held by "); found { // texts of records never change
-		namespace, _, _ := strings.Cut(holder, "/")
-		it.concerns = seesPod(namespace, "")
-	}
-	return it
 }
 
 // conflictItems has one item for a pod, whichever members it asks.

@@ -88,7 +88,8 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next.cluster.Leaders = s.history.namedLeaders(view)
 	next.items = s.due(now, slices.Concat(
 		next.leaderItems(status), next.memberItems(), next.backupItems(), restoreItems(view),
-		next.depositItems(view), next.conflictItems(), next.refusalItems(), next.unconfirmedItems(), s.history.slashed,
+		next.depositItems(view), next.conflictItems(), next.refusalItems(), next.unconfirmedItems(), s.history.events,
+		slashedItems(view), next.beaconItems(),
 	))
 	s.last = next
 	return next

@@ -40,6 +40,16 @@ type Report struct {
 	Duties    []wire.DutyHour        `json:"duties,omitempty"`
 	Conflicts []Conflict             `json:"conflicts,omitempty"`
 	Refusals  []wire.SigningRefusals `json:"refusals,omitempty"`
+	// Only the leader checks its beacon nodes.
+	BeaconProblems []BeaconProblem `json:"beaconProblems,omitempty"`
+	BeaconUsable   int             `json:"beaconUsable,omitempty"`
+}
+
+// BeaconProblem is why a beacon node cannot be used.
+type BeaconProblem struct {
+	Host    string `json:"host"`
+	Detail  string `json:"detail"`
+	Syncing bool   `json:"syncing,omitempty"`
 }
 
 // Conflict is a pod that asks for a slashable signature, or with a key that it does not hold.

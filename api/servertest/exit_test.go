@@ -162,3 +162,19 @@ func TestExitWithoutBeaconNode(t *testing.T) {
 	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":5,"capellaForkVersion":"0x03000001"}`), http.StatusBadRequest, problem.InvalidField, "capellaForkVersion")
 	require.Equal(t, http.StatusOK, h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":5}`).Code)
 }
+
+func TestExitHasAnEpochThatTheBeaconNodeHasReached(t *testing.T) {
+	t.Parallel()
+	b := &fakeBeacon{validator: activeValidator()}
+	h, _, path := withExits(t, b)
+	b.validator.HeadSlot = 32*presentEpoch - 1
+	require.EqualValues(t, presentEpoch-1, read[wire.SignedExit](t, h.do(access.RoleOperator, http.MethodPost, path, `{"submit":true}`)).Epoch)
+
+	h.change(func(c *api.Config) { // the first slot of the epoch, without a beacon node
+		chain := *c.Validators.Chain
+		chain.GenesisTime = chain.GenesisTime.Add(16*time.Hour - time.Minute)
+		c.Validators.Chain, c.Validators.Beacon = &chain, nil
+	})
+	w := h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":0,"capellaForkVersion":"0x03000001"}`)
+	require.EqualValues(t, presentEpoch-1, read[wire.SignedExit](t, w).Epoch)
+}

@@ -201,3 +201,39 @@ func TestAttentionToMembers(t *testing.T) {
 		require.Zero(h, h.overview().Cluster.FailureTolerance)
 	})
 }
+
+func TestAttentionToStakes(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.held("web", "u1", 2)
+		keys := pubkeys(0, 2)
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+			Validators: []*fsmpb.Validator{{Pubkey: keys[0], Status: "active_slashed"}},
+		}}})
+		h.needs("validator-slashed", h.limited(access.RoleViewer, []string{"default"}, nil)) // before finality
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{Pubkeys: keys[:1], Reason: fsm.RetiredSlashed}}})
+		require.Len(h, h.needs("validator-slashed"), 1)
+		h.pass(25 * time.Hour)
+		h.node.Must(h.node.View().RetireFrontRun(keys[1], "another owner"))
+		for _, it := range h.needs("key-front-run deposits-stopped") {
+			require.Equal(h, wire.SeverityCritical, it.Severity)
+			require.Contains(h, it.Action, "seed")
+		}
+	})
+}
+
+func TestAttentionToBeaconNodes(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		own := overview.Report{ID: "node-a", BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Detail: "refused"}, {Host: "b:5052", Syncing: true}}}
+		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
+		h.change(func(c *api.Config) { c.Overview.Reports = reports })
+		go reports.Run(h.Context(), h.node.Status)
+		h.pass(10 * time.Second)
+		h.needs("")
+		h.pass(time.Minute)
+		require.Len(h, h.needs("beacon-node"), 1)
+		h.pass(15 * time.Minute)
+		require.Len(h, h.needs("beacon-node"), 2)
+	})
+}

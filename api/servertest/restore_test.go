@@ -2,13 +2,16 @@ package servertest
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
+	"errors"
 	"net/http"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
@@ -114,4 +117,14 @@ func TestKeysAfterARestore(t *testing.T) {
 	for _, text := range append(a.Rest.EndedBy, page) {
 		require.NotContains(t, text, "confirm-stopped", "the pod probably still signs")
 	}
+}
+
+func TestRestoreStatusNamesWhatTheBeaconNodeLacks(t *testing.T) {
+	t.Parallel()
+	h := seeded(t, func(c *api.Config) {
+		c.Operation.CheckRestored = func(context.Context, *fsm.View) error { return errors.New("no liveness") }
+	})
+	require.Empty(t, read[wire.Restore](t, h.get("/v1/restore")).Missing)
+	h.node.restored()
+	require.Contains(t, read[wire.Restore](t, h.get("/v1/restore")).Missing, wire.RestoreMissing{Code: "liveness", Detail: "no liveness"})
 }

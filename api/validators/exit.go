@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -25,7 +26,7 @@ func (s *Service) previewExit(c *httpserver.Call) (httpserver.Answer, error) {
 	if s.cfg.Beacon == nil {
 		return httpserver.Answer{}, errNoBeaconNode()
 	}
-	preview, _, err := s.planExit(c.Context(), chain, validator.PublicKey(key.GetPubkey()))
+	preview, _, err := s.planExit(c, chain, validator.PublicKey(key.GetPubkey()))
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -56,24 +57,42 @@ func (s *Service) exitingKey(c *httpserver.Call) (*Chain, *fsmpb.Key, error) {
 	return chain, key, nil
 }
 
+// exitTerms are what the signature of an exit covers.
+type exitTerms struct {
+	epoch, index uint64
+	version      [4]byte // of the fork
+}
+
+// exitEpoch is an epoch that the head of beacon nodes has reached: Teku and Nimbus refuse the
+// clock's epoch until its first block. An earlier epoch does not change an exit's effect.
+func (c Chain) exitEpoch(now time.Time) uint64 {
+	return c.epochAt(now.Add(-time.Duration(c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second / 4))
+}
+
 // planExit asks the beacon node about a validator.
-func (s *Service) planExit(ctx context.Context, chain *Chain, pubkey validator.PublicKey) (wire.ExitPreview, beacon.Rules, error) {
-	v, err := s.cfg.Beacon.Validator(ctx, pubkey)
+func (s *Service) planExit(c *httpserver.Call, chain *Chain, pubkey validator.PublicKey) (wire.ExitPreview, exitTerms, error) {
+	v, err := s.cfg.Beacon.Validator(c.Context(), pubkey)
 	if err != nil {
-		return wire.ExitPreview{}, beacon.Rules{}, beaconProblem(err)
+		return wire.ExitPreview{}, exitTerms{}, beaconProblem(err)
 	}
 	if v == nil {
-		return wire.ExitPreview{}, beacon.Rules{}, problem.New(problem.WrongState, "the beacon chain has no validator with key %s", pubkey)
+		return wire.ExitPreview{}, exitTerms{}, problem.New(problem.WrongState, "the beacon chain has no validator with key %s", pubkey)
 	}
-	rules, err := s.cfg.Beacon.Rules(ctx)
+	rules, err := s.cfg.Beacon.Rules(c.Context())
 	if err != nil {
-		return wire.ExitPreview{}, rules, beaconProblem(err)
+		return wire.ExitPreview{}, exitTerms{}, beaconProblem(err)
 	}
 	p := wire.ExitPreview{
 		Pubkey: pubkey.String(), ValidatorIndex: httpserver.Int(v.Index), Status: v.Status, BalanceGwei: httpserver.Int(v.BalanceGwei),
 		WithdrawalCredentials: httpserver.Hex(v.WithdrawalCredentials[:]),
 	}
-	present := chain.epochAt(time.Now())
+	now := time.Now()
+	terms := exitTerms{epoch: chain.exitEpoch(now), index: v.Index, version: rules.CapellaForkVersion}
+	present, reached := chain.epochAt(now), chain.epochAt(now)
+	if v.HeadSlot > 0 {
+		reached = min(reached, v.HeadSlot/uint64(chain.SlotsPerEpoch)) //nolint:gosec // positive
+		terms.epoch = min(terms.epoch, reached)
+	}
 	exit, withdrawable := v.ExitEpoch, v.WithdrawableEpoch
 	switch {
 	case exit != beacon.NotScheduled:
@@ -82,14 +101,15 @@ func (s *Service) planExit(ctx context.Context, chain *Chain, pubkey validator.P
 		p.Obstacle = "the validator is not active yet"
 	default:
 		possible := v.ActivationEpoch + rules.MinActiveEpochs
-		if possible > present {
+		p.Obstacle = stakeOnChain(c.Node().View(), pubkey, v).ExitObstacle()
+		if possible > reached {
 			p.Obstacle = "the validator was activated recently: it can exit from " + chain.startOf(possible).Format(time.RFC3339)
 		}
-		exit = max(present, possible) + rules.ExitDelay
+		exit = max(present, possible, v.LastPendingEpoch) + rules.ExitDelay
 		withdrawable = exit + rules.WithdrawalDelay
 	}
 	p.ExitsAt, p.WithdrawableAt = chain.startOf(exit), chain.startOf(withdrawable)
-	return p, rules, nil
+	return p, terms, nil
 }
 
 // startOf is zero for epochs beyond any schedule.
@@ -120,11 +140,12 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 	if c.Node().View().RestoreOpen() {
 		return httpserver.Answer{}, problem.New(problem.RestoreUnconfirmed, "nothing is signed until the restore is confirmed: run keysteward restore status")
 	}
-	index, version, err := s.exitTerms(c.Context(), chain, validator.PublicKey(key.GetPubkey()), body)
+	terms, err := s.termsOfExit(c, chain, validator.PublicKey(key.GetPubkey()), body)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	exit := beacon.Exit{Epoch: chain.epochAt(time.Now()), ValidatorIndex: index}
+	index := terms.index
+	exit := beacon.Exit{Epoch: terms.epoch, ValidatorIndex: index}
 	record := &fsmpb.RecordAct{Action: "key.exit", Object: httpserver.Hex(key.GetPubkey()), Detail: fmt.Sprintf("validator %d from epoch %d, signed only", index, exit.Epoch)}
 	if body.Submit {
 		record.Detail = fmt.Sprintf("validator %d from epoch %d", index, exit.Epoch)
@@ -132,7 +153,7 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: record}}); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if exit.Signature, err = s.signRoot(c.Context(), key, validator.ExitSigningRoot(exit.Epoch, index, version, chain.GenesisValidatorsRoot)); err != nil {
+	if exit.Signature, err = s.signRoot(c.Context(), key, validator.ExitSigningRoot(exit.Epoch, index, terms.version, chain.GenesisValidatorsRoot)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	if body.Submit {
@@ -169,37 +190,35 @@ func (s *Service) recordFailedExit(c *httpserver.Call, record *fsmpb.RecordAct, 
 	}
 }
 
-// exitTerms returns the validator's index and the fork version for which its exit is signed.
-func (s *Service) exitTerms(ctx context.Context, chain *Chain, pubkey validator.PublicKey, body wire.ExitRequest) (index uint64, version [4]byte, err error) {
+// termsOfExit combines the request with what the beacon node says.
+func (s *Service) termsOfExit(c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, body wire.ExitRequest) (terms exitTerms, err error) {
 	given, err := givenForkVersion(chain, body.CapellaForkVersion)
 	if err != nil {
-		return 0, version, err
+		return terms, err
 	}
 	if body.ValidatorIndex != nil && *body.ValidatorIndex < 0 {
-		return 0, version, problem.BadField("validatorIndex", "%d is negative", *body.ValidatorIndex)
+		return terms, problem.BadField("validatorIndex", "%d is negative", *body.ValidatorIndex)
 	}
 	if s.cfg.Beacon == nil {
 		switch {
 		case body.Submit, body.ValidatorIndex == nil:
-			return 0, version, errNoBeaconNode()
+			return terms, errNoBeaconNode()
 		case given == [4]byte{}:
-			return 0, version, problem.BadField("capellaForkVersion", "required on a custom network without a beacon node")
+			return terms, problem.BadField("capellaForkVersion", "required on a custom network without a beacon node")
 		}
-		return uint64(*body.ValidatorIndex), given, nil //nolint:gosec // not negative
+		return exitTerms{epoch: chain.exitEpoch(time.Now()), index: uint64(*body.ValidatorIndex), version: given}, nil //nolint:gosec // not negative
 	}
-	preview, rules, err := s.planExit(ctx, chain, pubkey)
-	if err != nil {
-		return 0, version, err
-	}
+	preview, terms, err := s.planExit(c, chain, pubkey)
 	switch {
+	case err != nil:
+		return terms, err
 	case preview.Obstacle != "":
-		return 0, version, problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
+		return terms, problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
 	case body.ValidatorIndex != nil && *body.ValidatorIndex != preview.ValidatorIndex:
-		return 0, version, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex, *body.ValidatorIndex)
-	case given == [4]byte{}:
-		given = rules.CapellaForkVersion
+		return terms, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex, *body.ValidatorIndex)
 	}
-	return uint64(preview.ValidatorIndex), given, nil //nolint:gosec // not negative
+	terms.version = cmp.Or(given, terms.version)
+	return terms, nil
 }
 
 // givenForkVersion is that of the network or of the request; zero if neither has one.

@@ -39,9 +39,11 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	if !planner.CanSend(op, v) {
 		return httpserver.Answer{}, problem.New(problem.WrongState, "only the withdrawal address %s can ask for this, not the funding account %s: get the transaction for its wallet from /v1/stake-preview", v.Owner(), planner.Account)
 	}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_PlanStakeChange{PlanStakeChange: &fsmpb.PlanStakeChange{
-		Id: id, Operation: op, ChainId: planner.Network.ChainID, Account: planner.Account[:], Credentials: v.Credentials[:],
-	}}}); err != nil {
+	plan := &fsmpb.PlanStakeChange{Id: id, Operation: op, ChainId: planner.Network.ChainID, Account: planner.Account[:], Credentials: v.Credentials[:]}
+	if v.PendingGwei > 0 && c.Node().View().Meta().GetFeatureLevel() >= fsm.VerdictLevel {
+		plan.Earlier = &fsmpb.PendingWithdrawals{Gwei: v.PendingGwei, LastEpoch: v.LastPendingEpoch}
+	}
+	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_PlanStakeChange{PlanStakeChange: plan}}); err != nil {
 		return httpserver.Answer{}, err
 	}
 	return httpserver.OK(stakeChangeOf(c.Node().View().StakeChange(id))), nil
@@ -81,6 +83,9 @@ func stakeChangeOf(s *fsmpb.StakeChange) wire.StakeChange {
 		State:   wire.StakeChangeState(strings.ToLower(strings.TrimPrefix(s.GetState().String(), "STATE_"))),
 		ChainID: httpserver.Int(s.GetChainId()), Account: httpserver.Hex(s.GetAccount()), PlannedAt: httpserver.Time(s.GetPlannedWallMs()),
 		Attempts: attemptsOf(s.GetAttempts()), TxHash: httpserver.Hex(s.GetTxHash()), BlockNumber: httpserver.Int(s.GetBlockNumber()),
+	}
+	if s.GetVerdict() != fsmpb.Verdict_VERDICT_UNSPECIFIED {
+		w.BeaconChain = strings.ToLower(strings.TrimPrefix(s.GetVerdict().String(), "VERDICT_"))
 	}
 	if n := len(w.Attempts); n > 0 {
 		w.TxHash = cmp.Or(w.TxHash, w.Attempts[n-1].TxHash)

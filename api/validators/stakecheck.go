@@ -8,7 +8,9 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -82,8 +84,35 @@ func (s *Service) checkStake(c *httpserver.Call, op *fsmpb.StakeOperation) (v st
 	if err != nil {
 		return v, nil, err
 	}
-	warnings, err = stake.Check(op, v, target)
-	return v, warnings, err
+	receiver := v
+	if op.GetTarget() != nil {
+		receiver = target
+	}
+	warning, err := s.cfg.Stakes.CheckReceiver(c.Node().View(), op, receiver.Credentials)
+	if err != nil {
+		return v, nil, err
+	}
+	if warnings, err = stake.Check(op, v, target); err != nil {
+		return v, nil, err
+	}
+	if warning != "" {
+		warnings = append(warnings, warning)
+	}
+	return v, warnings, s.checkQueues(c, op)
+}
+
+func (s *Service) checkQueues(c *httpserver.Call, op *fsmpb.StakeOperation) error {
+	if s.cfg.QueueObstacle == nil {
+		return nil
+	}
+	obstacle, err := s.cfg.QueueObstacle(c.Context(), op)
+	if err != nil {
+		return beaconProblem(err)
+	}
+	if obstacle != "" {
+		return fmt.Errorf("%w: %s", stake.ErrImpossible, obstacle)
+	}
+	return nil
 }
 
 // stakeOf returns the validator of a key by the beacon chain, else by the cluster's records.
@@ -108,10 +137,17 @@ func (s *Service) stakeOf(c *httpserver.Call, key []byte) (stake.Validator, erro
 	if err != nil {
 		return stake.Validator{}, beaconProblem(err)
 	}
+	v := stakeOnChain(view, pubkey, found)
+	v.Recent = s.cfg.Chain != nil && found.ActivationEpoch+rules.MinActiveEpochs > s.cfg.Chain.epochAt(time.Now())
+	return v, nil
+}
+
+func stakeOnChain(view *fsm.View, pubkey validator.PublicKey, v *beacon.Validator) stake.Validator {
 	return stake.Validator{
-		PublicKey: pubkey, Credentials: found.WithdrawalCredentials, BalanceGwei: found.BalanceGwei, Status: found.Status,
-		Recent: s.cfg.Chain != nil && found.ActivationEpoch+rules.MinActiveEpochs > s.cfg.Chain.epochAt(time.Now()),
-	}, nil
+		PublicKey: pubkey, Credentials: v.WithdrawalCredentials, BalanceGwei: v.BalanceGwei, Status: v.Status,
+		Low:         v.EffectiveGwei > 0 && v.EffectiveGwei < validator.ActivationGwei,
+		PendingGwei: v.PendingGwei, LastPendingEpoch: v.LastPendingEpoch, Open: view.OpenStakeChangeOf(pubkey[:]),
+	}
 }
 
 func stakeProblem(err error) error {

@@ -76,6 +76,9 @@ type Config struct {
 	Chain *Chain
 	// Beacon submits voluntary exits; nil without a beacon node.
 	Beacon BeaconNode
+	// QueueObstacle returns why the beacon chain now ignores all requests of this kind, or "". It is
+	// nil without a beacon node.
+	QueueObstacle func(context.Context, *fsmpb.StakeOperation) (string, error)
 	// JustifiedEpoch returns the source of attestations in the epoch that begins with a slot. It is
 	// nil without a beacon node.
 	JustifiedEpoch func(ctx context.Context, firstSlot uint64) (uint64, error)

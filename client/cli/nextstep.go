@@ -23,6 +23,9 @@ func nextStep(cmd *cobra.Command, err error) string {
 		return fmt.Sprintf("see %s --help", cmd.CommandPath())
 	}
 	value := func(flag string) string { return flagText(cmd, flag) }
+	if client.IsType(err, client.TypeBeaconUnavailable) {
+		return "check the beacon node of the servers' --beacon-api: see keysteward status"
+	}
 	return cmp.Or(contextStep(cmd, err), credentialStep(value, err), serverCertificateStep(value, err), serverStep(value, err))
 }
 

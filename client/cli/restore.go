@@ -23,7 +23,13 @@ func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *clie
 	if err != nil {
 		return err
 	}
-	return l.print(cmd.OutOrStdout(), r, func(g *grid) { restoreNotes(g, r) })
+	return l.print(cmd.OutOrStdout(), r, func(g *grid) {
+		restoreNotes(g, r)
+		if r.Open && len(r.Missing) == 0 { // the cluster's status lacks the beacon node's check
+			g.note("ready to confirm: stop every validator with a key of this cluster, except in the pods that keysteward assignments lists, " +
+				"then run keysteward restore confirm --validators-stopped")
+		}
+	})
 }
 
 func restoreNotes(g *grid, r wire.Restore) {
@@ -38,9 +44,6 @@ func restoreNotes(g *grid, r wire.Restore) {
 		g.note("until it is confirmed, keys do not change their holder, deposits stop, and logical clouds do not change")
 		for _, m := range r.Missing {
 			g.note("missing: %s", m.Detail)
-		}
-		if len(r.Missing) == 0 {
-			g.note("ready to confirm: stop every validator with a key of this cluster, except in the pods that keysteward assignments lists, then run keysteward restore confirm --validators-stopped")
 		}
 		g.note("%s in quarantine without an allocation", plural(r.RestingKeys, "key"))
 	}

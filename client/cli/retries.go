@@ -31,6 +31,8 @@ func (n *connection) retryReport(say func(line string)) func(error) {
 		defer mu.Unlock()
 		now, is := time.Now(), "no server could answer"
 		switch {
+		case client.IsType(err, client.TypeBeaconUnavailable):
+			is = "the servers cannot use their beacon node"
 		case errors.Is(err, client.ErrSilent):
 			is = "still waiting"
 		case client.IsType(err, client.TypeNoLeader):

@@ -53,7 +53,7 @@ func (a *app) stakeCommand(use, short, help string, fill func(*wire.StakeOperati
 	flags.StringVar(&f.id, "id", "", "name of this change; each is executed at most once (default: from operation, key and amount)")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.print, "print", false, "print the transaction for a wallet as JSON, and send nothing")
-	flags.BoolVar(&f.wait, "wait", false, "wait until the transaction is finalized, not only signed")
+	flags.BoolVar(&f.wait, "wait", false, "wait until the transaction is finalized, and the beacon chain has accepted or ignored a request")
 	return cmd
 }
 
@@ -142,17 +142,17 @@ func (f *stakeFlags) request(cmd *cobra.Command, c *client.Client, id string, op
 
 const stakePoll = 500 * time.Millisecond
 
-// await reports each state of the change until it is signed, or with --wait finalized.
+// await reports each state of the change until it is signed, or with --wait until its outcome is known.
 func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Client, s wire.StakeChange) (err error) {
 	for id, shown := s.ID, ""; ; {
 		if s.State == wire.StakeChangeStateFailed || s.State == wire.StakeChangeStateUnknown {
 			return fmt.Errorf("%s: %s: %s", id, s.State, s.Reason)
 		}
-		if line := strings.TrimSpace(oneLine(fmt.Sprintf("%s: %s %s", id, s.State, s.TxHash))); line != shown && !f.quiet {
+		if line := strings.TrimSpace(oneLine(fmt.Sprintf("%s: %s %s%s", id, s.State, s.TxHash, beaconChainText(s)))); line != shown && !f.quiet {
 			fmt.Fprintln(cmd.OutOrStdout(), line)
 			shown = line
 		}
-		if s.State == wire.StakeChangeStateFinal || s.State == wire.StakeChangeStatePending && !f.wait {
+		if s.State == wire.StakeChangeStateFinal && s.BeaconChain != "awaited" || s.State != wire.StakeChangeStatePlanned && !f.wait {
 			return nil
 		}
 		select {
@@ -163,4 +163,15 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 			return fmt.Errorf("%w; %s continues: see keysteward deposits changes", err, id)
 		}
 	}
+}
+
+// beaconChainText says what became of the request of a final change.
+func beaconChainText(s wire.StakeChange) string {
+	switch {
+	case s.State != wire.StakeChangeStateFinal || s.BeaconChain == "":
+		return ""
+	case s.Reason == "":
+		return "; beacon chain: " + s.BeaconChain
+	}
+	return "; beacon chain: " + s.BeaconChain + ": " + s.Reason
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/keysteward/keysteward/node/auditlog"
 	"github.com/keysteward/keysteward/node/backup/restore"
 	"github.com/keysteward/keysteward/node/backup/schedule"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/ethereum/keys"
 	"github.com/keysteward/keysteward/node/kubernetes/clouds"
@@ -55,6 +56,7 @@ type components struct {
 	node      *node.Node
 	sealer    *seal.Sealer
 	deposits  *deposits.Controller
+	beacon    *beacon.Controller // nil without --beacon-api
 	secrets   *clouds.Secrets
 	clouds    *clouds.Controller
 	pods      *pods.Watcher        // nil without --witness kubernetes
@@ -132,7 +134,7 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 	depositConfig.Logger, depositConfig.Metrics = c.log, c.metrics
 	depositConfig.Tracer, depositConfig.Origins = c.tracing.Tracer(), c.origins
 	depositConfig.IndexFile = filepath.Join(o.node.dataDir, "deposit-events.db")
-	if depositConfig.Beacon, err = o.beaconDeposits(); err != nil {
+	if err := o.addBeaconToDeposits(&depositConfig); err != nil {
 		return cli.UsageError(err)
 	}
 	c.depositSettings = depositConfig.DepositSettings()
@@ -145,7 +147,7 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 	}); err != nil {
 		return fmt.Errorf("logical clouds: %w", err)
 	}
-	if c.optionalControllers, err = o.exitControllers(c.log, c.metrics); err != nil {
+	if err := o.addExitControllers(c); err != nil {
 		return cli.UsageError(err)
 	}
 	if err := errors.Join(

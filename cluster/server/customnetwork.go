@@ -36,7 +36,13 @@ func (o *options) learnNetwork(ctx context.Context) error {
 			return d.setNetwork(stored)
 		}
 	}
-	p, err := beacon.AskParameters(ctx, beacon.Config{URL: o.beaconAPI, Timeout: networkTimeout})
+	var p beacon.Parameters
+	var err error
+	for _, url := range o.beaconAPI.urls() {
+		if p, err = beacon.AskParameters(ctx, beacon.Config{URL: url, Timeout: networkTimeout}); err == nil {
+			break
+		}
+	}
 	if err != nil {
 		if _, missing := d.networkOf(); missing != nil {
 			return cli.UsageError(fmt.Errorf("%w, unless the beacon node answers: %w", missing, err))

@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/spf13/pflag"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 const (
@@ -39,6 +42,7 @@ type depositOptions struct {
 	indexAll               bool
 	unusedBefore           bool
 	withdrawalAddress      string
+	allowedOwners          []string
 	compounding, bls       bool
 	maxFeeGwei             uint64
 	amountGwei             uint64
@@ -70,6 +74,8 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.BoolVar(&o.indexAll, "index-all-deposits", false, "read all earlier deposits from the execution client, even with --beacon-api; it must keep all logs")
 	f.UintSliceVar(&o.startIndexes, "seed-start-indexes", nil, "key indexes of the seed from which to search for existing deposits, besides 0 and round numbers; also after keysteward init")
 	f.StringVar(&o.withdrawalAddress, "withdrawal-address", "", "execution address for withdrawals (credentials 0x01)")
+	f.StringSliceVar(&o.allowedOwners, "allowed-withdrawal-addresses", nil,
+		"owners whose validators can get top-ups, besides --withdrawal-address (default: any owner of an imported key, with a warning)")
 	f.BoolVar(&o.compounding, "compounding", false, "create compounding validators (credentials 0x02; needs --withdrawal-address)")
 	f.BoolVar(&o.bls, "bls-withdrawal", false, "derive withdrawal keys from the same seed (credentials 0x00)")
 	f.Uint64Var(&o.amountGwei, "amount-gwei", 32_000_000_000, "deposit per key in gwei")
@@ -119,10 +125,24 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	if cfg.Withdrawal, err = o.withdrawal(); err != nil {
 		return cfg, err
 	}
+	if cfg.AllowedOwners, err = o.owners(); err != nil {
+		return cfg, err
+	}
 	if cfg.Funding, err = o.funding(); err != nil {
 		return cfg, err
 	}
 	return cfg, cfg.Check()
+}
+
+func (o *depositOptions) owners() (owners []common.Address, err error) {
+	for _, text := range o.allowedOwners {
+		address, err := validator.ParseAddress(strings.TrimSpace(text))
+		if err != nil {
+			return nil, fmt.Errorf("--allowed-withdrawal-addresses: %w", err)
+		}
+		owners = append(owners, address)
+	}
+	return owners, nil
 }
 
 func (o *depositOptions) seedStarts() (starts []uint64) {

@@ -4,18 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
-	"github.com/keysteward/keysteward/node/ethereum/depositindex"
+	"github.com/keysteward/keysteward/node/ethereum/deposits"
 )
 
 // customInterval is the time between two checks of the validators of a custom network, whose
@@ -64,30 +63,8 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 	return cfg, nil
 }
 
-// exitControllers returns none without a beacon node.
-func (o *options) exitControllers(log *slog.Logger, registry prometheus.Registerer) ([]node.Controller, error) {
-	if o.beaconAPI == "" {
-		return nil, nil
-	}
-	cfg, err := o.beaconConfig()
-	if err != nil {
-		return nil, err
-	}
-	cfg.Logger, cfg.Metrics = log, registry
-	controller, err := beacon.New(cfg)
-	if err != nil {
-		return nil, fmt.Errorf("--beacon-api: %w", err)
-	}
-	return []node.Controller{node.ControllerFunc("exits", func(ctx context.Context, s *node.Session) error {
-		return controller.Run(ctx, s)
-	})}, nil
-}
-
-// submitTimeout is per request while an operator waits.
-const submitTimeout = 10 * time.Second
-
-// addBeacon gives the API its beacon node, if there is one.
-func (o *options) addBeacon(api *validators.Config) error {
+// addExitControllers adds none without a beacon node.
+func (o *options) addExitControllers(c *components) error {
 	if o.beaconAPI == "" {
 		return nil
 	}
@@ -95,29 +72,72 @@ func (o *options) addBeacon(api *validators.Config) error {
 	if err != nil {
 		return err
 	}
-	cfg.Timeout = submitTimeout
-	e, err := beacon.NewExits(cfg)
-	if err != nil {
+	cfg.Logger, cfg.Metrics = c.log, c.metrics
+	if c.beacon, err = beacon.New(cfg); err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
-	api.Beacon, api.JustifiedEpoch = e, e.JustifiedEpoch
+	c.optionalControllers = append(c.optionalControllers, node.ControllerFunc("exits", func(ctx context.Context, s *node.Session) error {
+		var watching sync.WaitGroup
+		defer watching.Wait()
+		watching.Go(func() { c.beacon.Watch(ctx) })
+		return c.beacon.Run(ctx, s)
+	}))
 	return nil
 }
 
-// beaconDeposits returns nil if earlier deposits are read from the execution client.
-func (o *options) beaconDeposits() (depositindex.Beacon, error) {
-	if o.beaconAPI == "" || o.deposits.indexAll {
+func (c *components) reportBeacon(r *overview.Report) {
+	if c.beacon == nil {
+		return
+	}
+	problems, usable := c.beacon.Problems()
+	for _, p := range problems {
+		r.BeaconProblems, r.BeaconUsable = append(r.BeaconProblems, overview.BeaconProblem(p)), usable
+	}
+}
+
+// submitTimeout is per request while an operator waits.
+const submitTimeout = 10 * time.Second
+
+// beaconExits returns nil without a beacon node.
+func (o *options) beaconExits() (*beacon.Exits, error) {
+	if o.beaconAPI == "" {
 		return nil, nil
 	}
 	cfg, err := o.beaconConfig()
 	if err != nil {
 		return nil, err
 	}
-	d, err := beacon.NewDeposits(cfg)
+	cfg.Timeout = submitTimeout
+	e, err := beacon.NewExits(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("--beacon-api: %w", err)
 	}
-	return d, nil
+	return e, nil
+}
+
+// addBeacon gives the API its beacon node, if there is one.
+func (o *options) addBeacon(api *validators.Config) error {
+	e, err := o.beaconExits()
+	if e != nil {
+		api.Beacon, api.JustifiedEpoch, api.QueueObstacle = e, e.JustifiedEpoch, e.QueueObstacle
+	}
+	return err
+}
+
+// addBeaconToDeposits gives the deposit controller its beacon node, if there is one.
+func (o *options) addBeaconToDeposits(d *deposits.Config) error {
+	e, err := o.beaconExits()
+	if e == nil {
+		return err
+	}
+	if d.Judge = e.Judge; o.deposits.indexAll {
+		return nil
+	}
+	cfg, err := o.beaconConfig()
+	if err == nil {
+		d.Beacon, err = beacon.NewDeposits(cfg)
+	}
+	return err
 }
 
 // checkRestored returns nil without a beacon node, or if the chain's clock is unknown.

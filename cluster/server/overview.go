@@ -69,6 +69,7 @@ func (c *components) ownReport(version string) overview.Report {
 	if status := c.backupStatus(); status != nil {
 		r.Backups = operation.BackupsOf(r.ID, status())
 	}
+	c.reportBeacon(&r)
 	if r.Signer = c.signer != nil; r.Signer {
 		c.reportDuties(&r)
 	}

@@ -119,6 +119,8 @@ deposits:
   # docs/deposits.md before you set it.
   startBlock: 0
   seedUnusedBeforeStartBlock: false
+  # Owners whose validators can get top-ups, besides withdrawalAddress. Empty: any owner of an imported key.
+  allowedWithdrawalAddresses: []
   # Key indexes from which to search for existing deposits, besides 0 and round numbers.
   seedStartIndexes: []
   # Read all earlier deposits from the execution client, even with beaconApi.

@@ -5,10 +5,11 @@ witness: {leaseDuration: 5m}
 allowedNamespaces: [validators, more]
 network: {name: hoodi}
 signer: {enabled: true}
-beaconApi: http://beacon:5052
+beaconApi: http://beacon-0:5052,http://beacon-1:5052
 deposits:
   executionRpc: [http://geth-0:8545, http://geth-1:8545]
   withdrawalAddress: "0x00000000219ab540356cBB839Cbe05303d7705Fa"
+  allowedWithdrawalAddresses: ["0x000000000000000000000000000000000000dEaD"]
   compounding: true
   funding: {secret: funding}
   startBlock: 100

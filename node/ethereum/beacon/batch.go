@@ -51,6 +51,9 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 	if err := c.recordStatus(ctx, s, keys, head); err != nil {
 		return err
 	}
+	if err := c.retireFrontRun(ctx, s, keys, head.of); err != nil {
+		return err
+	}
 	over := candidates(keys, head.of)
 	if len(over) == 0 {
 		return nil
@@ -64,6 +67,31 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 		return c.retireByCheckpoint(ctx, s, candidates(over, head.of), head.of)
 	}
 	return c.retire(ctx, s, over, head.of)
+}
+
+// retireFrontRun retires keys whose validator has another owner than the cluster's deposit. The head
+// suffices, because only a finalized deposit creates a validator. A key that an operator has
+// imported again stays.
+func (c *Controller) retireFrontRun(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) error {
+	view := s.View()
+	for _, k := range keys {
+		pubkey, d := validator.PublicKey(k.GetPubkey()), view.Deposit(k.GetPubkey())
+		var actual bytes32
+		if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != c.cfg.Network.ChainID || k.GetReturned() ||
+			k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED || actual.UnmarshalText([]byte(of[pubkey].Validator.WithdrawalCredentials)) != nil {
+			continue
+		}
+		ours, theirs := validator.Credentials(d.GetCredentials()), validator.Credentials(actual)
+		if ours.CanBecome(theirs) {
+			continue
+		}
+		c.log.Error("deposit was front-run: key retired", "pubkey", pubkey.String(), "credentials", theirs.String())
+		detail := fmt.Sprintf("the validator of %s has the withdrawal credentials %s, not %s", pubkey, theirs, ours)
+		if err := c.propose(ctx, s, view.RetireFrontRun(k.GetPubkey(), detail)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 var errNotFinal = errors.New("the beacon node's finalized state is ahead of its finalized checkpoint")

@@ -30,15 +30,13 @@ func TestKeysAreRetiredByTheFinalizedCheckpoint(t *testing.T) {
 
 func TestJustifiedEpochNeedsAHeadInThePresentEpoch(t *testing.T) {
 	t.Parallel()
-	s := newServer(t) // at slot 99
-	e, err := NewExits(Config{URL: s.URL, Network: testNetwork})
+	r := newReplay(t)
+	epoch, err := r.exits().JustifiedEpoch(t.Context(), 88)
 	require.NoError(t, err)
-	epoch, err := e.JustifiedEpoch(t.Context(), 96)
-	require.NoError(t, err)
-	require.EqualValues(t, 1, epoch)
-	_, err = e.JustifiedEpoch(t.Context(), 128)
+	require.EqualValues(t, 3, epoch)
+	_, err = r.exits().JustifiedEpoch(t.Context(), 96)
 	require.ErrorIs(t, err, errSyncing)
-	s.set(func(s *server) { s.network.ChainID++ })
-	_, err = e.JustifiedEpoch(t.Context(), 96)
+	r.cfg.Network.ChainID++
+	_, err = r.exits().JustifiedEpoch(t.Context(), 88)
 	require.ErrorIs(t, err, errForeign)
 }

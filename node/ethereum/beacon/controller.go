@@ -16,6 +16,7 @@ type Controller struct {
 	client  *client // of the present sweep
 	log     *slog.Logger
 	metrics *metrics
+	health  health
 	from    []byte // public key at which the next sweep starts
 	problem string // last logged error
 	left    int    // number of invalid keys that this sweep can still log
@@ -115,7 +116,9 @@ func (c *Controller) sweep(ctx context.Context, s Session) error {
 	from, counted := c.from, maps.Clone(c.metrics.counting)
 	return c.nodes.try(ctx, func(node *client) error {
 		c.client, c.from, c.metrics.counting = node, from, maps.Clone(counted)
-		return c.sweepNode(ctx, s)
+		err := c.sweepNode(ctx, s)
+		c.health.recordSweep(node, err)
+		return err
 	})
 }
 

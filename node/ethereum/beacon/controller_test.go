@@ -15,6 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 func TestOnlyChangesAreProposed(t *testing.T) {
@@ -321,4 +322,19 @@ func TestRedirectsAreNotFollowedAndSecretsNotLogged(t *testing.T) {
 	d.logChange(err)
 	require.NotContains(t, err.Error()+j.String(), secret)
 	require.Empty(t, c.reason(keys[0]))
+}
+
+func TestValidatorOfAnotherOwnerIsRetired(t *testing.T) {
+	t.Parallel()
+	c, keys := newCluster(t, 3) // with BLS credentials of zeros
+	c.do(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	s := newServer(t)
+	s.stake(keys[0], "pending_queued")
+	s.stake(keys[1], "pending_queued").credentials = validator.BLSCredentials(validator.PublicKey{1})
+	s.stake(keys[2], "active_ongoing").credentials = validator.AddressCredentials([20]byte{1}) // its owner can have changed them
+	d, _ := newController(t, s)
+	require.NoError(t, d.sweep(t.Context(), c))
+	require.Equal(t, []string{"", fsm.RetiredForeign, ""}, []string{c.reason(keys[0]), c.reason(keys[1]), c.reason(keys[2])})
+	require.True(t, validator.AddressCredentials([20]byte{1}).CanBecome(validator.CompoundingCredentials([20]byte{1})))
+	require.False(t, validator.AddressCredentials([20]byte{1}).CanBecome(validator.AddressCredentials([20]byte{2})))
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -105,7 +104,7 @@ func (d *Deposits) finalBlock(ctx context.Context) (a blockAnswer, err error) {
 	if err := d.client.checkNode(ctx); err != nil {
 		return a, err
 	}
-	if err := d.read(ctx, "/eth/v2/beacon/blocks/finalized", maxBlock, func(in *json.Decoder) error { return in.Decode(&a) }); err != nil {
+	if err := d.client.read(ctx, "/eth/v2/beacon/blocks/finalized", maxBlock, func(in *json.Decoder) error { return in.Decode(&a) }); err != nil {
 		return a, err
 	}
 	if slices.Contains([]string{"phase0", "altair", "bellatrix", "capella", "deneb"}, strings.ToLower(a.Version)) {
@@ -143,8 +142,6 @@ func (d *Deposits) Validators(ctx context.Context, keys []validator.PublicKey) (
 	}
 	return found, nil
 }
-
-var errNoData = errors.New("the response has no list named data")
 
 func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error) {
 	ids := make([]string, len(keys))
@@ -195,74 +192,15 @@ func (e depositEntry) data() (validator.DepositData, error) {
 // Pending calls each for the deposits in the queue, without their signatures, as they arrive.
 // After an error the caller must discard them.
 func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
-	err := d.read(ctx, "/eth/v1/beacon/states/finalized/pending_deposits", maxQueue, func(in *json.Decoder) error {
-		return decodeQueue(in, each)
+	_, err := readList(ctx, d.client, "/eth/v1/beacon/states/finalized/pending_deposits", func(entry depositEntry) error {
+		data, err := entry.data()
+		each(data)
+		return err
 	})
 	if d.queueRead = err == nil; err != nil {
 		d.nodes.leave(d.client)
 	}
 	return d.toReason(err)
-}
-
-func decodeQueue(in *json.Decoder, each func(validator.DepositData)) error {
-	var optimistic *bool
-	listed := false
-	err := decodeEach(in, '{', func() error {
-		switch name, err := in.Token(); {
-		case err != nil:
-			return err
-		case name == "execution_optimistic":
-			return in.Decode(&optimistic)
-		case name != "data":
-			return in.Decode(new(json.RawMessage))
-		}
-		listed = true
-		return decodeEach(in, '[', func() error {
-			var entry depositEntry
-			if err := in.Decode(&entry); err != nil {
-				return err
-			}
-			data, err := entry.data()
-			each(data)
-			return err
-		})
-	})
-	if err != nil {
-		return err
-	}
-	if !listed {
-		return errNoData
-	}
-	return checkVerified(optimistic)
-}
-
-// decodeEach reads an object or array to its end, and calls element for each of its elements.
-func decodeEach(in *json.Decoder, opening json.Delim, element func() error) error {
-	if token, err := in.Token(); err != nil || token != opening {
-		return errNoData
-	}
-	for in.More() {
-		if err := element(); err != nil {
-			return err
-		}
-	}
-	_, err := in.Token()
-	return err
-}
-
-// read decodes a response that is too long to keep in memory.
-func (d *Deposits) read(ctx context.Context, path string, limit int64, decode func(*json.Decoder) error) error {
-	err := d.client.stream(ctx, http.MethodGet, path, nil, func(body io.Reader) error {
-		return decode(json.NewDecoder(io.LimitReader(body, limit)))
-	})
-	unsupported := []int{http.StatusBadRequest, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}
-	if refused := (*statusError)(nil); errors.As(err, &refused) && slices.Contains(unsupported, refused.status) {
-		err = fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
-	}
-	if err != nil {
-		return fmt.Errorf("request %s: %w", path, err)
-	}
-	return nil
 }
 
 func (d *Deposits) toReason(err error) error {

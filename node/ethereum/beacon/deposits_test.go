@@ -51,3 +51,21 @@ func TestIncompleteListsOfDepositsAreRejected(t *testing.T) {
 	require.ErrorIs(t, answering(t, http.StatusBadRequest, "").Pending(t.Context(), collect), errors.ErrUnsupported)
 	require.NotErrorIs(t, answering(t, http.StatusServiceUnavailable, "").Pending(t.Context(), collect), errors.ErrUnsupported)
 }
+
+func TestDepositsInPrysmsFinalizedState(t *testing.T) {
+	t.Parallel()
+	d, err := NewDeposits(newReplay(t).cfg)
+	require.NoError(t, err)
+	number, hash, err := d.FinalBlock(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 8, number)
+	require.NotZero(t, hash)
+	require.NoError(t, d.Pending(t.Context(), func(validator.DepositData) { t.Error("the queue is empty") }))
+	key, err := validator.ParsePublicKey(recordedKey)
+	require.NoError(t, err)
+	found, err := d.Validators(t.Context(), []validator.PublicKey{key, {1}})
+	require.NoError(t, err)
+	require.Len(t, found, 1)
+	require.Equal(t, key, found[0].PublicKey)
+	require.Equal(t, validator.ActivationGwei, found[0].AmountGwei)
+}

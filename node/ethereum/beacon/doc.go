@@ -19,5 +19,6 @@
 // The state has the effective balance, because the balance of every validator changes in every
 // epoch.
 //
-// [Deposits] reads existing deposits from the finalized state, for the deposit index.
+// [Deposits] reads existing deposits from the finalized state, for the deposit index. [Exits] serves
+// voluntary exits and stake changes, and [Liveness] the confirmation of a restore.
 package beacon

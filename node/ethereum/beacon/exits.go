@@ -38,11 +38,28 @@ type Validator struct {
 	WithdrawalCredentials validator.Credentials
 	// ActivationEpoch, ExitEpoch and WithdrawableEpoch can be [NotScheduled].
 	ActivationEpoch, ExitEpoch, WithdrawableEpoch uint64
+	// EffectiveGwei is the effective balance.
+	EffectiveGwei uint64
+	// PendingGwei is the sum of its partial withdrawals in the queue, LastPendingEpoch the epoch from
+	// which the last of them is paid.
+	PendingGwei, LastPendingEpoch uint64
+	// HeadSlot is the slot of the beacon node's newest block.
+	HeadSlot uint64
 }
 
 // Validator returns the validator with a public key, nil if the chain does not know it.
 func (e *Exits) Validator(ctx context.Context, pubkey validator.PublicKey) (*Validator, error) {
-	return askSynced(ctx, e.nodes, func(c *client, _ uint64) (*Validator, error) { return c.validator(ctx, pubkey) })
+	return askSynced(ctx, e.nodes, func(c *client, head uint64) (*Validator, error) {
+		v, err := c.validator(ctx, pubkey)
+		if err != nil || v == nil {
+			return nil, err
+		}
+		v.HeadSlot = head
+		if err := c.addPending(ctx, v); !errors.Is(err, errors.ErrUnsupported) {
+			return v, err
+		}
+		return v, nil // without that list exits must still be possible
+	})
 }
 
 func (c *client) validator(ctx context.Context, pubkey validator.PublicKey) (*Validator, error) {
@@ -74,6 +91,7 @@ func (v beaconValidator) details() (*Validator, error) {
 	return &Validator{
 		Index: uint64(*v.Index), Status: v.Status, BalanceGwei: uint64(*v.Balance), WithdrawalCredentials: validator.Credentials(credentials),
 		ActivationEpoch: uint64(*v.Validator.ActivationEpoch), ExitEpoch: uint64(*v.Validator.ExitEpoch), WithdrawableEpoch: uint64(*v.Validator.WithdrawableEpoch),
+		EffectiveGwei: uint64(*v.Validator.EffectiveBalance),
 	}, nil
 }
 

@@ -1,6 +1,7 @@
 package beacon
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,44 +18,53 @@ func newExits(t *testing.T, s *server) *Exits {
 
 func TestValidatorBeforeItsExit(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	e := newExits(t, s)
-	active, leaving := validator.PublicKey{1}, validator.PublicKey{2}
-	s.stake(active[:], "active_ongoing")
-	s.stake(leaving[:], "active_exiting")
-	v, err := e.Validator(t.Context(), active)
+	r := newReplay(t)
+	key, err := validator.ParsePublicKey(recordedKey)
 	require.NoError(t, err)
-	require.Equal(t, &Validator{Status: "active_ongoing", BalanceGwei: 32_000_000_001, ActivationEpoch: 2, ExitEpoch: NotScheduled, WithdrawableEpoch: NotScheduled}, v)
-	v, err = e.Validator(t.Context(), leaving)
+	v, err := r.exits().Validator(t.Context(), key)
 	require.NoError(t, err)
-	require.Equal(t, uint64(90), v.ExitEpoch)
-	require.Equal(t, uint64(95), v.WithdrawableEpoch)
-	v, err = e.Validator(t.Context(), validator.PublicKey{3})
+	require.Equal(t, "0x00fad2a6bfb0e7f1f0f45460944fbd8dfa7f37da06a4d13b3983cc90bb46963b", v.WithdrawalCredentials.String())
+	require.Equal(t, &Validator{
+		Status: "active_ongoing", BalanceGwei: 32_003_422_857, EffectiveGwei: 32e9, WithdrawalCredentials: v.WithdrawalCredentials,
+		ExitEpoch: NotScheduled, WithdrawableEpoch: NotScheduled, HeadSlot: 88,
+	}, v)
+
+	r.giveValidators(2, "active_exiting", "95")
+	r.give(pathWithdrawals, `[{"validator_index":"0","amount":"5","withdrawable_epoch":"70"},
+		{"validator_index":"1","amount":"9","withdrawable_epoch":"71"},{"validator_index":"0","amount":"2","withdrawable_epoch":"72"}]`)
+	v, err = r.exits().Validator(t.Context(), sourceKey)
+	require.NoError(t, err)
+	require.Equal(t, []uint64{90, 95, 7, 72}, []uint64{v.ExitEpoch, v.WithdrawableEpoch, v.PendingGwei, v.LastPendingEpoch})
+
+	r.play(pathValidators, http.StatusOK, "validators_none")
+	v, err = r.exits().Validator(t.Context(), key)
 	require.NoError(t, err)
 	require.Nil(t, v, "not on the chain")
-
-	s.set(func(s *server) { s.isSyncing = true })
-	_, err = e.Validator(t.Context(), active)
+	r.play("/eth/v1/node/syncing", http.StatusOK, "syncing", `"is_syncing":false`, `"is_syncing":true`)
+	_, err = r.exits().Validator(t.Context(), key)
 	require.ErrorIs(t, err, errSyncing)
 }
 
 func TestSubmitExit(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	e := newExits(t, s)
-	rules, err := e.Rules(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, Rules{CapellaForkVersion: [4]byte{0x40, 0, 0, 0x38}, MinActiveEpochs: 256, ExitDelay: 5, WithdrawalDelay: 255}, rules)
-
-	exit := Exit{Epoch: 7, ValidatorIndex: 12}
-	require.NoError(t, e.Submit(t.Context(), exit))
+	s, exit := newServer(t), Exit{Epoch: 7, ValidatorIndex: 12}
+	require.NoError(t, newExits(t, s).Submit(t.Context(), exit))
 	require.JSONEq(t, `{"message":{"epoch":"7","validator_index":"12"},"signature":"`+validator.Signature{}.String()+`"}`, s.exits[0])
-	s.set(func(s *server) { s.refuse = func([]string) int { return 0 } })
-	err = e.Submit(t.Context(), exit)
-	require.ErrorIs(t, err, ErrExitRejected)
-	require.ErrorContains(t, err, "validator is not active")
 
-	s.set(func(s *server) { s.replace = replacing("/spec", `{"data":{}}`) })
-	_, err = e.Rules(t.Context())
+	r := newReplay(t)
+	r.play("/eth/v1/beacon/pool/voluntary_exits", http.StatusBadRequest, "exit_rejected")
+	err := r.exits().Submit(t.Context(), exit)
+	require.ErrorIs(t, err, ErrExitRejected)
+	require.ErrorContains(t, err, "signature did not verify")
+}
+
+func TestRulesOfExits(t *testing.T) {
+	t.Parallel()
+	r := newReplay(t)
+	rules, err := r.exits().Rules(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, Rules{CapellaForkVersion: [4]byte{0x40, 0, 0, 0x38}, ExitDelay: 2, WithdrawalDelay: 1}, rules)
+	r.give("/eth/v1/config/spec", "{}")
+	_, err = r.exits().Rules(t.Context())
 	require.ErrorContains(t, err, "lacks rules for exits")
 }

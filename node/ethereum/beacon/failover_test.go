@@ -1,8 +1,11 @@
 package beacon
 
 import (
+	"context"
 	"net/http"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -45,4 +48,21 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 			require.ErrorContains(t, err, good.Listener.Addr().String())
 		})
 	}
+}
+
+func TestUnusableBeaconNodesAreReported(t *testing.T) {
+	t.Parallel()
+	serving, standby := newServer(t), newServer(t)
+	standby.Close()
+	d, _ := newController(t, serving, func(cfg *Config) { cfg.Fallbacks = []string{standby.URL} })
+	ctx, cancel := context.WithCancel(t.Context())
+	var watching sync.WaitGroup
+	watching.Go(func() { d.Watch(ctx) })
+	require.Eventually(t, func() bool { _, usable := d.Problems(); return usable == 1 }, time.Minute, time.Millisecond)
+	problems, _ := d.Problems()
+	require.Equal(t, standby.Listener.Addr().String(), problems[0].Host)
+	cancel()
+	watching.Wait()
+	problems, _ = d.Problems()
+	require.Empty(t, problems, "only a leader reports them")
 }

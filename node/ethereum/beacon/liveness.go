@@ -2,11 +2,10 @@ package beacon
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,21 +18,18 @@ var ErrRunning = errors.New("validators of the lost cluster may still run")
 
 // Liveness finds validators that are active although a restored cluster does not run them.
 type Liveness struct {
-	client  *client
+	nodes   *nodes
 	genesis time.Time
 	epoch   time.Duration
 }
 
 // NewLiveness needs the start of the chain and the duration of an epoch. Errors wrap ErrConfig.
 func NewLiveness(cfg Config, genesis time.Time, epoch time.Duration) (*Liveness, error) {
-	if err := cfg.Check(); err != nil {
-		return nil, err
-	}
-	c, err := newClient(cfg.complete())
+	n, err := newNodes(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &Liveness{client: c, genesis: genesis, epoch: epoch}, nil
+	return &Liveness{nodes: n, genesis: genesis, epoch: epoch}, nil
 }
 
 // maxNamed is how many keys an error lists.
@@ -53,14 +49,9 @@ func (l *Liveness) CheckRestored(ctx context.Context, view *fsm.View, now time.T
 		next := int64((since.Sub(l.genesis)+l.epoch-1)/l.epoch) + 1
 		return fmt.Errorf("%w: no full epoch has passed since the restore: repeat this after %s", ErrRunning, l.genesis.Add(time.Duration(next)*l.epoch).UTC().Format(time.RFC3339))
 	}
-	var live []string
-	for len(keys) > 0 {
-		n := min(len(keys), l.client.cfg.Batch)
-		active, err := l.activeIn(ctx, last, keys[:n])
-		if err != nil {
-			return err
-		}
-		live, keys = append(live, active...), keys[n:]
+	live, err := askSynced(ctx, l.nodes, func(c *client, head uint64) ([]string, error) { return c.liveKeys(ctx, head, last, keys) })
+	if err != nil {
+		return fmt.Errorf("cannot check whether validators of the lost cluster still run: %w", err)
 	}
 	if len(live) == 0 {
 		return nil
@@ -86,6 +77,9 @@ func unusedKeys(view *fsm.View) (list []*fsmpb.Key) {
 		if k.GetValidatorStatus() == "" || k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
 			continue
 		}
+		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
+			continue // it may run at its old place, and the restore's confirmation does not free it
+		}
 		if h := k.GetHolder(); h == nil || view.Allocation(h.GetNamespace(), h.GetName()).GetRemote() {
 			list = append(list, k)
 		}
@@ -96,6 +90,36 @@ func unusedKeys(view *fsm.View) (list []*fsmpb.Key) {
 	return list
 }
 
+// liveKeys returns the public keys of validators that were active in a past epoch. Some beacon nodes
+// answer from memory, and call every validator inactive after a restart. So that none was active
+// counts only if the node, asked afterwards, knows of validators that were.
+func (c *client) liveKeys(ctx context.Context, head, epoch uint64, keys []*fsmpb.Key) (live []string, err error) {
+	clock, err := c.clock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if head < (epoch+1)*clock.perEpoch {
+		return nil, fmt.Errorf("beacon node %s has no block after epoch %d yet: repeat this in a minute", c.url, epoch)
+	}
+	indexes := make([]uint64, len(keys))
+	for i, k := range keys {
+		indexes[i] = k.GetValidatorIndex()
+	}
+	active, err := c.activeIn(ctx, epoch, indexes)
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range keys {
+		if active[k.GetValidatorIndex()] {
+			live = append(live, fmt.Sprintf("0x%x", k.GetPubkey()))
+		}
+	}
+	if len(live) > 0 {
+		return live, nil
+	}
+	return nil, c.checkControls(ctx, epoch, clock.perEpoch)
+}
+
 type livenessAnswer struct {
 	Data []struct {
 		Index  *number `json:"index"`
@@ -103,34 +127,33 @@ type livenessAnswer struct {
 	} `json:"data"`
 }
 
-// activeIn returns the public keys of validators that were active in the epoch.
-func (l *Liveness) activeIn(ctx context.Context, epoch uint64, keys []*fsmpb.Key) (live []string, err error) {
-	byIndex := make(map[uint64]*fsmpb.Key, len(keys))
-	indexes := make([]string, len(keys))
-	for i, k := range keys {
-		byIndex[k.GetValidatorIndex()] = k
-		indexes[i] = strconv.FormatUint(k.GetValidatorIndex(), 10)
-	}
-	body, err := json.Marshal(indexes)
-	if err != nil {
-		return nil, fmt.Errorf("encode validator indexes: %w", err)
-	}
-	answer, err := ask[livenessAnswer](ctx, l.client, http.MethodPost, "/eth/v1/validator/liveness/"+strconv.FormatUint(epoch, 10), body)
-	if err != nil {
-		return nil, err
-	}
-	for _, v := range answer.Data {
-		if v.Index == nil || v.IsLive == nil || byIndex[uint64(*v.Index)] == nil {
-			return nil, fmt.Errorf("beacon node %s: a validator's liveness lacks a field, or was not asked for", l.client.url)
+// activeIn reports for each of the validators whether it was active in the epoch.
+func (c *client) activeIn(ctx context.Context, epoch uint64, indexes []uint64) (map[uint64]bool, error) {
+	active := make(map[uint64]bool, len(indexes))
+	for batch := range slices.Chunk(indexes, c.cfg.Batch) {
+		quoted := make([]string, len(batch))
+		for i, index := range batch {
+			quoted[i] = fmt.Sprintf(`"%d"`, index)
 		}
-		k := byIndex[uint64(*v.Index)]
-		delete(byIndex, uint64(*v.Index))
-		if *v.IsLive {
-			live = append(live, fmt.Sprintf("0x%x", k.GetPubkey()))
+		body := "[" + strings.Join(quoted, ",") + "]"
+		answer, err := ask[livenessAnswer](ctx, c, http.MethodPost, fmt.Sprint("/eth/v1/validator/liveness/", epoch), []byte(body))
+		if errors.As(err, new(*statusError)) {
+			return nil, fmt.Errorf("%w: the beacon node must track liveness: start Teku with --beacon-liveness-tracking-enabled, "+
+				"Grandine with --track-liveness, and repeat this when it has run for a full epoch", err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range answer.Data {
+			if v.Index != nil && v.IsLive != nil && slices.Contains(batch, uint64(*v.Index)) {
+				active[uint64(*v.Index)] = active[uint64(*v.Index)] || *v.IsLive
+			}
 		}
 	}
-	if len(byIndex) > 0 {
-		return nil, fmt.Errorf("beacon node %s: %d of %d validators are missing in its answer about liveness", l.client.url, len(byIndex), len(keys))
+	for _, index := range indexes {
+		if _, answered := active[index]; !answered {
+			return nil, fmt.Errorf("beacon node %s: validator %d is missing in its answer about liveness", c.url, index)
+		}
 	}
-	return live, nil
+	return active, nil
 }

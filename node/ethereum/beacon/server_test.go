@@ -55,6 +55,7 @@ type staked struct {
 	head, finalized string
 	slashed         bool
 	effective       uint64
+	credentials     validator.Credentials
 }
 
 // server is a beacon node that checks its requests and responses against the published
@@ -180,16 +181,8 @@ func (s *server) answer(path, state string, body []byte) (status int, answer []b
 		return http.StatusOK, encode(map[string]any{"execution_optimistic": s.optimistic, "finalized": false, "data": map[string]any{
 			"previous_justified": at(s.finalizedEpoch), "current_justified": at(s.finalizedEpoch + 1), "finalized": at(s.finalizedEpoch),
 		}}), false
-	case strings.HasSuffix(path, "/spec"):
-		return http.StatusOK, data(map[string]any{
-			"CAPELLA_FORK_VERSION": "0x40000038", "SHARD_COMMITTEE_PERIOD": "256", "MAX_SEED_LOOKAHEAD": "4",
-			"MIN_VALIDATOR_WITHDRAWABILITY_DELAY": "255", "BLOB_SCHEDULE": []any{},
-		}), false
 	case strings.HasSuffix(path, "/voluntary_exits"):
 		s.exits = append(s.exits, string(body))
-		if s.refuse != nil {
-			return http.StatusBadRequest, encode(map[string]any{"code": 400, "message": "validator is not active"}), false
-		}
 		return http.StatusOK, nil, true // without a body
 	}
 	var q struct {
@@ -246,7 +239,7 @@ func (v *staked) response(pubkey, status string) map[string]any {
 	return map[string]any{
 		"index": strconv.Itoa(v.index), "balance": "32000000001", "status": status,
 		"validator": map[string]any{
-			"pubkey": pubkey, "withdrawal_credentials": "0x" + strings.Repeat("00", 32), "effective_balance": strconv.FormatUint(v.effective, 10),
+			"pubkey": pubkey, "withdrawal_credentials": v.credentials.String(), "effective_balance": strconv.FormatUint(v.effective, 10),
 			"slashed": v.slashed && status != "active_ongoing", "activation_eligibility_epoch": "1", "activation_epoch": "2",
 			"exit_epoch": exit, "withdrawable_epoch": withdrawable,
 		},
@@ -261,14 +254,4 @@ func encode(v any) []byte {
 		panic(err)
 	}
 	return b
-}
-
-// replacing answers requests whose path ends so with a text.
-func replacing(suffix, text string) func(string) string {
-	return func(path string) string {
-		if strings.HasSuffix(path, suffix) {
-			return text
-		}
-		return ""
-	}
 }

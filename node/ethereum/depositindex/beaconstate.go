@@ -119,6 +119,18 @@ func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.
 	return found, nil
 }
 
+// CheckBeacon fails while the beacon node on which Earlier depends cannot be used. Earlier does not
+// notice that for keys that it has looked up before.
+func (x *Index) CheckBeacon(ctx context.Context, c *chain.Client) error {
+	x.beaconMu.Lock()
+	defer x.beaconMu.Unlock()
+	if x.Anchor() == 0 || x.beacon == nil {
+		return nil
+	}
+	_, err := x.beaconBlock(ctx, c, x.beacon.newest)
+	return err
+}
+
 // askValidators adds the missing answers. They stay valid, because later deposits have events.
 func (x *Index) askValidators(ctx context.Context, c *chain.Client, keys []validator.PublicKey) error {
 	s := x.beacon

@@ -310,3 +310,42 @@ func BenchmarkFirstDeposit(b *testing.B) {
 		require.NoError(b, d.Index().Close())
 	}
 }
+
+func TestNoDepositIsSignedFromACachedAnswer(t *testing.T) {
+	t.Parallel()
+	s := freshScene(t, chaintest.NewChain(t), 1)
+	b, leader := s.useBeacon(0, 0), s.Begin()
+	b.Finalize()
+	d := s.controller()
+	s.runUntilStable(d, leader) // the search for existing deposits looks up the first keys
+	b.Set(func(state *beaconState) { state.Down = true })
+	s.Ask("a", 1)
+	s.requireWaits(d, leader, waiting.BeaconUnreachable)
+	b.Set(func(state *beaconState) { state.Down = false })
+	s.runUntilStable(d, leader)
+	s.requirePaid(1)
+}
+
+// A deposit is missing in the first node's queue and among the second node's validators.
+func TestQueueAndValidatorsComeFromOneBeaconNode(t *testing.T) {
+	t.Parallel()
+	s := freshScene(t, chaintest.NewChain(t), 1)
+	first, second := chaintest.NewBeacon(s.Chain, 0, 0), chaintest.NewBeacon(s.Chain, 0, 0)
+	s.deposited(0)
+	second.Finalize()
+	var behind beaconState
+	second.Set(func(state *beaconState) { behind = *state })
+	first.Finalize()
+	first.Set(func(state *beaconState) {
+		state.Number, state.Hash = behind.Number, behind.Hash
+		state.ProcessLast()
+		state.After = func(state *beaconState, name string) { state.Down = name == "pending_deposits" }
+	})
+	var err error
+	s.cfg.Beacon, err = beacon.NewDeposits(beacon.Config{URL: first.URL, Fallbacks: []string{second.URL}, Network: s.cfg.Network})
+	require.NoError(t, err)
+	s.Ask("a", 1)
+	s.runUntilStable(s.controller(), s.Begin())
+	require.Equal(t, []uint64{0}, s.adopted())
+	s.requirePaid(1)
+}

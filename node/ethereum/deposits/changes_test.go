@@ -2,6 +2,7 @@ package deposits
 
 import (
 	"context"
+	"errors"
 	"math/big"
 	"slices"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -218,4 +220,42 @@ func TestRequestFeeFollowsTheQueueUpToALimit(t *testing.T) {
 	s.completeChange("x", fsmpb.StakeChange_STATE_FINAL)
 	_, err := s.controller().StakePlanner().Call(t.Context(), &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: key}, stake.Validator{})
 	require.ErrorContains(t, err, "many are queued")
+}
+
+func TestLeaderChecksTheReceiverAgain(t *testing.T) {
+	t.Parallel()
+	s, key := stakedScene(t, chaintest.NewChain(t), 1)
+	s.cfg.Withdrawal.To, s.cfg.AllowedOwners = [20]byte{1}, []common.Address{{2}}
+	s.planChange("a", topUpOf(key, 1))
+	require.Contains(t, s.completeChange("a", fsmpb.StakeChange_STATE_FAILED).GetReason(), "--allowed-withdrawal-addresses")
+	require.Equal(t, []uint64{64}, s.paidETH(key))
+}
+
+func TestIgnoredRequestFailsOnceItHasLeftTheQueue(t *testing.T) {
+	t.Parallel()
+	s, key := stakedScene(t, chaintest.NewChain(t), 1)
+	var passed []bool
+	s.cfg.Judge = func(_ context.Context, r beacon.Request) (beacon.Verdict, error) {
+		switch passed = append(passed, !r.Passed.IsZero()); {
+		case len(passed) == 1:
+			return beacon.Verdict{}, errors.New("the beacon node is down")
+		case r.Passed.IsZero():
+			return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_AWAITED}, nil
+		}
+		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_IGNORED, Reason: "no exit"}, nil
+	}
+	for nonce := range uint64(9) { // a block passes on two
+		s.PayAt(chaintest.AccountKey(chaintest.Stranger), nonce, params.ConsolidationQueueAddress, big.NewInt(params.GWei), make([]byte, 96))
+	}
+	s.planChange("a", &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: make([]byte, 48)})
+	d, leader := s.controller(), s.Begin()
+	for range 8 {
+		require.NoError(t, d.pass(t.Context(), leader))
+		s.Backend.Commit()
+	}
+	require.Equal(t, []bool{false, false, false, false, true}, passed)
+	change := s.completeChange("a", fsmpb.StakeChange_STATE_FAILED)
+	require.Equal(t, fsmpb.Verdict_VERDICT_IGNORED, change.GetVerdict())
+	require.Equal(t, "no exit", change.GetReason())
+	require.False(t, fsm.CanPlanAgain(change))
 }

@@ -330,5 +330,7 @@ func TestDepositIsNotLostIfAnotherClientHasIt(t *testing.T) {
 
 	s.a.Changing(nil)
 	s.runUntilStable(d, leader)
+	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_MINED, s.only().GetState(), "the missing event could be a front-run")
+	s.runUntilStable(s.controller(), s.Begin()) // with an index that the client has not misled
 	s.requirePaid(1)
 }

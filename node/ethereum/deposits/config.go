@@ -1,6 +1,7 @@
 package deposits
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,11 +10,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/params"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/funding"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -52,6 +55,10 @@ type Config struct {
 	depositindex.Config
 	// Withdrawal is required.
 	Withdrawal Withdrawal
+	// AllowedOwners limits top-ups to validators of these withdrawal addresses and of Withdrawal; empty is no limit.
+	AllowedOwners []common.Address
+	// Judge tells what the beacon chain did with a request; nil without a beacon node.
+	Judge func(context.Context, beacon.Request) (beacon.Verdict, error)
 	// AmountGwei is the stake per key in gwei; validator.CheckAmount must accept it.
 	AmountGwei uint64
 	// InFlight is the maximum number of deposits that are signed and not yet included, 1 to

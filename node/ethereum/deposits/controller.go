@@ -53,6 +53,7 @@ type Controller struct {
 	thirdParty     thirdPartySearch
 	importsChecked uint64                       // final block at the last search for missing deposits of imported keys
 	waivedFrom     uint64                       // final block from which that search includes keys whose deposit was waived
+	judgedAt       uint64                       // final block at the last request for verdicts
 	includedLogged map[validator.PublicKey]bool // deposits that are not final yet
 }
 
@@ -200,7 +201,7 @@ func (p *pass) steps() []func(context.Context) error {
 	}
 	return []func(context.Context) error{
 		p.readChain, p.watch, p.watchChanges, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.handleForeignNonces,
-		p.signChanges,
+		p.signChanges, p.judgeChanges,
 		p.readEvents, p.searchSeed, p.searchNamed, p.retireForeign, p.findThirdParty, p.checkImports, p.recordFinal, p.sign, p.send,
 	}
 }

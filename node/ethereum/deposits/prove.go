@@ -91,7 +91,7 @@ func (p *pass) readEvidence(ctx context.Context, claims []claim) (evidence, erro
 	if err := p.client.All(ctx, calls...); err != nil {
 		return e, err
 	}
-	if len(e.nonces) > 0 {
+	if len(e.nonces) > 0 || slices.ContainsFunc(claims, func(c claim) bool { return c.kind == fsmpb.Observation_KIND_FINAL }) {
 		// Events may have been read before a reorg.
 		err := p.readEvents(ctx)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) {
@@ -129,7 +129,15 @@ func (p *pass) checkOtherClients(ctx context.Context, c claim) *waiting.Reason {
 func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waiting.Reason, error) {
 	if c.block != nil {
 		now := e.blocks[uint64(c.block.BlockNumber)]
-		return now != nil && now.Hash == c.block.BlockHash, nil, nil
+		final := now != nil && now.Hash == c.block.BlockHash
+		if !final || c.kind != fsmpb.Observation_KIND_FINAL {
+			return final, nil, nil
+		}
+		if !e.events {
+			return false, nil, nil
+		}
+		err := p.retireFrontRun(ctx, c.deposit) // first: the proof frees a key that is not retired
+		return err == nil, nil, p.addIfReason(err)
 	}
 	used := uint64(*e.nonces[common.Address(c.deposit.GetAccount())]) > c.deposit.GetAttempts()[0].GetNonce()
 	if !used || !e.events {

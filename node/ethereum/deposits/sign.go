@@ -58,6 +58,9 @@ func (p *pass) sign(ctx context.Context) error {
 	if err != nil || len(payments) == 0 {
 		return err
 	}
+	if err := p.index.CheckBeacon(ctx, p.client); err != nil {
+		return err
+	}
 	failpoint.Reach(PointChecked)
 	began := time.Now()
 	signed, err := p.signAll(ctx, payments, p.account(view).GetNextNonce(), fees)

@@ -22,7 +22,9 @@ func (c *Controller) StakePlanner() *stake.Planner {
 	if !c.cfg.Configured() {
 		return nil
 	}
-	return &stake.Planner{Network: c.cfg.Network, Account: c.cfg.Funding.Address(), RPC: c.cfg.RPC}
+	return &stake.Planner{
+		Network: c.cfg.Network, Account: c.cfg.Funding.Address(), Withdrawal: c.cfg.Withdrawal.To, Allowed: c.cfg.AllowedOwners, RPC: c.cfg.RPC,
+	}
 }
 
 func changesIn(view *fsm.View, state fsmpb.StakeChange_State) (list []*fsmpb.StakeChange) {
@@ -116,6 +118,10 @@ func (p *pass) attemptChange(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.
 func (p *pass) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
 	if !p.ours(s) {
 		return fmt.Errorf("it was planned for funding account 0x%x on chain %d, which the leader does not use", s.GetAccount(), s.GetChainId())
+	}
+	// The target of a consolidation has the same owner as its source.
+	if _, err := p.StakePlanner().CheckReceiver(view, s.GetOperation(), validator.Credentials(s.GetCredentials())); err != nil {
+		return err
 	}
 	if s.GetOperation().GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {
 		return nil

@@ -172,12 +172,10 @@ func (p *pass) updateFindings(ctx context.Context, view *fsm.View) error {
 
 // checkSignatures reads the events from the client, because the index has no signatures.
 func (p *pass) checkSignatures(ctx context.Context, unchecked []*finding) error {
-	contract := common.Address(p.cfg.Network.DepositContract)
 	logs := make([]chain.Logs, len(unchecked))
 	calls := make([]rpc.BatchElem, len(unchecked))
 	for i, f := range unchecked {
-		filter := map[string]any{"blockHash": f.BlockHash, "address": contract, "topics": []common.Hash{chain.DepositTopic}}
-		calls[i] = rpc.BatchElem{Method: "eth_getLogs", Args: []any{filter}, Result: &logs[i]}
+		calls[i] = p.getDeposits(f.BlockHash, &logs[i])
 	}
 	if err := p.client.Batch(ctx, calls); err != nil {
 		return err
@@ -186,7 +184,14 @@ func (p *pass) checkSignatures(ctx context.Context, unchecked []*finding) error 
 		if calls[i].Error != nil && !f.final {
 			continue // its block may have been reorganized
 		}
-		f.checked, f.secret = true, slices.ContainsFunc(logs[i], p.signedDeposit(f))
+		f.secret = slices.ContainsFunc(logs[i], p.signedDeposit(f))
+		// Earlier versions let the deposit of a front-run key become final.
+		if d := p.session.View().Deposit(f.key[:]); f.secret && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
+			if err := p.retireFrontRun(ctx, d); err != nil {
+				return err
+			}
+		}
+		f.checked = true
 		p.log.Error("third-party deposit for a cluster key", "pubkey", f.key, "transaction", f.TxHash,
 			"block", f.BlockNumber, "signed_with_the_secret", f.secret, "meaning", f.meaning())
 	}

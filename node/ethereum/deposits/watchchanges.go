@@ -8,6 +8,7 @@ import (
 	"github.com/ethereum/go-ethereum/common/hexutil"
 	"github.com/ethereum/go-ethereum/rpc"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
@@ -86,6 +87,10 @@ func (p *pass) unknownOutcome(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb
 
 func (p *pass) finishChange(ctx context.Context, s *fsmpb.StakeChange, outcome *fsmpb.FinishStakeChange) error {
 	outcome.Id, outcome.From = s.GetId(), s.GetState()
+	isRequest := s.GetOperation().GetKind() != fsmpb.StakeOperation_KIND_TOP_UP
+	if isRequest && p.cfg.Judge != nil && p.view.Meta().GetFeatureLevel() >= fsm.VerdictLevel {
+		outcome.Verdict = fsmpb.Verdict_VERDICT_AWAITED
+	}
 	if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_FinishStakeChange{FinishStakeChange: outcome}}); err != nil {
 		return fmt.Errorf("record the outcome of %s: %w", describe(s), err)
 	}

@@ -19,6 +19,10 @@ type Planner struct {
 	Network validator.Network
 	// Account is the funding account.
 	Account common.Address
+	// Withdrawal is the withdrawal address of new validators; zero with BLS credentials.
+	Withdrawal common.Address
+	// Allowed are the other owners whose validators can get top-ups. If it is empty, the operator has set no limit.
+	Allowed []common.Address
 	// RPC has the URLs of the execution clients.
 	RPC []string
 }
@@ -31,7 +35,11 @@ func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validato
 	if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != p.Network.ChainID {
 		return Validator{}, impossible("key %s has no final deposit of this cluster, and no beacon node (--beacon-api) knows its validator", pubkey)
 	}
+	if view.Key(pubkey[:]).GetReturned() {
+		return Validator{}, impossible("key %s was retired and imported again: only a beacon node (--beacon-api) can tell who owns its validator", pubkey)
+	}
 	v := Validator{PublicKey: pubkey, Credentials: validator.Credentials(d.GetCredentials()), BalanceGwei: d.GetAmountGwei()}
+	v.Open = view.OpenStakeChangeOf(pubkey[:])
 	for s := range view.StakeChangesOf(pubkey[:]) {
 		if s.GetState() == fsmpb.StakeChange_STATE_FINAL && bytes.Equal(s.GetOperation().GetTarget(), pubkey[:]) {
 			v.Credentials = validator.CompoundingCredentials(v.Owner())

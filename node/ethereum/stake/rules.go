@@ -27,6 +27,14 @@ type Validator struct {
 	Status string
 	// Recent is set if it has not been active for long enough to exit.
 	Recent bool
+	// Low is set if its effective balance is below 32 ETH.
+	Low bool
+	// PendingGwei is the sum of its partial withdrawals in the beacon chain's queue, LastPendingEpoch
+	// the epoch from which the last of them is paid.
+	PendingGwei, LastPendingEpoch uint64
+	// Open is the cluster's unfinished change of the validator, nil if there is none. Its request
+	// reaches the beacon chain before a new one.
+	Open *fsmpb.StakeChange
 }
 
 // StatusQueued is the status while the beacon chain has not processed the key's deposit.
@@ -47,7 +55,7 @@ func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, er
 	case fsmpb.StakeOperation_KIND_CONSOLIDATION:
 		warning, err = checkConsolidation(v, target)
 	default:
-		err = v.checkCanLeave()
+		err = v.checkCanExit()
 	}
 	if warning != "" {
 		warnings = append(warnings, warning)
@@ -69,13 +77,20 @@ func checkWithdrawal(v Validator, gwei uint64) (warning string, err error) {
 	if err := v.checkCanLeave(); err != nil {
 		return "", err
 	}
+	staying := validator.ActivationGwei + v.PendingGwei
 	switch {
 	case !v.Credentials.Compounding():
 		return "", impossible("validator %s is not compounding (0x02): its balance above 32 ETH is withdrawn automatically", v.PublicKey)
-	case v.Status != "" && v.BalanceGwei <= validator.ActivationGwei:
+	case v.Status == "":
+		return "", nil
+	case v.BalanceGwei <= staying && v.PendingGwei > 0:
+		return "", impossible("validator %s has %d gwei, of which %d are being withdrawn, and 32 ETH must stay", v.PublicKey, v.BalanceGwei, v.PendingGwei)
+	case v.BalanceGwei <= staying:
 		return "", impossible("validator %s has %d gwei, and 32 ETH must stay: exit it to withdraw those", v.PublicKey, v.BalanceGwei)
-	case v.Status != "" && gwei > v.BalanceGwei-validator.ActivationGwei:
-		return fmt.Sprintf("32 ETH must stay: at most %d gwei are withdrawn", v.BalanceGwei-validator.ActivationGwei), nil
+	case v.Low:
+		return "", impossible("the effective balance of validator %s is below 32 ETH: it must reach 32 ETH first", v.PublicKey)
+	case gwei > v.BalanceGwei-staying:
+		return fmt.Sprintf("32 ETH must stay: at most %d gwei are withdrawn", v.BalanceGwei-staying), nil
 	}
 	return "", nil
 }
@@ -87,7 +102,7 @@ func checkConsolidation(v, target Validator) (warning string, err error) {
 		}
 		return "", v.checkRequest()
 	}
-	if err := errors.Join(v.checkCanLeave(), target.checkRequest()); err != nil {
+	if err := errors.Join(v.checkCanExit(), target.checkRequest()); err != nil {
 		return "", err
 	}
 	switch {
@@ -115,6 +130,9 @@ func (v Validator) checkRequest() error {
 	if !v.mayBeActive() {
 		return impossible("validator %s is %s, expected active_ongoing", v.PublicKey, v.Status)
 	}
+	if op := v.Open.GetOperation(); op.GetKind() == fsmpb.StakeOperation_KIND_EXIT || len(op.GetTarget()) > 0 && Receiver(op) != nil {
+		return impossible("validator %s exits by the unfinished stake change %s", v.PublicKey, v.Open.GetId())
+	}
 	return nil
 }
 
@@ -127,6 +145,28 @@ func (v Validator) checkCanLeave() error {
 		return impossible("validator %s was activated recently: wait until it has been active for 256 epochs (27 hours on mainnet)", v.PublicKey)
 	}
 	return nil
+}
+
+func (v Validator) checkCanExit() error {
+	if err := v.checkCanLeave(); err != nil {
+		return err
+	}
+	if obstacle := v.ExitObstacle(); obstacle != "" {
+		return impossible("validator %s cannot exit now: %s", v.PublicKey, obstacle)
+	}
+	return nil
+}
+
+// ExitObstacle names a partial withdrawal, during which the beacon chain takes no exit of any kind
+// and no consolidation. It is empty if there is none.
+func (v Validator) ExitObstacle() string {
+	switch {
+	case v.PendingGwei > 0:
+		return fmt.Sprintf("a partial withdrawal of %d gwei is pending: wait until it is paid, in epoch %d or later", v.PendingGwei, v.LastPendingEpoch)
+	case v.Open.GetOperation().GetKind() == fsmpb.StakeOperation_KIND_WITHDRAWAL:
+		return fmt.Sprintf("the partial withdrawal %s is pending: wait until it is paid", v.Open.GetId())
+	}
+	return ""
 }
 
 func (v Validator) excessWarning(addedGwei uint64) string {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -23,6 +24,12 @@ func TestCheck(t *testing.T) {
 	bls.Credentials, foreign.Credentials = validator.BLSCredentials(plain.PublicKey), validator.CompoundingCredentials([20]byte{2})
 	recent.Recent, small.BalanceGwei = true, 32*eth
 	unchecked.Status, queued.Status, exiting.Status = "", StatusQueued, "active_exiting"
+	paying, drained, low, leaving, planned := large, large, large, large, large
+	paying.PendingGwei, drained.PendingGwei, low.Low = 3*eth, 8*eth, true
+	leaving.Open = &fsmpb.StakeChange{Id: "out", Operation: &fsmpb.StakeOperation{Kind: exit}}
+	planned.Open = &fsmpb.StakeChange{Id: "some", Operation: &fsmpb.StakeOperation{Kind: withdraw}}
+	other := large
+	other.PublicKey = validator.PublicKey{3}
 	for name, c := range map[string]struct {
 		kind             fsmpb.StakeOperation_Kind
 		gwei             uint64
@@ -39,6 +46,14 @@ func TestCheck(t *testing.T) {
 		"withdrawal unchecked":      {kind: withdraw, gwei: 9 * eth, v: unchecked, warning: "no beacon node"},
 		"withdrawal from 32 ETH":    {kind: withdraw, gwei: 1, v: small, refusal: "must stay"},
 		"withdrawal with 0x01":      {kind: withdraw, gwei: 1, v: plain, refusal: "not compounding"},
+		"withdrawal beyond pending": {kind: withdraw, gwei: 6 * eth, v: paying, warning: "at most 5000000000 gwei"},
+		"withdrawal, all pending":   {kind: withdraw, gwei: 1, v: drained, refusal: "being withdrawn"},
+		"withdrawal, low effective": {kind: withdraw, gwei: 1, v: low, refusal: "effective balance"},
+		"exit while withdrawing":    {kind: exit, v: paying, refusal: "partial withdrawal of 3000000000 gwei"},
+		"exit after a withdrawal":   {kind: exit, v: planned, refusal: "partial withdrawal some"},
+		"from a withdrawing one":    {kind: consolidate, v: paying, target: other, refusal: "partial withdrawal"},
+		"into a withdrawing one":    {kind: consolidate, v: plain, target: paying},
+		"into one about to exit":    {kind: consolidate, v: plain, target: leaving, refusal: "stake change out"},
 		"exit":                      {kind: exit, v: plain},
 		"exit with 0x00":            {kind: exit, v: bls, refusal: "no withdrawal address"},
 		"exit too early":            {kind: exit, v: recent, refusal: "recently"},
@@ -62,5 +77,40 @@ func TestCheck(t *testing.T) {
 			require.Equal(t, c.warning == "", len(warnings) == 0, warnings)
 			require.Contains(t, strings.Join(warnings, "\n"), c.warning)
 		})
+	}
+}
+
+func TestOwnersOfTopUps(t *testing.T) {
+	t.Parallel()
+	ours, listed, stranger, funding := [20]byte{1}, [20]byte{2}, [20]byte{3}, [20]byte{4}
+	of, bls := validator.CompoundingCredentials, validator.BLSCredentials(validator.PublicKey{1})
+	const made, warned, refused = "made", "warned", "refused"
+	for name, c := range map[string]struct {
+		deposited       *validator.Credentials
+		now             validator.Credentials
+		open, withLimit string
+	}{
+		"imported, ours":         {nil, of(ours), made, made},
+		"imported, listed":       {nil, of(listed), warned, made},
+		"imported, a stranger's": {nil, of(stranger), warned, refused},
+		"imported with BLS":      {nil, bls, warned, refused},
+		"earlier address":        {new(of(stranger)), of(stranger), made, refused},
+		"own BLS":                {&bls, bls, made, made},
+		"own BLS, now listed":    {&bls, of(listed), refused, made},
+		"own BLS, now funding":   {&bls, of(funding), made, refused},
+	} {
+		for want, p := range map[*string]*Planner{
+			&c.open:      {Withdrawal: ours, Account: funding},
+			&c.withLimit: {Withdrawal: ours, Account: funding, Allowed: []common.Address{listed}},
+		} {
+			got := made
+			if warning, err := p.checkOwner(Validator{Credentials: c.now}, c.deposited); err != nil {
+				got = refused
+			} else if warning != "" {
+				got = warned
+				require.Contains(t, warning, ownerText(c.now))
+			}
+			require.Equal(t, *want, got, "%s, allowed: %v", name, p.Allowed)
+		}
 	}
 }

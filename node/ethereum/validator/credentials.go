@@ -90,3 +90,11 @@ func (c Credentials) Address() (address [20]byte, ok bool) {
 	address = [20]byte(c[12:])
 	return address, c == AddressCredentials(address) || c == CompoundingCredentials(address)
 }
+
+// CanBecome reports whether a validator that was created with c can have later: the kind of an
+// address can change (EIP-7251), and BLS credentials can change to any address (Capella).
+func (c Credentials) CanBecome(later Credentials) bool {
+	was, hadAddress := c.Address()
+	is, hasAddress := later.Address()
+	return c == later || hasAddress && (!hadAddress || was == is)
+}

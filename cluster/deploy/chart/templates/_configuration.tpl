@@ -73,6 +73,9 @@ KEYSTEWARD_WITHDRAWAL_ADDRESS: {{ .withdrawalAddress | quote }}
 KEYSTEWARD_COMPOUNDING: "true"
 {{- end }}
 {{- end }}
+{{- with .allowedWithdrawalAddresses }}
+KEYSTEWARD_ALLOWED_WITHDRAWAL_ADDRESSES: {{ join "," . | quote }}
+{{- end }}
 KEYSTEWARD_AMOUNT_GWEI: {{ int64 .amountGwei | quote }}
 KEYSTEWARD_MAX_DEPOSITS_PER_DAY: {{ int64 .maxPerDay | quote }}
 KEYSTEWARD_SPARE_KEYS: {{ int64 .spareKeys | quote }}

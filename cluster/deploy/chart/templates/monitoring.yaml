@@ -106,6 +106,19 @@ spec:
           annotations:
             summary: '{{ "Beacon node is {{ $labels.code }}" }}'
             description: No key is retired, and new deposits may wait. Check its execution client.
+        - alert: KeystewardBeaconNodeDown
+          expr: max by (namespace) (keysteward_attention{ {{- $own }},code="beacon-node"}) > 0
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: A beacon node cannot be used
+            description: "Without one, slashings are not noticed and exits fail. `keysteward status` names it."
+        - alert: KeystewardValidatorSlashed
+          expr: max by (namespace) (keysteward_attention{ {{- $own }},code="validator-slashed"}) > 0
+          labels: {severity: critical}
+          annotations:
+            summary: A validator was slashed
+            description: "Find and stop the second validator client: it may have more of your keys. `keysteward status` names the key."
         # Excludes unconfirmed imported keys, and keys whose quarantine has a known end.
         - alert: KeystewardKeysRest
           expr: max by (namespace, code) (keysteward_keys_resting{ {{- $own -}} }) > 0
@@ -255,7 +268,7 @@ spec:
         - alert: KeystewardNeedsAttention
           expr: >-
             max by (namespace, code, severity) (
-            keysteward_attention{ {{- $own }},code!~"no-leader|restore-unconfirmed|member-sealed|member-disk|member-check|certificate-expiring|funds-low|deposits-waiting|seed-missing|signature-refused|pod-waiting|quarantine-unproven|kubernetes-cluster|kubernetes-credential"}
+            keysteward_attention{ {{- $own }},code!~"no-leader|restore-unconfirmed|member-sealed|member-disk|member-check|certificate-expiring|funds-low|deposits-waiting|seed-missing|beacon-node|validator-slashed|signature-refused|pod-waiting|quarantine-unproven|kubernetes-cluster|kubernetes-credential"}
             and on (namespace, pod) (keysteward_leader{ {{- $own -}} } == 1)) > 0
           for: 5m
           annotations:

@@ -45,20 +45,6 @@ paths:
                       chain_id: {$ref: "#/components/schemas/Uint64"}
                       address: {type: string, pattern: "^0x[a-fA-F0-9]{40}$"}
         default: {$ref: "#/components/responses/Error"}
-  /eth/v1/config/spec:
-    get:
-      operationId: getSpec
-      responses:
-        "200":
-          description: Success
-          content:
-            application/json:
-              schema:
-                type: object
-                required: [data]
-                properties:
-                  data: {type: object}
-        default: {$ref: "#/components/responses/Error"}
   /eth/v1/beacon/pool/voluntary_exits:
     post:
       operationId: submitPoolVoluntaryExit

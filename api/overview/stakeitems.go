@@ -1,0 +1,101 @@
+package overview
+
+import (
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const (
+	beaconGrace        = 30 * time.Second
+	beaconSyncingGrace = 15 * time.Minute
+
+	slashedTitle  = "A validator was slashed"
+	slashedAction = "Find and stop the second validator client: it may have more of your keys."
+	listRetired   = "keysteward keys list --state retired"
+)
+
+// slashedItems do not wait for finality: a second validator client slashes more keys meanwhile.
+func slashedItems(view *fsm.View) (items []item) {
+	for k := range view.SlashedKeys() {
+		key := httpserver.Hex(k.GetPubkey())
+		it := item{
+			code: "validator-slashed", object: key, title: slashedTitle, action: slashedAction, command: "keysteward keys show " + key,
+			text: "Key " + key + " is " + k.GetValidatorStatus() + " on the beacon chain. It is retired when that is final.",
+		}
+		if h := k.GetHolder(); h != nil {
+			it.concerns = seesPod(h.GetNamespace(), "")
+		}
+		items = append(items, it)
+	}
+	return items
+}
+
+func slashedItem(a *fsmpb.Audit) item {
+	return item{
+		code: "validator-slashed", object: a.GetObject(), title: slashedTitle, since: httpserver.Time(a.GetWallMs()), concerns: formerHolder(a),
+		text: withReason("Key "+a.GetObject()+" is retired", a.GetDetail()), action: slashedAction, command: listRetired,
+	}
+}
+
+// formerHolder selects the callers that see the pod of a retired key.
+func formerHolder(a *fsmpb.Audit) func(*access.Caller) bool {
+	_, holder, found := strings.Cut(a.GetDetail(), "; held by ") // texts of records never change
+	if !found {
+		return nil
+	}
+	namespace, _, _ := strings.Cut(holder, "/")
+	return seesPod(namespace, "")
+}
+
+// isFrontRun gets the detail of a retirement's record, which begins with its reason.
+func isFrontRun(detail string) bool {
+	_, rest, _ := strings.Cut(detail, ": ")
+	return strings.HasPrefix(rest, fsm.FrontRun)
+}
+
+const frontRunAction = "Another party had the key's secret, and probably has the seed. Find out who before you pay for more keys of this seed."
+
+func frontRunItem(a *fsmpb.Audit) item {
+	return item{
+		code: "key-front-run", object: a.GetObject(), title: "A deposit went to another owner", since: httpserver.Time(a.GetWallMs()),
+		text: withReason("The key is retired", a.GetDetail()), action: frontRunAction, command: listRetired, concerns: formerHolder(a),
+	}
+}
+
+func ignoredItem(a *fsmpb.Audit) item {
+	return item{
+		code: "stake-change-ignored", object: a.GetObject(), title: "The beacon chain ignored a request", since: httpserver.Time(a.GetWallMs()),
+		text:   withReason("A stake change of key "+a.GetObject()+" had no effect", a.GetDetail()),
+		action: "Keep the validator running. Repeat the command with a new --id.", command: "keysteward deposits changes",
+	}
+}
+
+func (s *snapshot) beaconItems() (items []item) {
+	for _, m := range s.cluster.Members {
+		if m.State == wire.MemberStateUnreachable { // its last report would never expire
+			continue
+		}
+		r := s.reports[m.ID]
+		for _, p := range r.BeaconProblems {
+			it := item{
+				code: "beacon-node", object: p.Host, title: "Beacon node " + p.Host + " cannot be used", grace: beaconGrace,
+				text:   withReason("Slashings are not noticed, exits and stake changes fail, and new deposits can wait", p.Detail),
+				action: "Check the beacon node, or add another to the servers' --beacon-api.",
+			}
+			if r.BeaconUsable > 0 {
+				it.text, it.action = withReason("Another beacon node serves", p.Detail), "Check the beacon node."
+			}
+			if p.Syncing {
+				it.grace = beaconSyncingGrace
+			}
+			items = append(items, it)
+		}
+	}
+	return items
+}

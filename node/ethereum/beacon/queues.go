@@ -1,0 +1,136 @@
+package beacon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const (
+	pathWithdrawals    = "/eth/v1/beacon/states/head/pending_partial_withdrawals"
+	pathConsolidations = "/eth/v1/beacon/states/head/pending_consolidations"
+)
+
+type pendingWithdrawal struct {
+	Index number `json:"validator_index"`
+	Gwei  number `json:"amount"`
+	Epoch number `json:"withdrawable_epoch"`
+}
+
+type pendingConsolidation struct {
+	Source number `json:"source_index"`
+	Target number `json:"target_index"`
+}
+
+// queueRules are the constants of Electra and Gloas that limit requests; 0 if the beacon node lacks one.
+type queueRules struct {
+	MaxWithdrawals    number `json:"PENDING_PARTIAL_WITHDRAWALS_LIMIT"`
+	MaxConsolidations number `json:"PENDING_CONSOLIDATIONS_LIMIT"`
+	LeastChurn        number `json:"MIN_PER_EPOCH_CHURN_LIMIT_ELECTRA"`
+	MostExitChurn     number `json:"MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT"`
+	Quotient          number `json:"CHURN_LIMIT_QUOTIENT"`
+	GloasQuotient     number `json:"CONSOLIDATION_CHURN_LIMIT_QUOTIENT"`
+}
+
+// getData reads a response of which only the member data matters.
+func getData[T any](ctx context.Context, c *client, path string) (T, error) {
+	a, err := ask[struct {
+		Data T `json:"data"`
+	}](ctx, c, http.MethodGet, path, nil)
+	return a.Data, err
+}
+
+// addPending adds a validator's partial withdrawals. Only compounding validators can have any.
+func (c *client) addPending(ctx context.Context, v *Validator) error {
+	if !v.WithdrawalCredentials.Compounding() {
+		return nil
+	}
+	_, err := readList(ctx, c, pathWithdrawals, func(w pendingWithdrawal) error {
+		if uint64(w.Index) == v.Index {
+			v.PendingGwei, v.LastPendingEpoch = v.PendingGwei+uint64(w.Gwei), max(v.LastPendingEpoch, uint64(w.Epoch))
+		}
+		return nil
+	})
+	return err
+}
+
+// QueueObstacle returns why the beacon chain now ignores all requests of this kind, or "".
+func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (string, error) {
+	moves := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION && !slices.Equal(op.GetPubkey(), op.GetTarget())
+	if !moves && op.GetKind() != fsmpb.StakeOperation_KIND_WITHDRAWAL {
+		return "", nil
+	}
+	obstacle, err := askSynced(ctx, e.nodes, func(c *client, _ uint64) (string, error) {
+		rules, err := getData[queueRules](ctx, c, "/eth/v1/config/spec")
+		if err != nil {
+			return "", err
+		}
+		path, limit, name := pathWithdrawals, rules.MaxWithdrawals, "partial withdrawals"
+		if moves {
+			path, limit, name = pathConsolidations, rules.MaxConsolidations, "consolidations"
+		}
+		var length number
+		fork, err := readList(ctx, c, path, func(struct{}) error { length++; return nil })
+		switch {
+		case err == nil && limit > 0 && length >= limit:
+			return fmt.Sprintf("the beacon chain's queue of %s is full (%d): try again later", name, length), nil
+		case err != nil || !moves:
+			return "", err
+		}
+		return c.churnObstacle(ctx, rules, fork)
+	})
+	if errors.Is(err, errors.ErrUnsupported) {
+		return "", nil
+	}
+	return obstacle, err
+}
+
+// maxSummed is the number of validators that fit in one response.
+const maxSummed = 10_000
+
+// churnObstacle reports that a chain has too little stake for consolidations. The Beacon API has no
+// total of the stake, so it can tell that only of a chain with few validators.
+func (c *client) churnObstacle(ctx context.Context, rules queueRules, fork string) (string, error) {
+	beyond, err := c.validators(ctx, stateHead, []string{strconv.Itoa(maxSummed)})
+	if err != nil || len(beyond.Data) > 0 {
+		return "", err
+	}
+	all, err := c.validators(ctx, stateHead, []string{})
+	if err != nil {
+		return "", err
+	}
+	var total number
+	for _, raw := range all.Data {
+		_, v, err := parseValidator(raw)
+		if err != nil {
+			return "", err
+		}
+		if strings.HasPrefix(v.Status, "active") {
+			total += *v.Validator.EffectiveBalance
+		}
+	}
+	if churn, known := rules.consolidationChurn(total, fork); known && uint64(churn) <= validator.ActivationGwei {
+		return fmt.Sprintf("the beacon chain takes no consolidations, because only %d ETH are staked on it", uint64(total)/validator.GweiPerETH), nil
+	}
+	return "", nil
+}
+
+// consolidationChurn is get_consolidation_churn_limit of the consensus specifications, in gwei.
+func (r queueRules) consolidationChurn(totalGwei number, fork string) (churn number, known bool) {
+	whole := func(gwei number) number { return gwei - gwei%number(validator.GweiPerETH) }
+	switch fork = strings.ToLower(fork); {
+	case (fork == "electra" || fork == "fulu") && r.Quotient > 0 && r.LeastChurn > 0 && r.MostExitChurn > 0:
+		all := whole(max(r.LeastChurn, totalGwei/r.Quotient))
+		return all - min(all, r.MostExitChurn), true
+	case fork == "gloas" && r.GloasQuotient > 0:
+		return whole(totalGwei / r.GloasQuotient), true
+	}
+	return 0, false
+}

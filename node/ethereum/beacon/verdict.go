@@ -1,0 +1,113 @@
+package beacon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// Request is a withdrawal, exit or consolidation whose transaction is finalized.
+type Request struct {
+	*fsmpb.StakeChange
+
+	// Included is the time of the transaction's block.
+	Included time.Time
+	// Passed is the time of a block by which the system contract had passed the request on; zero
+	// while it can be in the contract's queue.
+	Passed time.Time
+}
+
+// Verdict is what the beacon chain did with a request.
+type Verdict struct {
+	Kind   fsmpb.Verdict
+	Reason string
+}
+
+func verdict(kind fsmpb.Verdict, format string, args ...any) Verdict {
+	return Verdict{kind, fmt.Sprintf(format, args...)}
+}
+
+const accepted, ignored, unknown = fsmpb.Verdict_VERDICT_ACCEPTED, fsmpb.Verdict_VERDICT_IGNORED, fsmpb.Verdict_VERDICT_UNKNOWN
+
+// Judge looks for the effect of a request in the head state: the beacon chain records no refusals.
+// A missing effect counts only once the request has reached that state.
+func (e *Exits) Judge(ctx context.Context, r Request) (Verdict, error) {
+	return askSynced(ctx, e.nodes, func(c *client, head uint64) (Verdict, error) {
+		clock, err := c.clock(ctx)
+		if err != nil {
+			return Verdict{}, err
+		}
+		found, err := c.effectOf(ctx, r, clock, head)
+		if found.Kind != accepted && (r.Passed.IsZero() || head < clock.slotAt(r.Passed)) {
+			return Verdict{Kind: fsmpb.Verdict_VERDICT_AWAITED}, err
+		}
+		if found.Kind == ignored {
+			found.Reason = "the beacon chain ignored the request: " + found.Reason
+		}
+		return found, err
+	})
+}
+
+func (c *client) effectOf(ctx context.Context, r Request, clock slotClock, head uint64) (Verdict, error) {
+	op := r.GetOperation()
+	v, err := c.validator(ctx, validator.PublicKey(op.GetPubkey()))
+	if err != nil || v == nil {
+		return verdict(ignored, "it has no such validator"), err
+	}
+	const readSlots = 2 // by which the state can be newer than head
+	epoch := (head + readSlots) / clock.perEpoch
+	switch {
+	case op.GetKind() == fsmpb.StakeOperation_KIND_WITHDRAWAL:
+		return c.effectOfWithdrawal(ctx, r, v, epoch-min(epoch, clock.slotAt(r.Included)/clock.perEpoch), epoch)
+	case slices.Equal(op.GetPubkey(), op.GetTarget()) && v.WithdrawalCredentials.Compounding():
+		return verdict(accepted, "the validator is compounding"), nil
+	case slices.Equal(op.GetPubkey(), op.GetTarget()):
+		return verdict(ignored, "the validator is not compounding"), nil
+	case v.ExitEpoch == NotScheduled:
+		return verdict(ignored, "the validator is %s and does not exit: keep it running", v.Status), nil
+	case op.GetKind() == fsmpb.StakeOperation_KIND_EXIT:
+		return verdict(accepted, "the validator exits in epoch %d", v.ExitEpoch), nil
+	}
+	return c.effectOfConsolidation(ctx, r, v, epoch)
+}
+
+// effectOfWithdrawal gets the number of epochs since the transaction as age.
+func (c *client) effectOfWithdrawal(ctx context.Context, r Request, v *Validator, age, epoch uint64) (Verdict, error) {
+	rules, err := c.rules(ctx)
+	if err == nil {
+		err = c.addPending(ctx, v)
+	}
+	switch earlier := r.GetEarlier(); {
+	case err != nil:
+		return Verdict{}, err
+	case v.LastPendingEpoch > earlier.GetLastEpoch() || v.PendingGwei > earlier.GetGwei():
+		return verdict(accepted, "%d gwei wait to be withdrawn, the last from epoch %d", v.PendingGwei, v.LastPendingEpoch), nil
+	case age >= rules.ExitDelay+rules.WithdrawalDelay, v.PendingGwei > 0 && v.PendingGwei < earlier.GetGwei():
+		return verdict(unknown, "it may have been paid before epoch %d: check the withdrawal address", epoch), nil
+	}
+	return verdict(ignored, "nothing more waits to be withdrawn; the validator is %s with %d gwei", v.Status, v.BalanceGwei), nil
+}
+
+// effectOfConsolidation is for a source that exits.
+func (c *client) effectOfConsolidation(ctx context.Context, r Request, source *Validator, epoch uint64) (Verdict, error) {
+	target, err := c.validator(ctx, validator.PublicKey(r.GetOperation().GetTarget()))
+	if err != nil || target == nil {
+		return verdict(ignored, "it has no such target"), err
+	}
+	queued := false
+	_, err = readList(ctx, c, pathConsolidations, func(p pendingConsolidation) error {
+		queued = queued || uint64(p.Source) == source.Index && uint64(p.Target) == target.Index
+		return nil
+	})
+	switch {
+	case queued:
+		return verdict(accepted, "the validator exits in epoch %d, and its stake moves from epoch %d", source.ExitEpoch, source.WithdrawableEpoch), err
+	case epoch >= source.WithdrawableEpoch:
+		return verdict(unknown, "the validator has exited, and its stake may have moved: check the target's balance"), err
+	}
+	return verdict(ignored, "the validator exits for another reason, and its stake does not move to the target"), err
+}

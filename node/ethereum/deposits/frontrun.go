@@ -1,0 +1,82 @@
+package deposits
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/rpc"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/chain"
+	"github.com/keysteward/keysteward/node/ethereum/depositindex"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+// retireFrontRun retires the key of a deposit in a final block if the validator belongs to another
+// party. The index must include that block.
+func (p *pass) retireFrontRun(ctx context.Context, d *fsmpb.Deposit) error {
+	view, key := p.session.View(), validator.PublicKey(d.GetPubkey())
+	if k := view.Key(key[:]); k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED || k.GetReturned() {
+		return nil
+	}
+	isOther := func(c validator.Credentials) bool { return !bytes.Equal(c[:], d.GetCredentials()) }
+	events, err := p.index.Seen(key)
+	if err != nil {
+		return err
+	}
+	events = slices.DeleteFunc(events, func(e depositindex.Event) bool { return e.BlockNumber > d.GetBlockNumber() })
+	if !slices.ContainsFunc(events, func(e depositindex.Event) bool { return isOther(e.Credentials) }) {
+		return nil
+	}
+	first, err := p.firstValid(ctx, events)
+	if err != nil || first == nil || !isOther(first.Credentials) {
+		return err
+	}
+	detail := fmt.Sprintf("a deposit for %s with the withdrawal credentials %s came first, in %s", key, first.Credentials, first.Where())
+	if _, err := p.session.Propose(ctx, view.RetireFrontRun(key[:], detail)); err != nil {
+		return fmt.Errorf("retire front-run key %s: %w", key, err)
+	}
+	p.log.Error("deposit was front-run: key retired", "pubkey", key.String(), "credentials", first.Credentials.String(), "transaction", first.TxHash)
+	return nil
+}
+
+// firstValid returns the one of a key's events that creates its validator, nil if none does. Anyone
+// can deposit for a key, but the beacon chain skips a first deposit whose signature is invalid.
+func (p *pass) firstValid(ctx context.Context, events []depositindex.Event) (*depositindex.Event, error) {
+	slices.SortFunc(events, func(a, b depositindex.Event) int { return cmp.Compare(a.BlockNumber, b.BlockNumber) })
+	for _, e := range slices.CompactFunc(events, func(a, b depositindex.Event) bool { return a.BlockHash == b.BlockHash }) {
+		reorged, err := p.isReorged(ctx, e.Place)
+		if err != nil {
+			return nil, err
+		}
+		if reorged {
+			continue
+		}
+		var logs chain.Logs // the index has no signatures
+		if err := p.client.All(ctx, p.getDeposits(e.BlockHash, &logs)); err != nil {
+			return nil, err
+		}
+		if len(logs) == 0 {
+			return nil, waiting.For(waiting.EventsIncomplete, "execution client %s lacks the events of block %d: use one that keeps them", p.client.URL, e.BlockNumber)
+		}
+		for _, log := range logs {
+			event, err := chain.ParseDepositEvent(log, p.cfg.Network.DepositContract)
+			if err == nil && event.PublicKey == e.Key && event.Verify(p.cfg.Network.ForkVersion) == nil {
+				e.TxHash, e.Credentials = log.TxHash, event.Credentials
+				return &e, nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+// getDeposits reads the DepositEvents of a block.
+func (p *pass) getDeposits(block common.Hash, logs *chain.Logs) rpc.BatchElem {
+	filter := map[string]any{"blockHash": block, "address": common.Address(p.cfg.Network.DepositContract), "topics": []common.Hash{chain.DepositTopic}}
+	return rpc.BatchElem{Method: "eth_getLogs", Args: []any{filter}, Result: logs}
+}

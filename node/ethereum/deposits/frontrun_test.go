@@ -1,0 +1,117 @@
+package deposits
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/chaintest"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+// racingScene has a deposit that is signed, and reaches the chain only after what before does.
+func racingScene(t *testing.T, level uint32, before func(*scene)) *scene {
+	t.Helper()
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Withdrawal = Withdrawal{Kind: Address, To: [20]byte{0xaa}} })
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: level}}})
+	s.Ask("a", 1)
+	s.Backend.Commit()
+	s.awaitTransactionIndex()
+	s.Front.Refusing(func(c chaintest.Call) bool { return c.Method == "eth_sendRawTransaction" })
+	_ = s.controller().pass(t.Context(), s.Begin())
+	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, s.only().GetState())
+	before(s)
+	s.Front.Refusing(nil)
+	return s
+}
+
+// failingSession loses the first proposal that retires keys.
+type failingSession struct {
+	Session
+	failed bool
+}
+
+func (f *failingSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
+	if cmd.GetRetireKeys() != nil && !f.failed {
+		f.failed = true
+		return nil, errors.New("the leader crashed")
+	}
+	return f.Session.Propose(ctx, cmd)
+}
+
+func TestFrontRunKeyIsRetiredAndStopsDeposits(t *testing.T) {
+	t.Parallel()
+	s := racingScene(t, fsm.FeatureLevel, func(s *scene) { s.toppedUp(0); s.deposited(0) })
+	key := s.pubkey(0)
+	d, crashing := s.controller(), &failingSession{Session: s.Begin()}
+	for i := 0; !crashing.failed; i++ {
+		require.Less(t, i, 20, "no key was retired")
+		s.Backend.Commit()
+		_ = d.pass(t.Context(), crashing)
+	}
+	require.Nil(t, s.Machine.View().Allocation("default", "a"))
+
+	s.runUntilStable(s.controller(), s.Begin())
+	view := s.Machine.View()
+	require.NoError(t, view.Check())
+	require.Equal(t, fsm.RetiredForeign, view.Key(key[:]).GetRetiredReason())
+	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, view.Deposit(key[:]).GetState())
+	require.Nil(t, view.Allocation("default", "a"))
+	require.Equal(t, string(waiting.Stopped), s.Status())
+	require.Contains(t, s.Detail(), "front-run")
+	require.EqualValues(t, 1, s.Nonce(s.address()), "another key of the same seed was paid for")
+
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
+		ChainId: chaintest.SimulatedChainID, Account: s.address().Bytes(), Nonce: 1,
+	}}})
+	s.runUntilStable(s.controller(), s.Begin())
+	next := s.pubkey(1)
+	require.Equal(t, [][]byte{next[:]}, s.Machine.View().Allocation("default", "a").GetKeys())
+}
+
+func TestOnlyAValidEarlierDepositRetiresAKey(t *testing.T) {
+	t.Parallel()
+	nothing := func(*scene) {}
+	for name, c := range map[string]struct {
+		level         uint32
+		before, after func(*scene)
+		reason        string
+	}{
+		"invalid signature": {fsm.FeatureLevel, func(s *scene) { s.toppedUp(0) }, nothing, ""},
+		"after ours":        {fsm.FeatureLevel, nothing, func(s *scene) { s.deposited(0) }, ""},
+		"during an upgrade": {4, func(s *scene) { s.deposited(0) }, nothing, fsm.RetiredOperator},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := racingScene(t, c.level, c.before)
+			d, leader, key := s.controller(), s.Begin(), s.pubkey(0)
+			require.NoError(t, d.pass(t.Context(), leader))
+			s.Backend.Commit()
+			c.after(s)
+			s.runUntilStable(d, leader)
+			require.Equal(t, c.reason, s.Machine.View().Key(key[:]).GetRetiredReason())
+			require.Len(t, s.Machine.View().Allocation("default", "a").GetKeys(), 1)
+		})
+	}
+}
+
+// An earlier version let the deposit become final.
+func TestFrontRunKeyOfAPodIsRetired(t *testing.T) {
+	t.Parallel()
+	s := racingScene(t, fsm.FeatureLevel, func(s *scene) { s.deposited(0) })
+	d, leader, key := s.controller(), s.Begin(), s.pubkey(0)
+	for range 2 {
+		require.NoError(t, d.pass(t.Context(), leader))
+		s.Backend.Commit()
+	}
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ObserveDeposits{ObserveDeposits: &fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{
+		{Pubkey: key[:], Kind: fsmpb.Observation_KIND_FINAL, BlockHash: s.only().GetBlockHash()},
+	}}}})
+	require.Equal(t, fsmpb.KeyState_KEY_STATE_HELD, s.Machine.View().Key(key[:]).GetState())
+	s.runUntilStable(s.controller(), s.Begin())
+	require.Equal(t, fsm.RetiredForeign, s.Machine.View().Key(key[:]).GetRetiredReason())
+}

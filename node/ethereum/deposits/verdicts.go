@@ -1,0 +1,70 @@
+package deposits
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/common/hexutil"
+	"github.com/ethereum/go-ethereum/rpc"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/chain"
+)
+
+// queueTailSlot is the storage slot of both system contracts that is zero while their queue is
+// empty (EIP-7002, EIP-7251).
+const queueTailSlot = "0x3"
+
+// judgeChanges records what the beacon chain did with finalized requests. It asks once per final
+// block, and deposits do not wait for an answer.
+func (p *pass) judgeChanges(ctx context.Context) error {
+	awaited := slices.Collect(p.session.View().AwaitedStakeChanges())
+	if len(awaited) == 0 || !p.chain.HasFinal || p.chain.Final == p.judgedAt {
+		return nil
+	}
+	p.judgedAt = p.chain.Final
+	for _, s := range awaited {
+		verdict, err := p.judge(ctx, s)
+		if err != nil {
+			p.log.Warn("cannot check stake change on the beacon chain", "id", s.GetId(), "reason", err)
+			return nil
+		}
+		if verdict.Kind == fsmpb.Verdict_VERDICT_AWAITED {
+			continue
+		}
+		if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_FinishStakeChange{FinishStakeChange: &fsmpb.FinishStakeChange{
+			Id: s.GetId(), From: s.GetState(), Verdict: verdict.Kind, Reason: verdict.Reason,
+		}}}); err != nil {
+			return fmt.Errorf("record what the beacon chain did with %s: %w", describe(s), err)
+		}
+		p.log.Info("stake change checked on the beacon chain", "id", s.GetId(), "result", verdict.Reason)
+	}
+	return nil
+}
+
+func (p *pass) judge(ctx context.Context, s *fsmpb.StakeChange) (beacon.Verdict, error) {
+	if p.cfg.Judge == nil || !p.onChain(s) {
+		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_UNKNOWN, Reason: "the leader has no beacon node (--beacon-api) for its chain"}, nil
+	}
+	if !p.chain.IsFinal(s.GetBlockNumber()) { // another execution client than the one that saw it
+		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_AWAITED}, nil
+	}
+	var included, final *chain.Block
+	var tail common.Hash
+	readTail := rpc.BatchElem{Method: "eth_getStorageAt", Args: []any{p.contractOf(s), queueTailSlot, hexutil.Uint64(p.chain.Final)}, Result: &tail}
+	if err := p.client.All(ctx, chain.GetBlock(s.GetBlockNumber(), &included), chain.GetBlock(p.chain.Final, &final), readTail); err != nil {
+		return beacon.Verdict{}, err
+	}
+	if included == nil || final == nil {
+		return beacon.Verdict{}, p.client.MissingBlock(s.GetBlockNumber())
+	}
+	r := beacon.Request{StakeChange: s, Included: time.Unix(int64(included.Time), 0)} //nolint:gosec // seconds fit
+	if tail == (common.Hash{}) {
+		r.Passed = time.Unix(int64(final.Time), 0) //nolint:gosec // seconds fit
+	}
+	return p.cfg.Judge(ctx, r)
+}

@@ -1,0 +1,76 @@
+package stake
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// Receiver returns the key that gets money by an operation, nil if there is none.
+func Receiver(op *fsmpb.StakeOperation) []byte {
+	switch {
+	case op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP:
+		return op.GetPubkey()
+	case slices.Equal(op.GetPubkey(), op.GetTarget()):
+		return nil
+	}
+	return op.GetTarget()
+}
+
+// CheckReceiver checks that money goes to a key in use, and to an owner whom the operator has named.
+// credentials are those of the validator of [Receiver]. Errors wrap [ErrImpossible].
+func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, credentials validator.Credentials) (warning string, err error) {
+	key := Receiver(op)
+	if key == nil {
+		return "", nil
+	}
+	v := Validator{PublicKey: validator.PublicKey(key), Credentials: credentials}
+	if k := view.Key(key); k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
+		return "", impossible("key %s is retired (%s), so it gets no more stake: choose a key that is in use", v.PublicKey, k.GetRetiredReason())
+	}
+	var deposited *validator.Credentials
+	if d := view.Deposit(key); len(d.GetCredentials()) == len(credentials) {
+		deposited = (*validator.Credentials)(d.GetCredentials())
+	}
+	if deposited != nil && !deposited.CanBecome(credentials) {
+		return "", impossible("validator %s belongs to %s, but this cluster deposited for %s: another party's deposit came first",
+			v.PublicKey, ownerText(credentials), ownerText(*deposited))
+	}
+	if op.GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {
+		return "", nil // a consolidation stays with its owner
+	}
+	return p.checkOwner(v, deposited)
+}
+
+// checkOwner gets the credentials of the cluster's own deposit, nil if it made none.
+func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials) (warning string, err error) {
+	_, hasAddress := v.Credentials.Address()
+	_, hadAddress := cmp.Or(deposited, &validator.Credentials{}).Address()
+	switch {
+	case hasAddress && (v.Owner() == p.Withdrawal || slices.Contains(p.Allowed, v.Owner())):
+		return "", nil
+	case deposited != nil && !hasAddress: // the cluster's seed has the withdrawal key
+		return "", nil
+	case len(p.Allowed) > 0:
+		return "", impossible("validator %s belongs to %s, which is neither --withdrawal-address nor in --allowed-withdrawal-addresses",
+			v.PublicKey, ownerText(v.Credentials))
+	case deposited == nil:
+		return fmt.Sprintf("the top-up belongs to %s, which is not the servers' --withdrawal-address: make sure that it is yours",
+			ownerText(v.Credentials)), nil
+	case hadAddress || v.Owner() == p.Account:
+		return "", nil
+	}
+	return "", impossible("validator %s belongs to %s, but this cluster deposited with BLS credentials: "+
+		"if you changed them to this address, add it to --allowed-withdrawal-addresses", v.PublicKey, ownerText(v.Credentials))
+}
+
+func ownerText(c validator.Credentials) string {
+	if address, ok := c.Address(); ok {
+		return "withdrawal address " + validator.FormatAddress(address)
+	}
+	return "withdrawal credentials " + c.String()
+}
