@@ -97,7 +97,9 @@ func TestOpenClientFollowsItsCertificateAndCAFiles(t *testing.T) {
 		require.NoError(t, err)
 		pair.Store(&next)
 		c := Config{CAFile: filepath.Join(dir, "ca"), CertFile: filepath.Join(dir, "crt"), KeyFile: filepath.Join(dir, "key")}
-		for from, to := range map[string]string{filepath.Join(node, "api-ca.crt"): c.CAFile, issued + ".crt": c.CertFile, issued + ".key": c.KeyFile} {
+		for from, to := range map[string]string{
+			filepath.Join(node, "api-ca.crt"): c.CAFile, issued + ".crt": c.CertFile, issued + ".key": c.KeyFile,
+		} {
 			require.NoError(t, os.Rename(from, to))
 		}
 		return c

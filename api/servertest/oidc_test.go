@@ -46,8 +46,9 @@ func newOIDCTest(t *testing.T) *oidcTest {
 	o.harness = newHarness(t, sharedKey, func(c *api.Config) {
 		c.Access.Users = users
 		c.OIDC = signin.OIDC{
-			Issuer: provider.Issuer(), ClientID: provider.ClientID, ClientSecret: func() string { return provider.ClientSecret }, Transport: o.transport,
-			RedirectURL: "http://127.0.0.1" + signin.CallbackPath, Scopes: []string{"email", "groups"}, GroupsClaim: "groups",
+			Issuer: provider.Issuer(), ClientID: provider.ClientID, Transport: o.transport,
+			ClientSecret: func() string { return provider.ClientSecret },
+			RedirectURL:  "http://127.0.0.1" + signin.CallbackPath, Scopes: []string{"email", "groups"}, GroupsClaim: "groups",
 		}
 	})
 	return o

@@ -41,7 +41,8 @@ func (c *joinContext) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	case q.ClusterID != "" && q.ClusterID != c.clusterID && q.ClusterID != c.previousClusterID:
 		return answer(verdictOther, "%s has data of cluster %s, but this is cluster %s", q.ID, q.ClusterID, c.clusterID)
 	case member && m.Address != q.Raft:
-		return answer(verdictRefused, "%s is a member at %s, not at %s: if it has moved, run keysteward cluster join %[3]s", q.ID, m.Address, q.Raft)
+		return answer(verdictRefused, "%s is a member at %s, not at %s: if it has moved, run keysteward cluster join %[3]s",
+			q.ID, m.Address, q.Raft)
 	case member:
 		return answer(verdictMember, "")
 	case q.HasState && !q.Joining && q.ClusterID == "":

@@ -110,6 +110,7 @@ func (o *signInOptions) transport(files *reload.Files) (reload.Transport, error)
 	files.Add(o.caFile)
 	roots, err := textfile.ReadAuthorities(o.caFile)
 	return &http.Transport{
-		Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute,
+		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
 	}, err
 }
