@@ -115,7 +115,8 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	}
 	s = proto.CloneOf(s)
 	s.State, s.TxHash, s.BlockNumber, s.Reason = c.GetTo(), c.GetTxHash(), c.GetBlockNumber(), truncate(c.GetReason())
-	if w.meta.GetFeatureLevel() >= VerdictLevel && c.GetTo() == fsmpb.StakeChange_STATE_FINAL && c.GetVerdict() == fsmpb.Verdict_VERDICT_AWAITED {
+	if w.meta.GetFeatureLevel() >= VerdictLevel && c.GetTo() == fsmpb.StakeChange_STATE_FINAL &&
+		c.GetVerdict() == fsmpb.Verdict_VERDICT_AWAITED {
 		s.Verdict = fsmpb.Verdict_VERDICT_AWAITED
 	}
 	dropSignedBytes(s.GetAttempts())

@@ -94,7 +94,8 @@ func TestVerdictsAndFrontRunsNeedFeatureLevel5(t *testing.T) {
 		r.ok(plan)
 		r.ok(&fsmpb.SignStakeChange{Id: "a", Attempt: attempt})
 		r.ok(&fsmpb.FinishStakeChange{
-			Id: "a", From: fsmpb.StakeChange_STATE_PENDING, To: fsmpb.StakeChange_STATE_FINAL, TxHash: attempt.GetTxHash(), Verdict: fsmpb.Verdict_VERDICT_AWAITED,
+			Id: "a", From: fsmpb.StakeChange_STATE_PENDING, To: fsmpb.StakeChange_STATE_FINAL, TxHash: attempt.GetTxHash(),
+			Verdict: fsmpb.Verdict_VERDICT_AWAITED,
 		})
 		verdict := &fsmpb.FinishStakeChange{Id: "a", From: fsmpb.StakeChange_STATE_FINAL, Verdict: fsmpb.Verdict_VERDICT_ACCEPTED}
 		frontRun := &fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: RetiredForeign, Detail: FrontRun}

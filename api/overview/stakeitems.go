@@ -38,8 +38,9 @@ func slashedItems(view *fsm.View) (items []item) {
 
 func slashedItem(a *fsmpb.Audit) item {
 	return item{
-		code: "validator-slashed", object: a.GetObject(), title: slashedTitle, since: httpserver.Time(a.GetWallMs()), concerns: formerHolder(a),
-		text: withReason("Key "+a.GetObject()+" is retired", a.GetDetail()), action: slashedAction, command: listRetired,
+		code: "validator-slashed", object: a.GetObject(), title: slashedTitle, since: httpserver.Time(a.GetWallMs()),
+		concerns: formerHolder(a),
+		text:     withReason("Key "+a.GetObject()+" is retired", a.GetDetail()), action: slashedAction, command: listRetired,
 	}
 }
 
@@ -70,7 +71,8 @@ func frontRunItem(a *fsmpb.Audit) item {
 
 func ignoredItem(a *fsmpb.Audit) item {
 	return item{
-		code: "stake-change-ignored", object: a.GetObject(), title: "The beacon chain ignored a request", since: httpserver.Time(a.GetWallMs()),
+		code: "stake-change-ignored", object: a.GetObject(), title: "The beacon chain ignored a request",
+		since:  httpserver.Time(a.GetWallMs()),
 		text:   withReason("A stake change of key "+a.GetObject()+" had no effect", a.GetDetail()),
 		action: "Keep the validator running. Repeat the command with a new --id.", command: "keysteward deposits changes",
 	}

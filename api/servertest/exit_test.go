@@ -168,7 +168,8 @@ func TestExitHasAnEpochThatTheBeaconNodeHasReached(t *testing.T) {
 	b := &fakeBeacon{validator: activeValidator()}
 	h, _, path := withExits(t, b)
 	b.validator.HeadSlot = 32*presentEpoch - 1
-	require.EqualValues(t, presentEpoch-1, read[wire.SignedExit](t, h.do(access.RoleOperator, http.MethodPost, path, `{"submit":true}`)).Epoch)
+	require.EqualValues(t, presentEpoch-1, read[wire.SignedExit](t, h.do(access.RoleOperator, http.MethodPost, path,
+		`{"submit":true}`)).Epoch)
 
 	h.change(func(c *api.Config) { // the first slot of the epoch, without a beacon node
 		chain := *c.Validators.Chain

@@ -52,8 +52,10 @@ func TestMoneyGoesOnlyToKeysInUseAndTheirOwners(t *testing.T) {
 
 	b.validator.WithdrawalCredentials = validator.CompoundingCredentials(planner.Account)
 	leaked := h.held("web-1", "uid-2", 1).Keys[0]
-	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+leaked+"/retire", `{"reason":"leaked","force":true}`).Code)
-	h.refusesStake(wire.StakeOperation{Pubkey: own.String(), Kind: wire.StakeOperationKindConsolidation, Target: leaked}, "retired (operator)")
+	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+leaked+"/retire",
+		`{"reason":"leaked","force":true}`).Code)
+	h.refusesStake(wire.StakeOperation{Pubkey: own.String(), Kind: wire.StakeOperationKindConsolidation, Target: leaked},
+		"retired (operator)")
 
 	require.Equal(t, http.StatusAccepted, h.allocate("web-2", "uid-3", 1, "").Code)
 	h.node.generate()
@@ -70,7 +72,8 @@ func TestRequestsThatTheBeaconChainIgnoresAreRefused(t *testing.T) {
 	b := &fakeBeacon{validator: activeValidator()}
 	h, own, path := withExits(t, b)
 	v := b.validator
-	v.WithdrawalCredentials, v.BalanceGwei, v.PendingGwei, v.LastPendingEpoch = validator.CompoundingCredentials(h.planStakes(own).Account), 40e9, 5, 300
+	v.WithdrawalCredentials, v.BalanceGwei, v.PendingGwei,
+		v.LastPendingEpoch = validator.CompoundingCredentials(h.planStakes(own).Account), 40e9, 5, 300
 	const pending = "a partial withdrawal of 5 gwei is pending"
 	h.refusesStake(wire.StakeOperation{Pubkey: own.String(), Kind: wire.StakeOperationKindExit}, pending)
 	require.Contains(t, read[wire.ExitPreview](t, h.do(access.RoleOperator, http.MethodGet, path, "")).Obstacle, pending)

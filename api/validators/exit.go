@@ -153,7 +153,8 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: record}}); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if exit.Signature, err = s.signRoot(c.Context(), key, validator.ExitSigningRoot(exit.Epoch, index, terms.version, chain.GenesisValidatorsRoot)); err != nil {
+	if exit.Signature, err = s.signRoot(c.Context(), key, validator.ExitSigningRoot(exit.Epoch, index, terms.version,
+		chain.GenesisValidatorsRoot)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	if body.Submit {
@@ -215,7 +216,8 @@ func (s *Service) termsOfExit(c *httpserver.Call, chain *Chain, pubkey validator
 	case preview.Obstacle != "":
 		return terms, problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
 	case body.ValidatorIndex != nil && *body.ValidatorIndex != preview.ValidatorIndex:
-		return terms, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex, *body.ValidatorIndex)
+		return terms, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex,
+			*body.ValidatorIndex)
 	}
 	terms.version = cmp.Or(given, terms.version)
 	return terms, nil

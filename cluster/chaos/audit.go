@@ -143,7 +143,8 @@ func (s *testCluster) compareNodes(ctx context.Context) (found []string, first n
 // difference returns the first difference.
 func difference(a, b nodeState) string {
 	return cmp.Or(differs("keys", a.Keys, b.Keys), differs("deposits", a.Deposits, b.Deposits),
-		differs("allocations", a.Allocations, b.Allocations), differs("accounts", a.Accounts, b.Accounts), differs("stake changes", a.Changes, b.Changes))
+		differs("allocations", a.Allocations, b.Allocations), differs("accounts", a.Accounts, b.Accounts), differs("stake changes",
+			a.Changes, b.Changes))
 }
 
 func differs[T any](what string, a, b []T) string {

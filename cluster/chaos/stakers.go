@@ -79,7 +79,8 @@ func (s *stakers) violations(said nodeState) (found []string) {
 	recorded := map[string]bool{}
 	for _, change := range said.Changes {
 		if recorded[change.ID] = true; change.Operation != s.asked[change.ID] {
-			found = append(found, fmt.Sprintf("stake change %s is %+v, but %+v was asked for", change.ID, change.Operation, s.asked[change.ID]))
+			found = append(found, fmt.Sprintf("stake change %s is %+v, but %+v was asked for", change.ID, change.Operation,
+				s.asked[change.ID]))
 		}
 		if change.State == wire.StakeChangeStateFinal {
 			s.final++

@@ -52,8 +52,9 @@ func (o *options) subjects() []subject {
 		{"Members in Kubernetes", o.statefulSet.bind},
 		{"Deposits", o.deposits.bind},
 		{"Validator status", func(f *pflag.FlagSet) {
-			f.Var(&o.beaconAPI, "beacon-api", "URL of a beacon node; repeat for failover; it knows earlier deposits, submits voluntary exits, "+
-				"and exited, slashed and withdrawn validators are retired (needs --network)")
+			f.Var(&o.beaconAPI, "beacon-api",
+				"URL of a beacon node; repeat for failover; it knows earlier deposits, submits voluntary exits, "+
+					"and exited, slashed and withdrawn validators are retired (needs --network)")
 		}},
 		{"Remote signer", o.signer.bind},
 		{"Logs, traces and profiles", o.observability.bind},

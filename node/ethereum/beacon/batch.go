@@ -78,7 +78,8 @@ func (c *Controller) retireFrontRun(ctx context.Context, s Session, keys []*fsmp
 		pubkey, d := validator.PublicKey(k.GetPubkey()), view.Deposit(k.GetPubkey())
 		var actual bytes32
 		if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != c.cfg.Network.ChainID || k.GetReturned() ||
-			k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED || actual.UnmarshalText([]byte(of[pubkey].Validator.WithdrawalCredentials)) != nil {
+			k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED ||
+			actual.UnmarshalText([]byte(of[pubkey].Validator.WithdrawalCredentials)) != nil {
 			continue
 		}
 		ours, theirs := validator.Credentials(d.GetCredentials()), validator.Credentials(actual)

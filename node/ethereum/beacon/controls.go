@@ -35,7 +35,8 @@ func (c *client) checkControls(ctx context.Context, epoch, slotsPerEpoch uint64)
 		return err
 	}
 	return fmt.Errorf("no block has attestations of the first slots of epoch %d, by which to test the answers of beacon node %s: "+
-		"repeat this after the next epoch; on a chain without other validators, confirm while the servers run without --beacon-api", epoch, c.url)
+		"repeat this after the next epoch; on a chain without other validators, confirm while the servers run without --beacon-api",
+		epoch, c.url)
 }
 
 // bits is a bit list or bit vector of SSZ.

@@ -104,7 +104,8 @@ func (d *Deposits) finalBlock(ctx context.Context) (a blockAnswer, err error) {
 	if err := d.client.checkNode(ctx); err != nil {
 		return a, err
 	}
-	if err := d.client.read(ctx, "/eth/v2/beacon/blocks/finalized", maxBlock, func(in *json.Decoder) error { return in.Decode(&a) }); err != nil {
+	if err := d.client.read(ctx, "/eth/v2/beacon/blocks/finalized", maxBlock,
+		func(in *json.Decoder) error { return in.Decode(&a) }); err != nil {
 		return a, err
 	}
 	if slices.Contains([]string{"phase0", "altair", "bellatrix", "capella", "deneb"}, strings.ToLower(a.Version)) {

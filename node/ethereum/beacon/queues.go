@@ -117,7 +117,8 @@ func (c *client) churnObstacle(ctx context.Context, rules queueRules, fork strin
 		}
 	}
 	if churn, known := rules.consolidationChurn(total, fork); known && uint64(churn) <= validator.ActivationGwei {
-		return fmt.Sprintf("the beacon chain takes no consolidations, because only %d ETH are staked on it", uint64(total)/validator.GweiPerETH), nil
+		return fmt.Sprintf("the beacon chain takes no consolidations, because only %d ETH are staked on it",
+			uint64(total)/validator.GweiPerETH), nil
 	}
 	return "", nil
 }

@@ -105,7 +105,8 @@ func (c *client) effectOfConsolidation(ctx context.Context, r Request, source *V
 	})
 	switch {
 	case queued:
-		return verdict(accepted, "the validator exits in epoch %d, and its stake moves from epoch %d", source.ExitEpoch, source.WithdrawableEpoch), err
+		return verdict(accepted, "the validator exits in epoch %d, and its stake moves from epoch %d", source.ExitEpoch,
+			source.WithdrawableEpoch), err
 	case epoch >= source.WithdrawableEpoch:
 		return verdict(unknown, "the validator has exited, and its stake may have moved: check the target's balance"), err
 	}

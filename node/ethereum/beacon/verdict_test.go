@@ -20,7 +20,8 @@ var sourceKey, targetKey = validator.PublicKey{1}, validator.PublicKey{2}
 func (r *replay) giveValidators(prefix byte, status, withdrawable string) {
 	source := string(encode((&staked{effective: 32e9, credentials: validator.Credentials{prefix}}).response(sourceKey.String(), status)))
 	source = strings.Replace(source, `"95"`, `"`+withdrawable+`"`, 1)
-	r.give(pathValidators, "["+source+","+string(encode((&staked{index: 1, effective: 32e9}).response(targetKey.String(), "active_ongoing")))+"]")
+	r.give(pathValidators, "["+source+","+string(encode((&staked{index: 1, effective: 32e9}).response(targetKey.String(),
+		"active_ongoing")))+"]")
 }
 
 func TestWhatTheBeaconChainDidWithARequest(t *testing.T) {
@@ -95,7 +96,8 @@ func TestFullQueuesAndTooLittleStakeAreObstacles(t *testing.T) {
 	}
 	const withdraw, consolidate = fsmpb.StakeOperation_KIND_WITHDRAWAL, fsmpb.StakeOperation_KIND_CONSOLIDATION
 	require.Empty(t, obstacle(withdraw, nil))
-	r.give("/eth/v1/config/spec", `{"PENDING_PARTIAL_WITHDRAWALS_LIMIT":"2","PENDING_CONSOLIDATIONS_LIMIT":"1","CHURN_LIMIT_QUOTIENT":"65536",
+	r.give("/eth/v1/config/spec",
+		`{"PENDING_PARTIAL_WITHDRAWALS_LIMIT":"2","PENDING_CONSOLIDATIONS_LIMIT":"1","CHURN_LIMIT_QUOTIENT":"65536",
 		"MIN_PER_EPOCH_CHURN_LIMIT_ELECTRA":"128000000000","MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT":"256000000000"}`)
 	r.give(pathWithdrawals, "[{}]")
 	require.Empty(t, obstacle(withdraw, nil))

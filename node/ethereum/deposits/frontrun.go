@@ -41,7 +41,8 @@ func (p *pass) retireFrontRun(ctx context.Context, d *fsmpb.Deposit) error {
 	if _, err := p.session.Propose(ctx, view.RetireFrontRun(key[:], detail)); err != nil {
 		return fmt.Errorf("retire front-run key %s: %w", key, err)
 	}
-	p.log.Error("deposit was front-run: key retired", "pubkey", key.String(), "credentials", first.Credentials.String(), "transaction", first.TxHash)
+	p.log.Error("deposit was front-run: key retired", "pubkey", key.String(), "credentials", first.Credentials.String(), "transaction",
+		first.TxHash)
 	return nil
 }
 
@@ -62,7 +63,8 @@ func (p *pass) firstValid(ctx context.Context, events []depositindex.Event) (*de
 			return nil, err
 		}
 		if len(logs) == 0 {
-			return nil, waiting.For(waiting.EventsIncomplete, "execution client %s lacks the events of block %d: use one that keeps them", p.client.URL, e.BlockNumber)
+			return nil, waiting.For(waiting.EventsIncomplete, "execution client %s lacks the events of block %d: use one that keeps them",
+				p.client.URL, e.BlockNumber)
 		}
 		for _, log := range logs {
 			event, err := chain.ParseDepositEvent(log, p.cfg.Network.DepositContract)

@@ -23,7 +23,8 @@ func (c *Controller) StakePlanner() *stake.Planner {
 		return nil
 	}
 	return &stake.Planner{
-		Network: c.cfg.Network, Account: c.cfg.Funding.Address(), Withdrawal: c.cfg.Withdrawal.To, Allowed: c.cfg.AllowedOwners, RPC: c.cfg.RPC,
+		Network: c.cfg.Network, Account: c.cfg.Funding.Address(), Withdrawal: c.cfg.Withdrawal.To, Allowed: c.cfg.AllowedOwners,
+		RPC: c.cfg.RPC,
 	}
 }
 

@@ -36,9 +36,10 @@ func (p *pass) judgeChanges(ctx context.Context) error {
 		if verdict.Kind == fsmpb.Verdict_VERDICT_AWAITED {
 			continue
 		}
-		if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_FinishStakeChange{FinishStakeChange: &fsmpb.FinishStakeChange{
-			Id: s.GetId(), From: s.GetState(), Verdict: verdict.Kind, Reason: verdict.Reason,
-		}}}); err != nil {
+		if _, err := p.session.Propose(ctx,
+			&fsmpb.Command{Body: &fsmpb.Command_FinishStakeChange{FinishStakeChange: &fsmpb.FinishStakeChange{
+				Id: s.GetId(), From: s.GetState(), Verdict: verdict.Kind, Reason: verdict.Reason,
+			}}}); err != nil {
 			return fmt.Errorf("record what the beacon chain did with %s: %w", describe(s), err)
 		}
 		p.log.Info("stake change checked on the beacon chain", "id", s.GetId(), "result", verdict.Reason)
@@ -56,7 +57,8 @@ func (p *pass) judge(ctx context.Context, s *fsmpb.StakeChange) (beacon.Verdict,
 	var included, final *chain.Block
 	var tail common.Hash
 	readTail := rpc.BatchElem{Method: "eth_getStorageAt", Args: []any{p.contractOf(s), queueTailSlot, hexutil.Uint64(p.chain.Final)}, Result: &tail}
-	if err := p.client.All(ctx, chain.GetBlock(s.GetBlockNumber(), &included), chain.GetBlock(p.chain.Final, &final), readTail); err != nil {
+	if err := p.client.All(ctx, chain.GetBlock(s.GetBlockNumber(), &included), chain.GetBlock(p.chain.Final, &final),
+		readTail); err != nil {
 		return beacon.Verdict{}, err
 	}
 	if included == nil || final == nil {

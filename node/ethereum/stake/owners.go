@@ -30,7 +30,8 @@ func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, creden
 	}
 	v := Validator{PublicKey: validator.PublicKey(key), Credentials: credentials}
 	if k := view.Key(key); k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
-		return "", impossible("key %s is retired (%s), so it gets no more stake: choose a key that is in use", v.PublicKey, k.GetRetiredReason())
+		return "", impossible("key %s is retired (%s), so it gets no more stake: choose a key that is in use", v.PublicKey,
+			k.GetRetiredReason())
 	}
 	var deposited *validator.Credentials
 	if d := view.Deposit(key); len(d.GetCredentials()) == len(credentials) {

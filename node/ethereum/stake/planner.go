@@ -36,7 +36,8 @@ func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validato
 		return Validator{}, impossible("key %s has no final deposit of this cluster, and no beacon node (--beacon-api) knows its validator", pubkey)
 	}
 	if view.Key(pubkey[:]).GetReturned() {
-		return Validator{}, impossible("key %s was retired and imported again: only a beacon node (--beacon-api) can tell who owns its validator", pubkey)
+		return Validator{},
+			impossible("key %s was retired and imported again: only a beacon node (--beacon-api) can tell who owns its validator", pubkey)
 	}
 	v := Validator{PublicKey: pubkey, Credentials: validator.Credentials(d.GetCredentials()), BalanceGwei: d.GetAmountGwei()}
 	v.Open = view.OpenStakeChangeOf(pubkey[:])

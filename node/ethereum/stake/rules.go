@@ -84,7 +84,8 @@ func checkWithdrawal(v Validator, gwei uint64) (warning string, err error) {
 	case v.Status == "":
 		return "", nil
 	case v.BalanceGwei <= staying && v.PendingGwei > 0:
-		return "", impossible("validator %s has %d gwei, of which %d are being withdrawn, and 32 ETH must stay", v.PublicKey, v.BalanceGwei, v.PendingGwei)
+		return "", impossible("validator %s has %d gwei, of which %d are being withdrawn, and 32 ETH must stay", v.PublicKey,
+			v.BalanceGwei, v.PendingGwei)
 	case v.BalanceGwei <= staying:
 		return "", impossible("validator %s has %d gwei, and 32 ETH must stay: exit it to withdraw those", v.PublicKey, v.BalanceGwei)
 	case v.Low:
@@ -162,7 +163,8 @@ func (v Validator) checkCanExit() error {
 func (v Validator) ExitObstacle() string {
 	switch {
 	case v.PendingGwei > 0:
-		return fmt.Sprintf("a partial withdrawal of %d gwei is pending: wait until it is paid, in epoch %d or later", v.PendingGwei, v.LastPendingEpoch)
+		return fmt.Sprintf("a partial withdrawal of %d gwei is pending: wait until it is paid, in epoch %d or later", v.PendingGwei,
+			v.LastPendingEpoch)
 	case v.Open.GetOperation().GetKind() == fsmpb.StakeOperation_KIND_WITHDRAWAL:
 		return fmt.Sprintf("the partial withdrawal %s is pending: wait until it is paid", v.Open.GetId())
 	}
