@@ -73,10 +73,7 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *app, args []string) error 
 			return err
 		}
 		sentence := fmt.Sprintf("logical cloud %s/%s is %s", args[0], args[1], status.State)
-		switch {
-		case f.action == client.Update && !cloudfile.IsLive(status.State), status.State == wire.CloudStateCreated:
-			sentence += ": nothing was changed in its clusters"
-		case started && !f.wait:
+		if started && !f.wait {
 			sentence = fmt.Sprintf("%s of logical cloud %s/%s started: see keysteward clouds status %[2]s %[3]s", f.action, args[0], args[1])
 		}
 		if !f.quiet {

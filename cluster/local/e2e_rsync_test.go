@@ -48,7 +48,6 @@ func TestCloudThroughRsync(t *testing.T) {
 
 	clouds("terminate shop web --wait")
 	require.Contains(t, clouds("status shop web"), "namespace web was kept with its content")
-	require.Contains(t, clouds("update shop web"), "is Terminated: nothing was changed in its clusters")
 	awaitAccess(second, "no")
 	phase, err := d.runKubectl(kube.AdminKubeconfig, "get", "namespace", "web", "-o", "jsonpath={.status.phase}")
 	require.NoError(t, err)
