@@ -112,3 +112,9 @@ func TestDefaultsByFileAndFlags(t *testing.T) {
 	sh.do(t, "clouds change lab api --default-limits=")
 	require.NotContains(t, sh.do(t, "clouds get lab api -o yaml"), "defaultLimits")
 }
+
+func TestUpdateFlagWarnsIfTheCloudIsNotLive(t *testing.T) {
+	t.Parallel()
+	_, sh := described(t)
+	require.Contains(t, sh.run(t, strings.Fields("clouds roles add shop web view --update")...).err, "reaches no cluster")
+}
