@@ -153,7 +153,8 @@ func networkOf(name, forkVersion string) (validator.Network, error) {
 	case unknown != nil:
 		return validator.Network{Name: name, ForkVersion: version}, nil
 	case version != network.ForkVersion: // a deposit with the wrong one is lost
-		return network, usagef("--fork-version %s: %s has 0x%x: omit it, or give --network custom", forkVersion, network.Name, network.ForkVersion)
+		return network, usagef("--fork-version %s: %s has 0x%x: omit it, or give --network custom",
+			forkVersion, network.Name, network.ForkVersion)
 	}
 	return network, nil
 }

@@ -122,7 +122,8 @@ func notImported(results []wire.ImportedHistory) error {
 		}
 	}
 	if empty > 0 && empty == len(results) {
-		return errors.New("the file has no signatures, so it protects nothing: if the keys ever signed, export it from the data folder of their validator")
+		return errors.New("the file has no signatures, so it protects nothing: " +
+			"if the keys ever signed, export it from the data folder of their validator")
 	}
 	if n == 0 {
 		return nil

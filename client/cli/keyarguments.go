@@ -149,7 +149,8 @@ func readKeys(cmd *cobra.Command, file string, use keyUse) (names []keyName, err
 // splitKeys also takes a JSON list.
 func splitKeys(text, where string, use keyUse) ([]keyName, error) {
 	if m := groupedNumber.FindStringSubmatch(text); m != nil {
-		return nil, usagef("%s: %s can be one validator index or several: write an index with digits only, and put spaces between several", where, m[1])
+		return nil, usagef("%s: %s can be one validator index or several: "+
+			"write an index with digits only, and put spaces between several", where, m[1])
 	}
 	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool {
 		return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || strings.ContainsRune(`,;"'[]“”`, r)

@@ -47,7 +47,9 @@ func TestKeysRetireChecksArgumentsFirst(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	key := "0x" + zeros(96)
-	for _, args := range [][]string{{key}, {"--reason", "x"}, {"0x12", "--reason", "x"}, {key, "0x12", "--reason", "x"}, {key, "--reason", ""}} {
+	for _, args := range [][]string{
+		{key}, {"--reason", "x"}, {"0x12", "--reason", "x"}, {key, "0x12", "--reason", "x"}, {key, "--reason", ""},
+	} {
 		got := at(cluster).run(t, append([]string{"keys", "retire"}, args...)...)
 		require.Equal(t, ExitUsage, got.code, "%v: %s", args, got.err)
 	}

@@ -112,7 +112,8 @@ func (f *verifyFlags) run(ctx context.Context, cmd *cobra.Command, a *app, c *cl
 		if differences > 0 {
 			found = plural(differences, "difference") + " found"
 		}
-		m.say(fmt.Sprintf("%s: rechecking for up to %s, because pending deposits can differ briefly; --settle 0 reports at once", found, f.settle))
+		m.say(fmt.Sprintf("%s: rechecking for up to %s, because pending deposits can differ briefly; "+
+			"--settle 0 reports at once", found, f.settle))
 	}
 	report, err := verify.Run(ctx, cfg)
 	m.close()

@@ -30,7 +30,7 @@ func TestVerify(t *testing.T) {
 	require.Contains(t, got.out, "other-deposit")
 	require.Contains(t, got.out, "note: signatures were not verified")
 	require.Contains(t, got.err, "1 difference")
-	require.Contains(t, at(cluster).run(t, append(args, "--settle", "1h", "--timeout", "2s")...).err, "1 difference found: rechecking for up to 1h")
+	require.Contains(t, at(cluster).run(t, append(args, "--settle", "1s")...).err, "1 difference found: rechecking for up to 1s")
 
 	for name, args := range map[string][]string{
 		"execution-rpc": {"deposits", "verify"},

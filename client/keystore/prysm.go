@@ -119,7 +119,8 @@ func (f *folder) requireOwnWallet(found held, wanted []Key) error {
 		secret.Zero()
 	}
 	if len(foreign) > 0 {
-		return fmt.Errorf("%w: %s contains keys of other programs: %s: move them to another wallet", ErrOccupied, f.at(prysmAccounts), several(foreign))
+		return fmt.Errorf("%w: %s contains keys of other programs: %s: move them to another wallet",
+			ErrOccupied, f.at(prysmAccounts), several(foreign))
 	}
 	return nil
 }

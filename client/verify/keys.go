@@ -26,7 +26,8 @@ func (c *comparison) key(key validator.PublicKey, k wire.Key) {
 		c.adopted(key, k, events)
 	case k.Imported && len(events) == 0:
 		if !c.chain.mayPrecedeEvents(k) {
-			c.differ(NotOnChain, key, "the imported key has no DepositEvent; a genesis validator is recognized only if the servers have --beacon-api")
+			c.differ(NotOnChain, key, "the imported key has no DepositEvent; "+
+				"a genesis validator is recognized only if the servers have --beacon-api")
 		}
 	case k.Imported || k.RetiredReason == retiredForeign:
 		c.foreign(key, events, true)
