@@ -88,6 +88,7 @@ linters:
             - github.com/keysteward/keysteward/cluster/duties
             - github.com/keysteward/keysteward/cluster/local
             - github.com/keysteward/keysteward/cluster/membership
+            - github.com/keysteward/keysteward/cluster/test
             - github.com/keysteward/keysteward/cluster/upgrade/interfaces
             - github.com/keysteward/keysteward/fsm
             - github.com/keysteward/keysteward/node

@@ -56,6 +56,7 @@ lint: setup ## check scripts, generated code, words, go.mod, style and architect
 	@$(GOLANGCI) run
 	@$(GOLANGCI) run --build-tags failpoints ./node/failpoint/...
 	@$(GOLANGCI) run --build-tags e2e ./cluster/deploy/e2e/... ./cluster/lodestar/...
+	@$(GOLANGCI) run --build-tags devnet ./cluster/test/devnet/...
 	@go mod tidy -diff >/dev/null || { echo "go.mod is not tidy: run 'make fix'" >&2; exit 1; }
 
 .PHONY: fix
@@ -125,10 +126,25 @@ node-down: ## stop it and delete its data; NODE_DIR=folder
 e2e: setup ## test with a real validator client, then with the chart on a real Kubernetes; E2E_DIR=folder keeps it
 	@scripts/e2e $(if $(E2E_DIR),'$(E2E_DIR)')
 
+# ./cluster/test/devnet reads these.
+devnet devnet-test: export DEVNET_CLIENTS = $(CLIENTS)
+devnet devnet-test: export DEVNET_PRESET = $(PRESET)
+devnet devnet-test: export DEVNET_SLOT = $(SLOT)
+devnet devnet-test: export DEVNET_DIR ?= .devnet
+
+.PHONY: devnet
+devnet: setup ## start geth, Prysm and three nodes until Ctrl-C; CLIENTS=folder of Prysm, PRESET=minimal SLOT=3s
+	@go build -o bin/keysteward-devnet ./cluster/test/devnet/keysteward-devnet
+	@exec bin/keysteward-devnet
+
+.PHONY: devnet-test
+devnet-test: setup ## walk a stake's life there, and judge the duties that the beacon chain saw; same variables
+	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run TestLife
+
 .PHONY: setup
 setup: ## check the required programs
 	@scripts/setup
 
 .PHONY: clean
-clean: ## remove bin/ and the data of `make run`
-	@rm -rf bin .local
+clean: ## remove bin/ and the data of `make run` and `make devnet`
+	@rm -rf bin .local .devnet

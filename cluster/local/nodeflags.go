@@ -26,7 +26,7 @@ type site struct {
 	founders []string             // NAME=HOST:PORT; default: all nodes
 	more     func(i int) []string // flags of a node that override ours; may be nil
 	env      []string             // additional environment variables
-	// withoutSigner is set for programs of versions that had no remote signer.
+	// withoutSigner omits signerArgs.
 	withoutSigner bool
 }
 
@@ -73,10 +73,6 @@ func (s *site) serverArgs(i int) []string {
 		"--seal", strings.Join(s.sealArgs(i), ","),
 		"--execution-rpc", s.chain.RPC,
 		"--network", "custom",
-		"--chain-id", strconv.FormatUint(s.chain.ChainID, 10),
-		"--deposit-contract", s.chain.DepositContract,
-		"--fork-version", s.chain.ForkVersion,
-		"--confirmations", "1",
 		"--withdrawal-address", WithdrawalAddress,
 		"--amount-gwei", "32000000000",
 		"--funding-keystore", s.funding.Keystore,
@@ -88,6 +84,10 @@ func (s *site) serverArgs(i int) []string {
 		"--audit-file", s.folder.in(nodeName(i), "audit.jsonl"),
 		"--log-format", "text",
 		"--log-level", "info",
+	}
+	if c := s.chain; c.ChainID != 0 {
+		args = append(args, "--chain-id", strconv.FormatUint(c.ChainID, 10), "--deposit-contract", c.DepositContract,
+			"--fork-version", c.ForkVersion, "--confirmations", "1")
 	}
 	if !s.withoutSigner {
 		args = append(args, s.signerArgs(i)...)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 
@@ -17,10 +18,12 @@ import (
 )
 
 // Nodes are the processes of a cluster for tests that control them one by one and provide the chain.
-// Close them. Only Signal, PID and the methods that return addresses are safe for concurrent use.
+// Close them. Start, Use, Certify and Close are not safe for concurrent use.
 type Nodes struct {
 	launcher *launcher
-	others   []*process
+
+	mu     sync.Mutex
+	others []*process
 }
 
 // NodesOptions configure Nodes.
@@ -29,7 +32,7 @@ type NodesOptions struct {
 	Keysteward string // binary
 	Count      int
 	TLS        bool // on both ports
-	// WithoutSigner is for programs of versions that had no remote signer.
+	// WithoutSigner omits the flags of the remote signer and of the simulated beacon chain.
 	WithoutSigner bool
 }
 
@@ -93,7 +96,8 @@ func (n *Nodes) Beacon() duties.Chain { return n.launcher.site.beacon() }
 func (n *Nodes) AdminToken() string { return n.launcher.site.tokens.Admin }
 
 // Start starts all nodes and returns when they are ready and have a seed. Flags override the
-// launcher's for a node, from 0; env contains additional environment variables.
+// launcher's for a node, from 0; env contains additional environment variables. A chain without an ID
+// is left to the flags.
 func (n *Nodes) Start(ctx context.Context, chain ClusterChain, flags func(i int) []string, env []string) error {
 	s := n.launcher.site
 	s.chain, s.more, s.env = chain, flags, env
@@ -163,6 +167,8 @@ func (n *Nodes) Program(ctx context.Context, name, binary string, args ...string
 	if err != nil {
 		return nil, err
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	n.others = append(n.others, p)
 	return p.done, nil
 }

@@ -1,22 +1,34 @@
 package local
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 )
 
 var errNoProgram = errors.New("unknown program")
 
-// SignalProgram sends a signal to a program that [Nodes.Program] started. It ignores ended programs and
-// is safe for concurrent use.
+// SignalProgram sends a signal to the latest program of a name that [Nodes.Program] started. It ignores
+// ended programs.
 func (n *Nodes) SignalProgram(name string, sig os.Signal) error {
-	for _, p := range n.others {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, p := range slices.Backward(n.others) {
 		if p.name == name {
 			return p.signal(sig)
 		}
 	}
 	return fmt.Errorf("%w %q", errNoProgram, name)
+}
+
+// FreePorts reserves ports on loopback for programs, until the nodes are closed.
+func (n *Nodes) FreePorts(ctx context.Context, count int) ([]int, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	c := chooser{claims: &n.launcher.folder.claims}
+	return c.pick(ctx, "port", count)
 }
 
 // LogFile is the path of the log of a node, from 0.

@@ -1,0 +1,132 @@
+package devnet
+
+import (
+	"context"
+	"crypto/rand"
+	_ "embed"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/big"
+	"net"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/ethereum/go-ethereum/core"
+	"github.com/ethereum/go-ethereum/core/types"
+	"github.com/ethereum/go-ethereum/params"
+)
+
+const (
+	loopback   = "127.0.0.1"
+	chainID    = 32382 // no public network has it
+	configFile = "beacon-config.yaml"
+	// genesisDelay lets all programs start before the first slot.
+	genesisDelay = 5 // slots
+)
+
+var depositContract = params.HoodiChainConfig.DepositContractAddress
+
+//go:embed config.yaml
+var configTemplate string
+
+// gethConfig switches off what no flag does: the peer-to-peer port.
+const gethConfig = "[Node.P2P]\nListenAddr = \"\"\nNoDial = true\n"
+
+func (d *Devnet) startChain(ctx context.Context, geth string) error {
+	if err := d.writeGenesis(ctx); err != nil {
+		return err
+	}
+	ports, err := d.Nodes.FreePorts(ctx, 5)
+	if err != nil {
+		return err
+	}
+	port := func(i int) string { return strconv.Itoa(ports[i]) }
+	engine, api, rpc, p2p, execution := port(0), port(1), port(2), port(3), port(4)
+	d.BeaconRPC = net.JoinHostPort(loopback, rpc)
+	d.BeaconAPI, d.ExecutionRPC = "http://"+net.JoinHostPort(loopback, api), "http://"+net.JoinHostPort(loopback, execution)
+	if err := Run(ctx, geth, "init", "--datadir", d.Path("geth"), d.Path("genesis.json")); err != nil {
+		return err
+	}
+	id := strconv.Itoa(chainID)
+	return errors.Join(
+		d.Launch(ctx, "geth", geth, "--config", d.Path("geth.toml"), "--datadir", d.Path("geth"), "--networkid", id,
+			"--nodiscover", "--maxpeers", "0", "--nat", "none", "--bootnodes", "", "--discovery.dns", "", "--ipcdisable",
+			"--syncmode", "full", "--history.transactions", "0", "--cache", "128",
+			"--http", "--http.addr", loopback, "--http.port", execution,
+			"--authrpc.addr", loopback, "--authrpc.port", engine, "--authrpc.jwtsecret", d.Path("jwt")),
+		d.Launch(ctx, "beacon", d.Prysm[beaconChain], append(d.prysmFlags(), "--datadir", d.Path("beacon"),
+			"--genesis-state", d.Path("genesis.ssz"), "--contract-deployment-block", "0", "--chain-id", id, "--network-id", id,
+			"--no-discovery", "--bootstrap-node=", "--disable-quic", "--p2p-local-ip", loopback, "--p2p-tcp-port", p2p,
+			"--p2p-allowlist", loopback+"/32", "--min-sync-peers", "0", "--minimum-peers-per-subnet", "0",
+			"--rpc-host", loopback, "--rpc-port", rpc, "--http-host", loopback, "--http-port", api,
+			"--execution-endpoint", "http://"+net.JoinHostPort(loopback, engine), "--jwt-secret", d.Path("jwt"),
+			"--slots-per-archive-point", strconv.FormatUint(d.FirstSlot(1), 10))...), // the judge reads old states
+		d.launchInterop(ctx, "control", 0, ControlKeys),
+		d.launchInterop(ctx, Outside, ControlKeys, OutsideKeys),
+	)
+}
+
+func (d *Devnet) prysmFlags() []string {
+	return []string{
+		"--accept-terms-of-use", "--chain-config-file=" + d.Path(configFile), "--disable-monitoring",
+		"--disable-ephemeral-log-file", "--disable-log-colors", "--suggested-fee-recipient=" + d.Nodes.FundedAddress().Hex(),
+	}
+}
+
+// ValidatorFlags connect Prysm's validator client to this chain.
+func (d *Devnet) ValidatorFlags() []string {
+	return append(d.prysmFlags(), "--beacon-rpc-provider="+d.BeaconRPC, "--beacon-rest-api-provider="+d.BeaconAPI)
+}
+
+// Validator is the path of Prysm's validator client.
+func (d *Devnet) Validator() string { return d.Prysm[validatorClient] }
+
+func (d *Devnet) launchInterop(ctx context.Context, name string, first, count int) error {
+	return d.Launch(ctx, name, d.Validator(), append(d.ValidatorFlags(), "--datadir", d.Path(name), "--wallet-dir", d.Path(name, "wallet"),
+		"--interop-start-index", strconv.Itoa(first), "--interop-num-validators", strconv.Itoa(count))...)
+}
+
+func (d *Devnet) writeGenesis(ctx context.Context) error {
+	values := map[string]string{
+		"PRESET": d.Preset, "SECONDS": fmt.Sprint(d.Slot.Seconds()), "FORK_EPOCH": strconv.Itoa(ForkEpoch),
+		"CHAIN_ID": strconv.Itoa(chainID), "CONTRACT": depositContract.Hex(),
+	}
+	execution, err := json.Marshal(d.executionGenesis())
+	if err != nil {
+		return fmt.Errorf("encode the execution genesis: %w", err)
+	}
+	var jwt [32]byte
+	_, _ = rand.Read(jwt[:]) // never fails
+	for name, content := range map[string]string{
+		configFile:     os.Expand(configTemplate, func(name string) string { return values[name] }),
+		"genesis.json": string(execution), "geth.toml": gethConfig, "jwt": hex.EncodeToString(jwt[:]),
+	} {
+		if err := os.WriteFile(d.Path(name), []byte(content), 0o600); err != nil {
+			return err
+		}
+	}
+	d.genesis = time.Now().Add(genesisDelay * d.Slot).Truncate(time.Second)
+	err = Run(ctx, d.Prysm[prysmctl], "testnet", "generate-genesis", "--fork", "electra", "--chain-config-file", d.Path(configFile),
+		"--num-validators", strconv.Itoa(ControlKeys+OutsideKeys), "--genesis-time", strconv.FormatInt(d.genesis.Unix(), 10),
+		"--geth-genesis-json-in", d.Path("genesis.json"), "--geth-genesis-json-out", d.Path("genesis.json"),
+		"--output-ssz", d.Path("genesis.ssz"))
+	if err != nil {
+		return fmt.Errorf("create the genesis state (if Prysm's preset is not %s, set PRESET): %w", d.Preset, err)
+	}
+	return nil
+}
+
+// executionGenesis has Hoodi's rules and deposit contract. prysmctl sets the times of the forks.
+func (d *Devnet) executionGenesis() *core.Genesis {
+	config := *params.HoodiChainConfig
+	config.ChainID, config.BPO1Time, config.BPO2Time = big.NewInt(chainID), nil, nil
+	alloc := core.SystemContractAllocs()
+	alloc[depositContract] = core.DefaultHoodiGenesisBlock().Alloc[depositContract]
+	alloc[d.Nodes.FundedAddress()] = types.Account{Balance: new(big.Int).Mul(big.NewInt(1_000_000), big.NewInt(params.Ether))}
+	return &core.Genesis{
+		Config: &config, Alloc: alloc, GasLimit: 60_000_000, BaseFee: big.NewInt(params.InitialBaseFee), Difficulty: new(big.Int),
+	}
+}

@@ -1,0 +1,175 @@
+// Package devnet runs a real beacon chain with a Keysteward cluster on loopback: geth, Prysm's beacon node and
+// validator clients, and three nodes with TLS. A [Judge] tells from the chain which duties were done.
+package devnet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/scripts/programs"
+)
+
+// The validators of the genesis state have Prysm's well-known interop keys.
+const (
+	// ControlKeys, from index 0, finalize the chain by themselves and never use Keysteward.
+	ControlKeys = 64
+	// OutsideKeys follow them. They run in the validator client named Outside, from which they can move in.
+	OutsideKeys = 16
+	Outside     = "outside"
+)
+
+// ForkEpoch is where Fulu follows Electra.
+const ForkEpoch = 9
+
+// Devnet is a running chain and cluster. Close it. Its other methods are safe for concurrent use.
+type Devnet struct {
+	Options
+	Nodes *local.Nodes
+	// Program is the path of keysteward.
+	Program string
+	// ExecutionRPC and BeaconAPI are URLs; BeaconRPC is the host:port of Prysm's gRPC.
+	ExecutionRPC, BeaconAPI, BeaconRPC string
+
+	genesis time.Time
+	mu      sync.Mutex
+	running map[string]<-chan struct{} // programs that must not end
+}
+
+// Start starts a new chain, waits until it finalizes, and starts the cluster. It reports its progress to out.
+func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
+	d := &Devnet{Options: o, running: map[string]<-chan struct{}{}}
+	fmt.Fprintln(out, "building keysteward and geth (first run: a few minutes)")
+	geth, err := programs.Find("geth")
+	if err != nil {
+		return nil, err
+	}
+	if d.Program, err = programs.Find("keysteward"); err != nil {
+		return nil, err
+	}
+	if err := d.open(ctx); err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(out, "starting geth and Prysm in %s: preset %s, epochs of %v\n", o.Dir, o.Preset, d.EpochTime())
+	if err = d.startChain(ctx, geth); err == nil {
+		// Before that, the nodes would take earlier deposits from events, which genesis validators lack.
+		fmt.Fprintf(out, "waiting for the first finalized epoch, until about %s\n", d.TimeOf(d.FirstSlot(4)).Format(time.TimeOnly))
+		err = d.Await(ctx, "finality", 10, func() bool { return d.Finalized(ctx) > 0 })
+	}
+	if err == nil {
+		err = d.startNodes(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
+	return d, nil
+}
+
+// open locks an empty folder. An earlier chain cannot continue: a beacon node without peers stays on its old head.
+func (d *Devnet) open(ctx context.Context) (err error) {
+	options := local.NodesOptions{Dir: d.Dir, Keysteward: d.Program, Count: 3, TLS: true, WithoutSigner: true}
+	if entries, _ := os.ReadDir(d.Dir); len(entries) > 0 {
+		if _, err := os.Stat(d.Path(configFile)); err != nil {
+			return fmt.Errorf("%s is neither empty nor a devnet: set DEVNET_DIR to another folder", d.Dir)
+		}
+		old, err := local.OpenNodes(ctx, options)
+		if errors.Is(err, local.ErrDirInUse) {
+			return fmt.Errorf("a devnet is running in %s: stop it, or set DEVNET_DIR to another folder", d.Dir)
+		}
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(old.Close(), os.RemoveAll(d.Dir)); err != nil {
+			return fmt.Errorf("delete the earlier devnet: %w", err)
+		}
+	}
+	d.Nodes, err = local.OpenNodes(ctx, options)
+	return err
+}
+
+// startNodes gives no flag that the beacon node can answer.
+func (d *Devnet) startNodes(ctx context.Context) error {
+	err := d.Nodes.Start(ctx, local.ClusterChain{RPC: d.ExecutionRPC}, func(i int) []string {
+		signer, _ := url.Parse(d.Nodes.Signers()[i])
+		return []string{
+			"--beacon-api", d.BeaconAPI, "--signer-addr", signer.Host,
+			"--withdrawal-address", d.Nodes.FundedAddress().Hex(), // so that the cluster can send stake changes
+			"--compounding", // else top-ups are paid out at once
+			"--witness", "operator", "--rest-after-proof", (2 * d.EpochTime()).String(),
+		}
+	}, nil)
+	if err != nil {
+		return fmt.Errorf("start the nodes: %w", err)
+	}
+	return nil
+}
+
+// Close kills all processes and keeps the folder.
+func (d *Devnet) Close() error { return d.Nodes.Close() }
+
+// Path is that of a file in the devnet's folder.
+func (d *Devnet) Path(elements ...string) string {
+	return filepath.Join(append([]string{d.Dir}, elements...)...)
+}
+
+// Launch starts a program whose output is appended to NAME/log. If it ends without Stop, every Await fails.
+func (d *Devnet) Launch(ctx context.Context, name, program string, args ...string) error {
+	ended, err := d.Nodes.Program(ctx, name, program, args...)
+	if err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.running[name] = ended
+	return nil
+}
+
+// Stop ends a launched program with SIGTERM, and waits for it.
+func (d *Devnet) Stop(ctx context.Context, name string) error {
+	d.mu.Lock()
+	ended := d.running[name]
+	delete(d.running, name)
+	d.mu.Unlock()
+	if err := d.Nodes.SignalProgram(name, syscall.SIGTERM); err != nil {
+		return err
+	}
+	return d.Await(ctx, "the end of "+name, 2, func() bool { return closed(ended) })
+}
+
+// Broken returns an error if a launched program has ended by itself.
+func (d *Devnet) Broken() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for name, ended := range d.running {
+		if closed(ended) {
+			return fmt.Errorf("%s has stopped. End of %s:\n%s", name, d.Path(name, "log"), d.Nodes.LogTail(name))
+		}
+	}
+	return nil
+}
+
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// Run runs a program to its end.
+func Run(ctx context.Context, program string, args ...string) error {
+	if out, err := exec.CommandContext(ctx, program, args...).CombinedOutput(); err != nil { //nolint:gosec // the user's programs
+		return fmt.Errorf("%s %s: %w\n%s", program, args[0], err, out)
+	}
+	return nil
+}

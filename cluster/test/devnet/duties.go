@@ -1,0 +1,105 @@
+package devnet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ethereum/go-ethereum/common/hexutil"
+)
+
+// Kind is a kind of duty that leaves a trace on the chain.
+type Kind string
+
+// Aggregations leave none: any member of a committee can stand in.
+const (
+	Attestation Kind = "attestations"
+	Block       Kind = "blocks"
+	SyncMessage Kind = "sync messages"
+)
+
+// Duty is what a validator had to sign in a slot.
+type Duty struct {
+	Kind            Kind
+	Slot, Validator uint64
+	Done            bool // the canonical chain has it
+}
+
+// Duties returns all duties of an epoch, which are known once the next one has ended.
+func (d *Devnet) Duties(ctx context.Context, epoch uint64) ([]Duty, error) {
+	if err := d.AwaitSlot(ctx, d.FirstSlot(epoch+2)+1); err != nil {
+		return nil, err
+	}
+	attestations, err := d.attestations(ctx, epoch)
+	if err != nil {
+		return nil, err
+	}
+	others, err := d.blocksAndSyncMessages(ctx, epoch)
+	return append(attestations, others...), err
+}
+
+// attestations are done if their source or target was rewarded. During an inactivity leak none is.
+func (d *Devnet) attestations(ctx context.Context, epoch uint64) (list []Duty, err error) {
+	rewards, err := Ask[struct {
+		Total []struct {
+			Index          Number `json:"validator_index"`
+			Source, Target int64  `json:",string"`
+		} `json:"total_rewards"`
+	}](ctx, d, fmt.Sprint("/eth/v1/beacon/rewards/attestations/", epoch), "[]")
+	if err != nil {
+		return nil, err
+	}
+	done := map[Number]bool{}
+	for _, r := range rewards.Total {
+		done[r.Index] = r.Source > 0 || r.Target > 0
+	}
+	committees, err := Ask[[]struct {
+		Slot       Number
+		Validators []Number
+	}](ctx, d, fmt.Sprintf("/eth/v1/beacon/states/%d/committees?epoch=%d", d.FirstSlot(epoch), epoch), "")
+	for _, c := range committees {
+		for _, index := range c.Validators {
+			list = append(list, Duty{Attestation, uint64(c.Slot), uint64(index), done[index]})
+		}
+	}
+	return list, err
+}
+
+// blocksAndSyncMessages counts a sync message for each seat, in the slot before the block that has it. Without
+// that block there is no such duty.
+func (d *Devnet) blocksAndSyncMessages(ctx context.Context, epoch uint64) (list []Duty, err error) {
+	proposers, err := d.Proposers(ctx, epoch)
+	if err != nil {
+		return nil, err
+	}
+	committee, err := Ask[struct{ Validators []Number }](ctx, d, fmt.Sprintf("/eth/v1/beacon/states/%d/sync_committees", d.FirstSlot(epoch)), "")
+	if err != nil {
+		return nil, err
+	}
+	for slot := max(1, d.FirstSlot(epoch)); slot < d.FirstSlot(epoch+1); slot++ {
+		block, err := Ask[struct {
+			Message struct {
+				Body struct {
+					Sync struct {
+						Bits hexutil.Bytes `json:"sync_committee_bits"`
+					} `json:"sync_aggregate"`
+				}
+			}
+		}](ctx, d, fmt.Sprint("/eth/v2/beacon/blocks/", slot), "")
+		if err != nil && !errors.Is(err, errNotFound) {
+			return nil, err
+		}
+		list = append(list, Duty{Block, slot, proposers[slot], err == nil})
+		if err != nil {
+			continue
+		}
+		bits := block.Message.Body.Sync.Bits
+		if 8*len(bits) != len(committee.Validators) {
+			return nil, fmt.Errorf("block %d has %d sync bits for %d seats", slot, 8*len(bits), len(committee.Validators))
+		}
+		for seat, index := range committee.Validators {
+			list = append(list, Duty{SyncMessage, slot - 1, uint64(index), bits[seat/8]>>(seat%8)&1 == 1})
+		}
+	}
+	return list, nil
+}

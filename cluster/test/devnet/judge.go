@@ -1,0 +1,110 @@
+package devnet
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"sync"
+)
+
+// Forever is the end of a shift that lasts as long as the test.
+const Forever = math.MaxUint64
+
+// Shift is a time in which some validators must do all their duties. Shifts can overlap, and share a name.
+type Shift struct {
+	Name       string
+	Validators []uint64
+	From, To   uint64 // slots; To is excluded
+}
+
+// Judge compares shifts with the duties that the chain saw. Its zero value is ready.
+type Judge struct {
+	mu     sync.Mutex
+	shifts []Shift
+}
+
+// Expect adds a shift. It is safe for concurrent use.
+func (j *Judge) Expect(s Shift) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.shifts = append(j.shifts, s)
+}
+
+// Verdict writes the figures for the duties of each epoch from first on. An epoch in which the control group missed a
+// duty is left out: the machine was busy. The error lists the duties that were missed in the others. It is also an
+// error if less than two thirds of the epochs are left, or no attestation of a name.
+func (j *Judge) Verdict(out io.Writer, first uint64, epochs [][]Duty) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	var judged []Duty
+	var failures []error
+	count := 0
+	for i, duties := range epochs {
+		control := tally(duties, func(d Duty) bool { return d.Validator < ControlKeys })
+		note := "  NOT JUDGED"
+		if len(control.missed) == 0 {
+			judged, count, note = append(judged, duties...), count+1, ""
+		}
+		fmt.Fprintf(out, "epoch %2d  control: %v  ours: %v%s\n", first+uint64(i), control, tally(duties, j.covers("")), note) //nolint:gosec // small
+	}
+	if count == 0 || 3*count < 2*len(epochs) {
+		failures = append(failures, fmt.Errorf("only %d of %d epochs can be judged: use an idle machine or a longer SLOT", count, len(epochs)))
+	}
+	for _, name := range j.names() {
+		s := tally(judged, j.covers(name))
+		fmt.Fprintf(out, "%-32s %v\n", name, s)
+		if s.due[Attestation] == 0 {
+			failures = append(failures, fmt.Errorf("%s: no attestation can be judged: use an idle machine or a longer SLOT", name))
+		}
+		if len(s.missed) > 0 {
+			failures = append(failures, fmt.Errorf("%s: missed %d duties, first %+v", name, len(s.missed), s.missed[:min(len(s.missed), 8)]))
+		}
+	}
+	fmt.Fprintf(out, "%-32s %v\n", fmt.Sprintf("all, in %d of %d epochs", count, len(epochs)), tally(judged, j.covers("")))
+	return errors.Join(failures...)
+}
+
+func (j *Judge) names() (names []string) {
+	for _, s := range j.shifts {
+		names = append(names, s.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// covers selects the duties in the shifts of a name, or in any if it is empty.
+func (j *Judge) covers(name string) func(Duty) bool {
+	return func(d Duty) bool {
+		return slices.ContainsFunc(j.shifts, func(s Shift) bool {
+			return (name == "" || s.Name == name) && s.From <= d.Slot && d.Slot < s.To && slices.Contains(s.Validators, d.Validator)
+		})
+	}
+}
+
+type score struct {
+	due, done map[Kind]int
+	missed    []Duty
+}
+
+func tally(duties []Duty, counts func(Duty) bool) score {
+	s := score{due: map[Kind]int{}, done: map[Kind]int{}}
+	for _, d := range duties {
+		if !counts(d) {
+			continue
+		}
+		s.due[d.Kind]++
+		if d.Done {
+			s.done[d.Kind]++
+		} else {
+			s.missed = append(s.missed, d)
+		}
+	}
+	return s
+}
+
+func (s score) String() string {
+	of := func(k Kind) string { return fmt.Sprintf("%d/%d %s", s.done[k], s.due[k], k) }
+	return of(Attestation) + ", " + of(Block) + ", " + of(SyncMessage)
+}

@@ -1,0 +1,101 @@
+// Command keysteward-devnet is `make devnet`: it runs a beacon chain and a cluster until it is interrupted.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/keysteward/keysteward/cluster/test/devnet"
+	"github.com/keysteward/keysteward/scripts/programs"
+)
+
+const summary = `
+The devnet is running.
+
+  dashboard     %s/   sign in with %s
+  beacon node   %s
+  geth          %s
+  nodes         PID %d, %d, %d
+
+To use it in another terminal (docs/devnet.md):
+
+  . %s
+  keysteward status
+
+Ctrl-C stops everything. The next start deletes %s and begins a new chain.
+`
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	err := run(ctx)
+	interrupted := ctx.Err() != nil
+	stop()
+	if err != nil && !interrupted {
+		fmt.Fprintln(os.Stderr, "devnet:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context) (err error) {
+	root, err := programs.Root()
+	if err != nil {
+		return err
+	}
+	options, err := devnet.ReadOptions(os.Getenv, root)
+	if err != nil {
+		return err
+	}
+	d, err := devnet.Start(ctx, options, os.Stdout)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, d.Close()) }()
+	if err := writeEnv(d); err != nil {
+		return err
+	}
+	n := d.Nodes
+	fmt.Fprintf(os.Stdout, summary, n.APIs()[0], n.AdminToken(), d.BeaconAPI, d.ExecutionRPC, n.PID(0), n.PID(1), n.PID(2),
+		quote(d.Path("env")), d.Dir)
+	for d.Broken() == nil {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Second):
+		}
+	}
+	return d.Broken()
+}
+
+// writeEnv writes variables for a shell, and a function that starts a validator client on the chain.
+func writeEnv(d *devnet.Devnet) error {
+	var env strings.Builder
+	for _, v := range [][2]string{
+		{"KEYSTEWARD_SERVER", strings.Join(d.Nodes.APIs(), ",")},
+		{"KEYSTEWARD_TOKEN_FILE", d.Nodes.AdminToken()},
+		{"KEYSTEWARD_CA_FILE", d.Nodes.CA()},
+		{"SIGNERS", strings.Join(d.Nodes.Signers(), ",")},
+		{"BEACON_API", d.BeaconAPI},
+		{"EXECUTION_RPC", d.ExecutionRPC},
+	} {
+		fmt.Fprintf(&env, "export %s=%s\n", v[0], quote(v[1]))
+	}
+	fmt.Fprintf(&env, "export PATH=%s:\"$PATH\"\n", quote(filepath.Dir(d.Program)))
+	fmt.Fprintf(&env, "devnet_validator() { %s \"$@\"; }\n", quote(append([]string{d.Validator()}, d.ValidatorFlags()...)...))
+	return os.WriteFile(d.Path("env"), []byte(env.String()), 0o600)
+}
+
+// quote returns the words as a shell reads them.
+func quote(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	return strings.Join(quoted, " ")
+}

@@ -1,0 +1,181 @@
+//go:build devnet
+
+package devnet
+
+import (
+	"context"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// TestLife is `make devnet-test`. New keys need seven epochs to become active, so validators of the genesis state move in
+// and go through the steps for pods meanwhile.
+func TestLife(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	alarms := w.watchStatus(t)
+	staker, files := w.pod("staker", 4), w.pod("files", 6)
+	first, second := w.pod("remote-a", OutsideKeys-files.count), w.pod("remote-b", OutsideKeys-files.count)
+	begin := w.EpochOf(w.Now()) + 2 // no key is free before
+
+	together(t, map[string]func(*testing.T){
+		"new keys": func(t *testing.T) { depositToRetirement(t, staker) },
+		"moved keys": func(t *testing.T) {
+			w.await(t, "the deposits", 2, func() bool { return len(w.keysIn(t, wire.KeyStateDepositing)) == staker.count })
+			moveIn(t, w)
+			together(t, map[string]func(*testing.T){
+				"keystores":     func(t *testing.T) { restartWithKeystores(t, files) },
+				"remote signer": func(t *testing.T) { signRemotely(t, first, second) },
+			})
+		},
+	})
+	if t.Failed() {
+		return
+	}
+	// The chain knows the duties up to the epoch before last. Pods start until two epochs after the fork.
+	w.assertDuties(t, begin, max(w.EpochOf(w.Now())-2, ForkEpoch+4))
+	assertNoRefusal(t, w, staker, files, first, second)
+	assert.Empty(t, alarms(), "false alarms")
+	w.logf(t, "%s", w.keysteward(t, "status"))
+}
+
+// moveIn follows docs/moving-validators.md. Pods that ask now get the keys as soon as their quarantine is over.
+func moveIn(t *testing.T, w *world) {
+	t.Helper()
+	w.keysteward(t, "keys", "import", w.exportOutside(t))
+	w.keysteward(t, "keys", "confirm-stopped", "--all-imported")
+	w.killLeader(t) // deposits and quarantines are pending
+}
+
+// restartWithKeystores restarts a pod late in an epoch, when most of its keys have attested: Prysm disables a key for
+// good if an imported file contradicts its own history.
+func restartWithKeystores(t *testing.T, p *pod) {
+	t.Helper()
+	from, name := p.startKeystores(t), "keystores"
+	for _, restarts := range []int{2, 1} {
+		p.awaitSlot(t, p.FirstSlot(p.EpochOf(from)+2)-p.FirstSlot(1)/2)
+		p.expect(t, name, from, p.Now())
+		for range restarts {
+			p.stop(t)
+			from, name = p.startKeystores(t), "keystores, restarted"
+		}
+	}
+	p.expect(t, name, from, Forever)
+}
+
+// signRemotely kills leaders before and after the fork, then moves the keys to another pod.
+func signRemotely(t *testing.T, first, second *pod) {
+	t.Helper()
+	w := first.world
+	from := first.startRemote(t)
+	settled := w.FirstSlot(w.EpochOf(from) + 2)
+	first.expect(t, "signer, after moving in", from, settled)
+	require.Less(t, from, w.FirstSlot(ForkEpoch), "the pod started too late for the fork: use an idle machine or a longer SLOT")
+	for _, epoch := range []uint64{ForkEpoch - 1, ForkEpoch, ForkEpoch + 1} {
+		w.awaitSlot(t, w.FirstSlot(epoch)+1)
+		// An election takes a larger part of these short slots than of real ones: a block would be too late.
+		w.awaitProposer(t, func(index uint64) bool { return index < ControlKeys })
+		slot := w.Now()
+		w.killLeader(t)
+		first.expect(t, "signer, leader killed", slot, max(w.Now(), slot+w.FirstSlot(1)/2))
+	}
+	w.awaitSlot(t, w.nextEpoch(1)+1)
+	end := first.stop(t)
+	first.expect(t, "signer", from, end)
+	first.expect(t, "signer, after the fork", w.FirstSlot(ForkEpoch), end)
+
+	w.keysteward(t, "release", "--pod", first.name)
+	from = second.startRemote(t)
+	require.ElementsMatch(t, first.keys, second.keys)
+	second.expect(t, "signer, moved to another pod", from, Forever)
+}
+
+// depositToRetirement follows docs/stakes.md, and requires the beacon chain to show each effect.
+func depositToRetirement(t *testing.T, p *pod) {
+	t.Helper()
+	p.expect(t, "signer, new keys", p.startRemote(t), Forever)
+	source, target, voluntary, requested := p.keys[0], p.keys[1], p.keys[2], p.keys[3]
+	p.keysteward(t, "keys", "exit", voluntary, "--yes")
+	p.keysteward(t, "deposits", "withdraw", requested, "--exit", "--yes")
+	p.keysteward(t, "deposits", "consolidate", source, "--into", target, "--yes")
+	p.keysteward(t, "deposits", "top-up", target, "--amount-eth", "8", "--yes")
+
+	// Repeated commands send nothing new, and wait for the result.
+	assert.Contains(t, p.keysteward(t, "deposits", "withdraw", requested, "--exit", "--wait"), "accepted")
+	assert.Contains(t, p.keysteward(t, "deposits", "consolidate", source, "--into", target, "--wait"), "accepted")
+	p.keysteward(t, "deposits", "top-up", target, "--amount-eth", "8", "--wait")
+
+	ended := []string{source, voluntary, requested}
+	for _, key := range ended {
+		p.awaitStake(t, key, "the exit", 5, func(s Stake) bool { return !strings.HasPrefix(s.Status, "active") })
+	}
+	stake := p.awaitStake(t, target, "consolidation and top-up", 5, func(s Stake) bool { return s.Balance > 71e9 })
+	require.InDelta(t, 72e9, float64(stake.Balance), 1e9)
+	p.keysteward(t, "deposits", "withdraw", target, "--amount-eth", "4", "--yes")
+	p.await(t, "the partial withdrawal", 2, func() bool {
+		queue, _ := Ask[[]struct{ Amount Number }](t.Context(), p.Devnet, "/eth/v1/beacon/states/head/pending_partial_withdrawals", "")
+		return len(queue) == 1 && queue[0].Amount == 4e9
+	})
+	p.await(t, "the retirement", 5, func() bool { return len(p.keysIn(t, wire.KeyStateRetired)) >= len(ended) })
+	require.ElementsMatch(t, ended, p.keysIn(t, wire.KeyStateRetired))
+	p.keysteward(t, "deposits", "verify", "--execution-rpc", p.ExecutionRPC, "--deposit-contract", depositContract.Hex(),
+		"--fork-version", "0x10000038")
+}
+
+// refusal matches what Prysm logs if it gets no signature, or if an import has disabled a key.
+var refusal = regexp.MustCompile(`(?im)^.*(failed to sign the request|not including slashable public key).*$`)
+
+// assertNoRefusal reads the clients' logs as well, because a killed node can lose its counts.
+func assertNoRefusal(t *testing.T, w *world, pods ...*pod) {
+	t.Helper()
+	for _, p := range pods {
+		log, err := os.ReadFile(p.path("log"))
+		require.NoError(t, err)
+		stopped := func(line string) bool { return strings.Contains(line, "context canceled") }
+		lines := slices.DeleteFunc(refusal.FindAllString(string(log), -1), stopped)
+		assert.Empty(t, lines[:min(len(lines), 5)], "%d refusals in %s", len(lines), p.path("log"))
+	}
+	overview, err := w.client.Overview(t.Context())
+	require.NoError(t, err)
+	assert.Positive(t, overview.Duties.Signed)
+	assert.Zero(t, overview.Duties.Missed, "requests without a signature")
+	slashed, err := Ask[[]Stake](t.Context(), w.Devnet, "/eth/v1/beacon/states/head/validators?status=active_slashed,exited_slashed", "")
+	require.NoError(t, err)
+	assert.Empty(t, slashed)
+}
+
+// watchStatus collects the attention items of `keysteward status` in every slot, except those that the test causes.
+func (w *world) watchStatus(t *testing.T) (stop func() map[string]string) {
+	t.Helper()
+	caused := []string{"member-unreachable", "keys-unconfirmed"}
+	alarms := map[string]string{}
+	ctx, cancel := context.WithCancel(t.Context())
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for w.AwaitSlot(ctx, w.Now()+1) == nil {
+			overview, _ := w.client.Overview(ctx) // fails while a leader is killed
+			for _, item := range overview.Attention.Items {
+				if !slices.Contains(caused, item.Code) && alarms[item.Code] == "" {
+					alarms[item.Code] = item.Text
+					w.logf(t, "ALARM %s: %s", item.Code, item.Text)
+				}
+			}
+		}
+	})
+	stop = func() map[string]string {
+		cancel()
+		watching.Wait()
+		return alarms
+	}
+	t.Cleanup(func() { stop() })
+	return stop
+}

@@ -1,0 +1,102 @@
+package devnet
+
+import (
+	"cmp"
+	"debug/buildinfo"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Prysm's programs.
+const (
+	beaconChain     = "beacon-chain"
+	validatorClient = "validator"
+	prysmctl        = "prysmctl"
+)
+
+const (
+	minimal = "minimal"
+	mainnet = "mainnet"
+)
+
+var slotsPerEpoch = map[string]uint64{minimal: 8, mainnet: 32}
+
+// Options are the variables of `make devnet`.
+type Options struct {
+	Dir    string            // absolute; an earlier devnet in it is deleted
+	Prysm  map[string]string // paths by name
+	Preset string
+	Slot   time.Duration
+}
+
+// ReadOptions reads the environment that the Makefile sets, and finds Prysm. Relative paths begin at root.
+func ReadOptions(getenv func(string) string, root string) (Options, error) {
+	absolute := func(path string) string {
+		if path == "" || filepath.IsAbs(path) {
+			return path
+		}
+		return filepath.Join(root, path)
+	}
+	o := Options{Dir: absolute(cmp.Or(getenv("DEVNET_DIR"), ".devnet")), Preset: getenv("DEVNET_PRESET")}
+	var err error
+	slot := cmp.Or(getenv("DEVNET_SLOT"), "3s")
+	if o.Slot, err = time.ParseDuration(slot); err != nil || o.Slot < 2*time.Second || o.Slot > time.Minute || o.Slot%time.Second != 0 {
+		return o, fmt.Errorf("SLOT=%s: expected whole seconds from 2s to 60s", slot)
+	}
+	if o.Preset != "" && slotsPerEpoch[o.Preset] == 0 {
+		return o, fmt.Errorf("PRESET=%s: expected %s or %s", o.Preset, minimal, mainnet)
+	}
+	if o.Prysm, err = findPrysm(absolute(getenv("DEVNET_CLIENTS"))); err != nil {
+		return o, err
+	}
+	if o.Preset == "" {
+		o.Preset, err = compiledPreset(o.Prysm)
+	}
+	return o, err
+}
+
+// findPrysm looks in the folder, or in PATH if that is empty. It never mixes the two: their presets can differ.
+func findPrysm(folder string) (map[string]string, error) {
+	paths := map[string]string{}
+	var missing []string
+	for _, name := range []string{beaconChain, validatorClient, prysmctl} {
+		path, err := exec.LookPath(filepath.Join(folder, name))
+		if err != nil {
+			missing = append(missing, name)
+		}
+		paths[name] = path
+	}
+	if len(missing) > 0 {
+		return nil, fmt.Errorf("cannot find Prysm's %s in %s: set CLIENTS to a folder with the executables %s, %s and %s (docs/devnet.md)",
+			strings.Join(missing, ", "), cmp.Or(folder, "PATH"), beaconChain, validatorClient, prysmctl)
+	}
+	return paths, nil
+}
+
+// compiledPreset reads the build tags. Programs that record none, such as scripts, count as mainnet.
+func compiledPreset(paths map[string]string) (string, error) {
+	count := 0
+	for _, path := range paths {
+		info, err := buildinfo.ReadFile(path)
+		if err != nil {
+			continue
+		}
+		for _, setting := range info.Settings {
+			if setting.Key == "-tags" && slices.Contains(strings.Split(setting.Value, ","), minimal) {
+				count++
+			}
+		}
+	}
+	switch count {
+	case 0:
+		return mainnet, nil
+	case len(paths):
+		return minimal, nil
+	}
+	return "", errors.New("only some of Prysm's programs have the build tag minimal: use programs of one preset")
+}

@@ -1,0 +1,282 @@
+//go:build devnet
+
+package devnet
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math/big"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/scripts/programs"
+)
+
+// world is a devnet with the steps that tests are made of. A step fails the test that it is given.
+type world struct {
+	*Devnet
+	judge  Judge
+	client *client.Client
+	root   string // of the repository
+}
+
+func newWorld(t *testing.T) *world {
+	t.Helper()
+	root, err := programs.Root()
+	require.NoError(t, err)
+	options, err := ReadOptions(os.Getenv, root)
+	require.NoError(t, err)
+	d, err := Start(t.Context(), options, t.Output())
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, d.Close()) })
+	c, err := client.New(client.Config{Servers: d.Nodes.APIs(), TokenFile: d.Nodes.AdminToken(), CAFile: d.Nodes.CA()})
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return &world{Devnet: d, client: c, root: root}
+}
+
+// together runs subtests at the same time, whatever -parallel says, and waits for them.
+func together(t *testing.T, tests map[string]func(*testing.T)) {
+	t.Helper()
+	var group sync.WaitGroup
+	for name, test := range tests {
+		group.Go(func() { t.Run(name, test) })
+	}
+	group.Wait()
+}
+
+func (w *world) logf(t *testing.T, format string, args ...any) {
+	t.Helper()
+	slot := w.Now()
+	fmt.Fprintf(t.Output(), "epoch %d, slot %d: %s\n", w.EpochOf(slot), slot, fmt.Sprintf(format, args...))
+}
+
+var longKey = regexp.MustCompile(`(0x[0-9a-f]{8})[0-9a-f]{88}`)
+
+// keysteward runs a command as an admin, and requires exit code 0.
+func (w *world) keysteward(t *testing.T, args ...string) string {
+	t.Helper()
+	w.logf(t, "keysteward %s", longKey.ReplaceAllString(strings.ReplaceAll(strings.Join(args, " "), w.Dir+"/", ""), "$1…"))
+	ctx, cancel := context.WithTimeout(t.Context(), 8*w.EpochTime())
+	defer cancel()
+	out, err := w.Nodes.Keysteward(ctx, args[0], args[1:]...)
+	require.NoError(t, err, out)
+	return out
+}
+
+func (w *world) await(t *testing.T, what string, epochs uint64, done func() bool) {
+	t.Helper()
+	require.NoError(t, w.Await(t.Context(), what, epochs, done))
+}
+
+func (w *world) awaitSlot(t *testing.T, slot uint64) {
+	t.Helper()
+	require.NoError(t, w.AwaitSlot(t.Context(), slot))
+}
+
+// nextEpoch is the first slot of the n-th epoch from now.
+func (w *world) nextEpoch(n uint64) uint64 { return w.FirstSlot(w.EpochOf(w.Now()) + n) }
+
+// awaitStake waits until the beacon chain shows something of a validator.
+func (w *world) awaitStake(t *testing.T, key, what string, epochs uint64, shows func(Stake) bool) (s Stake) {
+	t.Helper()
+	w.await(t, fmt.Sprintf("%s of %.10s", what, key), epochs, func() bool {
+		var err error
+		s, err = w.Stake(t.Context(), key)
+		return err == nil && shows(s)
+	})
+	w.logf(t, "the chain shows %s of validator %d", what, s.Index)
+	return s
+}
+
+// keysIn returns the public keys in a state.
+func (w *world) keysIn(t *testing.T, state wire.KeyState) (list []string) {
+	t.Helper()
+	for key, err := range w.client.Keys(t.Context(), state) {
+		require.NoError(t, err)
+		list = append(list, key.Pubkey)
+	}
+	return list
+}
+
+// killLeader kills the leader now, and starts it again two slots later.
+func (w *world) killLeader(t *testing.T) {
+	t.Helper()
+	cluster, err := w.client.Cluster(t.Context())
+	require.NoError(t, err)
+	leader := slices.IndexFunc(cluster.Nodes, func(n wire.Node) bool { return n.ID == cluster.Leader })
+	require.GreaterOrEqual(t, leader, 0, "no leader")
+	i := slices.Index(w.Nodes.APIs(), cluster.Nodes[leader].API)
+	require.NoError(t, w.Nodes.Signal(i, syscall.SIGKILL))
+	w.logf(t, "killed the leader %s", cluster.Leader)
+	require.NoError(t, w.Nodes.AwaitEnd(t.Context(), i))
+	w.awaitSlot(t, w.Now()+2)
+	require.NoError(t, w.Nodes.StartNode(t.Context(), i))
+	require.NoError(t, w.Nodes.AwaitReady(t.Context()))
+}
+
+// awaitProposer waits for the start of the next slot whose proposer is wanted.
+func (w *world) awaitProposer(t *testing.T, wanted func(index uint64) bool) {
+	t.Helper()
+	for slot := w.Now() + 1; ; slot++ {
+		w.awaitSlot(t, slot-1)
+		proposers, err := w.Proposers(t.Context(), w.EpochOf(slot))
+		require.NoError(t, err)
+		if wanted(proposers[slot]) && w.Now() < slot {
+			w.awaitSlot(t, slot)
+			return
+		}
+	}
+}
+
+// exportOutside stops the outside validator client, and returns a folder with its keystores and slashing protection.
+func (w *world) exportOutside(t *testing.T) string {
+	t.Helper()
+	order, _ := new(big.Int).SetString("73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000001", 16) // of BLS12-381
+	keys := make([]keystore.Key, OutsideKeys)
+	for i := range keys { // as Prysm derives interop keys
+		hash := sha256.Sum256(append(binary.LittleEndian.AppendUint64(nil, uint64(ControlKeys+i)), make([]byte, 24)...))
+		slices.Reverse(hash[:])
+		number := new(big.Int).SetBytes(hash[:])
+		var err error
+		keys[i].Secret, err = validator.SecretKeyFromBytes(number.Mod(number, order).FillBytes(hash[:]))
+		require.NoError(t, err)
+	}
+	dir := w.Path("exported")
+	_, err := keystore.Write(t.Context(), dir, keystore.Prysm, keys, keystore.Options{})
+	require.NoError(t, err)
+	require.NoError(t, w.Stop(t.Context(), Outside))
+	require.NoError(t, Run(t.Context(), w.Validator(), "slashing-protection-history", "export", "--accept-terms-of-use",
+		"--datadir", w.Path(Outside), "--slashing-protection-export-dir", dir))
+	return dir
+}
+
+// pod is Prysm's validator client with a lasting folder.
+type pod struct {
+	*world
+	name  string
+	count int
+	keys  []string
+}
+
+func (w *world) pod(name string, count int) *pod { return &pod{world: w, name: name, count: count} }
+
+func (p *pod) path(elements ...string) string {
+	return filepath.Join(p.Path(p.name), filepath.Join(elements...))
+}
+
+func (p *pod) allocate(t *testing.T, flags ...string) {
+	t.Helper()
+	p.keysteward(t, append([]string{"allocate", "--pod", p.name, "--keys", strconv.Itoa(p.count), "--layout", "prysm"}, flags...)...)
+	p.keys = strings.Fields(p.keysteward(t, "keys", "list", "--pod", "default/"+p.name, "-o", "name"))
+	require.Len(t, p.keys, p.count)
+}
+
+// startRemote allocates keys of the remote signer, and starts proxy and client. It returns the first slot on duty.
+func (p *pod) startRemote(t *testing.T) uint64 {
+	t.Helper()
+	ports, err := p.Nodes.FreePorts(t.Context(), 1)
+	require.NoError(t, err)
+	listen := net.JoinHostPort(loopback, strconv.Itoa(ports[0]))
+	p.allocate(t, "--remote-signer", "--out", p.path("config"), "--signer-url", "http://"+listen)
+	p.keysteward(t, "tokens", "create", p.name, "--pod", p.name, "--max-keys", strconv.Itoa(p.count), "--out", p.path("token"))
+	uid, err := os.ReadFile(p.path("config", ".keysteward-pod-uid"))
+	require.NoError(t, err)
+	require.NoError(t, p.Launch(t.Context(), p.name+"-proxy", p.Program, "signer-proxy", "--listen", listen,
+		"--signer", strings.Join(p.Nodes.Signers(), ","), "--token-file", p.path("token"), "--ca-file", p.Nodes.CA(),
+		"--pod-uid", strings.TrimSpace(string(uid))))
+	return p.startClient(t, "--config-file", p.path("config", "remote-signer.yaml"), "--datadir", p.path("data"),
+		"--wallet-dir", p.path("wallet"))
+}
+
+// startKeystores does what an init container and the client do at each start. It returns the first slot on duty: the
+// slashing protection blocks the epoch in which it was written.
+func (p *pod) startKeystores(t *testing.T) uint64 {
+	t.Helper()
+	p.allocate(t, "--out", p.path("keys"), "--slashing-protection", p.path("protection.json"))
+	unblocked := p.nextEpoch(1)
+	importProtection, start := p.documented(t)
+	require.NoError(t, Run(t.Context(), p.Validator(), importProtection...))
+	return max(unblocked, p.startClient(t, start...))
+}
+
+// documented returns the arguments of Prysm's two commands from the manual itself, with the pod's paths.
+func (p *pod) documented(t *testing.T) (importProtection, start []string) {
+	t.Helper()
+	manual, err := os.ReadFile(filepath.Join(p.root, "docs", "validators.md"))
+	require.NoError(t, err)
+	row := regexp.MustCompile("(?m)^\\| `prysm` \\|.*`validator (slashing[^`]+)` \\| `validator ([^`]+)`").FindStringSubmatch(string(manual))
+	require.NotNil(t, row, "docs/validators.md has no row with Prysm's commands")
+	paths := strings.NewReplacer("=FILE", "="+p.path("protection.json"), "=keys", "="+p.path("keys"))
+	arguments := func(command string) (list []string) {
+		for word := range strings.FieldsSeq(command) {
+			list = append(list, paths.Replace(word))
+		}
+		return list
+	}
+	return arguments(row[1]), arguments(row[2])
+}
+
+// startClient waits until Prysm has an active key and its duties, and returns the first slot that it surely serves.
+func (p *pod) startClient(t *testing.T, flags ...string) uint64 {
+	t.Helper()
+	schedules := func() int {
+		log, _ := os.ReadFile(p.path("log"))
+		return strings.Count(string(log), "Schedule for epoch")
+	}
+	before := schedules()
+	require.NoError(t, p.Launch(t.Context(), p.name, p.Validator(), append(p.ValidatorFlags(), flags...)...))
+	p.await(t, "the start of "+p.name, 8, func() bool { return schedules() > before })
+	p.logf(t, "%s is on duty", p.name)
+	return p.Now() + 2
+}
+
+// stop ends the client, and returns the first slot that it may have left unfinished.
+func (p *pod) stop(t *testing.T) uint64 {
+	t.Helper()
+	slot := p.Now()
+	require.NoError(t, p.Stop(t.Context(), p.name))
+	return slot
+}
+
+// expect tells the judge that the pod's keys must do all duties in some slots.
+func (p *pod) expect(t *testing.T, name string, from, to uint64) {
+	t.Helper()
+	shift := Shift{Name: name, From: from, To: to}
+	for _, key := range p.keys {
+		stake, err := p.Stake(t.Context(), key)
+		require.NoError(t, err)
+		shift.Validators = append(shift.Validators, uint64(stake.Index))
+	}
+	p.judge.Expect(shift)
+}
+
+// assertDuties judges the epochs from first to last.
+func (w *world) assertDuties(t *testing.T, first, last uint64) {
+	t.Helper()
+	w.awaitSlot(t, w.FirstSlot(last+2)) // reading old states would disturb the duties
+	var epochs [][]Duty
+	for epoch := first; epoch <= last; epoch++ {
+		duties, err := w.Duties(t.Context(), epoch)
+		require.NoError(t, err)
+		epochs = append(epochs, duties)
+	}
+	assert.NoError(t, w.judge.Verdict(t.Output(), first, epochs))
+}
