@@ -54,7 +54,8 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 }
 
 // adoptMoreKeys adopts keys like adoptKeys, outside of the search. Repeating it changes nothing.
-func (w *entryTxn) adoptMoreKeys(found []*fsmpb.FoundKey) Result {
+func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
+	found := c.GetFound()
 	if w.secret(SecretSeed) == nil {
 		return Result{Refusal: refuse(SeedMissing, "seed-missing")}
 	}

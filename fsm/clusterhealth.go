@@ -11,9 +11,6 @@ import (
 // observeCluster records the health of a registered Kubernetes cluster, or how its users log in.
 // Its value is nil.
 func (w *entryTxn) observeCluster(c *fsmpb.ObserveCluster) Result {
-	if no := w.requireLevel(liveChangesLevel); no != nil {
-		return Result{Refusal: no}
-	}
 	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
 	if o == nil {
 		return Result{Refusal: refuse(NotFound, "cluster-unknown", c.GetProvider(), c.GetCluster())}

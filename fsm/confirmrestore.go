@@ -68,22 +68,6 @@ func missing(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) []Missing {
 	return list
 }
 
-// checkRestoreConfirmed refuses commands that could assign, sign or apply something a second
-// time, because the lost history may have done so. A replacement transaction is allowed: it
-// has the nonce of the known one, so the chain includes only one of them.
-func (w *entryTxn) checkRestoreConfirmed(c *fsmpb.Command) *Refusal {
-	if !isRestoreOpen(w.meta) {
-		return nil
-	}
-	switch c.GetBody().(type) {
-	case *fsmpb.Command_Allocate, *fsmpb.Command_AllocateToSigner, *fsmpb.Command_RenewLease, *fsmpb.Command_DecideSignatures,
-		*fsmpb.Command_GenerateKeys, *fsmpb.Command_SignDeposits, *fsmpb.Command_ExportKeys, *fsmpb.Command_PlanStakeChange,
-		*fsmpb.Command_ActOnCloud, *fsmpb.Command_InstallCloudKey, *fsmpb.Command_RequestCertificates, *fsmpb.Command_DiscloseKubeconfig:
-		return refuse(RestoreUnconfirmed, "restore-unconfirmed", w.meta.GetRestore().GetNumber())
-	}
-	return nil
-}
-
 // confirmRestore ends the restrictions after a restore. Keys that were quarantined only
 // because of it are free after the wait; allocations stay in quarantine like others. Repeating
 // it is safe. Its value is nil.

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -41,30 +39,11 @@ func (v *View) Accepts(c *fsmpb.Command) error {
 	if v.Meta().GetFeatureLevel() == FeatureLevel {
 		return nil
 	}
-	m := c.ProtoReflect()
-	f := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
-	if f == nil || c.GetRaiseFeatureLevel() != nil {
-		return nil
-	}
-	if level := max(levelOf(f.Number()), cloudFieldsLevel(c)); v.Meta().GetFeatureLevel() < level {
+	_, _, row := commandOf(c)
+	if level := max(row.level, cloudFieldsLevel(c)); v.Meta().GetFeatureLevel() < level {
 		return refuse(FeatureRefused, "feature-level-low", level, v.Meta().GetFeatureLevel())
 	}
 	return nil
-}
-
-// levelOf is the feature level that brought a command, by its field number.
-func levelOf(command protoreflect.FieldNumber) uint32 {
-	switch {
-	case command < 110:
-		return 0
-	case command < 130:
-		return 1
-	case command < 140:
-		return 3
-	case command <= 180:
-		return 4
-	}
-	return 5
 }
 
 // raiseFeatureLevel raises the level. A lower or equal one changes nothing.
@@ -84,7 +63,7 @@ func (w *entryTxn) atLevel(level uint32) bool { return w.meta.GetFeatureLevel() 
 
 // requireLevel refuses a command below its feature level.
 func (w *entryTxn) requireLevel(level uint32) *Refusal {
-	if w.meta.GetFeatureLevel() >= level {
+	if w.atLevel(level) {
 		return nil
 	}
 	return refuse(FeatureRefused, "feature-level-low", level, w.meta.GetFeatureLevel())

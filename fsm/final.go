@@ -8,7 +8,8 @@ import (
 
 // seeFinal records the newest finalized block, by which later leaders recognize a chain that
 // was reset. A block of another chain replaces it, whatever its number.
-func (w *entryTxn) seeFinal(b *fsmpb.FinalBlock) Result {
+func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
+	b := c.GetBlock()
 	if b.GetChainId() == 0 || len(b.GetGenesisHash()) != blockHashLength || len(b.GetHash()) != blockHashLength {
 		return Result{Refusal: refuse(Invalid, "final-block-incomplete")}
 	}

@@ -119,15 +119,6 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 	return results, nil
 }
 
-// checkSession refuses commands of another leadership session, and those that need a restore
-// to be confirmed.
-func (w *entryTxn) checkSession(c *fsmpb.Command) *Refusal {
-	if c.GetSession() != w.term || w.meta.GetSession() != w.term {
-		return refuse(StaleSession, "session-ended", c.GetSession(), w.meta.GetSession())
-	}
-	return w.checkRestoreConfirmed(c)
-}
-
 // replaceStore replaces the state, and wakes everybody who watches the old one.
 func (m *StateMachine) replaceStore(s *store) {
 	if old := m.store.Swap(s); old != nil {
@@ -150,182 +141,32 @@ func (w *entryTxn) apply(c *fsmpb.Command) Result {
 	if n := w.commandSize(c); n > maxCommand {
 		return Result{Refusal: refuse(Invalid, "command-too-long", n, maxCommand)}
 	}
-	if b := c.GetBeginSession(); b != nil {
-		return w.beginSession(b)
+	body, _, row := commandOf(c)
+	if row.handle == nil {
+		return Result{Refusal: refuse(Invalid, "command-empty")}
 	}
-	if no := w.checkSession(c); no != nil {
-		return Result{Refusal: no}
+	if c.GetBeginSession() == nil {
+		if no := w.admit(c, row); no != nil {
+			return Result{Refusal: no}
+		}
 	}
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_Allocate:
-		return w.allocate(b.Allocate)
-	case *fsmpb.Command_Release:
-		return w.release(b.Release)
-	case *fsmpb.Command_GenerateKeys:
-		return w.generateKeys(b.GenerateKeys)
-	case *fsmpb.Command_OpenAccount:
-		return w.openAccount(b.OpenAccount)
-	case *fsmpb.Command_SignDeposits:
-		return w.signDeposits(b.SignDeposits)
-	case *fsmpb.Command_ObserveDeposits:
-		return w.observeDeposits(b.ObserveDeposits)
-	case *fsmpb.Command_SetDepositStatus:
-		return w.setDepositStatus(b.SetDepositStatus)
-	case *fsmpb.Command_ReplaceDeposit:
-		return w.replaceDeposit(b.ReplaceDeposit)
-	case *fsmpb.Command_RetireKeys:
-		return w.retireKeys(b.RetireKeys)
-	case *fsmpb.Command_ObserveValidators:
-		return w.observeValidators(b.ObserveValidators)
-	default:
-		return w.applyCluster(c)
-	}
+	return row.handle(w, body)
 }
 
-func (w *entryTxn) applyCluster(c *fsmpb.Command) Result {
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_Tick:
-		return w.tick(b.Tick)
-	case *fsmpb.Command_SetMember:
-		return w.setMember(b.SetMember.GetMember())
-	case *fsmpb.Command_RemoveMember:
-		return w.removeMember(b.RemoveMember.GetNodeId())
-	case *fsmpb.Command_SetSpareKeys:
-		return w.setSpareKeys(b.SetSpareKeys)
-	case *fsmpb.Command_StopAccount:
-		return w.stopAccount(b.StopAccount)
-	case *fsmpb.Command_ResumeDeposits:
-		return w.resumeDeposits(b.ResumeDeposits)
-	case *fsmpb.Command_AdvanceNonce:
-		return w.advanceNonce(b.AdvanceNonce)
-	case *fsmpb.Command_ImportKeys:
-		return w.importKeys(b.ImportKeys)
-	case *fsmpb.Command_AdoptKeys:
-		return w.adoptKeys(b.AdoptKeys)
-	case *fsmpb.Command_SeeFinal:
-		return w.seeFinal(b.SeeFinal.GetBlock())
-	case *fsmpb.Command_ConfirmStopped:
-		return w.confirmStopped(b.ConfirmStopped)
-	case *fsmpb.Command_CreateToken:
-		return w.createToken(b.CreateToken.GetToken())
-	case *fsmpb.Command_RevokeToken:
-		return w.revokeToken(b.RevokeToken)
+// admit refuses commands of another leadership session, those that need a restore to be confirmed,
+// and those of a higher feature level.
+func (w *entryTxn) admit(c *fsmpb.Command, row commandRow) *Refusal {
+	switch {
+	case c.GetSession() != w.term || w.meta.GetSession() != w.term:
+		return refuse(StaleSession, "session-ended", c.GetSession(), w.meta.GetSession())
+	case !row.duringRestore && isRestoreOpen(w.meta):
+		return refuse(RestoreUnconfirmed, "restore-unconfirmed", w.meta.GetRestore().GetNumber())
 	}
-	return w.applyPods(c)
-}
-
-func (w *entryTxn) applyPods(c *fsmpb.Command) Result {
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_ObservePods:
-		return w.observePods(b.ObservePods)
-	case *fsmpb.Command_RenewLease:
-		return w.renewLease(b.RenewLease)
-	case *fsmpb.Command_RaiseFeatureLevel:
-		return w.raiseFeatureLevel(b.RaiseFeatureLevel)
-	case *fsmpb.Command_Checkpoint:
-		return w.checkpoint()
+	// Released versions checked the levels 1 and 3 on the way to later commands, and the refusal is hashed.
+	for _, level := range [...]uint32{1, 3} {
+		if level < row.level && !w.atLevel(level) && c.GetObserveCluster() == nil {
+			return w.requireLevel(level)
+		}
 	}
-	return w.applyClouds(c)
-}
-
-func (w *entryTxn) applyClouds(c *fsmpb.Command) Result {
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_PutObject:
-		return w.revokeFormerUsers(b.PutObject.GetObject(), w.createOrReplace(b.PutObject))
-	case *fsmpb.Command_DeleteObject:
-		return w.revokeFormerUsers(b.DeleteObject.GetObject(), w.deleteObject(b.DeleteObject))
-	case *fsmpb.Command_ActOnCloud:
-		return w.actOnCloud(b.ActOnCloud)
-	case *fsmpb.Command_InstallCloudKey:
-		return w.installCloudKey(b.InstallCloudKey)
-	case *fsmpb.Command_RequestCertificates:
-		return w.requestCertificates(b.RequestCertificates)
-	case *fsmpb.Command_ObserveCertificates:
-		return w.observeCertificates(b.ObserveCertificates)
-	case *fsmpb.Command_IdentifyCluster:
-		return w.identifyCluster(b.IdentifyCluster)
-	case *fsmpb.Command_ObserveCluster:
-		return w.observeCluster(b.ObserveCluster)
-	case *fsmpb.Command_DiscloseKubeconfig:
-		return w.discloseKubeconfig(b.DiscloseKubeconfig)
-	}
-	return w.applySecrets(c)
-}
-
-func (w *entryTxn) applySecrets(c *fsmpb.Command) Result {
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_InstallKeyring:
-		return w.installKeyring(b.InstallKeyring)
-	case *fsmpb.Command_UpdateKeyring:
-		return w.updateKeyring(b.UpdateKeyring)
-	case *fsmpb.Command_Reseal:
-		return w.reseal(b.Reseal)
-	case *fsmpb.Command_InstallSeed:
-		return w.installSeed(b.InstallSeed)
-	}
-	return w.applyRestore(c)
-}
-
-// applySigning decides the commands of feature level 3.
-func (w *entryTxn) applySigning(c *fsmpb.Command) Result {
-	if no := w.requireLevel(3); no != nil {
-		return Result{Refusal: no}
-	}
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_AllocateToSigner:
-		return w.allocateToSigner(b.AllocateToSigner)
-	case *fsmpb.Command_DecideSignatures:
-		return w.decideSignatures(b.DecideSignatures)
-	case *fsmpb.Command_ImportHistory:
-		return w.importHistory(b.ImportHistory)
-	}
-	return w.applyMoves(c)
-}
-
-// applyMoves decides the commands of feature level 4 that move keys and stakes.
-func (w *entryTxn) applyMoves(c *fsmpb.Command) Result {
-	if no := w.requireLevel(4); no != nil {
-		return Result{Refusal: no}
-	}
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_AdoptMoreKeys:
-		return w.adoptMoreKeys(b.AdoptMoreKeys.GetFound())
-	case *fsmpb.Command_ExportKeys:
-		return w.exportKeys(b.ExportKeys)
-	case *fsmpb.Command_ObserveImports:
-		return w.observeImports(b.ObserveImports)
-	case *fsmpb.Command_WaiveDeposit:
-		return w.waiveDeposit(b.WaiveDeposit)
-	case *fsmpb.Command_PlanStakeChange:
-		return w.planStakeChange(b.PlanStakeChange)
-	case *fsmpb.Command_SignStakeChange:
-		return w.signStakeChange(b.SignStakeChange)
-	case *fsmpb.Command_FinishStakeChange:
-		return w.finishStakeChange(b.FinishStakeChange)
-	}
-	return Result{Refusal: refuse(Invalid, "command-empty")}
-}
-
-// applyRestore decides the commands of feature level 1.
-func (w *entryTxn) applyRestore(c *fsmpb.Command) Result {
-	if no := w.requireLevel(1); no != nil {
-		return Result{Refusal: no}
-	}
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_StageRestore:
-		return w.stageRestore(b.StageRestore)
-	case *fsmpb.Command_AbandonRestore:
-		return w.abandonRestore(b.AbandonRestore)
-	case *fsmpb.Command_FinishRestore:
-		return w.finishRestore(b.FinishRestore)
-	case *fsmpb.Command_ConfirmRestore:
-		return w.confirmRestore(b.ConfirmRestore)
-	case *fsmpb.Command_SettleAccount:
-		return w.settleAccount(b.SettleAccount)
-	case *fsmpb.Command_ConfirmToken:
-		return w.confirmToken(b.ConfirmToken)
-	case *fsmpb.Command_RecordAct:
-		return w.recordAct(b.RecordAct)
-	}
-	return w.applySigning(c)
+	return w.requireLevel(row.level)
 }

@@ -99,7 +99,7 @@ func TestEveryCommandIsOnRecordOrSaysWhyNot(t *testing.T) {
 }
 
 func commandBodies() protoreflect.FieldDescriptors {
-	return (&fsmpb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName(commandBody).Fields()
+	return (&fsmpb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
 }
 
 // auditedState is the digest of everything whose changes must be recorded.

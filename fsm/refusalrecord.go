@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -26,9 +24,9 @@ func (w *entryTxn) recordRefusal(no *Refusal) {
 	if !w.audited() || isInternal(w.cmd.GetCaller()) || no.Code == StaleSession || no.Code == PoolShort || no.Code == RestoreUnconfirmed {
 		return
 	}
-	action, object := subject(w.cmd)
+	about := subjectOf(w.cmd)
 	a := &fsmpb.Audit{
-		Version: audit.Version, Term: w.term, Caller: w.auditCaller(), Action: action, Object: truncate(object),
+		Version: audit.Version, Term: w.term, Caller: w.auditCaller(), Action: about.action, Object: truncate(about.object),
 		Outcome: audit.Refused(string(no.Code)), Detail: truncate(w.recordedDetail(no)),
 	}
 	if w.repeated(a) || !w.mayRecordRefusal() {
@@ -95,86 +93,6 @@ func (w *entryTxn) mayRecordRefusal() bool {
 	w.meta.AuditRefusals++
 	return true
 }
-
-// subject is the action of a refused command and its object. Commands that are not listed have
-// their name in the protocol.
-func subject(c *fsmpb.Command) (action, object string) {
-	if action, object = keySubject(c); action != "" {
-		return action, object
-	}
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_InstallSeed:
-		return "seed.install", SecretSeed
-	case *fsmpb.Command_CreateToken:
-		return "token.create", tokenID(b.CreateToken.GetToken())
-	case *fsmpb.Command_RevokeToken:
-		return "token.revoke", b.RevokeToken.GetId()
-	case *fsmpb.Command_FinishRestore:
-		return "restore.finish", b.FinishRestore.GetClusterId()
-	case *fsmpb.Command_ConfirmRestore:
-		return "restore.confirm", ""
-	case *fsmpb.Command_ConfirmToken:
-		return "token.confirm", b.ConfirmToken.GetId()
-	case *fsmpb.Command_ResumeDeposits:
-		return "deposits.resume", hexName(b.ResumeDeposits.GetAccount())
-	}
-	if action, object = cloudSubject(c); action != "" {
-		return action, object
-	}
-	m := c.ProtoReflect()
-	if f := m.WhichOneof(m.Descriptor().Oneofs().ByName(commandBody)); f != nil {
-		return string(f.Name()), ""
-	}
-	return "", ""
-}
-
-// keySubject is subject for keys and allocations, empty for other commands.
-func keySubject(c *fsmpb.Command) (action, object string) {
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_Allocate:
-		return "allocation.request", podName(b.Allocate.GetPod())
-	case *fsmpb.Command_AllocateToSigner:
-		return "allocation.request", podName(b.AllocateToSigner.GetPod())
-	case *fsmpb.Command_Release:
-		return "allocation.release", b.Release.GetNamespace() + "/" + b.Release.GetPod()
-	case *fsmpb.Command_ConfirmStopped:
-		return "key.proof", hexName(b.ConfirmStopped.GetPubkey())
-	case *fsmpb.Command_RetireKeys:
-		return "key.retire", hexNames(b.RetireKeys.GetPubkeys())
-	case *fsmpb.Command_ImportKeys:
-		return "key.import", ""
-	case *fsmpb.Command_ExportKeys:
-		return "key.export", hexNames(b.ExportKeys.GetPubkeys())
-	case *fsmpb.Command_PlanStakeChange:
-		return "stake.plan", hexName(b.PlanStakeChange.GetOperation().GetPubkey())
-	case *fsmpb.Command_WaiveDeposit:
-		return "key.waive-deposit", hexName(b.WaiveDeposit.GetPubkey())
-	}
-	return "", ""
-}
-
-// cloudSubject is subject for logical clouds, empty for other commands.
-func cloudSubject(c *fsmpb.Command) (action, object string) {
-	switch b := c.GetBody().(type) {
-	case *fsmpb.Command_PutObject:
-		kind, _ := objectNames(b.PutObject.GetObject())
-		if b.PutObject.GetReplace() {
-			return actionNames[kind] + ".change", objectPath(b.PutObject.GetObject())
-		}
-		return actionNames[kind] + ".create", objectPath(b.PutObject.GetObject())
-	case *fsmpb.Command_DeleteObject:
-		kind, _ := objectNames(b.DeleteObject.GetObject())
-		return actionNames[kind] + ".delete", objectPath(b.DeleteObject.GetObject())
-	case *fsmpb.Command_ActOnCloud:
-		return "cloud." + actionTexts[b.ActOnCloud.GetAction()], b.ActOnCloud.GetProject() + "/" + b.ActOnCloud.GetCloud()
-	case *fsmpb.Command_DiscloseKubeconfig:
-		return "kubeconfig.disclose", b.DiscloseKubeconfig.GetProject() + "/" + b.DiscloseKubeconfig.GetCloud()
-	}
-	return "", ""
-}
-
-// commandBody is the name of the oneof that holds a command's body.
-const commandBody protoreflect.Name = "body"
 
 // hexNames lists public keys, as many as fit a record.
 func hexNames(list [][]byte) string {

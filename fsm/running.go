@@ -76,10 +76,7 @@ func numbers(h hash.Hash, list ...uint64) {
 
 // checkpoint sets a new mark. [entryTxn.checkDivergence] has compared the previous one
 // already.
-func (w *entryTxn) checkpoint() Result {
-	if no := w.requireLevel(1); no != nil {
-		return Result{Refusal: no}
-	}
+func (w *entryTxn) checkpoint(*fsmpb.Checkpoint) Result {
 	w.meta.Mark = &fsmpb.Mark{Index: w.index, Hash: w.meta.GetRunningHash()}
 	return Result{}
 }

@@ -39,7 +39,8 @@ func (w *entryTxn) tick(t *fsmpb.Tick) Result {
 	return Result{}
 }
 
-func (w *entryTxn) setMember(m *fsmpb.Member) Result {
+func (w *entryTxn) setMember(c *fsmpb.SetMember) Result {
+	m := c.GetMember()
 	if m.GetNodeId() == "" || m.GetRaftAddress() == "" {
 		return Result{Refusal: refuse(Invalid, "member-incomplete")}
 	}
@@ -52,7 +53,8 @@ func (w *entryTxn) setMember(m *fsmpb.Member) Result {
 	return Result{}
 }
 
-func (w *entryTxn) removeMember(id string) Result {
+func (w *entryTxn) removeMember(c *fsmpb.RemoveMember) Result {
+	id := c.GetNodeId()
 	m := first[*fsmpb.Member](w.txn, tableMembers, []byte(id))
 	if m == nil {
 		return Result{}

@@ -71,8 +71,9 @@ func tokenID(t *fsmpb.Token) string {
 
 // createToken stores an access token. Its value is the stored [*fsmpb.Token]. Repeating it
 // with the same content changes nothing.
-func (w *entryTxn) createToken(asked *fsmpb.Token) Result {
-	if w.cmd.GetCreateToken().GetBind() {
+func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
+	asked := c.GetToken()
+	if c.GetBind() {
 		return w.bindToken(asked)
 	}
 	if no := checkTokenAt(asked, w.meta.GetFeatureLevel()); no != nil {

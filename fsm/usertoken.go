@@ -67,12 +67,19 @@ func (w *entryTxn) bindToken(asked *fsmpb.Token) Result {
 	return Result{Value: t}
 }
 
-// revokeFormerUsers follows the change or deletion of an object, and returns its result. Tokens
-// must not outlive their user or cloud: they would be valid for the next one of that name.
-func (w *entryTxn) revokeFormerUsers(o *fsmpb.Object, result Result) Result {
-	if result.Refusal != nil || o.GetCloud() == nil {
+// revokingFormerUsers extends the handler that changes or deletes an object. Tokens must not outlive their user or
+// cloud: they would be valid for the next one of that name.
+func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](handle func(*entryTxn, T) Result) func(*entryTxn, T) Result {
+	return func(w *entryTxn, c T) Result {
+		result := handle(w, c)
+		if result.Refusal == nil && c.GetObject().GetCloud() != nil {
+			w.revokeFormerUsers(c.GetObject())
+		}
 		return result
 	}
+}
+
+func (w *entryTxn) revokeFormerUsers(o *fsmpb.Object) {
 	project, name := o.GetCloud().GetProject(), o.GetCloud().GetMetadata().GetName()
 	cloud := w.cloud(project, name).GetCloud()
 	for _, t := range gather(lowerBound[*fsmpb.Token](w.txn, tableTokens, nil)) {
@@ -80,5 +87,4 @@ func (w *entryTxn) revokeFormerUsers(o *fsmpb.Object, result Result) Result {
 			w.dropToken(t)
 		}
 	}
-	return result
 }

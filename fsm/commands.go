@@ -1,0 +1,184 @@
+package fsm
+
+import (
+	"reflect"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// Whether a command may run while a restore is unconfirmed. It must not if it could assign, sign or apply something a
+// second time, because the lost history may have done so. A replacement transaction may: it has the nonce of the known
+// one, so the chain includes only one of them.
+const (
+	duringRestore = true
+	afterRestore  = false
+)
+
+// commands has one row for each command of fsm.proto: its handler, the feature level that brought it, whether it may run
+// during a restore, and the subject of the audit record of its refusal. docs/development.md says how to add one.
+var commands = commandTable(
+	// The cluster
+	row((*entryTxn).beginSession, 0, duringRestore, nil),
+	row((*entryTxn).tick, 0, duringRestore, nil),
+	row((*entryTxn).setMember, 0, duringRestore, nil),
+	row((*entryTxn).removeMember, 0, duringRestore, nil),
+	row((*entryTxn).raiseFeatureLevel, 0, duringRestore, nil),
+	row((*entryTxn).checkpoint, 1, duringRestore, nil),
+	row((*entryTxn).recordAct, 1, duringRestore, nil),
+
+	// Encryption and access
+	row((*entryTxn).installKeyring, 0, duringRestore, nil),
+	row((*entryTxn).updateKeyring, 0, duringRestore, nil),
+	row((*entryTxn).reseal, 0, duringRestore, nil),
+	row((*entryTxn).installSeed, 0, duringRestore, func(*fsmpb.InstallSeed) subject { return subject{"seed.install", SecretSeed} }),
+	row((*entryTxn).createToken, 0, duringRestore, func(c *fsmpb.CreateToken) subject {
+		return subject{"token.create", tokenID(c.GetToken())}
+	}),
+	row((*entryTxn).revokeToken, 0, duringRestore, func(c *fsmpb.RevokeToken) subject { return subject{"token.revoke", c.GetId()} }),
+
+	// Restores
+	row((*entryTxn).stageRestore, 1, duringRestore, nil),
+	row((*entryTxn).abandonRestore, 1, duringRestore, nil),
+	row((*entryTxn).finishRestore, 1, duringRestore, func(c *fsmpb.FinishRestore) subject {
+		return subject{"restore.finish", c.GetClusterId()}
+	}),
+	row((*entryTxn).settleAccount, 1, duringRestore, nil),
+	row((*entryTxn).confirmRestore, 1, duringRestore, func(*fsmpb.ConfirmRestore) subject { return subject{"restore.confirm", ""} }),
+	row((*entryTxn).confirmToken, 1, duringRestore, func(c *fsmpb.ConfirmToken) subject { return subject{"token.confirm", c.GetId()} }),
+
+	// Allocations
+	row((*entryTxn).allocate, 0, afterRestore, requestSubject[*fsmpb.Allocate]),
+	row((*entryTxn).allocateToSigner, 3, afterRestore, requestSubject[*fsmpb.AllocateToSigner]),
+	row((*entryTxn).release, 0, duringRestore, func(c *fsmpb.Release) subject {
+		return subject{"allocation.release", c.GetNamespace() + "/" + c.GetPod()}
+	}),
+	row((*entryTxn).observePods, 0, duringRestore, nil),
+	row((*entryTxn).renewLease, 0, afterRestore, nil),
+
+	// Keys
+	row((*entryTxn).generateKeys, 0, afterRestore, nil),
+	row((*entryTxn).setSpareKeys, 0, duringRestore, nil),
+	row((*entryTxn).adoptKeys, 0, duringRestore, nil),
+	row((*entryTxn).adoptMoreKeys, 4, duringRestore, nil),
+	row((*entryTxn).importKeys, 0, duringRestore, func(*fsmpb.ImportKeys) subject { return subject{"key.import", ""} }),
+	row((*entryTxn).observeImports, 4, duringRestore, nil),
+	row((*entryTxn).waiveDeposit, 4, duringRestore, keySubject[*fsmpb.WaiveDeposit]("key.waive-deposit")),
+	row((*entryTxn).confirmStopped, 0, duringRestore, keySubject[*fsmpb.ConfirmStopped]("key.proof")),
+	row((*entryTxn).observeValidators, 0, duringRestore, nil),
+	row((*entryTxn).retireKeys, 0, duringRestore, keysSubject[*fsmpb.RetireKeys]("key.retire")),
+	row((*entryTxn).exportKeys, 4, afterRestore, keysSubject[*fsmpb.ExportKeys]("key.export")),
+
+	// The remote signer
+	row((*entryTxn).decideSignatures, 3, afterRestore, nil),
+	row((*entryTxn).importHistory, 3, duringRestore, nil),
+
+	// Deposits and stakes
+	row((*entryTxn).openAccount, 0, duringRestore, nil),
+	row((*entryTxn).stopAccount, 0, duringRestore, nil),
+	row((*entryTxn).resumeDeposits, 0, duringRestore, func(c *fsmpb.ResumeDeposits) subject {
+		return subject{"deposits.resume", hexName(c.GetAccount())}
+	}),
+	row((*entryTxn).advanceNonce, 0, duringRestore, nil),
+	row((*entryTxn).seeFinal, 0, duringRestore, nil),
+	row((*entryTxn).setDepositStatus, 0, duringRestore, nil),
+	row((*entryTxn).signDeposits, 0, afterRestore, nil),
+	row((*entryTxn).replaceDeposit, 0, duringRestore, nil),
+	row((*entryTxn).observeDeposits, 0, duringRestore, nil),
+	row((*entryTxn).planStakeChange, 4, afterRestore, func(c *fsmpb.PlanStakeChange) subject {
+		return subject{"stake.plan", hexName(c.GetOperation().GetPubkey())}
+	}),
+	row((*entryTxn).signStakeChange, 4, duringRestore, nil),
+	row((*entryTxn).finishStakeChange, 4, duringRestore, nil),
+
+	// Logical clouds. Later fields have levels of their own: see cloudFieldsLevel.
+	row(revokingFormerUsers((*entryTxn).createOrReplace), 0, duringRestore, func(c *fsmpb.PutObject) subject {
+		if c.GetReplace() {
+			return objectSubject(c.GetObject(), "change")
+		}
+		return objectSubject(c.GetObject(), "create")
+	}),
+	row(revokingFormerUsers((*entryTxn).deleteObject), 0, duringRestore, func(c *fsmpb.DeleteObject) subject {
+		return objectSubject(c.GetObject(), "delete")
+	}),
+	row((*entryTxn).actOnCloud, 0, afterRestore, func(c *fsmpb.ActOnCloud) subject {
+		return subject{"cloud." + actionTexts[c.GetAction()], c.GetProject() + "/" + c.GetCloud()}
+	}),
+	row((*entryTxn).installCloudKey, 0, afterRestore, nil),
+	row((*entryTxn).requestCertificates, 0, afterRestore, nil),
+	row((*entryTxn).observeCertificates, 0, duringRestore, nil),
+	row((*entryTxn).identifyCluster, 0, duringRestore, nil),
+	row((*entryTxn).observeCluster, 4, duringRestore, nil),
+	row((*entryTxn).discloseKubeconfig, 0, afterRestore, func(c *fsmpb.DiscloseKubeconfig) subject {
+		return subject{"kubeconfig.disclose", c.GetProject() + "/" + c.GetCloud()}
+	}),
+)
+
+// commandRow is all that the state machine knows of a kind of command.
+type commandRow struct {
+	body          reflect.Type
+	handle        func(*entryTxn, proto.Message) Result
+	level         uint32
+	duringRestore bool
+	// subject is nil if the action is the command's name in fsm.proto, without an object.
+	subject func(proto.Message) subject
+}
+
+// subject is the action and the object of an audit record. It is hashed: never change one.
+type subject struct{ action, object string }
+
+func row[T proto.Message](handle func(*entryTxn, T) Result, level uint32, duringRestore bool, subjectOf func(T) subject) commandRow {
+	r := commandRow{
+		body: reflect.TypeFor[T](), level: level, duringRestore: duringRestore,
+		handle: func(w *entryTxn, body proto.Message) Result { return handle(w, body.(T)) },
+	}
+	if subjectOf != nil {
+		r.subject = func(body proto.Message) subject { return subjectOf(body.(T)) }
+	}
+	return r
+}
+
+func commandTable(rows ...commandRow) map[reflect.Type]commandRow {
+	byBody := make(map[reflect.Type]commandRow, len(rows))
+	for _, r := range rows {
+		byBody[r.body] = r
+	}
+	return byBody
+}
+
+// commandOf returns the body of a command, its name in fsm.proto, and its row. All are zero if it has no body.
+func commandOf(c *fsmpb.Command) (body proto.Message, name string, row commandRow) {
+	m := c.ProtoReflect()
+	field := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
+	if field == nil {
+		return nil, "", commandRow{}
+	}
+	body = m.Get(field).Message().Interface()
+	return body, string(field.Name()), commands[reflect.TypeOf(body)]
+}
+
+func subjectOf(c *fsmpb.Command) subject {
+	body, name, row := commandOf(c)
+	if row.subject == nil {
+		return subject{action: name}
+	}
+	return row.subject(body)
+}
+
+func requestSubject[T interface{ GetPod() *fsmpb.Pod }](c T) subject {
+	return subject{"allocation.request", podName(c.GetPod())}
+}
+
+func keySubject[T interface{ GetPubkey() []byte }](action string) func(T) subject {
+	return func(c T) subject { return subject{action, hexName(c.GetPubkey())} }
+}
+
+func keysSubject[T interface{ GetPubkeys() [][]byte }](action string) func(T) subject {
+	return func(c T) subject { return subject{action, hexNames(c.GetPubkeys())} }
+}
+
+func objectSubject(o *fsmpb.Object, verb string) subject {
+	kind, _ := objectNames(o)
+	return subject{actionNames[kind] + "." + verb, objectPath(o)}
+}
