@@ -218,13 +218,13 @@ func TestPublicPageShowsNoRequests(t *testing.T) {
 	require.Equal(t, http.StatusAccepted, h.allocate("web-1", "uid-1", 1, "").Code)
 	h.node.generate()
 	h.node.deposit("chain-unreachable", "execution client http://geth.internal:8545 does not answer")
-	page := func(role access.Role) string {
-		return h.do(role, http.MethodGet, "/assignments", "", header("Accept", "text/html")).Body.String()
+	page := func(role access.Role, path string) string {
+		return h.do(role, http.MethodGet, path, "", header("Accept", "text/html")).Body.String()
 	}
-	require.Contains(t, page(""), "web-0")
+	require.Contains(t, page("", "/assignments"), "web-0")
 	for _, private := range []string{"web-1", "geth.internal"} {
-		require.Contains(t, page(access.RoleViewer), private)
-		require.NotContains(t, page(""), private)
+		require.Contains(t, page(access.RoleViewer, "/ui/assignments"), private)
+		require.NotContains(t, page("", "/assignments"), private)
 	}
 }
 
