@@ -14,14 +14,14 @@ import (
 func (w *entryTxn) stopAccount(c *fsmpb.StopAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
-		return Result{Refusal: refuse(NotFound, "account-unknown", c.GetAccount(), c.GetChainId())}
+		return Result{Refusal: refuseAccountUnknown(c.GetAccount(), c.GetChainId())}
 	}
 	nonce := c.GetStop().GetNonce()
 	if c.GetStop().GetReason() == "" || nonce > maxNonce {
-		return Result{Refusal: refuse(Invalid, "stop-invalid")}
+		return Result{Refusal: refuseStopInvalid()}
 	}
 	if known := max(a.GetNextNonce(), a.GetResumedNonce()); nonce <= known {
-		return Result{Refusal: refuse(StaleNonce, "stop-known", nonce, known)}
+		return Result{Refusal: refuseStopKnown(nonce, known)}
 	}
 	w.recordStop(a, c.GetStop().GetReason(), nonce)
 	return Result{}
@@ -47,14 +47,14 @@ func (w *entryTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 func (w *entryTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
-		return Result{Refusal: refuse(NotFound, "account-unknown", c.GetAccount(), c.GetChainId())}
+		return Result{Refusal: refuseAccountUnknown(c.GetAccount(), c.GetChainId())}
 	}
 	stop := a.GetStop()
 	if stop == nil {
 		return Result{}
 	}
 	if n := stop.GetNonce(); n > c.GetNonce() {
-		return Result{Refusal: refuse(StaleNonce, "resume-outdated", a.GetAddress(), n, c.GetNonce(), stop.GetReason())}
+		return Result{Refusal: refuseResumeOutdated(a.GetAddress(), n, c.GetNonce(), stop.GetReason())}
 	}
 	a = proto.CloneOf(a)
 	if n := stop.GetNonce(); n > a.GetNextNonce() {
@@ -72,16 +72,16 @@ func (w *entryTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	switch {
 	case a == nil:
-		return Result{Refusal: refuse(NotFound, "account-unknown", c.GetAccount(), c.GetChainId())}
+		return Result{Refusal: refuseAccountUnknown(c.GetAccount(), c.GetChainId())}
 	case c.GetFrom() != a.GetNextNonce():
-		return Result{Refusal: refuse(StaleNonce, "advance-outdated", c.GetFrom(), a.GetNextNonce())}
+		return Result{Refusal: refuseAdvanceOutdated(c.GetFrom(), a.GetNextNonce())}
 	case c.GetTo() <= c.GetFrom():
-		return Result{Refusal: refuse(Invalid, "advance-invalid", c.GetFrom(), c.GetTo())}
+		return Result{Refusal: refuseAdvanceInvalid(c.GetFrom(), c.GetTo())}
 	case a.GetStop() != nil || c.GetTo() > a.GetResumedNonce():
-		return Result{Refusal: refuse(AccountStopped, "advance-unconfirmed", c.GetTo(), a.GetResumedNonce())}
+		return Result{Refusal: refuseAdvanceUnconfirmed(c.GetTo(), a.GetResumedNonce())}
 	}
 	if d := w.depositWithNonce(a, c.GetFrom()); d != nil {
-		return Result{Refusal: refuse(StaleNonce, "advance-signed", c.GetFrom(), d.GetPubkey())}
+		return Result{Refusal: refuseAdvanceSigned(c.GetFrom(), d.GetPubkey())}
 	}
 	a = proto.CloneOf(a)
 	a.GivenUp = append(a.GetGivenUp(), &fsmpb.NonceRange{First: c.GetFrom(), Last: c.GetTo() - 1})

@@ -11,7 +11,7 @@ import (
 // cannot differ about which ones exist. Its value is nil.
 func (w *entryTxn) recordAct(c *fsmpb.RecordAct) Result {
 	if c.GetAction() == "" {
-		return Result{Refusal: refuse(Invalid, "operation-unnamed")}
+		return Result{Refusal: refuseOperationUnnamed()}
 	}
 	if c.GetFailed() == "" {
 		w.record(c.GetAction(), c.GetObject(), c.GetDetail())

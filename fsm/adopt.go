@@ -22,7 +22,7 @@ const (
 // deposits may have keystores for them.
 func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	if w.secret(SecretSeed) == nil {
-		return Result{Refusal: refuse(SeedMissing, "seed-missing")}
+		return Result{Refusal: refuseSeedMissing()}
 	}
 	if no := w.checkSearch(c); no != nil {
 		return Result{Refusal: no}
@@ -57,7 +57,7 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	found := c.GetFound()
 	if w.secret(SecretSeed) == nil {
-		return Result{Refusal: refuse(SeedMissing, "seed-missing")}
+		return Result{Refusal: refuseSeedMissing()}
 	}
 	if no := w.checkAllFound(&fsmpb.AdoptKeys{Found: found, Search: &fsmpb.SeedSearch{NextIndex: maxIndex}}); no != nil {
 		return Result{Refusal: no}
@@ -84,23 +84,23 @@ func (w *entryTxn) checkAllFound(c *fsmpb.AdoptKeys) *Refusal {
 func (w *entryTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	s, old := c.GetSearch(), w.meta.GetSeedSearch()
 	if s.GetChainId() == 0 || len(s.GetGenesisHash()) != blockHashLength || len(s.GetContract()) != addressLength {
-		return refuse(Invalid, "search-incomplete")
+		return refuseSearchIncomplete()
 	}
 	if no := w.checkGenesis(s.GetChainId(), s.GetGenesisHash()); no != nil {
 		return no
 	}
 	if s.GetNextIndex() < c.GetFirstIndex() || s.GetNextIndex() > maxIndex {
-		return refuse(Invalid, "search-range-invalid", c.GetFirstIndex(), s.GetNextIndex())
+		return refuseSearchRangeInvalid(c.GetFirstIndex(), s.GetNextIndex())
 	}
 	from := uint64(0) // another contract or earlier events: search all
 	if SameSearch(s, old) {
 		if old.GetDone() {
-			return refuse(StaleIndex, "search-finished")
+			return refuseSearchFinished()
 		}
 		from = old.GetNextIndex()
 	}
 	if c.GetFirstIndex() != from {
-		return refuse(StaleIndex, "search-outdated", c.GetFirstIndex(), from)
+		return refuseSearchOutdated(c.GetFirstIndex(), from)
 	}
 	return nil
 }
@@ -118,15 +118,15 @@ func (w *entryTxn) checkFound(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Ref
 		least = c.GetFound()[i-1].GetIndex() + 1
 	}
 	if len(f.GetPubkey()) != PubkeyLength || index < least || index >= c.GetSearch().GetNextIndex() || len(f.GetStake().GetTxHash()) != blockHashLength {
-		return refuse(Invalid, "found-key-invalid", i, len(f.GetPubkey()), index, len(f.GetStake().GetTxHash()))
+		return refuseFoundKeyInvalid(i, len(f.GetPubkey()), index, len(f.GetStake().GetTxHash()))
 	}
 	for _, earlier := range c.GetFound()[:i] {
 		if bytes.Equal(earlier.GetPubkey(), f.GetPubkey()) {
-			return refuse(Invalid, "found-key-duplicate", i)
+			return refuseFoundKeyDuplicate(i)
 		}
 	}
 	if k := w.key(f.GetPubkey()); k != nil && !k.GetImported() && k.GetIndex() != index {
-		return refuse(StaleIndex, "key-index-differs", f.GetPubkey(), k.GetIndex(), index)
+		return refuseKeyIndexDiffers(f.GetPubkey(), k.GetIndex(), index)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 	}
 	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexID) {
 		if pubkey, ok := unknown[k.GetIndex()]; ok && !k.GetImported() {
-			return refuse(StaleIndex, "index-key-differs", k.GetIndex(), k.GetPubkey(), pubkey)
+			return refuseIndexKeyDiffers(k.GetIndex(), k.GetPubkey(), pubkey)
 		}
 	}
 	return nil

@@ -29,7 +29,7 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 		return Result{Refusal: no}
 	}
 	if n == 0 || n > MaxKeysPerPod {
-		return Result{Refusal: refuse(Invalid, "key-count-invalid", n, MaxKeysPerPod)}
+		return Result{Refusal: refuseKeyCountInvalid(n, MaxKeysPerPod)}
 	}
 	if no := w.checkCustody(c); no != nil {
 		return Result{Refusal: no}

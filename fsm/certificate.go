@@ -29,11 +29,11 @@ func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	switch cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
 	case o == nil:
-		return Result{Refusal: refuse(NotFound, "cloud-unknown", c.GetProject(), c.GetCloud())}
+		return Result{Refusal: refuseCloudUnknown(c.GetProject(), c.GetCloud())}
 	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetUser() == "":
-		return Result{Refusal: refuse(StaleGeneration, "cloud-key-outdated", c.GetGeneration(), objectText(o), stateText(cloud), cloud.GetGeneration())}
+		return Result{Refusal: refuseCloudKeyOutdated(c.GetGeneration(), objectText(o), stateText(cloud), cloud.GetGeneration())}
 	case cloud.GetKey() != nil:
-		return Result{Refusal: refuse(Exists, "cloud-key-exists", objectText(o), c.GetGeneration())}
+		return Result{Refusal: refuseCloudKeyExists(objectText(o), c.GetGeneration())}
 	}
 	if no := checkCloudKey(c.GetKey()); no != nil {
 		return Result{Refusal: no}
@@ -42,7 +42,7 @@ func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 		return Result{Refusal: no}
 	}
 	if n := len(c.GetRequests()); n > maxObserve {
-		return Result{Refusal: refuse(Invalid, "cloud-request-count-invalid", n, maxObserve)}
+		return Result{Refusal: refuseCloudRequestCountInvalid(n, maxObserve)}
 	}
 	w.storeKey(o, c.GetGeneration(), c.GetKey())
 	w.record("cloud.key", objectPath(o), fmt.Sprintf("generation %d, %s", c.GetGeneration(), c.GetKey().GetCommonName()))
@@ -54,11 +54,11 @@ func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 
 func checkCloudKey(k *fsmpb.CloudKey) *Refusal {
 	if k.GetCommonName() == "" || len(k.GetCommonName()) > maxObjectName {
-		return refuse(Invalid, "cloud-key-name-invalid", maxObjectName)
+		return refuseCloudKeyNameInvalid(maxObjectName)
 	}
 	for _, part := range [][]byte{k.GetSealed(), k.GetPublicKey(), k.GetRequest()} {
 		if len(part) == 0 || len(part) > maxCloudKey {
-			return refuse(Invalid, "cloud-key-incomplete", maxCloudKey)
+			return refuseCloudKeyIncomplete(maxCloudKey)
 		}
 	}
 	return nil
@@ -71,7 +71,7 @@ type Requested int
 // ones are skipped; if all are, the command is refused.
 func (w *entryTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 	if n := len(c.GetRequests()); n == 0 || n > maxObserve {
-		return Result{Refusal: refuse(Invalid, "certificate-request-count-invalid", n, maxObserve)}
+		return Result{Refusal: refuseCertificateRequestCountInvalid(n, maxObserve)}
 	}
 	done := 0
 	for _, r := range c.GetRequests() {
@@ -80,7 +80,7 @@ func (w *entryTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 		}
 	}
 	if done == 0 {
-		return Result{Refusal: refuse(StaleGeneration, "certificate-requests-outdated")}
+		return Result{Refusal: refuseCertificateRequestsOutdated()}
 	}
 	return Result{Value: Requested(done)}
 }
@@ -124,15 +124,15 @@ func (w *entryTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration())
 	switch {
 	case o == nil:
-		return Result{Refusal: refuse(NotFound, "cloud-unknown", c.GetProject(), c.GetCloud())}
+		return Result{Refusal: refuseCloudUnknown(c.GetProject(), c.GetCloud())}
 	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetKey() == nil && !LiveChanges(w.meta):
-		return Result{Refusal: refuse(StaleGeneration, "generation-outdated", objectText(o), stateText(cloud), cloud.GetGeneration(), c.GetGeneration())}
+		return Result{Refusal: refuseGenerationOutdated(objectText(o), stateText(cloud), cloud.GetGeneration(), c.GetGeneration())}
 	case len(c.GetReferences()) == 0:
-		return Result{Refusal: refuse(Invalid, "kubeconfig-without-reference")}
+		return Result{Refusal: refuseKubeconfigWithoutReference()}
 	}
 	for _, reference := range c.GetReferences() {
 		if row := w.certificateFor(c.GetProject(), c.GetCloud(), reference, c.GetGeneration()); row.GetPem() == "" && row.GetAccountRevision() == 0 {
-			return Result{Refusal: refuse(StaleGeneration, "certificate-missing", objectText(o), truncate(reference), c.GetGeneration())}
+			return Result{Refusal: refuseCertificateMissing(objectText(o), truncate(reference), c.GetGeneration())}
 		}
 	}
 	detail := fmt.Sprintf("generation %d: %s", c.GetGeneration(), truncateList(c.GetReferences()))

@@ -16,7 +16,7 @@ type Observed int
 // older generation, round or request are skipped; if all are, the command is refused.
 func (w *entryTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 	if n := len(c.GetObservations()); n == 0 || n > maxObserve {
-		return Result{Refusal: refuse(Invalid, "observation-count-invalid", n, maxObserve)}
+		return Result{Refusal: refuseObservationCountInvalid(n, maxObserve)}
 	}
 	done := 0
 	var no *Refusal
@@ -34,7 +34,7 @@ func (w *entryTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal {
 	old := w.certificateFor(o.GetProject(), o.GetCloud(), o.GetReference(), o.GetGeneration())
 	if old == nil || old.GetGeneration() != o.GetGeneration() {
-		return refuse(StaleGeneration, "certificate-outdated", o.GetProject(), o.GetCloud(), truncate(o.GetReference()), o.GetGeneration(), old.GetGeneration())
+		return refuseCertificateOutdated(o.GetProject(), o.GetCloud(), truncate(o.GetReference()), o.GetGeneration(), old.GetGeneration())
 	}
 	row := proto.CloneOf(old)
 	var no *Refusal
@@ -77,16 +77,16 @@ func (w *entryTxn) observeRemoval(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 			row.Remarks = remarksOf(o)
 		}
 	case o.GetKind() != fsmpb.CertificateObservation_KIND_STUCK:
-		return refuse(StaleGeneration, "certificate-in-removal", certificatePath(row))
+		return refuseCertificateInRemoval(certificatePath(row))
 	case o.GetCode() != CodeStuck:
-		return refuse(Invalid, "certificate-code-invalid", CodeStuck)
+		return refuseCertificateCodeInvalid(CodeStuck)
 	}
 	return nil
 }
 
 func (w *entryTxn) observeApplied(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
 	if o.GetRevision() > row.GetWanted() {
-		return refuse(Invalid, "revision-invalid", o.GetRevision(), row.GetWanted())
+		return refuseRevisionInvalid(o.GetRevision(), row.GetWanted())
 	}
 	if o.GetRevision() >= row.GetApplied() {
 		row.Remarks = remarksOf(o)
@@ -112,10 +112,10 @@ func (w *entryTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 	switch {
 	case !waits, o.GetRound() != row.GetRound(), uid != "" && uid != o.GetRequestUid(),
 		o.GetRequestUid() == "" && o.GetKind() != fsmpb.CertificateObservation_KIND_LOST:
-		return refuse(StaleGeneration, "certificate-request-outdated",
+		return refuseCertificateRequestOutdated(
 			truncate(o.GetRequestUid()), o.GetRound(), certificatePath(row), uid, row.GetRound(), waits)
 	case len(o.GetRequestUid()) > maxName:
-		return refuse(Invalid, "uid-invalid", len(o.GetRequestUid()))
+		return refuseUIDInvalid(len(o.GetRequestUid()))
 	}
 	row.RequestUid = o.GetRequestUid()
 	detail := fmt.Sprintf("%s, UID %s", row.GetRequestName(), row.GetRequestUid())
@@ -141,7 +141,7 @@ func (w *entryTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 		row.State, row.RequestUid = fsmpb.CertificateState_CERTIFICATE_STATE_WANTED, ""
 		w.record("certificate.lost", certificatePath(row), truncate(detail+": "+o.GetDetail()))
 	default:
-		return refuse(Invalid, "observation-kind-unknown", o.GetKind())
+		return refuseObservationKindUnknown(o.GetKind())
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (w *entryTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 func (w *entryTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObservation, detail string) *Refusal {
 	from, to := o.GetNotBeforeWallMs(), o.GetNotAfterWallMs()
 	if n := len(o.GetPem()); n == 0 || n > maxCertificate || from < 0 || to <= from || o.GetSerial() == "" || len(o.GetSerial()) > maxName {
-		return refuse(Invalid, "certificate-invalid", n, truncate(o.GetSerial()), from, to)
+		return refuseCertificateInvalid(n, truncate(o.GetSerial()), from, to)
 	}
 	row.State = fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED
 	row.Pem, row.Serial, row.NotBeforeWallMs, row.NotAfterWallMs = o.GetPem(), o.GetSerial(), from, to
@@ -162,7 +162,7 @@ func (w *entryTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 // observeRejected discards a certificate that no longer logs in, and requests another one.
 func (w *entryTxn) observeRejected(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
 	if row.GetPem() == "" || row.GetSerial() != o.GetSerial() {
-		return refuse(StaleGeneration, "certificate-requests-outdated")
+		return refuseCertificateRequestsOutdated()
 	}
 	row.RejectedSerial, row.RejectedWallMs = row.GetSerial(), w.cmd.GetWallMs()
 	forgetCertificate(row, certificateWanted)

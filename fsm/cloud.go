@@ -134,13 +134,13 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 	switch from, known := statesForAction[a.GetAction()]; {
 	case !known:
-		return refuse(Invalid, "cloud-action-unknown", a.GetAction())
+		return refuseCloudActionUnknown(a.GetAction())
 	case o == nil:
-		return refuse(NotFound, "cloud-unknown", a.GetProject(), a.GetCloud())
+		return refuseCloudUnknown(a.GetProject(), a.GetCloud())
 	case !slices.Contains(from, o.GetCloud().GetState()):
-		return refuse(WrongState, "cloud-action-not-possible", objectText(o), stateText(o.GetCloud()), actionTexts[a.GetAction()], statesText(from))
+		return refuseCloudActionNotPossible(objectText(o), stateText(o.GetCloud()), actionTexts[a.GetAction()], statesText(from))
 	case o.GetCloud().GetAdmin() && a.GetAction() == fsmpb.ActOnCloud_ACTION_ROTATE_KEY:
-		return refuse(WrongState, "cloud-level-0", a.GetProject(), a.GetCloud(), "key")
+		return refuseCloudLevel0WrongState(a.GetProject(), a.GetCloud(), "key")
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 func (w *entryTxn) stop(c *fsmpb.LogicalCloud) *Refusal {
 	switch past := c.GetActions(); {
 	case len(past) > 0 && past[len(past)-1].GetAction() == actionTexts[fsmpb.ActOnCloud_ACTION_STOP]:
-		return refuse(WrongState, "cloud-stopped", c.GetProject(), c.GetMetadata().GetName())
+		return refuseCloudStopped(c.GetProject(), c.GetMetadata().GetName())
 	case c.GetState() == fsmpb.CloudState_CLOUD_STATE_INSTANTIATING:
 		w.enter(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED)
 	case c.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATING:

@@ -29,9 +29,9 @@ func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 	}
 	switch {
 	case len(p.GetReferences()) == 0:
-		return nil, refuse(Incomplete, "cloud-without-reference", project, name)
+		return nil, refuseCloudWithoutReference(project, name)
 	case !primary:
-		return nil, refuse(Incomplete, "cloud-without-permission", project, name, c.GetNamespace())
+		return nil, refuseCloudWithoutPermission(project, name, c.GetNamespace())
 	}
 	p.Revision = w.nextGeneration()
 	if LiveChanges(w.meta) {
@@ -49,7 +49,7 @@ func (w *entryTxn) checkNamespace(c *fsmpb.LogicalCloud, r *fsmpb.ClusterReferen
 				continue
 			}
 			if o := w.cloud(other.GetProject(), other.GetCloud()).GetCloud(); o.GetNamespace() == c.GetNamespace() {
-				return refuse(InUse, "namespace-in-use", c.GetNamespace(), r.GetProvider(), r.GetCluster())
+				return refuseNamespaceInUse(c.GetNamespace(), r.GetProvider(), r.GetCluster())
 			}
 		}
 	}

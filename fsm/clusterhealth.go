@@ -13,7 +13,7 @@ import (
 func (w *entryTxn) observeCluster(c *fsmpb.ObserveCluster) Result {
 	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
 	if o == nil {
-		return Result{Refusal: refuse(NotFound, "cluster-unknown", c.GetProvider(), c.GetCluster())}
+		return Result{Refusal: refuseClusterUnknown(c.GetProvider(), c.GetCluster())}
 	}
 	next := proto.CloneOf(o)
 	k := next.GetCluster()

@@ -75,9 +75,9 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r := w.meta.GetRestore()
 	switch {
 	case c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR:
-		return Result{Refusal: refuse(Invalid, "restore-proof-invalid", c.GetProof().GetKind())}
+		return Result{Refusal: refuseRestoreProofInvalid(c.GetProof().GetKind())}
 	case r == nil || r.GetNumber() != c.GetNumber():
-		return Result{Refusal: refuse(NotFound, "restore-outdated", c.GetNumber(), r.GetNumber())}
+		return Result{Refusal: refuseRestoreOutdated(c.GetNumber(), r.GetNumber())}
 	case !r.GetOpen():
 		return Result{}
 	}
@@ -86,7 +86,7 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 		for i, m := range list {
 			codes[i], details[i] = m.Code, m.recordText()
 		}
-		return Result{Refusal: refuse(RestoreIncomplete, "restore-incomplete", strings.Join(details, "; "), strings.Join(codes, ", "))}
+		return Result{Refusal: refuseRestoreIncomplete(strings.Join(details, "; "), strings.Join(codes, ", "))}
 	}
 	r = proto.CloneOf(r)
 	r.Open, r.ConfirmedBy, r.ConfirmedWallMs = false, truncate(w.cmd.GetCaller().GetName()), w.cmd.GetWallMs()
@@ -124,15 +124,15 @@ func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	switch next := c.GetNextNonce(); {
 	case a == nil:
-		return Result{Refusal: refuse(NotFound, "account-unknown", c.GetAccount(), c.GetChainId())}
+		return Result{Refusal: refuseAccountUnknown(c.GetAccount(), c.GetChainId())}
 	case next > maxNonce:
-		return Result{Refusal: refuse(Invalid, "nonce-invalid", next)}
+		return Result{Refusal: refuseNonceInvalid(next)}
 	case !a.GetUnsettled() && next == a.GetNextNonce():
 		return Result{}
 	case !a.GetUnsettled() && !isRestoreOpen(w.meta):
-		return Result{Refusal: refuse(WrongState, "account-settled", c.GetAccount(), c.GetChainId())}
+		return Result{Refusal: refuseAccountSettled(c.GetAccount(), c.GetChainId())}
 	case next < a.GetNextNonce():
-		return Result{Refusal: refuse(StaleNonce, "nonce-outdated", next, a.GetNextNonce())}
+		return Result{Refusal: refuseNonceOutdated(next, a.GetNextNonce())}
 	}
 	if isRestoreOpen(w.meta) {
 		w.meta.SeedSearch = nil
@@ -165,7 +165,7 @@ func (w *entryTxn) confirmToken(c *fsmpb.ConfirmToken) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
 	switch {
 	case t == nil:
-		return Result{Refusal: refuse(NotFound, "token-unknown", truncate(c.GetId()))}
+		return Result{Refusal: refuseTokenUnknown(truncate(c.GetId()))}
 	case !t.GetSuspended():
 		return Result{Value: t}
 	}

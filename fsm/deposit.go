@@ -13,18 +13,18 @@ const PubkeyLength = 48
 // a late repeat is refused. The index of an imported key is skipped: it has a deposit already.
 func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	if w.secret(SecretSeed) == nil {
-		return Result{Refusal: refuse(SeedMissing, "seed-missing")}
+		return Result{Refusal: refuseSeedMissing()}
 	}
 	if c.GetFirstIndex() != w.meta.GetNextIndex() {
-		return Result{Refusal: refuse(StaleIndex, "index-outdated", c.GetFirstIndex(), w.meta.GetNextIndex())}
+		return Result{Refusal: refuseIndexOutdated(c.GetFirstIndex(), w.meta.GetNextIndex())}
 	}
 	seen := make(map[string]bool, len(c.GetPubkeys()))
 	for i, pubkey := range c.GetPubkeys() {
 		if len(pubkey) != PubkeyLength {
-			return Result{Refusal: refuse(Invalid, "pubkey-invalid", i, len(pubkey))}
+			return Result{Refusal: refusePubkeyInvalid(i, len(pubkey))}
 		}
 		if known := w.key(pubkey); seen[string(pubkey)] || known != nil && !known.GetImported() {
-			return Result{Refusal: refuse(StaleIndex, "key-known", pubkey)}
+			return Result{Refusal: refuseKeyKnown(pubkey)}
 		}
 		seen[string(pubkey)] = true
 	}
@@ -93,7 +93,7 @@ const (
 func (w *entryTxn) openAccount(c *fsmpb.OpenAccount) Result {
 	a := c.GetAccount()
 	if a.GetChainId() == 0 || len(a.GetAddress()) != 20 || len(a.GetGenesisHash()) != 32 || a.GetNextNonce() > maxNonce {
-		return Result{Refusal: refuse(Invalid, "account-incomplete")}
+		return Result{Refusal: refuseAccountIncomplete()}
 	}
 	if no := w.checkGenesis(a.GetChainId(), a.GetGenesisHash()); no != nil {
 		return Result{Refusal: no}
@@ -122,11 +122,11 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	seen := make(map[string]bool, len(c.GetDeposits()))
 	for i, s := range c.GetDeposits() {
 		if want := account.GetNextNonce() + uint64(i); s.GetAttempt().GetNonce() != want {
-			return Result{Refusal: refuse(StaleNonce, "nonce-outdated", s.GetAttempt().GetNonce(), want)}
+			return Result{Refusal: refuseNonceOutdated(s.GetAttempt().GetNonce(), want)}
 		}
 		d := w.deposit(s.GetPubkey())
 		if d == nil || !w.isWanted(d) || seen[string(s.GetPubkey())] {
-			return Result{Refusal: refuse(NotPlanned, "deposit-not-planned", s.GetPubkey())}
+			return Result{Refusal: refuseDepositNotPlanned(s.GetPubkey())}
 		}
 		if no := checkSigned(s); no != nil {
 			return Result{Refusal: no}
@@ -151,13 +151,13 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 func (w *entryTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Account, *Refusal) {
 	account := w.account(chainID, address)
 	if account == nil {
-		return nil, refuse(NotFound, "account-unknown", address, chainID)
+		return nil, refuseAccountUnknown(address, chainID)
 	}
 	if s := account.GetStop(); s != nil {
-		return nil, refuse(AccountStopped, "account-stopped", address, chainID, s.GetReason())
+		return nil, refuseAccountStopped(address, chainID, s.GetReason())
 	}
 	if account.GetUnsettled() {
-		return nil, refuse(RestoreUnconfirmed, "account-unsettled", address, chainID)
+		return nil, refuseAccountUnsettled(address, chainID)
 	}
 	return account, nil
 }
@@ -168,9 +168,9 @@ func checkSigned(s *fsmpb.SignedDeposit) *Refusal {
 	a := s.GetAttempt()
 	switch n := len(a.GetRaw()); {
 	case n == 0 || n > maxRaw || len(a.GetTxHash()) != 32:
-		return refuse(Invalid, "deposit-transaction-invalid", s.GetPubkey(), n, len(a.GetTxHash()))
+		return refuseDepositTransactionInvalid(s.GetPubkey(), n, len(a.GetTxHash()))
 	case len(s.GetCredentials()) != 32 || len(s.GetSignature()) != 96:
-		return refuse(Invalid, "deposit-data-invalid", s.GetPubkey(), len(s.GetCredentials()), len(s.GetSignature()))
+		return refuseDepositDataInvalid(s.GetPubkey(), len(s.GetCredentials()), len(s.GetSignature()))
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func (w *entryTxn) waiveDeposit(c *fsmpb.WaiveDeposit) Result {
 		return Result{}
 	}
 	if k.GetFence() != c.GetFence() {
-		return Result{Refusal: refuse(StaleFence, "key-fence-outdated", c.GetFence(), hexName(c.GetPubkey()), k.GetFence())}
+		return Result{Refusal: refuseKeyFenceOutdated(c.GetFence(), hexName(c.GetPubkey()), k.GetFence())}
 	}
 	w.setDepositCheck(k, fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED, "key.waive-deposit")
 	w.endQuarantinesWithoutPod()

@@ -41,15 +41,15 @@ const maxWeiDigits = 78
 
 func checkFunds(f *fsmpb.Funds) *Refusal {
 	if n := len(f.GetAccount()); n != 0 && n != 20 {
-		return refuse(Invalid, "address-invalid", n)
+		return refuseAddressInvalid(n)
 	}
 	for _, wei := range []string{f.GetBalanceWei(), f.GetGasPriceWei(), f.GetInFlightWei(), f.GetWaitingWei(), f.GetMissingWei()} {
 		if len(wei) > maxWeiDigits {
-			return refuse(Invalid, "amount-too-long", len(wei))
+			return refuseAmountTooLong(len(wei))
 		}
 		for _, r := range wei {
 			if r < '0' || r > '9' {
-				return refuse(Invalid, "amount-invalid", wei)
+				return refuseAmountInvalid(wei)
 			}
 		}
 	}

@@ -8,7 +8,7 @@ import (
 // only one in use. Every disclosure is recorded, also a repeated one. Its value is nil.
 func (w *entryTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	if id := c.GetExportId(); id == "" || len(id) > maxName {
-		return Result{Refusal: refuse(Invalid, "export-id-invalid", maxName)}
+		return Result{Refusal: refuseExportIDInvalid(maxName)}
 	}
 	for _, pubkey := range c.GetPubkeys() {
 		if no := w.checkExport(c, pubkey); no != nil {
@@ -42,9 +42,9 @@ func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 	k := w.key(pubkey)
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_UNSPECIFIED:
-		return refuse(NotFound, "key-unknown", hexName(pubkey))
+		return refuseKeyUnknown(hexName(pubkey))
 	case fsmpb.KeyState_KEY_STATE_GENERATED, fsmpb.KeyState_KEY_STATE_DEPOSITING:
-		return refuse(WrongState, "key-not-deposited", hexName(pubkey))
+		return refuseKeyNotDeposited(hexName(pubkey))
 	case fsmpb.KeyState_KEY_STATE_RETIRED:
 		return checkRepeatedExport(c, k)
 	case fsmpb.KeyState_KEY_STATE_HELD:
@@ -52,7 +52,7 @@ func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 			return w.refuseInUse(k)
 		}
 		if !c.GetForce() {
-			return refuse(KeyInUse, "key-with-signer", hexName(pubkey), podName(k.GetHolder()))
+			return refuseKeyWithSigner(hexName(pubkey), podName(k.GetHolder()))
 		}
 	case fsmpb.KeyState_KEY_STATE_RESTING: // allowed if only its deposit is missing
 		if k.GetProof() == nil || k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
@@ -68,9 +68,9 @@ func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 func checkRepeatedExport(c *fsmpb.ExportKeys, k *fsmpb.Key) *Refusal {
 	switch {
 	case k.GetRetiredReason() != RetiredExported:
-		return refuse(WrongState, "key-retired", hexName(k.GetPubkey()), k.GetRetiredReason())
+		return refuseKeyRetired(hexName(k.GetPubkey()), k.GetRetiredReason())
 	case k.GetRetiredDetail() != c.GetExportId() && !c.GetAgain():
-		return refuse(WrongState, "key-exported", hexName(k.GetPubkey()), k.GetRetiredDetail())
+		return refuseKeyExported(hexName(k.GetPubkey()), k.GetRetiredDetail())
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ func (v *View) Accepts(c *fsmpb.Command) error {
 	}
 	_, _, row := commandOf(c)
 	if level := max(row.level, cloudFieldsLevel(c)); v.Meta().GetFeatureLevel() < level {
-		return refuse(FeatureRefused, "feature-level-low", level, v.Meta().GetFeatureLevel())
+		return refuseFeatureLevelLow(level, v.Meta().GetFeatureLevel())
 	}
 	return nil
 }
@@ -66,5 +66,5 @@ func (w *entryTxn) requireLevel(level uint32) *Refusal {
 	if w.atLevel(level) {
 		return nil
 	}
-	return refuse(FeatureRefused, "feature-level-low", level, w.meta.GetFeatureLevel())
+	return refuseFeatureLevelLow(level, w.meta.GetFeatureLevel())
 }

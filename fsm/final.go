@@ -11,7 +11,7 @@ import (
 func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
 	b := c.GetBlock()
 	if b.GetChainId() == 0 || len(b.GetGenesisHash()) != blockHashLength || len(b.GetHash()) != blockHashLength {
-		return Result{Refusal: refuse(Invalid, "final-block-incomplete")}
+		return Result{Refusal: refuseFinalBlockIncomplete()}
 	}
 	if no := w.checkGenesis(b.GetChainId(), b.GetGenesisHash()); no != nil {
 		return Result{Refusal: no}
@@ -29,7 +29,7 @@ func (w *entryTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
 	// Whichever account was the chain's first, all have the same genesis.
 	for known := range rows[*fsmpb.Account](w.txn, tableAccounts, indexID, orderKey(chainID)...) {
 		if !bytes.Equal(known.GetGenesisHash(), genesis) {
-			return refuse(ForeignChain, "chain-differs", chainID, known.GetGenesisHash(), genesis)
+			return refuseChainDiffers(chainID, known.GetGenesisHash(), genesis)
 		}
 		break
 	}

@@ -43,15 +43,15 @@ func (w *entryTxn) checkFinish(c *fsmpb.FinishRestore) *Refusal {
 	s, mine := w.meta.GetStaging(), w.meta.GetClusterId()
 	switch {
 	case s == nil || s.GetRestoreId() != c.GetRestoreId():
-		return refuse(NotFound, "restore-not-uploaded", truncate(c.GetRestoreId()))
+		return refuseRestoreNotUploaded(truncate(c.GetRestoreId()))
 	case c.GetClusterId() == "" || len(c.GetClusterId()) > maxName:
-		return refuse(Invalid, "backup-cluster-missing")
+		return refuseBackupClusterMissing()
 	case w.isBlank():
 		return nil
 	case c.GetClusterId() == mine && !c.GetForce():
-		return refuse(InUse, "restore-discards-changes", mine)
+		return refuseRestoreDiscardsChanges(mine)
 	case c.GetClusterId() != mine && c.GetReplaces() != mine:
-		return refuse(InUse, "restore-replaces-cluster", mine, c.GetClusterId())
+		return refuseRestoreReplacesCluster(mine, c.GetClusterId())
 	}
 	return nil
 }
@@ -66,12 +66,12 @@ func (w *entryTxn) decodeStaged(c *fsmpb.FinishRestore) (*store, *Refusal) {
 	staged := func() io.Reader { return (&View{txn: w.txn}).Staged() }
 	sum := sha256.New()
 	if _, err := io.Copy(sum, staged()); err != nil || !bytes.Equal(sum.Sum(nil), c.GetSha256()) {
-		return nil, refuse(DamagedBackup, "backup-checksum-differs")
+		return nil, refuseBackupChecksumDiffers()
 	}
 	s, err := decode(staged())
 	if err != nil {
 		w.unreadable = fmt.Errorf("the backup that the leader restores: %w", err)
-		return nil, refuse(DamagedBackup, "backup-unreadable")
+		return nil, refuseBackupUnreadable()
 	}
 	return s, s.checkIdentity(c.GetClusterId(), c.GetIndex(), w.meta.GetFeatureLevel())
 }
@@ -93,9 +93,9 @@ func (s *store) checkIdentity(clusterID string, index uint64, level uint32) *Ref
 	m := (&View{txn: s.db.Txn(false), from: s}).Meta()
 	switch {
 	case m.GetClusterId() != clusterID || m.GetAppliedIndex() != index:
-		return refuse(DamagedBackup, "backup-differs")
+		return refuseBackupDiffers()
 	case m.GetFeatureLevel() > level:
-		return refuse(FeatureRefused, "backup-level-high", m.GetFeatureLevel(), level)
+		return refuseBackupLevelHigh(m.GetFeatureLevel(), level)
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 		next = max(next, was.GetNextIndex())
 	}
 	if next+IndexLeap > maxIndex {
-		return refuse(Invalid, "seed-exhausted", next)
+		return refuseSeedExhausted(next)
 	}
 	w.meta.NextIndex = next + IndexLeap
 	r.NextIndex = w.meta.GetNextIndex()

@@ -12,13 +12,13 @@ func (w *entryTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
 	switch was := o.GetCluster().GetUid(); {
 	case o == nil:
-		return Result{Refusal: refuse(NotFound, "cluster-unknown", c.GetProvider(), c.GetCluster())}
+		return Result{Refusal: refuseClusterUnknown(c.GetProvider(), c.GetCluster())}
 	case c.GetUid() == "" || len(c.GetUid()) > maxName:
-		return Result{Refusal: refuse(Invalid, "uid-invalid", len(c.GetUid()))}
+		return Result{Refusal: refuseUIDInvalid(len(c.GetUid()))}
 	case was == c.GetUid():
 		return Result{}
 	case was != "" && w.hasClouds(c.GetProvider(), c.GetCluster()):
-		return Result{Refusal: refuse(WrongState, "cluster-differs", objectText(o), was, c.GetUid())}
+		return Result{Refusal: refuseClusterDiffers(objectText(o), was, c.GetUid())}
 	}
 	next := proto.CloneOf(o)
 	next.GetCluster().Uid = c.GetUid()

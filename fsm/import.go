@@ -23,7 +23,7 @@ type Imported []bool
 func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	for i, k := range c.GetKeys() {
 		if len(k.GetPubkey()) != PubkeyLength || len(k.GetSealed()) == 0 || len(k.GetSealed()) > maxSealedKey {
-			return Result{Refusal: refuse(Invalid, "imported-key-invalid", i, len(k.GetPubkey()), len(k.GetSealed()))}
+			return Result{Refusal: refuseImportedKeyInvalid(i, len(k.GetPubkey()), len(k.GetSealed()))}
 		}
 		if r := w.checkCiphertext(k.GetSealed()); r != nil {
 			return Result{Refusal: r}
@@ -81,18 +81,18 @@ func quarantineEnds(k *fsmpb.Key) bool {
 // released with [fsmpb.Release].
 func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR {
-		return Result{Refusal: refuse(Invalid, "key-proof-invalid", c.GetProof().GetKind())}
+		return Result{Refusal: refuseKeyProofInvalid(c.GetProof().GetKind())}
 	}
 	old := w.key(c.GetPubkey())
 	switch {
 	case !IsFromOutside(old):
-		return Result{Refusal: refuse(NotFound, "key-not-imported", hexName(c.GetPubkey()))}
+		return Result{Refusal: refuseKeyNotImported(hexName(c.GetPubkey()))}
 	case old.GetFence() != c.GetFence():
-		return Result{Refusal: refuse(StaleFence, "key-fence-outdated", c.GetFence(), hexName(c.GetPubkey()), old.GetFence())}
+		return Result{Refusal: refuseKeyFenceOutdated(c.GetFence(), hexName(c.GetPubkey()), old.GetFence())}
 	case old.GetHolder() != nil:
-		return Result{Refusal: refuse(NotFound, "key-allocated", hexName(c.GetPubkey()), podName(old.GetHolder()))}
+		return Result{Refusal: refuseKeyAllocated(hexName(c.GetPubkey()), podName(old.GetHolder()))}
 	case old.GetRestored() && old.GetProof() == nil:
-		return Result{Refusal: refuse(RestoreUnconfirmed, "key-restored", hexName(c.GetPubkey()))}
+		return Result{Refusal: refuseKeyRestored(hexName(c.GetPubkey()))}
 	case !IsQuarantinedSinceImport(old) || old.GetProof() != nil:
 		return Result{}
 	}

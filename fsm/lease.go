@@ -20,7 +20,7 @@ func (w *entryTxn) renewLease(c *fsmpb.RenewLease) Result {
 		return Result{Refusal: no}
 	}
 	if d := c.GetDurationMs(); d == 0 || d > maxLeaseMS {
-		return Result{Refusal: refuse(Invalid, "lease-invalid", d)}
+		return Result{Refusal: refuseLeaseInvalid(d)}
 	}
 	old := w.allocation(c.GetPod())
 	if old.GetPod().GetUid() == c.GetPod().GetUid() && c.GetFence() == 0 && old.GetCode() == CodeLeaseExpired {
@@ -28,11 +28,11 @@ func (w *entryTxn) renewLease(c *fsmpb.RenewLease) Result {
 	}
 	switch {
 	case old.GetPod().GetUid() != c.GetPod().GetUid():
-		return Result{Refusal: refuse(NotFound, "uid-holds-nothing", truncate(c.GetPod().GetUid()), podName(c.GetPod()))}
+		return Result{Refusal: refuseUIDHoldsNothing(truncate(c.GetPod().GetUid()), podName(c.GetPod()))}
 	case old.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD:
-		return Result{Refusal: refuse(StaleFence, "keys-in-quarantine", podName(c.GetPod()))}
+		return Result{Refusal: refuseKeysInQuarantine(podName(c.GetPod()))}
 	case c.GetFence() != 0 && c.GetFence() != old.GetFence():
-		return Result{Refusal: refuse(StaleFence, "fence-outdated", c.GetFence(), podName(c.GetPod()), old.GetFence())}
+		return Result{Refusal: refuseFenceOutdated(c.GetFence(), podName(c.GetPod()), old.GetFence())}
 	}
 	a := copyAllocation(old)
 	a.LeaseUntilMs = max(a.GetLeaseUntilMs(), w.meta.GetClusterTimeMs()+c.GetDurationMs())

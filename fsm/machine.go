@@ -139,11 +139,11 @@ func (w *entryTxn) commandSize(c *fsmpb.Command) int {
 func (w *entryTxn) apply(c *fsmpb.Command) Result {
 	w.cmd = c
 	if n := w.commandSize(c); n > maxCommand {
-		return Result{Refusal: refuse(Invalid, "command-too-long", n, maxCommand)}
+		return Result{Refusal: refuseCommandTooLong(n, maxCommand)}
 	}
 	body, _, row := commandOf(c)
 	if row.handle == nil {
-		return Result{Refusal: refuse(Invalid, "command-empty")}
+		return Result{Refusal: refuseCommandEmpty()}
 	}
 	if c.GetBeginSession() == nil {
 		if no := w.admit(c, row); no != nil {
@@ -158,9 +158,9 @@ func (w *entryTxn) apply(c *fsmpb.Command) Result {
 func (w *entryTxn) admit(c *fsmpb.Command, row commandRow) *Refusal {
 	switch {
 	case c.GetSession() != w.term || w.meta.GetSession() != w.term:
-		return refuse(StaleSession, "session-ended", c.GetSession(), w.meta.GetSession())
+		return refuseSessionEnded(c.GetSession(), w.meta.GetSession())
 	case !row.duringRestore && isRestoreOpen(w.meta):
-		return refuse(RestoreUnconfirmed, "restore-unconfirmed", w.meta.GetRestore().GetNumber())
+		return refuseRestoreUnconfirmed(w.meta.GetRestore().GetNumber())
 	}
 	// Released versions checked the levels 1 and 3 on the way to later commands, and the refusal is hashed.
 	for _, level := range [...]uint32{1, 3} {

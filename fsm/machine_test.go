@@ -104,8 +104,8 @@ func TestSecretsAreInstalledOnce(t *testing.T) {
 
 func TestRefusalIsAnError(t *testing.T) {
 	t.Parallel()
-	err := fmt.Errorf("allocate: %w", Result{Refusal: refuse(StaleFence, "key-held", 3, "a")}.Err())
-	require.EqualError(t, err, "allocate: stale-fence: key-held key=3 pod=a")
+	err := fmt.Errorf("allocate: %w", Result{Refusal: refuseFenceOutdated(3, "a", 4)}.Err())
+	require.EqualError(t, err, "allocate: stale-fence: fence-outdated fence=3 pod=a current=4")
 	require.ErrorIs(t, err, Refused(StaleFence))
 	require.NotErrorIs(t, err, Refused(NotFound))
 	require.NotErrorIs(t, err, errors.New("other"))

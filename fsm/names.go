@@ -40,7 +40,7 @@ const maxName = 253
 func checkPod(p *fsmpb.Pod) *Refusal {
 	for _, s := range []string{p.GetNamespace(), p.GetName(), p.GetUid()} {
 		if s == "" || len(s) > maxName || strings.ContainsAny(s, "/\x00") {
-			return refuse(Invalid, "pod-invalid", maxName)
+			return refusePodInvalid(maxName)
 		}
 	}
 	return nil

@@ -36,13 +36,13 @@ func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	case no != nil:
 		return Result{Refusal: no}
 	case c.GetReplace() && old == nil:
-		return Result{Refusal: refuse(NotFound, "object-unknown", objectText(asked))}
+		return Result{Refusal: refuseObjectUnknown(objectText(asked))}
 	case c.GetReplace():
 		return w.replaceObject(old, asked)
 	case old != nil && old.GetCreatedWith() != "" && old.GetCreatedWith() == asked.GetCreatedWith() && sameOperatorFields(old, asked):
 		return Result{Value: old}
 	case old != nil:
-		return Result{Refusal: refuse(Exists, "object-exists", objectText(asked))}
+		return Result{Refusal: refuseObjectExists(objectText(asked))}
 	}
 	if no := w.checkPartCount(asked); no != nil {
 		return Result{Refusal: no}
@@ -120,19 +120,19 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 // checkReplace refuses to change what an update cannot apply to a live cloud.
 func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	if asked.GetCloud().GetAdmin() != old.GetCloud().GetAdmin() {
-		return refuse(WrongState, "cloud-level-fixed", objectText(old))
+		return refuseCloudLevelFixed(objectText(old))
 	}
 	if c, was := asked.GetCloud(), old.GetCloud(); c != nil && (isLive(was) || was.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED) {
 		if LiveChanges(w.meta) {
 			if c.GetNamespace() != was.GetNamespace() || c.GetAlgorithm() != was.GetAlgorithm() {
-				return refuse(WrongState, "cloud-field-fixed", objectText(old), stateText(was))
+				return refuseCloudFieldFixed(objectText(old), stateText(was))
 			}
 			return nil
 		}
 		made := proto.CloneOf(c)
 		made.Metadata = was.GetMetadata()
 		if !proto.Equal(operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: made}}), operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: was}})) {
-			return refuse(WrongState, "cloud-live", objectText(old), stateText(was))
+			return refuseCloudLive(objectText(old), stateText(was))
 		}
 	}
 	if r := asked.GetReference(); r != nil {
@@ -145,7 +145,7 @@ func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 // [LiveChanges], of any live cloud.
 func (w *entryTxn) checkNotLive(project, cloud, done string) *Refusal {
 	if c := w.cloud(project, cloud).GetCloud(); isLive(c) && (!IsUp(c) || !LiveChanges(w.meta)) {
-		return refuse(WrongState, "references-in-use", project, cloud, stateText(c), done)
+		return refuseReferencesInUse(project, cloud, stateText(c), done)
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (w *entryTxn) checkParents(o *fsmpb.Object) *Refusal {
 		}
 	}
 	if kind == kindQuota && w.cloud(names[0], names[1]).GetCloud().GetAdmin() {
-		return refuse(Invalid, "cloud-level-0", names[0], names[1], "quotas")
+		return refuseCloudLevel0(names[0], names[1], "quotas")
 	}
 	if r := o.GetReference(); r != nil {
 		return w.want(kindCluster, r.GetProvider(), r.GetCluster())
@@ -181,7 +181,7 @@ func (w *entryTxn) want(kind byte, names ...string) *Refusal {
 	if w.object(kind, names...) != nil {
 		return nil
 	}
-	return refuse(NotFound, "parent-unknown", kindTexts[kind], strings.Join(names, "/"))
+	return refuseParentUnknown(kindTexts[kind], strings.Join(names, "/"))
 }
 
 // checkPartCount limits the number of controllers, and of objects below a cloud or a cluster.
@@ -194,9 +194,9 @@ func (w *entryTxn) checkPartCount(o *fsmpb.Object) *Refusal {
 	case n < MaxCloudParts:
 		return nil
 	case slices.Contains(cloudKinds, kind):
-		return refuse(TooMany, "cloud-full", names[0], names[1], n)
+		return refuseCloudFull(names[0], names[1], n)
 	default:
-		return refuse(TooMany, "object-list-full", objectText(o), n)
+		return refuseObjectListFull(objectText(o), n)
 	}
 }
 
@@ -205,7 +205,7 @@ func (w *entryTxn) checkObjectCiphertext(o *fsmpb.Object) *Refusal {
 		return nil
 	}
 	if len(o.GetCluster().GetSealed()) == 0 {
-		return refuse(Invalid, "kubeconfig-missing")
+		return refuseKubeconfigMissing()
 	}
 	return w.checkCiphertext(o.GetCluster().GetSealed())
 }
@@ -214,14 +214,14 @@ func (w *entryTxn) checkObjectCiphertext(o *fsmpb.Object) *Refusal {
 func checkObject(o *fsmpb.Object) *Refusal {
 	kind, names := objectNames(o)
 	if kind == 0 {
-		return refuse(Invalid, "object-kind-missing")
+		return refuseObjectKindMissing()
 	}
 	if r := o.GetReference(); r != nil {
 		names = append(names, r.GetProvider(), r.GetCluster())
 	}
 	for _, name := range names {
 		if name == "" || len(name) > maxObjectName || strings.ContainsAny(name, "/\x00") {
-			return refuse(Invalid, "object-name-invalid", kindTexts[kind], maxObjectName)
+			return refuseObjectNameInvalid(kindTexts[kind], maxObjectName)
 		}
 	}
 	most := maxObject
@@ -229,10 +229,10 @@ func checkObject(o *fsmpb.Object) *Refusal {
 		most = maxPart // a cloud's plan contains all of them
 	}
 	if n := proto.Size(o); n > most {
-		return refuse(Invalid, "object-too-long", objectText(o), n, most)
+		return refuseObjectTooLong(objectText(o), n, most)
 	}
 	if c := o.GetCloud(); c != nil && !fitsLevel(c) {
-		return refuse(Invalid, "cloud-incomplete", objectText(o))
+		return refuseCloudIncomplete(objectText(o))
 	}
 	return nil
 }

@@ -9,11 +9,11 @@ import (
 func (w *entryTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 	kind, names := objectNames(c.GetObject())
 	if kind == 0 || kind == kindUserKey {
-		return Result{Refusal: refuse(Invalid, "object-kind-missing")}
+		return Result{Refusal: refuseObjectKindMissing()}
 	}
 	o := w.object(kind, names...)
 	if o == nil {
-		return Result{Refusal: refuse(NotFound, "object-unknown", objectText(c.GetObject()))}
+		return Result{Refusal: refuseObjectUnknown(objectText(c.GetObject()))}
 	}
 	if no := w.checkDelete(o); no != nil {
 		return Result{Refusal: no}
@@ -63,20 +63,20 @@ func (w *entryTxn) checkDelete(o *fsmpb.Object) *Refusal {
 	case *fsmpb.Object_Cluster:
 		provider, name := k.Cluster.GetProvider(), k.Cluster.GetMetadata().GetName()
 		for r := range rows[*fsmpb.Object](w.txn, tableObjects, indexUses, path(provider, name)...) {
-			return refuse(InUse, "object-in-use", objectText(o), objectText(r))
+			return refuseObjectInUse(objectText(o), objectText(r))
 		}
 		for c := range certificatesOn(w.txn, indexOn, provider, name) {
 			if lost := k.Cluster.GetHealth().GetCode() != "" && w.isLeaving(c); !c.GetRemoved() && !lost {
-				return refuse(InUse, "cluster-has-work", c.GetProject(), c.GetCloud(), objectText(o))
+				return refuseClusterHasWork(c.GetProject(), c.GetCloud(), objectText(o))
 			}
 		}
 	case *fsmpb.Object_Cloud:
 		switch c := k.Cloud; c.GetState() {
 		case fsmpb.CloudState_CLOUD_STATE_TERMINATING:
-			return refuse(WrongState, "cloud-terminating", objectText(o), stateText(c))
+			return refuseCloudTerminating(objectText(o), stateText(c))
 		case fsmpb.CloudState_CLOUD_STATE_CREATED, fsmpb.CloudState_CLOUD_STATE_TERMINATED, fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED:
 		default:
-			return refuse(WrongState, "cloud-not-terminated", objectText(o), stateText(c))
+			return refuseCloudNotTerminated(objectText(o), stateText(c))
 		}
 	case *fsmpb.Object_Reference:
 		return w.checkNotLive(k.Reference.GetProject(), k.Reference.GetCloud(), "deleted")
@@ -86,7 +86,7 @@ func (w *entryTxn) checkDelete(o *fsmpb.Object) *Refusal {
 
 func (w *entryTxn) empty(o *fsmpb.Object, kind byte, name string) *Refusal {
 	for child := range objectsUnder(w.txn, kind, name) {
-		return refuse(InUse, "object-not-empty", objectText(o), objectText(child))
+		return refuseObjectNotEmpty(objectText(o), objectText(child))
 	}
 	return nil
 }

@@ -16,10 +16,10 @@ type ObservedPods int
 // in quarantine.
 func (w *entryTxn) observePods(c *fsmpb.ObservePods) Result {
 	if n := len(c.GetPods()); n == 0 || n > maxObservePods {
-		return Result{Refusal: refuse(Invalid, "observation-count-invalid", n, maxObservePods)}
+		return Result{Refusal: refuseObservationCountInvalid(n, maxObservePods)}
 	}
 	if c.GetKubernetesUid() == "" || len(c.GetKubernetesUid()) > maxName {
-		return Result{Refusal: refuse(Invalid, "kubernetes-missing")}
+		return Result{Refusal: refuseKubernetesMissing()}
 	}
 	for _, o := range c.GetPods() {
 		if no := checkObservation(o); no != nil {
@@ -46,16 +46,16 @@ func checkObservation(o *fsmpb.PodObservation) *Refusal {
 	case fsmpb.PodObservation_KIND_SEEN:
 	case fsmpb.PodObservation_KIND_GONE:
 		if o.GetCode() == "" {
-			return refuse(Invalid, "quarantine-reason-missing", podName(o.GetPod()))
+			return refuseQuarantineReasonMissing(podName(o.GetPod()))
 		}
 	case fsmpb.PodObservation_KIND_PROVEN:
 		switch o.GetProof().GetKind() {
 		case fsmpb.Proof_KIND_POD_TERMINATED, fsmpb.Proof_KIND_OUT_OF_SERVICE:
 		default:
-			return refuse(Invalid, "pod-proof-invalid", o.GetProof().GetKind())
+			return refusePodProofInvalid(o.GetProof().GetKind())
 		}
 	default:
-		return refuse(Invalid, "observation-kind-unknown", o.GetKind())
+		return refuseObservationKindUnknown(o.GetKind())
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func (w *entryTxn) checkPool(c *fsmpb.Allocate) *Refusal {
 	if free+unclaimedDueKeys(w.txn, w.meta)-own >= lacks {
 		return nil
 	}
-	return refuse(PoolShort, "pool-short", podName(c.GetPod()), plural(lacks, "key"), free)
+	return refusePoolShort(podName(c.GetPod()), plural(lacks, "key"), free)
 }
 
 // missingKeys is how many keys the pod needs besides those that it, or an earlier UID of its

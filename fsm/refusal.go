@@ -108,21 +108,73 @@ func (r *Refusal) Is(target error) bool {
 // Refused is the target with which errors.Is matches every refusal with the code.
 func Refused(code Code) error { return &Refusal{Code: code} }
 
-// refuse gives one of the [reasons], with a value for each of its arguments.
-func refuse(code Code, name string, values ...any) *Refusal {
-	why := reasons[name]
+// reason is why a command is refused.
+type reason struct {
+	code            Code
+	name            string
+	arguments, text string
+	count           int // of the values that its function takes
+}
+
+// reasons are all of them, by name, for tests.
+var reasons = map[string]reason{}
+
+func newReason(code Code, name, arguments, text string, count int) reason {
+	reasons[name] = reason{code, name, arguments, text, count}
+	return reasons[name]
+}
+
+// refuse takes a value for each argument of the reason.
+func (why reason) refuse(values ...any) *Refusal {
 	var detail strings.Builder
-	detail.WriteString(name)
+	detail.WriteString(why.name)
 	for i, argument := range strings.Fields(why.arguments) {
 		if argument != "_" {
-			detail.WriteString(" " + argument + "=" + valueText(values[i])) //nolint:gosec // TestRefusalsHaveTheirReasons counts them
+			detail.WriteString(" " + argument + "=" + valueText(values[i])) //nolint:gosec // TestReasonsHaveWords counts them
 		}
 	}
-	no := &Refusal{Code: code, Detail: detail.String()}
+	no := &Refusal{Code: why.code, Detail: detail.String()}
 	if why.text != "" {
 		no.text = fmt.Sprintf(why.text, values...)
 	}
 	return no
+}
+
+// reason0 to reason6 define a reason as a function, so that the compiler counts its arguments.
+
+func reason0(code Code, name, arguments, text string) func() *Refusal {
+	why := newReason(code, name, arguments, text, 0)
+	return func() *Refusal { return why.refuse() }
+}
+
+func reason1(code Code, name, arguments, text string) func(a any) *Refusal {
+	why := newReason(code, name, arguments, text, 1)
+	return func(a any) *Refusal { return why.refuse(a) }
+}
+
+func reason2(code Code, name, arguments, text string) func(a, b any) *Refusal {
+	why := newReason(code, name, arguments, text, 2)
+	return func(a, b any) *Refusal { return why.refuse(a, b) }
+}
+
+func reason3(code Code, name, arguments, text string) func(a, b, c any) *Refusal {
+	why := newReason(code, name, arguments, text, 3)
+	return func(a, b, c any) *Refusal { return why.refuse(a, b, c) }
+}
+
+func reason4(code Code, name, arguments, text string) func(a, b, c, d any) *Refusal {
+	why := newReason(code, name, arguments, text, 4)
+	return func(a, b, c, d any) *Refusal { return why.refuse(a, b, c, d) }
+}
+
+func reason5(code Code, name, arguments, text string) func(a, b, c, d, e any) *Refusal {
+	why := newReason(code, name, arguments, text, 5)
+	return func(a, b, c, d, e any) *Refusal { return why.refuse(a, b, c, d, e) }
+}
+
+func reason6(code Code, name, arguments, text string) func(a, b, c, d, e, f any) *Refusal {
+	why := newReason(code, name, arguments, text, 6)
+	return func(a, b, c, d, e, f any) *Refusal { return why.refuse(a, b, c, d, e, f) }
 }
 
 // valueText is hashed with the audit record: the same in every version of this program and

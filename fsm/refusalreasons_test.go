@@ -3,12 +3,7 @@ package fsm
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -17,39 +12,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/refusaltext"
 )
 
-// The compiler does not compare the arguments of refuse with the table.
-func TestRefusalsHaveTheirReasons(t *testing.T) {
-	t.Parallel()
-	files, err := filepath.Glob("*.go")
-	require.NoError(t, err)
-	used := map[string]bool{}
-	for _, file := range files {
-		if strings.HasSuffix(file, "_test.go") {
-			continue
-		}
-		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
-		require.NoError(t, err)
-		ast.Inspect(parsed, func(n ast.Node) bool {
-			call, ok := n.(*ast.CallExpr)
-			if !ok {
-				return true
-			}
-			if name, ok := call.Fun.(*ast.Ident); !ok || name.Name != "refuse" {
-				return true
-			}
-			literal, ok := call.Args[1].(*ast.BasicLit)
-			require.True(t, ok, "%s: a reason that is no constant", file)
-			name, err := strconv.Unquote(literal.Value)
-			require.NoError(t, err)
-			require.Contains(t, reasons, name, file)
-			require.Len(t, call.Args[2:], len(strings.Fields(reasons[name].arguments)), "arguments of %s in %s", name, file)
-			used[name] = true
-			return true
-		})
-	}
-	require.Len(t, used, len(reasons), "reasons that nothing is refused for")
-}
-
 func TestReasonsHaveWords(t *testing.T) {
 	t.Parallel()
 	for name, why := range reasons {
@@ -57,7 +19,8 @@ func TestReasonsHaveWords(t *testing.T) {
 		for range strings.Fields(why.arguments) {
 			values = append(values, "a value")
 		}
-		detail := refuse(Invalid, name, values...).Detail
+		require.Len(t, values, why.count, "arguments of %s", name)
+		detail := why.refuse(values...).Detail
 		require.NotEqual(t, detail, refusaltext.Of(detail))
 		if why.text != "" {
 			require.Equal(t, len(values), strings.Count(why.text, "%"), "verbs of %s", name)

@@ -12,26 +12,26 @@ import (
 // names a UID, no other UID of the pod's name is affected, whatever the fence.
 func (w *entryTxn) release(c *fsmpb.Release) Result {
 	if c.GetProof() != nil && !isProof(c.GetProof()) {
-		return Result{Refusal: refuse(Invalid, "proof-invalid", c.GetProof().GetKind())}
+		return Result{Refusal: refuseProofInvalid(c.GetProof().GetKind())}
 	}
 	p := &fsmpb.Pod{Namespace: c.GetNamespace(), Name: c.GetPod()}
 	a, r := w.allocation(p), w.request(p)
 	if uid := c.GetPodUid(); uid != "" {
 		if a.GetPod().GetUid() != uid && r.GetPod().GetUid() != uid {
-			return Result{Refusal: refuse(NotFound, "uid-nothing-to-release", truncate(uid), podName(p))}
+			return Result{Refusal: refuseUIDNothingToRelease(truncate(uid), podName(p))}
 		}
 		a, r = ifOf(uid, a), ifOf(uid, r)
 	}
 	switch {
 	case a == nil && r == nil:
-		return Result{Refusal: refuse(NotFound, "nothing-to-release", podName(p))}
+		return Result{Refusal: refuseNothingToRelease(podName(p))}
 	case c.GetFence() == 0 && r != nil:
 		w.withdraw(r)
 		return Result{}
 	case a == nil:
-		return Result{Refusal: refuse(StaleFence, "only-requested", c.GetFence(), podName(p))}
+		return Result{Refusal: refuseOnlyRequested(c.GetFence(), podName(p))}
 	case c.GetFence() != a.GetFence():
-		return Result{Refusal: refuse(StaleFence, "fence-outdated", c.GetFence(), podName(p), a.GetFence())}
+		return Result{Refusal: refuseFenceOutdated(c.GetFence(), podName(p), a.GetFence())}
 	}
 	w.quarantine(a, releaseReason{code: c.GetCode(), detail: c.GetDetail(), proof: c.GetProof(), waitMS: c.GetWaitMs()})
 	return Result{}

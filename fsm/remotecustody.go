@@ -21,13 +21,13 @@ func (w *entryTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
 // on signing with its keystores while the cluster signs for it.
 func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
 	if a := w.allocation(c.GetPod()); a.GetPod().GetUid() == c.GetPod().GetUid() && a.GetRemote() != c.remote {
-		return refuse(CustodyFixed, "custody-differs", podName(c.GetPod()), a.GetRemote())
+		return refuseCustodyDiffers(podName(c.GetPod()), a.GetRemote())
 	}
 	if r := w.request(c.GetPod()); r.GetPod().GetUid() == c.GetPod().GetUid() && r.GetRemote() != c.remote {
-		return refuse(CustodyFixed, "custody-differs", podName(c.GetPod()), r.GetRemote())
+		return refuseCustodyDiffers(podName(c.GetPod()), r.GetRemote())
 	}
 	if !c.remote && first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(c.GetPod())) != nil {
-		return refuse(CustodyFixed, "custody-was-remote", podName(c.GetPod()), c.GetPod().GetUid())
+		return refuseCustodyWasRemote(podName(c.GetPod()), c.GetPod().GetUid())
 	}
 	if c.remote && w.atLevel(5) {
 		sameNamespace := func(p *fsmpb.Pod) bool { return p.GetNamespace() == c.GetPod().GetNamespace() }
@@ -48,7 +48,7 @@ func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (no
 		case podName(other) == podName(p):
 			return nil
 		case no == nil && selected(other):
-			no = refuse(Exists, "uid-taken", p.GetUid(), podName(other))
+			no = refuseUIDTaken(p.GetUid(), podName(other))
 		}
 	}
 	return no

@@ -13,7 +13,7 @@ const MaxAttempts = 64
 func (w *entryTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	d, a := w.deposit(c.GetPubkey()), c.GetAttempt()
 	if d == nil || !isPending(d) {
-		return Result{Refusal: refuse(NotPending, "deposit-not-pending", c.GetPubkey())}
+		return Result{Refusal: refuseDepositNotPending(c.GetPubkey())}
 	}
 	if no := checkReplacement(c.GetPubkey(), d.GetAttempts(), a); no != nil {
 		return Result{Refusal: no}
@@ -29,13 +29,13 @@ func checkReplacement(pubkey []byte, attempts []*fsmpb.Attempt, a *fsmpb.Attempt
 	last := attempts[len(attempts)-1]
 	switch {
 	case a.GetNonce() != last.GetNonce():
-		return refuse(StaleNonce, "replacement-nonce-differs", a.GetNonce(), pubkey, last.GetNonce())
+		return refuseReplacementNonceDiffers(a.GetNonce(), pubkey, last.GetNonce())
 	case a.GetFeeCapWei() <= last.GetFeeCapWei() || a.GetTipWei() <= last.GetTipWei():
-		return refuse(Invalid, "replacement-fee-low", pubkey, last.GetFeeCapWei(), last.GetTipWei())
+		return refuseReplacementFeeLow(pubkey, last.GetFeeCapWei(), last.GetTipWei())
 	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32 || hasAttempt(attempts, a.GetTxHash()):
-		return refuse(Invalid, "replacement-invalid", pubkey, len(a.GetRaw()), a.GetTxHash())
+		return refuseReplacementInvalid(pubkey, len(a.GetRaw()), a.GetTxHash())
 	case len(attempts) >= MaxAttempts:
-		return refuse(Invalid, "replaced-too-often", pubkey, len(attempts)-1)
+		return refuseReplacedTooOften(pubkey, len(attempts)-1)
 	}
 	return nil
 }

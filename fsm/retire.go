@@ -46,12 +46,12 @@ func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 func (w *entryTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 	frontRun := c.GetReason() == RetiredForeign && w.meta.GetFeatureLevel() >= frontRunLevel
 	if !frontRun && !slices.Contains([]string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator}, c.GetReason()) {
-		return refuse(Invalid, "retire-reason-invalid", truncate(c.GetReason()))
+		return refuseRetireReasonInvalid(truncate(c.GetReason()))
 	}
 	for _, pubkey := range c.GetPubkeys() {
 		k := w.key(pubkey)
 		if k == nil {
-			return refuse(NotFound, "key-unknown", hexName(pubkey))
+			return refuseKeyUnknown(hexName(pubkey))
 		}
 		if c.GetReason() != RetiredOperator || c.GetForce() {
 			continue
@@ -67,12 +67,12 @@ func (w *entryTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 func (w *entryTxn) refuseInUse(k *fsmpb.Key) *Refusal {
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_HELD:
-		return refuse(KeyInUse, "key-held", hexName(k.GetPubkey()), podName(k.GetHolder()))
+		return refuseKeyHeld(hexName(k.GetPubkey()), podName(k.GetHolder()))
 	case fsmpb.KeyState_KEY_STATE_RESTING:
-		return refuse(KeyInUse, "key-in-quarantine", hexName(k.GetPubkey()))
+		return refuseKeyInQuarantine(hexName(k.GetPubkey()))
 	case fsmpb.KeyState_KEY_STATE_DEPOSITING:
 		if !isUnpaid(w.deposit(k.GetPubkey())) {
-			return refuse(KeyInUse, "key-deposit-pending", hexName(k.GetPubkey()))
+			return refuseKeyDepositPending(hexName(k.GetPubkey()))
 		}
 	case fsmpb.KeyState_KEY_STATE_UNSPECIFIED, fsmpb.KeyState_KEY_STATE_GENERATED,
 		fsmpb.KeyState_KEY_STATE_FREE, fsmpb.KeyState_KEY_STATE_RETIRED:

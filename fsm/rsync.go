@@ -20,7 +20,7 @@ func (w *entryTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	name := o.GetProvider().GetMetadata().GetName()
 	if c.GetReplace() && w.object(kindProvider, name).GetProvider().GetRsync() == nil {
 		for range objectsUnder(w.txn, kindCluster, name) {
-			return refuse(InUse, "provider-has-clusters", name)
+			return refuseProviderHasClusters(name)
 		}
 	}
 	return w.checkCiphertext(via.GetSealed())

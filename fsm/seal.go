@@ -47,7 +47,7 @@ func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
 	if w.secret(SecretKeyring) == nil || term >= oldest && term <= s.GetCurrentTerm() {
 		return nil
 	}
-	return refuse(StaleSeal, "ciphertext-version-outdated", term, oldest, s.GetCurrentTerm())
+	return refuseCiphertextVersionOutdated(term, oldest, s.GetCurrentTerm())
 }
 
 // checkKeyringRestore refuses ciphertexts and keyrings that were made before a restore.
@@ -56,7 +56,9 @@ func (w *entryTxn) checkKeyringRestore(code Code) *Refusal {
 	if made == now {
 		return nil
 	}
-	return refuse(code, "keyring-restored", made, now)
+	no := refuseKeyringRestored(made, now)
+	no.Code = code
+	return no
 }
 
 // seal is the part of the counters about data keys.
@@ -156,16 +158,16 @@ func (w *entryTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 	oldest := w.oldestInUse()
 	switch {
 	case len(c.GetSealed()) == 0, len(c.GetSealed()) > maxKeyring, action == "":
-		return Result{Refusal: refuse(Invalid, "keyring-change-invalid", len(c.GetSealed()), c.GetChange())}
+		return Result{Refusal: refuseKeyringChangeInvalid(len(c.GetSealed()), c.GetChange())}
 	case w.secret(SecretKeyring) == nil:
-		return Result{Refusal: refuse(NotFound, "keyring-missing")}
+		return Result{Refusal: refuseKeyringMissing()}
 	case c.GetRevision() != s.GetRevision():
-		return Result{Refusal: refuse(StaleKeyring, "keyring-outdated", c.GetRevision(), s.GetRevision())}
+		return Result{Refusal: refuseKeyringOutdated(c.GetRevision(), s.GetRevision())}
 	case c.GetCurrentTerm() != s.GetCurrentTerm() && c.GetCurrentTerm() != s.GetCurrentTerm()+1,
 		c.GetOldestTerm() < s.GetOldestTerm(), c.GetOldestTerm() > c.GetCurrentTerm():
-		return Result{Refusal: refuse(Invalid, "keyring-versions-invalid", c.GetOldestTerm(), c.GetCurrentTerm(), s.GetOldestTerm(), s.GetCurrentTerm())}
+		return Result{Refusal: refuseKeyringVersionsInvalid(c.GetOldestTerm(), c.GetCurrentTerm(), s.GetOldestTerm(), s.GetCurrentTerm())}
 	case c.GetOldestTerm() > oldest:
-		return Result{Refusal: refuse(StaleKeyring, "data-key-in-use", oldest)}
+		return Result{Refusal: refuseDataKeyInUse(oldest)}
 	}
 	mustInsert(w.txn, tableSecrets, &fsmpb.Secret{Name: SecretKeyring, Sealed: c.GetSealed()})
 	if c.GetCurrentTerm() != s.GetCurrentTerm() {
@@ -199,17 +201,17 @@ type Resealed int
 // since are skipped, so repeating is safe.
 func (w *entryTxn) reseal(c *fsmpb.Reseal) Result {
 	if n := len(c.GetRecords()); n == 0 || n > maxReseal {
-		return Result{Refusal: refuse(Invalid, "ciphertext-count-invalid", n, maxReseal)}
+		return Result{Refusal: refuseCiphertextCountInvalid(n, maxReseal)}
 	}
 	if no := w.checkKeyringRestore(StaleSeal); no != nil {
 		return Result{Refusal: no}
 	}
 	for _, r := range c.GetRecords() {
 		if DataKeyVersion(r.GetSealed()) != w.meta.GetSeal().GetCurrentTerm() || w.secret(SecretKeyring) == nil {
-			return Result{Refusal: refuse(StaleSeal, "ciphertext-version-not-current", DataKeyVersion(r.GetSealed()), w.meta.GetSeal().GetCurrentTerm())}
+			return Result{Refusal: refuseCiphertextVersionNotCurrent(DataKeyVersion(r.GetSealed()), w.meta.GetSeal().GetCurrentTerm())}
 		}
 		if len(r.GetPubkey()) > 0 && len(r.GetSealed()) > maxSealedKey {
-			return Result{Refusal: refuse(Invalid, "ciphertext-invalid", len(r.GetSealed()))}
+			return Result{Refusal: refuseCiphertextInvalid(len(r.GetSealed()))}
 		}
 	}
 	done := 0

@@ -23,16 +23,16 @@ func (w *entryTxn) putSecret(s *fsmpb.Secret) {
 // installKeyring stores the first keyring. All later ones are made from it.
 func (w *entryTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
 	if n := len(c.GetSealed()); n == 0 || n > maxKeyring {
-		return Result{Refusal: refuse(Invalid, "keyring-invalid", n)}
+		return Result{Refusal: refuseKeyringInvalid(n)}
 	}
 	if no := w.checkKeyringRestore(StaleKeyring); no != nil {
 		return Result{Refusal: no}
 	}
 	if w.secret(SecretKeyring) != nil {
-		return Result{Refusal: refuse(KeyringExists, "keyring-exists")}
+		return Result{Refusal: refuseKeyringExists()}
 	}
 	for range allCiphertexts(w.txn) {
-		return Result{Refusal: refuse(KeyringExists, "keyring-too-new")}
+		return Result{Refusal: refuseKeyringTooNew()}
 	}
 	mustInsert(w.txn, tableSecrets, &fsmpb.Secret{Name: SecretKeyring, Sealed: c.GetSealed()})
 	w.useDataKey(firstTerm)
@@ -45,13 +45,13 @@ func (w *entryTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
 // seed is refused, because keys were derived from the first.
 func (w *entryTxn) installSeed(c *fsmpb.InstallSeed) Result {
 	if len(c.GetSealed()) == 0 || c.GetFingerprint() == "" {
-		return Result{Refusal: refuse(Invalid, "seed-invalid")}
+		return Result{Refusal: refuseSeedInvalid()}
 	}
 	if old := w.secret(SecretSeed); old != nil {
 		if old.GetFingerprint() == c.GetFingerprint() {
 			return Result{}
 		}
-		return Result{Refusal: refuse(SeedExists, "seed-differs", old.GetFingerprint())}
+		return Result{Refusal: refuseSeedDiffers(old.GetFingerprint())}
 	}
 	if r := w.checkCiphertext(c.GetSealed()); r != nil {
 		return Result{Refusal: r}

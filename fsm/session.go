@@ -42,7 +42,7 @@ func (w *entryTxn) tick(t *fsmpb.Tick) Result {
 func (w *entryTxn) setMember(c *fsmpb.SetMember) Result {
 	m := c.GetMember()
 	if m.GetNodeId() == "" || m.GetRaftAddress() == "" {
-		return Result{Refusal: refuse(Invalid, "member-incomplete")}
+		return Result{Refusal: refuseMemberIncomplete()}
 	}
 	old := first[*fsmpb.Member](w.txn, tableMembers, []byte(m.GetNodeId()))
 	if proto.Equal(old, m) {

@@ -28,7 +28,7 @@ type SignatureDecisions []*Refusal
 // key signed something else in between.
 func (w *entryTxn) decideSignatures(c *fsmpb.DecideSignatures) Result {
 	if n := c.GetSlotsPerEpoch(); n == 0 || n > maxSlotsPerEpoch || c.GetPresentSlot() > maxSlot {
-		return Result{Refusal: refuse(Invalid, "signing-clock-invalid", c.GetPresentSlot(), n)}
+		return Result{Refusal: refuseSigningClockInvalid(c.GetPresentSlot(), n)}
 	}
 	var list SignatureDecisions
 	for _, r := range c.GetRequests() {
@@ -73,9 +73,9 @@ func checkSigningRequest(r *fsmpb.SigningRequest, slotsPerEpoch uint64) *Refusal
 	}
 	switch {
 	case (r.GetBlock() != nil) == (a != nil), len(root) != rootLength, slot > maxSlot:
-		return refuse(Invalid, "signing-request-invalid", len(root), slot)
+		return refuseSigningRequestInvalid(len(root), slot)
 	case a != nil && a.GetTarget() != slot/slotsPerEpoch:
-		return refuse(Invalid, "attestation-slot-differs", slot, a.GetTarget())
+		return refuseAttestationSlotDiffers(slot, a.GetTarget())
 	}
 	return nil
 }
@@ -85,11 +85,11 @@ func checkSigningRequest(r *fsmpb.SigningRequest, slotsPerEpoch uint64) *Refusal
 func refuseSigner(a *fsmpb.Allocation, p *fsmpb.Pod, k *fsmpb.Key, pubkey []byte) *Refusal {
 	switch {
 	case k == nil:
-		return refuse(NotFound, "key-unknown", hexName(pubkey))
+		return refuseKeyUnknown(hexName(pubkey))
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_HELD || k.GetHolder().GetUid() != p.GetUid() || podName(k.GetHolder()) != podName(p):
-		return refuse(NotHolder, "signer-not-holder", hexName(pubkey), podName(p), truncate(p.GetUid()))
+		return refuseSignerNotHolder(hexName(pubkey), podName(p), truncate(p.GetUid()))
 	case !a.GetRemote():
-		return refuse(NotHolder, "signer-has-keystore", hexName(pubkey), podName(p))
+		return refuseSignerHasKeystore(hexName(pubkey), podName(p))
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (w *entryTxn) decideAfterOthers(
 ) (*fsmpb.SigningHistory, *Refusal) {
 	slot, present, length := max(r.GetAttestationSlot(), r.GetBlock().GetSlot()), c.GetPresentSlot(), c.GetSlotsPerEpoch()
 	if max(slot, present)-min(slot, present) > length {
-		return nil, refuse(ClockDiffers, "signing-clocks-differ", slot, present)
+		return nil, refuseSigningClocksDiffer(slot, present)
 	}
 	last := max(slot, present) + unknownMarginSlots
 	if c.GetSlotMs() > 0 {
@@ -160,9 +160,9 @@ func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, no *Refu
 	switch {
 	case no == nil:
 	case asked == nil && len(h.GetBlock().GetSigningRoot()) == 0:
-		return refuse(LowWatermark, "block-below-watermark", h.GetPubkey(), r.GetBlock().GetSlot(), h.GetBlock().GetSlot())
+		return refuseBlockBelowWatermark(h.GetPubkey(), r.GetBlock().GetSlot(), h.GetBlock().GetSlot())
 	case asked != nil && len(last.GetSigningRoot()) == 0 && asked.GetSource() <= asked.GetTarget():
-		return refuse(LowWatermark, "attestation-below-watermark",
+		return refuseAttestationBelowWatermark(
 			h.GetPubkey(), asked.GetSource(), asked.GetTarget(), last.GetSource(), last.GetTarget())
 	}
 	return no
@@ -176,12 +176,12 @@ func decideUnknown(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, present, sl
 	slot := r.GetAttestationSlot()
 	switch {
 	case r.GetAttestation() == nil:
-		return nil, refuse(HistoryUnknown, "signing-history-unknown", h.GetPubkey())
+		return nil, refuseSigningHistoryUnknown(h.GetPubkey())
 	case max(slot, present)-min(slot, present) > slotsPerEpoch:
-		return nil, refuse(ClockDiffers, "signing-clocks-differ", slot, present)
+		return nil, refuseSigningClocksDiffer(slot, present)
 	}
 	epoch := (max(slot, present) + unknownMarginSlots) / slotsPerEpoch
-	return endUnknownHistory(h, epoch, slotsPerEpoch), refuse(HistoryUnknown, "signing-history-raised", h.GetPubkey(), epoch)
+	return endUnknownHistory(h, epoch, slotsPerEpoch), refuseSigningHistoryRaised(h.GetPubkey(), epoch)
 }
 
 // signingHistory returns the history of a key; it is unknown if there is none.
@@ -250,11 +250,11 @@ func (w *entryTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
 	a, b := h.GetAttestation(), h.GetBlock()
 	switch {
 	case k == nil:
-		return refuse(NotFound, "key-unknown", hexName(h.GetPubkey()))
+		return refuseKeyUnknown(hexName(h.GetPubkey()))
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && w.allocation(k.GetHolder()).GetRemote():
-		return refuse(KeyInUse, "key-held", hexName(h.GetPubkey()), podName(k.GetHolder()))
+		return refuseKeyHeld(hexName(h.GetPubkey()), podName(k.GetHolder()))
 	case b.GetSlot() > maxSlot, a.GetTarget() > maxSlot, a.GetSource() > a.GetTarget(), !isRoot(b.GetSigningRoot()), !isRoot(a.GetSigningRoot()):
-		return refuse(Invalid, "imported-history-invalid", hexName(h.GetPubkey()))
+		return refuseImportedHistoryInvalid(hexName(h.GetPubkey()))
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func decideBlock(h *fsmpb.SigningHistory, b *fsmpb.SignedBlock) (*fsmpb.SigningH
 	case last != nil && b.GetSlot() == last.GetSlot() && isSameRoot(b.GetSigningRoot(), last.GetSigningRoot()):
 		return nil, nil
 	case last != nil && b.GetSlot() <= last.GetSlot():
-		return nil, refuse(Slashable, "block-slot-used", h.GetPubkey(), b.GetSlot(), last.GetSlot())
+		return nil, refuseBlockSlotUsed(h.GetPubkey(), b.GetSlot(), last.GetSlot())
 	}
 	next := copyHistory(h)
 	next.Block = b
@@ -33,11 +33,11 @@ func decideAttestation(h *fsmpb.SigningHistory, a *fsmpb.SignedAttestation) (*fs
 	case last != nil && a.GetTarget() == last.GetTarget() && isSameRoot(a.GetSigningRoot(), last.GetSigningRoot()):
 		return nil, nil
 	case a.GetSource() > a.GetTarget():
-		return nil, refuse(Slashable, "attestation-epochs-invalid", h.GetPubkey(), a.GetSource(), a.GetTarget())
+		return nil, refuseAttestationEpochsInvalid(h.GetPubkey(), a.GetSource(), a.GetTarget())
 	case last != nil && a.GetTarget() <= last.GetTarget():
-		return nil, refuse(Slashable, "attestation-target-used", h.GetPubkey(), a.GetTarget(), last.GetTarget())
+		return nil, refuseAttestationTargetUsed(h.GetPubkey(), a.GetTarget(), last.GetTarget())
 	case last != nil && a.GetSource() < last.GetSource():
-		return nil, refuse(Slashable, "attestation-source-low", h.GetPubkey(), a.GetSource(), last.GetSource())
+		return nil, refuseAttestationSourceLow(h.GetPubkey(), a.GetSource(), last.GetSource())
 	}
 	next := copyHistory(h)
 	next.Attestation = a

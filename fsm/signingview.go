@@ -60,5 +60,5 @@ func (v *View) RemotePods(uid string) (pods []*fsmpb.Pod) {
 // RefuseSlot refuses a message for an epoch beyond the next one, which is never proposed: the key
 // could sign nothing until then.
 func RefuseSlot(slot, present uint64) *Refusal {
-	return refuse(ClockDiffers, "signing-clocks-differ", slot, present)
+	return refuseSigningClocksDiffer(slot, present)
 }

@@ -30,7 +30,7 @@ type Spares struct {
 // dropped.
 func (w *entryTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 	if c.GetKeys() > MaxSpareKeys {
-		return Result{Refusal: refuse(Invalid, "spare-keys-invalid", c.GetKeys(), MaxSpareKeys)}
+		return Result{Refusal: refuseSpareKeysInvalid(c.GetKeys(), MaxSpareKeys)}
 	}
 	old := w.depositStatus()
 	if old.GetSpareKeys() == c.GetKeys() {

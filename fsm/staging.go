@@ -28,9 +28,9 @@ func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
 	s, n := w.meta.GetStaging(), len(c.GetData())
 	switch {
 	case c.GetRestoreId() == "" || len(c.GetRestoreId()) > maxName:
-		return Result{Refusal: refuse(Invalid, "restore-name-invalid", maxName)}
+		return Result{Refusal: refuseRestoreNameInvalid(maxName)}
 	case n == 0 || n > MaxStagePart:
-		return Result{Refusal: refuse(Invalid, "backup-part-invalid", n, MaxStagePart)}
+		return Result{Refusal: refuseBackupPartInvalid(n, MaxStagePart)}
 	case c.GetRestoreId() == s.GetRestoreId() && c.GetSequence()+1 == s.GetParts() && bytes.Equal(w.staged(c.GetSequence()).GetData(), c.GetData()):
 		return Result{}
 	case c.GetSequence() == 0:
@@ -38,12 +38,12 @@ func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
 		s = &fsmpb.Staging{RestoreId: c.GetRestoreId()}
 		w.record("restore.stage", c.GetRestoreId(), "")
 	case c.GetRestoreId() != s.GetRestoreId():
-		return Result{Refusal: refuse(NotFound, "backup-upload-lost", truncate(c.GetRestoreId()))}
+		return Result{Refusal: refuseBackupUploadLost(truncate(c.GetRestoreId()))}
 	case c.GetSequence() != s.GetParts():
-		return Result{Refusal: refuse(Invalid, "backup-part-outdated", c.GetSequence(), s.GetParts())}
+		return Result{Refusal: refuseBackupPartOutdated(c.GetSequence(), s.GetParts())}
 	}
 	if s.GetBytes()+uint64(n) > MaxStaged || s.GetParts() >= MaxStageParts {
-		return Result{Refusal: refuse(TooMany, "backup-too-large", uint64(MaxStaged), MaxStageParts)}
+		return Result{Refusal: refuseBackupTooLarge(uint64(MaxStaged), MaxStageParts)}
 	}
 	mustInsert(w.txn, tableStaging, &fsmpb.Staged{Sequence: c.GetSequence(), Data: c.GetData()})
 	s = proto.CloneOf(s)

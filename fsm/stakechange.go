@@ -17,17 +17,17 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	op, old := c.GetOperation(), w.stakeChange(c.GetId())
 	switch {
 	case c.GetId() == "" || len(c.GetId()) > maxName || len(c.GetCredentials()) != 32 || !isValidOperation(op):
-		return Result{Refusal: refuse(Invalid, "stake-change-invalid", truncate(c.GetId()))}
+		return Result{Refusal: refuseStakeChangeInvalid(truncate(c.GetId()))}
 	case old != nil && !proto.Equal(old.GetOperation(), op):
-		return Result{Refusal: refuse(Exists, "stake-change-differs", c.GetId())}
+		return Result{Refusal: refuseStakeChangeDiffers(c.GetId())}
 	case !CanPlanAgain(old):
 		return Result{Value: old}
 	case w.key(op.GetPubkey()) == nil:
-		return Result{Refusal: refuse(NotFound, "key-unknown", hexName(op.GetPubkey()))}
+		return Result{Refusal: refuseKeyUnknown(hexName(op.GetPubkey()))}
 	}
 	for other := range rows[*fsmpb.StakeChange](w.txn, tableStakeChanges, indexChangesOfKey, op.GetPubkey()...) {
 		if isOpenChange(other) {
-			return Result{Refusal: refuse(InUse, "stake-change-open", hexName(op.GetPubkey()), other.GetId())}
+			return Result{Refusal: refuseStakeChangeOpen(hexName(op.GetPubkey()), other.GetId())}
 		}
 	}
 	if _, no := w.signingAccount(c.GetChainId(), c.GetAccount()); no != nil {
@@ -75,7 +75,7 @@ func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 	case fsmpb.StakeChange_STATE_PENDING:
 		no = checkReplacement(s.GetOperation().GetPubkey(), s.GetAttempts(), a)
 	default:
-		no = refuse(WrongState, "stake-change-outdated", truncate(c.GetId()), s.GetState())
+		no = refuseStakeChangeOutdated(truncate(c.GetId()), s.GetState())
 	}
 	if no != nil {
 		return Result{Refusal: no}
@@ -92,9 +92,9 @@ func (w *entryTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
 	case no != nil:
 		return no
 	case a.GetNonce() != account.GetNextNonce():
-		return refuse(StaleNonce, "nonce-outdated", a.GetNonce(), account.GetNextNonce())
+		return refuseNonceOutdated(a.GetNonce(), account.GetNextNonce())
 	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32:
-		return refuse(Invalid, "stake-change-invalid", s.GetId())
+		return refuseStakeChangeInvalid(s.GetId())
 	}
 	w.moveNonce(account, a.GetNonce()+1)
 	return nil
@@ -108,10 +108,10 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 		return w.recordVerdict(s, c)
 	}
 	if !isOpenChange(s) || s.GetState() != c.GetFrom() {
-		return Result{Refusal: refuse(WrongState, "stake-change-outdated", truncate(c.GetId()), s.GetState())}
+		return Result{Refusal: refuseStakeChangeOutdated(truncate(c.GetId()), s.GetState())}
 	}
 	if !isPossibleOutcome(s, c) {
-		return Result{Refusal: refuse(Invalid, "stake-change-invalid", s.GetId())}
+		return Result{Refusal: refuseStakeChangeInvalid(s.GetId())}
 	}
 	s = proto.CloneOf(s)
 	s.State, s.TxHash, s.BlockNumber, s.Reason = c.GetTo(), c.GetTxHash(), c.GetBlockNumber(), truncate(c.GetReason())
@@ -140,7 +140,7 @@ func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChang
 	case fsmpb.Verdict_VERDICT_UNKNOWN:
 		w.putStakeChange(s, "stake.unverified", s.GetReason())
 	default:
-		return Result{Refusal: refuse(Invalid, "stake-change-invalid", s.GetId())}
+		return Result{Refusal: refuseStakeChangeInvalid(s.GetId())}
 	}
 	return Result{}
 }

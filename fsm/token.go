@@ -100,9 +100,9 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 			return Result{Value: old}
 		}
 		if old.GetSuspended() {
-			return Result{Refusal: refuse(TokenExists, "token-suspended", old.GetId())}
+			return Result{Refusal: refuseTokenSuspended(old.GetId())}
 		}
-		return Result{Refusal: refuse(TokenExists, "token-exists", old.GetId(), old.GetName(), old.GetRole())}
+		return Result{Refusal: refuseTokenExists(old.GetId(), old.GetName(), old.GetRole())}
 	}
 	if no := w.makeRoomForToken(t); no != nil {
 		return Result{Refusal: no}
@@ -125,7 +125,7 @@ func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
 	case len(own) >= MaxUserTokens:
 		w.dropToken(slices.MinFunc(own, func(a, b *fsmpb.Token) int { return cmp.Compare(a.GetCreatedWallMs(), b.GetCreatedWallMs()) }))
 	case n >= MaxTokens, t.GetRole() == roleUser && n >= MaxTokens-reservedTokens:
-		return refuse(TooManyTokens, "too-many-tokens", n)
+		return refuseTooManyTokens(n)
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
 func (w *entryTxn) revokeToken(c *fsmpb.RevokeToken) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
 	if t == nil {
-		return Result{Refusal: refuse(NotFound, "token-unknown", truncate(c.GetId()))}
+		return Result{Refusal: refuseTokenUnknown(truncate(c.GetId()))}
 	}
 	w.dropToken(t)
 	return Result{}
@@ -171,21 +171,21 @@ func checkToken(t *fsmpb.Token) *Refusal { return checkTokenAt(t, FeatureLevel) 
 func checkTokenAt(t *fsmpb.Token, level uint32) *Refusal {
 	switch {
 	case len(t.GetSha256()) != sha256.Size:
-		return refuse(Invalid, "token-hash-invalid", sha256.Size, len(t.GetSha256()))
+		return refuseTokenHashInvalid(sha256.Size, len(t.GetSha256()))
 	case t.GetName() == "" || len(t.GetName()) > maxTokenName:
-		return refuse(Invalid, "token-name-invalid", maxTokenName)
+		return refuseTokenNameInvalid(maxTokenName)
 	case !slices.Contains(tokenRoles, t.GetRole()) && !isUserToken(t, level) && !isPodToken(t, level):
-		return refuse(Invalid, "token-role-invalid", truncate(t.GetRole()), strings.Join(tokenRoles, ", "))
+		return refuseTokenRoleInvalid(truncate(t.GetRole()), strings.Join(tokenRoles, ", "))
 	case t.GetExpiresWallMs() < 0:
-		return refuse(Invalid, "token-expiry-invalid")
+		return refuseTokenExpiryInvalid()
 	}
 	for _, list := range [][]string{t.GetNamespaces(), t.GetProjects()} {
 		if len(list) > MaxTokenLimits {
-			return refuse(Invalid, "token-limits-too-many", len(list), MaxTokenLimits)
+			return refuseTokenLimitsTooMany(len(list), MaxTokenLimits)
 		}
 		for i, name := range list {
 			if name == "" || len(name) > maxName || slices.Contains(list[:i], name) {
-				return refuse(Invalid, "token-limit-invalid", truncate(name))
+				return refuseTokenLimitInvalid(truncate(name))
 			}
 		}
 	}

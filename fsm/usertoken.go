@@ -40,9 +40,9 @@ func (w *entryTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 	user = cmp.Or(user, o.GetCloud().GetUser())
 	switch {
 	case o == nil:
-		return refuse(NotFound, "cloud-unknown", t.GetProjects()[0], truncate(cloud))
+		return refuseCloudUnknown(t.GetProjects()[0], truncate(cloud))
 	case !namesUser(o.GetCloud(), user):
-		return refuse(NotFound, "object-unknown", "user "+truncate(user)+" of "+objectText(o))
+		return refuseObjectUnknown("user " + truncate(user) + " of " + objectText(o))
 	}
 	t.Cloud, t.User = cloud, user
 	return nil
@@ -54,7 +54,7 @@ func (w *entryTxn) bindToken(asked *fsmpb.Token) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(asked.GetId()))
 	switch {
 	case t.GetRole() != roleUser:
-		return Result{Refusal: refuse(NotFound, "token-unknown", truncate(asked.GetId()))}
+		return Result{Refusal: refuseTokenUnknown(truncate(asked.GetId()))}
 	case t.GetCloud() != "":
 		return Result{Value: t}
 	}

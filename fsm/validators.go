@@ -15,7 +15,7 @@ const maxStatus = 64
 func (w *entryTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
 	for _, v := range c.GetValidators() {
 		if len(v.GetStatus()) > maxStatus {
-			return Result{Refusal: refuse(Invalid, "validator-status-invalid", len(v.GetStatus()))}
+			return Result{Refusal: refuseValidatorStatusInvalid(len(v.GetStatus()))}
 		}
 	}
 	for _, v := range c.GetValidators() {
