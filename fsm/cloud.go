@@ -220,3 +220,127 @@ func (w *entryTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
 func isStuck(row *fsmpb.Certificate) bool {
 	return row.GetRemoving() && !row.GetRemoved() && row.GetCode() == CodeStuck
 }
+
+// plan is what the cloud's clusters should contain from now on: nothing at level 0.
+func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
+	project, name := c.GetProject(), c.GetMetadata().GetName()
+	p := &fsmpb.CloudPlan{}
+	if c.GetAdmin() && len(gather(objectsUnder(w.txn, kindReference, project, name))) > 0 {
+		p.Revision = w.nextGeneration()
+		return p, nil
+	}
+	for o := range objectsUnder(w.txn, kindReference, project, name) {
+		p.References = append(p.References, o.GetReference().GetMetadata().GetName())
+		if no := w.checkNamespace(c, o.GetReference()); no != nil {
+			return nil, no
+		}
+	}
+	// An update must be able to take the last permission away.
+	primary := len(c.GetClusterRoles()) > 0 || IsUp(c) && LiveChanges(w.meta)
+	for o := range objectsUnder(w.txn, kindPermission, project, name) {
+		p.Permissions = append(p.Permissions, o.GetPermission())
+		primary = primary || o.GetPermission().GetNamespace() == c.GetNamespace()
+	}
+	for o := range objectsUnder(w.txn, kindQuota, project, name) {
+		p.Quotas = append(p.Quotas, o.GetQuota())
+	}
+	switch {
+	case len(p.GetReferences()) == 0:
+		return nil, refuseCloudWithoutReference(project, name)
+	case !primary:
+		return nil, refuseCloudWithoutPermission(project, name, c.GetNamespace())
+	}
+	p.Revision = w.nextGeneration()
+	if LiveChanges(w.meta) {
+		p.Settings = WantedSettings(c)
+	}
+	return p, nil
+}
+
+// checkNamespace refuses a namespace that a cloud of another project uses, or still has objects
+// in, in the same Kubernetes cluster: their users would have each other's rights.
+func (w *entryTxn) checkNamespace(c *fsmpb.LogicalCloud, r *fsmpb.ClusterReference) *Refusal {
+	for _, k := range w.sameKubernetes(r.GetProvider(), r.GetCluster()) {
+		for other := range certificatesOn(w.txn, indexOn, k.GetProvider(), k.GetMetadata().GetName()) {
+			if other.GetProject() == c.GetProject() || other.GetRemoved() {
+				continue
+			}
+			if o := w.cloud(other.GetProject(), other.GetCloud()).GetCloud(); o.GetNamespace() == c.GetNamespace() {
+				return refuseNamespaceInUse(c.GetNamespace(), r.GetProvider(), r.GetCluster())
+			}
+		}
+	}
+	return nil
+}
+
+// planWithRevision is the same plan under another revision.
+func planWithRevision(p *fsmpb.CloudPlan, revision uint64) *fsmpb.CloudPlan {
+	return &fsmpb.CloudPlan{Revision: revision, References: p.GetReferences(), Permissions: p.GetPermissions(), Quotas: p.GetQuotas(), Settings: p.GetSettings()}
+}
+
+// WantedSettings are the settings that the next update of a cloud applies. Its users have no
+// generations.
+func WantedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
+	s := &fsmpb.CloudSettings{
+		Labels: c.GetLabels(), ExpirationSeconds: c.GetExpirationSeconds(), Groups: c.GetGroups(), ClusterRoles: c.GetClusterRoles(),
+		Users: []*fsmpb.CloudUser{{Name: c.GetUser()}}, DefaultRequests: c.GetDefaultRequests(), DefaultLimits: c.GetDefaultLimits(),
+	}
+	for _, name := range c.GetUsers() {
+		s.Users = append(s.Users, &fsmpb.CloudUser{Name: name})
+	}
+	return s
+}
+
+// PlannedSettings are the settings that a cloud's clusters should have now. They have at least
+// one user.
+func PlannedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
+	if s := c.GetPlan().GetSettings(); len(s.GetUsers()) > 0 {
+		return s
+	}
+	s := WantedSettings(c)
+	s.Users[0].Generation = c.GetGeneration()
+	return s
+}
+
+// planWithSettings is the cloud's plan, independent of later changes of the cloud.
+func planWithSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudPlan {
+	p := planWithRevision(c.GetPlan(), c.GetPlan().GetRevision())
+	p.Settings = PlannedSettings(c)
+	return p
+}
+
+const (
+	liveChangesLevel = 4
+	// cloudDefaultsLevel brought default requests and limits, remarks of removals, and rows for the
+	// former cluster of a changed reference.
+	cloudDefaultsLevel = 5
+)
+
+// LiveChanges reports whether the feature level allows to change users, labels and references of
+// live clouds, and to record the health of Kubernetes clusters.
+func LiveChanges(m *fsmpb.Meta) bool { return m.GetFeatureLevel() >= liveChangesLevel }
+
+// cloudFieldsLevel is the feature level that the fields of an older command need.
+func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
+	o := cmd.GetPutObject().GetObject()
+	c, p := o.GetCloud(), o.GetPermission()
+	if len(c.GetDefaultRequests())+len(c.GetDefaultLimits()) > 0 {
+		return cloudDefaultsLevel
+	}
+	set := len(c.GetUsers()) + len(c.GetGroups()) + len(c.GetClusterRoles()) +
+		len(p.GetResourceNames()) + len(p.GetUsers()) + len(p.GetGroups()) + len(o.GetCluster().GetUserEndpoint())
+	if set > 0 || isForEMCO(cmd) || slices.ContainsFunc(cmd.GetObserveCertificates().GetObservations(), func(o *fsmpb.CertificateObservation) bool {
+		return o.GetKind() == fsmpb.CertificateObservation_KIND_REJECTED || o.GetRenewWallMs() != 0 || len(o.GetRemarks()) > 0
+	}) {
+		return liveChangesLevel
+	}
+	return 0
+}
+
+// isForEMCO reports whether a command has kinds, fields or actions that serve EMCO's users.
+func isForEMCO(cmd *fsmpb.Command) bool {
+	o := cmp.Or(cmd.GetPutObject().GetObject(), cmd.GetDeleteObject().GetObject())
+	return o.GetClusterLabel() != nil || o.GetClusterKeyValues() != nil || o.GetController() != nil ||
+		o.GetProvider().GetRsync() != nil || o.GetCluster().GetMonitor() ||
+		o.GetCloud().GetAdmin() || cmd.GetActOnCloud().GetAction() == fsmpb.ActOnCloud_ACTION_STOP
+}

@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
+	"iter"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -173,4 +175,101 @@ func checkSigned(s *fsmpb.SignedDeposit) *Refusal {
 		return refuseDepositDataInvalid(s.GetPubkey(), len(s.GetCredentials()), len(s.GetSignature()))
 	}
 	return nil
+}
+
+// MaxAttempts is the maximum number of transactions for one deposit. Each has a higher fee
+// than the one before, so reaching it is a fault.
+const MaxAttempts = 64
+
+// replaceDeposit records a replacement transaction before it is sent. It has the nonce of the
+// others, so the chain includes only one of them. All are kept: it may be any.
+func (w *entryTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
+	d, a := w.deposit(c.GetPubkey()), c.GetAttempt()
+	if d == nil || !isPending(d) {
+		return Result{Refusal: refuseDepositNotPending(c.GetPubkey())}
+	}
+	if no := checkReplacement(c.GetPubkey(), d.GetAttempts(), a); no != nil {
+		return Result{Refusal: no}
+	}
+	d = copyDeposit(d)
+	d.Attempts = append(d.GetAttempts(), a)
+	w.putDeposit(d)
+	w.record("deposit.replace", hexName(d.GetPubkey()), hexName(a.GetTxHash()))
+	return Result{}
+}
+
+func checkReplacement(pubkey []byte, attempts []*fsmpb.Attempt, a *fsmpb.Attempt) *Refusal {
+	last := attempts[len(attempts)-1]
+	switch {
+	case a.GetNonce() != last.GetNonce():
+		return refuseReplacementNonceDiffers(a.GetNonce(), pubkey, last.GetNonce())
+	case a.GetFeeCapWei() <= last.GetFeeCapWei() || a.GetTipWei() <= last.GetTipWei():
+		return refuseReplacementFeeLow(pubkey, last.GetFeeCapWei(), last.GetTipWei())
+	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32 || hasAttempt(attempts, a.GetTxHash()):
+		return refuseReplacementInvalid(pubkey, len(a.GetRaw()), a.GetTxHash())
+	case len(attempts) >= MaxAttempts:
+		return refuseReplacedTooOften(pubkey, len(attempts)-1)
+	}
+	return nil
+}
+
+// isPending reports whether the deposit was signed and is not included in a block.
+func isPending(d *fsmpb.Deposit) bool {
+	return d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_SIGNED || d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_SENT
+}
+
+// DayMS is a day in milliseconds of cluster time.
+const DayMS = 24 * 60 * 60 * 1000
+
+// indexSigned is a partial index of deposits: those that are not planned, by the
+// cluster time at which they were signed.
+const indexSigned = "signed"
+
+func isSigned(d *fsmpb.Deposit) bool { return !isPlanned(d) }
+
+func signedKey(d *fsmpb.Deposit) []byte {
+	return append(orderKey(d.GetSignedAtMs()), orderKey(d.GetSeq())...)
+}
+
+// SignedToday iterates over the deposits that were signed within the last 24
+// hours of cluster time, the oldest first. A deposit counts once, whatever the
+// number of its transactions; one that was lost counts from its next
+// signature. Those signed before times were recorded count from the cluster's beginning.
+func (v *View) SignedToday() iter.Seq[*fsmpb.Deposit] {
+	return lastDay[*fsmpb.Deposit](v, tableDeposits, indexSigned)
+}
+
+// lastDay iterates over the last 24 hours of an index by cluster time.
+func lastDay[T any](v *View, table, index string) iter.Seq[T] {
+	now := v.Meta().GetClusterTimeMs()
+	return func(yield func(T) bool) {
+		must(v.txn.Ascend(table, index, orderKey(max(now, DayMS-1)-DayMS+1), func(row any) bool {
+			return yield(rowOf[T](row, nil))
+		}))
+	}
+}
+
+// recordStepTime stores when a changed deposit reached its state, and deletes the times of steps that
+// a reorg or a loss has undone. old is nil for a new deposit.
+func (w *entryTxn) recordStepTime(old, d *fsmpb.Deposit) {
+	if w.meta.GetFeatureLevel() < 4 {
+		return
+	}
+	now := w.cmd.GetWallMs()
+	if isPending(old) && len(d.GetAttempts()) > len(old.GetAttempts()) {
+		d.ReplacedWallMs = now
+		return
+	}
+	switch d.GetState() {
+	case fsmpb.DepositState_DEPOSIT_STATE_PLANNED:
+		d.PlannedWallMs, d.SignedWallMs, d.SentWallMs, d.ReplacedWallMs = now, 0, 0, 0
+	case fsmpb.DepositState_DEPOSIT_STATE_SIGNED:
+		d.SignedWallMs = now
+	case fsmpb.DepositState_DEPOSIT_STATE_SENT:
+		d.SentWallMs, d.MinedWallMs = cmp.Or(d.GetSentWallMs(), now), 0
+	case fsmpb.DepositState_DEPOSIT_STATE_MINED:
+		d.MinedWallMs = now
+	case fsmpb.DepositState_DEPOSIT_STATE_FINAL:
+		d.FinalWallMs = now
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -143,4 +145,84 @@ func recordLoss(d *fsmpb.Deposit, reason string) {
 		})
 	}
 	d.State, d.Attempts = fsmpb.DepositState_DEPOSIT_STATE_PLANNED, nil
+}
+
+// seeFinal records the newest finalized block, by which later leaders recognize a chain that
+// was reset. A block of another chain replaces it, whatever its number.
+func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
+	b := c.GetBlock()
+	if b.GetChainId() == 0 || len(b.GetGenesisHash()) != blockHashLength || len(b.GetHash()) != blockHashLength {
+		return Result{Refusal: refuseFinalBlockIncomplete()}
+	}
+	if no := w.checkGenesis(b.GetChainId(), b.GetGenesisHash()); no != nil {
+		return Result{Refusal: no}
+	}
+	old := w.meta.GetFinalBlock()
+	if old.GetChainId() == b.GetChainId() && bytes.Equal(old.GetGenesisHash(), b.GetGenesisHash()) && old.GetNumber() >= b.GetNumber() {
+		return Result{} // outdated, or a repeat
+	}
+	w.meta.FinalBlock = b
+	return Result{}
+}
+
+// checkGenesis refuses a chain that is recorded with another genesis.
+func (w *entryTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
+	// Whichever account was the chain's first, all have the same genesis.
+	for known := range rows[*fsmpb.Account](w.txn, tableAccounts, indexID, orderKey(chainID)...) {
+		if !bytes.Equal(known.GetGenesisHash(), genesis) {
+			return refuseChainDiffers(chainID, known.GetGenesisHash(), genesis)
+		}
+		break
+	}
+	return nil
+}
+
+// setDepositStatus records why deposits wait, since when, and the funding account's balance.
+func (w *entryTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
+	if no := checkFunds(c.GetFunds()); no != nil {
+		return Result{Refusal: no}
+	}
+	old := w.depositStatus()
+	s := &fsmpb.DepositStatus{
+		Code: c.GetCode(), Detail: c.GetDetail(), SinceWallMs: w.cmd.GetWallMs(),
+		Funds: old.GetFunds(), SpareKeys: old.GetSpareKeys(),
+	}
+	if f := c.GetFunds(); f != nil {
+		s.Funds = proto.CloneOf(f)
+		if s.Funds.WallMs = old.GetFunds().GetWallMs(); !proto.Equal(s.GetFunds(), old.GetFunds()) {
+			s.Funds.WallMs = w.cmd.GetWallMs()
+		}
+	}
+	if old.GetCode() == s.GetCode() {
+		s.SinceWallMs = old.GetSinceWallMs()
+		if old != nil && old.GetDetail() == s.GetDetail() && proto.Equal(s.GetFunds(), old.GetFunds()) {
+			return Result{} // wake no watcher
+		}
+	}
+	mustInsert(w.txn, tableStatus, s)
+	return Result{}
+}
+
+func (w *entryTxn) depositStatus() *fsmpb.DepositStatus {
+	return first[*fsmpb.DepositStatus](w.txn, tableStatus, []byte{0})
+}
+
+// maxWeiDigits is the longest amount in wei: 256 bits have 78 digits.
+const maxWeiDigits = 78
+
+func checkFunds(f *fsmpb.Funds) *Refusal {
+	if n := len(f.GetAccount()); n != 0 && n != 20 {
+		return refuseAddressInvalid(n)
+	}
+	for _, wei := range []string{f.GetBalanceWei(), f.GetGasPriceWei(), f.GetInFlightWei(), f.GetWaitingWei(), f.GetMissingWei()} {
+		if len(wei) > maxWeiDigits {
+			return refuseAmountTooLong(len(wei))
+		}
+		for _, r := range wei {
+			if r < '0' || r > '9' {
+				return refuseAmountInvalid(wei)
+			}
+		}
+	}
+	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -196,4 +198,149 @@ func (w *entryTxn) hasDeposited() bool {
 func (w *entryTxn) any(table string) bool {
 	row, err := w.txn.Lowest(table, indexID)
 	return err != nil || row != nil
+}
+
+// Limits for the upload of a backup.
+const (
+	// MaxStagePart is the maximum length of a part, in bytes.
+	MaxStagePart = 512 << 10
+	// MaxStaged is the maximum length of a backup, in bytes.
+	MaxStaged = 4 << 30
+	// MaxStageParts is the maximum number of parts.
+	MaxStageParts = 1 << 16
+)
+
+// tableStaging has the uploaded parts of a backup, by sequence.
+const tableStaging = "staging"
+
+// stageRestore stores the next part of a backup. The first part discards an earlier upload.
+// Repeating the newest part changes nothing. Its value is nil.
+func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
+	s, n := w.meta.GetStaging(), len(c.GetData())
+	switch {
+	case c.GetRestoreId() == "" || len(c.GetRestoreId()) > maxName:
+		return Result{Refusal: refuseRestoreNameInvalid(maxName)}
+	case n == 0 || n > MaxStagePart:
+		return Result{Refusal: refuseBackupPartInvalid(n, MaxStagePart)}
+	case c.GetRestoreId() == s.GetRestoreId() && c.GetSequence()+1 == s.GetParts() && bytes.Equal(w.staged(c.GetSequence()).GetData(), c.GetData()):
+		return Result{}
+	case c.GetSequence() == 0:
+		w.dropStaged()
+		s = &fsmpb.Staging{RestoreId: c.GetRestoreId()}
+		w.record("restore.stage", c.GetRestoreId(), "")
+	case c.GetRestoreId() != s.GetRestoreId():
+		return Result{Refusal: refuseBackupUploadLost(truncate(c.GetRestoreId()))}
+	case c.GetSequence() != s.GetParts():
+		return Result{Refusal: refuseBackupPartOutdated(c.GetSequence(), s.GetParts())}
+	}
+	if s.GetBytes()+uint64(n) > MaxStaged || s.GetParts() >= MaxStageParts {
+		return Result{Refusal: refuseBackupTooLarge(uint64(MaxStaged), MaxStageParts)}
+	}
+	mustInsert(w.txn, tableStaging, &fsmpb.Staged{Sequence: c.GetSequence(), Data: c.GetData()})
+	s = proto.CloneOf(s)
+	s.Parts, s.Bytes = s.GetParts()+1, s.GetBytes()+uint64(n)
+	w.meta.Staging = s
+	return Result{}
+}
+
+// abandonRestore discards the upload of this name, or of any if it has none. Its value is nil.
+func (w *entryTxn) abandonRestore(c *fsmpb.AbandonRestore) Result {
+	s := w.meta.GetStaging()
+	if s == nil || c.GetRestoreId() != "" && c.GetRestoreId() != s.GetRestoreId() {
+		return Result{}
+	}
+	w.dropStaged()
+	w.record("restore.abandon", s.GetRestoreId(), "")
+	return Result{}
+}
+
+func (w *entryTxn) dropStaged() {
+	for _, row := range gather(lowerBound[*fsmpb.Staged](w.txn, tableStaging, nil)) {
+		mustDelete(w.txn, tableStaging, row)
+	}
+	w.meta.Staging = nil
+}
+
+func (w *entryTxn) staged(sequence uint32) *fsmpb.Staged {
+	return first[*fsmpb.Staged](w.txn, tableStaging, orderKey(uint64(sequence)))
+}
+
+// Staged reads the uploaded backup.
+func (v *View) Staged() io.Reader {
+	var parts []io.Reader
+	for row := range lowerBound[*fsmpb.Staged](v.txn, tableStaging, nil) {
+		parts = append(parts, bytes.NewReader(row.GetData()))
+	}
+	return io.MultiReader(parts...)
+}
+
+// checkStaging checks that the parts are complete and counted.
+func (c *checker) checkStaging() {
+	s, n, parts := c.meta.GetStaging(), uint64(0), uint32(0)
+	for row := range lowerBound[*fsmpb.Staged](c.view.txn, tableStaging, nil) {
+		if row.GetSequence() != parts {
+			c.failf("part %d of what is staged stands in the place of %d", row.GetSequence(), parts)
+		}
+		n, parts = n+uint64(len(row.GetData())), parts+1
+	}
+	if s.GetParts() != parts || s.GetBytes() != n || (s != nil) != (parts > 0) {
+		c.failf("%d bytes in %d parts are staged, counted are %d in %d", n, parts, s.GetBytes(), s.GetParts())
+	}
+}
+
+// checkRestore checks that nothing can be assigned, signed or applied before a restore is
+// confirmed, and that no key stays marked afterwards.
+func (c *checker) checkRestore() {
+	open := isRestoreOpen(c.meta)
+	for k := range c.view.Keys(nil) {
+		c.checkRestoredMark(open, k)
+	}
+	if !open {
+		return
+	}
+	for r := range c.view.Requests() {
+		c.failf("pod %s waits for keys while a restore is open", podName(r.GetPod()))
+	}
+	for a := range c.view.Allocations() {
+		if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING || a.GetLeaseUntilMs() != 0 {
+			c.failf("allocation %s is %v while a restore is open, its lease runs until %d ms", podName(a.GetPod()), a.GetState(), a.GetLeaseUntilMs())
+		}
+	}
+	for d := range c.view.Deposits(nil) {
+		if isUnpaid(d) {
+			c.failf("a deposit for %x is planned while a restore is open", d.GetPubkey())
+		}
+	}
+	for cloud := range c.view.AllClouds() {
+		if cloud.GetKey() != nil {
+			c.failf("cloud %s/%s has a key while a restore is open", cloud.GetProject(), cloud.GetMetadata().GetName())
+		}
+	}
+}
+
+// checkRestoredMark checks a key's mark of a restore.
+func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
+	switch s := k.GetState(); {
+	case s == fsmpb.KeyState_KEY_STATE_GENERATED, s == fsmpb.KeyState_KEY_STATE_FREE, s == fsmpb.KeyState_KEY_STATE_HELD:
+		if open || k.GetRestored() {
+			c.failf("key %x is %v, restored: %t, while a restore is open: %t", k.GetPubkey(), s, k.GetRestored(), open)
+		}
+	case s == fsmpb.KeyState_KEY_STATE_DEPOSITING:
+		planned := isPlanned(c.view.Deposit(k.GetPubkey()))
+		if open && !k.GetRestored() || !open && k.GetRestored() && planned {
+			c.failf("key %x with a deposit on its way, restored: %t, while a restore is open: %t", k.GetPubkey(), k.GetRestored(), open)
+		}
+	case IsQuarantinedWithoutPod(k):
+		c.checkQuarantinedMark(open, k)
+	case k.GetRestored():
+		c.failf("key %x is %v and marked as restored", k.GetPubkey(), s)
+	}
+}
+
+// checkQuarantinedMark checks keys in quarantine without an allocation: each was imported, or
+// marked by a restore. Marked ones have a proof exactly if the restore is confirmed.
+func (c *checker) checkQuarantinedMark(open bool, k *fsmpb.Key) {
+	if !k.GetRestored() && !IsFromOutside(k) || k.GetRestored() && open == (k.GetProof() != nil) {
+		c.failf("key %x rests in no allocation, restored: %t, by the proof %v, while a restore is open: %t", k.GetPubkey(), k.GetRestored(), k.GetProof(), open)
+	}
 }

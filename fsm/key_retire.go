@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"iter"
 	"slices"
+	"strings"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -179,4 +181,66 @@ func (w *entryTxn) dropHeld(p *fsmpb.Pod, gone map[string]bool) {
 	}
 	a.Fence, a.SinceWallMs = w.nextFence(), w.cmd.GetWallMs()
 	mustInsert(w.txn, tableAllocations, a)
+}
+
+const frontRunLevel = 5
+
+// FrontRun begins the detail of a retirement, and the reason of an account's stop, after a valid
+// deposit with other withdrawal credentials was included before the cluster's own.
+const FrontRun = "front-run: "
+
+// RetireFrontRun returns the command that retires such a key. Older feature levels have no reason
+// for it, so there it counts as an operator's.
+func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
+	c := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: RetiredForeign, Detail: FrontRun + detail}
+	if v.Meta().GetFeatureLevel() < frontRunLevel {
+		c.Reason, c.Force = RetiredOperator, true
+	}
+	return &fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: c}}
+}
+
+// stopAfterFrontRun stops the account that paid. The other party had the key's secret before any
+// pod, so it probably has the seed, and would take the deposit of each key that replaces this one.
+func (w *entryTxn) stopAfterFrontRun(pubkey []byte, reason string) {
+	d := w.deposit(pubkey)
+	if a := w.account(d.GetChainId(), d.GetAccount()); a != nil && w.key(pubkey).GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
+		w.recordStop(a, reason, a.GetNextNonce())
+	}
+}
+
+// maxStatus is the maximum length of a validator's status, in bytes.
+const maxStatus = 64
+
+// observeValidators records the beacon chain's data about validators. Unknown public keys are
+// skipped. No other command depends on it.
+func (w *entryTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
+	for _, v := range c.GetValidators() {
+		if len(v.GetStatus()) > maxStatus {
+			return Result{Refusal: refuseValidatorStatusInvalid(len(v.GetStatus()))}
+		}
+	}
+	for _, v := range c.GetValidators() {
+		old := w.key(v.GetPubkey())
+		if old == nil {
+			continue
+		}
+		k := copyKey(old)
+		k.ValidatorStatus, k.ValidatorIndex, k.EffectiveBalanceGwei = v.GetStatus(), v.GetIndex(), v.GetEffectiveBalanceGwei()
+		if k.GetValidatorStatus() == "" {
+			k.ValidatorIndex, k.EffectiveBalanceGwei = 0, 0
+		}
+		w.putKey(k)
+	}
+	return Result{}
+}
+
+const indexSlashed = "slashed"
+
+func isSlashedAndInUse(k *fsmpb.Key) bool {
+	return strings.HasSuffix(k.GetValidatorStatus(), "_slashed") && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED
+}
+
+// SlashedKeys iterates over the keys whose validator is slashed, until that is final and they are retired.
+func (v *View) SlashedKeys() iter.Seq[*fsmpb.Key] {
+	return rows[*fsmpb.Key](v.txn, tableKeys, indexSlashed)
 }

@@ -1,0 +1,142 @@
+package fsm
+
+import (
+	"cmp"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// identifyCluster records the UID of a registered Kubernetes cluster. It cannot change while
+// logical clouds are applied to it. Its value is nil.
+func (w *entryTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
+	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
+	switch was := o.GetCluster().GetUid(); {
+	case o == nil:
+		return Result{Refusal: refuseClusterUnknown(c.GetProvider(), c.GetCluster())}
+	case c.GetUid() == "" || len(c.GetUid()) > maxName:
+		return Result{Refusal: refuseUIDInvalid(len(c.GetUid()))}
+	case was == c.GetUid():
+		return Result{}
+	case was != "" && w.hasClouds(c.GetProvider(), c.GetCluster()):
+		return Result{Refusal: refuseClusterDiffers(objectText(o), was, c.GetUid())}
+	}
+	next := proto.CloneOf(o)
+	next.GetCluster().Uid = c.GetUid()
+	w.putObject(next)
+	w.record("cluster.identify", objectPath(o), c.GetUid())
+	return Result{}
+}
+
+// hasClouds reports whether a Kubernetes cluster has, or may have, objects of a logical cloud.
+func (w *entryTxn) hasClouds(provider, cluster string) bool {
+	for row := range certificatesOn(w.txn, indexOn, provider, cluster) {
+		if !row.GetRemoved() {
+			return true
+		}
+	}
+	return false
+}
+
+// sameKubernetes lists the registrations of the same Kubernetes cluster, this one first.
+func (w *entryTxn) sameKubernetes(provider, cluster string) []*fsmpb.KubernetesCluster {
+	mine := w.object(kindCluster, provider, cluster).GetCluster()
+	list := []*fsmpb.KubernetesCluster{mine}
+	for o := range objectsUnder(w.txn, kindCluster) {
+		if k := o.GetCluster(); k != mine && mine.GetUid() != "" && k.GetUid() == mine.GetUid() {
+			list = append(list, k)
+		}
+	}
+	return list
+}
+
+// observeCluster records the health of a registered Kubernetes cluster, or how its users log in.
+// Its value is nil.
+func (w *entryTxn) observeCluster(c *fsmpb.ObserveCluster) Result {
+	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
+	if o == nil {
+		return Result{Refusal: refuseClusterUnknown(c.GetProvider(), c.GetCluster())}
+	}
+	next := proto.CloneOf(o)
+	k := next.GetCluster()
+	if seen, was := c.GetHealth(), k.GetHealth(); seen != nil {
+		k.Health = &fsmpb.ClusterHealth{
+			Code: truncate(seen.GetCode()), Detail: truncate(seen.GetDetail()), SinceWallMs: was.GetSinceWallMs(),
+			Version: truncate(seen.GetVersion()), ExpiresWallMs: seen.GetExpiresWallMs(),
+		}
+		if was == nil || was.GetCode() != k.GetHealth().GetCode() {
+			k.Health.SinceWallMs = w.cmd.GetWallMs()
+			w.record("cluster.state", objectPath(o), cmp.Or(k.GetHealth().GetCode(), "ready"))
+		}
+	}
+	if text := UserCredentialText(c.GetUserCredential()); text != "" && c.GetUserCredential() != k.GetUserCredential() {
+		k.UserCredential = c.GetUserCredential()
+		w.record("cluster.check", objectPath(o), text)
+	}
+	w.putObject(next)
+	return Result{}
+}
+
+// UserCredentialText is a kind of credential the way the API writes it, empty if it is unknown.
+func UserCredentialText(c fsmpb.UserCredential) string {
+	switch c {
+	case fsmpb.UserCredential_USER_CREDENTIAL_CERTIFICATE:
+		return "certificate"
+	case fsmpb.UserCredential_USER_CREDENTIAL_TOKEN:
+		return "token"
+	default:
+		return ""
+	}
+}
+
+// UserEndpoint is the URL of a Kubernetes cluster in the kubeconfigs of users.
+func UserEndpoint(k *fsmpb.KubernetesCluster) string {
+	return cmp.Or(k.GetUserEndpoint(), k.GetServer())
+}
+
+// keepClusterFields copies what a new kubeconfig does not replace. Its health is unknown.
+func (w *entryTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
+	k.Uid, k.UserCredential, k.MovedWallMs = was.GetUid(), was.GetUserCredential(), was.GetMovedWallMs()
+	if LiveChanges(w.meta) && (k.GetAuthority() != was.GetAuthority() || UserEndpoint(k) != UserEndpoint(was)) {
+		k.MovedWallMs = w.cmd.GetWallMs()
+	}
+}
+
+// checkRsync checks the fields for EMCO's rsync and monitor. A provider cannot move to rsync while
+// it has clusters: what was applied to them directly would never be removed.
+func (w *entryTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
+	o := c.GetObject()
+	via := o.GetProvider().GetRsync()
+	if via == nil && !o.GetCluster().GetMonitor() {
+		return nil
+	}
+	if no := w.requireLevel(liveChangesLevel); no != nil || via == nil {
+		return no
+	}
+	name := o.GetProvider().GetMetadata().GetName()
+	if c.GetReplace() && w.object(kindProvider, name).GetProvider().GetRsync() == nil {
+		for range objectsUnder(w.txn, kindCluster, name) {
+			return refuseProviderHasClusters(name)
+		}
+	}
+	return w.checkCiphertext(via.GetSealed())
+}
+
+// keepRsync keeps the connection of a provider that is replaced without one: clients cannot read it.
+func keepRsync(old, asked *fsmpb.Object) {
+	if p := asked.GetProvider(); p != nil && p.GetRsync() == nil {
+		p.Rsync = old.GetProvider().GetRsync()
+	}
+}
+
+// resealProvider replaces the ciphertext of a provider's connection to rsync.
+func (w *entryTxn) resealProvider(r *fsmpb.Resealed, same func([]byte) bool) bool {
+	o := proto.CloneOf(w.object(kindProvider, r.GetProvider()))
+	if !same(sealedIn(o)) {
+		return false
+	}
+	o.GetProvider().Rsync.Sealed = r.GetSealed()
+	w.putObject(o)
+	return true
+}

@@ -1,0 +1,348 @@
+package fsm
+
+import (
+	"math"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// release takes a pod's keys back. Without proof that the holder can no longer sign they are
+// quarantined until a later release brings one; with proof they are free after wait_ms of
+// cluster time. Repeating it is refused with StaleFence or NotFound and changes nothing. If it
+// names a UID, no other UID of the pod's name is affected, whatever the fence.
+func (w *entryTxn) release(c *fsmpb.Release) Result {
+	if c.GetProof() != nil && !isProof(c.GetProof()) {
+		return Result{Refusal: refuseProofInvalid(c.GetProof().GetKind())}
+	}
+	p := &fsmpb.Pod{Namespace: c.GetNamespace(), Name: c.GetPod()}
+	a, r := w.allocation(p), w.request(p)
+	if uid := c.GetPodUid(); uid != "" {
+		if a.GetPod().GetUid() != uid && r.GetPod().GetUid() != uid {
+			return Result{Refusal: refuseUIDNothingToRelease(truncate(uid), podName(p))}
+		}
+		a, r = ifOf(uid, a), ifOf(uid, r)
+	}
+	switch {
+	case a == nil && r == nil:
+		return Result{Refusal: refuseNothingToRelease(podName(p))}
+	case c.GetFence() == 0 && r != nil:
+		w.withdraw(r)
+		return Result{}
+	case a == nil:
+		return Result{Refusal: refuseOnlyRequested(c.GetFence(), podName(p))}
+	case c.GetFence() != a.GetFence():
+		return Result{Refusal: refuseFenceOutdated(c.GetFence(), podName(p), a.GetFence())}
+	}
+	w.quarantine(a, releaseReason{code: c.GetCode(), detail: c.GetDetail(), proof: c.GetProof(), waitMS: c.GetWaitMs()})
+	return Result{}
+}
+
+// ifOf returns the allocation or request if it is that of the UID, else nil.
+func ifOf[T interface {
+	*fsmpb.Allocation | *fsmpb.Request
+	GetPod() *fsmpb.Pod
+}](uid string, x T) T {
+	if x.GetPod().GetUid() != uid {
+		return nil
+	}
+	return x
+}
+
+// isProof reports whether this version knows the kind of proof.
+func isProof(p *fsmpb.Proof) bool {
+	_, known := fsmpb.Proof_Kind_name[int32(p.GetKind())]
+	return known && p.GetKind() != fsmpb.Proof_KIND_UNSPECIFIED && p.GetKind() != fsmpb.Proof_KIND_REMOTE_SIGNER
+}
+
+// releaseReason says why an allocation ends, and what is known of its holder.
+type releaseReason struct {
+	code, detail string
+	proof        *fsmpb.Proof // of termination, nil if there is none
+	waitMS       uint64       // quarantine after the proof
+}
+
+// quarantine ends the holding of an allocation, and also its quarantine if there is proof. An
+// earlier reason stays if none is given. The pod's pending request is withdrawn: it must not get
+// further keys.
+func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
+	if r := w.request(old.GetPod()); r.GetPod().GetUid() == old.GetPod().GetUid() {
+		w.withdraw(r)
+	}
+	if old.GetRemote() {
+		why.proof, why.waitMS = remoteProof(), 0
+		w.rememberRemote(old)
+	}
+	a := copyAllocation(old)
+	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+	if held {
+		a.Code, a.Detail = "", "" // they described the holder
+	}
+	if why.code != "" {
+		a.Code, a.Detail = truncate(why.code), truncate(why.detail)
+	}
+	if held {
+		a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
+		a.Fence, a.SinceWallMs = w.nextFence(), w.cmd.GetWallMs()
+		w.record("allocation.rest", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a)+because(why.code))
+	}
+	if why.proof != nil && a.GetProof() == nil {
+		w.recordProof(a, why)
+	}
+	if a.GetProof() != nil && (a.GetFreeAtMs() <= w.meta.GetClusterTimeMs() || w.successorTakesAll(a)) {
+		w.endQuarantine(a) // whether its keys are held or in quarantine
+		return
+	}
+	if held {
+		w.quarantineKeys(a)
+	}
+	w.dueChanged = true
+	mustInsert(w.txn, tableAllocations, a)
+}
+
+func (w *entryTxn) quarantineKeys(a *fsmpb.Allocation) {
+	for _, pubkey := range a.GetKeys() {
+		k := copyKey(w.key(pubkey))
+		k.State = fsmpb.KeyState_KEY_STATE_RESTING
+		w.putKey(k)
+	}
+}
+
+func because(code string) string {
+	if code == "" {
+		return ""
+	}
+	return ", " + truncate(code)
+}
+
+// recordProof records the proof. The leader's wall clock is the latest moment at which the
+// holder can have signed.
+func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
+	a.Proof = &fsmpb.Proof{
+		Kind: why.proof.GetKind(), By: truncate(why.proof.GetBy()), Detail: truncate(why.proof.GetDetail()), WallMs: w.cmd.GetWallMs(),
+		Second: w.second(),
+	}
+	a.FreeAtMs = w.meta.GetClusterTimeMs() + min(why.waitMS, maxWaitMS)
+	for _, pubkey := range a.GetKeys() {
+		a.FreeAtMs = max(a.GetFreeAtMs(), w.key(pubkey).GetFreeAtMs())
+	}
+	w.record("allocation.proof", podName(a.GetPod()), a.GetProof().GetKind().String()+" by "+a.GetProof().GetBy()+w.holderText(a))
+}
+
+// successorTakesAll reports whether the pod's next UID takes all keys of a proven allocation at
+// once, and does not sign what they signed: it imports their slashing protection, or uses the
+// remote signer, where their history is unknown. No other pod can get one of them without that.
+func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
+	r, n := w.request(a.GetPod()), size(a.GetKeys())
+	return r.GetBlocked() && (r.GetSlashingProtection() || r.GetRemote()) && r.GetWant() == n && size(r.GetReserved()) == n
+}
+
+// second is the present second of cluster time, counted from 1. It is 0 below feature level 5.
+func (w *entryTxn) second() uint32 {
+	if !w.atLevel(5) {
+		return 0
+	}
+	return uint32(min(w.meta.GetClusterTimeMs()/1000+1, math.MaxUint32))
+}
+
+// maxWaitMS keeps sums of cluster time within 64 bits.
+const maxWaitMS = 1 << 50
+
+// endQuarantine frees the keys of an allocation whose holder is proven to be gone, and
+// unblocks a request of the pod's next UID.
+func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
+	mustDelete(w.txn, tableAllocations, a)
+	w.unblock(a.GetPod())
+	keys := make([]*fsmpb.Key, len(a.GetKeys()))
+	for i, pubkey := range a.GetKeys() {
+		k := copyKey(w.key(pubkey))
+		k.Holder, k.ProofFence, k.ProvenWallMs = nil, k.GetFence(), max(k.GetProvenWallMs(), a.GetProof().GetWallMs())
+		if !a.GetRemote() {
+			k.ProvenSecond = a.GetProof().GetSecond()
+		}
+		if k.FreeAtMs = 0; w.atLevel(5) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // the successor takes it early
+			k.FreeAtMs = a.GetFreeAtMs()
+		}
+		keys[i] = k
+	}
+	w.record("allocation.free", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))
+	w.free(keys)
+}
+
+// unblock continues a request that waited for the end of the pod's allocation.
+func (w *entryTxn) unblock(p *fsmpb.Pod) {
+	if r := w.request(p); r.GetBlocked() {
+		r = copyRequest(r)
+		r.Blocked = false
+		mustInsert(w.txn, tableRequests, r)
+	}
+}
+
+// CodeLeaseExpired is the code of allocations that are quarantined because their lease expired.
+const CodeLeaseExpired = "lease-expired"
+
+// maxLeaseMS keeps sums of cluster time within 64 bits.
+const maxLeaseMS = 1 << 50
+
+// renewLease extends the lease of a pod's allocation to its duration from now, and begins one
+// if there was none. It is refused with StaleFence or NotFound for keys in quarantine, another
+// UID or another fence: the pod must stop signing. Keys that are quarantined only because the
+// lease expired return to the pod, which is still their holder. The value is the cluster time
+// at which the lease expires.
+func (w *entryTxn) renewLease(c *fsmpb.RenewLease) Result {
+	if no := checkPod(c.GetPod()); no != nil {
+		return Result{Refusal: no}
+	}
+	if d := c.GetDurationMs(); d == 0 || d > maxLeaseMS {
+		return Result{Refusal: refuseLeaseInvalid(d)}
+	}
+	old := w.allocation(c.GetPod())
+	if old.GetPod().GetUid() == c.GetPod().GetUid() && c.GetFence() == 0 && old.GetCode() == CodeLeaseExpired {
+		old = w.resumeHolding(old)
+	}
+	switch {
+	case old.GetPod().GetUid() != c.GetPod().GetUid():
+		return Result{Refusal: refuseUIDHoldsNothing(truncate(c.GetPod().GetUid()), podName(c.GetPod()))}
+	case old.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD:
+		return Result{Refusal: refuseKeysInQuarantine(podName(c.GetPod()))}
+	case c.GetFence() != 0 && c.GetFence() != old.GetFence():
+		return Result{Refusal: refuseFenceOutdated(c.GetFence(), podName(c.GetPod()), old.GetFence())}
+	}
+	a := copyAllocation(old)
+	a.LeaseUntilMs = max(a.GetLeaseUntilMs(), w.meta.GetClusterTimeMs()+c.GetDurationMs())
+	a.LeaseWaitMs = min(c.GetWaitMs(), maxWaitMS)
+	mustInsert(w.txn, tableAllocations, a)
+	if old.GetLeaseUntilMs() == 0 {
+		w.record("lease.begin", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))
+	}
+	return Result{Value: a.GetLeaseUntilMs()}
+}
+
+// endLeases takes an expired lease as proof of termination: the holder stops signing long
+// before.
+func (w *entryTxn) endLeases() {
+	for {
+		a := lowest[*fsmpb.Allocation](w.txn, tableAllocations, indexLease)
+		if a == nil || a.GetLeaseUntilMs() > w.meta.GetClusterTimeMs() {
+			return
+		}
+		code, detail := "", ""
+		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD {
+			code, detail = CodeLeaseExpired, "the holder's lease was not renewed"
+		}
+		w.quarantine(a, releaseReason{
+			code: code, detail: detail, waitMS: a.GetLeaseWaitMs(),
+			proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_LEASE_EXPIRED, By: "cluster time"},
+		})
+	}
+}
+
+const maxObservePods = 1000
+
+// ObservedPods is the value of an ObservePods command: how many observations changed
+// something. The others were known, or about an earlier allocation.
+type ObservedPods int
+
+// observePods records what a Kubernetes cluster showed of pods that hold keys, or held those
+// in quarantine.
+func (w *entryTxn) observePods(c *fsmpb.ObservePods) Result {
+	if n := len(c.GetPods()); n == 0 || n > maxObservePods {
+		return Result{Refusal: refuseObservationCountInvalid(n, maxObservePods)}
+	}
+	if c.GetKubernetesUid() == "" || len(c.GetKubernetesUid()) > maxName {
+		return Result{Refusal: refuseKubernetesMissing()}
+	}
+	for _, o := range c.GetPods() {
+		if no := checkObservation(o); no != nil {
+			return Result{Refusal: no}
+		}
+	}
+	changed := 0
+	if isRestoreOpen(w.meta) { // the lost history may have had other pods
+		return Result{Value: ObservedPods(0)}
+	}
+	for _, o := range c.GetPods() {
+		if w.observePod(c.GetKubernetesUid(), o) {
+			changed++
+		}
+	}
+	return Result{Value: ObservedPods(changed)}
+}
+
+func checkObservation(o *fsmpb.PodObservation) *Refusal {
+	if no := checkPod(o.GetPod()); no != nil {
+		return no
+	}
+	switch o.GetKind() {
+	case fsmpb.PodObservation_KIND_SEEN:
+	case fsmpb.PodObservation_KIND_GONE:
+		if o.GetCode() == "" {
+			return refuseQuarantineReasonMissing(podName(o.GetPod()))
+		}
+	case fsmpb.PodObservation_KIND_PROVEN:
+		switch o.GetProof().GetKind() {
+		case fsmpb.Proof_KIND_POD_TERMINATED, fsmpb.Proof_KIND_OUT_OF_SERVICE:
+		default:
+			return refusePodProofInvalid(o.GetProof().GetKind())
+		}
+	default:
+		return refuseObservationKindUnknown(o.GetKind())
+	}
+	return nil
+}
+
+// observePod reports whether the observation changed something.
+func (w *entryTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
+	old := w.allocation(o.GetPod())
+	if old.GetPod().GetUid() != o.GetPod().GetUid() || old.GetFence() != o.GetFence() || old.GetProof() != nil {
+		return false
+	}
+	a := copyAllocation(old)
+	if o.GetNode() != "" && old.GetNode() == "" { // a pod never moves
+		a.Node, a.NodeUid, a.KubernetesUid = truncate(o.GetNode()), truncate(o.GetNodeUid()), kubernetes
+	}
+	why := releaseReason{code: o.GetCode(), detail: o.GetDetail()}
+	if o.GetKind() == fsmpb.PodObservation_KIND_PROVEN {
+		if !proofApplies(o, old, kubernetes) {
+			return false
+		}
+		why.proof, why.waitMS = o.GetProof(), o.GetWaitMs()
+	}
+	if o.GetKind() == fsmpb.PodObservation_KIND_SEEN || why.proof == nil && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
+		return w.updateHolder(a, old, o)
+	}
+	w.quarantine(a, why)
+	return true
+}
+
+// proofApplies reports whether the proof is about this pod. A taint proves something only for
+// the machine on which the pod was recorded: another Kubernetes may have a node of the same
+// name, and the name may have passed to another machine, whose node has another UID.
+func proofApplies(o *fsmpb.PodObservation, a *fsmpb.Allocation, kubernetes string) bool {
+	return o.GetProof().GetKind() != fsmpb.Proof_KIND_OUT_OF_SERVICE ||
+		a.GetNode() != "" && a.GetNode() == o.GetNode() && a.GetKubernetesUid() == kubernetes &&
+			a.GetNodeUid() != "" && a.GetNodeUid() == o.GetNodeUid()
+}
+
+// updateHolder records what does not change the state of an allocation, and reports whether it
+// is news.
+func (w *entryTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) bool {
+	action, detail := "allocation.node", a.GetNode()+" of "+a.GetKubernetesUid()+w.holderText(a)
+	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+	if o.GetKind() == fsmpb.PodObservation_KIND_GONE || held {
+		a.Code, a.Detail = truncate(o.GetCode()), truncate(o.GetDetail())
+	}
+	switch {
+	case held && a.GetCode() != old.GetCode():
+		action, detail = "allocation.holder", plural(len(a.GetKeys()), "key")+w.holderText(a)+because(a.GetCode())
+	case o.GetKind() == fsmpb.PodObservation_KIND_GONE:
+		action, detail = "allocation.rest", plural(len(a.GetKeys()), "key")+w.holderText(a)+because(o.GetCode())
+	}
+	if proto.Equal(a, old) {
+		return false
+	}
+	mustInsert(w.txn, tableAllocations, a)
+	w.record(action, podName(a.GetPod()), detail)
+	return true
+}
