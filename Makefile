@@ -48,7 +48,7 @@ test-more: setup ## the long tests: crashes, chaos, upgrades, Kubernetes, data r
 	@scripts/test-more
 
 .PHONY: lint
-lint: setup ## check scripts, generated code, words, go.mod, style and architecture
+lint: setup ## check scripts, generated code, go.mod, style and architecture
 	@scripts/shellcheck
 	@scripts/generate --check
 	@scripts/manifests --check
