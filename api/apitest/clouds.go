@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/kubernetes/apiresources"
-	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
+	controller "github.com/keysteward/keysteward/node/clouds"
+	"github.com/keysteward/keysteward/node/clouds/apiresources"
 )
 
 // Mask replaces encryption; applied twice, it returns the secret.

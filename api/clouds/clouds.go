@@ -16,9 +16,9 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/kubernetes/apiresources"
-	"github.com/keysteward/keysteward/node/kubernetes/certificate"
-	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
+	controller "github.com/keysteward/keysteward/node/clouds"
+	"github.com/keysteward/keysteward/node/clouds/apiresources"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
 // Secrets encrypts and decrypts secrets of logical clouds. Errors are [node.ErrSealed] on a sealed

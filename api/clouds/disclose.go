@@ -13,9 +13,9 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	controller "github.com/keysteward/keysteward/node/clouds"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
 	"github.com/keysteward/keysteward/node/failpoint"
-	"github.com/keysteward/keysteward/node/kubernetes/certificate"
-	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/kubernetes/apiresources"
+	"github.com/keysteward/keysteward/node/clouds/apiresources"
 )
 
 const (

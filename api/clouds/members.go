@@ -7,7 +7,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/kubernetes/certificate"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
 // maxMembers limits the further users, the groups and the ClusterRoles of a cloud, each.

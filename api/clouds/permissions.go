@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/kubernetes/apiresources"
+	"github.com/keysteward/keysteward/node/clouds/apiresources"
 )
 
 // Limits of a permission's lists.

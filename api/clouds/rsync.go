@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/rsync"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
-	"github.com/keysteward/keysteward/node/kubernetes/rsync"
 )
 
 const statusFromMonitor = "monitor"

@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	controller "github.com/keysteward/keysteward/node/clouds"
 	"github.com/keysteward/keysteward/node/failpoint"
-	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
 )
 
 func getCloudStatus(c *httpserver.Call) (httpserver.Answer, error) {

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
+	controller "github.com/keysteward/keysteward/node/clouds"
 )
 
 // progress is the state of an object in a cluster in EMCO's words.

@@ -7,7 +7,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
-	controller "github.com/keysteward/keysteward/node/kubernetes/clouds"
+	controller "github.com/keysteward/keysteward/node/clouds"
 )
 
 // terminationWait is longer than Kubernetes usually takes to delete a namespace with pods, and

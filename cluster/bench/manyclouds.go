@@ -17,7 +17,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/cluster/local"
-	"github.com/keysteward/keysteward/node/kubernetes/certificate"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/clouds"
 	"github.com/keysteward/keysteward/node/failpoint"
-	"github.com/keysteward/keysteward/node/kubernetes/clouds"
 	"github.com/keysteward/keysteward/scripts/programs"
 )
 

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/kubernetes/certificate"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
 // cloudLifecycle is a cloud in the namespace web.

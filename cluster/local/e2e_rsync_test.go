@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/kubernetes/emcotest"
+	"github.com/keysteward/keysteward/node/clouds/emcotest"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 )
 

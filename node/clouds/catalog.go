@@ -1,0 +1,120 @@
+package clouds
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+	core "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/apiresources"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+)
+
+const (
+	// catalogAge is how long what a cluster offers is cached.
+	catalogAge = time.Minute
+	maxRemarks = 16
+)
+
+type catalogCache struct {
+	reading singleflight.Group
+	last    atomic.Pointer[datedCatalog]
+}
+
+type datedCatalog struct {
+	*apiresources.Catalog // nil if the cluster did not tell
+	at                    time.Time
+}
+
+// Catalog returns what a cluster offers, nil if that is unknown. Unless fresh is set, it may be a
+// minute old.
+func (c *Controller) Catalog(ctx context.Context, provider, cluster string, fresh bool) *apiresources.Catalog {
+	conn, _, err := c.connection(ctx, clusterKey{provider, cluster})
+	if err != nil {
+		return nil
+	}
+	return conn.catalog(ctx, fresh)
+}
+
+func (c *connection) catalog(ctx context.Context, fresh bool) *apiresources.Catalog {
+	if last := c.offered.last.Load(); !fresh && last != nil && time.Since(last.at) < catalogAge {
+		return last.Catalog
+	}
+	select {
+	case <-c.offered.reading.DoChan("", func() (any, error) {
+		catalog, err := c.readCatalog(c.lifetime) // shared by all callers
+		c.offered.last.Store(&datedCatalog{catalog, time.Now()})
+		return nil, err
+	}):
+		return c.offered.last.Load().Catalog
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+func (c *connection) readCatalog(ctx context.Context) (*apiresources.Catalog, error) {
+	var responses [][]byte
+	for _, path := range []string{"/api", "/apis"} {
+		response, err := c.core.Read(ctx, path, apiresources.Accept)
+		if err != nil {
+			return nil, err
+		}
+		responses = append(responses, response)
+	}
+	var names []string
+	err := listAll(clusterRoles.Resource, "!"+certificate.LabelCloud, func(o metav1.ListOptions) (string, error) {
+		list, err := c.metadata.Resource(clusterRoles).List(ctx, o)
+		if err != nil {
+			return "", err
+		}
+		for i := range list.Items {
+			names = append(names, list.Items[i].Name)
+		}
+		return list.Continue, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return apiresources.Parse(names, responses...)
+}
+
+// remarks returns the parts of a row's applied plan that have no effect in the cluster.
+func (w *worker) remarks(ctx context.Context, c *connection, view *fsm.View, row *fsmpb.Certificate, n *core.Namespace) []string {
+	if !fsm.LiveChanges(view.Meta()) {
+		return nil
+	}
+	list := slices.Concat(w.labelRemarks(view, cloudOf(view, row), n), c.mismatches(ctx, view, row))
+	return list[:min(len(list), maxRemarks)]
+}
+
+// mismatches returns the parts of a row's plan that match nothing in the cluster.
+func (c *connection) mismatches(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) []string {
+	catalog := c.catalog(ctx, false)
+	if catalog == nil {
+		return slices.DeleteFunc(slices.Clone(row.GetRemarks()), func(r string) bool { return strings.HasPrefix(r, labelRemark) })
+	}
+	var list []string
+	add := func(what string, found []apiresources.Mismatch) {
+		for _, m := range found {
+			list = append(list, shorten(what+m.Text))
+		}
+	}
+	cloud := cloudOf(view, row)
+	for _, p := range cloud.GetPlan().GetPermissions() {
+		add("permission "+p.GetMetadata().GetName()+": ", catalog.Rule(ruleOf(p).APIGroups, p.GetResources(), p.GetNamespace() != ""))
+	}
+	for _, q := range cloud.GetPlan().GetQuotas() {
+		add("quota "+q.GetMetadata().GetName()+": ", catalog.Quota(q.GetHard()))
+	}
+	for _, r := range fsm.PlannedSettings(cloud).GetClusterRoles() {
+		add("", catalog.ClusterRole(r.GetName()))
+	}
+	return list
+}

@@ -1,0 +1,163 @@
+package clouds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+)
+
+// Report is the result of [Controller.Check].
+type Report struct {
+	Version    string
+	Credential fsmpb.UserCredential
+	// Problems keep logical clouds from working; Notes do not.
+	Problems []*Problem
+	Notes    []string
+}
+
+// checkTimeout is the limit of a check, besides the wait for the signer.
+const checkTimeout = 10 * time.Second
+
+// Check tests whether logical clouds can use a registered cluster, and records its health and
+// how its users log in.
+func (c *Controller) Check(ctx context.Context, provider, cluster string) Report {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout+c.cfg.SilentAfter)
+	defer cancel()
+	var r Report
+	w, err := c.worker(ctx, clusterKey{provider, cluster})
+	if err == nil {
+		err = w.route.check(ctx, &r)
+	}
+	if err != nil {
+		r.Problems = append(r.Problems, problemOf(err))
+	}
+	return r
+}
+
+func (w directRoute) check(ctx context.Context, r *Report) error {
+	c, err := w.open(ctx, w.registered()) // the worker's own connection may be in a pause
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	if err = w.identify(ctx, c); err == nil {
+		r.Version, err = c.probe(ctx)
+	}
+	w.recordHealth(ctx, r.Version, explain(err))
+	if err != nil && !apierrors.IsForbidden(err) {
+		return err
+	}
+	w.reconnectIfUnreachable()
+	if r.Problems, err = c.missingRights(ctx, c.neededRights()); err != nil || len(r.Problems) > 0 {
+		return err
+	}
+	optional, err := c.missingRights(ctx, defaultsRights)
+	if err != nil {
+		return err
+	}
+	for _, p := range optional {
+		r.Notes = append(r.Notes, "for clouds with default requests or limits, "+p.Detail)
+	}
+	if err := w.checkCredential(ctx, c, r); err != nil || len(r.Problems) > 0 {
+		return err
+	}
+	if err := w.observeCluster(ctx, &fsmpb.ObserveCluster{UserCredential: r.Credential}); err != nil {
+		return err
+	}
+	return w.checkLogins(ctx, c)
+}
+
+// errNotSigned means that an approved CSR got no certificate.
+var errNotSigned = errors.New("the cluster does not sign client certificates")
+
+// checkCredential finds out how users can log in.
+func (w *worker) checkCredential(ctx context.Context, c *connection, r *Report) error {
+	err := w.tryCertificate(ctx, c)
+	switch {
+	case err == nil:
+		r.Credential = fsmpb.UserCredential_USER_CREDENTIAL_CERTIFICATE
+		return nil
+	case !errors.Is(err, errNotSigned) && !errors.Is(err, errNotAuthenticated):
+		return err
+	case errors.Is(err, errNotSigned) && w.registered().GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_CERTIFICATE:
+		return reasonErrorf(CodeSignerSilent, "%v, although it did before: check kube-controller-manager", err)
+	case !fsm.LiveChanges(w.session.View().Meta()):
+		return reasonErrorf(CodeSignerSilent, "%v: upgrade all members to use tokens instead", err)
+	}
+	r.Notes = append(r.Notes, err.Error()+"; its users need service-account tokens, which kubeconfig get --exec renews")
+	if r.Problems, err = c.missingRights(ctx, tokenRights); err == nil && len(r.Problems) == 0 {
+		r.Credential = fsmpb.UserCredential_USER_CREDENTIAL_TOKEN
+	}
+	return err
+}
+
+// tryCertificate logs in with a new certificate of a user whom nothing binds. If the leader stops
+// meanwhile, the key is lost and a drift check deletes the CSR.
+func (w *worker) tryCertificate(ctx context.Context, c *connection) error {
+	key, err := certificate.GenerateKey(certificate.ECDSAP256)
+	if err != nil {
+		return err
+	}
+	defer key.Zero()
+	view := w.session.View()
+	who := owner(view, nil)
+	wanted := certificate.Wanted{
+		Name: nextRequest(view, nil).GetName(), Owner: who, CommonName: who.CommonName("keysteward-check"),
+		SPKI: key.SPKI(), ExpirationSeconds: certificate.MinExpirationSeconds,
+	}
+	if wanted.Request, err = certificate.Request(key, wanted.CommonName); err != nil {
+		return err
+	}
+	sign := w.awaitSigner
+	if c.monitor != nil {
+		sign = w.signThroughMonitor
+	}
+	chain, err := sign(ctx, c, wanted)
+	if err != nil {
+		return err
+	}
+	return c.authenticate(ctx, wanted.CommonName, key, chain)
+}
+
+// awaitSigner creates and approves a CSR, and returns its certificate.
+func (w *worker) awaitSigner(ctx context.Context, c *connection, wanted certificate.Wanted) ([]byte, error) {
+	got, err := c.requests.Create(ctx, certificate.Object(wanted), metav1.CreateOptions{FieldManager: certificate.FieldManager})
+	if err != nil {
+		return nil, fmt.Errorf("create CSR %s: %w", wanted.Name, err)
+	}
+	defer func() { _ = c.requests.Delete(ctx, wanted.Name, metav1.DeleteOptions{}) }()
+	wanted.UID = got.UID
+	for began := time.Now(); ; sleep(ctx, pollPause(began), nil) {
+		got, err := c.requests.Get(ctx, wanted.Name, metav1.GetOptions{})
+		if err != nil {
+			return nil, fmt.Errorf("get CSR %s: %w", wanted.Name, err)
+		}
+		switch state, why := certificate.Progress(wanted, got); state {
+		case certificate.StateIssued:
+			return got.Status.Certificate, nil
+		case certificate.StateForeign:
+			return nil, reasonErrorf(CodeForeignRequest, "%s", why)
+		case certificate.StateDenied:
+			return nil, reasonErrorf(CodeDenied, "%s", why)
+		case certificate.StateFailed:
+			return nil, fmt.Errorf("%w: %s", errNotSigned, why)
+		case certificate.StatePending:
+			_, err := c.requests.UpdateApproval(ctx, got.Name, certificate.Approval(got, w.cfg.Now()), metav1.UpdateOptions{FieldManager: certificate.FieldManager})
+			if err != nil && !apierrors.IsConflict(err) {
+				return nil, fmt.Errorf("approve CSR %s: %w", wanted.Name, err)
+			}
+		case certificate.StateApproved:
+			if time.Since(began) > w.cfg.SilentAfter {
+				return nil, fmt.Errorf("%w: none was issued within %s", errNotSigned, w.cfg.SilentAfter)
+			}
+		}
+	}
+}

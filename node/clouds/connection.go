@@ -1,0 +1,151 @@
+package clouds
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	certificates "k8s.io/api/certificates/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/clouds/monitor"
+	"github.com/keysteward/keysteward/node/kubernetes/apierror"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+)
+
+const (
+	dialTimeout    = 5 * time.Second
+	requestTimeout = 15 * time.Second
+	// resync is how often waiting tasks check the cache, should they have missed an event.
+	resync = time.Minute
+	// maxRetrySteps is more than enough to double the shortest pause up to the longest.
+	maxRetrySteps = 30
+)
+
+// connection is a client for one registered kubeconfig.
+type connection struct {
+	requests *kubeclient.SigningRequests
+	core     *kubeclient.Core
+	rbac     *kubeclient.RBAC
+	metadata metadata.Interface
+	monitor  *monitor.Client // nil if CSRs are watched
+
+	watched   *kubeclient.SigningRequests // without a timeout
+	selector  string
+	csrs      *csrCache
+	transport http.RoundTripper
+	lifetime  context.Context
+	cluster   kubeconfig.Cluster
+	offered   catalogCache
+}
+
+// connect creates the clients without connecting. The caller still owns the kubeconfig.
+func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) http.RoundTripper) (*connection, error) {
+	cluster, err := kubeconfig.Parse(canonical)
+	if err != nil {
+		return nil, reasonErrorf(CodeKubeconfig, "%v", err)
+	}
+	config, err := cluster.Config()
+	if err != nil {
+		return nil, reasonErrorf(CodeKubeconfig, "%v", err)
+	}
+	c := &connection{cluster: cluster, csrs: newCSRCache(), selector: ownedBy(clusterID)}
+	setClientOptions(config)
+	if wrap != nil {
+		config.Wrap(wrap)
+	}
+	if c.transport, err = rest.TransportFor(config); err == nil {
+		err = c.clients(config)
+	}
+	if err != nil {
+		return nil, reasonErrorf(CodeKubeconfig, "%v", err)
+	}
+	return c, nil
+}
+
+// ownedBy selects the objects created by this Keysteward cluster.
+func ownedBy(clusterID string) string {
+	return certificate.LabelManagedBy + "=" + certificate.ManagedBy + "," + certificate.LabelClusterID + "=" + clusterID
+}
+
+// setClientOptions sets what the kubeconfig leaves open. Callers limit concurrent requests
+// themselves.
+func setClientOptions(config *rest.Config) {
+	config.QPS, config.UserAgent = -1, certificate.FieldManager
+	config.WarningHandler = rest.NoWarnings{}
+	config.Dial = (&net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
+	config.ContentType = runtime.ContentTypeProtobuf
+	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
+}
+
+func (c *connection) clients(config *rest.Config) error {
+	short := &http.Client{Transport: c.transport, Timeout: requestTimeout}
+	var err error
+	if c.requests, err = kubeclient.NewSigningRequests(config, short); err != nil {
+		return err
+	}
+	if c.watched, err = kubeclient.NewSigningRequests(config, &http.Client{Transport: c.transport}); err != nil {
+		return err
+	}
+	if c.core, err = kubeclient.NewCore(config, short); err != nil {
+		return err
+	}
+	if c.rbac, err = kubeclient.NewRBAC(config, short); err != nil {
+		return err
+	}
+	c.metadata, err = metadata.NewForConfigAndClient(metadata.ConfigFor(config), short)
+	return err
+}
+
+// close closes idle connections.
+func (c *connection) close() { utilnet.CloseIdleConnectionsFor(c.transport) }
+
+// watch keeps the cache of our CSRs up to date until ctx ends. It calls report after each attempt
+// to list or watch, with nil while the watch works.
+func (c *connection) watch(ctx context.Context, retryMin, retryMax time.Duration, report func(error)) {
+	reportUnlessEnded := func(err error) {
+		if ctx.Err() == nil {
+			report(err)
+		}
+	}
+	if c.monitor != nil {
+		c.pollMonitor(ctx, reportUnlessEnded)
+		return
+	}
+	lister := &cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			o.LabelSelector = c.selector
+			list, err := c.requests.List(ctx, o)
+			if err != nil {
+				reportUnlessEnded(err)
+				return nil, fmt.Errorf("list CSRs: %w", err)
+			}
+			return list, nil
+		},
+		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+			o.LabelSelector = c.selector
+			w, err := c.watched.Watch(ctx, o)
+			if !apierror.NoStreamingList(o, err) {
+				reportUnlessEnded(err)
+			}
+			return w, err
+		},
+	}
+	quiet := klog.Logger{} // has no sink
+	cache.NewReflectorWithOptions(lister, &certificates.CertificateSigningRequest{}, c.csrs, cache.ReflectorOptions{
+		Logger: &quiet, Name: "requests", ResyncPeriod: resync,
+		Backoff: &wait.Backoff{Duration: retryMin, Cap: retryMax, Factor: 2, Jitter: 0.5, Steps: maxRetrySteps},
+	}).RunWithContext(klog.NewContext(ctx, quiet))
+}

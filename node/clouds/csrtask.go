@@ -1,0 +1,295 @@
+package clouds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	certificates "k8s.io/api/certificates/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/tracing"
+)
+
+const (
+	// approvedAfter is when the state records the approval of a CSR without a certificate. Fast
+	// signers make that command unnecessary.
+	approvedAfter = 150 * time.Millisecond
+	// priorityFor is how long other work in the cluster waits for a certificate.
+	priorityFor = time.Second
+	// approvals limits retries of an approval after conflicts.
+	approvals = 5
+)
+
+// certify gets a certificate signed: it records a CSR, then creates and approves it, and waits for
+// the result.
+func (t *task) certify(ctx context.Context, c *connection) error {
+	for ctx.Err() == nil {
+		view, row, cloud, ok := t.current()
+		if !ok || !wantsCertificate(row, cloud, t.worker.cfg.Now()) {
+			return nil
+		}
+		var err error
+		switch row.GetState() {
+		case fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED, fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED:
+			err = t.obtain(ctx, c, view, row, cloud)
+		default:
+			err = t.record(ctx, view, row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// record records the name of the next CSR before it is created.
+func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) error {
+	_, err := t.worker.session.Propose(ctx, &fsmpb.Command{
+		Caller: controllerCaller(), Body: &fsmpb.Command_RequestCertificates{
+			RequestCertificates: &fsmpb.RequestCertificates{Requests: []*fsmpb.CertificateRequest{nextRequest(view, row)}},
+		},
+	})
+	if err != nil && !errors.Is(err, fsm.Refused(fsm.StaleGeneration)) {
+		return fmt.Errorf("record certificate request: %w", err)
+	}
+	return nil
+}
+
+type csrTask struct {
+	*task
+	c       *connection // nil through rsync
+	row     *fsmpb.Certificate
+	cloud   *fsmpb.LogicalCloud
+	wanted  certificate.Wanted
+	changed <-chan struct{}
+	// priorityTimer ends the priority over other work in the cluster.
+	priorityTimer    *time.Timer
+	approvalRecorded bool
+	silent           bool // the signer is reported as silent
+}
+
+// obtain processes a recorded CSR until a certificate is issued, or it fails or is lost.
+func (t *task) obtain(ctx context.Context, c *connection, view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) error {
+	if err := t.worker.unwatched(); err != nil {
+		return err
+	}
+	done := t.worker.prioritize()
+	defer done()
+	priorityTimer := time.AfterFunc(maxObjectDelay, done)
+	defer priorityTimer.Stop()
+	changed, stop := c.csrs.subscribe(row.GetRequestName())
+	defer stop()
+	r := &csrTask{task: t, c: c, row: row, cloud: cloud, changed: changed, priorityTimer: priorityTimer, wanted: wantedRequest(view, row, cloud)}
+	if failpoint.Enabled {
+		failpoint.Reach(PointRequestRecorded)
+	}
+	if c.monitor != nil {
+		return r.obtainFromMonitor(ctx)
+	}
+	got, err := r.submit(ctx)
+	if err != nil {
+		return err
+	}
+	return r.follow(ctx, got)
+}
+
+func wantedRequest(view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) certificate.Wanted {
+	return certificate.Wanted{
+		Name: row.GetRequestName(), UID: types.UID(row.GetRequestUid()), Owner: owner(view, row),
+		Request: cloud.GetKey().GetRequest(), CommonName: cloud.GetKey().GetCommonName(), SPKI: cloud.GetKey().GetPublicKey(),
+		ExpirationSeconds: int32(cloud.GetExpirationSeconds()), //nolint:gosec // bounded by the API to ten years
+	}
+}
+
+// submit creates and approves the CSR unless that is done. The returned CSR is not pending.
+func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
+	release, err := acquire(ctx, r.worker.requests)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	r.priorityTimer.Reset(priorityFor) // only from now on: waiting for a slot has priority, too
+	got, err := r.find(ctx)
+	for range approvals {
+		if err != nil {
+			return nil, err
+		}
+		if state, _ := certificate.Progress(r.wanted, got); state != certificate.StatePending {
+			return got, nil
+		}
+		if failpoint.Enabled {
+			failpoint.Reach(PointRequestCreated)
+		}
+		got, err = r.approve(ctx, got)
+		if apierrors.IsConflict(err) {
+			got, err = r.get(ctx)
+		}
+	}
+	return nil, reasonErrorf(CodePendingApproval, "CSR %s keeps changing during approval", r.wanted.Name)
+}
+
+// find creates the recorded CSR, or reads the existing one. If its UID is recorded it has existed,
+// and is never created again.
+func (r *csrTask) find(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
+	if r.wanted.UID != "" {
+		if got := r.c.csrs.get(r.wanted.Name); got != nil {
+			return got, nil
+		}
+		return r.get(ctx)
+	}
+	asking, span := r.startSpan(ctx, "certificate request created")
+	got, err := r.c.requests.Create(asking, certificate.Object(r.wanted), metav1.CreateOptions{FieldManager: certificate.FieldManager})
+	tracing.End(span, err, "not created")
+	if apierrors.IsAlreadyExists(err) {
+		return r.get(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create CSR %s: %w", r.wanted.Name, err)
+	}
+	return got, nil
+}
+
+// get reads the CSR, and records it as lost if it was deleted.
+func (r *csrTask) get(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
+	got, err := r.c.requests.Get(ctx, r.wanted.Name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, r.fail(ctx, reason{CodeRequestGone, "CSR " + r.wanted.Name + " was deleted: creating another one"})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("get CSR %s: %w", r.wanted.Name, err)
+	}
+	return got, nil
+}
+
+// approve approves the CSR if it is exactly the recorded one.
+func (r *csrTask) approve(ctx context.Context, got *certificates.CertificateSigningRequest) (*certificates.CertificateSigningRequest, error) {
+	if err := certificate.Approve(r.wanted, got); err != nil {
+		return nil, r.fail(ctx, reason{CodeForeignRequest, err.Error()})
+	}
+	next := certificate.Approval(got, r.worker.cfg.Now())
+	asking, span := r.startSpan(ctx, "certificate request approved")
+	done, err := r.c.requests.UpdateApproval(asking, next.Name, next, metav1.UpdateOptions{FieldManager: certificate.FieldManager})
+	tracing.End(span, err, "not approved")
+	switch {
+	case apierrors.IsConflict(err):
+		return nil, err
+	case apierrors.IsNotFound(err):
+		return r.get(ctx)
+	case apierrors.IsForbidden(err):
+		why := reason{CodeForbidden, "the registered credentials cannot approve certificates: allow update on certificatesigningrequests/approval" +
+			" and approve on signers named " + certificate.Signer + " (certificates.k8s.io): " + explain(err).detail}
+		return nil, errors.Join(&reasonError{why, err}, r.report(ctx, got, fsmpb.CertificateObservation_KIND_REQUESTED, why))
+	case err != nil:
+		return nil, fmt.Errorf("approve CSR %s: %w", r.wanted.Name, err)
+	}
+	r.worker.log.Debug("CSR approved", r.logAttrs("request", next.Name)...)
+	if failpoint.Enabled {
+		failpoint.Reach(PointRequestApproved)
+	}
+	return done, nil
+}
+
+// follow waits for the result of the CSR.
+func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigningRequest) error {
+	r.setReason(reason{})
+	r.approvalRecorded = r.row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
+	for began := time.Now(); ; {
+		if decided, err := r.conclude(ctx, got); decided {
+			return err
+		}
+		pause := resync
+		switch {
+		case !r.approvalRecorded:
+			pause = approvedAfter - time.Since(began)
+		case !r.silent:
+			pause = r.worker.cfg.SilentAfter - time.Since(began)
+		case r.row.GetPem() == "": // a renewal keeps waiting: it must not need an operator
+			if pause = r.worker.cfg.FailAfter - time.Since(began); pause <= 0 {
+				return r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, r.neverSigned())
+			}
+		}
+		byTime := sleep(ctx, pause, r.changed)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		var err error
+		if got, err = r.refresh(ctx, got, byTime); err != nil {
+			return err
+		}
+	}
+}
+
+// conclude records the result of the CSR if it has one.
+func (r *csrTask) conclude(ctx context.Context, got *certificates.CertificateSigningRequest) (decided bool, err error) {
+	if got == nil {
+		return false, nil
+	}
+	switch state, why := certificate.Progress(r.wanted, got); state {
+	case certificate.StateIssued:
+		return true, r.store(ctx, got)
+	case certificate.StateDenied:
+		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_DENIED, reason{CodeDenied, why})
+	case certificate.StateFailed:
+		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, reason{CodeFailed, why})
+	case certificate.StateForeign:
+		return true, r.fail(ctx, reason{CodeForeignRequest, why})
+	case certificate.StatePending, certificate.StateApproved: // the watch may be behind the last read
+	}
+	return false, nil
+}
+
+func (r *csrTask) neverSigned() reason {
+	return reason{CodeSignerSilent, fmt.Sprintf("signer %s issued no certificate within %s; some distributions, such as EKS, never do:"+
+		" to use tokens there, run keysteward clouds clusters check %s %s", certificate.Signer, r.worker.cfg.FailAfter, r.worker.key.provider, r.worker.key.name)}
+}
+
+// refresh returns the present CSR after an event or a pause. It reads it from the API server if the
+// cache does not have it, and occasionally.
+func (r *csrTask) refresh(ctx context.Context, got *certificates.CertificateSigningRequest, byTime bool) (*certificates.CertificateSigningRequest, error) {
+	if err := r.worker.unwatched(); err != nil {
+		return nil, err
+	}
+	switch next := r.c.csrs.get(r.wanted.Name); {
+	case byTime && !r.approvalRecorded:
+		r.approvalRecorded = true
+		return got, r.report(ctx, got, fsmpb.CertificateObservation_KIND_APPROVED, reason{})
+	case byTime && !r.silent:
+		r.silent = true
+		r.setReason(reason{CodeSignerSilent, "CSR " + r.wanted.Name + " is approved, but signer " + certificate.Signer + " has not responded"})
+		return got, nil
+	case !byTime && next != nil:
+		return next, nil
+	default:
+		return r.get(ctx)
+	}
+}
+
+// report records the result of the CSR.
+func (r *csrTask) report(ctx context.Context, got *certificates.CertificateSigningRequest, kind fsmpb.CertificateObservation_Kind, why reason) error {
+	if r.wanted.UID == "" {
+		r.wanted.UID = got.UID
+	}
+	o := newObservation(r.row, kind, why)
+	o.RequestUid = string(r.wanted.UID)
+	return r.worker.observer.observe(ctx, o)
+}
+
+// fail records that the CSR cannot succeed, and returns an error, so that another one is created
+// after a pause.
+func (r *csrTask) fail(ctx context.Context, why reason) error {
+	r.worker.log.Warn("CSR failed", r.logAttrs("request", r.wanted.Name, "code", why.code, "reason", why.detail)...)
+	if why.code == CodeForeignRequest {
+		r.worker.controller.metrics.foreign.Inc()
+	}
+	o := newObservation(r.row, fsmpb.CertificateObservation_KIND_LOST, why)
+	o.RequestUid = string(r.wanted.UID)
+	return errors.Join(&reasonError{reason: why}, r.worker.observer.observe(ctx, o))
+}

@@ -1,0 +1,256 @@
+package clouds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	core "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+)
+
+const (
+	// soonPart is the part of the interval after which a drift check runs when a session begins or
+	// a cloud was changed or removed.
+	soonPart = 4
+	// keepRequestsFor is how long finished CSRs are kept for inspection.
+	keepRequestsFor = 5 * time.Minute
+)
+
+// checkDriftSoon schedules a drift check soon.
+func (w *worker) checkDriftSoon() {
+	select {
+	case w.driftDue <- struct{}{}:
+	default:
+	}
+}
+
+// checkDriftPeriodically checks for drift periodically: objects that a paused leader applied late,
+// or that others changed or deleted.
+func (w *worker) checkDriftPeriodically(ctx context.Context) {
+	every := w.cfg.DriftCheckEvery
+	sleep(ctx, every/soonPart, nil)
+	for ctx.Err() == nil {
+		c, err := w.connected(ctx)
+		if err != nil {
+			return
+		}
+		result := "done"
+		if err := w.checkDrift(ctx, c); err != nil && ctx.Err() == nil {
+			result = "cut-off"
+			w.log.Warn("drift check interrupted", "error", err)
+		}
+		w.controller.metrics.driftChecks.WithLabelValues(result).Inc()
+		next := time.Now().Add(every*3/4 + rand.N(every/2+1)) //nolint:gosec // no secret
+		if !sleep(ctx, time.Until(next), w.driftDue) {
+			sleep(ctx, min(every/soonPart, time.Until(next)), nil)
+		}
+	}
+}
+
+// checkDrift deletes unused objects, and has missing or changed ones applied again. It reads the
+// state after the cluster, so that new objects are not mistaken for old ones.
+func (w *worker) checkDrift(ctx context.Context, c *connection) error {
+	before := w.session.View()
+	found, err := c.inventory(ctx, before.Meta().GetClusterId())
+	if err != nil {
+		return err
+	}
+	view := w.session.View()
+	s := &driftCheck{
+		worker: w, c: c, before: before, upTo: view.Meta().GetGeneration(), policyObjects: make(map[objectID]policyObject), rows: make(map[objectID]*fsmpb.Certificate),
+		requests: make(map[string]bool), live: make(map[string]bool), usedNamespaces: make(map[string]bool),
+	}
+	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) { s.want(view, row) })
+	s.reapplyDrifted(found)
+	s.checkClouds(ctx, view, found)
+	s.live[generationID(owner(view, nil).CloudID(), 0)] = true // CSRs of checks
+	return errors.Join(s.deleteUnused(ctx, found), s.deleteRequests(ctx, found), s.releaseNamespaces(ctx, found))
+}
+
+// driftCheck has the wanted objects of a cluster.
+type driftCheck struct {
+	worker         *worker
+	c              *connection
+	before         *fsm.View // the state before the cluster was read
+	upTo           uint64    // generation
+	policyObjects  map[objectID]policyObject
+	rows           map[objectID]*fsmpb.Certificate // by object
+	requests       map[string]bool                 // for which a certificate waits
+	live           map[string]bool                 // clouds with their generation
+	usedNamespaces map[string]bool                 // namespaces in use, or being removed by a task
+}
+
+func generationID(cloudID string, generation uint64) string {
+	return fmt.Sprint(cloudID, " ", generation)
+}
+
+func (s *driftCheck) want(view *fsm.View, row *fsmpb.Certificate) {
+	cloud := cloudOf(view, row)
+	if wantsRemoval(row) {
+		s.usedNamespaces[cloud.GetNamespace()] = true
+	}
+	if row.GetRemoving() || !fsm.IsUp(cloud) || cloud.GetGeneration() != row.GetGeneration() {
+		return
+	}
+	who := owner(view, row)
+	s.usedNamespaces[cloud.GetNamespace()] = true
+	s.live[generationID(who.CloudID(), row.GetGeneration())] = true
+	if row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
+		s.requests[row.GetRequestName()] = true
+	}
+	if row.GetUserOnly() || rsyncOf(view, clusterOf(row)) != nil {
+		return
+	}
+	list, err := policyObjects(who, cloud, tokenUsers(view, row, cloud)...)
+	if err != nil {
+		return // nothing of such a plan was applied
+	}
+	for _, p := range list {
+		if s.rows[p.objectID] == nil || clusterOf(row) == s.worker.key {
+			s.policyObjects[p.objectID], s.rows[p.objectID] = p, row
+		}
+	}
+}
+
+// reapplyDrifted schedules plans to be applied again if an object is missing or changed.
+func (s *driftCheck) reapplyDrifted(found *inventory) {
+	for id, p := range s.policyObjects {
+		row := s.rows[id]
+		if !s.wasApplied(row) {
+			continue
+		}
+		if o := found.policyObjects[id]; o == nil || !p.matches(o) {
+			s.worker.log.Warn("reapplying missing or changed object", "object", id.String(), "certificate", keyOf(row).String(), "missing", o == nil)
+			s.worker.controller.metrics.driftObjects.WithLabelValues("applied-again").Inc()
+			s.worker.scheduleReapply(row)
+		}
+	}
+}
+
+// wasApplied reports whether this worker had applied a row's plan before the cluster was read.
+func (s *driftCheck) wasApplied(row *fsmpb.Certificate) bool {
+	return row.GetWanted() != 0 && s.worker.rowIn(s.before, keyOf(row)).GetApplied() == row.GetWanted()
+}
+
+// checkClouds schedules plans to be applied again if labels of their namespace or their remarks
+// have changed.
+func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inventory) {
+	have := make(map[string]*core.Namespace)
+	for _, n := range found.namespaces {
+		have[n.Name] = n
+	}
+	for row := range view.CertificatesOn(s.worker.key.provider, s.worker.key.name) {
+		if !s.wasApplied(row) {
+			continue
+		}
+		cloud := cloudOf(view, row)
+		n := have[cloud.GetNamespace()]
+		labeled := n != nil && len(differing(cloud.GetLabels(), n.Labels)) == 0
+		if n != nil && !labeled { // another cloud in the namespace may set the same label
+			merged, _ := s.worker.namespaceLabels(view, cloud.GetNamespace())
+			labeled = len(differing(merged, n.Labels)) == 0
+		}
+		if !labeled || !slices.Equal(s.worker.remarks(ctx, s.c, view, row, n), row.GetRemarks()) {
+			s.worker.scheduleReapply(row)
+		}
+	}
+}
+
+// scheduleReapply schedules an applied plan to be applied again.
+func (w *worker) scheduleReapply(row *fsmpb.Certificate) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.drifted[keyOf(row)] = row.GetGeneration()
+	w.poke()
+}
+
+// hasDrifted reports whether an applied plan must be applied again.
+func (w *worker) hasDrifted(row *fsmpb.Certificate) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	generation, drifted := w.drifted[keyOf(row)]
+	return drifted && generation == row.GetGeneration()
+}
+
+// clearDrifted marks it as done.
+func (w *worker) clearDrifted(row *fsmpb.Certificate) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.drifted, keyOf(row))
+}
+
+// isNewer reports whether an object has a generation that this state has not used yet: an older
+// backup was restored, and the object may be in use.
+func (s *driftCheck) isNewer(id objectID, o metav1.Object) bool {
+	if generationOf(o) <= s.upTo {
+		return false
+	}
+	s.worker.log.Warn("skipped: created by a newer cluster state", "object", id.String(), "generation", generationOf(o))
+	s.worker.controller.metrics.driftObjects.WithLabelValues("left-alone").Inc()
+	return true
+}
+
+// delete deletes an object unless it has a newer generation or changed meanwhile.
+func (s *driftCheck) delete(ctx context.Context, id objectID, o metav1.Object) error {
+	if s.isNewer(id, o) {
+		return nil
+	}
+	err := s.c.deleteObject(ctx, id, o)
+	if apierrors.IsConflict(err) {
+		s.worker.checkDriftSoon()
+		return nil
+	}
+	if err == nil {
+		s.worker.log.Info("unused object deleted", "object", id.String(), "generation", generationOf(o))
+		s.worker.controller.metrics.driftObjects.WithLabelValues("deleted").Inc()
+	}
+	return err
+}
+
+func (s *driftCheck) deleteUnused(ctx context.Context, found *inventory) error {
+	var errs []error
+	for _, of := range resources { // access first
+		for id, o := range found.policyObjects {
+			if _, wanted := s.policyObjects[id]; !wanted && id.resource == of {
+				errs = append(errs, s.delete(ctx, id, o))
+			}
+		}
+	}
+	return mainError(errs)
+}
+
+// deleteRequests deletes unused CSRs: immediately if their generation has ended, otherwise after
+// some minutes.
+func (s *driftCheck) deleteRequests(ctx context.Context, found *inventory) error {
+	var errs []error
+	for _, r := range found.requests {
+		live := s.live[generationID(r.Labels[certificate.LabelCloud], generationOf(r))]
+		if s.requests[r.Name] || live && time.Since(r.CreationTimestamp.Time) < keepRequestsFor {
+			continue
+		}
+		errs = append(errs, s.delete(ctx, objectID{requestsResource, "", r.Name}, r))
+	}
+	return mainError(errs)
+}
+
+func (s *driftCheck) releaseNamespaces(ctx context.Context, found *inventory) error {
+	var errs []error
+	for _, n := range found.namespaces {
+		if s.usedNamespaces[n.Name] || n.DeletionTimestamp != nil {
+			continue
+		}
+		if _, err := s.worker.releaseNamespace(ctx, s.c, n.Name); err != nil && explain(err).code != CodeNamespaceTerminating {
+			errs = append(errs, err)
+		}
+	}
+	return mainError(errs)
+}

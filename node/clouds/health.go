@@ -1,0 +1,98 @@
+package clouds
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+)
+
+const (
+	healthEvery = 5 * time.Second
+	// loginsEvery is the time between two tests of the stored certificates while nothing changes.
+	loginsEvery = time.Minute
+)
+
+// reportHealth records the state of the cluster when it changes. A watch cannot tell: it stays open
+// after its credentials were revoked.
+func (w directRoute) reportHealth(ctx context.Context) {
+	var tested *connection // whose logins were tested, without a failure since
+	var testedAt time.Time
+	for ctx.Err() == nil {
+		called, pause := w.called(), healthEvery
+		c, why := w.connection()
+		version := ""
+		if c != nil {
+			var err error
+			version, err = c.probe(ctx)
+			why = explain(err)
+		}
+		if !w.recordHealth(ctx, version, why) {
+			pause = reportEvery
+		}
+		switch {
+		case c == nil || why.code != "":
+			tested = nil
+		case c != tested || time.Since(testedAt) > loginsEvery:
+			tested, testedAt = c, time.Now()
+			if err := w.checkLogins(ctx, c); err != nil && ctx.Err() == nil {
+				w.log.Warn("cannot test certificates", "error", err)
+			}
+		}
+		sleep(ctx, pause, called)
+	}
+}
+
+// probe returns the version of the API server, and an error unless it accepts the credentials.
+func (c *connection) probe(ctx context.Context) (version string, err error) {
+	_, err = c.listRequests(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + certificate.ManagedBy, Limit: 1})
+	if explain(err).isUnreachable() {
+		return "", err
+	}
+	info := struct {
+		Version string `json:"gitVersion"`
+	}{"unknown"}
+	if text, err := c.core.Read(ctx, "/version", runtime.ContentTypeJSON); err == nil {
+		_ = json.Unmarshal(text, &info) // a proxy may hide it
+	}
+	return fmt.Sprintf("%.64s", info.Version), err
+}
+
+// recordHealth reports whether the state has this health afterwards. Without version and reason
+// nothing is known yet.
+func (w *worker) recordHealth(ctx context.Context, version string, why reason) bool {
+	cluster := w.registered()
+	if cluster == nil || version == "" && why.code == "" || ctx.Err() != nil {
+		return false
+	}
+	was := cluster.GetHealth()
+	health := &fsmpb.ClusterHealth{Code: why.code, Detail: why.detail, Version: cmp.Or(version, was.GetVersion())}
+	if was != nil && was.GetCode() == why.code && was.GetVersion() == health.GetVersion() {
+		return true
+	}
+	if c, err := w.open(ctx, cluster); err == nil && !c.cluster.NotAfter().IsZero() {
+		health.ExpiresWallMs = c.cluster.NotAfter().UnixMilli()
+	}
+	return w.observeCluster(ctx, &fsmpb.ObserveCluster{Health: health}) == nil
+}
+
+// observeCluster records nothing until all members are upgraded.
+func (w *worker) observeCluster(ctx context.Context, seen *fsmpb.ObserveCluster) error {
+	if !fsm.LiveChanges(w.session.View().Meta()) {
+		return nil
+	}
+	seen.Provider, seen.Cluster = w.key.provider, w.key.name
+	_, err := w.session.Propose(ctx, &fsmpb.Command{Caller: controllerCaller(), Body: &fsmpb.Command_ObserveCluster{ObserveCluster: seen}})
+	if err != nil {
+		return fmt.Errorf("record the state of Kubernetes cluster %s: %w", w.key, err)
+	}
+	return nil
+}

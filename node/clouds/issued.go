@@ -1,0 +1,97 @@
+package clouds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	certificates "k8s.io/api/certificates/v1"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/tracing"
+)
+
+// store checks and records an issued certificate.
+func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSigningRequest) error {
+	authority := []byte(r.worker.registered().GetAuthority())
+	leaf, err := certificate.Check(certificate.Issued{
+		PEM: got.Status.Certificate, SPKI: r.wanted.SPKI, CommonName: r.wanted.CommonName,
+		Authority: authority, Now: r.worker.cfg.Now(),
+	})
+	if r.c != nil && r.needsLogin(err, authority) {
+		err = r.worker.logIn(ctx, r.c, r.cloud, leaf.PEM)
+	}
+	switch {
+	case errors.Is(err, certificate.ErrExpired), errors.Is(err, certificate.ErrNotYetValid):
+		return r.fail(ctx, reason{CodeClock, fmt.Sprintf("the certificate from the signer of %s is not valid at this leader's time, %s: %v",
+			r.worker.key, r.worker.cfg.Now().UTC().Format("2006-01-02 15:04 UTC"), err)})
+	case errors.Is(err, certificate.ErrOtherAuthority):
+		return r.fail(ctx, reason{CodeRefused, err.Error() + ": if the cluster has a separate CA for clients, add it to the CA in the registered kubeconfig"})
+	case errors.Is(err, errNotAuthenticated), err != nil && isCheckError(err):
+		return r.fail(ctx, reason{CodeRefused, err.Error()})
+	case err != nil:
+		return err
+	}
+	if failpoint.Enabled {
+		failpoint.Reach(PointCertificateSeen)
+	}
+	return r.issued(ctx, got, leaf)
+}
+
+// needsLogin reports whether only the API server can tell if a checked certificate works. A cluster
+// may sign client certificates with another CA than the registered one of its server.
+func (r *csrTask) needsLogin(checked error, authority []byte) bool {
+	return errors.Is(checked, certificate.ErrOtherAuthority) || checked == nil && (len(authority) == 0 || r.row.GetRejectedSerial() != "")
+}
+
+func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigningRequest, leaf certificate.Leaf) error {
+	why := r.otherReason()
+	o := newObservation(r.row, fsmpb.CertificateObservation_KIND_ISSUED, why)
+	o.RequestUid = string(got.UID)
+	o.Pem, o.Serial = string(leaf.PEM), leaf.Serial
+	o.NotBeforeWallMs, o.NotAfterWallMs = leaf.NotBefore.UnixMilli(), leaf.NotAfter.UnixMilli()
+	if fsm.LiveChanges(r.worker.session.View().Meta()) {
+		o.RenewWallMs = earliestRenewal(r.worker.cfg.Now(), leaf.NotAfter).UnixMilli()
+	}
+	attrs := r.logAttrs("user", r.wanted.CommonName, "serial", leaf.Serial, "until", leaf.NotAfter, "request", r.wanted.Name)
+	storing, span := r.startSpan(ctx, "certificate stored")
+	err := r.recordResult(storing, o)
+	tracing.End(span, err, "not stored")
+	if err != nil {
+		return err
+	}
+	if _, row, _, ok := r.current(); !ok || row.GetPem() != o.GetPem() {
+		return nil // too late: another one is wanted
+	}
+	r.worker.controller.metrics.issued.Observe(r.worker.cfg.Now().Sub(r.wantedSince(r.row)).Seconds())
+	r.worker.log.Info("logical cloud certificate stored", attrs...)
+	if failpoint.Enabled {
+		failpoint.Reach(PointCertificateStored)
+	}
+	return nil
+}
+
+// isCheckError reports whether an error is from certificate.Check.
+func isCheckError(err error) bool {
+	for _, known := range []error{
+		certificate.ErrEmpty, certificate.ErrTooLarge, certificate.ErrNotPEM, certificate.ErrUnreadable, certificate.ErrOtherKey,
+		certificate.ErrOtherName, certificate.ErrOrganization, certificate.ErrAuthority, certificate.ErrUsage,
+	} {
+		if errors.Is(err, known) {
+			return true
+		}
+	}
+	return false
+}
+
+// wantedSince returns when the certificate or its renewal was requested.
+func (t *task) wantedSince(row *fsmpb.Certificate) time.Time {
+	if since := time.UnixMilli(row.GetSinceWallMs()); row.GetPem() == "" && since.Before(t.began) {
+		return since
+	}
+	return t.began
+}

@@ -1,0 +1,198 @@
+package clouds
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/seal"
+)
+
+// Limits of concurrently generated keys. An RSA key takes a core for seconds.
+const (
+	quickKeys = 32
+	slowKeys  = 1
+)
+
+// keyGenerator generates the keys of clouds, independently of their clusters.
+type keyGenerator struct {
+	controller *Controller
+	session    Session
+	owned      *sync.WaitGroup
+	quick      chan struct{}
+	slow       chan struct{}
+
+	mu      sync.Mutex
+	reasons map[keyID]reason // of pending keys
+}
+
+// keyID identifies a key to generate.
+type keyID struct {
+	project, cloud string
+	generation     uint64
+}
+
+func keyIDOf(c *fsmpb.LogicalCloud) keyID {
+	return keyID{c.GetProject(), c.GetMetadata().GetName(), c.GetGeneration()}
+}
+
+func newKeyGenerator(c *Controller, s Session, owned *sync.WaitGroup) *keyGenerator {
+	return &keyGenerator{
+		controller: c, session: s, owned: owned, reasons: make(map[keyID]reason),
+		quick: make(chan struct{}, quickKeys), slow: make(chan struct{}, slowKeys),
+	}
+}
+
+// generateMissing starts to generate missing keys.
+func (k *keyGenerator) generateMissing(ctx context.Context, view *fsm.View) {
+	for row := range view.AllOpenCertificates() {
+		cloud := cloudOf(view, row)
+		if row.GetRemoving() || cloud.GetKey() != nil || !fsm.IsUp(cloud) || row.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_WANTED {
+			continue
+		}
+		id := keyIDOf(cloud)
+		k.mu.Lock()
+		_, begun := k.reasons[id]
+		if !begun {
+			k.reasons[id] = reason{}
+		}
+		k.mu.Unlock()
+		if !begun {
+			k.owned.Go(func() { k.run(ctx, id) })
+		}
+	}
+}
+
+// reason returns why a key is missing.
+func (k *keyGenerator) reason(id keyID) reason {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.reasons[id]
+}
+
+// run retries until the cloud has the key or no longer needs it.
+func (k *keyGenerator) run(ctx context.Context, id keyID) {
+	defer func() {
+		k.mu.Lock()
+		delete(k.reasons, id)
+		k.mu.Unlock()
+	}()
+	for failures := 1; ctx.Err() == nil; failures++ {
+		cloud := k.session.View().CloudFor(id.project, id.cloud, id.generation)
+		if !fsm.IsUp(cloud) || keyIDOf(cloud) != id || cloud.GetKey() != nil || cloud.GetUser() == "" {
+			return
+		}
+		err := k.generate(ctx, cloud)
+		if err == nil || errors.Is(err, fsm.Refused(fsm.StaleGeneration)) || errors.Is(err, fsm.Refused(fsm.Exists)) {
+			continue
+		}
+		if ctx.Err() == nil {
+			k.controller.log.Warn("key generation failed", "cloud", id.project+"/"+id.cloud, "generation", id.generation, "error", err)
+		}
+		k.mu.Lock()
+		k.reasons[id] = explain(err)
+		k.mu.Unlock()
+		sleep(ctx, k.controller.cfg.pauseAfter(failures), nil)
+	}
+}
+
+func (k *keyGenerator) generate(ctx context.Context, cloud *fsmpb.LogicalCloud) error {
+	algorithm, err := certificate.ParseAlgorithm(cloud.GetAlgorithm())
+	if err != nil {
+		return reasonErrorf(CodeFailed, "%v", err)
+	}
+	slots := k.quick
+	if algorithm == certificate.RSA4096 {
+		slots = k.slow
+	}
+	release, err := acquire(ctx, slots)
+	if err != nil {
+		return err
+	}
+	key, err := certificate.GenerateKey(algorithm)
+	if err != nil {
+		release()
+		return fmt.Errorf("generate key: %w", err)
+	}
+	if algorithm != certificate.RSA4096 {
+		defer release()
+	} else {
+		release() // the next one may start while this one is proposed
+	}
+	defer key.Zero()
+	return k.install(ctx, cloud, key)
+}
+
+// install proposes the key together with the first CSR of each reference.
+func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, key certificate.Key) error {
+	view := k.session.View()
+	var rows []*fsmpb.Certificate
+	for _, reference := range cloud.GetPlan().GetReferences() {
+		row := view.CertificateFor(cloud.GetProject(), cloud.GetMetadata().GetName(), reference, cloud.GetGeneration())
+		if row.GetGeneration() == cloud.GetGeneration() {
+			rows = append(rows, row)
+		}
+	}
+	command, err := installation(view, cloud, key, rows)
+	if err != nil {
+		return err
+	}
+	if failpoint.Enabled {
+		failpoint.Reach(PointKeyMade)
+	}
+	plain := key.PKCS8()
+	defer clear(plain)
+	_, err = seal.ProposeSealed(ctx, k.controller.cfg.Secrets.sealer, k.session, func(ring *seal.Keyring) (*fsmpb.Command, error) {
+		err := sealKey(ring, command, plain)
+		return &fsmpb.Command{Caller: controllerCaller(), Body: &fsmpb.Command_InstallCloudKey{InstallCloudKey: command}}, err
+	})
+	if err != nil {
+		return fmt.Errorf("install key of logical cloud %s/%s: %w", command.GetProject(), command.GetCloud(), err)
+	}
+	return nil
+}
+
+// installation returns the command that installs a key and requests certificates for these rows.
+// The caller adds the encrypted key.
+func installation(view *fsm.View, cloud *fsmpb.LogicalCloud, key certificate.Key, rows []*fsmpb.Certificate) (*fsmpb.InstallCloudKey, error) {
+	who := certificate.Owner{
+		ClusterID: view.Meta().GetClusterId(), Project: cloud.GetProject(), Cloud: cloud.GetMetadata().GetName(),
+		Generation: cloud.GetGeneration(),
+	}
+	name := who.CommonName(cloud.GetUser())
+	request, err := certificate.Request(key, name)
+	if err != nil {
+		return nil, fmt.Errorf("create certificate request: %w", err)
+	}
+	command := &fsmpb.InstallCloudKey{
+		Project: who.Project, Cloud: who.Cloud, Generation: who.Generation,
+		Key: &fsmpb.CloudKey{PublicKey: key.SPKI(), Request: request, CommonName: name},
+	}
+	for _, row := range rows[:min(len(rows), maxObservations)] {
+		command.Requests = append(command.Requests, nextRequest(view, row))
+	}
+	return command, nil
+}
+
+func sealKey(ring *seal.Keyring, command *fsmpb.InstallCloudKey, plain []byte) (err error) {
+	id := seal.CloudKeyID(command.GetProject(), command.GetCloud(), command.GetGeneration())
+	command.Key.Sealed, err = ring.Seal(seal.KindCloudKey, id, plain)
+	return err
+}
+
+// nextRequest names the CSR of a row's next round. The name is unpredictable.
+func nextRequest(view *fsm.View, row *fsmpb.Certificate) *fsmpb.CertificateRequest {
+	var random [8]byte
+	_, _ = rand.Read(random[:]) // never fails
+	round := row.GetRound() + 1
+	return &fsmpb.CertificateRequest{
+		Project: row.GetProject(), Cloud: row.GetCloud(), Reference: row.GetReference(),
+		Generation: row.GetGeneration(), Round: round, Name: owner(view, row).RequestName(round, random),
+	}
+}

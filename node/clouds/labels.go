@@ -1,0 +1,153 @@
+package clouds
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	core "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/clouds/monitor"
+)
+
+// Field managers of labels that came from EMCO. They stay managers beside us, so that the end of a
+// cloud leaves these labels, and with them the namespace's pod security.
+const (
+	managerRsync    = "rsync"
+	managerImported = certificate.FieldManager + "-imported"
+)
+
+// labelRemark begins all remarks about labels.
+const labelRemark = "labels "
+
+// labelOwners says who has set a label of a namespace.
+type labelOwners struct {
+	applied bool     // by us
+	others  []string // field managers
+}
+
+func (o labelOwners) imported() bool {
+	return len(o.others) > 0 && !slices.ContainsFunc(o.others, func(m string) bool { return m != managerRsync && m != managerImported })
+}
+
+// ownersOfLabels omits labels that no cloud can have.
+func ownersOfLabels(n *core.Namespace) map[string]labelOwners {
+	all := make(map[string]labelOwners)
+	for _, entry := range n.ManagedFields {
+		var fields struct {
+			Metadata struct {
+				Labels map[string]struct{} `json:"f:labels"`
+			} `json:"f:metadata"`
+		}
+		if entry.FieldsV1 == nil || json.Unmarshal(entry.FieldsV1.Raw, &fields) != nil {
+			continue
+		}
+		for field := range fields.Metadata.Labels {
+			name, ok := strings.CutPrefix(field, "f:")
+			if !ok || name == monitor.Label || name == core.LabelMetadataName || name == certificate.LabelClusterID {
+				continue
+			}
+			o := all[name]
+			if entry.Manager != certificate.FieldManager {
+				o.others = append(o.others, entry.Manager)
+			} else if entry.Operation == metav1.ManagedFieldsOperationApply {
+				o.applied = true
+			}
+			all[name] = o
+		}
+	}
+	return all
+}
+
+// takeOverLabels changes and removes labels from EMCO as the clouds want. It adds to labels those that
+// we cannot remove: staying one of their managers is how [worker.labelRemarks] finds them later.
+func (w *worker) takeOverLabels(ctx context.Context, c *connection, view *fsm.View, n *core.Namespace, labels map[string]string) error {
+	changes := make(map[string]any)
+	for name, owners := range ownersOfLabels(n) {
+		value, wanted := labels[name]
+		switch {
+		case wanted:
+			if owners.imported() && value != n.Labels[name] {
+				changes[name] = value
+			}
+		case !owners.applied || len(owners.others) == 0:
+		case owners.imported() && !w.isBeingLeft(view, n.Name):
+			changes[name] = nil
+		default:
+			labels[name] = n.Labels[name]
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": n.ResourceVersion, "labels": changes}})
+	if err == nil {
+		_, err = c.core.Namespaces().Patch(ctx, n.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: managerImported})
+	}
+	if err != nil {
+		return fmt.Errorf("change labels from EMCO of namespace %s: %w", n.Name, err)
+	}
+	return nil
+}
+
+// isBeingLeft reports whether a cloud is being removed from a namespace. Its labels are no longer
+// wanted, although nobody has removed them.
+func (w *worker) isBeingLeft(view *fsm.View, namespace string) (is bool) {
+	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) {
+		is = is || wantsRemoval(row) && view.Cloud(row.GetProject(), row.GetCloud()).GetNamespace() == namespace
+	})
+	return is
+}
+
+// labelRemarks says how the labels of a namespace differ from those of a cloud after they were applied.
+func (w *worker) labelRemarks(view *fsm.View, cloud *fsmpb.LogicalCloud, n *core.Namespace) []string {
+	left := make(map[string]string)
+	for name, owners := range ownersOfLabels(n) {
+		if _, own := cloud.GetLabels()[name]; !own && (owners.imported() || owners.applied && len(owners.others) > 0) {
+			left[name] = n.Labels[name]
+		}
+	}
+	if len(left) > 0 {
+		wanted, _ := w.namespaceLabels(view, n.Name)
+		left = without(left, wanted)
+	}
+	return slices.Concat(
+		remarkOnLabels(overruled, differing(cloud.GetLabels(), n.Labels)),
+		remarkOnLabels("stay, because EMCO or another party set them (remove them with kubectl label)", left),
+	)
+}
+
+const overruled = "are not set, because another logical cloud in the namespace has other values"
+
+// differing returns the wanted labels that are missing or have another value.
+func differing(wanted, have map[string]string) map[string]string {
+	rest := maps.Clone(wanted)
+	maps.DeleteFunc(rest, func(name, value string) bool { found, ok := have[name]; return ok && found == value })
+	return rest
+}
+
+// without returns the labels whose names are not among the others.
+func without(labels, others map[string]string) map[string]string {
+	rest := maps.Clone(labels)
+	maps.DeleteFunc(rest, func(name, _ string) bool { _, ok := others[name]; return ok })
+	return rest
+}
+
+func remarkOnLabels(what string, labels map[string]string) []string {
+	if len(labels) == 0 {
+		return nil
+	}
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		pairs = append(pairs, name+"="+labels[name])
+	}
+	return []string{shorten(labelRemark + what + ": " + strings.Join(pairs, ", "))}
+}

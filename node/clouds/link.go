@@ -1,0 +1,218 @@
+package clouds
+
+import (
+	"bytes"
+	"context"
+	"sync"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/monitor"
+)
+
+// link is the state of a worker's connection to its cluster.
+type link struct {
+	conn         *connection // nil before the first one
+	sealed       []byte      // kubeconfig of conn, encrypted
+	tried        []byte      // kubeconfig to which ready and unreachable refer
+	unreachable  reason      // why the cluster is unreachable; none while it is reachable
+	watchProblem reason      // why our CSRs cannot be watched
+	ready        bool
+	changed      chan struct{} // closed when any of this changes, or to end all pauses
+	reconnect    chan struct{} // closed to reconnect
+}
+
+func newLink() link {
+	return link{changed: make(chan struct{}), reconnect: make(chan struct{}), unreachable: reason{}}
+}
+
+// wakeAll ends all pauses.
+func (l *link) wakeAll() {
+	close(l.changed)
+	l.changed = make(chan struct{})
+}
+
+func (l *link) reopen() {
+	close(l.reconnect)
+	l.reconnect = make(chan struct{})
+}
+
+// check reconnects if another kubeconfig was registered.
+func (l *link) check(sealed []byte) {
+	if l.sealed != nil && !bytes.Equal(sealed, l.sealed) {
+		l.sealed = nil
+		l.reopen()
+	}
+}
+
+// keepConnected keeps a connection and its watch while the cluster is registered.
+func (w *worker) keepConnected(ctx context.Context) {
+	for failures := 1; ctx.Err() == nil; failures++ {
+		w.mu.Lock()
+		reconnect := w.link.reconnect
+		w.mu.Unlock()
+		cluster := w.registered()
+		if cluster == nil {
+			return
+		}
+		w.mu.Lock()
+		w.link.sealed = cluster.GetSealed() // so that a newer one is tried at once, whatever the result
+		w.mu.Unlock()
+		c, err := w.open(ctx, cluster)
+		if err == nil {
+			if err = w.identify(ctx, c); err != nil {
+				c.close()
+			}
+		}
+		if err != nil {
+			w.setUnreachable(nil, explain(err))
+			if !sleep(ctx, w.cfg.pauseAfter(failures), reconnect) {
+				failures = 0
+			}
+			continue
+		}
+		failures = 0
+		w.use(ctx, c, cluster.GetSealed(), reconnect)
+	}
+}
+
+// use uses a connection until it is replaced. Its context, which tasks use, ends then.
+func (w *worker) use(ctx context.Context, c *connection, sealed []byte, reconnect <-chan struct{}) {
+	defer c.close()
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	c.lifetime = watching
+	w.mu.Lock()
+	w.link.conn, w.link.sealed = c, sealed
+	w.link.ready, w.link.watchProblem = false, reason{}
+	w.mu.Unlock()
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		c.watch(watching, w.cfg.RetryMin, w.cfg.RetryMax, func(err error) { w.noteWatch(c, err) })
+	})
+	select {
+	case <-reconnect:
+	case <-ctx.Done():
+	}
+	w.mu.Lock()
+	w.link.ready = false
+	w.mu.Unlock()
+	stop()
+	watcher.Wait()
+}
+
+func (w *worker) open(ctx context.Context, cluster *fsmpb.KubernetesCluster) (*connection, error) {
+	canonical, err := w.cfg.Secrets.Kubeconfig(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(canonical)
+	c, err := connect(canonical, w.session.View().Meta().GetClusterId(), w.cfg.wrap)
+	if err == nil && cluster.GetMonitor() {
+		c.monitor = &monitor.Client{REST: c.core.REST()}
+	}
+	return c, err
+}
+
+// noteWatch records the result of an attempt to list or watch.
+func (w *worker) noteWatch(c *connection, err error) {
+	why := reason{}
+	if err != nil {
+		why = explain(err)
+	}
+	if why.isUnreachable() {
+		w.setUnreachable(c, why)
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.link.conn != c {
+		return
+	}
+	if w.link.ready && w.link.unreachable == (reason{}) && w.link.watchProblem == why {
+		return
+	}
+	if why.code == "" {
+		w.log.Info("cluster reachable", "server", c.cluster.Server)
+	} else {
+		w.log.Warn("CSR watch failed", "code", why.code, "reason", why.detail)
+	}
+	if !w.link.ready {
+		w.checkDriftSoon() // what remained there meanwhile
+	}
+	w.link.ready, w.link.unreachable, w.link.watchProblem = true, reason{}, why
+	w.link.tried = w.link.sealed
+	w.controller.metrics.reach(w.key, true)
+	w.link.wakeAll()
+}
+
+// setUnreachable records that the cluster is unreachable. Tasks wait until it is reachable.
+func (w *worker) setUnreachable(c *connection, why reason) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if c != nil && w.link.conn != c {
+		return
+	}
+	if w.link.unreachable.code != why.code {
+		w.log.Warn("cluster unreachable", "code", why.code, "reason", why.detail)
+	}
+	w.link.ready, w.link.unreachable, w.link.tried = false, why, w.link.sealed
+	w.otherClusterSeen = w.otherClusterSeen || why.code == CodeOtherCluster
+	w.controller.metrics.reach(w.key, false)
+}
+
+// reconnectIfUnreachable ends the pause after a failed attempt to connect.
+func (w *worker) reconnectIfUnreachable() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.link.unreachable.code != "" {
+		w.link.reopen()
+	}
+}
+
+// connected waits until the cluster is reachable.
+func (w *worker) connected(ctx context.Context) (*connection, error) {
+	for {
+		w.mu.Lock()
+		c, ready, changed := w.link.conn, w.link.ready, w.link.changed
+		w.mu.Unlock()
+		if ready {
+			return c, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// connection returns none that was made with an earlier kubeconfig.
+func (w directRoute) connection() (*connection, reason) {
+	sealed := w.registered().GetSealed()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case !bytes.Equal(sealed, w.link.tried):
+		return nil, reason{}
+	case w.link.ready:
+		return w.link.conn, reason{}
+	}
+	return nil, w.link.unreachable
+}
+
+// called returns a channel that is closed to end pauses.
+func (w *worker) called() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.link.changed
+}
+
+// unwatched returns why CSRs cannot be watched, nil if they can.
+func (w *worker) unwatched() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.link.watchProblem.code == "" {
+		return nil
+	}
+	return &reasonError{reason: w.link.watchProblem}
+}

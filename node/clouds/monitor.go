@@ -1,0 +1,159 @@
+package clouds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	certificates "k8s.io/api/certificates/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/clouds/monitor"
+)
+
+// pollPause grows with the time for which nothing has happened.
+func pollPause(since time.Time) time.Duration {
+	return min(pollEvery+time.Since(since)/10, healthEvery)
+}
+
+// obtainFromMonitor is submit and follow without reading CSRs.
+func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
+	if r.row.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
+		if err := r.submitForMonitor(ctx); err != nil {
+			return err
+		}
+	}
+	r.priorityTimer.Reset(priorityFor)
+	for began := time.Now(); sleep(ctx, pollPause(began), nil); {
+		status, err := r.c.monitor.Status(ctx, r.wanted.Name)
+		if apierrors.IsNotFound(err) {
+			return r.fail(ctx, reason{CodeRequestGone, "CSR " + r.wanted.Name + " has no ResourceBundleState: creating another one"})
+		}
+		if err != nil {
+			return fmt.Errorf("get ResourceBundleState of CSR %s: %w", r.wanted.Name, err)
+		}
+		got := status.Find(r.wanted)
+		if decided, err := r.conclude(ctx, got); decided {
+			return err
+		}
+		if err := r.noteSilence(ctx, got, time.Since(began)); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (r *csrTask) submitForMonitor(ctx context.Context) error {
+	release, err := acquire(ctx, r.worker.requests)
+	if err != nil {
+		return err
+	}
+	defer release()
+	got, err := r.c.createApproved(ctx, r.wanted, r.worker.cfg.Now())
+	switch {
+	case apierrors.IsAlreadyExists(err), apierrors.IsConflict(err):
+		return r.fail(ctx, reason{CodePendingApproval, "CSR " + r.wanted.Name + " cannot be read before its approval: creating another one"})
+	case errors.Is(err, certificate.ErrForeign), errors.Is(err, certificate.ErrRequest):
+		return r.fail(ctx, reason{CodeForeignRequest, err.Error()})
+	case apierrors.IsForbidden(err):
+		return r.fail(ctx, explain(err))
+	case err != nil:
+		return err
+	}
+	r.setReason(reason{})
+	return r.report(ctx, got, fsmpb.CertificateObservation_KIND_APPROVED, reason{})
+}
+
+// createApproved creates a CSR for monitor to report, and approves the API server's response. An
+// existing CSR is never approved, because its copy in a ResourceBundleState proves nothing.
+func (c *connection) createApproved(ctx context.Context, wanted certificate.Wanted, now time.Time) (*certificates.CertificateSigningRequest, error) {
+	csr := certificate.Object(wanted)
+	switch err := c.monitor.Track(ctx, csr); {
+	case apierrors.IsNotFound(err):
+		return nil, reasonErrorf(CodeMonitorSilent, "the cluster has no %s.%s: install EMCO's monitor, or register it with --csr-status watch", monitor.Resource, monitor.Group)
+	case err != nil:
+		return nil, fmt.Errorf("create ResourceBundleState of CSR %s: %w", wanted.Name, err)
+	}
+	got, err := c.requests.Create(ctx, csr, metav1.CreateOptions{FieldManager: certificate.FieldManager})
+	if err != nil {
+		return nil, fmt.Errorf("create CSR %s: %w", wanted.Name, err)
+	}
+	if err := certificate.Approve(wanted, got); err != nil {
+		return nil, err
+	}
+	return c.requests.UpdateApproval(ctx, got.Name, certificate.Approval(got, now), metav1.UpdateOptions{FieldManager: certificate.FieldManager})
+}
+
+// noteSilence reports a missing certificate, and finally gives up the CSR: it may have been deleted,
+// or monitor may have missed its change.
+func (r *csrTask) noteSilence(ctx context.Context, got *certificates.CertificateSigningRequest, waited time.Duration) error {
+	if waited > r.worker.cfg.FailAfter {
+		return r.fail(ctx, silence(r.wanted, got))
+	}
+	if waited > r.worker.cfg.SilentAfter {
+		r.setReason(silence(r.wanted, got))
+	}
+	return nil
+}
+
+func silence(wanted certificate.Wanted, got *certificates.CertificateSigningRequest) reason {
+	if state, _ := certificate.Progress(wanted, got); state == certificate.StateApproved {
+		return reason{CodeSignerSilent, "monitor reports CSR " + wanted.Name + " as approved, but no certificate of signer " + certificate.Signer}
+	}
+	return reason{CodeMonitorSilent, "EMCO's monitor has not reported the approved CSR " + wanted.Name + ": check that it runs in the cluster"}
+}
+
+// signThroughMonitor returns the certificate for the CSR of a check.
+func (w *worker) signThroughMonitor(ctx context.Context, c *connection, wanted certificate.Wanted) ([]byte, error) {
+	defer func() { _ = c.deleteTracked(ctx, wanted.Name) }()
+	if _, err := c.createApproved(ctx, wanted, w.cfg.Now()); err != nil {
+		return nil, err
+	}
+	for began := time.Now(); ; sleep(ctx, pollPause(began), nil) {
+		status, err := c.monitor.Status(ctx, wanted.Name)
+		got := status.Find(wanted)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("get ResourceBundleState of CSR %s: %w", wanted.Name, err)
+		case got != nil && len(got.Status.Certificate) > 0:
+			return got.Status.Certificate, nil
+		case time.Since(began) > w.cfg.SilentAfter:
+			return nil, &reasonError{reason: silence(wanted, got)}
+		}
+	}
+}
+
+func (c *connection) listRequests(ctx context.Context, o metav1.ListOptions) (*certificates.CertificateSigningRequestList, error) {
+	if c.monitor == nil {
+		return c.requests.List(ctx, o)
+	}
+	list, err := c.monitor.List(ctx, o)
+	if apierrors.IsNotFound(err) { // clouds can be removed without monitor
+		return &certificates.CertificateSigningRequestList{}, nil
+	}
+	return list, err
+}
+
+// deleteTracked deletes a CSR, then the ResourceBundleState by which it is found.
+func (c *connection) deleteTracked(ctx context.Context, name string) error {
+	err := c.requests.Delete(ctx, name, metav1.DeleteOptions{})
+	if err == nil || apierrors.IsNotFound(err) {
+		err = c.monitor.Forget(ctx, name)
+	}
+	if err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("delete CSR %s: %w", name, err)
+	}
+	return nil
+}
+
+// pollMonitor replaces the watch as the test of the connection.
+func (c *connection) pollMonitor(ctx context.Context, report func(error)) {
+	for ; ctx.Err() == nil; sleep(ctx, healthEvery, nil) {
+		_, err := c.listRequests(ctx, metav1.ListOptions{LabelSelector: c.selector, Limit: 1})
+		report(err)
+	}
+}

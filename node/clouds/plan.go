@@ -1,0 +1,133 @@
+package clouds
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	core "k8s.io/api/core/v1"
+	rbac "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+)
+
+// policyObjects returns the objects of a cloud's plan: quotas first and bindings last, so that
+// limits apply before access is granted. withTokens are the users who need a service account.
+func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, withTokens ...string) ([]policyObject, error) {
+	list, err := limitObjects(who, cloud)
+	if err != nil {
+		return nil, err
+	}
+	settings := fsm.PlannedSettings(cloud)
+	members := members{groups: settings.GetGroups()}
+	for _, u := range settings.GetUsers() {
+		own := who
+		own.Generation = u.GetGeneration()
+		subject := rbac.Subject{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: own.CommonName(u.GetName())}
+		if slices.Contains(withTokens, u.GetName()) {
+			subject = rbac.Subject{Kind: rbac.ServiceAccountKind, Namespace: AccountNamespace, Name: own.ObjectName(kindUser, u.GetName())}
+			list = append(list, policyObject{objectID: objectID{serviceAccounts, subject.Namespace, subject.Name}, owner: who})
+		}
+		members.users = append(members.users, member{u.GetName(), subject})
+	}
+	var bindings []policyObject
+	bind := func(id objectID, kind, role string, subjects []rbac.Subject) {
+		if len(subjects) > 0 {
+			bindings = append(bindings, policyObject{objectID: id, owner: who, subjects: subjects, role: rbac.RoleRef{APIGroup: rbac.GroupName, Kind: kind, Name: role}})
+		}
+	}
+	for _, p := range cloud.GetPlan().GetPermissions() {
+		role, binding, kind := roles, roleBindings, "Role"
+		if p.GetNamespace() == "" {
+			role, binding, kind = clusterRoles, clusterRoleBindings, "ClusterRole"
+		}
+		name := who.ObjectName(kindPermission, p.GetMetadata().GetName())
+		list = append(list, policyObject{objectID: objectID{role, p.GetNamespace(), name}, owner: who, rule: ruleOf(p)})
+		bind(objectID{binding, p.GetNamespace(), name}, kind, name, members.subjects(p.GetUsers(), p.GetGroups()))
+	}
+	for _, r := range settings.GetClusterRoles() {
+		id := objectID{roleBindings, cloud.GetNamespace(), who.ObjectName(kindClusterRole, r.GetName())}
+		bind(id, "ClusterRole", r.GetName(), members.subjects(r.GetUsers(), r.GetGroups()))
+	}
+	return append(list, bindings...), nil
+}
+
+// limitObjects returns the defaults before the quotas, which reject pods without them.
+func limitObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
+	var list []policyObject
+	if s := fsm.PlannedSettings(cloud); len(s.GetDefaultRequests())+len(s.GetDefaultLimits()) > 0 {
+		asked := make(map[string]string) // as the API server would complete them
+		maps.Copy(asked, s.GetDefaultLimits())
+		maps.Copy(asked, s.GetDefaultRequests())
+		requests, badRequest := resourceList("default requests", asked)
+		limits, badLimit := resourceList("default limits", s.GetDefaultLimits())
+		if err := cmp.Or(badLimit, badRequest); err != nil {
+			return nil, err
+		}
+		list = append(list, policyObject{
+			objectID: objectID{limitRanges, cloud.GetNamespace(), who.ObjectName(kindDefaults, "")}, owner: who,
+			defaults: core.LimitRangeItem{Type: core.LimitTypeContainer, DefaultRequest: requests, Default: limits},
+		})
+	}
+	for _, q := range cloud.GetPlan().GetQuotas() {
+		hard, err := resourceList("quota "+q.GetMetadata().GetName(), q.GetHard())
+		if err != nil {
+			return nil, err
+		}
+		id := objectID{quotas, cloud.GetNamespace(), who.ObjectName(kindQuota, q.GetMetadata().GetName())}
+		list = append(list, policyObject{objectID: id, owner: who, hard: hard})
+	}
+	return list, nil
+}
+
+func resourceList(what string, texts map[string]string) (core.ResourceList, error) {
+	list := core.ResourceList{}
+	for name, text := range texts {
+		amount, err := resource.ParseQuantity(text)
+		if err != nil {
+			return nil, reasonErrorf(CodeApplyFailed, "%s: %s has the invalid quantity %.64q", what, name, text)
+		}
+		list[core.ResourceName(name)] = amount
+	}
+	return list, nil
+}
+
+func ruleOf(p *fsmpb.UserPermission) rbac.PolicyRule {
+	rule := rbac.PolicyRule{APIGroups: p.GetApiGroups(), Resources: p.GetResources(), Verbs: p.GetVerbs(), ResourceNames: p.GetResourceNames()}
+	if len(rule.APIGroups) == 0 {
+		rule.APIGroups = []string{core.GroupName}
+	}
+	return rule
+}
+
+// members are the users and groups of a cloud.
+type members struct {
+	users  []member
+	groups []string
+}
+
+type member struct {
+	name    string
+	subject rbac.Subject
+}
+
+// subjects returns the members with these names, or all if there are no names. Names that were
+// removed from the cloud get nothing.
+func (m members) subjects(users, groups []string) []rbac.Subject {
+	all := len(users)+len(groups) == 0
+	var list []rbac.Subject
+	for _, u := range m.users {
+		if all || slices.Contains(users, u.name) {
+			list = append(list, u.subject)
+		}
+	}
+	for _, group := range m.groups {
+		if all || slices.Contains(groups, group) {
+			list = append(list, rbac.Subject{Kind: rbac.GroupKind, APIGroup: rbac.GroupName, Name: group})
+		}
+	}
+	return list
+}

@@ -1,0 +1,163 @@
+package clouds
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	certificates "k8s.io/api/certificates/v1"
+	core "k8s.io/api/core/v1"
+	rbac "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
+)
+
+// Kinds in the names of objects.
+const (
+	kindPermission  = "permission"
+	kindQuota       = "quota"
+	kindDefaults    = "defaults"
+	kindClusterRole = "cluster-role"
+	kindUser        = "user"
+)
+
+// Resources of a cloud's objects. Those that grant access are first, and so deleted first.
+var (
+	clusterRoleBindings = rbac.SchemeGroupVersion.WithResource("clusterrolebindings")
+	roleBindings        = rbac.SchemeGroupVersion.WithResource("rolebindings")
+	clusterRoles        = rbac.SchemeGroupVersion.WithResource("clusterroles")
+	roles               = rbac.SchemeGroupVersion.WithResource("roles")
+	quotas              = core.SchemeGroupVersion.WithResource("resourcequotas")
+	limitRanges         = core.SchemeGroupVersion.WithResource("limitranges")
+	requestsResource    = certificates.SchemeGroupVersion.WithResource("certificatesigningrequests")
+	serviceAccounts     = core.SchemeGroupVersion.WithResource("serviceaccounts")
+
+	accessResources = []schema.GroupVersionResource{clusterRoleBindings, roleBindings, clusterRoles, roles, serviceAccounts}
+	limitResources  = []schema.GroupVersionResource{quotas, limitRanges}
+	resources       = slices.Concat(accessResources, limitResources)
+)
+
+// objectID identifies an object in a cluster.
+type objectID struct {
+	resource        schema.GroupVersionResource
+	namespace, name string
+}
+
+func (p objectID) String() string {
+	if p.namespace == "" {
+		return p.resource.Resource + " " + p.name
+	}
+	return p.resource.Resource + " " + p.namespace + "/" + p.name
+}
+
+// policyObject is an object of a cloud in a cluster, other than its namespace.
+type policyObject struct {
+	objectID
+	owner    certificate.Owner
+	rule     rbac.PolicyRule     // of roles
+	subjects []rbac.Subject      // of bindings
+	role     rbac.RoleRef        // of bindings
+	hard     core.ResourceList   // of quotas
+	defaults core.LimitRangeItem // of limit ranges
+}
+
+var applyOptions = metav1.ApplyOptions{FieldManager: certificate.FieldManager, Force: true}
+
+// apply applies the object.
+func (p *policyObject) apply(ctx context.Context, c *connection) error {
+	var err error
+	switch configuration := p.configuration(); p.resource {
+	case quotas:
+		_, err = c.core.ResourceQuotas(p.namespace).Apply(ctx, configuration, applyOptions)
+	case limitRanges:
+		_, err = c.core.LimitRanges(p.namespace).Apply(ctx, configuration, applyOptions)
+	case serviceAccounts:
+		err = c.applyAccount(ctx, configuration)
+	case roles:
+		_, err = c.rbac.Roles(p.namespace).Apply(ctx, configuration, applyOptions)
+	case clusterRoles:
+		_, err = c.rbac.ClusterRoles().Apply(ctx, configuration, applyOptions)
+	case roleBindings:
+		_, err = c.rbac.RoleBindings(p.namespace).Apply(ctx, configuration, applyOptions)
+	case clusterRoleBindings:
+		_, err = c.rbac.ClusterRoleBindings().Apply(ctx, configuration, applyOptions)
+	}
+	if err != nil {
+		return fmt.Errorf("apply %s: %w", p.objectID, err)
+	}
+	return nil
+}
+
+// configuration returns the fields to apply.
+func (p *policyObject) configuration() *kubeclient.ApplyConfiguration {
+	meta := kubeclient.ApplyMeta{Name: p.name, Namespace: p.namespace, Labels: p.owner.Labels(), Annotations: p.owner.Annotations()}
+	of := func(kind string) *kubeclient.ApplyConfiguration {
+		return kubeclient.NewApplyConfiguration(p.resource.GroupVersion(), kind, meta)
+	}
+	allow := func(kind string) *kubeclient.ApplyConfiguration {
+		role := of(kind)
+		role.Rules = []rbac.PolicyRule{p.rule}
+		return role
+	}
+	bind := func(kind string) *kubeclient.ApplyConfiguration {
+		binding := of(kind)
+		binding.Subjects, binding.RoleRef = p.subjects, &p.role
+		return binding
+	}
+	switch p.resource {
+	case quotas:
+		quota := of(kindResourceQuota)
+		quota.Spec = &kubeclient.ApplyLimits{Hard: p.hard}
+		return quota
+	case limitRanges:
+		limits := of(kindLimitRange)
+		limits.Spec = &kubeclient.ApplyLimits{Limits: []core.LimitRangeItem{p.defaults}}
+		return limits
+	case serviceAccounts:
+		return of("ServiceAccount")
+	case roles:
+		return allow("Role")
+	case clusterRoles:
+		return allow("ClusterRole")
+	case roleBindings:
+		return bind("RoleBinding")
+	default:
+		return bind("ClusterRoleBinding")
+	}
+}
+
+// matches reports whether an object in the cluster matches.
+func (p *policyObject) matches(found metav1.Object) bool {
+	have := found.GetLabels()
+	for key, value := range p.owner.Labels() {
+		if have[key] != value {
+			return false
+		}
+	}
+	switch o := found.(type) {
+	case *core.ResourceQuota:
+		return equality.Semantic.DeepEqual(o.Spec.Hard, p.hard)
+	case *core.LimitRange:
+		return equality.Semantic.DeepEqual(o.Spec.Limits, []core.LimitRangeItem{p.defaults})
+	case *core.ServiceAccount:
+		return true
+	case *rbac.Role:
+		return p.matchesRule(o.Rules)
+	case *rbac.ClusterRole:
+		return p.matchesRule(o.Rules) && o.AggregationRule == nil
+	case *rbac.RoleBinding:
+		return slices.Equal(o.Subjects, p.subjects) && o.RoleRef == p.role
+	case *rbac.ClusterRoleBinding:
+		return slices.Equal(o.Subjects, p.subjects) && o.RoleRef == p.role
+	}
+	return false
+}
+
+func (p *policyObject) matchesRule(have []rbac.PolicyRule) bool {
+	return len(have) == 1 && slices.Equal(have[0].APIGroups, p.rule.APIGroups) && slices.Equal(have[0].Resources, p.rule.Resources) &&
+		slices.Equal(have[0].Verbs, p.rule.Verbs) && slices.Equal(have[0].ResourceNames, p.rule.ResourceNames) && len(have[0].NonResourceURLs) == 0
+}

@@ -1,0 +1,100 @@
+package clouds
+
+import (
+	"context"
+	"fmt"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/failpoint"
+)
+
+// remove deletes all objects of a cloud in the cluster, of all generations, and reports
+// success.
+func (t *task) remove(ctx context.Context, c *connection) error {
+	view, row, cloud, ok := t.current()
+	if !ok || !wantsRemoval(row) {
+		return nil
+	}
+	if !t.onlyNamespaceLeft && !t.worker.hasOtherReference(view, row) {
+		release, err := acquire(ctx, t.worker.withdrawals)
+		if err != nil {
+			return err
+		}
+		err = t.removeAll(ctx, c, view.Meta().GetGeneration())
+		release()
+		if err != nil {
+			return err
+		}
+		t.onlyNamespaceLeft = true
+	}
+	kept, err := t.worker.releaseNamespace(ctx, c, cloud.GetNamespace())
+	if err != nil {
+		return err
+	}
+	if failpoint.Enabled {
+		failpoint.Reach(PointCloudRemoved)
+	}
+	if err := t.recordResult(ctx, t.worker.removed(view, row, kept)); err != nil {
+		return err
+	}
+	t.worker.checkDriftSoon()
+	t.worker.log.Info("logical cloud removed from cluster", t.logAttrs()...)
+	return nil
+}
+
+// removed is the observation that ends a removal. kept is why the namespace stays, if that needs a remark.
+func (w *worker) removed(view *fsm.View, row *fsmpb.Certificate, kept string) *fsmpb.CertificateObservation {
+	o := newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
+	if kept != "" && fsm.LiveChanges(view.Meta()) && !w.hasOtherReference(view, row) {
+		o.Remarks = []string{shorten("namespace " + cloudOf(view, row).GetNamespace() + " was kept with its content: " + kept)}
+	}
+	return o
+}
+
+// hasOtherReference reports whether a row's cloud stays in this cluster, as when its reference is
+// renamed.
+func (w *worker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate) bool {
+	matching := w.matchingClusters(view)
+	for other := range view.Certificates(row.GetProject(), row.GetCloud()) {
+		if !other.GetRemoving() && matching[clusterOf(other)] == same {
+			return true
+		}
+	}
+	return false
+}
+
+// removeAll deletes the cloud's objects and CSRs of generations that this state has used.
+func (t *task) removeAll(ctx context.Context, c *connection, upTo uint64) error {
+	err := t.eachObject(ctx, c, resources, func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
+		if generation > upTo {
+			t.worker.log.Warn("skipped: created by a newer cluster state", "object", id.String(), "generation", generation)
+			return nil
+		}
+		return c.deleteObject(ctx, id, found)
+	})
+	if err != nil {
+		return err
+	}
+	view, row, _, ok := t.current()
+	if !ok {
+		return nil
+	}
+	list, err := c.listRequests(ctx, metav1.ListOptions{LabelSelector: c.selector + "," + certificate.LabelCloud + "=" + owner(view, row).CloudID()})
+	if err != nil {
+		return fmt.Errorf("list CSRs: %w", err)
+	}
+	for i := range list.Items {
+		found := &list.Items[i]
+		if generationOf(found) > upTo {
+			continue
+		}
+		if err := c.deleteObject(ctx, objectID{requestsResource, "", found.Name}, found); err != nil {
+			return err
+		}
+	}
+	return nil
+}

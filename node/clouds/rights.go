@@ -1,0 +1,92 @@
+package clouds
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+	authorization "k8s.io/api/authorization/v1"
+	certificates "k8s.io/api/certificates/v1"
+	rbac "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/clouds/monitor"
+)
+
+// right is what the registered credentials must be allowed to do with a resource.
+type right struct{ group, resource, name, namespace, verbs string }
+
+const manage = "get list create patch delete"
+
+var (
+	requiredRights = []right{
+		{resource: "namespaces", verbs: manage},
+		{resource: "resourcequotas", verbs: manage},
+		{group: rbac.GroupName, resource: "roles", verbs: manage + " bind escalate"},
+		{group: rbac.GroupName, resource: "clusterroles", verbs: manage + " bind escalate"},
+		{group: rbac.GroupName, resource: "rolebindings", verbs: manage},
+		{group: rbac.GroupName, resource: "clusterrolebindings", verbs: manage},
+		{group: certificates.GroupName, resource: "certificatesigningrequests", verbs: "get list watch create delete"},
+		{group: certificates.GroupName, resource: "certificatesigningrequests/approval", verbs: "update"},
+		{group: certificates.GroupName, resource: "signers", name: certificate.Signer, verbs: "approve"},
+	}
+	defaultsRights = []right{{resource: "limitranges", verbs: manage}}
+	tokenRights    = []right{
+		{resource: "serviceaccounts", namespace: AccountNamespace, verbs: manage},
+		{resource: "serviceaccounts/token", namespace: AccountNamespace, verbs: "create"},
+	}
+)
+
+// lacksOptionalRight reports whether a list failed because the registered credentials have no access
+// to service accounts or limit ranges, which they need only for tokens and defaults.
+func lacksOptionalRight(kind schema.GroupVersionResource, err error) bool {
+	return (kind == serviceAccounts || kind == limitRanges) && apierrors.IsForbidden(err)
+}
+
+func (c *connection) neededRights() []right {
+	if c.monitor == nil {
+		return requiredRights
+	}
+	list := slices.DeleteFunc(slices.Clone(requiredRights), func(r right) bool { return r.resource == requestsResource.Resource })
+	return append(list, right{group: certificates.GroupName, resource: requestsResource.Resource, verbs: "create delete"},
+		right{group: monitor.Group, resource: monitor.Resource, namespace: monitor.Namespace, verbs: "get list create delete"})
+}
+
+// missingRights returns a problem for each resource on which verbs are not allowed.
+func (c *connection) missingRights(ctx context.Context, rights []right) ([]*Problem, error) {
+	problems := make([]*Problem, len(rights))
+	var reviews errgroup.Group
+	for i, r := range rights {
+		reviews.Go(func() error {
+			verbs, err := c.missingVerbs(ctx, r)
+			if len(verbs) > 0 {
+				problems[i] = &Problem{CodeForbidden, fmt.Sprintf("the registered credentials need %s on %s (API group %q)",
+					strings.Join(verbs, ", "), strings.TrimSpace(r.resource+" "+r.name), r.group)}
+			}
+			return err
+		})
+	}
+	err := reviews.Wait()
+	return slices.DeleteFunc(problems, func(p *Problem) bool { return p == nil }), err
+}
+
+func (c *connection) missingVerbs(ctx context.Context, r right) ([]string, error) {
+	base, sub, _ := strings.Cut(r.resource, "/")
+	var missing []string
+	for verb := range strings.FieldsSeq(r.verbs) {
+		allowed, err := c.core.Allowed(ctx, authorization.ResourceAttributes{
+			Verb: verb, Group: r.group, Resource: base, Subresource: sub, Name: r.name, Namespace: r.namespace,
+		})
+		if err != nil {
+			return nil, fmt.Errorf("check access to %s: %w", r.resource, err)
+		}
+		if !allowed {
+			missing = append(missing, verb)
+		}
+	}
+	return missing, nil
+}

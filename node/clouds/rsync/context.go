@@ -1,0 +1,136 @@
+package rsync
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	certificates "k8s.io/api/certificates/v1"
+
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
+)
+
+const app = "logical-cloud"
+
+// Kinds of objects with rules of their own.
+const (
+	KindNamespace = "Namespace"
+	KindRequest   = "CertificateSigningRequest"
+)
+
+// Record describes one of our contexts. It is written to etcd together with the context.
+type Record struct {
+	// ID is from [ID]. Two contexts must never contain the same object.
+	ID string `json:"id"`
+	// Version differs if a context with this ID must be written and applied again. Only namespaces
+	// and the results of [Context.InPlaceOf] have one.
+	Version string `json:"version,omitempty"`
+	// Project, Cloud, Generation and Slot are for the caller.
+	Project    string `json:"project,omitempty"`
+	Cloud      string `json:"cloud,omitempty"`
+	Generation uint64 `json:"generation,omitempty"`
+	Slot       string `json:"slot,omitempty"`
+	// Resources are NAME+KIND, in the order in which rsync applies them.
+	Resources []string `json:"resources"`
+
+	// Retired is set before the context is uninstalled; Incomplete if its last object was not applied
+	// by then.
+	Retired    bool `json:"retired,omitempty"`
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Emptied objects grant nothing, and are only applied to be deleted.
+	Emptied bool `json:"emptied,omitempty"`
+
+	// Step is the present form of a namespace's context. Created means that we created the namespace;
+	// Labels are those that we gave it last.
+	Step    string            `json:"step,omitempty"`
+	Created bool              `json:"created,omitempty"`
+	Labels  map[string]string `json:"labels,omitempty"`
+}
+
+// Has reports whether the context contains an object of a kind.
+func (r *Record) Has(kind string) bool {
+	return slices.ContainsFunc(r.Resources, func(name string) bool { return strings.HasSuffix(name, "+"+kind) })
+}
+
+// Context is an AppContext for one cluster, with a few objects.
+type Context struct {
+	Record
+
+	objects []any
+}
+
+// ID derives a number of 63 bits, as EMCO's IDs are, from the JSON of the parts.
+func ID(parts ...any) string {
+	sum := sha256.Sum256([]byte(jsonText(parts)))
+	return strconv.FormatUint(binary.BigEndian.Uint64(sum[:])>>1, 10)
+}
+
+// Add adds an object.
+func (c *Context) Add(o *kubeclient.ApplyConfiguration) {
+	c.Resources, c.objects = append(c.Resources, o.Metadata.Name+"+"+o.Kind), append(c.objects, o)
+}
+
+// InPlaceOf returns a context that patches the only object of an old one to become the only one of c.
+// Its version is the ID of c.
+func (c *Context) InPlaceOf(old Record) *Context {
+	next := &Context{Record: c.Record}
+	next.ID, next.Version, next.Resources = old.ID, c.ID, nil
+	if o, ok := c.objects[0].(*kubeclient.ApplyConfiguration); ok {
+		renamed := *o
+		renamed.Metadata.Name, _, _ = strings.Cut(old.Resources[0], "+")
+		next.Add(&renamed)
+	}
+	return next
+}
+
+// AddRequest adds a CSR unless [certificate.Approve] rejects it: rsync approves whatever it gets.
+func (c *Context) AddRequest(w certificate.Wanted) error {
+	w.UID = ""
+	csr := certificate.Object(w)
+	if err := certificate.Approve(w, csr); err != nil {
+		return err
+	}
+	c.Resources, c.objects = append(c.Resources, w.Name+"+"+KindRequest), append(c.objects, csr)
+	return nil
+}
+
+// layout has the keys of a context.
+type layout struct{ root, active, cluster, clusterName string }
+
+func layoutOf(id, cluster string) layout {
+	root := contextKeys + id + "/"
+	return layout{root, activeKeys + id + "/", root + "app/" + app + "/cluster/" + cluster + "/", cluster}
+}
+
+func (l layout) resource(name string) string { return l.cluster + "resource/" + name + "/" }
+
+// values returns what DCM would write. Instructions and objects are JSON inside of JSON strings.
+func (c *Context) values(l layout) map[string]any {
+	values := map[string]any{
+		l.root: c.ID,
+		// Level and Namespace select the kubeconfig with which the cluster was registered in EMCO.
+		l.root + "meta/":                       map[string]string{"Project": c.Project, "LogicalCloud": c.Cloud, "Level": "0", "Namespace": "default"},
+		l.root + "app/" + app + "/":            app,
+		l.root + "app/instruction/order/":      `{"apporder":["` + app + `"]}`,
+		l.root + "app/instruction/dependency/": `{"appdependency":{"` + app + `":"go"}}`,
+		l.cluster:                              l.clusterName,
+		l.resource("instruction/order"):        jsonText(map[string]any{"resorder": c.Resources}),
+	}
+	if c.Step == stepCreate { // meant for Helm's CRDs, which are never patched
+		values[l.resource("instruction/order")] = `{"resorder":[]}`
+		values[l.resource("instruction/dependency")] = jsonText(map[string]any{"resdependency": map[string]any{"crd-install": c.Resources}})
+	}
+	for i, name := range c.Resources {
+		key := l.resource(name)
+		values[key] = jsonText(c.objects[i])
+		if csr, ok := c.objects[i].(*certificates.CertificateSigningRequest); ok {
+			values[key+"subresource/approval/"] = jsonText(certificate.Approval(csr, time.Now()).Status.Conditions[0])
+			values[key+"subresource/instruction/order/"] = `{"subresorder":["approval"]}`
+		}
+	}
+	return values
+}

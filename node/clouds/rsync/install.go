@@ -1,0 +1,116 @@
+package rsync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	etcd "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/keysteward/keysteward/node/clouds/monitor"
+)
+
+// rereadAfter is how long an applied context is assumed to stay so.
+const rereadAfter = time.Minute
+
+// Progress is how far rsync is with a context.
+type Progress struct {
+	Done bool
+	// Unreachable means that rsync cannot connect to the Kubernetes cluster.
+	Unreachable bool
+	// Problem describes the last failure.
+	Problem string
+	// Reported has the CSRs of the context.
+	Reported monitor.Status
+	// Labels are those that we have given a namespace.
+	Labels map[string]string
+}
+
+// Install takes the next step to have a context applied, without waiting for rsync.
+func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) {
+	t := c.contexts[want.ID]
+	switch {
+	case t == nil:
+		t = &tracked{}
+	case t.Retired || t.Emptied: // wanted again after a restore
+		p, err := c.Remove(ctx, want.ID)
+		p.Done = false
+		return p, err
+	case t.Version == want.Version && time.Since(t.appliedAt) < rereadAfter && !t.Has(KindRequest):
+		return Progress{Done: true}, nil
+	}
+	s, err := c.read(ctx, want.ID)
+	if err != nil {
+		return Progress{}, err
+	}
+	done := false
+	switch {
+	case s.busy():
+	case t.ID == "", t.Version != want.Version, s.uninstalled(), s.revision(s.root) == 0:
+		t.problem = ""
+		err = c.write(ctx, s, t, want)
+	case s.status() == instantiated:
+		done, t.appliedAt, t.problem = true, time.Now(), ""
+	default:
+		err = c.installAgain(ctx, s, t)
+	}
+	return t.progress(s, done, err)
+}
+
+// progress keeps errors that concern only this context from stopping the others.
+func (t *tracked) progress(s *state, done bool, err error) (Progress, error) {
+	p := Progress{Done: done && err == nil, Unreachable: !done && s.unreachable(), Reported: s.reported()}
+	if errors.Is(err, errRejected) {
+		t.problem, err = err.Error(), nil
+	}
+	if t.problem != "" {
+		p.Problem = "AppContext " + t.ID + ": " + t.problem
+	}
+	if errors.Is(err, errChanged) {
+		err = nil
+	}
+	return p, err
+}
+
+// write replaces all keys of a context and its record in one transaction, and queues it.
+func (c *Cluster) write(ctx context.Context, s *state, t *tracked, want *Context) error {
+	values := want.values(s.layout)
+	writes := []*etcd.RequestOp{put(c.prefix+want.ID, want.Record)}
+	for key, v := range values {
+		writes = append(writes, put(key, v))
+	}
+	for key := range s.entries {
+		if strings.HasPrefix(key, s.root) && values[key] == nil {
+			writes = append(writes, drop(key))
+		}
+	}
+	if err := c.commit(ctx, s, writes...); err != nil {
+		return err
+	}
+	*t = tracked{Record: want.Record, rewrite: t.rewrite, problem: t.problem}
+	c.contexts[t.ID] = t
+	return c.callIfDue(ctx, &t.install, methodInstall, t.ID)
+}
+
+// installAgain queues a context that failed, or that its writer did not queue.
+func (c *Cluster) installAgain(ctx context.Context, s *state, t *tracked) error {
+	if s.status() == instantiateFailed {
+		if !t.Emptied {
+			t.problem = fmt.Sprintf("rsync cannot apply %s to cluster %s: its log has the reason", cmp.Or(t.Slot, t.Resources[0]), c.name)
+		}
+		if t.Has(KindRequest) {
+			return nil // Kubernetes rejects a second approval
+		}
+	}
+	return c.callIfDue(ctx, &t.install, methodInstall, t.ID)
+}
+
+func (c *Cluster) callIfDue(ctx context.Context, a *attempts, method, id string) error {
+	if !c.due(a) {
+		return nil
+	}
+	return c.client.call(ctx, method, id)
+}

@@ -1,0 +1,74 @@
+package clouds
+
+import (
+	"context"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/rsync"
+)
+
+// rsyncRequest is what a task remembers about its CSRs between passes.
+type rsyncRequest struct {
+	name     string
+	since    time.Time // when rsync had finished its context
+	failures int
+	next     time.Time // of the next attempt
+}
+
+// certify takes one step toward a certificate.
+func (p *rsyncPass) certify(ctx context.Context, t *task) {
+	row := p.worker.rowIn(p.view, t.key.rowKey)
+	requested := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
+	c := p.newContext(row, "CSR "+row.GetRequestName())
+	p.wanted[c.ID] = requested
+	var err error
+	switch {
+	case time.Now().Before(t.request.next):
+	case requested:
+		err = p.obtain(ctx, t, row, c)
+	default:
+		err = t.record(ctx, p.view, row)
+	}
+	if err != nil {
+		t.setReason(explain(err))
+		t.request.failures++
+		t.request.next = time.Now().Add(t.pauseAfter(t.request.failures))
+	}
+}
+
+func (p *rsyncPass) obtain(ctx context.Context, t *task, row *fsmpb.Certificate, c *rsync.Context) error {
+	cloud := cloudOf(p.view, row)
+	r := &csrTask{task: t, row: row, cloud: cloud, wanted: wantedRequest(p.view, row, cloud)}
+	r.wanted.UID = types.UID("appcontext-" + c.ID) // monitor may not report the real one
+	if err := c.AddRequest(r.wanted); err != nil {
+		return r.fail(ctx, reason{CodeForeignRequest, err.Error()})
+	}
+	progress, err := p.cluster.Install(ctx, c)
+	installed := p.note(progress, err)
+	if t.request.name != r.wanted.Name || installed.pending() {
+		t.request.name, t.request.since = r.wanted.Name, time.Now()
+	}
+	got, waited := progress.Reported.Find(r.wanted), time.Since(t.request.since)
+	if decided, err := r.conclude(ctx, got); decided {
+		return err
+	}
+	switch {
+	case installed.pending():
+		if t.request.failures == 0 {
+			t.setReason(p.slow(t))
+		}
+	case installed.open:
+		// A restarted rsync fails at its second approval, and the certificate arrives all the same.
+		if t.setReason(installed.why); waited > p.worker.cfg.SilentAfter {
+			return r.fail(ctx, installed.why)
+		}
+	case row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED:
+		return r.report(ctx, got, fsmpb.CertificateObservation_KIND_APPROVED, reason{})
+	default:
+		return r.noteSilence(ctx, got, waited)
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package clouds
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/node/clouds/rsync"
+)
+
+func isLimit(r *rsync.Record) bool { return r.Has(kindResourceQuota) || r.Has(kindLimitRange) }
+
+// installLimit installs a quota or the defaults: as a new object, unless it has taken the place of
+// an old one.
+func (p *rsyncPass) installLimit(ctx context.Context, c *rsync.Context, namespace stage) stage {
+	name := cloudName{c.Project, c.Cloud}
+	old, inPlace := p.replaced[c.ID]
+	if inPlace {
+		c = c.InPlaceOf(old)
+		object, kind, _ := strings.Cut(c.Resources[0], "+")
+		p.remarks[name] = append(p.remarks[name], "rsync could not create another "+kind+" and patched "+object+
+			"; it does not report whether the cluster accepts a patch: check it with kubectl")
+	}
+	result := p.install(ctx, c, namespace)
+	if p.limiting[c.Slot] = result.open; !inPlace && result.why.code != "" && p.cluster.Has(c.ID) {
+		p.blocked = append(p.blocked, c)
+	}
+	return result
+}
+
+// replaceBlocked patches an obsolete limit of the same cloud for each one that cannot be created: a
+// quota can limit the number of quotas, and deleting it first would leave the namespace unlimited.
+// This is the second choice, because rsync reports a rejected patch as applied.
+func (p *rsyncPass) replaceBlocked(ctx context.Context) {
+	for _, c := range p.blocked {
+		_, kind, _ := strings.Cut(c.Resources[0], "+")
+		for _, r := range slices.DeleteFunc(p.cluster.Records(), func(r rsync.Record) bool { return !p.isSpare(&r, c) || !r.Has(kind) }) {
+			if p.err != nil {
+				return
+			}
+			var exists bool
+			if exists, p.err = p.cluster.Exists(ctx, r.ID); exists {
+				p.install(ctx, c.InPlaceOf(r), stage{})
+				break
+			}
+		}
+	}
+}
+
+// isSpare reports whether a context limits nothing that is still needed, or is the predecessor of c.
+func (p *rsyncPass) isSpare(r *rsync.Record, c *rsync.Context) bool {
+	return !p.wanted[r.ID] && r.Project == c.Project && r.Cloud == c.Cloud && r.Generation <= c.Generation &&
+		(r.Slot == c.Slot || !p.limiting[r.Slot])
+}

@@ -1,0 +1,86 @@
+package clouds
+
+import (
+	"context"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/clouds/rsync"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
+)
+
+const (
+	// managedThroughRsync hides objects from the drift check of a direct registration of the same
+	// Kubernetes cluster, which does not know their names.
+	managedThroughRsync = certificate.ManagedBy + "-rsync"
+	kindResourceQuota   = "ResourceQuota"
+	kindLimitRange      = "LimitRange"
+)
+
+func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...any) *rsync.Context {
+	return &rsync.Context{Record: rsync.Record{
+		ID:      rsync.ID(p.view.Meta().GetClusterId(), p.worker.key.String(), slot, content),
+		Project: row.GetProject(), Cloud: row.GetCloud(), Generation: row.GetGeneration(), Slot: slot,
+	}}
+}
+
+// installNamespace takes a step with the namespace that the clouds of these rows share. Its context
+// keeps its ID, which remembers whether we created it.
+func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result stage) {
+	labels, revision := make(map[string]string), uint64(0)
+	for _, row := range rows {
+		maps.Copy(labels, fsm.PlannedSettings(cloudOf(p.view, row)).GetLabels())
+		revision = max(revision, row.GetWanted())
+	}
+	r := p.newContext(nil, "namespace "+name).Record
+	if r.Version, p.wanted[r.ID] = rsync.ID(labels, revision), true; p.err != nil {
+		return r.ID, stage{open: true}
+	}
+	progress, err := p.cluster.InstallNamespace(ctx, r, name, labels)
+	const why = ", because through rsync Keysteward changes only a namespace that it is known to have created (use kubectl label)"
+	for _, row := range rows {
+		own := fsm.PlannedSettings(cloudOf(p.view, row)).GetLabels()
+		others := differing(own, labels)
+		p.remarks[cloudName{row.GetProject(), row.GetCloud()}] = slices.Concat(
+			remarkOnLabels("are not set"+why, without(differing(own, progress.Labels), others)),
+			remarkOnLabels("are not removed"+why, without(progress.Labels, labels)), remarkOnLabels(overruled, others),
+		)
+	}
+	return r.ID, p.note(progress, err)
+}
+
+// planContexts returns a context for each quota, and for each binding with its role: rsync gives up
+// a context at the first object that fails. Each revision has new contexts, and names end with the
+// context's ID, so that no late call for an old context touches a present object.
+func (p *rsyncPass) planContexts(row *fsmpb.Certificate) (limits, access []*rsync.Context, err error) {
+	list, err := policyObjects(owner(p.view, row), cloudOf(p.view, row))
+	if err != nil {
+		return nil, nil, err
+	}
+	byName := make(map[string][]*kubeclient.ApplyConfiguration)
+	for i := range list {
+		byName[list[i].name] = append(byName[list[i].name], list[i].configuration())
+	}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		objects := byName[name]
+		c := p.newContext(row, objects[0].Kind+" "+path.Join(objects[0].Metadata.Namespace, name), objects, row.GetWanted())
+		for _, o := range objects {
+			o.Metadata.Name += "-" + c.ID
+			o.Metadata.Labels[certificate.LabelManagedBy] = managedThroughRsync
+			if o.RoleRef != nil && o.RoleRef.Name == name {
+				o.RoleRef.Name = o.Metadata.Name
+			}
+			c.Add(o)
+		}
+		if isLimit(&c.Record) {
+			limits = append(limits, c)
+		} else {
+			access = append(access, c)
+		}
+	}
+	return limits, access, nil
+}

@@ -1,0 +1,149 @@
+package clouds
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/rsync"
+	"github.com/keysteward/keysteward/node/seal"
+)
+
+// rsyncVersion is recorded as the version of Kubernetes, which rsync does not report.
+const rsyncVersion = "(through rsync)"
+
+func rsyncOf(view *fsm.View, key clusterKey) *fsmpb.Rsync {
+	return view.ClusterProvider(key.provider).GetRsync()
+}
+
+// run serves all tasks in one loop, because rsync does the work concurrently.
+func (w rsyncRoute) run(ctx context.Context) {
+	var owned sync.WaitGroup
+	defer owned.Wait()
+	owned.Go(func() { w.reportReasons(ctx) })
+	for failures := 1; ctx.Err() == nil; failures++ {
+		via := rsyncOf(w.session.View(), w.key)
+		worked, err := w.useRsync(ctx, via)
+		if err == nil || ctx.Err() != nil || worked > w.cfg.RetryMax { // as when etcd's token has expired
+			failures = 0
+			continue
+		}
+		w.noteRsync(ctx, explain(err))
+		for until := time.Now().Add(w.cfg.pauseAfter(failures)); w.usesRsync(ctx, via) && time.Now().Before(until); {
+			w.passiveTasks(w.session.View())
+			sleep(ctx, time.Until(until), w.wake)
+		}
+	}
+}
+
+func (w rsyncRoute) usesRsync(ctx context.Context, via *fsmpb.Rsync) bool {
+	return ctx.Err() == nil && bytes.Equal(via.GetSealed(), rsyncOf(w.session.View(), w.key).GetSealed())
+}
+
+// useRsync works with one connection until it fails or another one is registered.
+func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time.Duration, err error) {
+	client, err := w.dialRsync(ctx, via)
+	if err != nil {
+		return 0, err
+	}
+	defer client.Close()
+	cluster, err := client.Claim(ctx, w.session.View().Meta().GetClusterId(), w.key.provider, w.key.name, func() error {
+		return w.observeCluster(ctx, &fsmpb.ObserveCluster{}) // changes nothing, and fails after the session
+	})
+	if err != nil {
+		return 0, rsyncError(err)
+	}
+	cluster.Pause = w.cfg.pauseAfter
+	for claimed, checked := time.Now(), time.Now(); w.usesRsync(ctx, via); worked = time.Since(claimed) {
+		began, p := time.Now(), newRsyncPass(w, cluster)
+		if began.Sub(checked) >= healthEvery {
+			checked, p.err = began, cluster.Check(ctx)
+		}
+		if p.run(ctx); p.err != nil {
+			return worked, rsyncError(p.err)
+		}
+		w.noteRsync(ctx, p.health)
+		pause := healthEvery
+		if p.waiting {
+			pause = pollPause(cluster.LastWrite)
+		}
+		sleep(ctx, min(time.Since(began), time.Second), nil)
+		sleep(ctx, pause, w.wake)
+	}
+	return worked, nil
+}
+
+func (w rsyncRoute) dialRsync(ctx context.Context, via *fsmpb.Rsync) (*rsync.Client, error) {
+	text, err := w.cfg.Secrets.open(seal.KindRsync, w.key.provider, via.GetSealed())
+	if err != nil {
+		return nil, err
+	}
+	defer clear(text)
+	var config rsync.Config
+	if json.Unmarshal(text, &config) != nil {
+		return nil, reasonErrorf(CodeRsync, "the stored connection of provider %s is invalid: set it again", w.key.provider)
+	}
+	client, err := rsync.Dial(ctx, &config, w.cfg.dialOptions...)
+	if err != nil {
+		return nil, rsyncError(err)
+	}
+	return client, nil
+}
+
+func rsyncError(err error) error {
+	if explain(err).code == CodeInternal {
+		return err
+	}
+	return &reasonError{reason{CodeRsync, err.Error()}, err}
+}
+
+// noteRsync records why the cluster cannot be used, or that it can.
+func (w rsyncRoute) noteRsync(ctx context.Context, why reason) {
+	if why.code != "" {
+		w.setUnreachable(nil, why)
+	} else {
+		w.mu.Lock()
+		w.link.ready, w.link.unreachable = true, reason{}
+		w.mu.Unlock()
+		w.controller.metrics.reach(w.key, true)
+	}
+	w.recordHealth(ctx, rsyncVersion, why)
+}
+
+// passiveTasks is assign for tasks without goroutines.
+func (w rsyncRoute) passiveTasks(view *fsm.View) []*task {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	wanted := w.wantedLocked(view)
+	maps.DeleteFunc(w.tasks, func(key taskKey, _ *task) bool { return !wanted[key] })
+	for key := range wanted {
+		if w.tasks[key] == nil {
+			w.tasks[key] = &task{worker: w.worker, key: key, began: time.Now()}
+		}
+	}
+	return slices.Collect(maps.Values(w.tasks))
+}
+
+func (w rsyncRoute) connection() (*connection, reason) {
+	return nil, reason{CodeUnreachable, "only rsync connects to cluster " + w.key.String()}
+}
+
+func (w rsyncRoute) check(ctx context.Context, r *Report) error {
+	client, err := w.dialRsync(ctx, rsyncOf(w.session.View(), w.key))
+	if err != nil {
+		return err
+	}
+	client.Close()
+	r.Version = rsyncVersion
+	r.Notes = append(r.Notes, "only rsync and etcd were tested; EMCO must know the cluster as "+w.key.String()+", and its monitor must run there")
+	if h := w.registered().GetHealth(); h.GetCode() == CodeUnreachable {
+		return reasonErrorf(h.GetCode(), "%s", h.GetDetail())
+	}
+	return nil
+}

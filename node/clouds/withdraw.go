@@ -1,0 +1,149 @@
+package clouds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+)
+
+// withdraw takes away the access that the plan no longer grants: it deletes obsolete objects, and
+// applies existing ones, which may allow too much. It returns the objects that remain to be applied.
+func (t *task) withdraw(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
+	release, err := acquire(ctx, t.worker.withdrawals)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	existing := make(map[objectID]bool)
+	errs := []error{t.deleteObsolete(ctx, c, accessResources, list, existing)}
+	var missing []policyObject
+	for _, p := range slices.Backward(list) { // bindings first: a removed user must not get a wider role
+		if !existing[p.objectID] {
+			missing = append(missing, p)
+			continue
+		}
+		err := t.worker.applyObject(ctx, c, &p, cloud)
+		if err != nil && !isConnectionError(err) {
+			err = errors.Join(err, c.deleteIfDifferent(ctx, &p))
+		}
+		errs = append(errs, err)
+	}
+	slices.Reverse(missing)
+	return missing, joinErrors(errs)
+}
+
+// deleteIfDifferent deletes an object whose change cannot be applied, because it may allow more
+// than the plan.
+func (c *connection) deleteIfDifferent(ctx context.Context, p *policyObject) error {
+	var found metav1.Object
+	var err error
+	switch p.resource {
+	case roles:
+		found, err = c.rbac.Roles(p.namespace).Get(ctx, p.name, metav1.GetOptions{})
+	case clusterRoles:
+		found, err = c.rbac.ClusterRoles().Get(ctx, p.name, metav1.GetOptions{})
+	case roleBindings:
+		found, err = c.rbac.RoleBindings(p.namespace).Get(ctx, p.name, metav1.GetOptions{})
+	case clusterRoleBindings:
+		found, err = c.rbac.ClusterRoleBindings().Get(ctx, p.name, metav1.GetOptions{})
+	default:
+		return nil
+	}
+	switch {
+	case apierrors.IsNotFound(err):
+		return nil
+	case err != nil:
+		return fmt.Errorf("get %s: %w", p.objectID, err)
+	case p.matches(found):
+		return nil
+	}
+	return c.deleteObject(ctx, p.objectID, found)
+}
+
+// deleteObsoleteQuotas comes after the new quotas, so that the namespace is never without limits.
+func (t *task) deleteObsoleteQuotas(ctx context.Context, c *connection, list []policyObject) error {
+	release, err := acquire(ctx, t.worker.objects)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return t.deleteObsolete(ctx, c, limitResources, list, make(map[objectID]bool))
+}
+
+// deleteObsolete deletes objects of the cloud, of this or earlier generations, that are not in the
+// plan. It adds the others to kept.
+func (t *task) deleteObsolete(ctx context.Context, c *connection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool) error {
+	wanted := make(map[objectID]bool)
+	for _, p := range plan {
+		wanted[p.objectID] = true
+	}
+	return t.eachObject(ctx, c, kinds, func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
+		if wanted[id] || generation > t.key.generation {
+			kept[id] = true
+			return nil
+		}
+		return c.deleteObject(ctx, id, found)
+	})
+}
+
+// eachObject visits the objects of these kinds with the cloud's label, and continues after errors.
+func (t *task) eachObject(ctx context.Context, c *connection, kinds []schema.GroupVersionResource, do func(objectID, *metav1.PartialObjectMetadata, uint64) error) error {
+	view, row, _, ok := t.current()
+	if !ok {
+		return nil
+	}
+	selector := c.selector + "," + certificate.LabelCloud + "=" + owner(view, row).CloudID()
+	var errs []error
+	for _, of := range kinds {
+		list, err := c.metadata.Resource(of).Namespace(namespaceOf(of)).List(ctx, metav1.ListOptions{LabelSelector: selector})
+		if lacksOptionalRight(of, err) {
+			continue
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("list %s: %w", of.Resource, err))
+			if isConnectionError(err) {
+				break
+			}
+			continue
+		}
+		for i := range list.Items {
+			found := &list.Items[i]
+			errs = append(errs, do(objectID{of, found.Namespace, found.Name}, found, generationOf(found)))
+		}
+	}
+	return joinErrors(errs)
+}
+
+// generationOf returns the generation label of an object; 0 if there is none.
+func generationOf(o metav1.Object) uint64 {
+	n, _ := strconv.ParseUint(o.GetLabels()[certificate.LabelGeneration], 10, 64)
+	return n
+}
+
+// deleteObject deletes an object unless it was replaced or changed since it was read.
+func (c *connection) deleteObject(ctx context.Context, id objectID, found metav1.Object) error {
+	if id.resource == requestsResource && c.monitor != nil {
+		return c.deleteTracked(ctx, id.name)
+	}
+	uid, version := found.GetUID(), found.GetResourceVersion()
+	err := c.metadata.Resource(id.resource).Namespace(id.namespace).Delete(ctx, id.name, deleteOptions(uid, version))
+	if err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("delete %s: %w", id, err)
+	}
+	return nil
+}
+
+func deleteOptions(uid types.UID, version string) metav1.DeleteOptions {
+	background := metav1.DeletePropagationBackground
+	return metav1.DeleteOptions{PropagationPolicy: &background, Preconditions: &metav1.Preconditions{UID: &uid, ResourceVersion: &version}}
+}
