@@ -15,8 +15,8 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
-	"github.com/keysteward/keysteward/node/signer"
 )
 
 const keysPath = "/api/v1/eth2/publicKeys"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/node/signer"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
 )
 
 func (s *Server) publicKeys(w http.ResponseWriter, r *http.Request, holder access.Holder, _ *signer.Failure) error {

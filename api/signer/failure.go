@@ -7,8 +7,8 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/signer"
-	"github.com/keysteward/keysteward/node/signer/message"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
 var (

@@ -13,9 +13,9 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/signer"
-	"github.com/keysteward/keysteward/node/signer/message"
 )
 
 // MaxBody is the maximum length of a request in bytes: a proposer that builds its own payload
@@ -31,7 +31,7 @@ const (
 	drainTimeout = 5 * time.Second
 )
 
-// Signer is implemented by package node/signer.
+// Signer is implemented by package node/ethereum/signer.
 type Signer interface {
 	// Sign returns an error that wraps one of that package.
 	Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error)

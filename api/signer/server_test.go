@@ -20,9 +20,9 @@ import (
 	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/signer"
-	"github.com/keysteward/keysteward/node/signer/message"
 )
 
 // fakeSigner signs everything unless it has an error.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/signer"
-	"github.com/keysteward/keysteward/node/signer/message"
 )
 
 func (s *Server) sign(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {

@@ -31,11 +31,11 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/ethereum/keys"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/kubernetes/pods"
 	"github.com/keysteward/keysteward/node/kubernetes/statefulset"
 	"github.com/keysteward/keysteward/node/seal"
-	"github.com/keysteward/keysteward/node/signer"
-	"github.com/keysteward/keysteward/node/signer/message"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/keysteward/keysteward/api/validators"
-	"github.com/keysteward/keysteward/node/signer"
-	"github.com/keysteward/keysteward/node/signer/message"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
 // signerOptions are the flags of the remote signer.

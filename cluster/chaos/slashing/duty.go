@@ -7,8 +7,8 @@ import (
 
 	"github.com/ethereum/go-ethereum/common/hexutil"
 
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/signer/message"
 )
 
 // duty is what the rules of the beacon chain compare: a block, or an attestation.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/keysteward/keysteward/cluster/chaos/history"
 	"github.com/keysteward/keysteward/cluster/duties"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/signer/message"
 )
 
 var chain = duties.Chain{

@@ -1,7 +1,7 @@
 // Command generate prints signing requests, one a line, with random payloads and their signing roots, which it
 // computes with another implementation, github.com/attestantio/go-eth2-client:
 //
-//	cd node/signer/message/testdata/generate && go mod tidy && go run . > ../vectors.jsonl
+//	cd node/ethereum/signer/message/testdata/generate && go mod tidy && go run . > ../vectors.jsonl
 package main
 
 import (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/signer/message"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
 func TestMessagesOfOtherChainsAndFarEpochs(t *testing.T) {

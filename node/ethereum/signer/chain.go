@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/keysteward/keysteward/node/signer/message"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
 // Chain has the parameters of the beacon chain.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/signer/message"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
 func TestDutiesAndRefusalsAreCountedAndExpire(t *testing.T) {
