@@ -55,7 +55,7 @@ lint: setup ## check scripts, generated code, go.mod, style and architecture
 	@echo "linting (first run: several minutes to compile the linter)"
 	@$(GOLANGCI) run
 	@$(GOLANGCI) run --build-tags failpoints ./node/failpoint/...
-	@$(GOLANGCI) run --build-tags e2e ./cluster/deploy/e2e/... ./cluster/lodestar/...
+	@$(GOLANGCI) run --build-tags e2e ./cluster/deploy/e2e/... ./cluster/test/lodestar/...
 	@$(GOLANGCI) run --build-tags devnet ./cluster/test/devnet/...
 	@go mod tidy -diff >/dev/null || { echo "go.mod is not tidy: run 'make fix'" >&2; exit 1; }
 
@@ -64,8 +64,8 @@ fix: setup ## format, apply the linter's corrections, tidy go.mod, record new in
 	@$(GOLANGCI) fmt
 	@go mod tidy
 	@$(GOLANGCI) run --fix
-	@KEYSTEWARD_RECORD_INTERFACES=$(CURDIR)/cluster/upgrade/interfaces \
-		go test -vet=off -run 'TestReleased.*Stay' ./cluster/server ./cluster/upgrade/interfaces
+	@KEYSTEWARD_RECORD_INTERFACES=$(CURDIR)/cluster/test/upgrade/interfaces \
+		go test -vet=off -run 'TestReleased.*Stay' ./cluster/server ./cluster/test/upgrade/interfaces
 
 .PHONY: generate
 generate: setup ## update generated files: from api/openapi.yaml, fsm/fsmpb/fsm.proto, cluster/deploy/chart

@@ -41,7 +41,7 @@ type Object struct {
 }
 
 // Permit checks a request against the limits of its caller.
-func (g *Gate) Permit(c Caller, o Object) error { //nolint:gocyclo // one table of decisions, read from top to bottom
+func (g *Gate) Permit(c Caller, o Object) error {
 	if o.Filtered || !c.Limited() {
 		return nil
 	}

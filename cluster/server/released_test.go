@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/keysteward/keysteward/client/cli"
-	"github.com/keysteward/keysteward/cluster/upgrade/interfaces"
+	"github.com/keysteward/keysteward/cluster/test/upgrade/interfaces"
 )
 
 func TestReleasedCommandsStay(t *testing.T) {

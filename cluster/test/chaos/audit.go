@@ -1,0 +1,201 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/cluster/test/chaos/history"
+	"github.com/keysteward/keysteward/cluster/test/chaos/ledger"
+)
+
+const (
+	// settleTime is the limit until nothing is pending.
+	settleTime = 90 * time.Second
+	// compareTime is the limit until the members have compared their running hashes.
+	compareTime = time.Minute
+	// judgeTime limits Porcupine.
+	judgeTime = 2 * time.Minute
+	// verifyTime limits each verify command, which waits for a leader.
+	verifyTime = time.Minute
+)
+
+var errUnsettled = errors.New("nodes and chain do not become consistent")
+
+// audit returns all violations after the clients have stopped. Patience limits the wait for pending
+// deposits.
+func (p program) audit(ctx context.Context, out io.Writer, s *testCluster, w *workload, patience time.Duration) ([]string, error) {
+	worked, err := s.appliedByAll(ctx)
+	if err != nil {
+		return append([]string{err.Error()}, s.loggedErrors()...), nil
+	}
+	found, said := s.awaitConsistent(ctx, patience)
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	found = slices.Concat(found, w.depositors.violations(said), w.stakers.violations(said))
+	if w.clouds != nil {
+		found = append(found, w.clouds.violations(ctx)...)
+		w.clouds.close()
+	}
+	found = append(found, s.verify(ctx)...)
+	worked-- // the last entry can be a checkpoint, which only confirms those before it
+	s.awaitComparison(ctx, worked, min(patience, compareTime))
+	applied, err := s.appliedByAll(ctx)
+	if err != nil {
+		found = append(found, err.Error())
+	}
+	if err := s.stop(); err != nil {
+		return nil, err
+	}
+	entries, late := s.auditLogs(worked, applied, said)
+	found = append(found, append(entries, s.loggedErrors()...)...)
+	fmt.Fprintf(out, "chaos: %d log entries applied again; %d commands arrived in a later leadership session\n", applied, late)
+	ops := w.rec.Ops()
+	more := slices.Concat(w.signing.Found(), w.validators.violations(w.signing, w.rec.Now()), history.CheckReads(ops),
+		history.Linearizable(ops, judgeTime, filepath.Join(s.dir, "history.html")))
+	if n := w.seen.internal.Load(); n > 0 {
+		more = append(more, fmt.Sprintf("%d responses had status 500", n))
+	}
+	found = append(more, found...) // observations of clients first
+	if len(found) > 0 {
+		found = append(found, dump(w, s.dir)...)
+	}
+	return found, nil
+}
+
+// awaitComparison waits until a leader has confirmed a mark at the index or later, and all nodes have
+// applied that. If this takes too long, the audit of the logs reports it.
+func (s *testCluster) awaitComparison(ctx context.Context, index uint64, limit time.Duration) {
+	var confirmedBy uint64
+	_ = await.For(ctx, limit, errUnsettled, func() bool {
+		for _, api := range s.Nodes.APIs() {
+			if compared, err := s.compared(ctx, api); confirmedBy == 0 && err == nil && compared >= index {
+				confirmedBy, _ = s.applied(ctx, api)
+			}
+		}
+		applied, err := s.appliedByAll(ctx)
+		return err == nil && confirmedBy > 0 && applied >= confirmedBy
+	})
+}
+
+func dump(w *workload, dir string) []string {
+	file, err := os.Create(filepath.Join(dir, "history.jsonl"))
+	if err != nil {
+		return []string{err.Error()}
+	}
+	defer file.Close()
+	if err := w.rec.Write(file); err != nil {
+		return []string{err.Error()}
+	}
+	return nil
+}
+
+// awaitConsistent waits until all nodes have the same state and the chain agrees. It returns the
+// remaining differences and the state of the first node.
+func (s *testCluster) awaitConsistent(ctx context.Context, patience time.Duration) (found []string, said nodeState) {
+	err := await.For(ctx, patience, errUnsettled, func() bool {
+		found, said = s.compareNodes(ctx)
+		return len(found) == 0
+	})
+	if err != nil && len(found) == 0 {
+		found = []string{err.Error()}
+	}
+	return found, said
+}
+
+// compareNodes compares the nodes with each other, and with the chain.
+func (s *testCluster) compareNodes(ctx context.Context) (found []string, first nodeState) {
+	for i, api := range s.Nodes.APIs() {
+		said, err := s.state(ctx, api)
+		if err != nil {
+			return []string{fmt.Sprintf("n%d: %v", i+1, err)}, first
+		}
+		if i == 0 {
+			first = said
+		} else if d := difference(first, said); d != "" {
+			found = append(found, fmt.Sprintf("n1 and n%d differ: %s", i+1, d))
+		}
+	}
+	for _, a := range first.Allocations {
+		if a.Proof.Kind != "" {
+			found = append(found, fmt.Sprintf("the keys of %s are still quarantined with proof", a.Pod))
+		}
+	}
+	found = append(found, holdings(first)...)
+	chain, err := s.ledger.Read(ctx)
+	if err != nil {
+		return append(found, err.Error()), first
+	}
+	return append(found, ledger.Violations(chain, first.Deposits, first.Accounts, first.Changes...)...), first
+}
+
+// difference returns the first difference.
+func difference(a, b nodeState) string {
+	return cmp.Or(differs("keys", a.Keys, b.Keys), differs("deposits", a.Deposits, b.Deposits),
+		differs("allocations", a.Allocations, b.Allocations), differs("accounts", a.Accounts, b.Accounts), differs("stake changes",
+			a.Changes, b.Changes))
+}
+
+func differs[T any](what string, a, b []T) string {
+	for i := range min(len(a), len(b)) {
+		if !reflect.DeepEqual(a[i], b[i]) {
+			return fmt.Sprintf("%s: %+v and %+v", what, a[i], b[i])
+		}
+	}
+	if len(a) != len(b) {
+		return fmt.Sprintf("%d and %d %s", len(a), len(b), what)
+	}
+	return ""
+}
+
+// holdings checks that no key has two holders, and that keys and allocations agree.
+func holdings(said nodeState) (found []string) {
+	holder := map[string]wire.Allocation{}
+	for _, a := range said.Allocations {
+		for _, key := range a.Keys {
+			if other, twice := holder[key]; twice {
+				found = append(found, fmt.Sprintf("%s is held by %s and by %s", key, other.Pod, a.Pod))
+			}
+			holder[key] = a
+		}
+	}
+	for _, k := range said.Keys {
+		a, has := holder[k.Pubkey]
+		taken := k.State == wire.KeyStateHeld || k.State == wire.KeyStateResting
+		if has != taken || has && (a.Pod != k.Holder.Pod || a.PodUID != k.Holder.PodUID || string(a.State) != string(k.State)) {
+			found = append(found, fmt.Sprintf("%s is %s, held by %q, and an allocation has it: %t (%s)", k.Pubkey, k.State, k.Holder.Pod, has, a.Pod))
+		}
+		if has && k.Fence > a.Fence {
+			found = append(found, fmt.Sprintf("%s has fence %d, its allocation %d", k.Pubkey, k.Fence, a.Fence))
+		}
+	}
+	return found
+}
+
+// verify runs keysteward deposits verify and keysteward audit verify.
+func (s *testCluster) verify(ctx context.Context) []string {
+	chain := ledger.ChainOf(s.Nodes)
+	found := s.runCheck(ctx, "deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract, "--fork-version", chain.ForkVersion, "--settle", "0s")
+	return append(found, s.runCheck(ctx, "audit", "verify")...)
+}
+
+// runCheck returns the output of a command as a violation if it fails.
+func (s *testCluster) runCheck(ctx context.Context, group string, args ...string) []string {
+	ctx, cancel := context.WithTimeout(ctx, verifyTime)
+	defer cancel()
+	if out, err := s.Nodes.Keysteward(ctx, group, args...); err != nil {
+		return []string{fmt.Sprintf("%s %s: %v: %s", group, args[0], err, strings.TrimSpace(out))}
+	}
+	return nil
+}

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/cluster/test/chaos/history"
+)
+
+// callTime limits a request, because a paused node does not answer. Most requests have a shorter limit,
+// so that not all clients wait for it.
+const (
+	callTime  = 3 * time.Second
+	shortTime = 700 * time.Millisecond
+	longEach  = 4 // one in four waits for callTime
+)
+
+// caller does not retry, unlike package client, so that each request is a separate operation in the
+// history. It is for one goroutine.
+type caller struct {
+	apiClient
+
+	id int
+	// remote keys stay in the cluster, so their release needs no confirmation.
+	remote bool
+	apis   []string
+	pids   func(i int) int
+	rec    *history.Recorder
+	seen   *observations
+	calls  int
+}
+
+// observations is what all callers observed together.
+type observations struct {
+	leader   atomic.Int32 // node that answered the last change, from 0
+	internal atomic.Int64 // responses with status 500
+	changes  atomic.Int64 // successful ones
+}
+
+// reply is the result of a request.
+type reply struct {
+	outcome history.Outcome
+	reason  string
+	status  int
+	header  http.Header
+	body    []byte
+	node    int // that responded
+	pid     int // of its process; 0 if it ended meanwhile
+}
+
+// send sends a request to a node and follows one redirect.
+func (c *caller) send(ctx context.Context, node int, method, path string, query url.Values, body any) reply {
+	var encoded []byte
+	if body != nil {
+		encoded, _ = json.Marshal(body) //nolint:errchkjson // types of the API
+	}
+	target := c.apis[node] + path
+	if len(query) > 0 {
+		target += "?" + query.Encode()
+	}
+	limit := shortTime
+	if c.calls++; c.calls%longEach == 0 {
+		limit = callTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	r := c.try(ctx, node, method, target, encoded)
+	if r.status == http.StatusTemporaryRedirect {
+		if to := r.header.Get("Location"); c.nodeAt(to) >= 0 {
+			r = c.try(ctx, c.nodeAt(to), method, to, encoded)
+		}
+	}
+	if r.outcome == history.Done && method != http.MethodGet {
+		c.seen.leader.Store(int32(r.node)) //nolint:gosec // a handful
+		c.seen.changes.Add(1)
+	}
+	return r
+}
+
+// nodeAt returns the node with this URL, or -1.
+func (c *caller) nodeAt(to string) int {
+	for i, api := range c.apis {
+		if strings.HasPrefix(to, api+"/") {
+			return i
+		}
+	}
+	return -1
+}
+
+func (c *caller) try(ctx context.Context, node int, method, target string, body []byte) reply {
+	r := reply{node: node, pid: c.pids(node), outcome: history.Unknown}
+	request, err := c.request(ctx, method, target, body)
+	if err != nil {
+		r.outcome, r.reason = history.Refused, err.Error()
+		return r
+	}
+	response, err := c.http.Do(request)
+	if err != nil {
+		r.reason = err.Error()
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+			r.outcome = history.Refused // it was never sent
+		}
+		return r
+	}
+	defer response.Body.Close()
+	r.status, r.header = response.StatusCode, response.Header
+	if r.body, err = io.ReadAll(response.Body); err != nil {
+		r.reason = err.Error()
+		return r
+	}
+	if c.pids(node) != r.pid {
+		r.pid = 0
+	}
+	r.outcome, r.reason = c.classify(r)
+	return r
+}
+
+// classify classifies a response.
+func (c *caller) classify(r reply) (history.Outcome, string) {
+	if r.status >= http.StatusOK && r.status < http.StatusMultipleChoices {
+		return history.Done, ""
+	}
+	var p wire.Problem
+	if json.Unmarshal(r.body, &p) != nil || p.Type == "" {
+		return history.Unknown, "status " + strconv.Itoa(r.status)
+	}
+	switch p.Type {
+	case "outcome-unknown":
+		return history.Unknown, p.Type
+	case "internal":
+		c.seen.internal.Add(1)
+		return history.Unknown, p.Type + ", request " + p.RequestID
+	}
+	return history.Refused, p.Type
+}
+
+// note records an operation with its result.
+func (c *caller) note(o history.Op, r reply) history.Op {
+	o.Client, o.Outcome, o.Why, o.Node, o.PID, o.End = c.id, r.outcome, r.reason, r.node, r.pid, c.rec.Now()
+	o.Index, _ = strconv.ParseUint(r.header.Get("X-Keysteward-Applied-Index"), 10, 64) // 0 for a change
+	c.rec.Note(o)
+	return o
+}

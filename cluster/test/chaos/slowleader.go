@@ -1,0 +1,126 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
+)
+
+const (
+	// slowTimes is how much slower the clock of one member is: it considers its leader lease valid long
+	// after the others elected another leader. Safety must not depend on clocks.
+	slowTimes   = 8
+	repetitions = 3
+	// calmTime lets an idle leader replicate everything.
+	calmTime = 300 * time.Millisecond
+	// maxDelay is the maximum delay of connections to the leader.
+	maxDelay = 500 * time.Millisecond
+	// leaderDelay delays connections from the leader until after the next election.
+	leaderDelay = 4 * time.Second
+	// learnTime limits the wait until it knows of the later term.
+	learnTime = 4 * time.Second
+	// cutOffTime covers an election of the others, and the slow leader's lease.
+	cutOffTime = 2 * time.Second
+)
+
+func (p program) slowMember() int { return int(p.seed % uint64(p.nodes)) } //nolint:gosec // a handful
+
+// isolateSlowLeader delays all connections from a leader with a slow clock, and its other connections
+// by different times. The leader first holds back all commands, and proposes them at the moment when it
+// can learn of a later term. So two nodes consider themselves the leader, and messages of the new one
+// arrive in another order. That order is random, hence the repetitions. Finally the leader is cut off
+// without holding anything back, while clients read from it.
+func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
+	member := s.slow
+	return faults.New(faults.NodeName(member)+" leads without connections to others", func(ctx context.Context) (func(context.Context) error, error) {
+		if !s.reserve(member) {
+			return nothingDone, nil
+		}
+		defer s.unreserve(member)
+		for range repetitions {
+			if !s.makeLeader(ctx, member) {
+				continue
+			}
+			if err := s.isolateOnce(ctx, member); err != nil {
+				return nil, err
+			}
+		}
+		if !s.makeLeader(ctx, member) {
+			return nothingDone, nil
+		}
+		return nothingDone, s.cutOff(ctx, member)
+	})
+}
+
+// makeLeader reports whether a member leads. The first transfer after an isolation usually fails. The
+// attempts are a second apart, because a leader rejects changes during a transfer.
+func (s *testCluster) makeLeader(ctx context.Context, member int) bool {
+	const attempts = 4
+	leads := func() bool { return s.leads(ctx, member) }
+	for range attempts {
+		if !leads() {
+			s.transferTo(ctx, member)
+		}
+		if await.For(ctx, time.Second, errNotTransferred, leads) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *testCluster) isolateOnce(ctx context.Context, member int) error {
+	name := faults.NodeName(member)
+	if err := s.Points.HoldRequests(name); err != nil {
+		return fmt.Errorf("hold commands: %w", err)
+	}
+	_ = pause(ctx, calmTime)
+	var undo []func()
+	for other := range s.count {
+		if other != member {
+			undo = append(undo, s.Links.Scatter(other, member, maxDelay), s.Links.Delay(member, other, leaderDelay))
+		}
+	}
+	s.awaitTerm(ctx, member)
+	err := s.Points.ReleaseRequests(name)
+	_ = pause(ctx, maxDelay) // delayed messages arrive after that
+	for _, f := range undo {
+		f()
+	}
+	if err != nil {
+		return fmt.Errorf("release commands: %w", err)
+	}
+	return nil
+}
+
+func (s *testCluster) cutOff(ctx context.Context, member int) error {
+	heal, err := s.Isolate(member).Inject(ctx)
+	if err != nil {
+		return err
+	}
+	_ = pause(ctx, cutOffTime)
+	return heal(ctx)
+}
+
+// awaitTerm waits until a member knows a later term, or for learnTime.
+func (s *testCluster) awaitTerm(ctx context.Context, member int) {
+	const lookGap = 2 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, learnTime)
+	defer cancel()
+	term := func() (now int64) {
+		var c wire.Cluster
+		if s.ask(ctx, s.Nodes.APIs()[member], "/v1/cluster", nil, &c) == nil {
+			now = c.Term
+		}
+		return now
+	}
+	for began := term(); term() <= began; {
+		if pause(ctx, lookGap) != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package main
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ethereum/go-ethereum/ethclient"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
+	"github.com/keysteward/keysteward/cluster/test/chaos/ledger"
+)
+
+const (
+	// confirmations until a deposit is final: more than one, so that it is included and final in
+	// different passes of the controller.
+	confirmations = 2
+	// restTime is the quarantine after proof, in cluster time.
+	restTime = 500 * time.Millisecond
+	pollTime = 50 * time.Millisecond
+	// diskBytes is the size of disks in memory. They must have room for the log of a long run.
+	diskBytes = 512 << 20
+)
+
+// testCluster contains all processes: nodes, the links between them, and geth. Close it.
+type testCluster struct {
+	faults.Cluster
+	apiClient
+
+	count int
+	down  bool // nodes are stopped
+	dir   string
+	// disks contains the unmount functions.
+	disks  []func() error
+	chain  *ethclient.Client
+	ledger *ledger.Reader
+	// kubernetes is nil without logical clouds.
+	kubernetes *local.Kubernetes
+	slow       int  // member with a slow clock
+	snapshots  bool // nodes create snapshots frequently
+	kills      int  // nodes killed by --crash
+	// reserve reserves a member's process for a fault, unreserve releases it.
+	reserve   func(member int) bool
+	unreserve func(member int)
+}
+
+func startCluster(ctx context.Context, p program, dir string) (s *testCluster, err error) {
+	s = &testCluster{count: p.nodes, dir: dir, slow: p.slowMember(), reserve: func(int) bool { return true }, unreserve: func(int) {}}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, s.close(ctx))
+		}
+	}()
+	if s.Cluster, err = faults.Open(ctx, dir, p.keysteward, p.nodes); err != nil {
+		return s, err
+	}
+	if err := s.authenticate(); err != nil {
+		return s, err
+	}
+	flags := []string{"--confirmations", strconv.Itoa(confirmations), "--witness", "operator", "--rest-after-proof", restTime.String()}
+	if !p.crash {
+		flags = append(flags, "--spare-keys", strconv.Itoa(pods),
+			"--seconds-per-slot", strconv.Itoa(secondsPerSlot), "--slots-per-epoch", strconv.Itoa(slotsPerEpoch))
+		if err := s.setUp(p); err != nil {
+			return s, err
+		}
+	}
+	if p.kubernetes != "" {
+		if s.kubernetes, err = local.StartKubernetes(ctx, p.kubernetes, filepath.Join(dir, "kubernetes")); err != nil {
+			return s, err
+		}
+	}
+	if s.chain, err = ledger.StartGeth(ctx, p.geth, dir, s.Nodes); err != nil {
+		return s, err
+	}
+	if s.ledger, err = ledger.Open(ctx, s.chain, s.Nodes.FundedAddress()); err != nil {
+		return s, err
+	}
+	return s, s.Start(ctx, ledger.ChainOf(s.Nodes), append(flags, ledger.Flags(s.Nodes)...)...)
+}
+
+// authenticate reads the token and CA for requests.
+func (s *testCluster) authenticate() error {
+	token, err := os.ReadFile(s.Nodes.AdminToken())
+	if err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	pem, err := os.ReadFile(s.Nodes.CA())
+	if err != nil {
+		return fmt.Errorf("CA of the nodes: %w", err)
+	}
+	authorities := x509.NewCertPool()
+	authorities.AppendCertsFromPEM(pem)
+	s.apiClient = apiClient{token: strings.TrimSpace(string(token)), authorities: authorities, http: newHTTPClient(authorities)}
+	return nil
+}
+
+// newClient returns a client of package client that starts with this node.
+func (s *testCluster) newClient(first int, retryFor time.Duration) (*client.Client, error) {
+	apis := s.Nodes.APIs()
+	first %= len(apis)
+	c, err := client.New(client.Config{
+		Servers: slices.Concat(apis[first:], apis[:first]), TokenFile: s.Nodes.AdminToken(), CAFile: s.Nodes.CA(), UserAgent: "keysteward-chaos",
+		RequestTimeout: callTime, RetryFor: retryFor, BackoffMin: pollTime, BackoffMax: 500 * time.Millisecond,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("client: %w", err)
+	}
+	return c, nil
+}
+
+// mayMount reports whether this process can mount disks in memory.
+func mayMount() bool { return runtime.GOOS == "linux" && os.Geteuid() == 0 }
+
+// setUp slows the clock of one member. In half of the runs, nodes create snapshots every few seconds, but
+// keep the whole log for the audit. Each member gets a separate disk that can be filled.
+func (s *testCluster) setUp(p program) error {
+	err := s.Points.SlowClock(faults.NodeName(s.slow), slowTimes)
+	if s.snapshots = p.seed/2%2 == 0; s.snapshots {
+		err = errors.Join(err, s.Points.SnapshotOften(), s.Points.KeepLog())
+	}
+	for i := 0; p.disks && err == nil && i < s.count; i++ {
+		var unmount func() error
+		if unmount, err = s.MountDisk(i, diskBytes); err == nil {
+			s.disks = append(s.disks, unmount)
+		}
+	}
+	return err
+}
+
+// stop stops nodes and chain. Their disks stay.
+func (s *testCluster) stop() error {
+	if err := s.Close(); err != nil {
+		return fmt.Errorf("stop the nodes: %w", err)
+	}
+	s.down = true
+	return nil
+}
+
+// close copies the contents of disks in memory to the folder.
+func (s *testCluster) close(ctx context.Context) error {
+	if s.chain != nil {
+		s.chain.Close()
+	}
+	var errs []error
+	if !s.down {
+		errs = append(errs, s.Close())
+	}
+	for _, unmount := range s.disks {
+		errs = append(errs, unmount())
+	}
+	if s.kubernetes != nil {
+		errs = append(errs, s.kubernetes.Close(ctx))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("stop: %w", err)
+	}
+	return nil
+}
+
+// pause returns an error if the context ends first.
+func pause(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,215 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/keysteward/keysteward/cluster/duties"
+	"github.com/keysteward/keysteward/cluster/test/chaos/history"
+	"github.com/keysteward/keysteward/cluster/test/chaos/slashing"
+)
+
+const (
+	// signerPods is the number of pod names whose keys stay in the cluster.
+	signerPods = 4
+	// Short epochs let keys of which the cluster has no complete history sign within seconds.
+	secondsPerSlot, slotsPerEpoch = 1, 2
+	// holdTime is the mean time for which a validator has its keys, lateTime that for which it continues
+	// to ask after it lost them.
+	holdTime, lateTime = 6 * time.Second, 2 * time.Second
+	// dutyGap is the mean time between duties of a validator.
+	dutyGap = 200 * time.Millisecond
+	// dutyTime is the limit for a request.
+	dutyTime = 8 * time.Second
+	// maxRequests is the number of requests of a validator at a time.
+	maxRequests = 12
+	// maxVersions is the number of conflicting messages for one duty.
+	maxVersions = 3
+)
+
+func signerName(i int) string { return fmt.Sprintf("signer-%d", i) }
+
+// validators use the remote signer. They ask for conflicting signatures on purpose, at several nodes at
+// once, and also for keys that they no longer have.
+type validators struct {
+	cluster  *testCluster
+	chain    duties.Chain
+	received *slashing.Signatures
+	// revisit lets half of the duties be for the last slot in which the key signed, however old.
+	revisit bool
+
+	asked, signed, refused, missed atomic.Int64 // signed does not count repeats
+
+	mu    sync.Mutex
+	times []time.Duration // of new signatures
+}
+
+func newValidators(s *testCluster) *validators {
+	chain := s.Nodes.Beacon()
+	chain.SecondsPerSlot, chain.SlotsPerEpoch = secondsPerSlot, slotsPerEpoch
+	return &validators{cluster: s, chain: chain, received: slashing.New()}
+}
+
+// run simulates successive pods with one name until the context ends.
+func (v *validators) run(ctx context.Context, p *pod) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	for uid := p.newUID(); ctx.Err() == nil; {
+		keys, next := 1+p.r.Int64N(3), p.newUID()
+		if mine := p.obtain(ctx, uid, keys); mine == nil {
+			p.withdraw(ctx, uid)
+		} else {
+			hold, late := about(p.r, holdTime), about(p.r, lateTime)
+			c := v.newClient(p, uid, mine.Keys)
+			asking.Go(func() { c.run(ctx, hold+late) })
+			_ = pause(ctx, hold)
+			v.replace(ctx, p, uid, next, mine)
+		}
+		uid = next
+	}
+}
+
+// replace ends a pod's holding. Its keys move to the next pod with the name, or to any.
+func (v *validators) replace(ctx context.Context, p *pod, uid, next string, mine *history.Holding) {
+	if p.r.IntN(3) > 0 {
+		p.allocate(ctx, p.anyNode(), p.name, next, int64(len(mine.Keys)))
+	}
+	p.signing.End(uid, p.rec.Now())
+	p.releaseOnly(ctx, uid, mine.Fence)
+	p.terminate(ctx, uid, mine.Fence) // until the release is certain
+}
+
+// about draws a time with this mean.
+func about(r *rand.Rand, mean time.Duration) time.Duration {
+	return time.Duration(r.ExpFloat64() * float64(mean))
+}
+
+// validatorClient asks for signatures as one pod.
+type validatorClient struct {
+	*validators
+	rec      *history.Recorder
+	pod, uid string
+	keys     []string
+	r        *rand.Rand
+	signer   *duties.Client
+}
+
+func (v *validators) newClient(p *pod, uid string, keys []string) *validatorClient {
+	return &validatorClient{validators: v, rec: p.rec, pod: p.name, uid: uid, keys: keys, r: rand.New(rand.NewPCG(p.r.Uint64(), 0))} //nolint:gosec // not a secret
+}
+
+func (c *validatorClient) run(ctx context.Context, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	c.signer = duties.New(c.cluster.Nodes.Signers(), namespace+"/"+c.pod+"/"+c.uid, c.cluster.token,
+		&tls.Config{RootCAs: c.cluster.authorities, MinVersion: tls.VersionTLS13})
+	defer c.signer.Close()
+	var asking errgroup.Group
+	asking.SetLimit(maxRequests)
+	for pause(ctx, about(c.r, dutyGap)) == nil {
+		c.attempt(ctx, &asking)
+	}
+	_ = asking.Wait() // never fails
+}
+
+// attempt asks for one or several versions of a block or attestation at the same time.
+func (c *validatorClient) attempt(ctx context.Context, asking *errgroup.Group) {
+	key := c.keys[c.r.IntN(len(c.keys))]
+	slot := c.chain.Slot(time.Now()) + c.r.Int64N(3) - 1
+	if c.revisit && c.r.IntN(2) == 0 {
+		slot = cmp.Or(c.received.LastSlot(key), slot)
+	}
+	block := c.r.IntN(3) == 0
+	for range 1 + c.r.IntN(maxVersions) {
+		version, node := byte(c.r.IntN(maxVersions)), c.r.IntN(c.cluster.count) //nolint:gosec // small
+		message := c.chain.Block(slot, version)
+		if !block {
+			source := slot/slotsPerEpoch - 1 - int64(c.r.ExpFloat64()) // an old one can surround another attestation
+			message = c.chain.AttestationSince(source, slot, version)
+		}
+		asking.Go(func() error {
+			c.sign(ctx, node, key, message)
+			return nil
+		})
+	}
+}
+
+// sign completes requests even if the context ends: their signatures count.
+func (c *validatorClient) sign(ctx context.Context, node int, key string, message []byte) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dutyTime)
+	defer cancel()
+	c.asked.Add(1)
+	begin := c.rec.Now()
+	c.received.Ask(key, message, begin)
+	signature, node, err := c.signer.SignAt(ctx, node, key, message)
+	end := c.rec.Now()
+	no := (*duties.Refused)(nil)
+	switch {
+	case errors.As(err, &no) && no.Status < http.StatusInternalServerError:
+		c.refused.Add(1)
+		return
+	case err != nil:
+		c.missed.Add(1)
+		return
+	}
+	isNew := c.received.Add(slashing.Signature{
+		Pubkey: key, Message: message, Value: signature, Pod: c.pod, UID: c.uid, Node: node, Begin: begin, End: end,
+	})
+	if isNew {
+		c.signed.Add(1)
+		c.mu.Lock()
+		c.times = append(c.times, end)
+		c.mu.Unlock()
+	}
+}
+
+// violations checks all signatures. Signing has the times at which pods had their keys.
+func (v *validators) violations(signing *history.Signing, now time.Duration) []string {
+	foreign := v.received.Foreign(func(key string) []history.Period { return signing.Periods(key, now) })
+	return slices.Concat(summary(v.received.Slashable()), summary(foreign), summary(v.received.Invalid()))
+}
+
+// figures returns counts, and the longest times without a new signature in which a leader was killed.
+func (v *validators) figures(rec *history.Recorder, injected []injectedFault) string {
+	text := fmt.Sprintf("%d signatures requested: %d signed, %d refused, %d missed, the others repeated",
+		v.asked.Load(), v.signed.Load(), v.refused.Load(), v.missed.Load())
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	slices.Sort(v.times)
+	if alone, overlapping := outages(rec, v.times, injected); alone+overlapping > 0 {
+		text += fmt.Sprintf("\n  longest time without a signature in which a leader was killed: %s, with other faults at the same time %s",
+			alone.Round(time.Millisecond), overlapping.Round(time.Millisecond))
+	}
+	return text
+}
+
+// outages returns the longest time between two signatures in which a leader was killed, and nothing else
+// happened, and the same with other faults. Signatures are sorted by time.
+func outages(rec *history.Recorder, signed []time.Duration, injected []injectedFault) (alone, overlapping time.Duration) {
+	for i, kill := range injected {
+		next, _ := slices.BinarySearch(signed, rec.At(kill.since))
+		if !kill.leaderKilled || next == 0 || next == len(signed) {
+			continue
+		}
+		before, after := signed[next-1], signed[next]
+		longest := &alone
+		for j, other := range injected {
+			if i != j && rec.At(other.since) < after && rec.At(other.until) > before {
+				longest = &overlapping
+			}
+		}
+		*longest = max(*longest, after-before)
+	}
+	return alone, overlapping
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/cluster/test/chaos/history"
+)
+
+const (
+	pods    = 16
+	readers = 4
+)
+
+// workload contains all clients. Stop it.
+type workload struct {
+	cluster    *testCluster
+	program    program
+	rec        *history.Recorder
+	signing    *history.Signing
+	seen       *observations
+	depositors *depositors
+	stakers    stakers
+	clouds     *clouds // nil without Kubernetes
+	validators *validators
+
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	callers int
+}
+
+func newWorkload(s *testCluster, p program) *workload {
+	w := &workload{cluster: s, program: p, rec: history.NewRecorder(), signing: history.NewSigning(), seen: &observations{}, validators: newValidators(s)}
+	w.depositors = &depositors{cluster: s, signing: w.signing, rec: w.rec}
+	w.seen.leader.Store(-1)
+	return w
+}
+
+func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, error) {
+	w := newWorkload(s, p)
+	ctx, w.cancel = context.WithCancel(ctx)
+	for i := range pods {
+		one := w.newPod(podName(i), uint64(100+i))
+		w.running.Go(func() { one.run(ctx) })
+	}
+	w.startValidatorsAndDepositors(ctx)
+	w.running.Go(func() { w.stakers.run(ctx, w.depositors, w.random(500)) })
+	for i := range readers {
+		one := &reader{caller: w.newCaller(), r: w.random(uint64(200 + i)), think: p.think}
+		w.running.Go(func() { one.read(ctx) })
+	}
+	if s.kubernetes != nil {
+		var err error
+		if w.clouds, err = newClouds(ctx, s); err != nil {
+			w.stop()
+			return nil, err
+		}
+		for i := range builders {
+			w.running.Go(func() { w.clouds.build(ctx, i, w.random(uint64(300+i))) }) //nolint:gosec // a handful
+		}
+	}
+	return w, nil
+}
+
+func (w *workload) startValidatorsAndDepositors(ctx context.Context) {
+	for i := range signerPods {
+		one := w.newPod(signerName(i), uint64(400+i))
+		one.remote = true
+		w.running.Go(func() { w.validators.run(ctx, one) })
+	}
+	w.running.Go(func() { w.depositors.run(ctx) })
+}
+
+func (w *workload) newPod(name string, stream uint64) *pod {
+	return &pod{caller: w.newCaller(), name: name, r: w.random(stream), think: w.program.think, signing: w.signing}
+}
+
+func (w *workload) newCaller() *caller {
+	w.callers++
+	s := w.cluster
+	return &caller{apiClient: s.apiClient, id: w.callers, apis: s.Nodes.APIs(), pids: s.Nodes.PID, rec: w.rec, seen: w.seen}
+}
+
+func (w *workload) random(stream uint64) *rand.Rand {
+	return rand.New(rand.NewPCG(w.program.seed, stream)) //nolint:gosec // not a secret
+}
+
+// stop waits for all clients.
+func (w *workload) stop() {
+	w.cancel()
+	w.running.Wait()
+}
+
+// reader repeatedly reads allocations of random pods.
+type reader struct {
+	*caller
+	r     *rand.Rand
+	think time.Duration
+}
+
+func (x *reader) read(ctx context.Context) {
+	for ctx.Err() == nil {
+		kind := history.Read
+		if x.r.IntN(2) == 0 {
+			kind = history.StaleRead
+		}
+		x.caller.read(ctx, x.r.IntN(len(x.apis)), podName(x.r.IntN(pods)), kind)
+		_ = pause(ctx, time.Duration(x.r.ExpFloat64()*float64(x.think)))
+	}
+}

@@ -1,0 +1,197 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/cluster/duties"
+	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/cluster/local/devchain"
+)
+
+// release is a version with whose data and members this one must be compatible.
+type release struct {
+	commit string
+	level  int // its highest feature level
+	// ports are the first digits of the ports in its data. They are outside the ranges that other tests
+	// (cluster/local) and operating systems choose from.
+	ports string
+}
+
+var releases = []release{
+	{"df348246a76814e2671d210e84f63735dcb2a44f", 1, "193"},
+	{"2d4149089f3d23be603b0a9edb2348e309322984", 4, "194"},
+}
+
+func (r release) name() string { return r.commit[:7] }
+
+func (r release) file(name string) string { return filepath.Join("testdata", r.name(), name) }
+
+func (r release) hasSigner() bool { return r.level >= 3 }
+
+func forEachRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Helper()
+	for _, r := range releases {
+		t.Run(r.name(), func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
+
+// Files that a release wrote; see README.md in testdata.
+const (
+	foldersFile  = "folders.tar.zst"
+	answersFile  = "answers.json"
+	restoredFile = "restored.json"
+	backupFile   = "keysteward.backup"
+)
+
+const (
+	members  = 3
+	patience = 2 * time.Minute // enough for a busy machine
+)
+
+// cluster is a cluster of real processes, whose data another version may have written.
+type cluster struct {
+	t      *testing.T
+	from   release
+	dir    string
+	nodes  *local.Nodes
+	chain  *devchain.Chain
+	client *client.Client
+}
+
+// openCluster prepares nodes with the ports that the folder's members use. It waits while another
+// run of the test uses these ports.
+func openCluster(t *testing.T, from release, dir, program string) *cluster {
+	t.Helper()
+	c := &cluster{t: t, from: from, dir: dir}
+	require.Eventually(t, func() bool {
+		var err error
+		c.nodes, err = local.OpenNodes(t.Context(), local.NodesOptions{Dir: dir, Keysteward: program, Count: members, WithoutSigner: !from.hasSigner()})
+		if !errors.Is(err, local.ErrPort) {
+			require.NoError(t, err)
+		}
+		return err == nil
+	}, patience, 100*time.Millisecond, "the Raft ports are in use")
+	t.Cleanup(func() {
+		if t.Failed() {
+			for i := range members {
+				t.Log(c.nodes.LogTail(fmt.Sprint("n", i+1)))
+			}
+		}
+		require.NoError(t, c.nodes.Close())
+	})
+	return c
+}
+
+// startChain continues the folder's chain.
+func (c *cluster) startChain() {
+	t := c.t
+	t.Helper()
+	// Processes that another test is just starting can still hold the port after that test closed it.
+	require.Eventually(t, func() bool {
+		var err error
+		c.chain, err = devchain.Start(t.Context(), devchain.Config{
+			Dir: filepath.Join(c.dir, "chain"), RPCAddr: c.nodes.ChainAddress(), Funded: c.nodes.FundedAddress(), Period: 200 * time.Millisecond,
+		})
+		if !errors.Is(err, syscall.EADDRINUSE) {
+			require.NoError(t, err)
+		}
+		return err == nil
+	}, patience, 100*time.Millisecond, "the chain's port is in use")
+	t.Cleanup(func() { require.NoError(t, c.chain.Close()) })
+}
+
+// start starts the nodes and returns when they are ready.
+func (c *cluster) start(env ...string) {
+	c.t.Helper()
+	passphrase := filepath.Join(c.dir, "passphrase")
+	if _, err := os.Stat(passphrase); err != nil {
+		require.NoError(c.t, os.WriteFile(passphrase, []byte("correct horse battery staple, twice over\n"), 0o600))
+	}
+	flags := []string{"--witness", "operator", "--lease-duration", "8760h", "--seal", "passphrase:" + passphrase}
+	chain := local.ClusterChain{
+		RPC: c.chain.RPC(), ChainID: c.chain.ChainID(), DepositContract: c.chain.DepositContract().Hex(),
+		ForkVersion: fmt.Sprintf("0x%x", devchain.ForkVersion), FundedAddress: c.nodes.FundedAddress().Hex(),
+	}
+	require.NoError(c.t, c.nodes.Start(c.t.Context(), chain, func(int) []string { return flags }, env))
+	var err error
+	c.client, err = client.New(client.Config{
+		Servers: c.nodes.APIs(), TokenFile: c.nodes.AdminToken(), RetryFor: patience, RequestTimeout: 10 * time.Second,
+	})
+	require.NoError(c.t, err)
+	c.t.Cleanup(c.client.Close)
+}
+
+// must runs a client command as an admin, and requires its success.
+func (c *cluster) must(name string, args ...string) string {
+	c.t.Helper()
+	out, err := c.nodes.Keysteward(c.t.Context(), name, args...)
+	require.NoError(c.t, err, "%s %v: %s", name, args, out)
+	return out
+}
+
+func (c *cluster) await(what string, done func() bool) {
+	c.t.Helper()
+	require.Eventually(c.t, done, patience, 100*time.Millisecond, what)
+}
+
+// confirmRestore confirms a restore once the chain was searched.
+func (c *cluster) confirmRestore() {
+	c.t.Helper()
+	c.await("the restore can be confirmed", func() bool {
+		restore, err := c.client.Restore(c.t.Context())
+		return err == nil && restore.Open && len(restore.Missing) == 0
+	})
+	c.must("restore", "confirm", "--validators-stopped")
+}
+
+// allocate repeats the request until the pod has its keys.
+func allocate(ctx context.Context, c *client.Client, pod string, n int64) (*wire.Allocation, error) {
+	for {
+		a, _, err := c.Allocate(ctx, wire.AllocationRequest{Namespace: "upgrade", Pod: pod, PodUID: pod + "-uid", Keys: n}, time.Second)
+		if err != nil || a != nil {
+			return a, err
+		}
+	}
+}
+
+// allocateRemote gives a pod one key with the remote signer, and returns the key and the pod's client.
+func allocateRemote(t *testing.T, nodes *local.Nodes, c *client.Client, pod string) (string, *duties.Client) {
+	t.Helper()
+	a, err := c.AllocateToSigner(t.Context(), client.AllocateOptions{Namespace: "upgrade", Pod: pod, PodUID: pod + "-uid", Keys: 1}, nil)
+	require.NoError(t, err)
+	token, err := os.ReadFile(nodes.AdminToken())
+	require.NoError(t, err)
+	signer := duties.New(nodes.Signers(), "upgrade/"+pod+"/"+a.PodUID, strings.TrimSpace(string(token)), nil)
+	t.Cleanup(signer.Close)
+	return a.Keys[0], signer
+}
+
+// signedSlot is the slot of the block and the attestation in the recorded data.
+const signedSlot = 1000
+
+// program builds the release; with the argument failpoints, it has failpoints.
+func (r release) program(t *testing.T, args ...string) (path string) {
+	t.Helper()
+	build := exec.CommandContext(t.Context(), filepath.Join("..", "..", "..", "scripts", "older"), append([]string{r.commit}, args...)...)
+	log := new(strings.Builder)
+	build.Stderr = log
+	out, err := build.Output()
+	require.NoError(t, err, "the released version cannot be built: %s", log)
+	return strings.TrimSpace(string(out))
+}

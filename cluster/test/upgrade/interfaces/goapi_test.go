@@ -1,0 +1,178 @@
+package interfaces_test
+
+import (
+	"fmt"
+	"go/importer"
+	"go/token"
+	"go/types"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/cluster/test/upgrade/interfaces"
+)
+
+const module = "github.com/keysteward/keysteward/"
+
+func TestReleasedGoAPIStays(t *testing.T) {
+	t.Parallel()
+	list := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}\t{{.DepOnly}}", "./client/...", "./api/wire")
+	list.Dir = filepath.Join("..", "..", "..", "..")
+	list.Stderr = os.Stderr
+	out, err := list.Output()
+	require.NoError(t, err)
+	compiled, ours := map[string]string{}, []string(nil)
+	for line := range strings.Lines(string(out)) {
+		f := strings.Split(strings.TrimSpace(line), "\t")
+		compiled[f[0]] = f[1]
+		if f[2] == "false" && !strings.Contains(f[0], "/internal/") {
+			ours = append(ours, f[0])
+		}
+	}
+	packages := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })
+	var lines []string
+	var renames []rename
+	for _, path := range ours {
+		p, err := packages.Import(path)
+		require.NoError(t, err)
+		lines = append(lines, exported(p)...)
+		renames = append(renames, renamesIn(p)...)
+	}
+	interfaces.Check(t, "go.txt", append(lines, underFormerNames(t, lines, renames)...))
+}
+
+// rename is a type that keeps its former name as an alias.
+type rename struct{ path, former, name string }
+
+func renamesIn(p *types.Package) (list []rename) {
+	for _, former := range p.Scope().Names() {
+		alias, isType := p.Scope().Lookup(former).(*types.TypeName)
+		if !isType || !alias.IsAlias() {
+			continue
+		}
+		if named, isNamed := types.Unalias(alias.Type()).(*types.Named); isNamed && named.Obj().Pkg() == p {
+			list = append(list, rename{strings.TrimPrefix(p.Path(), module), former, named.Obj().Name()})
+		}
+	}
+	return list
+}
+
+// underFormerNames returns the released lines that are still true, because a type in them is an alias
+// of the renamed one.
+func underFormerNames(t *testing.T, lines []string, renames []rename) (still []string) {
+	t.Helper()
+	released, err := os.ReadFile("go.txt")
+	require.NoError(t, err)
+	for line := range strings.Lines(string(released)) {
+		line = strings.TrimSpace(line)
+		now := line
+		for _, r := range renames {
+			if strings.HasPrefix(line, r.path+": ") && strings.Contains(line, r.former) {
+				now = regexp.MustCompile(`\b`+r.former+`\b`).ReplaceAllString(now, r.name)
+			}
+		}
+		if now != line && slices.Contains(lines, now) {
+			still = append(still, line)
+		}
+	}
+	return still
+}
+
+func TestRenamedTypesKeepTheirFormerNames(t *testing.T) {
+	t.Parallel()
+	const former, name = "client: method Client.RestoreBackup(context.Context, RestoreWish, ", "client: method Client.RestoreBackup(context.Context, RestoreOptions, "
+	released, err := os.ReadFile("go.txt")
+	require.NoError(t, err)
+	_, rest, found := strings.Cut(string(released), former)
+	require.True(t, found)
+	rest, _, _ = strings.Cut(rest, "\n")
+	renames := []rename{{"client", "RestoreWish", "RestoreOptions"}}
+	require.Equal(t, []string{former + rest}, underFormerNames(t, []string{name + rest}, renames))
+	require.Empty(t, underFormerNames(t, []string{name + "int)"}, renames), "with other parameters")
+	require.Empty(t, underFormerNames(t, []string{name + rest}, nil), "without an alias")
+}
+
+// exported describes the exported API of a package, one line for each name.
+func exported(p *types.Package) (lines []string) {
+	qualify := func(other *types.Package) string {
+		if other == p {
+			return ""
+		}
+		return strings.TrimPrefix(other.Path(), module)
+	}
+	say := func(format string, args ...any) {
+		lines = append(lines, strings.TrimPrefix(p.Path(), module)+": "+fmt.Sprintf(format, args...))
+	}
+	for _, name := range p.Scope().Names() {
+		object := p.Scope().Lookup(name)
+		if !object.Exported() {
+			continue
+		}
+		switch o := object.(type) {
+		case *types.Const:
+			say("const %s %s = %s", name, types.TypeString(o.Type(), qualify), o.Val())
+		case *types.Var:
+			say("var %s %s", name, types.TypeString(o.Type(), qualify))
+		case *types.Func:
+			say("func %s%s", name, signature(o, qualify))
+		case *types.TypeName:
+			describe(o, qualify, say)
+		}
+	}
+	return lines
+}
+
+// signature omits the names of parameters, which can change.
+func signature(f *types.Func, qualify types.Qualifier) string {
+	s := f.Signature()
+	unnamed := func(list *types.Tuple) *types.Tuple {
+		var vars []*types.Var
+		for v := range list.Variables() {
+			vars = append(vars, types.NewVar(token.NoPos, nil, "", v.Type()))
+		}
+		return types.NewTuple(vars...)
+	}
+	text := types.TypeString(types.NewSignatureType(nil, nil, nil, unnamed(s.Params()), unnamed(s.Results()), s.Variadic()), qualify)
+	return strings.TrimPrefix(text, "func")
+}
+
+// describe adds lines for a type, its exported fields and its methods, including embedded ones.
+func describe(o *types.TypeName, qualify types.Qualifier, say func(string, ...any)) {
+	name := o.Name()
+	if named, isNamed := o.Type().(*types.Named); isNamed {
+		for p := range named.TypeParams().TypeParams() {
+			say("type %s[%s %s]", name, p, types.TypeString(p.Constraint(), qualify))
+		}
+	}
+	if o.IsAlias() {
+		say("type %s = %s", name, types.TypeString(types.Unalias(o.Type()), qualify))
+		return
+	}
+	switch under := o.Type().Underlying().(type) {
+	case *types.Struct:
+		say("type %s struct", name)
+		for f := range under.Fields() {
+			if f.Exported() {
+				say("type %s struct, %s %s", name, f.Name(), types.TypeString(f.Type(), qualify))
+			}
+		}
+	default: // an interface is one line, because a new method breaks its implementations
+		say("type %s %s", name, types.TypeString(under, qualify))
+		if types.IsInterface(under) {
+			return
+		}
+	}
+	methods := types.NewMethodSet(types.NewPointer(o.Type()))
+	for m := range methods.Methods() {
+		if f, isFunc := m.Obj().(*types.Func); isFunc && f.Exported() {
+			say("method %s.%s%s", name, f.Name(), signature(f, qualify))
+		}
+	}
+}
