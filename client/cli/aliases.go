@@ -5,7 +5,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
+
+	"github.com/keysteward/keysteward/client/cli/internal/admin"
+	"github.com/keysteward/keysteward/client/cli/internal/clouds"
+	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
 var verbAliases = map[string][]string{
@@ -26,8 +30,8 @@ func addAliases(cmd *cobra.Command) {
 }
 
 // getCommand has the lists once more, in kubectl's order of words.
-func (a *app) getCommand() *cobra.Command {
-	get := group("get", "List or show objects, as with kubectl get")
+func getCommand(a *kit.App) *cobra.Command {
+	get := kit.Group("get", "List or show objects, as with kubectl get")
 	get.Aliases = []string{"ls", "list"}
 	add := func(use string, from *cobra.Command, path string, aliases ...string) {
 		cmd, _, _ := from.Find(strings.Fields(path))
@@ -37,27 +41,16 @@ func (a *app) getCommand() *cobra.Command {
 		cmd.Use, cmd.Aliases = use+strings.TrimPrefix(cmd.Use, cmd.Name()), aliases
 		get.AddCommand(cmd)
 	}
-	keys, deposits, clouds := a.keysCommand(), a.depositsCommand(), a.cloudsCommand()
-	add("pods", a.assignmentsCommand(), "", "assignments", "po")
-	add("keys", keys, "list")
-	add("key", keys, "show")
-	add("deposits", deposits, "list")
-	add("deposit", deposits, "show")
-	add("members", a.clusterCommand(), "status", "nodes")
-	add("tokens", a.tokensCommand(), "list")
-	add("projects", clouds, "projects list")
-	add("clouds", clouds, "list")
-	add("contexts", a.contextCommand(), "list")
+	keyGroup, depositGroup, cloudGroup := keys.KeysCommand(a), keys.DepositsCommand(a), clouds.CloudsCommand(a)
+	add("pods", keys.AssignmentsCommand(a), "", "assignments", "po")
+	add("keys", keyGroup, "list")
+	add("key", keyGroup, "show")
+	add("deposits", depositGroup, "list")
+	add("deposit", depositGroup, "show")
+	add("members", admin.ClusterCommand(a), "status", "nodes")
+	add("tokens", admin.TokensCommand(a), "list")
+	add("projects", cloudGroup, "projects list")
+	add("clouds", cloudGroup, "list")
+	add("contexts", admin.ContextCommand(a), "list")
 	return get
-}
-
-// renameToOut makes --out the name of a flag for a file to write. The released name and its variable
-// keep working. KEYSTEWARD_OUT is not read: scripts set it for allocate.
-func renameToOut(cmd *cobra.Command, released string) {
-	old := cmd.Flags().Lookup(released)
-	cmd.Flags().AddFlag(&pflag.Flag{Name: "out", Value: old.Value, DefValue: old.DefValue, Usage: old.Usage})
-	_ = cmd.MarkFlagFilename("out")
-	withoutVariable(cmd, "out")
-	old.Hidden = true
-	_ = cmd.Flags().SetAnnotation(released, renamedTo, []string{"out"})
 }

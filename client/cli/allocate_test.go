@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 )
@@ -40,14 +42,14 @@ func allocateArgs(dir, pod, keys, layout string, more ...string) []string {
 
 func TestAllocate(t *testing.T) {
 	t.Parallel()
-	for _, layout := range layoutNames() {
+	for _, layout := range keys.LayoutNames() {
 		t.Run(layout, func(t *testing.T) {
 			t.Parallel()
 			n := uint64(1) // each costs a tenth of a second, and many times that under the race detector
 			if layout == string(keystore.Prysm) {
 				n = 2
 			}
-			keys := plural(int(n), "key")
+			keys := kit.Plural(int(n), "key")
 			cluster := clienttest.Start(t, 3)
 			cluster.Lead(2)
 			cluster.PendingFor = 2
@@ -55,7 +57,7 @@ func TestAllocate(t *testing.T) {
 			sh := at(cluster)
 			got := sh.run(t, allocateArgs(dir, "a", strconv.FormatUint(n, 10), layout)...)
 			require.Zero(t, got.code, got.err)
-			require.Equal(t, fmt.Sprintf("pod default/a holds %s, fence 1; %s written to %s for %s\n", keys, plural(int(n), "keystore"), dir, layout), got.out)
+			require.Equal(t, fmt.Sprintf("pod default/a holds %s, fence 1; %s written to %s for %s\n", keys, kit.Plural(int(n), "keystore"), dir, layout), got.out)
 			require.Contains(t, got.err, " included but not finalized (depositing)\n")
 			require.Contains(t, got.err, fmt.Sprintf("keys ready: %d of %d\n", n-1, n))
 			require.Contains(t, got.err, fmt.Sprintf("keystores encrypted: %d of %d\n", n, n))
@@ -124,22 +126,6 @@ func TestAllocateKeepsItsUID(t *testing.T) {
 	info, err := os.Stat(filepath.Join(dir, keystore.PodUIDFile))
 	require.NoError(t, err)
 	require.Equal(t, fs.FileMode(0o600), info.Mode().Perm())
-}
-
-func TestAllocateWithScrypt(t *testing.T) {
-	t.Parallel()
-	f := &allocateFlags{pod: "a", namespace: "default", keys: 1, out: "x", layout: "teku", kdf: "scrypt", kem: "X25519"}
-	p, err := f.plan((&app{}).allocateCommand())
-	require.Error(t, err, "the flags of the command are not set")
-	require.Zero(t, p)
-	cmd := (&app{}).allocateCommand()
-	for _, name := range []string{"pod", "keys", "out", "layout"} {
-		cmd.Flags().Lookup(name).Changed = true
-	}
-	p, err = f.plan(cmd)
-	require.NoError(t, err)
-	require.Equal(t, keystore.Scrypt, p.kdf)
-	require.Equal(t, wire.KEMX25519, p.kem)
 }
 
 func TestAllocateWithPasswordAndUID(t *testing.T) {
@@ -230,7 +216,7 @@ func TestReplacedPodUsesItsVolume(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, keystore.PodUIDFile), []byte("1\ndefault/a\n"), 0o600))
 	got := at(cluster).run(t, allocateArgs(dir, "a", "1", "teku", "--pod-uid", "2")...)
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, "2\ndefault/a\nb3f0c1de-test 1\n", files(t, dir)["/"+claimFile])
+	require.Equal(t, "2\ndefault/a\nb3f0c1de-test 1\n", files(t, dir)["/"+keys.ClaimFile])
 	require.Equal(t, "2\n", files(t, dir)["/"+keystore.PodUIDFile])
 }
 
@@ -240,10 +226,10 @@ func TestClaimOfReleasedVersionStays(t *testing.T) {
 	const released = "1\ndefault/a\ncluster 7\n"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, keystore.PodUIDFile), []byte(released), 0o600))
 	for range 2 {
-		folder, err := claimFolder(dir, "default", "a", "")
+		folder, err := keys.ClaimFolder(dir, "default", "a", "")
 		require.NoError(t, err)
-		require.Equal(t, []any{"1", "cluster", int64(7)}, []any{folder.podUID, folder.cluster, folder.fence})
-		require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + claimFile: released}, files(t, dir))
+		require.Equal(t, []any{"1", "cluster", int64(7)}, []any{folder.PodUID, folder.Cluster, folder.Fence})
+		require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + keys.ClaimFile: released}, files(t, dir))
 		require.NoError(t, os.Remove(filepath.Join(dir, keystore.PodUIDFile)), "as after a run that was killed before it wrote the copy")
 	}
 }
@@ -284,11 +270,11 @@ func TestConcurrentClaimsUseOneUID(t *testing.T) {
 	uids := make(chan string, 8)
 	for range cap(uids) {
 		go func() {
-			folder, err := claimFolder(dir, "default", "a", "")
+			folder, err := keys.ClaimFolder(dir, "default", "a", "")
 			if err != nil {
-				folder = &claimed{podUID: err.Error()}
+				folder = &keys.Claimed{PodUID: err.Error()}
 			}
-			uids <- folder.podUID
+			uids <- folder.PodUID
 		}()
 	}
 	first := <-uids

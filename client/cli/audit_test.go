@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client/auditverify"
+	"github.com/keysteward/keysteward/client/cli/internal/admin"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/fsm/audit"
 )
@@ -30,7 +31,7 @@ func TestAuditList(t *testing.T) {
 	golden(t, "audit.txt", sh.run(t, "audit", "list").out)
 	golden(t, "audit-last.txt", sh.run(t, "audit", "list", "--last", "2", "--object", "default/web-1").out)
 	golden(t, "audit.yaml", sh.run(t, "audit", "list", "--from", "8", "-o", "yaml").out)
-	var all auditListing
+	var all admin.AuditListing
 	require.NoError(t, json.Unmarshal([]byte(sh.run(t, "audit", "list", "-o", "json").out), &all))
 	require.Equal(t, log.Page("", "", "", 6).Records, all.Records[5:])
 	require.Equal(t, ExitUsage, sh.run(t, "audit", "list", "--from", "-1").code)

@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/admin"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/backup"
 )
@@ -108,7 +110,7 @@ func TestInterruptedBackup(t *testing.T) {
 	cluster, _ = servesBackup(t, file, m.Name(), 1)
 	got = at(cluster).run(t, "backup", "--output", "-")
 	require.NotZero(t, got.code)
-	require.Contains(t, got.err, errInterrupted.Error())
+	require.Contains(t, got.err, admin.ErrInterrupted.Error())
 }
 
 // A damaged backup leaves no file, and does not change an older one.
@@ -137,7 +139,7 @@ func TestBackupErrors(t *testing.T) {
 	t.Parallel()
 	file, m := backupFile(t)
 	cluster, asked := servesBackup(t, file, m.Name(), 0)
-	for _, form := range outputs {
+	for _, form := range kit.Outputs {
 		require.Equal(t, ExitUsage, at(cluster).run(t, "backup", "--output", form).code)
 	}
 	sh := at(cluster)
@@ -165,7 +167,7 @@ func TestBackupVerifyAndShow(t *testing.T) {
 	require.Contains(t, got.out, "c1")
 	got = sh.run(t, "backup", "show", path, "-o", "json")
 	require.Zero(t, got.code, got.err)
-	var state backupState
+	var state admin.BackupState
 	require.NoError(t, json.Unmarshal([]byte(got.out), &state))
 	require.Equal(t, uint64(42), state.Index)
 	require.False(t, state.Whole)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
 // onText calls something when a text is written.
@@ -85,8 +87,8 @@ func TestKeysCheckRepeats(t *testing.T) {
 		t.Helper()
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		a := &app{lookupEnv: func(string) (string, bool) { return "", false }, terminal: func(io.Writer) bool { return false }}
-		root := a.root()
+		a := &kit.App{LookupEnv: func(string) (string, bool) { return "", false }, Terminal: func(io.Writer) bool { return false }}
+		root := root(a)
 		var errs strings.Builder
 		root.SetArgs([]string{"keys", "check", f.path, "--every", "1ms"})
 		root.SetOut(&onText{text: "can be opened", call: func() { then(stop) }})

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 )
@@ -122,7 +123,7 @@ func TestRejectedAllocationRemovesClaim(t *testing.T) {
 			for _, more := range [][]string{nil, {"--pod-uid", "2"}} {
 				got = at(cluster).run(t, allocateArgs(ours, "a", "1", "teku", more...)...)
 				require.Equal(t, ExitFailure, got.code, got.err)
-				require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + claimFile: "1\ndefault/a\n"}, files(t, ours))
+				require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + keys.ClaimFile: "1\ndefault/a\n"}, files(t, ours))
 			}
 		}
 	}
@@ -166,12 +167,12 @@ func TestRejectionAfterUncertainAttemptKeepsUID(t *testing.T) {
 func TestUndoKeepsClaimOfOtherRun(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	mine, err := claimFolder(dir, "default", "a", "1")
+	mine, err := keys.ClaimFolder(dir, "default", "a", "1")
 	require.NoError(t, err)
-	_, err = claimFolder(dir, "default", "a", "2")
+	_, err = keys.ClaimFolder(dir, "default", "a", "2")
 	require.NoError(t, err)
-	mine.undo()
-	require.Equal(t, "2\ndefault/a\n", files(t, dir)["/"+claimFile])
+	mine.Undo()
+	require.Equal(t, "2\ndefault/a\n", files(t, dir)["/"+keys.ClaimFile])
 }
 
 func TestExistingKeystoresKeepKDFAndPassword(t *testing.T) {
@@ -235,19 +236,4 @@ func TestLaterRunsRejectOldAnswers(t *testing.T) {
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err, `from cluster "another", earlier ones from "b3f0c1de-test"`)
 	require.Zero(t, posts(other), "no keys were requested, or paid for")
-}
-
-func FuzzParseClaim(f *testing.F) {
-	for _, text := range []string{"", "u\n", "u\nns/p", "u\nns/p\n", "u\nns/p\nc 7\n", "u\nns/p\nc -7", "u\nns/p\nc", "u\nns/p\nc 7\nx"} {
-		f.Add(text)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		c, ok := parseClaim(text)
-		if !ok {
-			return
-		}
-		again, ok := parseClaim(c.text())
-		require.True(t, ok)
-		require.Equal(t, c, again)
-	})
 }

@@ -10,7 +10,32 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/admin"
+	"github.com/keysteward/keysteward/client/cli/internal/clouds"
+	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
+
+var completers = map[string]kit.Completer{
+	"PUBLICKEY": keys.KeyCandidates, "TOKEN": admin.TokenCandidates, "NODE": admin.MemberCandidates, "KEK": admin.KEKCandidates,
+	"NAMESPACE": keys.PodCandidates(func(a wire.Allocation, _ kit.CommandLine) (string, bool) { return a.Namespace, true }),
+	"POD": keys.PodCandidates(func(a wire.Allocation, l kit.CommandLine) (string, bool) {
+		return a.Pod, l.Allows("NAMESPACE", a.Namespace)
+	}),
+	"UID": keys.PodCandidates(func(a wire.Allocation, l kit.CommandLine) (string, bool) {
+		return a.PodUID, l.Allows("NAMESPACE", a.Namespace) && l.Names["POD"] == a.Pod
+	}),
+	"PROJECT":    clouds.ObjectCandidates(clouds.ProjectKind),
+	"PROVIDER":   clouds.ObjectCandidates(clouds.ProviderKind),
+	"CLUSTER":    clouds.ObjectCandidates(clouds.KubernetesClusterKind),
+	"CLOUD":      clouds.ObjectCandidates(clouds.CloudKind),
+	"REFERENCE":  clouds.ObjectCandidates(clouds.ReferenceKind),
+	"PERMISSION": clouds.ObjectCandidates(clouds.PermissionKind),
+	"QUOTA":      clouds.ObjectCandidates(clouds.QuotaKind),
+	"KV":         clouds.ObjectCandidates(clouds.KeyValuesKind),
+}
 
 // completionTimeout lets a silent server be skipped once.
 const completionTimeout = 3 * time.Second
@@ -28,17 +53,17 @@ var (
 		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV",
 	}
 	flagSubjects = map[string]string{
-		flagContext: "CONTEXT", "pod": "POD", "namespace": "NAMESPACE", "pod-uid": "UID", "into": "PUBLICKEY",
+		kit.FlagContext: "CONTEXT", "pod": "POD", "namespace": "NAMESPACE", "pod-uid": "UID", "into": "PUBLICKEY",
 		"project": "PROJECT", "cloud": "CLOUD", "ref": "REFERENCE", "provider": "PROVIDER", "cluster": "CLUSTER",
 	}
 )
 
 // addCompletion completes a command's arguments by the placeholders in its usage line, and its flags by
 // their names.
-func (a *app) addCompletion(cmd *cobra.Command) {
+func addCompletion(a *kit.App, cmd *cobra.Command) {
 	for flag, subject := range flagSubjects {
 		if cmd.Flags().Lookup(flag) != nil && cmd.Flags().Lookup("server") != nil {
-			_ = cmd.RegisterFlagCompletionFunc(flag, a.completing(subject))
+			_ = cmd.RegisterFlagCompletionFunc(flag, completing(a, subject))
 		}
 	}
 	if cmd.ValidArgsFunction != nil {
@@ -56,7 +81,7 @@ func (a *app) addCompletion(cmd *cobra.Command) {
 		case pathWord.MatchString(subjects[at]):
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		found, directive := a.completing(subjects[at])(cmd, args, typed)
+		found, directive := completing(a, subjects[at])(cmd, args, typed)
 		return slices.DeleteFunc(found, func(line string) bool {
 			name, _, _ := strings.Cut(line, "\t")
 			return slices.Contains(args[at:], name)
@@ -78,9 +103,9 @@ func argumentSubjects(cmd *cobra.Command) (subjects []string, repeats bool) {
 }
 
 // completing shows a failure as a hint, in the shells that can.
-func (a *app) completing(subject string) cobra.CompletionFunc {
+func completing(a *kit.App, subject string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) (lines []string, _ cobra.ShellCompDirective) {
-		found, err := a.candidatesFor(cmd, subject, args, typed)
+		found, err := candidatesFor(a, cmd, subject, args, typed)
 		if err != nil {
 			return cobra.AppendActiveHelp(nil, plainText(err.Error())), cobra.ShellCompDirectiveNoFileComp
 		}
@@ -94,49 +119,36 @@ func (a *app) completing(subject string) cobra.CompletionFunc {
 }
 
 func plainText(text string) string {
-	return strings.NewReplacer("$", "", "`", "", `\`, "", "%", "").Replace(oneLine(text))
+	return strings.NewReplacer("$", "", "`", "", `\`, "", "%", "").Replace(kit.OneLine(text))
 }
 
-func (a *app) candidatesFor(cmd *cobra.Command, subject string, args []string, typed string) (candidates, error) {
+func candidatesFor(a *kit.App, cmd *cobra.Command, subject string, args []string, typed string) (kit.Candidates, error) {
 	if subject == "CONTEXT" {
-		return a.contextCandidates()
+		return admin.ContextCandidates(a)
 	}
 	if completers[subject] == nil || cmd.Flags().Lookup("server") == nil {
 		return nil, nil
 	}
-	if err := a.prepare(cmd); err != nil { // cobra runs no hooks of the completed command
+	if err := prepare(a, cmd); err != nil { // cobra runs no hooks of the completed command
 		return nil, err
 	}
-	n := connectionOf(cmd)
-	n.quiet, n.verbose, n.noRetries = true, false, true
-	c, err := n.open(cmd, a)
+	n := kit.ConnectionOf(cmd)
+	n.Quiet, n.Verbose, n.NoRetries = true, false, true
+	c, err := n.Open(cmd, a)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(cmd.Context(), cmp.Or(a.completionTimeout, completionTimeout))
+	ctx, cancel := context.WithTimeout(cmd.Context(), cmp.Or(a.CompletionTimeout, completionTimeout))
 	defer cancel()
-	return completers[subject](ctx, c, commandLine{typed, givenSubjects(cmd, args)})
-}
-
-// connectionOf returns the connection that the flags of a command describe, for requests before its own.
-func connectionOf(cmd *cobra.Command) *connection {
-	n, flags := &connection{}, cmd.Flags()
-	n.servers, _ = flags.GetStringSlice("server")
-	n.timeout, _ = flags.GetDuration("timeout")
-	n.quiet, _ = flags.GetBool("quiet")
-	n.verbose, _ = flags.GetBool("verbose")
-	for flag, value := range n.files() {
-		*value = flagText(cmd, flag)
-	}
-	return n
+	return completers[subject](ctx, c, kit.CommandLine{Word: typed, Names: givenSubjects(cmd, args)})
 }
 
 // givenSubjects returns the names that the command line already has.
 func givenSubjects(cmd *cobra.Command, args []string) map[string]string {
 	names := make(map[string]string)
 	for flag, subject := range flagSubjects {
-		names[subject] = strings.Split(strings.Trim(flagText(cmd, flag), "[]"), ",")[0]
+		names[subject] = strings.Split(strings.Trim(kit.FlagText(cmd, flag), "[]"), ",")[0]
 	}
 	subjects, _ := argumentSubjects(cmd)
 	for i := range min(len(args), len(subjects)) {

@@ -2,18 +2,16 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
@@ -40,8 +38,8 @@ func hear(t *testing.T, text string, args ...string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	errs := &heard{text: text, end: cancel}
-	a := &app{version: "v1", now: time.Now, command: func() string { return commandName }, terminal: func(io.Writer) bool { return false }, lookupEnv: func(string) (string, bool) { return "", false }}
-	root := a.root()
+	a := &kit.App{Version: "v1", Now: time.Now, Command: func() string { return kit.CommandName }, Terminal: func(io.Writer) bool { return false }, LookupEnv: func(string) (string, bool) { return "", false }}
+	root := root(a)
 	root.SetArgs(args)
 	root.SetOut(io.Discard)
 	root.SetErr(errs)
@@ -103,26 +101,4 @@ func TestCommandsReportThatThereIsNoLeader(t *testing.T) {
 	quick := at(cluster).run(t, "keys", "list", "--timeout", "300ms", "--quiet", "--server", cluster.URLs()[0]+","+closedPort(t))
 	require.Equal(t, ExitUnknown, quick.code)
 	require.Regexp(t, `^keysteward: keys: no leader in time: `+cluster.URLs()[0]+`: [^\n]+\nkeysteward: see keysteward cluster status for unreachable members\n$`, quick.err)
-}
-
-func TestRetryReportRepeatsItself(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var lines []string
-		report := (&connection{}).retryReport(func(line string) { lines = append(lines, line) })
-		for range 12 { // seconds
-			report(errors.New("x"))
-			<-time.After(time.Second) // fake time
-		}
-		report(&client.Problem{Type: client.TypeNoLeader, Detail: "y"})
-		<-time.After(2 * time.Minute)
-		report(errors.New("z"))
-		require.Equal(t, []string{
-			"no server could answer: x; trying again",
-			"no server could answer for 5s: x; trying again",
-			"no server could answer for 10s: x; trying again",
-			"no leader for 12s: y (0 no-leader); trying again",
-			"no server could answer: z; trying again",
-		}, lines)
-	})
 }

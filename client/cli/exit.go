@@ -9,12 +9,12 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"go.opentelemetry.io/otel/propagation"
 
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
 // Exit codes.
@@ -36,26 +36,14 @@ const (
 	ExitPoolShort = 5
 )
 
-const exitHelp = `Exit codes: 0 success; 1 failure; 2 invalid flag, argument or environment variable;
-3 timeout while keys or certificates were pending (repeat to continue); 4 no server
-could answer, or the outcome is unknown (repeating is safe, except for a restore);
-5 not enough free keys and deposits are disabled (nothing was allocated).`
-
-// usageError leads to [ExitUsage].
-type usageError struct{ error }
-
-func (u usageError) Unwrap() error { return u.error }
-
 // UsageError makes an error lead to [ExitUsage].
-func UsageError(err error) error { return usageError{err} }
-
-func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
+func UsageError(err error) error { return kit.UsageError(err) }
 
 func exitCode(err error) int {
 	if err == nil {
 		return ExitOK
 	}
-	if _, ok := errors.AsType[usageError](err); ok || errors.Is(err, client.ErrRequest) || errors.Is(err, client.ErrServer) {
+	if _, ok := errors.AsType[kit.BadUsage](err); ok || errors.Is(err, client.ErrRequest) || errors.Is(err, client.ErrServer) {
 		return ExitUsage
 	}
 	if _, ok := errors.AsType[*client.PendingError](err); ok {
@@ -91,9 +79,9 @@ func Main(root *cobra.Command) int {
 
 // Run runs a root command, prints its error to its stderr, and returns its exit code.
 func Run(ctx context.Context, root *cobra.Command) int {
-	configureBuiltins(root)
+	kit.ConfigureBuiltins(root)
 	cmd, err := root.ExecuteContextC(ctx)
-	if err != nil && !errors.Is(err, errAttention) {
+	if err != nil && !errors.Is(err, kit.ErrAttention) {
 		text := strings.NewReplacer(
 			context.DeadlineExceeded.Error()+": "+context.DeadlineExceeded.Error(), "timeout",
 			context.DeadlineExceeded.Error(), "timeout",
@@ -102,9 +90,9 @@ func Run(ctx context.Context, root *cobra.Command) int {
 		if strings.Contains(text, " in time: ") {
 			text = strings.TrimSuffix(text, ": timeout")
 		}
-		fmt.Fprintf(root.ErrOrStderr(), "keysteward: %s\n", oneLine(text))
+		fmt.Fprintf(root.ErrOrStderr(), "keysteward: %s\n", kit.OneLine(text))
 		if step := nextStep(cmd, err); step != "" {
-			fmt.Fprintf(root.ErrOrStderr(), "keysteward: %s\n", oneLine(step))
+			fmt.Fprintf(root.ErrOrStderr(), "keysteward: %s\n", kit.OneLine(step))
 		}
 	}
 	return exitCode(err)
@@ -119,16 +107,4 @@ func Execute(ctx context.Context, args []string, stdin io.Reader, stdout, stderr
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	return Run(ctx, root)
-}
-
-// oneLine joins lines and replaces characters that could control a terminal. Use it for texts of
-// servers.
-func oneLine(text string) string {
-	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, strings.Join(lines, "; "))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/reload"
 )
 
@@ -25,13 +26,13 @@ func handleHangups(ctx context.Context, service bool, interrupt func()) {
 	if service {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the signal may end the reader of its log, such as tee
 	} else if !signal.Ignored(syscall.SIGHUP) { // as by nohup
-		terminals = slices.DeleteFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, func(f *os.File) bool { return !isTerminal(f) })
+		terminals = slices.DeleteFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, func(f *os.File) bool { return !kit.IsTerminal(f) })
 	}
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	go func() {
 		var again <-chan time.Time // a shell that exits sends the signal before the terminal is closed
-		for !slices.ContainsFunc(terminals, func(f *os.File) bool { return !isTerminal(f) }) {
+		for !slices.ContainsFunc(terminals, func(f *os.File) bool { return !kit.IsTerminal(f) }) {
 			select {
 			case <-hangups:
 				reload.All()

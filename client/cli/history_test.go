@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -66,7 +67,7 @@ func TestHistoryExportAndImport(t *testing.T) {
 	got = sh.run(t, "keys", "history", "import", writeFile(t, text), "-o", "json")
 	require.Equal(t, ExitFailure, got.code, "unknown keys are reported, the others imported")
 	require.Contains(t, got.err, "slashing protection of 1 of 2 keys not imported")
-	var report historyReport
+	var report keys.HistoryReport
 	require.NoError(t, json.Unmarshal([]byte(got.out), &report))
 	require.Equal(t, map[string]int{"imported": 1, "unknown": 1}, report.Counts)
 	require.Equal(t, []wire.ImportedHistory{
@@ -131,8 +132,8 @@ func TestKeysImportWithSlashingProtection(t *testing.T) {
 	require.Contains(t, got.out, "slashing protection of 1 key would be imported from")
 	report, got := sh.report(t, dir.path, "--password-file", passwordFile(t))
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, []string{"from-old-client.json: skipped", "key.json: imported"}, report.results(dir.path))
-	require.Equal(t, []importedProtection{{
+	require.Equal(t, []string{"from-old-client.json: skipped", "key.json: imported"}, results(report, dir.path))
+	require.Equal(t, []keys.ImportedProtection{{
 		File: filepath.Join(dir.path, "from-old-client.json"), Keys: []wire.ImportedHistory{{Pubkey: key.PublicKey().String(), Result: wire.HistoryResultImported}},
 	}}, report.SlashingProtection, "only about keys of the folder")
 

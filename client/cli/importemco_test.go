@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/client/cli/internal/clouds"
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
@@ -69,7 +70,7 @@ func TestImportEMCO(t *testing.T) {
 
 	out := sh.prints(t, line)
 	require.Equal(t, objects, strings.Count(out, "created  "))
-	for _, text := range []string{"clouds instantiate shop web", "web-roleBindingN", "here its user is draft", emcoWarning} {
+	for _, text := range []string{"clouds instantiate shop web", "web-roleBindingN", "here its user is draft", clouds.EMCOWarning} {
 		require.Contains(t, out, text)
 	}
 	require.NotContains(t, out, "admin-secret")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -56,16 +57,16 @@ func (f folder) put(name string, text []byte) {
 func passwordFile(t *testing.T) string { t.Helper(); return writeFile(t, "correct horse\n") }
 
 // report runs keys import with JSON output.
-func (s shell) report(t *testing.T, args ...string) (importReport, said) {
+func (s shell) report(t *testing.T, args ...string) (keys.ImportReport, said) {
 	t.Helper()
 	got := s.run(t, append([]string{"keys", "import", "-o", "json"}, args...)...)
-	var report importReport
+	var report keys.ImportReport
 	require.NoError(t, json.Unmarshal([]byte(got.out), &report), got.err)
 	return report, got
 }
 
 // results returns the report's rows as "file result".
-func (r importReport) results(folder string) []string {
+func results(r keys.ImportReport, folder string) []string {
 	var list []string
 	for _, row := range r.Keys {
 		name, _ := filepath.Rel(folder, row.File)
@@ -105,13 +106,13 @@ func TestKeysImport(t *testing.T) {
 	report, got := sh.report(t, dir.path, "--password-file", passwordFile(t), "--dry-run")
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err, "2 of 7 rejected")
-	require.Equal(t, want, report.results(dir.path))
+	require.Equal(t, want, results(report, dir.path))
 	require.Len(t, cluster.Imported(), before, "a dry run brings nothing")
 
 	report, got = sh.report(t, dir.path, "--password-file", passwordFile(t))
 	require.Equal(t, ExitFailure, got.code, "rejected keys are reported, the others imported")
 	want[0] = "a.json: imported"
-	require.Equal(t, want, report.results(dir.path))
+	require.Equal(t, want, results(report, dir.path))
 	require.Equal(t, map[string]int{"imported": 1, "known": 1, "own key": 1, "duplicate": 1, "refused": 2, "skipped": 1}, report.Counts)
 	require.Len(t, cluster.Imported(), before+1)
 	require.Equal(t, a.PublicKey().String(), cluster.Imported()[before].Pubkey)
@@ -125,7 +126,7 @@ func TestKeysImport(t *testing.T) {
 
 	report, _ = sh.report(t, dir.path, "--password-file", passwordFile(t))
 	want[0] = "a.json: known"
-	require.Equal(t, want, report.results(dir.path), "a repeat is safe")
+	require.Equal(t, want, results(report, dir.path), "a repeat is safe")
 	require.Len(t, cluster.Imported(), before+1)
 }
 
@@ -197,7 +198,7 @@ func TestInterruptedKeysImport(t *testing.T) {
 	dir.put("a.json", encrypted(t, foreignKey(t, 1)))
 	report, got := at(cluster).report(t, dir.path, "--password-file", passwordFile(t), "--timeout", "1s")
 	require.Equal(t, ExitUnknown, got.code, got.err)
-	require.Equal(t, []string{"a.json: not known"}, report.results(dir.path))
+	require.Equal(t, []string{"a.json: not known"}, results(report, dir.path))
 }
 
 func TestKeysConfirmStopped(t *testing.T) {

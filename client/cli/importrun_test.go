@@ -20,6 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	keycommands "github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -56,7 +58,7 @@ func importSetup(t *testing.T, n byte) (*clienttest.Cluster, folder, []validator
 func TestImportWithoutKeysFails(t *testing.T) {
 	t.Parallel()
 	cluster, dir, _ := importSetup(t, 0)
-	for i := range maxSkippedRows + 1 {
+	for i := range keycommands.MaxSkippedRows + 1 {
 		dir.put(fmt.Sprintf("deposit_data-%d.json", i), []byte("[]"))
 	}
 	got := at(cluster).run(t, "keys", "import", dir.path)
@@ -72,10 +74,10 @@ func TestImportWithTwoPasswords(t *testing.T) {
 	dir.put("old.json", cheapKeystore(t, foreignKey(t, 1), ""))
 	report, got := at(cluster).report(t, dir.path)
 	require.Equal(t, ExitFailure, got.code)
-	require.Equal(t, []string{"000.json: imported", "copy.json: duplicate", "old.json: refused", "password: skipped"}, report.results(dir.path))
+	require.Equal(t, []string{"000.json: imported", "copy.json: duplicate", "old.json: refused", "password: skipped"}, results(report, dir.path))
 	report, got = at(cluster).report(t, dir.path, "--password-file", writeFile(t, ""))
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, []string{"000.json: known", "copy.json: duplicate", "old.json: imported", "password: skipped"}, report.results(dir.path))
+	require.Equal(t, []string{"000.json: known", "copy.json: duplicate", "old.json: imported", "password: skipped"}, results(report, dir.path))
 
 	got = shell{}.run(t, "keys", "check", filepath.Join(dir.path, "copy.json"), "--password-file", writeFile(t, "lost"))
 	require.Zero(t, got.code, got.err)
@@ -88,13 +90,13 @@ func TestImportOfKeysThatMayRunElsewhere(t *testing.T) {
 	dir.put("lock", fmt.Appendf(nil, `{"distributed_validators":[{"public_shares":["%s"]}]}`, keys[1]))
 	got := at(cluster).run(t, "keys", "import", dir.path)
 	require.Equal(t, ExitFailure, got.code)
-	for _, want := range []string{"imported 1, refused 2", "1 key disabled", "1 key without slashing protection", reasonShare, "remote signer"} {
+	for _, want := range []string{"imported 1, refused 2", "1 key disabled", "1 key without slashing protection", keycommands.ReasonShare, "remote signer"} {
 		require.Contains(t, got.out, want)
 	}
 	require.Len(t, cluster.Imported(), 1)
 	got = shell{}.run(t, "keys", "check", dir.path)
 	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, reasonShare)
+	require.Contains(t, got.err, keycommands.ReasonShare)
 }
 
 func TestImportOfRetiredKeys(t *testing.T) {
@@ -105,12 +107,12 @@ func TestImportOfRetiredKeys(t *testing.T) {
 	cluster.Retire(keys[1].String(), "slashed", "")
 	dir.put("history", []byte(protection(t, 1<<40, keys[0])))
 	report, _ := at(cluster).report(t, dir.path)
-	require.Equal(t, resultRefused, report.Keys[0].Result, "it does not return without its history")
+	require.Equal(t, keycommands.ResultRefused, report.Keys[0].Result, "it does not return without its history")
 
 	dir.put("history", []byte(protection(t, 100, keys...)))
 	report, got := at(cluster).report(t, dir.path)
 	require.Equal(t, ExitFailure, got.code)
-	require.Equal(t, []string{"000.json: imported", "001.json: retired"}, report.results(dir.path)[:2])
+	require.Equal(t, []string{"000.json: imported", "001.json: retired"}, results(report, dir.path)[:2])
 	require.Contains(t, at(cluster).run(t, "keys", "list", "--state", "resting").out, keys[0].String())
 }
 
@@ -199,7 +201,7 @@ func TestRepeatedImportAddsLostHistory(t *testing.T) {
 
 func TestSignalEndsImportAfterAWholeBatch(t *testing.T) {
 	t.Parallel()
-	cluster, dir, keys := importSetup(t, keystoresPerBatch+5)
+	cluster, dir, keys := importSetup(t, keycommands.KeystoresPerBatch+5)
 	dir.put("history", []byte(protection(t, 100, keys...)))
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -210,23 +212,23 @@ func TestSignalEndsImportAfterAWholeBatch(t *testing.T) {
 		return false
 	}
 	sh := at(cluster)
-	a := &app{now: time.Now, terminal: func(io.Writer) bool { return false }, lookupEnv: func(name string) (string, bool) { return sh.env[name], sh.env[name] != "" }}
-	root := a.root()
+	a := &kit.App{Now: time.Now, Terminal: func(io.Writer) bool { return false }, LookupEnv: func(name string) (string, bool) { return sh.env[name], sh.env[name] != "" }}
+	root := root(a)
 	var out strings.Builder
 	root.SetArgs([]string{"keys", "import", dir.path, "-o", "json"})
 	root.SetOut(&out)
 	root.SetErr(io.Discard)
 	require.NotZero(t, Run(ctx, root))
-	var report importReport
+	var report keycommands.ImportReport
 	require.NoError(t, json.Unmarshal([]byte(out.String()), &report))
-	require.Equal(t, map[string]int{"imported": keystoresPerBatch, "not known": 5, "skipped": 2}, report.Counts)
-	require.Len(t, report.SlashingProtection[0].Keys, keystoresPerBatch)
+	require.Equal(t, map[string]int{"imported": keycommands.KeystoresPerBatch, "not known": 5, "skipped": 2}, report.Counts)
+	require.Len(t, report.SlashingProtection[0].Keys, keycommands.KeystoresPerBatch)
 
 	// Decrypting this keystore again would fail.
 	dir.put("000.json", []byte(strings.Replace(string(cheapKeystore(t, foreignKey(t, 0), "p")), `"c":1`, `"c":0`, 1)))
 	report, got := sh.report(t, dir.path)
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, map[string]int{"known": keystoresPerBatch, "imported": 5, "skipped": 2}, report.Counts)
+	require.Equal(t, map[string]int{"known": keycommands.KeystoresPerBatch, "imported": 5, "skipped": 2}, report.Counts)
 }
 
 func TestExportedKeysReturnWithTheirHistory(t *testing.T) {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -40,7 +42,7 @@ func TestInitFromAFile(t *testing.T) {
 	file := writeFile(t, strings.ReplaceAll(words, " ", "\n"))
 	got := sh.run(t, "init", "--mnemonic-file", file)
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, "seed set, with the fingerprint "+fingerprint(t, words, "")+"\n"+searchNote, got.out)
+	require.Equal(t, "seed set, with the fingerprint "+fingerprint(t, words, "")+"\n"+keys.SearchNote, got.out)
 	require.Equal(t, fingerprint(t, words, ""), cluster.SeedFingerprint())
 
 	got = sh.run(t, "init", "--mnemonic-file", file)
@@ -187,11 +189,11 @@ func dialogue(t *testing.T, sh shell, answer func(word string) string) (said, []
 			}
 		}
 	}()
-	a := &app{terminal: func(io.Writer) bool { return true }, random: fixed{}, lookupEnv: func(name string) (string, bool) {
+	a := &kit.App{Terminal: func(io.Writer) bool { return true }, Random: fixed{}, LookupEnv: func(name string) (string, bool) {
 		value, found := sh.env[name]
 		return value, found
 	}}
-	root := a.root()
+	root := root(a)
 	var out strings.Builder
 	root.SetArgs([]string{"init"})
 	root.SetIn(keyboard)

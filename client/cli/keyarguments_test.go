@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
@@ -22,13 +24,13 @@ func TestEveryCommandWithKeysTakesAFile(t *testing.T) {
 	visit = func(cmd *cobra.Command) {
 		if strings.Contains(cmd.Use, "PUBLICKEY") {
 			n++
-			require.NotNil(t, cmd.Flags().Lookup(flagKeysFile), cmd.CommandPath())
+			require.NotNil(t, cmd.Flags().Lookup(keys.FlagKeysFile), cmd.CommandPath())
 		}
 		for _, sub := range cmd.Commands() {
 			visit(sub)
 		}
 	}
-	visit((&app{}).root())
+	visit(root((&kit.App{})))
 	require.GreaterOrEqual(t, n, 11)
 }
 

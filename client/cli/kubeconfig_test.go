@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/clouds"
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
@@ -264,7 +265,7 @@ func TestPluginGetsAUserToken(t *testing.T) {
 	require.Len(t, ids, 1, "an undelivered token is revoked")
 
 	const uncached = credentialEU + " --cache-for 1ns"
-	sh.env[userTokenVariable] = token
+	sh.env[clouds.UserTokenVariable] = token
 	sh.do(t, uncached)
 	before := kubeconfigRequests(cluster)
 	sh.do(t, uncached)

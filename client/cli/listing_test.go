@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
@@ -72,7 +73,7 @@ func TestFittingLosesNoCharacter(t *testing.T) {
 		rows := rapid.SliceOfN(rapid.SliceOfN(rapid.StringMatching(`[a-c/é鍵 ]{1,90}`), len(titles), len(titles)), 1, 3).Draw(t, "rows")
 		width, want := rapid.IntRange(20, 120).Draw(t, "width"), letters(strings.Join(slices.Concat(rows...), ""))
 		var out strings.Builder
-		fit(titles, rows, width).print(&out, false)
+		kit.Fit(titles, rows, width).Print(&out, false)
 		requireFits(t, out.String(), width)
 		require.Equal(t, want, letters(out.String()))
 	})
@@ -83,7 +84,7 @@ func TestShowAcceptsAbbreviatedKeys(t *testing.T) {
 	cluster := stocked(t)
 	sh, key := at(cluster), cluster.Key(1).PublicKey().String()
 	sh.columns = 80
-	for _, short := range []string{abbreviated(key), key[:6], key[:60], strings.ToUpper(key[2:9]), key[:8] + "…" + key[92:]} {
+	for _, short := range []string{kit.Abbreviated(key), key[:6], key[:60], strings.ToUpper(key[2:9]), key[:8] + "…" + key[92:]} {
 		require.Contains(t, sh.prints(t, "keys show "+short), key)
 	}
 	require.Contains(t, sh.prints(t, "deposits show "+key[:8]), key)

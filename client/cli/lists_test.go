@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"encoding/json"
 	"net/http"
 	"regexp"
@@ -9,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 	"sigs.k8s.io/yaml"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -73,14 +71,6 @@ func TestTables(t *testing.T) {
 	}
 }
 
-func TestAssignmentsShowRemoteKeys(t *testing.T) {
-	t.Parallel()
-	var out bytes.Buffer
-	list := wire.Assignments{Assignments: []wire.Allocation{{Keys: []string{"0xaa"}}, {Keys: []string{"0xbb"}, RemoteSigner: true}}}
-	require.NoError(t, new(output).print(&out, nil, func(g *grid) { assignmentsTable(g, list) }))
-	require.Regexp(t, `PUBLIC KEY +SIGNER\n.*0xaa +keystore\n.*0xbb +remote\n`, out.String())
-}
-
 func TestJSONAndYAMLAgree(t *testing.T) {
 	t.Parallel()
 	sh := at(stocked(t))
@@ -104,21 +94,6 @@ func TestYAMLQuotesHexadecimals(t *testing.T) {
 		require.Contains(t, got.out, `"0x`, args)
 		require.NotRegexp(t, unquoted, got.out, args)
 	}
-}
-
-func TestYAMLKeepsEveryText(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		texts := rapid.SliceOf(rapid.OneOf(rapid.String(), rapid.StringMatching(`(0x[0-9a-f]*|yes|- 0x1|a: 0x1|\n0x1| )+`))).Draw(t, "texts")
-		var out bytes.Buffer
-		require.NoError(t, printYAML(&out, map[string]any{"texts": texts}))
-		var back struct{ Texts []string }
-		require.NoError(t, yaml.Unmarshal(out.Bytes(), &back), out.String())
-		require.Len(t, back.Texts, len(texts))
-		for i, text := range texts {
-			require.Equal(t, strings.ToValidUTF8(text, "\ufffd"), back.Texts[i])
-		}
-	})
 }
 
 // Only the leader knows the lag of the others.

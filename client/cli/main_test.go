@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
@@ -49,7 +50,7 @@ type display struct {
 	text    strings.Builder
 }
 
-func (d *display) size() (int, int) { return d.columns, usualHeight }
+func (d *display) Size() (int, int) { return d.columns, kit.UsualHeight }
 
 func (d *display) Write(p []byte) (int, error) {
 	d.mu.Lock()
@@ -97,12 +98,12 @@ type said struct {
 
 func (s shell) run(t *testing.T, args ...string) said {
 	t.Helper()
-	a := &app{
-		version: "v1.2.3", random: rand.Reader, now: time.Now, command: func() string { return cmp.Or(s.command, commandName) }, terminal: func(io.Writer) bool { return s.terminal },
-		lookupEnv: func(name string) (string, bool) { value, found := s.env[name]; return value, found },
-		proc:      cmp.Or(s.proc, filepath.Join("testdata", "no-processes")), completionTimeout: time.Minute,
+	a := &kit.App{
+		Version: "v1.2.3", Random: rand.Reader, Now: time.Now, Command: func() string { return cmp.Or(s.command, kit.CommandName) }, Terminal: func(io.Writer) bool { return s.terminal },
+		LookupEnv: func(name string) (string, bool) { value, found := s.env[name]; return value, found },
+		Proc:      cmp.Or(s.proc, filepath.Join("testdata", "no-processes")), CompletionTimeout: time.Minute,
 	}
-	root := a.root()
+	root := root(a)
 	var errs bytes.Buffer
 	out := cmp.Or(s.stdout, &display{})
 	out.columns = s.columns

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -22,38 +23,24 @@ func nextStep(cmd *cobra.Command, err error) string {
 	if exitCode(err) == ExitUsage {
 		return fmt.Sprintf("see %s --help", cmd.CommandPath())
 	}
-	value := func(flag string) string { return flagText(cmd, flag) }
+	value := func(flag string) string { return kit.FlagText(cmd, flag) }
 	if client.IsType(err, client.TypeBeaconUnavailable) {
 		return "check the beacon node of the servers' --beacon-api: see keysteward status"
 	}
 	return cmp.Or(contextStep(cmd, err), credentialStep(value, err), serverCertificateStep(value, err), serverStep(value, err))
 }
 
-// Annotations of a command that say where its settings came from, if not from flags.
-const (
-	usedContext     = "context"
-	usedLocalDir    = "local-dir"
-	credentialsFrom = "source"
-)
-
-func annotate(cmd *cobra.Command, name, value string) {
-	if cmd.Annotations == nil {
-		cmd.Annotations = make(map[string]string)
-	}
-	cmd.Annotations[name] = value
-}
-
 // contextStep is for errors about settings that no flag gave.
 func contextStep(cmd *cobra.Command, err error) string {
-	name, dir, from := cmd.Annotations[usedContext], cmd.Annotations[usedLocalDir], cmd.Annotations[credentialsFrom]
+	name, dir, from := cmd.Annotations[kit.UsedContext], cmd.Annotations[kit.UsedLocalDir], cmd.Annotations[kit.CredentialsFrom]
 	rejected := errors.Is(err, client.ErrToken) || client.IsType(err, client.TypeUnauthenticated)
 	unreachable := errors.Is(err, client.ErrUnavailable) && !client.IsType(err, client.TypeNoLeader)
 	switch {
-	case dir != "" && (unreachable || rejected && from == flagContext):
+	case dir != "" && (unreachable || rejected && from == kit.FlagContext):
 		return fmt.Sprintf("context %s is the development cluster in %s: start it with make run", name, dir)
 	case unreachable && name != "":
 		return fmt.Sprintf("check that the servers of context %s are running: see keysteward context list", name)
-	case rejected && from == flagContext:
+	case rejected && from == kit.FlagContext:
 		return fmt.Sprintf("the credentials of context %s may be expired or revoked: replace them with keysteward login %s", name, name)
 	case rejected && from != "":
 		return fmt.Sprintf("check %s: the token may be wrong, expired or revoked", from)
@@ -119,7 +106,7 @@ func serverStep(value func(flag string) string, err error) string {
 func clientCertificateStep(certificate, key string) string {
 	pair, err := textfile.ReadKeyPair(certificate, key)
 	if err == nil && time.Now().After(pair.Leaf.NotAfter) {
-		return fmt.Sprintf("--client-cert %s expired at %s: create a new one, for example with keysteward tls client", certificate, timeText(pair.Leaf.NotAfter))
+		return fmt.Sprintf("--client-cert %s expired at %s: create a new one, for example with keysteward tls client", certificate, kit.TimeText(pair.Leaf.NotAfter))
 	}
 	return fmt.Sprintf("check --client-cert %s: it must be issued by the CA that the servers accept (--tls-client-ca)", certificate)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/pki"
 )
 
@@ -30,7 +31,7 @@ func TestNextStep(t *testing.T) {
 		flags []string
 		says  string
 	}{
-		"usage":               {usagef("x"), nil, "see keysteward keys list --help"},
+		"usage":               {kit.Usagef("x"), nil, "see keysteward keys list --help"},
 		"no credentials":      {&client.Problem{Type: client.TypeUnauthenticated}, nil, "give an access token with --token-file"},
 		"no token":            {client.ErrToken, nil, "give a file with only an access token"},
 		"no certificate":      {client.ErrCertificate, nil, "give a PEM certificate as --client-cert"},

@@ -2,36 +2,35 @@ package cli
 
 import (
 	"crypto/rand"
-	"io"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
+
+	"github.com/keysteward/keysteward/client/cli/internal/admin"
+	"github.com/keysteward/keysteward/client/cli/internal/clouds"
+	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// app contains what commands need from the process, so that tests can replace it.
-type app struct {
-	version   string
-	lookupEnv func(name string) (string, bool)
-	terminal  func(w io.Writer) bool
-	random    io.Reader
-	now       func() time.Time
-	command   func() string // how kubectl calls this program
-	proc      string        // where /proc is mounted
+// EnvName returns the environment variable of a flag: KEYSTEWARD_TOKEN_FILE for token-file.
+func EnvName(flag string) string { return kit.EnvName(flag) }
 
-	completionTimeout time.Duration // 0 is the default
-}
+// BindEnv sets every flag that is not on the command line from its environment variable, unless that
+// is empty. Call it after parsing flags.
+func BindEnv(cmd *cobra.Command) error { return kit.BindEnv(cmd, os.LookupEnv) }
 
 // New returns the keysteward command with all client commands. Version is for `keysteward version`.
 // Flags of commands that main adds are also bound to the environment, unless they have a
 // PersistentPreRunE of their own, which then calls BindEnv.
 func New(version string) *cobra.Command {
-	return (&app{version: version, lookupEnv: os.LookupEnv, terminal: isTerminal, random: rand.Reader, now: time.Now, command: ownCommand, proc: "/proc"}).root()
+	return root(&kit.App{
+		Version: version, LookupEnv: os.LookupEnv, Terminal: kit.IsTerminal, Random: rand.Reader, Now: time.Now,
+		Command: clouds.OwnCommand, Proc: "/proc",
+	})
 }
 
-func (a *app) root() *cobra.Command {
+func root(a *kit.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "keysteward",
 		Short: "Manage Ethereum validator keys and logical cloud certificates",
@@ -48,76 +47,47 @@ Flags can also be set by environment variables: --token-file by
 KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 --pod and --watch only as flags.
 
-` + exitHelp,
+` + kit.ExitHelp,
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		Args:          subcommandOnly,
+		Args:          kit.SubcommandOnly,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if version, _ := cmd.Flags().GetBool("version"); version {
-				return a.printVersion(cmd, nil)
+				admin.PrintVersion(a, cmd)
+				return nil
 			}
 			return cmd.Help()
 		},
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return a.prepare(cmd) },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return prepare(a, cmd) },
 	}
 	root.Flags().Bool("version", false, "print the version")
-	root.SetFlagErrorFunc(flagError)
+	root.SetFlagErrorFunc(kit.FlagError)
 	root.AddCommand(
-		a.allocateCommand(), a.holdCommand(), a.signerProxyCommand(), a.releaseCommand(), a.assignmentsCommand(), a.keysCommand(), a.depositsCommand(),
-		a.cloudsCommand(), a.applyCommand(), a.kubeconfigCommand(), a.credentialCommand(), a.clusterCommand(), a.sealCommand(), a.tokensCommand(), a.backupCommand(), a.restoreCommand(), a.auditCommand(), a.initCommand(), a.depositDataCommand(), a.tlsCommand(), a.versionCommand(),
+		keys.InitCommand(a), keys.AllocateCommand(a), keys.HoldCommand(a), keys.SignerProxyCommand(a), keys.ReleaseCommand(a),
+		keys.AssignmentsCommand(a), keys.KeysCommand(a), keys.DepositsCommand(a), keys.DepositDataCommand(a),
+		clouds.CloudsCommand(a), clouds.ApplyCommand(a), clouds.KubeconfigCommand(a), clouds.CredentialCommand(a),
+		admin.StatusCommand(a), admin.LoginCommand(a), admin.ContextCommand(a), admin.ClusterCommand(a), admin.SealCommand(a),
+		admin.TokensCommand(a), admin.BackupCommand(a), admin.RestoreCommand(a), admin.AuditCommand(a), admin.TLSCommand(a),
+		admin.VersionCommand(a), getCommand(a),
 	)
-	root.AddCommand(a.statusCommand(), a.loginCommand(), a.contextCommand(), a.getCommand())
-	a.addConventions(root)
+	addConventions(a, root)
 	return root
 }
 
 // addConventions adds what all commands below parent have in common.
-func (a *app) addConventions(parent *cobra.Command) {
+func addConventions(a *kit.App, parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		addAliases(cmd)
-		addContextFlag(cmd)
-		a.addCompletion(cmd)
-		a.addConventions(cmd)
+		kit.AddContextFlag(cmd)
+		addCompletion(a, cmd)
+		addConventions(a, cmd)
 	}
 }
 
 // prepare completes the parsed flags.
-func (a *app) prepare(cmd *cobra.Command) error {
-	if err := bindEnv(cmd, a.lookupEnv); err != nil {
+func prepare(a *kit.App, cmd *cobra.Command) error {
+	if err := kit.BindEnv(cmd, a.LookupEnv); err != nil {
 		return err
 	}
-	return keepKubeContext(cmd)
-}
-
-func subcommandOnly(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	return unknownCommand(cmd, args[0])
-}
-
-// group returns a command that only has subcommands.
-func group(use, short string, commands ...*cobra.Command) *cobra.Command {
-	g := &cobra.Command{
-		Use: use, Short: short, Args: subcommandOnly,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usagef("%q needs a subcommand: %s", cmd.CommandPath(), strings.Join(subcommands(cmd), ", "))
-		},
-	}
-	g.AddCommand(commands...)
-	return g
-}
-
-func requireFlags(cmd *cobra.Command, flags ...string) error {
-	for _, name := range flags {
-		if flag := cmd.Flags().Lookup(name); flag.Value.String() == flag.DefValue && !flag.Changed {
-			return usagef("--%s is required (or the environment variable %s)", name, EnvName(name))
-		}
-	}
-	return nil
-}
-
-func isTerminal(w io.Writer) bool {
-	file, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(file.Fd()))
+	return kit.KeepKubeContext(cmd)
 }

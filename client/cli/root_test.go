@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
@@ -168,8 +169,8 @@ func TestEnvironment(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			var got values
-			a := &app{lookupEnv: func(name string) (string, bool) { value, found := test.env[name]; return value, found }}
-			root := a.root()
+			a := &kit.App{LookupEnv: func(name string) (string, bool) { value, found := test.env[name]; return value, found }}
+			root := root(a)
 			cmd := &cobra.Command{Use: "server", RunE: func(*cobra.Command, []string) error { return nil }}
 			cmd.Flags().StringVar(&got.name, "a-name", "default", "")
 			cmd.Flags().IntVar(&got.count, "count", 1, "")
@@ -205,7 +206,7 @@ func TestExitCodes(t *testing.T) {
 	tests := map[int][]error{
 		ExitOK:        {nil},
 		ExitFailure:   {errors.New("x"), &client.Problem{Status: 403}, context.Canceled, client.ErrAnswer, client.ErrToken, client.ErrRedirect},
-		ExitUsage:     {usagef("x"), fmt.Errorf("a: %w", client.ErrRequest), client.ErrServer},
+		ExitUsage:     {kit.Usagef("x"), fmt.Errorf("a: %w", client.ErrRequest), client.ErrServer},
 		ExitPending:   {&client.PendingError{Cause: context.DeadlineExceeded}},
 		ExitPoolShort: {&client.Problem{Status: 409, Type: client.TypePoolShort}},
 		ExitUnknown:   {client.ErrUnavailable, fmt.Errorf("a: %w: %w", client.ErrOutcomeUnknown, context.Canceled)},

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/admin"
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
@@ -67,12 +68,12 @@ func TestSealStatus(t *testing.T) {
 		require.Contains(t, got.out, want)
 	}
 	got = sh.run(t, "seal", "status", "-o", "json")
-	var state sealState
+	var state admin.SealState
 	require.NoError(t, json.Unmarshal([]byte(got.out), &state))
 	require.EqualValues(t, 7, state.Revision)
 	require.Len(t, state.Nodes, 3)
-	require.Equal(t, nodeUnsealed, state.Nodes[0].State)
-	require.Equal(t, nodeSealed, state.Nodes[2].State)
+	require.Equal(t, admin.NodeUnsealed, state.Nodes[0].State)
+	require.Equal(t, admin.NodeSealed, state.Nodes[2].State)
 }
 
 func TestSealVerify(t *testing.T) {
@@ -130,7 +131,7 @@ func TestSealWithUnreachableNodes(t *testing.T) {
 				return
 			}
 			require.Zero(t, got.code, got.err)
-			require.Contains(t, got.out, nodeUnknown)
+			require.Contains(t, got.out, admin.NodeUnknown)
 			require.NotContains(t, got.out, "  sealed")
 		})
 	}

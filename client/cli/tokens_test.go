@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/admin"
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
@@ -98,7 +99,7 @@ func TestTokenAsJSONAndYAML(t *testing.T) {
 	for _, form := range []string{"json", "yaml"} {
 		got := sh.run(t, "tokens", "create", "ci", "--role", "viewer", "-o", form)
 		require.Zero(t, got.code, got.err)
-		var made createdToken
+		var made admin.CreatedToken
 		require.NoError(t, yaml.UnmarshalStrict([]byte(got.out), &made))
 		hash := sha256.Sum256([]byte(made.Secret))
 		require.Equal(t, hex.EncodeToString(hash[:8]), made.ID)

@@ -1,12 +1,6 @@
 package cli
 
-import (
-	"fmt"
-	"runtime"
-	"runtime/debug"
-
-	"github.com/spf13/cobra"
-)
+import "runtime/debug"
 
 // revisionDigits is the length of an abbreviated commit hash, as in Go's pseudo-versions.
 const revisionDigits = 12
@@ -43,18 +37,4 @@ func recordedVersion(info *debug.BuildInfo) string {
 		revision += "-dirty"
 	}
 	return revision
-}
-
-func (a *app) versionCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the version",
-		Args:  noArguments,
-		RunE:  a.printVersion,
-	}
-}
-
-func (a *app) printVersion(cmd *cobra.Command, _ []string) error {
-	fmt.Fprintf(cmd.OutOrStdout(), "keysteward %s %s %s/%s\n", a.version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-	return nil
 }

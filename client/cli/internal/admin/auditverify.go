@@ -1,0 +1,143 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/auditverify"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/fsm/audit"
+)
+
+type auditVerifyFlags struct {
+	kit.Connection
+	kit.Output
+
+	files []string
+	heads []string
+
+	allowGaps bool
+	maxLag    uint64
+}
+
+func auditVerifyCommand(a *kit.App) *cobra.Command {
+	f := &auditVerifyFlags{}
+	cmd := &cobra.Command{
+		Use:   "verify",
+		Short: "Verify the audit hash chain",
+		Long: `Verify the audit hash chain. The command reads all audit records that the cluster keeps
+and recomputes their hashes locally. Exit code 0 only if the chain is intact.
+
+The last line is the head: SEQ:HASH of the newest record. Save it where no node can write,
+and pass it as --head next time. Nothing else detects a chain that was rewritten as a
+whole, or truncated.
+
+--file verifies files that a node wrote with --audit-file, the oldest first, and compares
+them with the cluster. Verification fails if files are empty, begin after the cluster's
+oldest record, have gaps (--allow-gaps accepts these), or end before its newest record.
+Records of the last 5 seconds, by the clocks of this machine and the leader, and --max-lag
+records may be missing at the end. Without --server or --context only the files are
+verified; a missing end is then detected only by a saved --head.
+
+A restore discards the cluster's records after the backup, and is shown as a note. Files
+keep them: give those from before and after the restore. A --head that it discarded is
+verified only with these files.
+
+` + kit.ExitHelp,
+		Args: kit.NoArguments,
+		RunE: f.Checked(func(cmd *cobra.Command, args []string) error {
+			if len(f.Servers) == 0 && !kit.OnCommandLine(cmd, kit.FlagContext) && len(f.files) > 0 {
+				return f.run(cmd.Context(), cmd, nil, args)
+			}
+			return f.With(a, f.run)(cmd, args)
+		}),
+	}
+	f.Connection.AddTo(cmd, 0)
+	f.Output.AddTo(cmd)
+	cmd.Flags().StringArrayVar(&f.files, "file", nil, "audit file of a node; repeat for several, the oldest first")
+	cmd.Flags().StringSliceVar(&f.heads, "head", nil, "SEQ:HASH from an earlier verification")
+	cmd.Flags().BoolVar(&f.allowGaps, "allow-gaps", false, "accept files without their first records or with recorded gaps")
+	cmd.Flags().Uint64Var(&f.maxLag, "max-lag", 0, "accept files without this many of the newest records, such as periodic copies")
+	_ = cmd.MarkFlagFilename("file")
+	return cmd
+}
+
+func (f *auditVerifyFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	var noted []audit.Head
+	for _, text := range f.heads {
+		h, err := audit.ParseHead(text)
+		if err != nil {
+			return kit.Usagef("--head: %w", err)
+		}
+		noted = append(noted, h)
+	}
+	report, err := f.verify(ctx, c, noted)
+	if report == nil {
+		return err
+	}
+	return errors.Join(err, f.Print(cmd.OutOrStdout(), report, func(g *kit.Grid) { auditVerifyTable(g, report, err == nil) }))
+}
+
+// verify reads the cluster's newest record before the files: they should contain all records up to it.
+func (f *auditVerifyFlags) verify(ctx context.Context, c *client.Client, noted []audit.Head) (*auditverify.Report, error) {
+	if len(f.files) == 0 && (f.allowGaps || f.maxLag > 0) || c == nil && f.maxLag > 0 {
+		return nil, kit.Usagef("--allow-gaps needs --file, --max-lag needs --file and --server")
+	}
+	bounds := auditverify.Bounds{AllowGaps: f.allowGaps, MaxLag: f.maxLag, Asked: time.Now()}
+	if c != nil && len(f.files) > 0 {
+		var err error
+		if bounds.Newest, err = auditverify.Newest(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	shipped, err := f.read(noted)
+	if err != nil {
+		return nil, err
+	}
+	if c == nil {
+		return shipped.Report(bounds)
+	}
+	return auditverify.Cluster(ctx, c, shipped, bounds)
+}
+
+func (f *auditVerifyFlags) read(noted []audit.Head) (*auditverify.Shipped, error) {
+	var files []auditverify.File
+	for _, name := range f.files {
+		file, err := os.Open(name)
+		if err != nil {
+			return nil, kit.Usagef("--file: %w", err)
+		}
+		defer func() { _ = file.Close() }()
+		files = append(files, auditverify.File{Name: name, Reader: file})
+	}
+	return auditverify.ReadFiles(files, noted)
+}
+
+// auditVerifyTable prints the head, which users save, only after a successful verification.
+func auditVerifyTable(g *kit.Grid, r *auditverify.Report, good bool) {
+	for _, gap := range r.Gaps {
+		g.Note("gap: the files lack records %d to %d: %s", gap.First, gap.Last, gap.Reason)
+	}
+	for _, note := range r.Notes {
+		g.Note("note: %s", note)
+	}
+	if r.Records >= 0 {
+		g.Note("%s of the cluster verified, from %d to %d", kit.Plural(r.Records, "record"), r.Anchor.Seq+1, r.Head.Seq)
+	}
+	if r.FileRecords > 0 {
+		text := fmt.Sprintf("%s of files verified, from %d to %d", kit.Plural(r.FileRecords, "record"), r.FileFirst, r.FileLast)
+		if r.Records >= 0 {
+			text += fmt.Sprintf("; the cluster's newest is %d", r.Head.Seq)
+		}
+		g.Note("%s", text)
+	}
+	if good {
+		g.Note("head: %s", r.Head)
+	}
+}

@@ -1,0 +1,200 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/atomicfile"
+	"github.com/keysteward/keysteward/node/backup"
+)
+
+type backupFlags struct {
+	kit.Connection
+
+	out   string
+	stale bool
+}
+
+func BackupCommand(a *kit.App) *cobra.Command {
+	f := &backupFlags{}
+	cmd := &cobra.Command{
+		Use:   "backup",
+		Short: "Download a backup",
+		Long: `Download a backup: one consistent state of the cluster, with every acknowledged change.
+It comes from the leader. With --stale it comes from any member, also without a leader,
+and recent changes may be missing. The backup is checked before the file gets its name.
+
+Its secrets are encrypted. Restoring them needs a key-encryption key of the cluster
+(--seal of the servers), which the backup does not contain: keep both, in different
+places. Names, counts and public keys are readable in the file.
+
+` + kit.ExitHelp,
+		Args: kit.NoArguments,
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+			return f.run(ctx, cmd, a, c)
+		}),
+	}
+	f.AddTo(cmd, 0)
+	cmd.Flags().StringVarP(&f.out, "output", "o", "", "output file, replaced if it exists; -: standard output (default: cluster and time, in this folder)")
+	cmd.Flags().BoolVar(&f.stale, "stale", false, "download from any member, which may lack recent changes")
+	kit.RenameToOut(cmd, "output")
+	cmd.AddCommand(backupVerifyCommand(a), backupShowCommand(a), backupStatusCommand(a))
+	return cmd
+}
+
+func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
+	// KEYSTEWARD_OUTPUT is for lists, too.
+	isFormat := slices.Contains(kit.Outputs, f.out) || !kit.OnCommandLine(cmd, "output") && (f.out == kit.OutputWide || f.out == kit.OutputName)
+	if isFormat && !cmd.Flags().Changed("out") {
+		return kit.Usagef("--output %q: expected a file name, such as ./%s", f.out, f.out)
+	}
+	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
+	defer m.Close()
+	if f.out == "-" {
+		if a.Terminal(cmd.OutOrStdout()) {
+			return kit.Usagef("cannot write a backup to a terminal: give --out FILE")
+		}
+		return f.toPipe(ctx, cmd.OutOrStdout(), m, c)
+	}
+	p := &partial{out: f.out}
+	defer p.abandon()
+	err := c.Backup(ctx, f.stale, func(name string) (io.Writer, error) {
+		if err := p.begin(name); err != nil {
+			return nil, err
+		}
+		return &progress{out: p.file, meter: m, now: a.Now}, nil
+	})
+	if err != nil {
+		return err
+	}
+	manifest, err := p.finish()
+	if err != nil {
+		return err
+	}
+	if !f.Quiet {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", p.out, contents(manifest, p.size))
+	}
+	return nil
+}
+
+var ErrInterrupted = errors.New("download interrupted, and standard output cannot be rewound: repeat it")
+
+// toPipe verifies a backup while writing it.
+func (f *backupFlags) toPipe(ctx context.Context, out io.Writer, m *kit.Meter, c *client.Client) error {
+	in, check := io.Pipe()
+	checked := make(chan error, 1)
+	go func() { // ended by the pipe, and waited for below
+		_, _, err := backup.Verify(in, nil)
+		_ = in.CloseWithError(err)
+		checked <- err
+	}()
+	began := false
+	err := c.Backup(ctx, f.stale, func(string) (io.Writer, error) {
+		if began {
+			return nil, ErrInterrupted
+		}
+		began = true
+		return &progress{out: io.MultiWriter(out, check), meter: m, now: time.Now}, nil
+	})
+	_ = check.Close()
+	if wrong := <-checked; err == nil && wrong != nil {
+		err = fmt.Errorf("received backup: %w", wrong)
+	}
+	return err
+}
+
+// partial is a temporary file that is renamed when it is complete.
+type partial struct {
+	out  string
+	file *os.File
+	size int64
+}
+
+// begin creates the temporary file in the destination's folder, or truncates it.
+func (p *partial) begin(name string) (err error) {
+	if p.file != nil {
+		if _, err := p.file.Seek(0, io.SeekStart); err != nil {
+			return fmt.Errorf("restart download: %w", err)
+		}
+		return p.file.Truncate(0)
+	}
+	if p.out == "" {
+		if _, _, ok := backup.ParseName(name); !ok || name != filepath.Base(name) {
+			return fmt.Errorf("%w: invalid backup name %.100q", client.ErrAnswer, name)
+		}
+		p.out = name
+	}
+	p.file, err = os.CreateTemp(filepath.Dir(p.out), ".keysteward-backup-*") // of mode 0600
+	return err
+}
+
+// finish verifies the file and renames it.
+func (p *partial) finish() (m backup.Manifest, err error) {
+	if err := p.file.Sync(); err != nil {
+		return m, fmt.Errorf("write backup: %w", err)
+	}
+	if _, err := p.file.Seek(0, io.SeekStart); err != nil {
+		return m, fmt.Errorf("read back: %w", err)
+	}
+	if m, _, err = backup.Verify(p.file, nil); err != nil {
+		return m, fmt.Errorf("received backup: %w", err)
+	}
+	if p.size, err = p.file.Seek(0, io.SeekCurrent); err != nil {
+		return m, fmt.Errorf("read back: %w", err)
+	}
+	if err := atomicfile.Replace(p.file, p.out); err != nil {
+		return m, fmt.Errorf("write backup: %w", err)
+	}
+	p.file = nil
+	return m, nil
+}
+
+func (p *partial) abandon() {
+	if p.file != nil {
+		_ = p.file.Close()
+		_ = os.Remove(p.file.Name())
+	}
+}
+
+// progress reports the number of bytes at intervals.
+type progress struct {
+	out      io.Writer
+	meter    *kit.Meter
+	now      func() time.Time
+	n        int64
+	reported time.Time
+}
+
+const progressEvery = 2 * time.Second
+
+// Write implements io.Writer.
+func (p *progress) Write(b []byte) (int, error) {
+	n, err := p.out.Write(b)
+	p.n += int64(n)
+	switch now := p.now(); {
+	case p.reported.IsZero():
+		p.reported = now
+	case now.Sub(p.reported) >= progressEvery:
+		p.reported = now
+		p.meter.Say(megabytes(p.n) + " so far")
+	}
+	return n, err
+}
+
+func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+
+// contents summarizes a backup in one line.
+func contents(m backup.Manifest, size int64) string {
+	return fmt.Sprintf("%s, cluster %s at index %d, %s: %d keys (%d held), %d deposits, %d clouds",
+		megabytes(size), m.ClusterID, m.Index, m.MadeAt.UTC().Format(time.RFC3339), m.Counts.Keys, m.Counts.Held, m.Counts.Deposits, m.Counts.Clouds)
+}

@@ -1,0 +1,169 @@
+package admin
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/backup"
+)
+
+// openBackup opens a file, or standard input for "-".
+func openBackup(cmd *cobra.Command, name string) (io.ReadCloser, error) {
+	if name == "-" {
+		return io.NopCloser(cmd.InOrStdin()), nil
+	}
+	return os.Open(name)
+}
+
+// BackupState is the JSON output of backup show and verify.
+type BackupState struct {
+	backup.Manifest
+
+	KeyEncryptionKeys []string `json:"keyEncryptionKeys,omitempty"`
+	// Whole, Bytes and SHA256 are set by verify only.
+	Whole  bool   `json:"whole,omitempty"`
+	Bytes  int64  `json:"bytes,omitempty"`
+	SHA256 string `json:"sha256,omitempty"`
+}
+
+func backupVerifyCommand(a *kit.App) *cobra.Command {
+	o := &kit.Output{}
+	cmd := &cobra.Command{
+		Use: "verify FILE", Short: "Check a backup file offline", Args: kit.OneArgument("file"),
+		Long: `Check the format and hashes of a backup file (-: standard input) offline. No server and
+no key are needed. This finds damage, but not forgery: an attacker can recompute the
+hashes. A server checks authenticity with its key-encryption key during a restore.
+
+Exit code 1 if the file is not a backup, is truncated or damaged, or has a newer format.`,
+		RunE: o.Checked(func(cmd *cobra.Command, args []string) error {
+			in, err := openBackup(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			defer func() { _ = in.Close() }()
+			m, trailer, err := backup.Verify(bufio.NewReaderSize(in, 1<<20), nil)
+			if err != nil {
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
+			state := BackupState{Manifest: m, KeyEncryptionKeys: m.KeyIDs(), Whole: true, Bytes: trailer.Bytes, SHA256: hex.EncodeToString(trailer.SHA256)}
+			return o.Print(cmd.OutOrStdout(), state, func(g *kit.Grid) {
+				backupTable(g, state)
+				g.Note("The file is complete and undamaged. A server checks its authenticity during a restore.")
+			})
+		}),
+	}
+	o.AddTo(cmd)
+	return cmd
+}
+
+func backupShowCommand(a *kit.App) *cobra.Command {
+	o := &kit.Output{}
+	cmd := &cobra.Command{
+		Use: "show FILE", Short: "Show a backup's manifest without checking it", Args: kit.OneArgument("file"),
+		RunE: o.Checked(func(cmd *cobra.Command, args []string) error {
+			in, err := openBackup(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			defer func() { _ = in.Close() }()
+			h, err := backup.ReadHeader(bufio.NewReader(in))
+			if err != nil {
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
+			state := BackupState{Manifest: h.Manifest, KeyEncryptionKeys: h.KeyIDs()}
+			return o.Print(cmd.OutOrStdout(), state, func(g *kit.Grid) { backupTable(g, state) })
+		}),
+	}
+	o.AddTo(cmd)
+	return cmd
+}
+
+func backupTable(g *kit.Grid, s BackupState) {
+	g.Row("CLUSTER", s.ClusterID)
+	g.Row("MADE AT", s.MadeAt.UTC().Format(time.RFC3339))
+	g.Row("BY", strings.TrimSpace(s.Node+" "+s.Program))
+	g.Row("INDEX", s.Index)
+	g.Row("FORMAT", fmt.Sprintf("stream %d, feature level %d", s.SnapshotFormat, s.FeatureLevel))
+	g.Row("NEEDS KEK", strings.Join(s.KeyEncryptionKeys, " or "))
+	c := s.Counts
+	g.Row("KEYS", fmt.Sprintf("%d, held %d", c.Keys, c.Held))
+	g.Row("ALLOCATIONS", c.Allocations)
+	g.Row("DEPOSITS", c.Deposits)
+	g.Row("CLOUDS", c.Clouds)
+	g.Row("TOKENS", c.Tokens)
+	if s.Whole {
+		g.Row("STREAM", fmt.Sprintf("%d bytes, SHA-256 %s", s.Bytes, s.SHA256))
+	}
+}
+
+func backupStatusCommand(a *kit.App) *cobra.Command {
+	l, files := &kit.Listing{}, false
+	cmd := l.Command(a, "status", "Show scheduled backups", kit.NoArguments,
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+			read := c.Backups
+			if files {
+				read = c.BackupsWithFiles
+			}
+			b, err := read(ctx)
+			if err != nil {
+				return err
+			}
+			if err := l.Print(cmd.OutOrStdout(), b, func(g *kit.Grid) { scheduleTable(g, b) }); err != nil || b.FilesError == "" {
+				return err
+			}
+			return errors.New(b.FilesError)
+		})
+	cmd.Flags().BoolVar(&files, "files", false, "list the backups with the key-encryption keys that they need")
+	return cmd
+}
+
+func scheduleTable(g *kit.Grid, b wire.Backups) {
+	if !b.Scheduled {
+		g.Note("no scheduled backups: set --backup-every on the servers (leader: %s)", b.Node)
+		return
+	}
+	keep := "all"
+	if b.Keep > 0 {
+		keep = strconv.FormatInt(b.Keep, 10)
+	}
+	g.Row("TO", b.To)
+	g.Row("BY", b.Node)
+	g.Row("EVERY", time.Duration(b.EverySeconds)*time.Second)
+	g.Row("KEPT", keep)
+	if b.Last.Name == "" {
+		g.Row("LAST", "none")
+	} else {
+		g.Row("LAST", fmt.Sprintf("%s, %s, %s", b.Last.Name, b.Last.MadeAt.UTC().Format(time.RFC3339), megabytes(b.Last.Bytes)))
+	}
+	if !b.Next.IsZero() {
+		g.Row("NEXT", b.Next.UTC().Format(time.RFC3339))
+	}
+	if b.Failures > 0 {
+		g.Row("FAILED", fmt.Sprintf("%d times in a row, %s: %s", b.Failures, b.Reason.Code, b.Reason.Detail))
+	}
+	if b.Files != nil {
+		g.Note("")
+		g.Header("FILE", "NEEDS KEK")
+		for _, f := range *b.Files {
+			g.Row(f.Name, backupKeys(f))
+		}
+	}
+}
+
+func backupKeys(f wire.BackupFile) string {
+	return cmp.Or(strings.Join(f.Keys, " or "), "unknown: "+cmp.Or(f.Error, "unsupported keyring"))
+}

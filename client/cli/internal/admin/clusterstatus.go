@@ -1,0 +1,188 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+// laggingEntries is more than a busy cluster commits between two reports of a healthy member.
+const laggingEntries = 5000
+
+// diskCheck is the name of a readiness check.
+const diskCheck = "disk"
+
+type listing struct{ kit.Listing }
+
+func ClusterCommand(a *kit.App) *cobra.Command {
+	l := &listing{}
+	status := l.List(a, "status", "Show members, leader and lag", kit.NoArguments, l.clusterStatus)
+	status.Aliases = []string{"list", "ls"}
+	status.Long = `Show members, leader and lag. Exit code 1 if the cluster has no leader or no quorum.
+
+STATE is "-" for a healthy member, else one or more of:
+  unreachable  it does not answer the leader
+  no-answer    it does not answer this command, and no leader reports on it
+  sealed       it has no usable key-encryption key
+  disk-full    its free space is below --min-free-disk
+  lagging      it lacks more than ` + strconv.Itoa(laggingEntries) + ` log entries
+  not-ready    a line below has the reason
+
+AGE is the time since the leader last heard from the member, and so the age of its STATE
+and LAG. If a follower answers instead, it is the time since that one heard from a leader.
+The lines about single members are their answers to this command.
+
+` + kit.ExitHelp
+	return kit.Group("cluster", "Manage cluster members",
+		status, joinCommand(a), removeMemberCommand(a), promoteCommand(a), transferCommand(a))
+}
+
+// clusterState is the JSON output of cluster status.
+type clusterState struct {
+	wire.Cluster
+
+	// Readiness has the members that answered, by ID.
+	Readiness map[string]wire.Readiness `json:"readiness,omitempty"`
+}
+
+func (l *listing) clusterStatus(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	cluster, err := c.ClusterOfAll(ctx)
+	if err != nil {
+		return err
+	}
+	s := clusterState{cluster, c.ReadinessOfAll(ctx, cluster)}
+	return cmp.Or(l.Print(cmd.OutOrStdout(), s, s.table), s.check())
+}
+
+var errNoLeader = errors.New("the cluster has no leader: see \"No leader\" in the runbook")
+
+// check returns why the cluster accepts no changes. Members that only this command cannot reach do not
+// count: it may run behind a port-forward.
+func (s clusterState) check() error {
+	if s.Leader == "" {
+		return errNoLeader
+	}
+	if voters, silent := s.voters(); silent > (voters-1)/2 {
+		return fmt.Errorf("the cluster has no quorum: %d of %d voters do not answer the leader", silent, voters)
+	}
+	return nil
+}
+
+func (s clusterState) voters() (all, silent int) {
+	for _, node := range s.Nodes {
+		if node.Voter {
+			all++
+		}
+		if node.Voter && node.Silent {
+			silent++
+		}
+	}
+	return all, silent
+}
+
+func (s clusterState) table(g *kit.Grid) {
+	g.Header("NODE", "ROLE", "STATE", "LAG", "API", "RAFT", "AGE")
+	for _, node := range s.Nodes {
+		g.Row(node.ID, s.role(node), s.state(node), lag(node), node.API, node.Raft, reportAge(node))
+	}
+	s.summary(g)
+	for _, node := range s.Nodes {
+		if node.Waiting != "" {
+			g.Note("%s does not vote yet: %s", node.ID, node.Waiting)
+		}
+		for _, check := range s.Readiness[node.ID].Checks {
+			if !check.Ok || check.Name == diskCheck {
+				g.Note("%s: %s: %s", node.ID, check.Name, check.Detail)
+			}
+		}
+	}
+	if s.Restore.Open {
+		restoreNotes(g, s.Restore)
+	}
+	indexNotes(g, s.Cluster)
+	settingsNotes(g, s.Cluster)
+}
+
+func (s clusterState) summary(g *kit.Grid) {
+	name := "this server has not joined a cluster"
+	if s.ClusterID != "" {
+		name = "cluster " + s.ClusterID
+	}
+	// Only the leader knows a lag, and which members are reachable.
+	fromLeader := slices.ContainsFunc(s.Nodes, func(n wire.Node) bool { return n.Lag >= 0 })
+	switch voters, _ := s.voters(); {
+	case s.Leader == "":
+		g.Note("%s, term %d", name, s.Term)
+		g.Note("NO LEADER: changes are not possible")
+	case s.check() != nil:
+		g.Note("%s, term %d", name, s.Term)
+		g.Note("NO QUORUM: changes are not possible")
+	case !fromLeader:
+		g.Note("%s, term %d, as known to a follower: this command cannot reach the leader", name, s.Term)
+	default:
+		g.Note("%s, term %d; tolerates the loss of %s", name, s.Term, kit.Plural(s.FailureTolerance, "voter"))
+		if s.FailureTolerance == 0 && voters > 1 {
+			g.Note("WARNING: the cluster stops if one more of its %d voters is lost", voters)
+		}
+	}
+}
+
+func (s clusterState) role(node wire.Node) string {
+	switch {
+	case node.ID == s.Leader:
+		return "leader"
+	case node.Voter:
+		return "voter"
+	default:
+		return string(wire.NodeRoleNonvoter)
+	}
+}
+
+// state combines the leader's report with the member's own answer. It has no spaces.
+func (s clusterState) state(node wire.Node) string {
+	own, answered := s.Readiness[node.ID]
+	failed := map[string]string{}
+	for _, check := range own.Checks {
+		if !check.Ok {
+			failed[check.Name] = check.Detail
+		}
+	}
+	var states []string
+	add := func(state string, is bool) {
+		if is {
+			states = append(states, state)
+		}
+	}
+	add("unreachable", node.Silent)
+	add("no-answer", !answered && !node.Silent && node.Lag < 0 && node.AgeMs == 0)
+	add(NodeSealed, node.Sealed || failed[NodeUnsealed] != "")
+	add("disk-full", node.LowDisk || strings.Contains(failed[diskCheck], "nearly full")) // the check also fails for a lost folder
+	add("lagging", node.Lag > laggingEntries)
+	add("not-ready", answered && !own.Ready && len(states) == 0)
+	return strings.Join(states, ",")
+}
+
+func lag(node wire.Node) string {
+	if node.Lag < 0 {
+		return NodeUnknown
+	}
+	return strconv.FormatInt(node.Lag, 10)
+}
+
+func reportAge(node wire.Node) string {
+	if node.AgeMs == 0 {
+		return NodeUnknown
+	}
+	return (time.Duration(node.AgeMs) * time.Millisecond).Round(100 * time.Millisecond).String()
+}

@@ -1,0 +1,43 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+// indexNotes prints the state of each member's deposit index.
+func indexNotes(g *kit.Grid, cluster wire.Cluster) {
+	for _, node := range cluster.Nodes {
+		if e := node.DepositEvents; e != (wire.DepositEvents{}) {
+			g.Note("%s: %s", node.ID, indexText(e))
+		}
+	}
+}
+
+func indexText(e wire.DepositEvents) string {
+	text := fmt.Sprintf("deposit index at block %d of %d (%d %%), %d events", e.NextBlock, e.Head, 100*e.NextBlock/(e.Head+1), e.Events)
+	if e.Complete {
+		text = fmt.Sprintf("deposit index up to date at block %d, %d events", e.Head, e.Events)
+	}
+	if e.Waiting.Code != "" {
+		text += fmt.Sprintf("; waiting: %s (%s)", e.Waiting.Detail, e.Waiting.Code)
+	}
+	return text
+}
+
+// settingsNotes prints the deposit settings of all members if they differ.
+func settingsNotes(g *kit.Grid, cluster wire.Cluster) {
+	first, differ := "", false
+	for _, node := range cluster.Nodes {
+		differ = differ || first != "" && node.Terms != "" && node.Terms != first
+		first = cmp.Or(first, node.Terms)
+	}
+	for _, node := range cluster.Nodes {
+		if differ && node.Terms != "" {
+			g.Note("%s has different deposit settings: %s", node.ID, node.Terms)
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/contexts"
+)
+
+type loginFlags struct {
+	kit.Connection
+
+	force bool
+}
+
+func LoginCommand(a *kit.App) *cobra.Command {
+	f := &loginFlags{}
+	cmd := &cobra.Command{
+		Use:   "login [CONTEXT] --server URL",
+		Short: "Save servers and credentials as the current context",
+		Long: `Check credentials, and save them with the servers as the current context. Its
+name is CONTEXT, or the first server's host. Without --server, the command
+replaces the credentials of CONTEXT, or of the current context.
+
+Of --token-file, --client-cert, --client-key and --ca-file the paths are saved.
+Without them the token comes from KEYSTEWARD_TOKEN, a prompt, or standard input.
+It is stored unencrypted, in a file that only you can read.
+
+` + kit.ExitHelp,
+		Example: `  keysteward login prod --server https://node-1:8443 --ca-file ca.pem
+  pass show keysteward | keysteward login prod`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	cmd.Flags().BoolVar(&f.force, "force", false, "replace a context that has other servers")
+	return cmd
+}
+
+func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
+	name, err := f.target(cmd, a, cmp.Or(args...))
+	if err != nil {
+		return err
+	}
+	if err := f.readToken(cmd, a); err != nil {
+		return err
+	}
+	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+		session, err := c.Session(ctx)
+		who := fmt.Sprintf(" as %s (%s)", session.Name, session.Role)
+		if client.IsType(err, client.TypeNotFound) { // an older server
+			who = ""
+			_, err = c.Cluster(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		if err := f.save(ctx, a, name); err != nil || f.Quiet {
+			return err
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "logged in%s; current context: %s\n", kit.OneLine(who), name)
+		warnOfVariables(a, cmd)
+		return nil
+	})(cmd, args)
+}
+
+// target returns the context's name, and sets the servers. It fails before a token is asked for.
+func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string, error) {
+	switch {
+	case strings.HasPrefix(name, "kst_"):
+		return "", kit.Usagef("this is a token, not a context name: give it at the prompt. Revoke this one, because others can read command lines")
+	case strings.Contains(name, "://"):
+		return "", kit.Usagef("this is a URL, not a context name: give it as --server")
+	}
+	file, err := a.ReadContexts()
+	if err != nil {
+		return "", err
+	}
+	if !cmd.Flags().Changed("server") {
+		selected, _ := a.LookupEnv(kit.EnvName(kit.FlagContext))
+		old, found := file.Get(cmp.Or(name, selected, file.Current))
+		if !found {
+			return "", kit.Usagef("--server is required for a new context, such as https://node-1:8443")
+		}
+		name, f.Servers = old.Name, old.Servers
+	}
+	servers, _, err := client.Config{Servers: f.Servers, CAFile: f.CAFile}.Connect()
+	if err != nil {
+		return "", err
+	}
+	name = cmp.Or(name, hostAsName(servers[0]))
+	if err := contexts.CheckName(name); err != nil {
+		return "", kit.UsageError(err)
+	}
+	switch old, found := file.Get(name); {
+	case slices.Equal(old.Servers, f.Servers):
+		f.Saved, f.CAFile = old, cmp.Or(f.CAFile, old.CAFile)
+	case found && !f.force:
+		return "", fmt.Errorf("context %s has other servers (%s): choose another name, or replace it with --force", name, strings.Join(old.Servers, ","))
+	}
+	return name, nil
+}
+
+func hostAsName(server *url.URL) string {
+	return strings.Trim(strings.ReplaceAll(server.Hostname(), ":", "-"), "-")
+}
+
+func (f *loginFlags) save(ctx context.Context, a *kit.App, name string) (err error) {
+	for _, path := range f.Files() {
+		if *path == "" {
+			continue
+		}
+		if *path, err = filepath.Abs(*path); err != nil {
+			return err
+		}
+	}
+	c := f.Saved
+	c.Name, c.Servers, c.CAFile, c.TokenFile, c.ClientCert, c.ClientKey = name, f.Servers, f.CAFile, f.TokenFile, f.Cert, f.Key
+	return contexts.Update(ctx, contexts.Path(a.LookupEnv), func(file *contexts.File) error {
+		if f.Token != "" {
+			if err := file.StoreToken(&c, string(f.Token)); err != nil {
+				return err
+			}
+		}
+		file.Set(c)
+		file.Current = name
+		return nil
+	})
+}

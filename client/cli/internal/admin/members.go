@@ -1,0 +1,218 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+type memberFlags struct {
+	kit.Connection
+
+	force, noWait bool
+}
+
+func (f *memberFlags) done(cmd *cobra.Command, format string, args ...any) {
+	if !f.Quiet {
+		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf(format, args...)))
+	}
+}
+
+// joinTimeout includes the transfer of the whole state.
+const joinTimeout = 10 * time.Minute
+
+func joinCommand(a *kit.App) *cobra.Command {
+	f := &memberFlags{}
+	cmd := &cobra.Command{
+		Use:   "join HOST:PORT",
+		Short: "Add a node and wait until it votes",
+		Long: `Add a node and wait until it votes. HOST:PORT is the node's --advertise-raft. The
+node must be running, with an empty data folder, --peers of this cluster and --invited.
+
+Nodes that continue the series of founding members (ks-3 after ks-2), and members that
+lost their disk, join automatically.
+
+` + kit.ExitHelp,
+		Args: kit.OneArgument("address HOST:PORT"),
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			if host, port, err := net.SplitHostPort(args[0]); err != nil || host == "" || port == "" {
+				return kit.Usagef("%q: expected HOST:PORT", args[0])
+			}
+			m, err := c.AddMember(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			if f.noWait || m.Voter {
+				f.done(cmd, "%s is a member and votes %s", m.ID, map[bool]string{true: "already", false: "once it has caught up"}[m.Voter])
+				return nil
+			}
+			return f.awaitVote(ctx, cmd, a, c, m.ID)
+		}),
+	}
+	f.AddTo(cmd, joinTimeout)
+	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "do not wait until the node votes")
+	return cmd
+}
+
+const votePoll = 500 * time.Millisecond
+
+func (f *memberFlags) awaitVote(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, id string) error {
+	line := kit.NewWaiting(cmd.ErrOrStderr(), a.Terminal(cmd.ErrOrStderr()), f.Quiet)
+	defer line.End()
+	tick := time.NewTicker(votePoll)
+	defer tick.Stop()
+	for {
+		cluster, err := c.ClusterOfLeader(ctx)
+		if err != nil {
+			return fmt.Errorf("%s is a member and does not vote yet: %w", id, err)
+		}
+		why := "no longer a member"
+		for _, n := range cluster.Nodes {
+			if n.ID != id {
+				continue
+			}
+			if n.Voter {
+				line.End()
+				f.done(cmd, "%s is a member and votes; the cluster tolerates the loss of %s", id, kit.Plural(cluster.FailureTolerance, "voter"))
+				return nil
+			}
+			why = cmp.Or(n.Waiting, "catching up")
+		}
+		line.Show(id + " does not vote yet: " + why)
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%s is a member and does not vote yet (%s): %w", id, why, ctx.Err())
+		case <-tick.C:
+		}
+	}
+}
+
+func removeMemberCommand(a *kit.App) *cobra.Command {
+	f := &memberFlags{}
+	cmd := &cobra.Command{
+		Use:   "remove NODE",
+		Short: "Remove a member",
+		Long: `Remove a member, by ID or name. Stop its process before or after, and delete its data
+folder: a node with this data cannot join again. In Kubernetes, scale the StatefulSet
+instead.
+
+The removal is rejected if the reachable members would lose the quorum, even with
+--force. A reachable voter is removed only with --force if the cluster would tolerate
+fewer failures afterwards.
+
+` + kit.ExitHelp,
+		Args: kit.OneArgument("node"),
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			id, err := findMember(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			if err := c.RemoveMember(ctx, id, f.force); err != nil {
+				return err
+			}
+			f.done(cmd, "%s removed. Delete its data folder before a node with this name starts again", id)
+			return nil
+		}),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	cmd.Flags().BoolVar(&f.force, "force", false, "remove the member even if fewer failures are tolerated afterwards")
+	return cmd
+}
+
+func promoteCommand(a *kit.App) *cobra.Command {
+	f := &memberFlags{}
+	cmd := &cobra.Command{
+		Use:   "promote NODE",
+		Short: "Promote a non-voting member",
+		Long: `Promote a non-voting member, by ID or name, that has caught up. The cluster does this
+automatically a moment later; this command reports what the member waits for.
+
+` + kit.ExitHelp,
+		Args: kit.OneArgument("node"),
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			id, err := findMember(ctx, c, args[0])
+			if err == nil {
+				err = c.PromoteMember(ctx, id)
+			}
+			if err != nil {
+				return err
+			}
+			f.done(cmd, "%s votes", id)
+			return nil
+		}),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	return cmd
+}
+
+func transferCommand(a *kit.App) *cobra.Command {
+	f := &memberFlags{}
+	cmd := &cobra.Command{
+		Use:   "transfer [NODE]",
+		Short: "Transfer leadership",
+		Long: `Transfer leadership to a member, by ID or name, or to any member that can lead.
+
+` + kit.ExitHelp,
+		Args: atMostOneNode,
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) (err error) {
+			to := ""
+			if len(args) > 0 {
+				if to, err = findMember(ctx, c, args[0]); err != nil {
+					return err
+				}
+			}
+			leader, err := c.Transfer(ctx, to)
+			if err != nil {
+				return err
+			}
+			if leader == "" {
+				f.done(cmd, "the leader stepped down, and there is no new leader yet: see keysteward cluster status")
+				return nil
+			}
+			f.done(cmd, "%s is the leader", leader)
+			return nil
+		}),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	return cmd
+}
+
+func atMostOneNode(cmd *cobra.Command, args []string) error {
+	if len(args) > 1 {
+		return kit.Usagef("%s takes at most one node, got %s", kit.CommandPath(cmd), kit.Quoted(args))
+	}
+	return nil
+}
+
+// findMember returns the ID of the member with this ID or name. It returns unknown names unchanged:
+// the cluster reports the error.
+func findMember(ctx context.Context, c *client.Client, name string) (string, error) {
+	cluster, err := c.ClusterOfLeader(ctx)
+	if err != nil {
+		return "", err
+	}
+	var found []string
+	for _, n := range cluster.Nodes {
+		if n.ID == name {
+			return name, nil
+		}
+		if i := strings.LastIndexByte(n.ID, '-'); i > 0 && n.ID[:i] == name {
+			found = append(found, n.ID)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return name, nil
+	case 1:
+		return found[0], nil
+	}
+	return "", kit.Usagef("%s is the name of %s: give an ID", name, strings.Join(found, " and "))
+}

@@ -1,0 +1,168 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+func RestoreCommand(a *kit.App) *cobra.Command {
+	l, cmd := &listing{}, restoreFileCommand(a)
+	cmd.AddCommand(l.Command(a, "status", "Show what a restore waits for", kit.NoArguments, l.restoreStatus),
+		confirmRestoreCommand(a))
+	return cmd
+}
+
+func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	r, err := c.Restore(ctx)
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), r, func(g *kit.Grid) {
+		restoreNotes(g, r)
+		if r.Open && len(r.Missing) == 0 { // the cluster's status lacks the beacon node's check
+			g.Note("ready to confirm: stop every validator with a key of this cluster, except in the pods that keysteward assignments lists, " +
+				"then run keysteward restore confirm --validators-stopped")
+		}
+	})
+}
+
+func restoreNotes(g *kit.Grid, r wire.Restore) {
+	switch {
+	case r.Number == 0:
+		g.Note("no backup was restored")
+		return
+	case !r.Open:
+		g.Note("restore %d (backup of %s, index %d) was confirmed by %s at %s", r.Number, wallText(r.BackupMade), r.BackupIndex, r.ConfirmedBy, wallText(r.ConfirmedAt))
+	default:
+		g.Note("RESTORED, NOT CONFIRMED: %s restored the backup of %s, index %d, at %s (restore %d)", r.By, wallText(r.BackupMade), r.BackupIndex, wallText(r.At), r.Number)
+		g.Note("until it is confirmed, keys do not change their holder, deposits stop, and logical clouds do not change")
+		for _, m := range r.Missing {
+			g.Note("missing: %s", m.Detail)
+		}
+		g.Note("%s in quarantine without an allocation", kit.Plural(r.RestingKeys, "key"))
+	}
+	if r.AdoptedKeys > 0 {
+		g.Note("%s found on chain with deposits that the backup lacks: stop their validators, then run keysteward keys confirm-stopped --all-adopted", kit.Plural(r.AdoptedKeys, "key"))
+	}
+	if r.SuspendedTokens > 0 {
+		g.Note("%s suspended until keysteward tokens confirm: they may have been revoked after the backup", kit.Plural(r.SuspendedTokens, "token"))
+	}
+}
+
+func wallText(t time.Time) string {
+	if t.IsZero() {
+		return "an unknown time"
+	}
+	return t.UTC().Format(time.RFC3339)
+}
+
+type restoreConfirmFlags struct {
+	kit.Connection
+
+	validatorsStopped, noDeposits bool
+	number                        int64
+}
+
+func confirmRestoreCommand(a *kit.App) *cobra.Command {
+	f := &restoreConfirmFlags{}
+	cmd := &cobra.Command{
+		Use:   "confirm --validators-stopped",
+		Short: "Confirm a restore and resume operation",
+		Long: `Confirm a restore and resume operation. A restored cluster does not know what happened
+after the backup: a pod may hold a key that the backup lists as free. Until you confirm,
+no key is allocated, no deposit is signed, and no logical cloud changes.
+
+--validators-stopped confirms that validators with this cluster's keys run only in the
+pods that keysteward assignments lists, and only with the keys listed there. First stop
+all others permanently: a key that signs in two places is slashed.
+
+The cluster itself finds deposits and nonces that are newer than the backup. Until it has
+them, the command fails and reports what is missing.
+
+Afterwards:
+  - Keys in quarantine because of the restore are free after the usual wait.
+  - Pods of the remote signer have their keys again.
+  - Restart pods that have keystores: their keys stay in quarantine until they request
+    them. For a pod with another UID, proof of termination is needed as usual.
+  - Keys found on chain with a deposit need keysteward keys confirm-stopped --all-adopted.
+  - Suspended tokens need keysteward tokens confirm.
+
+` + kit.ExitHelp,
+		Args: kit.NoArguments,
+		RunE: f.With(a, f.run),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false, "confirm that validators with this cluster's keys run only in the pods that assignments lists (required)")
+	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false, "confirm that no deposit was ever made for this cluster's seed; for clusters without an execution client")
+	cmd.Flags().Int64Var(&f.number, "number", 0, "confirm only the restore with this number (default: the last one)")
+	return cmd
+}
+
+func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	if !f.validatorsStopped {
+		return kit.Usagef("--validators-stopped is required: it confirms that validators with this cluster's keys run only in the pods that keysteward assignments lists")
+	}
+	before, err := c.Restore(ctx)
+	if err != nil {
+		return err
+	}
+	result := fmt.Sprintf("restore %d confirmed; keys in quarantine because of it are free after the usual wait. Restart the pods that have keystores: their keys stay in quarantine until they ask again", before.Number)
+	switch {
+	case before.Number == 0 || f.number != 0 && f.number != before.Number:
+		return fmt.Errorf("no such restore to confirm: the last one has the number %d", before.Number)
+	case !before.Open:
+		result = fmt.Sprintf("restore %d was already confirmed by %s", before.Number, before.ConfirmedBy)
+	default:
+		if err := c.ConfirmRestore(ctx, before.Number, f.noDeposits); err != nil {
+			return err
+		}
+	}
+	if !f.Quiet {
+		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(result))
+	}
+	return nil
+}
+
+type tokensConfirmFlags struct{ kit.Connection }
+
+func (f *tokensConfirmFlags) command(a *kit.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "confirm ID...",
+		Short: "Reactivate tokens suspended by a restore",
+		Long: `Reactivate tokens suspended by a restore, by their IDs from keysteward tokens list. They
+are suspended because they may have been revoked after the backup: revoke those that
+should not work any more. Tokens of the servers' --token-hashes, certificates and pod
+tokens are not affected.
+
+` + kit.ExitHelp,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return kit.Usagef("%s needs token IDs: see keysteward tokens list", kit.CommandPath(cmd))
+			}
+			return nil
+		},
+		RunE: f.With(a, f.run),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	return cmd
+}
+
+func (f *tokensConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	for _, id := range args {
+		t, err := c.ConfirmToken(ctx, id)
+		if err != nil {
+			return err
+		}
+		if !f.Quiet {
+			fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("token %s (%s, role %s) is active", t.ID, t.Name, t.Role)))
+		}
+	}
+	return nil
+}

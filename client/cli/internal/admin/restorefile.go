@@ -1,0 +1,172 @@
+package admin
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/backup"
+)
+
+type restoreFlags struct {
+	kit.Connection
+
+	replace    string
+	forceOlder bool
+	yes        bool
+}
+
+const restoreHelp = `Replace the cluster state with a backup, on all members at once or on none. The cluster
+may be new, or have its own state, which is lost. It takes the backup's cluster ID. The
+servers need a key-encryption key (--seal) of the cluster that made the backup.
+
+First stop everything that the old cluster still runs. Two clusters with the same seed
+would allocate the same keys and make the same deposits.
+
+Afterwards every key is in quarantine, tokens are suspended, and nothing is deposited or
+applied:
+  - Authenticate with a token of the servers' file (--token-hashes) or a certificate.
+  - keysteward restore status shows what the cluster still has to find out.
+  - keysteward tokens confirm ID... reactivates tokens that were not revoked since.
+  - keysteward restore confirm --validators-stopped resumes operation. Validators with
+    this cluster's keys may then run only in the pods that keysteward assignments lists.
+
+`
+
+func restoreFileCommand(a *kit.App) *cobra.Command {
+	f := &restoreFlags{}
+	cmd := &cobra.Command{
+		Use: "restore FILE", Short: "Replace the cluster state with a backup",
+		Long: restoreHelp + kit.ExitHelp, Args: kit.OneArgument("file"),
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			return f.run(ctx, cmd, a, c, args[0])
+		}),
+	}
+	f.AddTo(cmd, 0)
+	cmd.Flags().StringVar(&f.replace, "replace-cluster", "", "ID of the current cluster, if the backup is from another one: its whole state is lost")
+	cmd.Flags().BoolVar(&f.forceOlder, "force-older", false, "discard what this cluster did after the backup")
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	return cmd
+}
+
+func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, path string) error {
+	if !f.yes && !a.Terminal(cmd.ErrOrStderr()) {
+		return kit.Usagef("cannot ask for confirmation without a terminal: repeat with --yes")
+	}
+	m, size, err := f.look(path)
+	if err != nil {
+		return err
+	}
+	present, err := f.present(ctx, c)
+	if err != nil {
+		return err
+	}
+	if !f.Quiet {
+		f.explain(cmd.ErrOrStderr(), m, size, present)
+	}
+	if !f.yes {
+		if err := f.ask(ctx, cmd); err != nil {
+			return err
+		}
+	}
+	meter := a.Meter(cmd.ErrOrStderr(), f.Quiet)
+	defer meter.Close()
+	done, err := c.RestoreBackup(ctx, client.RestoreOptions{ReplaceCluster: f.replace, ForceOlder: f.forceOlder}, func() (io.ReadCloser, int64, error) {
+		file, err := os.Open(path)
+		if err != nil {
+			return nil, 0, err
+		}
+		return &sending{File: file, progress: progress{out: io.Discard, meter: meter, now: a.Now}}, size, nil
+	})
+	switch {
+	case errors.Is(err, client.ErrOutcomeUnknown):
+		return fmt.Errorf("%w; check keysteward restore status before you repeat it", err)
+	case err != nil:
+		return err
+	}
+	if !f.Quiet {
+		fmt.Fprintf(cmd.OutOrStdout(), "restored: cluster %s has its state of %s (index %d); it replaced cluster %s at index %d\n"+
+			"next: keysteward restore status, keysteward tokens confirm, then keysteward restore confirm --validators-stopped\n",
+			done.ClusterID, done.MadeAt.UTC().Format(timeForm), done.Index, done.ReplacedCluster, done.ReplacedIndex)
+	}
+	return nil
+}
+
+const timeForm = "2006-01-02 15:04:05Z"
+
+// look verifies the file before it is sent.
+func (f *restoreFlags) look(path string) (m backup.Manifest, size int64, err error) {
+	in, err := os.Open(path)
+	if err != nil {
+		return m, 0, err
+	}
+	defer func() { _ = in.Close() }()
+	if m, _, err = backup.Verify(bufio.NewReaderSize(in, 1<<20), nil); err != nil {
+		return m, 0, fmt.Errorf("%s: %w", path, err)
+	}
+	info, err := in.Stat()
+	if err != nil {
+		return m, 0, err
+	}
+	return m, info.Size(), nil
+}
+
+// present is the cluster state that the restore replaces.
+type present struct {
+	cluster wire.Cluster
+	keys    map[string]int64
+}
+
+func (f *restoreFlags) present(ctx context.Context, c *client.Client) (p present, err error) {
+	if p.cluster, err = c.Cluster(ctx); err != nil {
+		return p, err
+	}
+	page, err := c.KeyPage(ctx, "", "")
+	p.keys = page.Counts
+	return p, err
+}
+
+func (f *restoreFlags) explain(w io.Writer, m backup.Manifest, size int64, p present) {
+	fmt.Fprintf(w, "Backup: %s\n", kit.OneLine(contents(m, size)))
+	fmt.Fprintf(w, "Cluster: %s, leader %s, keys: %s\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(p.cluster.Leader), kit.Counts(p.keys, kit.KeyStates))
+	if m.ClusterID == p.cluster.ClusterID {
+		fmt.Fprintln(w, "Lost: everything that this cluster did after the backup.")
+	} else {
+		fmt.Fprintf(w, "Lost: the whole state of cluster %s. Its ID becomes %s.\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(m.ClusterID))
+	}
+	fmt.Fprintln(w, "Afterwards keys are in quarantine and tokens suspended until you confirm the restore.")
+}
+
+var errNotConfirmed = errors.New("not confirmed; nothing was restored")
+
+func (f *restoreFlags) ask(ctx context.Context, cmd *cobra.Command) error {
+	fmt.Fprint(cmd.ErrOrStderr(), "Type restore to continue: ")
+	answer, err := kit.ReadLine(ctx, bufio.NewReader(cmd.InOrStdin()))
+	if err != nil || strings.TrimSpace(answer) != "restore" {
+		return errNotConfirmed
+	}
+	return nil
+}
+
+// sending is a file that reports how much of it was read.
+type sending struct {
+	*os.File
+
+	progress progress
+}
+
+// Read implements io.Reader.
+func (s *sending) Read(p []byte) (int, error) {
+	n, err := s.File.Read(p)
+	_, _ = s.progress.Write(p[:max(n, 0)])
+	return n, err
+}

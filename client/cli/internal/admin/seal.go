@@ -1,0 +1,267 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+func SealCommand(a *kit.App) *cobra.Command {
+	status, verify := &listing{}, &listing{}
+	statusCommand := status.Command(a, "status", "Show key-encryption keys and data key versions", kit.NoArguments, status.seal)
+	verifyCommand := verify.Command(a, "verify", "Test the key-encryption keys of every node", kit.NoArguments, verify.verifySeal)
+	verifyCommand.Long = `Test the key-encryption keys (--seal) of every node, as after a restart. Exit code 1 if a
+node has no usable key, or is unreachable. Run this before you remove a key or restart
+nodes.`
+	return kit.Group("seal", "Manage key-encryption keys",
+		statusCommand, verifyCommand, sealRotateCommand(a), sealAddCommand(a), sealRemoveCommand(a))
+}
+
+// newest returns the answer with the highest revision.
+func newest(nodes []client.NodeSeal) wire.Seal {
+	var best wire.Seal
+	for _, n := range nodes {
+		if n.Err == nil && (best.Node == "" || n.Seal.Revision > best.Revision) {
+			best = n.Seal
+		}
+	}
+	return best
+}
+
+// SealState is the JSON output of seal status.
+type SealState struct {
+	wire.Seal
+
+	Nodes []sealNode `json:"nodes"`
+}
+
+type sealNode struct {
+	Node string `json:"node"`
+	// State is unknown if the node is unreachable.
+	State  string              `json:"state"`
+	Reason string              `json:"reason,omitempty"`
+	Keys   []wire.SealVerified `json:"keys,omitempty"`
+}
+
+// States of a node.
+const (
+	NodeUnsealed = "unsealed"
+	NodeSealed   = "sealed"
+	NodeUnknown  = "unknown"
+)
+
+func sealNodeOf(n client.NodeSeal, unsealed bool, reason string) sealNode {
+	one := sealNode{Node: n.Node, State: NodeSealed, Reason: reason, Keys: n.Verified}
+	switch {
+	case n.Err != nil:
+		one.State, one.Reason = NodeUnknown, n.Err.Error()
+	case unsealed:
+		one.State = NodeUnsealed
+	}
+	return one
+}
+
+// answered returns all errors if no node answered.
+func answered(nodes []client.NodeSeal) error {
+	var failures []error
+	for _, n := range nodes {
+		if n.Err == nil {
+			return nil
+		}
+		failures = append(failures, fmt.Errorf("%s: %w", n.Node, n.Err))
+	}
+	return errors.Join(failures...)
+}
+
+func (l *listing) seal(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	nodes, err := c.Seal(ctx)
+	if err == nil {
+		err = answered(nodes)
+	}
+	if err != nil {
+		return err
+	}
+	state := SealState{Seal: newest(nodes)}
+	for _, n := range nodes {
+		state.Nodes = append(state.Nodes, sealNodeOf(n, !n.Seal.Sealed, n.Seal.Reason))
+	}
+	return l.Print(cmd.OutOrStdout(), state, func(g *kit.Grid) {
+		sealTable(g, state)
+	})
+}
+
+func sealTable(g *kit.Grid, state SealState) {
+	g.Header("KEY-ENCRYPTION KEY", "USABLE", "NODES")
+	for _, k := range state.Keys {
+		opens := "yes"
+		switch {
+		case k.Removed:
+			opens = "no: removed, delete it from the nodes' flags"
+		case !k.Wraps:
+			opens = "no: run keysteward seal add " + k.ID
+		}
+		g.Row(k.ID, opens, strings.Join(k.Nodes, ", "))
+	}
+	g.Note("")
+	g.Header("DATA KEY VERSION", "ENCRYPTS", "USES", "")
+	for _, t := range state.Terms {
+		now := ""
+		if t.Term == state.CurrentTerm {
+			now = "current since " + state.Since.Format(time.RFC3339)
+		}
+		what := kit.Plural(int(t.ImportedKeys), "imported key")
+		if t.Seed {
+			what = "the seed, " + what
+		}
+		g.Row(t.Term, what, t.Uses, now)
+	}
+	g.Note("")
+	g.Header("NODE", "STATE", "REASON")
+	for _, n := range state.Nodes {
+		g.Row(n.Node, n.State, n.Reason)
+	}
+}
+
+func (l *listing) verifySeal(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	nodes, err := c.VerifySeal(ctx)
+	if err == nil {
+		err = answered(nodes)
+	}
+	if err != nil {
+		return err
+	}
+	var list []sealNode
+	var failed []string
+	for _, n := range nodes {
+		one := sealNodeOf(n, slices.ContainsFunc(n.Verified, func(k wire.SealVerified) bool { return k.Ok }), "")
+		if one.State != NodeUnsealed {
+			failed = append(failed, n.Node)
+		}
+		list = append(list, one)
+	}
+	err = l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) {
+		g.Header("NODE", "KEY-ENCRYPTION KEY", "USABLE", "REASON")
+		for _, n := range list {
+			if n.State == NodeUnknown {
+				g.Row(n.Node, "", NodeUnknown, n.Reason)
+			}
+			for _, k := range n.Keys {
+				g.Row(n.Node, k.ID, map[bool]string{true: "yes", false: "no"}[k.Ok], k.Detail)
+			}
+		}
+	})
+	if err == nil && len(failed) > 0 {
+		err = fmt.Errorf("no usable key-encryption key found on %s", strings.Join(failed, ", "))
+	}
+	return err
+}
+
+type sealFlags struct {
+	kit.Connection
+
+	force bool
+}
+
+func (f *sealFlags) done(cmd *cobra.Command, format string, args ...any) {
+	if !f.Quiet {
+		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf(format, args...)))
+	}
+}
+
+func sealRotateCommand(a *kit.App) *cobra.Command {
+	f := &sealFlags{}
+	cmd := &cobra.Command{
+		Use:   "rotate",
+		Short: "Rotate the data key",
+		Long: `Rotate the data key: a new version encrypts all new secrets. Existing secrets are
+re-encrypted in the background; keysteward seal status shows the progress. The cluster
+rotates the key automatically every 90 days.
+
+` + kit.ExitHelp,
+		Args: kit.NoArguments,
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+			if err := c.RotateSeal(ctx); err != nil {
+				return err
+			}
+			f.done(cmd, "data key rotated")
+			return nil
+		}),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	return cmd
+}
+
+func sealAddCommand(a *kit.App) *cobra.Command {
+	f := &sealFlags{}
+	cmd := &cobra.Command{
+		Use:   "add ID",
+		Short: "Add a key-encryption key",
+		Long: `Add a key-encryption key that a node was given with --seal, and that keysteward seal status
+shows as not usable.
+
+The holder of an added key can decrypt every secret. For a TPM, first compare the ID with
+the output of
+  keysteward server seal-id --seal tpm:DEVICE
+on the machine that has the TPM.
+
+` + kit.ExitHelp,
+		Args: kit.OneArgument("ID of a key-encryption key"),
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			if err := c.AddSealKey(ctx, args[0], f.force); err != nil {
+				return err
+			}
+			f.done(cmd, "%s added", args[0])
+			return nil
+		}),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	cmd.Flags().BoolVar(&f.force, "force", false, "add the key even if it was removed before")
+	return cmd
+}
+
+func sealRemoveCommand(a *kit.App) *cobra.Command {
+	f := &sealFlags{}
+	cmd := &cobra.Command{
+		Use:   "remove ID",
+		Short: "Remove a key-encryption key",
+		Long: `Remove a key-encryption key. The root key and the data key are replaced, and all secrets
+are re-encrypted. The removed key cannot decrypt anything encrypted from then on, not even
+together with an old backup.
+
+The removed key still decrypts older data: old backups and, for days, the log, snapshots
+and freed disk blocks of the nodes. They contain the seed. If another party may have the
+key and any of these, all secrets are compromised: exit the validators. Wipe old disks.
+
+Backups from before another key was added cannot be restored without the removed one. The
+command lists the scheduled ones: keep the key until they are deleted.
+
+The last key cannot be removed. If a node has no other usable key, removal needs --force,
+and that node is sealed from then on.
+
+` + kit.ExitHelp,
+		Args: kit.OneArgument("ID of a key-encryption key"),
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			err := c.RemoveSealKey(ctx, args[0], f.force)
+			if err != nil {
+				return err
+			}
+			f.done(cmd, "%s removed; secrets are being re-encrypted (keysteward seal status). The key still decrypts existing backups and old data on disks", args[0])
+			if f.Quiet {
+				return nil
+			}
+			return new(kit.Output).Print(cmd.OutOrStdout(), nil, func(g *kit.Grid) { removedKeyNotes(ctx, g, c, args[0]) })
+		}),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	cmd.Flags().BoolVar(&f.force, "force", false, "remove the key even if nodes stay sealed without it")
+	return cmd
+}

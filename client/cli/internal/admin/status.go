@@ -1,0 +1,98 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+// recentEvents is the number of events that status --watch shows.
+const recentEvents = 5
+
+type statusFlags struct {
+	kit.Listing
+
+	mu     sync.Mutex
+	events []wire.Event // newest first
+}
+
+func StatusCommand(a *kit.App) *cobra.Command {
+	f := &statusFlags{}
+	f.OnEvent = f.remember
+	run := func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+		return f.run(ctx, cmd, a, c)
+	}
+	cmd := f.Watchable(a, f.Command(a, "status", "Show what needs attention, and what the cluster is doing", kit.NoArguments, run), run)
+	cmd.Long = `Show what needs attention and what to do about it, then members, keys, deposits,
+money, signatures and logical clouds. It also works without a leader.
+
+Exit codes: 0 healthy; 1 something needs attention, or the request was rejected;
+2 invalid flag; 4 no server could answer. With --watch, the last state counts.
+With --quiet, a healthy cluster prints nothing.`
+	cmd.Example = "  keysteward status --watch\n  keysteward status --context prod --output json"
+	return cmd
+}
+
+func (f *statusFlags) remember(event wire.Event) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.events = slices.Concat([]wire.Event{event}, f.events[:min(len(f.events), recentEvents-1)])
+}
+
+func (f *statusFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
+	w := cmd.OutOrStdout()
+	o, err := c.Overview(ctx)
+	if client.IsType(err, client.TypeNotFound) {
+		return fmt.Errorf("%w: the server is older than this program: upgrade it, or use keysteward cluster status", err)
+	}
+	if err != nil {
+		return err
+	}
+	kit.WatchFor(w, o.Cluster.Leader, o.Keys, o.Deposits.Counts, o.Clouds, o.Money.BalanceWei, o.Duties.Missed,
+		kit.Each(o.Cluster.Members, func(m wire.MemberFigures) string { return m.ID + string(m.State) }),
+		kit.Each(o.Attention.Items, func(i wire.AttentionItem) string { return i.Code + i.Object }))
+	switch {
+	case f.Form != kit.OutputTable:
+		err = f.Print(w, o, nil)
+	case !f.Quiet || o.Attention.Total > 0:
+		_, err = io.WriteString(w, f.view(cmd, a, o).draw())
+	}
+	if err == nil && o.Attention.Total > 0 {
+		return kit.ErrAttention
+	}
+	return err
+}
+
+func (f *statusFlags) view(cmd *cobra.Command, a *kit.App, o wire.Overview) *statusView {
+	w := cmd.OutOrStdout()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	width, _ := kit.SizeOf(w)
+	noColor, _ := a.LookupEnv("NO_COLOR")
+	v := &statusView{
+		Overview: o, events: f.events, source: f.Servers[0], localDir: f.Saved.LocalDir, program: a.Command(),
+		width: cmp.Or(width, kit.UsualWidth), color: noColor == "" && a.Controls(w), all: f.Wide, watching: f.Watching,
+	}
+	if f.Saved.Name != "" {
+		v.source = "context " + f.Saved.Name
+	}
+	if kit.OnCommandLine(cmd, "server") {
+		v.flags = " --server " + shellWord(strings.Join(f.Servers, ","))
+	}
+	for _, flag := range []string{kit.FlagContext, "token-file", "ca-file", "client-cert", "client-key"} {
+		if kit.OnCommandLine(cmd, flag) {
+			v.flags += " --" + flag + " " + shellWord(kit.FlagText(cmd, flag))
+		}
+	}
+	return v
+}

@@ -1,0 +1,161 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+const (
+	labelWidth      = 10
+	shownNamespaces = 4
+)
+
+func (v *statusView) figure(label string, parts ...string) {
+	v.paragraph(kit.Padded(label, labelWidth), styleNone, joined("; ", parts...))
+}
+
+func (v *statusView) memberName(id string) string {
+	for _, m := range v.Cluster.Members {
+		if m.ID == id {
+			return cmp.Or(m.Name, id)
+		}
+	}
+	return id
+}
+
+func (v *statusView) members() {
+	c := v.Cluster
+	switch {
+	case c.Leader == "":
+		v.figure("Members", "no leader: changes are not possible")
+	case c.FailureTolerance == 0:
+		v.figure("Members", "the cluster stops if it loses a voter")
+	default:
+		v.figure("Members", "the cluster can lose "+kit.Plural(c.FailureTolerance, "voter"))
+	}
+	width := 0
+	for _, m := range c.Members {
+		width = max(width, len(v.memberName(m.ID))+kit.ColumnGap)
+	}
+	for _, m := range c.Members {
+		style, text := styleNone, strings.ReplaceAll(string(m.State), "-", " ")
+		if outOfSync(m) {
+			style = styleWarning
+		}
+		v.paragraph(kit.Padded("", labelWidth), style, kit.Padded(v.memberName(m.ID), width)+text+v.memberDetail(m))
+	}
+}
+
+func outOfSync(m wire.MemberFigures) bool {
+	return m.State != wire.MemberStateLeader && m.State != wire.MemberStateInSync
+}
+
+func (v *statusView) memberDetail(m wire.MemberFigures) string {
+	switch leaders := v.Cluster.Leaders; {
+	case m.State == wire.MemberStateLeader && len(leaders) > 0 && leaders[0].Node == m.ID:
+		return fmt.Sprintf(" for %s, term %d", roughly(v.At.Sub(leaders[0].Since)), v.Cluster.Term)
+	case m.State == wire.MemberStateUnreachable && !m.Heard.IsZero():
+		return " for " + roughly(v.At.Sub(m.Heard))
+	case m.Lag >= 0 && m.State != wire.MemberStateLeader:
+		return fmt.Sprintf(", lag %d", m.Lag)
+	}
+	return ""
+}
+
+// inStates returns a text such as "3 free, 1 quarantined".
+func inStates(byState map[string]int64, states []string) string {
+	var parts []string
+	for _, state := range states {
+		if n := byState[state]; n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", n, cmp.Or(kit.StateWords[state], state)))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (v *statusView) keys() {
+	k, held := v.Keys, string(wire.KeyStateHeld)
+	assigned, waiting := "none assigned", ""
+	if k.Counts[held] > 0 {
+		assigned = fmt.Sprintf("%d held by %s", k.Counts[held], kit.Plural(k.Pods, "pod"))
+	}
+	if k.WaitingPods > 0 {
+		waiting = kit.Plural(k.WaitingPods, "pod") + " waiting"
+	}
+	v.figure("Keys", assigned, inStates(k.Counts, slices.DeleteFunc(slices.Clone(kit.KeyStates), func(s string) bool { return s == held })), waiting)
+	namespaces := kit.Each(k.Namespaces, func(n wire.NamespaceFigures) string { return fmt.Sprintf("%d in %s", n.Keys, n.Name) })
+	if len(namespaces) > shownNamespaces && !v.all {
+		namespaces = append(namespaces[:shownNamespaces], "…")
+	}
+	if len(namespaces) > 1 {
+		v.figure("", strings.Join(namespaces, ", "))
+	}
+}
+
+func (v *statusView) deposits() {
+	d := v.Deposits
+	if d.Pending == 0 {
+		v.figure("Deposits", "none pending")
+		return
+	}
+	v.figure("Deposits", fmt.Sprintf("%d pending: %s", d.Pending, inStates(d.Counts, kit.DepositStates)))
+	explained := slices.ContainsFunc(v.Attention.Items, func(i wire.AttentionItem) bool { return i.Area == wire.AreaDeposits })
+	if d.Waiting.Code != "" && !explained {
+		v.figure("", "waiting: "+cmp.Or(d.Waiting.Detail, d.Waiting.Code))
+	}
+}
+
+func (v *statusView) money() {
+	if v.Money.Account == "" {
+		return
+	}
+	whole, fraction, _ := strings.Cut(kit.InETH(v.Money.LeftWei), ".")
+	enough := "too little for another key"
+	if v.Money.KeysLeft > 0 {
+		enough = "enough for " + kit.Plural(int(v.Money.KeysLeft), "more key")
+	}
+	v.figure("Money", fmt.Sprintf("%s.%.2s ETH left, %s", whole, fraction+"00", enough))
+}
+
+func (v *statusView) duties() {
+	if d := v.Duties; len(d.Hours) > 0 {
+		v.figure("Duties", fmt.Sprintf("%d signed, %d missed within 24 hours", d.Signed, d.Missed))
+	}
+	label := "Refused"
+	for i, r := range v.SigningRefusals {
+		if i == itemsPerCode && !v.all {
+			v.figure("", fmt.Sprintf("and %d more pods or reasons (--all)", len(v.SigningRefusals)-i))
+			break
+		}
+		who := cmp.Or(joined("/", r.Namespace, r.Pod), r.PodUID, "unknown callers")
+		v.figure(label, fmt.Sprintf("%s of %s, last at %s: %s", kit.Plural(int(r.Count), "request"), who, r.Last.Local().Format(time.TimeOnly), r.Reason))
+		label = ""
+	}
+}
+
+func (v *statusView) clouds() {
+	c, ready := v.Clouds, ""
+	if c.Kubeconfigs > 0 {
+		ready = fmt.Sprintf("%d of %s ready", c.Ready, kit.Plural(c.Kubeconfigs, "kubeconfig"))
+	}
+	v.figure("Clouds", inStates(c.Counts, slices.Sorted(maps.Keys(c.Counts))), ready)
+}
+
+func (v *statusView) activity() {
+	label := "Activity"
+	for _, e := range v.events {
+		refused := ""
+		if e.Refused != "" {
+			refused = "(refused: " + e.Refused + ")"
+		}
+		v.figure(label, joined(" ", e.At.Local().Format(time.TimeOnly), joined(": ", e.Title, v.memberName(e.Object)), refused))
+		label = ""
+	}
+}

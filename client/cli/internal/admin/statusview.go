@@ -1,0 +1,177 @@
+package admin
+
+import (
+	"fmt"
+	"math/big"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+// Parameters of the escape sequence for colors. Color only repeats what the text says.
+const (
+	styleNone    = ""
+	styleBold    = "1"
+	styleBad     = "1;31"
+	styleGood    = "1;32"
+	styleWarning = "1;33"
+	styleCommand = "36"
+)
+
+// itemsPerCode keeps many similar items from hiding the others.
+const itemsPerCode = 3
+
+// statusView draws an overview.
+type statusView struct {
+	wire.Overview
+
+	events   []wire.Event
+	source   string // context or server
+	flags    string // that suggested commands need to reach the same cluster
+	localDir string // of a development cluster
+	program  string
+	width    int
+	color    bool
+	all      bool
+	watching bool
+
+	text strings.Builder
+}
+
+func (v *statusView) draw() string {
+	v.headline()
+	v.attention()
+	v.text.WriteString("\n")
+	v.members()
+	v.keys()
+	v.deposits()
+	v.money()
+	v.duties()
+	v.clouds()
+	v.activity()
+	if !v.watching && v.Attention.Total == 0 {
+		v.text.WriteString("\n")
+		v.command("Follow changes:    ", "keysteward status --watch")
+		v.command("Pods and keys:     ", "keysteward assignments")
+		v.command("The pod of a key:  ", "keysteward keys show 0xFIRSTDIGITS")
+	}
+	return v.text.String()
+}
+
+func (v *statusView) paint(style, text string) string {
+	if !v.color || style == styleNone {
+		return text
+	}
+	return "\x1b[" + style + "m" + text + "\x1b[0m"
+}
+
+// paragraph wraps a text to the right of an ASCII label.
+func (v *statusView) paragraph(label, style, text string) {
+	if text == "" {
+		return
+	}
+	lines := kit.Each(kit.Wrap(kit.Abbreviated(kit.OneLine(text)), v.width-len(label)), func(line string) string { return v.paint(style, line) })
+	fmt.Fprintln(&v.text, v.paint(styleBold, label)+strings.Join(lines, "\n"+kit.Padded("", len(label))))
+}
+
+// command prints one line however long, so that it can be pasted.
+func (v *statusView) command(label, command string) {
+	if strings.HasPrefix(command, kit.CommandName+" ") {
+		command += v.flags
+	}
+	if command != "" {
+		fmt.Fprintln(&v.text, label+v.paint(styleCommand, kit.OneLine(command)))
+	}
+}
+
+func (v *statusView) headline() {
+	style, verdict := styleWarning, fmt.Sprintf("%d things need attention", v.Attention.Total)
+	switch v.Attention.Total {
+	case 0:
+		style, verdict = styleGood, "Healthy: nothing needs attention"
+		// Servers report a failure only once it has lasted some seconds.
+		if v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, outOfSync) {
+			style, verdict = styleBold, "Nothing needs attention yet"
+		}
+	case 1:
+		verdict = "1 thing needs attention"
+	}
+	leader := "no leader"
+	if v.Cluster.Leader != "" {
+		leader = "leader " + v.memberName(v.Cluster.Leader)
+	}
+	// The leader is here too, because many items push the members off the screen.
+	v.paragraph("", style, verdict+" ("+joined(", ", v.source, strings.TrimPrefix(v.Network, "custom"), leader)+")")
+	const staleAfter = 5 * time.Second
+	if age := time.Duration(v.AgeMs) * time.Millisecond; age > staleAfter {
+		v.paragraph("", styleNone, fmt.Sprintf("Figures may be outdated: %s last heard from a leader %s ago.", v.memberName(v.Node), roughly(age)))
+	}
+}
+
+func (v *statusView) attention() {
+	byCode, omitted := map[string]int{}, v.Attention.Total
+	for _, item := range v.Attention.Items {
+		if byCode[item.Code]++; byCode[item.Code] > itemsPerCode && !v.all {
+			continue
+		}
+		omitted--
+		style, title := styleWarning, strings.ToUpper(string(item.Severity))+": "+item.Title
+		if item.Severity == wire.SeverityCritical {
+			style = styleBad
+		}
+		if !item.Since.IsZero() {
+			title += " (for " + roughly(v.At.Sub(item.Since)) + ")"
+		}
+		v.text.WriteString("\n")
+		v.paragraph("", style, title)
+		v.paragraph("  ", styleNone, joined(" ", item.Text, item.Action))
+		v.command("    ", v.remedy(item))
+	}
+	switch {
+	case omitted > 0 && v.all:
+		fmt.Fprintf(&v.text, "\n%d more of these kinds.\n", omitted)
+	case omitted > 0:
+		fmt.Fprintf(&v.text, "\n%d more of these kinds: see --output wide.\n", omitted)
+	}
+}
+
+// remedy is the item's command. On a development chain, there is also one for money.
+func (v *statusView) remedy(item wire.AttentionItem) string {
+	missing, ok := new(big.Float).SetString(kit.InETH(v.Money.MissingWei))
+	if item.Code != "funds-low" || v.localDir == "" || !ok {
+		return item.Command
+	}
+	const oneMoreKey = 33
+	eth, _ := missing.Int64()
+	return fmt.Sprintf("%s fund --dir %s --eth %d", shellWord(v.program+"-local"), shellWord(v.localDir), eth+oneMoreKey)
+}
+
+var unquotedWord = regexp.MustCompile(`^[\w./:,@+-]+$`)
+
+func shellWord(text string) string {
+	if unquotedWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+// joined omits empty parts.
+func joined(separator string, parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), separator)
+}
+
+func roughly(d time.Duration) string {
+	switch {
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%d s", max(0, d/time.Second))
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d min", d/time.Minute)
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", d/time.Hour)
+	}
+	return fmt.Sprintf("%d days", d/(24*time.Hour))
+}

@@ -1,0 +1,274 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+var tokenRoles = []string{
+	string(wire.TokenRoleAdmin), string(wire.TokenRoleOperator), string(wire.TokenRoleViewer), string(wire.TokenRoleUser),
+	string(wire.TokenRolePod),
+}
+
+func TokensCommand(a *kit.App) *cobra.Command {
+	list, revoke, confirm := &tokensListFlags{}, &tokensRevokeFlags{}, &tokensConfirmFlags{}
+	return kit.Group("tokens", "Manage access tokens",
+		createTokenCommand(a), list.command(a),
+		revoke.command(a), confirm.command(a))
+}
+
+type tokensCreateFlags struct {
+	kit.Connection
+	kit.Output
+
+	role, user, pod      string
+	maxKeys              int
+	cloud                cloudName
+	namespaces, projects []string
+	expiresIn            string
+	out                  string
+}
+
+func createTokenCommand(a *kit.App) *cobra.Command {
+	f := &tokensCreateFlags{}
+	cmd := &cobra.Command{
+		Use:   "create NAME --role ROLE",
+		Short: "Create an access token",
+		Long: `Create an access token. It is generated locally and printed once, on standard output, or
+with --out written to a new file that only you can read. The cluster receives only its
+SHA-256 hash.
+
+Roles: an admin may do everything, an operator may allocate and release keys, a viewer
+may read. With --namespace or --project the token is valid only for these, and not for
+requests about the whole cluster. Pods in Kubernetes need no access token: they authenticate
+with their projected service-account token.
+
+Elsewhere a validator gets the role pod (--pod, --max-keys): it may request and release
+that pod's keys with the remote signer, sign with them, and nothing else.
+
+A user may get the kubeconfigs of one user of one logical cloud (--cloud, --user), and
+nothing else. Operators may create these tokens too. With --project instead of --cloud,
+the holder chooses: the first cloud that they request becomes the token's only one.
+
+` + kit.ExitHelp,
+		Args: kit.OneArgument("name"),
+		RunE: f.Checked(f.With(a, f.run)),
+	}
+	f.Connection.AddTo(cmd, kit.DefaultTimeout)
+	f.Output.AddTo(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&f.role, "role", "", strings.Join(tokenRoles, ", ")+" (required)")
+	flags.StringSliceVarP(&f.namespaces, "namespace", "n", nil, "limit the token to these pod namespaces")
+	flags.StringSliceVar(&f.projects, "project", nil, "limit the token to these projects of logical clouds")
+	flags.Var(&f.cloud, "cloud", "for the role user, which it implies: the logical cloud")
+	flags.StringVar(&f.user, "user", "", "with --cloud: user of the cloud (default: its first one)")
+	flags.StringVar(&f.pod, "pod", "", "for the role pod, which it implies: the pod's name, in --namespace or else in default")
+	flags.IntVar(&f.maxKeys, "max-keys", 0, "with --pod: maximum keys that it may request (required)")
+	flags.StringVar(&f.expiresIn, "expires-in", "90d", "validity, such as 12h or 30d; 0: no expiry")
+	flags.StringVar(&f.out, "out", "", "write the token to this new file")
+	kit.Complete(cmd, "role", tokenRoles...)
+	_ = cmd.MarkFlagFilename("out")
+	kit.WithoutVariable(cmd, "cloud")
+	kit.WithoutVariable(cmd, "user")
+	kit.WithoutVariable(cmd, "pod")
+	return cmd
+}
+
+func (f *tokensCreateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) (err error) {
+	grant, err := f.grant(cmd, args[0])
+	if err != nil {
+		return err
+	}
+	token := client.NewToken()
+	if f.out != "" { // first, so that the token is not lost
+		if err := kit.CreateFile(f.out, []byte(token+"\n"), 0o600); err != nil {
+			return fmt.Errorf("--out: %w", err)
+		}
+		defer func() {
+			if err != nil && !errors.Is(err, client.ErrOutcomeUnknown) {
+				_ = os.Remove(f.out)
+			}
+		}()
+	}
+	created, err := c.CreateToken(ctx, token, grant)
+	if err != nil {
+		return err
+	}
+	if f.out == "" && f.Form == kit.OutputTable {
+		fmt.Fprintln(cmd.OutOrStdout(), string(token))
+	}
+	if f.Form == kit.OutputTable {
+		if !f.Quiet {
+			fmt.Fprintln(cmd.ErrOrStderr(), kit.OneLine(fmt.Sprintf("token %s of %s with the role %s%s; %s", created.ID, created.Name, created.Role, limitsOf(created), kit.ExpiryOf(created))))
+		}
+		return nil
+	}
+	shown := CreatedToken{Token: created}
+	if f.out == "" {
+		shown.Secret = string(token)
+	}
+	return f.Print(cmd.OutOrStdout(), shown, nil)
+}
+
+// CreatedToken is the JSON output of tokens create, the only one with the token itself.
+type CreatedToken struct {
+	wire.Token
+
+	Secret string `json:"token,omitempty"`
+}
+
+// grant checks the flags before the first request.
+func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.TokenGrant, error) {
+	grant := client.TokenGrant{Name: name, Role: wire.TokenRole(f.role), Namespaces: f.namespaces, Projects: f.projects}
+	limit := f.limitToCloud
+	if f.pod != "" || f.maxKeys != 0 || grant.Role == wire.TokenRolePod {
+		limit = f.limitToPod
+	}
+	if err := limit(cmd, &grant); err != nil {
+		return grant, err
+	}
+	if !slices.Contains(tokenRoles, string(grant.Role)) {
+		return grant, kit.Usagef("--role %q: choose one of %s", f.role, strings.Join(tokenRoles, ", "))
+	}
+	for flag, list := range map[string][]string{"namespace": f.namespaces, "project": f.projects} {
+		if slices.Contains(list, "") || len(list) == 0 && cmd.Flags().Changed(flag) {
+			return grant, kit.Usagef("--%s is empty: omit it for no limit", flag)
+		}
+	}
+	var err error
+	grant.Expires, err = kit.ExpiryAfter(f.expiresIn)
+	return grant, err
+}
+
+func (f *tokensCreateFlags) limitToPod(_ *cobra.Command, grant *client.TokenGrant) error {
+	grant.Role, grant.Pod, grant.MaxKeys = cmp.Or(grant.Role, wire.TokenRolePod), f.pod, f.maxKeys
+	if len(grant.Namespaces) == 0 {
+		grant.Namespaces = []string{"default"}
+	}
+	if grant.Role != wire.TokenRolePod || f.pod == "" || f.maxKeys < 1 || len(grant.Namespaces) > 1 || len(f.projects) > 0 || f.cloud.cloud != "" {
+		return kit.Usagef("the role pod needs --pod and --max-keys, with at most one --namespace and no project or cloud")
+	}
+	return nil
+}
+
+type tokensListFlags struct {
+	kit.Listing
+
+	cloud cloudName
+}
+
+func (l *tokensListFlags) command(a *kit.App) *cobra.Command {
+	cmd := l.ByNamespace(l.List(a, "list", "List access tokens", kit.NoArguments, l.run))
+	l.ByState(cmd, []string{"active", "expired", "suspended"})
+	cmd.Flags().Var(&l.cloud, "cloud", "list only the tokens of this cloud's users, which operators may too")
+	kit.WithoutVariable(cmd, "cloud")
+	return cmd
+}
+
+func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	list, err := l.cloud.tokens(ctx, c)
+	if err != nil {
+		return err
+	}
+	list = slices.DeleteFunc(list, func(t wire.Token) bool {
+		return !l.HasState(tokenState(t)) || l.OnlyNamespace != "" && !slices.Contains(t.Namespaces, l.OnlyNamespace)
+	})
+	return l.Print(cmd.OutOrStdout(), wire.TokenList{Tokens: list}, func(g *kit.Grid) {
+		g.Header("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY")
+		for _, t := range list {
+			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiry(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy)
+		}
+		g.Note("%s, without those of the servers' --token-hashes", kit.Plural(len(list), "token"))
+	})
+}
+
+func namespacesOf(t wire.Token) string { return joined("/", strings.Join(t.Namespaces, ","), t.Pod) }
+
+func tokenState(t wire.Token) string {
+	switch {
+	case t.Suspended:
+		return "suspended"
+	case t.Expired:
+		return "expired"
+	}
+	return "active"
+}
+
+func expiry(t wire.Token) string {
+	switch {
+	case t.Suspended:
+		return "suspended by a restore"
+	case t.Expires.IsZero():
+		return "never"
+	case t.Expired:
+		return t.Expires.UTC().Format(time.RFC3339) + " (expired)"
+	}
+	return t.Expires.UTC().Format(time.RFC3339)
+}
+
+func limitsOf(t wire.Token) string {
+	switch {
+	case t.Pod != "":
+		return ", limited to pod " + namespacesOf(t) + " with at most " + kit.Plural(t.MaxKeys, "key")
+	case t.Cloud != "":
+		return ", limited to " + projectsOf(t)
+	case t.Role == wire.TokenRoleUser:
+		return ", for ANY ONE cloud of project " + projectsOf(t) + ": the first that its holder requests (choose it yourself with --cloud)"
+	}
+	var text string
+	if len(t.Namespaces) > 0 {
+		text += ", limited to the namespaces " + strings.Join(t.Namespaces, ", ")
+	}
+	if len(t.Projects) > 0 {
+		text += ", limited to the projects " + strings.Join(t.Projects, ", ")
+	}
+	return text
+}
+
+type tokensRevokeFlags struct {
+	kit.Connection
+
+	cloud cloudName
+}
+
+func (f *tokensRevokeFlags) command(a *kit.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "revoke ID",
+		Short: "Revoke an access token",
+		Long: `Revoke an access token, by its ID from keysteward tokens list. The leader rejects it at
+once, other servers as soon as they receive the change. A server that is disconnected
+from the others still answers stale reads (/assignments, --consistency stale) with this
+token, but changes nothing and discloses no secret.
+
+` + kit.ExitHelp,
+		Args: kit.OneArgument("token ID"),
+		RunE: f.With(a, f.run),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	cmd.Flags().Var(&f.cloud, "cloud", "logical cloud of a token with the role user; operators need it")
+	kit.WithoutVariable(cmd, "cloud")
+	return cmd
+}
+
+func (f *tokensRevokeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	if strings.HasPrefix(args[0], "kst_") {
+		return kit.Usagef("this is a token, not its ID: see keysteward tokens list for the ID. Revoke the token, because others can read command lines")
+	}
+	if err := f.cloud.revoke(ctx, c, args[0]); err != nil || f.Quiet {
+		return err
+	}
+	fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("token %s revoked", args[0])))
+	return nil
+}

@@ -1,0 +1,86 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+// cloudName is the flag --cloud of the commands for tokens. The project is empty if it is not given.
+type cloudName struct{ project, cloud string }
+
+func (n *cloudName) String() string { return strings.TrimPrefix(n.project+"/"+n.cloud, "/") }
+
+func (*cloudName) Type() string { return "PROJECT/CLOUD" }
+
+func (n *cloudName) Set(text string) error {
+	n.project, n.cloud = "", text
+	if project, cloud, both := strings.Cut(text, "/"); both {
+		n.project, n.cloud = project, cloud
+	}
+	if n.cloud == "" {
+		return errors.New("expected PROJECT/CLOUD")
+	}
+	return nil
+}
+
+func (n *cloudName) check() error {
+	if n.project == "" {
+		return kit.Usagef("--cloud %q: expected PROJECT/CLOUD", n.cloud)
+	}
+	return nil
+}
+
+func (n *cloudName) tokens(ctx context.Context, c *client.Client) ([]wire.Token, error) {
+	if n.cloud == "" {
+		return c.Tokens(ctx)
+	}
+	if err := n.check(); err != nil {
+		return nil, err
+	}
+	return c.CloudTokens(ctx, n.project, n.cloud)
+}
+
+func (n *cloudName) revoke(ctx context.Context, c *client.Client, id string) error {
+	if n.cloud == "" {
+		return c.RevokeToken(ctx, id)
+	}
+	if err := n.check(); err != nil {
+		return err
+	}
+	return c.RevokeCloudToken(ctx, n.project, n.cloud, id)
+}
+
+// limitToCloud adds --cloud and --user to a grant.
+func (f *tokensCreateFlags) limitToCloud(cmd *cobra.Command, grant *client.TokenGrant) error {
+	if f.cloud.cloud == "" {
+		if f.user != "" || grant.Role == wire.TokenRoleUser && len(grant.Projects) != 1 {
+			return kit.Usagef("--role user and --user need --cloud PROJECT/CLOUD")
+		}
+		return kit.RequireFlags(cmd, "role")
+	}
+	grant.Role, grant.Cloud, grant.User = cmp.Or(grant.Role, wire.TokenRoleUser), f.cloud.cloud, f.user
+	if project := f.cloud.project; project != "" && !slices.Contains(grant.Projects, project) {
+		grant.Projects = append(grant.Projects, project)
+	}
+	if grant.Role != wire.TokenRoleUser || len(grant.Projects) != 1 || len(grant.Namespaces) > 0 {
+		return kit.Usagef("--cloud needs the role user and PROJECT/CLOUD, without other projects or namespaces")
+	}
+	return kit.RejectEmptyLimits(cmd, "user")
+}
+
+func projectsOf(t wire.Token) string {
+	projects := strings.Join(t.Projects, ",")
+	if t.Cloud == "" {
+		return projects
+	}
+	return projects + "/" + t.Cloud + " as " + t.User
+}

@@ -1,0 +1,176 @@
+package clouds
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
+)
+
+// waitTimeout is the default of --timeout with --wait.
+const waitTimeout = 10 * time.Minute
+
+type cloudActionFlags struct {
+	kit.Listing
+
+	action client.CloudAction
+	wait   bool
+}
+
+func actionCommands(a *kit.App) []*cobra.Command {
+	return []*cobra.Command{
+		actionCommand(a, client.Instantiate, "Apply a logical cloud to its clusters", `Apply a logical cloud to its clusters: namespace, quotas, permissions, and a certificate
+for its user in each. The user gets a new key. Repeating the command changes nothing; after
+a failure it tries again, like update.`),
+		actionCommand(a, client.Update, "Apply changes to the clusters", `Apply the pending changes of a logical cloud to its clusters: see "keysteward clouds status".
+Keys and valid certificates do not change; denied or failed certificates are requested
+again. The cloud is removed from the cluster of a deleted reference, as by terminate.`),
+		actionCommand(a, client.Terminate, "Remove a logical cloud from its clusters", `Remove a logical cloud from its clusters. Its key and certificates are deleted at once, then
+the applied objects. The namespace is deleted, with everything in it, only if Keysteward
+created it.`),
+		actionCommand(a, client.RotateKey, "Rotate the key of a logical cloud's user", `Rotate the key of a logical cloud's user, and issue new certificates. The cloud must be
+instantiated. Kubeconfigs with the old key stop working as soon as the clusters have the
+new permissions; those that run "keysteward credential" get the new certificate automatically.`),
+	}
+}
+
+func actionCommand(a *kit.App, action client.CloudAction, short, long string) *cobra.Command {
+	f := &cloudActionFlags{action: action}
+	cmd := &cobra.Command{
+		Use: string(action) + " PROJECT CLOUD", Short: short,
+		Long: long + `
+
+With --wait the command waits for the result, up to --timeout (then ` + waitTimeout.String() + ` by default): exit
+code 1 after a failure, 3 after a timeout. Interrupting does not stop the operation.
+
+` + kit.ExitHelp,
+		Example: "  keysteward clouds " + string(action) + " shop web --wait",
+		Args:    namedArguments(cloudParents...),
+		RunE:    f.Checked(func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) }),
+	}
+	f.Connection.AddTo(cmd, kit.DefaultTimeout)
+	f.Output.AddTo(cmd)
+	cmd.Flags().BoolVar(&f.wait, "wait", false, "wait for the result")
+	return cmd
+}
+
+func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
+	if f.wait && !cmd.Flags().Changed("timeout") {
+		f.Timeout = waitTimeout
+	}
+	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+		status, started, err := f.start(ctx, c, args[0], args[1])
+		if err == nil && f.wait && status.State != wire.CloudStateCreated {
+			status, err = awaitCloud(a, ctx, cmd, c, args[0], args[1], f.action, f.Quiet)
+		}
+		if err != nil {
+			return err
+		}
+		sentence := fmt.Sprintf("logical cloud %s/%s is %s", args[0], args[1], status.State)
+		if started && !f.wait {
+			sentence = fmt.Sprintf("%s of logical cloud %s/%s started: see keysteward clouds status %[2]s %[3]s", f.action, args[0], args[1])
+		}
+		if !f.Quiet {
+			printNotes(cmd, pendingNotes(status)...)
+		}
+		return f.PrintResult(cmd.OutOrStdout(), status, sentence)
+	})(cmd, args)
+}
+
+// start sends the action. It is no error if the cloud has, or is about to have, the action's result.
+func (f *cloudActionFlags) start(ctx context.Context, c *client.Client, project, cloud string) (_ wire.LogicalCloudStatus, started bool, _ error) {
+	status, refusal := c.Act(ctx, project, cloud, f.action)
+	if !client.IsType(refusal, client.TypeWrongState) {
+		return status, true, refusal
+	}
+	status, err := c.CloudStatus(ctx, project, cloud)
+	switch live := cloudfile.IsLive(status.State); {
+	case err != nil:
+		return status, false, err
+	case f.action == client.Instantiate && status.State == wire.CloudStateInstantiateFailed:
+		status, err = c.Act(ctx, project, cloud, client.Update)
+		return status, true, err
+	case f.action == client.Instantiate && live, f.action == client.Terminate && !live:
+		return status, false, nil
+	}
+	return status, false, refusal
+}
+
+// awaitCloud reports the progress in each cluster until an action is done, then the warnings.
+func awaitCloud(a *kit.App, ctx context.Context, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool) (wire.LogicalCloudStatus, error) {
+	p := &clusterProgress{meter: a.Meter(cmd.ErrOrStderr(), quiet)}
+	status, err := c.AwaitCloud(ctx, project, cloud, isSettled, p.show)
+	if err != nil {
+		return status, err
+	}
+	printNotes(cmd, clusterWarnings(status)...)
+	wanted := wire.CloudStateInstantiated
+	if action == client.Terminate {
+		wanted = wire.CloudStateTerminated
+	}
+	if status.State != wanted {
+		return status, fmt.Errorf("logical cloud %s/%s is %s%s", project, cloud, status.State, firstReason(status))
+	}
+	return status, nil
+}
+
+// isSettled also waits for a cluster that a cloud leaves, unless that has a problem. The cloud's state
+// does not, because the cluster may be lost.
+func isSettled(s wire.LogicalCloudStatus) bool {
+	if s.State == wire.CloudStateInstantiated {
+		leaving := func(c wire.CloudClusterStatus) bool { return c.Step == wire.CloudStepRemove && c.Reason.Code == "" }
+		return !slices.ContainsFunc(s.Clusters, leaving)
+	}
+	return s.State != wire.CloudStateInstantiating && s.State != wire.CloudStateTerminating
+}
+
+// firstReason describes the first cluster with a problem.
+func firstReason(s wire.LogicalCloudStatus) string {
+	for _, cluster := range s.Clusters {
+		if cluster.Reason.Code != "" {
+			return fmt.Sprintf(": cluster %s: %s (%s)", cluster.Reference, cluster.Reason.Message, cluster.Reason.Code)
+		}
+	}
+	return ""
+}
+
+// clusterProgress prints a line for each change in a cluster.
+type clusterProgress struct {
+	meter   *kit.Meter
+	printed map[string]string // last line by cluster reference
+}
+
+func (p *clusterProgress) show(s wire.LogicalCloudStatus) {
+	if p.printed == nil {
+		p.printed = map[string]string{}
+	}
+	for _, cluster := range s.Clusters {
+		if line := clusterLine(cluster); p.printed[cluster.Reference] != line {
+			p.printed[cluster.Reference] = line
+			p.meter.Say(line)
+		}
+	}
+}
+
+func clusterLine(c wire.CloudClusterStatus) string {
+	switch c.Step {
+	case wire.CloudStepReady, wire.CloudStepRemoved, wire.CloudStepDenied, wire.CloudStepFailed:
+		return c.Reference + ": " + string(c.Step) + because(c.Reason)
+	default:
+		return c.Reference + ": waiting for " + string(c.Step) + because(c.Reason)
+	}
+}
+
+func because(r wire.WaitReason) string {
+	if r.Code == "" {
+		return ""
+	}
+	return ": " + r.Message + " (" + r.Code + ")"
+}

@@ -1,0 +1,165 @@
+package clouds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
+)
+
+const applyHelp = `Create or change logical clouds from files, apply them to their clusters, and wait for the
+result. Missing projects are created. Repeating the command changes nothing. "keysteward
+clouds get PROJECT CLOUD -o yaml" writes such a file:
+
+  apiVersion: keysteward.io/v1
+  kind: LogicalCloud
+  metadata: {project: shop, name: web}
+  spec:
+    namespace: web
+    clusters: [acme/eu]
+    users: [alice, bob]
+    clusterRoles: [view, {name: edit, users: [bob]}]
+    permissions:
+      - {name: restart, resources: [pods], verbs: [delete], users: [alice]}
+    quotas:
+      - {name: small, hard: {pods: 20, limits.memory: 8Gi}}
+    defaultLimits: {memory: 256Mi}
+
+Users, permissions and quotas that a file does not name are removed. Leaving a cluster
+DELETES the namespace there with its content, if Keysteward created it, so it needs --prune.
+
+`
+
+type applyFlags struct {
+	kit.Listing
+
+	files                    []string
+	dryRun, prune, all, wait bool
+}
+
+func ApplyCommand(a *kit.App) *cobra.Command {
+	f := &applyFlags{}
+	cmd := &cobra.Command{
+		Use: "apply -f FILE", Short: "Create or change logical clouds from files", Long: applyHelp + kit.ExitHelp, Args: kit.NoArguments,
+		Example: "  keysteward apply -f cloud.yaml\n  keysteward apply -f clouds/ --prune --all --dry-run",
+		RunE: f.Checked(f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+			return f.run(ctx, cmd, a, c)
+		})),
+	}
+	f.Connection.AddTo(cmd, waitTimeout)
+	f.Output.AddTo(cmd)
+	flags := cmd.Flags()
+	flags.StringArrayVarP(&f.files, "file", "f", nil, "YAML or JSON file with clouds, or a folder of them; -: standard input; repeat for more (required)")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show the differences and change nothing")
+	flags.BoolVar(&f.prune, "prune", false, "remove the clouds from clusters that they no longer name")
+	flags.BoolVar(&f.all, "all", false, "with --prune: terminate and delete all other clouds of the same projects")
+	flags.BoolVar(&f.wait, "wait", true, "wait until the clusters have the changes")
+	_ = cmd.MarkFlagFilename("file")
+	kit.WithoutVariable(cmd, "prune")
+	kit.WithoutVariable(cmd, "all")
+	return cmd
+}
+
+func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
+	if f.all && !f.prune {
+		return kit.Usagef("--all needs --prune")
+	}
+	clouds, err := readCloudFiles(cmd, f.files)
+	if err != nil {
+		return err
+	}
+	r := &applyRun{flags: f, out: cmd.OutOrStdout(), plans: []*cloudfile.Plan{}}
+	var started []*cloudfile.Plan
+	for _, cloud := range clouds {
+		plan, err := cloudfile.NewPlan(ctx, c, cloud, f.prune)
+		if r.failed = errors.Join(r.failed, err); err == nil && r.start(ctx, plan) && f.wait {
+			started = append(started, plan)
+		}
+		if ctx.Err() != nil || errors.Is(err, client.ErrUnavailable) || client.IsType(err, client.TypeUnauthenticated) {
+			return errors.Join(r.failed, ctx.Err())
+		}
+	}
+	r.pruneOthers(ctx, cmd, c, clouds)
+	for _, plan := range started {
+		status, err := awaitCloud(a, ctx, cmd, c, plan.Project, plan.Cloud, client.Update, f.Quiet || plan.Action == "")
+		if r.failed = errors.Join(r.failed, err); err == nil && plan.Action != "" {
+			r.say("logical cloud %s/%s is %s", plan.Project, plan.Cloud, status.State)
+		}
+	}
+	return r.end()
+}
+
+// applyRun continues with the other clouds after one has failed.
+type applyRun struct {
+	flags  *applyFlags
+	out    io.Writer
+	plans  []*cloudfile.Plan
+	failed error
+}
+
+// start shows a plan and reports whether it was applied.
+func (r *applyRun) start(ctx context.Context, plan *cloudfile.Plan) bool {
+	r.plans = append(r.plans, plan)
+	if len(plan.Changes) == 0 && plan.Action == "" {
+		r.say("%s/%s: unchanged", plan.Project, plan.Cloud)
+	} else {
+		r.say("%s/%s: %s", plan.Project, plan.Cloud, plan.Action)
+	}
+	signs := map[string]string{cloudfile.Add: "+", cloudfile.Modify: "~", cloudfile.Remove: "-", cloudfile.Keep: "! kept:"}
+	for _, change := range plan.Changes {
+		r.say("  %s %s %s", signs[change.Operation], change.Kind, change.Name)
+		for _, line := range change.Details {
+			r.say("      %s", line)
+		}
+	}
+	return !r.flags.dryRun && r.succeeded(plan, plan.Apply(ctx))
+}
+
+func (r *applyRun) succeeded(plan *cloudfile.Plan, err error) bool {
+	if err != nil {
+		r.failed = errors.Join(r.failed, fmt.Errorf("%s/%s: %w", plan.Project, plan.Cloud, err))
+	}
+	return err == nil
+}
+
+// pruneOthers deletes nothing after a failure: the failed cloud may be the successor of another.
+func (r *applyRun) pruneOthers(ctx context.Context, cmd *cobra.Command, c *client.Client, clouds []*cloudfile.Cloud) {
+	if !r.flags.all || r.failed != nil {
+		return
+	}
+	var others, started []*cloudfile.Plan
+	others, r.failed = cloudfile.PlanOthers(ctx, c, clouds)
+	for _, plan := range others {
+		if r.start(ctx, plan) {
+			started = append(started, plan)
+		}
+	}
+	for _, plan := range started {
+		status, err := plan.Delete(ctx)
+		if printNotes(cmd, clusterWarnings(status)...); r.succeeded(plan, err) {
+			r.say("logical cloud %s/%s deleted", plan.Project, plan.Cloud)
+		}
+	}
+}
+
+func (r *applyRun) end() error {
+	if r.flags.Form != kit.OutputTable {
+		return errors.Join(r.failed, r.flags.Print(r.out, r.plans, nil))
+	}
+	if r.flags.dryRun {
+		r.say("dry run: nothing was changed")
+	}
+	return r.failed
+}
+
+func (r *applyRun) say(format string, args ...any) {
+	if r.flags.Form == kit.OutputTable && !r.flags.Quiet {
+		fmt.Fprintln(r.out, kit.OneLine(fmt.Sprintf(format, args...)))
+	}
+}

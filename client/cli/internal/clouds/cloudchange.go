@@ -1,0 +1,49 @@
+package clouds
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
+)
+
+// cloudChange is what follows a command that changed a logical cloud or one of its parts.
+type cloudChange struct{ planned, update bool }
+
+// addTo is for commands whose first arguments are project and cloud, if planned.
+func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
+	if f.planned = planned; planned {
+		cmd.Flags().BoolVar(&f.update, "update", false, "apply this and all other pending changes to the clusters, and wait")
+	}
+}
+
+// finish updates the clusters, or says that this is still needed.
+func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string, quiet bool) error {
+	if !f.planned || quiet && !f.update {
+		return nil
+	}
+	project, cloud := args[0], args[1]
+	status, err := c.CloudStatus(ctx, project, cloud)
+	switch {
+	case err != nil && !f.update:
+		printNotes(cmd, fmt.Sprintf("if the cloud is instantiated, run keysteward clouds update %s %s (%v)", project, cloud, err))
+		return nil
+	case !f.update:
+		printNotes(cmd, pendingNotes(status)...)
+	case err == nil && cloudfile.IsLive(status.State):
+		if _, err = c.Act(ctx, project, cloud, client.Update); err == nil {
+			_, err = awaitCloud(a, ctx, cmd, c, project, cloud, client.Update, quiet)
+		}
+	case err == nil:
+		printNotes(cmd, fmt.Sprintf("warning: %s/%s is %s: the change reaches no cluster until you instantiate it",
+			project, cloud, status.State))
+	}
+	if err != nil {
+		return fmt.Errorf("the change is stored; continue with keysteward clouds update %s %s --wait: %w", project, cloud, err)
+	}
+	return nil
+}

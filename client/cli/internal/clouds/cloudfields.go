@@ -1,0 +1,127 @@
+package clouds
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
+)
+
+type cloudFields struct {
+	namespace, algorithm, expiration, podSecurity string
+	users, groups, roles, requests, limits        []string
+	labels                                        map[string]string
+
+	key     wire.KeyAlgorithm
+	seconds int64
+}
+
+func (f *cloudFields) addTo(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVarP(&f.namespace, "namespace", "n", "", "namespace in each cluster (required to create)")
+	flags.Var(repeatedText{&f.users}, "user", "user name; repeat the flag to name all users, the default one first (required to create)")
+	flags.StringArrayVar(&f.groups, "group", nil, "group that the clusters authenticate themselves; repeat the flag to name all groups")
+	flags.StringSliceVar(&f.roles, "cluster-role", nil, "existing ClusterRoles that all users and groups get in the namespace, such as view or edit")
+	flags.StringToStringVar(&f.labels, "label", nil, "namespace labels, such as team=web; repeat the flag or separate them by commas")
+	flags.StringSliceVar(&f.requests, "default-requests", nil, "requests of containers that state none, such as cpu=100m; '': none")
+	flags.StringSliceVar(&f.limits, "default-limits", nil, "limits of containers that state none, such as cpu=500m,memory=512Mi; '': none")
+	flags.StringVar(&f.podSecurity, "pod-security", "", "Pod Security Standard of the namespace: "+strings.Join(cloudfile.PodSecurityLevels, ", "))
+	flags.StringVar(&f.algorithm, "key-algorithm", cloudfile.KeyAlgorithms[0], "algorithm of the users' keys: "+strings.Join(cloudfile.KeyAlgorithms, ", "))
+	flags.StringVar(&f.expiration, "expiration", "0", "certificate lifetime, 10m to 3650d; 0: default of the cluster's signer")
+	kit.Complete(cmd, "key-algorithm", cloudfile.KeyAlgorithms...)
+	kit.Complete(cmd, "pod-security", cloudfile.PodSecurityLevels...)
+	kit.Complete(cmd, "cluster-role", "view", "edit", "admin")
+}
+
+// repeatedText is a flag that was released as a string, and can now be repeated.
+type repeatedText struct{ values *[]string }
+
+func (r repeatedText) String() string { return strings.Join(*r.values, ",") }
+
+func (repeatedText) Type() string { return "string" }
+
+func (r repeatedText) Set(value string) error {
+	*r.values = append(*r.values, value)
+	return nil
+}
+
+func (f *cloudFields) check(cmd *cobra.Command, fresh bool) (err error) {
+	if fresh {
+		if err := kit.RequireFlags(cmd, "namespace", "user"); err != nil {
+			return err
+		}
+	}
+	if f.key, err = cloudfile.KeyAlgorithm(f.algorithm); err != nil {
+		return kit.Usagef("--key-algorithm %w", err)
+	}
+	if f.seconds, err = cloudfile.Expiration(f.expiration); err != nil {
+		return kit.Usagef("--expiration %w", err)
+	}
+	if _, err := cloudfile.WithPodSecurity(nil, cmp.Or(f.podSecurity, "none")); err != nil {
+		return kit.Usagef("--pod-security %w", err)
+	}
+	for _, pair := range slices.Concat(f.requests, f.limits) {
+		if !strings.Contains(pair, "=") {
+			return kit.Usagef("--default-requests and --default-limits: %.64q: expected NAME=QUANTITY, such as memory=512Mi", pair)
+		}
+	}
+	for _, user := range f.users {
+		if strings.Contains(user, ",") {
+			printNotes(cmd, "warning: "+kit.Quoted([]string{user})+" is the name of one user: repeat --user for several")
+		}
+	}
+	return nil
+}
+
+func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Client, _ []string, l *wire.LogicalCloud) (err error) {
+	s, fresh := &l.Spec, l.Spec.Namespace == ""
+	l.Status = wire.LogicalCloudSummary{}
+	for flag, set := range map[string]func(){
+		"namespace":        func() { s.Namespace = f.namespace },
+		"user":             func() { cloudfile.SetUsers(s, f.users) },
+		"group":            func() { s.Groups = f.groups },
+		"label":            func() { s.Labels = replaceLabels(s.Labels, f.labels) },
+		"key-algorithm":    func() { s.KeyAlgorithm = f.key },
+		"expiration":       func() { s.ExpirationSeconds = f.seconds },
+		"default-requests": func() { s.DefaultRequests = quantities(f.requests) },
+		"default-limits":   func() { s.DefaultLimits = quantities(f.limits) },
+		"cluster-role": func() {
+			s.ClusterRoles = kit.Each(f.roles, func(name string) wire.CloudClusterRole { return wire.CloudClusterRole{Name: name} })
+		},
+	} {
+		if fresh || cmd.Flags().Changed(flag) {
+			set()
+		}
+	}
+	cloudfile.TrimGrants(s)
+	if f.podSecurity != "" {
+		s.Labels, err = cloudfile.WithPodSecurity(s.Labels, f.podSecurity)
+	}
+	return err
+}
+
+func quantities(list []string) map[string]string {
+	all := map[string]string{}
+	for _, pair := range list {
+		name, amount, _ := strings.Cut(pair, "=")
+		all[name] = amount
+	}
+	return all
+}
+
+// replaceLabels keeps pod security, which only --pod-security none removes.
+func replaceLabels(old, given map[string]string) map[string]string {
+	labels := map[string]string{}
+	maps.Copy(labels, old)
+	maps.DeleteFunc(labels, func(name, _ string) bool { return !strings.HasPrefix(name, cloudfile.PodSecurityPrefix) })
+	maps.Copy(labels, given)
+	return labels
+}

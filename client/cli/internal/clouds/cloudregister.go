@@ -1,0 +1,201 @@
+package clouds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/kubeaccount"
+	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+)
+
+const registerHelp = `The servers authenticate to the Kubernetes cluster with one context of the kubeconfig: the
+current one, or --kube-context. Only this context is sent, with the content of the files it
+refers to. It is stored encrypted and never shown again. It must use a client certificate
+or a long-lived token. Exec plugins, proxies, insecure-skip-tls-verify and impersonation
+are rejected.
+
+With --create-account the context is an administrator's, may use an exec plugin, and stays
+on this machine. The command creates the service account kube-system/` + kubeaccount.Name + `
+with the permissions that Keysteward needs, and sends its token. That account can grant
+any permission, so it is as powerful as an administrator.
+
+A missing provider is created. Registering the same address again replaces the kubeconfig.
+Then the cluster is tested, as by "keysteward clouds clusters check". Problems are printed,
+but the cluster stays registered and the exit code is 0.
+
+` + kit.ExitHelp
+
+type registerFlags struct {
+	kit.Listing
+
+	replace                           bool // the command is update
+	description                       metadataFlags
+	kubeconfig, context, userEndpoint string
+	createAccount, noCheck            bool
+	addressOnly                       bool
+	csrStatus                         string
+}
+
+func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
+	cmd := f.Listing.Command(a, use, short, namedArguments("cluster provider", "Kubernetes cluster"), f.run)
+	cmd.Long = short + ".\n\n" + registerHelp
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if refused, ok := errors.AsType[*kubeconfig.Refused](kubeconfig.CheckServer(f.userEndpoint)); ok && f.userEndpoint != "" {
+			return kit.Usagef("--user-endpoint: %s", refused.Reason)
+		}
+		if f.csrStatus != "" && f.csrStatus != "watch" && f.csrStatus != "monitor" {
+			return kit.Usagef("--csr-status: expected watch or monitor, got %q", f.csrStatus)
+		}
+		if f.createAccount && (f.addressOnly || f.csrStatus == "monitor") {
+			return kit.Usagef("--create-account creates an account that watches CSRs: use it without --address-only and --csr-status monitor")
+		}
+		return kit.RequireFlags(cmd, "kubeconfig")
+	}
+	f.description.addTo(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig file for the cluster, also in base64 or in a Secret; -: standard input (required)")
+	flags.StringVar(&f.context, "context", "", "context of the kubeconfig (default: the current one)")
+	flags.StringVar(&f.userEndpoint, "user-endpoint", "", "URL of the API server in users' kubeconfigs; empty: the registered one")
+	flags.BoolVar(&f.createAccount, "create-account", false, "create a service account with the kubeconfig, and register that instead")
+	flags.BoolVar(&f.addressOnly, "address-only", false, "send only the address and CA, for a provider with --via-rsync")
+	flags.StringVar(&f.csrStatus, "csr-status", "", "source of the status of CSRs: watch, or monitor for EMCO's agent (default: unchanged, at first watch)")
+	flags.BoolVar(&f.noCheck, "no-check", false, "do not test the cluster")
+	_ = cmd.MarkFlagFilename("kubeconfig")
+	return cmd
+}
+
+// read flattens the kubeconfig and checks it as the servers do.
+func (f *registerFlags) read() (flat []byte, cluster kubeconfig.Cluster, err error) {
+	path := f.kubeconfig
+	if path == "-" {
+		path = os.Stdin.Name()
+	}
+	if _, err := os.Stat(path); err != nil {
+		if len(filepath.SplitList(path)) > 1 { // or a kubeconfig itself, which must not be printed
+			return nil, cluster, errors.New("--kubeconfig: expected the name of one file; join several with kubectl config view --raw --minify --flatten")
+		}
+		return nil, cluster, fmt.Errorf("--kubeconfig: %w", err)
+	}
+	if flat, err = kubefile.Flatten(path, f.context); err != nil {
+		return nil, cluster, err
+	}
+	switch {
+	case f.createAccount:
+		cluster, err = kubeaccount.WithToken(flat, "not-created-yet")
+	case f.addressOnly:
+		cluster, err = kubeconfig.ParseAddress(flat)
+	default:
+		cluster, err = kubeconfig.Parse(flat)
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w", f.kubeconfig, err)
+	}
+	return flat, cluster, err
+}
+
+func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	flat, cluster, err := f.read()
+	defer clear(flat)
+	if err != nil {
+		return err
+	}
+	metadata, exists, err := f.prepare(ctx, cmd, c, args, cluster.Server)
+	if err != nil {
+		return err
+	}
+	if f.createAccount {
+		if cluster, err = kubeaccount.Create(ctx, flat); err != nil {
+			return err
+		}
+		f.note(cmd, "service account kube-system/"+kubeaccount.Name+" applied, with its Secret, ClusterRole and ClusterRoleBinding")
+	}
+	spec := wire.KubernetesClusterSpec{CSRStatus: f.csrStatus}
+	if cmd.Flags().Changed("user-endpoint") {
+		spec.UserEndpoint = &f.userEndpoint
+	}
+	clusters := c.KubernetesClusters(args[0]).WithSpec(spec)
+	send, past := clusters.Register, "registered"
+	if f.replace {
+		send, past = clusters.Replace, "changed"
+	} else if exists {
+		send, past = clusters.Replace, "registered again: its kubeconfig was replaced"
+	}
+	f.description.apply(cmd, &metadata)
+	text := cluster.Canonical()
+	defer clear(text)
+	kept, err := send(ctx, metadata, text)
+	if err != nil {
+		return err
+	}
+	f.noteExpiry(cmd, cluster.NotAfter(), args)
+	err = f.PrintResult(cmd.OutOrStdout(), kept, fmt.Sprintf("Kubernetes cluster %s at %s %s", strings.Join(args, "/"), cluster.Server, past))
+	if !f.noCheck {
+		f.test(ctx, cmd, clusters, args)
+	}
+	return err
+}
+
+// prepare finds an earlier registration, or makes sure that the provider exists.
+func (f *registerFlags) prepare(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, server string) (_ wire.ObjectMetadata, exists bool, _ error) {
+	old, err := c.KubernetesClusters(args[0]).Get(ctx, args[1])
+	if at := old.Status.Server; err == nil && !f.replace && at != "" && at != server {
+		err = fmt.Errorf("cluster %s/%s already exists, at %s: choose another name, or move it to %s with keysteward clouds clusters update", args[0], args[1], at, server)
+	}
+	if f.replace || !client.IsType(err, client.TypeNotFound) {
+		return old.Metadata, true, err
+	}
+	if _, err = c.ClusterProviders().Get(ctx, args[0]); client.IsType(err, client.TypeNotFound) && !f.addressOnly {
+		if _, err = c.ClusterProviders().Create(ctx, wire.ClusterProvider{Metadata: wire.ObjectMetadata{Name: args[0]}}); err == nil {
+			f.note(cmd, "cluster provider "+args[0]+" created")
+		}
+	}
+	if client.IsType(err, client.TypeExists) {
+		err = nil
+	}
+	return wire.ObjectMetadata{Name: args[1]}, false, err
+}
+
+// test prints problems even with --quiet.
+func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters client.KubernetesClusters, args []string) {
+	again := "keysteward clouds clusters check " + strings.Join(args, " ")
+	result, err := clusters.Check(ctx, args[1])
+	switch p, answered := errors.AsType[*client.Problem](err); {
+	case answered && (p.Status == http.StatusNotFound || p.Status == http.StatusMethodNotAllowed):
+		f.note(cmd, "note: the leader's version cannot test clusters")
+	case err != nil:
+		printNotes(cmd, fmt.Sprintf("warning: not tested: %v; run %s", err, again))
+	case result.Usable:
+		f.note(cmd, checkReport(result)...)
+	default:
+		printNotes(cmd, append(checkReport(result), "warning: logical clouds cannot use this cluster yet: fix that, then run "+again)...)
+	}
+}
+
+func (f *registerFlags) noteExpiry(cmd *cobra.Command, ends time.Time, args []string) {
+	advice := " at " + kit.TimeText(ends) + "; replace it with keysteward clouds clusters update " + strings.Join(args, " ") + " (that of --create-account does not expire)"
+	switch {
+	case ends.IsZero():
+	case time.Now().After(ends):
+		printNotes(cmd, "warning: the kubeconfig's credential EXPIRED"+advice)
+	default:
+		f.note(cmd, "note: the kubeconfig's credential expires"+advice)
+	}
+}
+
+func (f *registerFlags) note(cmd *cobra.Command, lines ...string) {
+	if !f.Quiet {
+		printNotes(cmd, lines...)
+	}
+}

@@ -1,0 +1,129 @@
+package clouds
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
+)
+
+// specEdit changes one entry of a list in a cloud's spec.
+type specEdit func(s *wire.LogicalCloudSpec, name string) error
+
+// subjectCommands change single users, groups and ClusterRoles; "clouds change" replaces all.
+func subjectCommands(a *kit.App) []*cobra.Command {
+	var grant wire.CloudClusterRole
+	addRole := specCommand(a, "add", "ClusterRole", func(s *wire.LogicalCloudSpec, name string) error {
+		grant.Name = name
+		if at := grantIndex(s, name); at < 0 {
+			s.ClusterRoles = append(s.ClusterRoles, grant)
+		} else if old := grantText(s.ClusterRoles[at]); old != grantText(grant) {
+			return fmt.Errorf("already granted as %s: delete it, then add it for all who need it", old)
+		}
+		return nil
+	})
+	addRole.Example = "  keysteward clouds roles add shop web edit --users alice --update"
+	addRole.Flags().StringSliceVar(&grant.Users, "users", nil, "users of the cloud who get it (default: all users and groups)")
+	addRole.Flags().StringSliceVar(&grant.Groups, "groups", nil, "groups of the cloud that get it (default: all users and groups)")
+	addRole.PreRunE = func(cmd *cobra.Command, _ []string) error { return kit.RejectEmptyLimits(cmd, "users", "groups") }
+	return []*cobra.Command{
+		kit.Group("users", "Add and delete users of a logical cloud", specCommand(a, "add", "user", addCloudUser), specCommand(a, "delete", "user", deleteCloudUser)),
+		kit.Group("groups", "Add and delete groups of a logical cloud", specCommand(a, "add", "group", addCloudGroup), specCommand(a, "delete", "group", deleteCloudGroup)),
+		kit.Group("roles", "Grant existing ClusterRoles in a cloud's namespace", addRole, specCommand(a, "delete", "ClusterRole", deleteGrant)),
+	}
+}
+
+func specCommand(a *kit.App, verb, what string, edit specEdit) *cobra.Command {
+	l, change := &kit.Listing{}, &cloudChange{}
+	short, past := "Add a "+what+" to a logical cloud", "added"
+	if verb == "delete" {
+		short, past = "Remove a "+what+" from a logical cloud", "deleted"
+	}
+	cmd := l.Command(a, verb+" PROJECT CLOUD NAME", short, namedArguments("project", "logical cloud", what),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			if args[2] == "" {
+				return kit.Usagef("the name of the %s is empty", what)
+			}
+			cloud, err := c.LogicalClouds(args[0]).Get(ctx, args[1])
+			if err != nil {
+				return err
+			}
+			subject := fmt.Sprintf("%s %s of logical cloud %s/%s", what, args[2], args[0], args[1])
+			if err := edit(&cloud.Spec, args[2]); err != nil {
+				return fmt.Errorf("%s: %w", subject, err)
+			}
+			if cloud, err = c.LogicalClouds(args[0]).Put(ctx, cloud); err != nil {
+				return err
+			}
+			return cmp.Or(l.PrintResult(cmd.OutOrStdout(), cloud, subject+" "+past), change.finish(ctx, cmd, a, c, args, l.Quiet))
+		})
+	change.addTo(cmd, true)
+	return cmd
+}
+
+var errNotInCloud = errors.New("not found: see keysteward clouds get")
+
+func addCloudUser(s *wire.LogicalCloudSpec, name string) error {
+	cloudfile.SetUsers(s, append(cloudfile.Users(*s), name))
+	return nil
+}
+
+func deleteCloudUser(s *wire.LogicalCloudSpec, name string) error {
+	users := cloudfile.Users(*s)
+	at := slices.Index(users, name)
+	switch {
+	case at < 0:
+		return errNotInCloud
+	case len(users) == 1:
+		return errors.New("a cloud needs a user: add another one first, or delete the permissions and roles")
+	}
+	cloudfile.SetUsers(s, slices.Delete(users, at, at+1))
+	cloudfile.TrimGrants(s)
+	return nil
+}
+
+func addCloudGroup(s *wire.LogicalCloudSpec, name string) error {
+	if !slices.Contains(s.Groups, name) {
+		s.Groups = append(s.Groups, name)
+	}
+	return nil
+}
+
+func deleteCloudGroup(s *wire.LogicalCloudSpec, name string) error {
+	at := slices.Index(s.Groups, name)
+	if at < 0 {
+		return errNotInCloud
+	}
+	s.Groups = slices.Delete(s.Groups, at, at+1)
+	cloudfile.TrimGrants(s)
+	return nil
+}
+
+func grantIndex(s *wire.LogicalCloudSpec, name string) int {
+	return slices.IndexFunc(s.ClusterRoles, func(r wire.CloudClusterRole) bool { return r.Name == name })
+}
+
+func deleteGrant(s *wire.LogicalCloudSpec, name string) error {
+	if grantIndex(s, name) < 0 {
+		return errNotInCloud
+	}
+	s.ClusterRoles = slices.DeleteFunc(s.ClusterRoles, func(r wire.CloudClusterRole) bool { return r.Name == name })
+	return nil
+}
+
+func subjectsText(users, groups []string) string {
+	return strings.Join(slices.Concat(users, kit.Each(groups, func(name string) string { return "group:" + name })), ",")
+}
+
+func grantText(r wire.CloudClusterRole) string {
+	return r.Name + "(" + cmp.Or(subjectsText(r.Users, r.Groups), "all") + ")"
+}

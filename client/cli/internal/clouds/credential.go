@@ -1,0 +1,198 @@
+package clouds
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/credential"
+)
+
+const cacheFor = time.Minute
+
+type credentialFlags struct {
+	kit.Connection
+
+	project, cloud, reference, user string
+	cacheFor                        time.Duration
+}
+
+func CredentialCommand(a *kit.App) *cobra.Command {
+	f := &credentialFlags{}
+	cmd := &cobra.Command{
+		Use:   "credential --project PROJECT --cloud CLOUD --ref REFERENCE",
+		Short: "Return a client certificate to kubectl (exec plugin)",
+		Long: `Return a client certificate to kubectl (exec plugin). Kubeconfigs from "keysteward
+kubeconfig get --exec" make kubectl and other client-go programs run this command (API
+client.authentication.k8s.io/v1). It prints the certificate and its PRIVATE KEY on standard
+output, or a service-account token if the cluster signs no certificates. The kubeconfig's
+access token, in ` + UserTokenVariable + `, overrides all other credentials.
+
+The certificate is cached in a file that only you can read, in keysteward/credentials of
+$XDG_CACHE_HOME (or ~/.cache). After --cache-for, the command checks whether the cluster
+has a newer one. While the cluster is unreachable, the cached certificate is used until it
+expires. If the cluster rejects the request, the cached certificate is deleted.
+
+` + kit.ExitHelp,
+		Example: "  keysteward credential --project shop --cloud web --ref eu --server https://node-1:8443 --token-file token",
+		Args:    kit.NoArguments,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+	}
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return f.check(cmd, a) }
+	f.AddTo(cmd, kit.DefaultTimeout)
+	f.Muted.Store(true)
+	flags := cmd.Flags()
+	flags.StringVar(&f.project, "project", "", "project of the logical cloud (required)")
+	flags.StringVar(&f.cloud, "cloud", "", "logical cloud (required)")
+	flags.StringVar(&f.reference, "ref", "", "cluster reference (required)")
+	flags.StringVar(&f.user, "user", "", "user of the cloud (default: that of the token, or the cloud's first one)")
+	flags.DurationVar(&f.cacheFor, "cache-for", cacheFor, "how long to use a cached certificate without checking for a newer one; 0: no cache")
+	kit.WithoutVariable(cmd, "user")
+	return cmd
+}
+
+func (f *credentialFlags) check(cmd *cobra.Command, a *kit.App) error {
+	if err := kit.RequireFlags(cmd, "project", "cloud", "ref"); err != nil {
+		return err
+	}
+	if f.cacheFor < 0 {
+		return kit.Usagef("--cache-for %s is negative", f.cacheFor)
+	}
+	info, _ := a.LookupEnv(credential.ExecInfo)
+	if err := credential.CheckExecInfo(info); err != nil {
+		return kit.UsageError(err)
+	}
+	return nil
+}
+
+// connect ignores the caller's own credentials if the kubeconfig has a token.
+func (f *credentialFlags) connect(cmd *cobra.Command, a *kit.App) (*client.Client, error) {
+	token, _ := a.LookupEnv(UserTokenVariable)
+	if token == "" {
+		return f.Open(cmd, a)
+	}
+	ca, _ := a.LookupEnv(userCAVariable)
+	f.Token, f.TokenFile, f.Cert = client.Token(token), "", ""
+	return client.New(client.Config{
+		Servers: f.Servers, Token: f.Token, CA: []byte(ca), RetryFor: -1,
+		Logger: f.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: f.Trouble(cmd),
+	})
+}
+
+func (f *credentialFlags) run(cmd *cobra.Command, a *kit.App) error {
+	c, err := f.connect(cmd, a)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := f.Limit(cmd.Context())
+	defer cancel()
+	err = f.answer(ctx, cmd, a, c)
+	if token, _ := a.LookupEnv(UserTokenVariable); token != "" && client.IsType(err, client.TypeUnauthenticated) {
+		// Not wrapped: the usual advice about --token-file would be wrong.
+		return errors.New("the access token of this kubeconfig has expired or was revoked: ask an operator for a new kubeconfig: " + err.Error())
+	}
+	return err
+}
+
+func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
+	log := f.Logger(cmd)
+	source := &credential.Source{
+		For: f.cacheFor, Means: meaning,
+		Warn: func(err error) { log.WarnContext(ctx, "continuing after error", "reason", err.Error()) },
+		Fetch: func(ctx context.Context, wait bool) (credential.Credential, error) {
+			f.Muted.Store(!wait) // kubectl's user waits only without a cached certificate
+			return f.fetch(ctx, c, wait)
+		},
+		Current: func(ctx context.Context, kept credential.Credential) (bool, error) {
+			return f.current(ctx, c, kept)
+		},
+	}
+	if f.cacheFor > 0 {
+		cache, err := f.cache(a)
+		if err != nil {
+			source.Warn(err)
+		}
+		source.Cache = cache
+	}
+	found, until, err := source.Get(ctx)
+	if err != nil {
+		return err
+	}
+	defer clear(found.Key)
+	return credential.Write(cmd.OutOrStdout(), found, until)
+}
+
+func (f *credentialFlags) fetch(ctx context.Context, c *client.Client, wait bool) (credential.Credential, error) {
+	o := f.options()
+	text, err := c.Kubeconfig(ctx, o)
+	if _, pending := errors.AsType[*client.KubeconfigPendingError](err); pending && wait {
+		o.Hold = 0
+		text, err = c.AwaitKubeconfig(ctx, o, nil)
+	}
+	if err != nil {
+		return credential.Credential{}, err
+	}
+	defer clear(text)
+	return credential.FromKubeconfig(text)
+}
+
+func (f *credentialFlags) options() client.KubeconfigOptions {
+	return client.KubeconfigOptions{Project: f.project, Cloud: f.cloud, Reference: f.reference, User: f.user, Hold: -1}
+}
+
+// current reports whether a certificate is the cluster's newest one. A token is always replaced,
+// because only Kubernetes knows whether its service account still exists.
+func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept credential.Credential) (bool, error) {
+	if kept.Token != "" {
+		return false, nil
+	}
+	serial, err := c.CertificateSerial(ctx, f.options())
+	if meaning(err) == credential.Gone {
+		return false, nil // this answer has no reason; that to the following request does
+	}
+	return serial == kept.Serial, err
+}
+
+// meaning classifies an error for the cached certificate.
+func meaning(err error) credential.Meaning {
+	if _, ok := errors.AsType[*client.KubeconfigPendingError](err); ok {
+		return credential.Pending
+	}
+	problem, answered := errors.AsType[*client.Problem](err)
+	switch {
+	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.DeadlineExceeded), answered && problem.Status >= 500:
+		return credential.Away
+	case answered:
+		return credential.Gone
+	}
+	return credential.Failed
+}
+
+// cache returns the file for this cloud, cluster and connection.
+func (f *credentialFlags) cache(a *kit.App) (*credential.Cache, error) {
+	folder, found := a.LookupEnv("XDG_CACHE_HOME")
+	if !found || !filepath.IsAbs(folder) {
+		var err error
+		if folder, err = os.UserCacheDir(); err != nil {
+			return nil, err
+		}
+	}
+	subject := strings.Join([]string{
+		strings.Join(slices.Sorted(slices.Values(f.Servers)), ","), f.project, f.cloud, f.reference, f.TokenFile, f.Cert,
+	}, "\n")
+	if f.Token != "" || f.user != "" {
+		subject += fmt.Sprintf("\n%s\n%x", f.user, sha256.Sum256([]byte(f.Token)))
+	}
+	return credential.OpenCache(filepath.Join(folder, "keysteward", "credentials"), subject)
+}

@@ -1,0 +1,2 @@
+// Package clouds has the commands for logical clouds and their kubeconfigs.
+package clouds

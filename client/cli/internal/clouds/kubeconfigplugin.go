@@ -1,0 +1,98 @@
+package clouds
+
+import (
+	"context"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// A kubeconfig sets these variables for "keysteward credential", so that it works on another
+// machine. Arguments would be visible to other users there.
+const (
+	UserTokenVariable = "KEYSTEWARD_USER_TOKEN"
+	userCAVariable    = "KEYSTEWARD_USER_CA"
+)
+
+// withPlugin delivers a kubeconfig with a token of the role user: a new one, or the caller's if it
+// has that role.
+func (f *kubeconfigFlags) withPlugin(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions, deliver func(*kubefile.Plugin) error) error {
+	expires, err := kit.ExpiryAfter(f.expiresIn)
+	if err != nil {
+		return err
+	}
+	plugin := &kubefile.Plugin{Command: a.Command(), Env: map[string]string{}, Args: func(reference string) []string {
+		return []string{"credential", "--project", o.Project, "--cloud", o.Cloud, "--ref", reference, "--server", strings.Join(f.Servers, ",")}
+	}}
+	if f.CAFile != "" {
+		if plugin.Env[userCAVariable], err = onlyCertificates(f.CAFile); err != nil {
+			return err
+		}
+	}
+	token := client.NewToken()
+	created, err := c.CreateToken(ctx, token, client.TokenGrant{
+		Name: "kubeconfig", Role: wire.TokenRoleUser, Projects: []string{o.Project}, Cloud: o.Cloud, User: o.User, Expires: expires,
+	})
+	if client.IsType(err, client.TypeForbidden) {
+		token, err = f.ownUserToken(ctx, c, err)
+	}
+	if err != nil {
+		return fmt.Errorf("--exec needs a token with the role user: %w", err)
+	}
+	plugin.Env[UserTokenVariable] = string(token)
+	switch err = deliver(plugin); {
+	case created.ID == "":
+	case err != nil:
+		_ = c.RevokeCloudToken(ctx, o.Project, o.Cloud, created.ID) // nobody has it
+	case !f.Quiet:
+		printNotes(cmd, fmt.Sprintf("token %s gets only the credential of %s; %s. To end it earlier: keysteward tokens revoke %[1]s --cloud %[4]s/%[5]s",
+			created.ID, created.User, kit.ExpiryOf(created), o.Project, o.Cloud))
+	}
+	return err
+}
+
+// ownUserToken returns the caller's token if it has the role user, else the refusal.
+func (f *kubeconfigFlags) ownUserToken(ctx context.Context, c *client.Client, refusal error) (client.Token, error) {
+	switch caller, err := c.Session(ctx); {
+	case err != nil || caller.Role != string(wire.TokenRoleUser):
+		return "", refusal
+	case f.TokenFile != "":
+		return client.ReadToken(f.TokenFile)
+	}
+	return f.Token, nil
+}
+
+// onlyCertificates omits a private key that is in the same file.
+func onlyCertificates(file string) (string, error) {
+	text, err := textfile.ReadPEM(file)
+	var certificates []byte
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			certificates = append(certificates, pem.EncodeToMemory(block)...)
+		}
+	}
+	return string(certificates), err
+}
+
+// OwnCommand returns commandName if the PATH leads to this program, else the program's path.
+func OwnCommand() string {
+	own, err := os.Executable()
+	if err != nil {
+		return kit.CommandName
+	}
+	found, err := exec.LookPath(kit.CommandName)
+	if err == nil && kit.SameFile(found, own) {
+		return kit.CommandName
+	}
+	return own
+}

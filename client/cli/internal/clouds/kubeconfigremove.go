@@ -1,0 +1,70 @@
+package clouds
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/kubefile"
+)
+
+type kubeconfigRemoveFlags struct {
+	file     string
+	contexts []string
+	quiet    bool
+}
+
+func kubeconfigRemoveCommand(a *kit.App) *cobra.Command {
+	f := &kubeconfigRemoveFlags{}
+	cmd := &cobra.Command{
+		Use:   "remove [PROJECT CLOUD [REFERENCE]]",
+		Short: "Remove the contexts of a logical cloud from a kubeconfig",
+		Long: `Remove the contexts of a logical cloud from a kubeconfig, with their clusters and users
+unless another context uses them. Only entries of "keysteward kubeconfig get" are removed.
+The command needs no server and revokes nothing: copies of the credential stay valid.
+
+` + kit.ExitHelp,
+		Example: "  keysteward kubeconfig remove shop web\n  keysteward kubeconfig remove --kube-context alice@eu",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 && len(f.contexts) > 0 {
+				return nil
+			}
+			return cloudAndMaybeReference(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
+	}
+	cmd.Flags().StringVar(&f.file, "out", "", "file to change (default: $KUBECONFIG, or ~/.kube/config)")
+	cmd.Flags().StringArrayVar(&f.contexts, kit.FlagKubeContext, nil, "remove only this context, under its short and its full name; repeat for more")
+	cmd.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "print errors only")
+	_ = cmd.MarkFlagFilename("out")
+	return cmd
+}
+
+func (f *kubeconfigRemoveFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
+	paths := []string{f.file}
+	if f.file == "" {
+		variable, _ := a.LookupEnv("KUBECONFIG")
+		paths = kubefile.Paths(variable)
+	}
+	removed, err := kubefile.Remove(cmd.Context(), paths, func(name string, o kubefile.Origin) bool {
+		return slices.Equal(args, []string{o.Project, o.Cloud, o.Reference}[:len(args)]) && (len(f.contexts) == 0 || slices.Contains(f.contexts, name))
+	})
+	if err != nil || f.quiet {
+		return err
+	}
+	if len(removed.Contexts) == 0 {
+		printNotes(cmd, strings.Join(paths, ", ")+": no such context from keysteward kubeconfig get; nothing removed")
+		return nil
+	}
+	printNotes(cmd, "removed from "+strings.Join(removed.Files, ", "))
+	for _, name := range removed.Contexts {
+		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(name))
+	}
+	if removed.Current {
+		printNotes(cmd, "the current context was removed: choose another with kubectl config use-context")
+	}
+	return nil
+}

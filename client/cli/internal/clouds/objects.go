@@ -1,0 +1,340 @@
+package clouds
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
+)
+
+// kind describes one kind of objects under /v2, for its commands.
+type kind[T any] struct {
+	one      string   // of them, in words
+	parents  []string // what it belongs to, outermost first
+	verb     string   // that makes one: create or add
+	past     string   // of the verb
+	columns  []column[T]
+	examples string
+	metadata func(*T) *wire.ObjectMetadata
+	objects  func(c *client.Client, parents []string) objects[T]
+	planned  bool // changes reach the Kubernetes clusters with "clouds update"
+	// filter adds flags to the list. It may be nil.
+	filter func(l *kit.Listing, cmd *cobra.Command) (hides func(T) bool)
+	// document returns what --output yaml prints instead of the object. It may be nil.
+	document func(ctx context.Context, c *client.Client, parents []string, object T) (any, error)
+}
+
+// objects are implemented by the client. Some are also a creator or an updater.
+type objects[T any] interface {
+	List(ctx context.Context) ([]T, error)
+	Get(ctx context.Context, name string) (T, error)
+	Delete(ctx context.Context, name string) error
+}
+
+type creator[T any] interface {
+	Create(ctx context.Context, object T) (T, error)
+}
+
+type updater[T any] interface {
+	Put(ctx context.Context, object T) (T, error)
+}
+
+// column is a column in the table of objects, and a row for a single object.
+type column[T any] struct {
+	title string
+	value func(T) any
+}
+
+// fields are the flags for creating and changing an object.
+type fields[T any] interface {
+	addTo(cmd *cobra.Command)
+	// apply copies the given flags to an object, which is empty if it is new.
+	apply(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, object *T) error
+}
+
+// checker is implemented by fields that can be checked before the first request.
+type checker interface {
+	check(cmd *cobra.Command, fresh bool) error
+}
+
+// commands returns the commands to list, show, create, change and delete objects. With returns new
+// fields for each command.
+func (k kind[T]) commands(a *kit.App, with func() fields[T]) []*cobra.Command {
+	return []*cobra.Command{k.listCommand(a), k.getCommand(a), k.createCommand(a, with()), k.updateCommand(a, "update", with()), k.deleteCommand(a)}
+}
+
+// arguments expects the names of the parents and, with itself, of the object.
+func (k kind[T]) arguments(itself bool) cobra.PositionalArgs {
+	names := k.parents
+	if itself {
+		names = append(slices.Clone(names), k.one)
+	}
+	return namedArguments(names...)
+}
+
+func (k kind[T]) use(verb string, itself bool) string {
+	words := []string{verb}
+	for _, parent := range k.parents {
+		words = append(words, placeholder(parent))
+	}
+	if itself {
+		words = append(words, "NAME")
+	}
+	return strings.Join(words, " ")
+}
+
+func placeholder(what string) string {
+	words := strings.Fields(what)
+	return strings.ToUpper(words[len(words)-1])
+}
+
+func pluralOf(what string) string {
+	if strings.HasSuffix(what, "s") {
+		return what
+	}
+	return what + "s"
+}
+
+func withArticle(what string) string {
+	if strings.HasSuffix(what, "s") {
+		return what
+	}
+	return "a " + what
+}
+
+func capitalized(word string) string { return strings.ToUpper(word[:1]) + word[1:] }
+
+func (k kind[T]) listCommand(a *kit.App) *cobra.Command {
+	l := &kit.Listing{}
+	hides := func(T) bool { return false }
+	cmd := l.List(a, k.use("list", false), "List "+pluralOf(k.one), k.arguments(false),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			list, err := k.objects(c, args).List(ctx)
+			if err != nil {
+				return err
+			}
+			list = slices.DeleteFunc(list, hides)
+			shown := make([]any, len(list))
+			for i, object := range list {
+				if shown[i], err = k.shown(ctx, c, l, args, object); err != nil {
+					return err
+				}
+			}
+			return l.Print(cmd.OutOrStdout(), shown, func(g *kit.Grid) {
+				g.Header(kit.Each(k.columns, func(c column[T]) any { return c.title })...)
+				for _, object := range list {
+					g.Row(kit.Each(k.columns, func(c column[T]) any { return c.value(object) })...)
+				}
+			})
+		})
+	if k.filter != nil {
+		hides = k.filter(l, cmd)
+	}
+	return cmd
+}
+
+func (k kind[T]) getCommand(a *kit.App) *cobra.Command {
+	l := &kit.Listing{}
+	return l.Command(a, k.use("get", true), "Show "+withArticle(k.one), k.arguments(true),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			parents, name := k.split(args)
+			object, err := k.objects(c, parents).Get(ctx, name)
+			if err != nil {
+				return err
+			}
+			shown, err := k.shown(ctx, c, l, parents, object)
+			if err != nil {
+				return err
+			}
+			return l.Print(cmd.OutOrStdout(), shown, func(g *kit.Grid) { k.rows(g, object) })
+		})
+}
+
+func (k kind[T]) shown(ctx context.Context, c *client.Client, l *kit.Listing, parents []string, object T) (any, error) {
+	if k.document == nil || l.Form != kit.OutputYAML {
+		return object, nil
+	}
+	return k.document(ctx, c, parents, object)
+}
+
+func (k kind[T]) rows(g *kit.Grid, object T) {
+	for _, c := range k.columns {
+		g.Row(strings.ToLower(c.title), c.value(object))
+	}
+}
+
+func (k kind[T]) split(args []string) (parents []string, name string) {
+	return args[:len(k.parents)], args[len(k.parents)]
+}
+
+func (k kind[T]) createCommand(a *kit.App, with fields[T]) *cobra.Command {
+	l, description, change := &kit.Listing{}, &metadataFlags{}, &cloudChange{}
+	cmd := l.Command(a, k.use(k.verb, true), capitalized(k.verb)+" "+withArticle(k.one), k.arguments(true),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			var object T
+			parents, name := k.split(args)
+			k.metadata(&object).Name = name
+			description.apply(cmd, k.metadata(&object))
+			if err := with.apply(ctx, cmd, c, args, &object); err != nil {
+				return err
+			}
+			created, past, err := k.create(ctx, k.objects(c, parents), object)
+			if err != nil {
+				return err
+			}
+			if err := l.PrintResult(cmd.OutOrStdout(), created, fmt.Sprintf("%s %s %s", k.one, strings.Join(args, "/"), past)); err != nil {
+				return err
+			}
+			return change.finish(ctx, cmd, a, c, args, l.Quiet)
+		})
+	cmd.PreRunE = checked(with, true)
+	cmd.Example = k.examples
+	change.addTo(cmd, k.plannedPart())
+	description.addTo(cmd)
+	with.addTo(cmd)
+	return cmd
+}
+
+// plannedPart excludes the cloud itself, which is not live when it is created or deleted.
+func (k kind[T]) plannedPart() bool { return k.planned && len(k.parents) == len(cloudParents) }
+
+// create succeeds if the object exists with the same content.
+func (k kind[T]) create(ctx context.Context, in objects[T], object T) (stored T, past string, err error) {
+	stored, refusal := in.(creator[T]).Create(ctx, object)
+	if !client.IsType(refusal, client.TypeExists) {
+		return stored, k.past, refusal
+	}
+	if stored, err = in.Get(ctx, k.metadata(&object).Name); err != nil {
+		return stored, "", refusal
+	}
+	if lines := cloudfile.Differences(stored, object); len(lines) > 0 {
+		return stored, "", fmt.Errorf("%w, with other values (%s): change it, or choose another name", refusal, strings.Join(lines, ", "))
+	}
+	return stored, "already exists, unchanged", nil
+}
+
+func (k kind[T]) updateCommand(a *kit.App, verb string, with fields[T]) *cobra.Command {
+	l, description, change := &kit.Listing{}, &metadataFlags{}, &cloudChange{}
+	cmd := l.Command(a, k.use(verb, true), "Change the fields of "+withArticle(k.one)+" that flags name", k.arguments(true),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			parents, name := k.split(args)
+			object, err := k.objects(c, parents).Get(ctx, name)
+			if err != nil {
+				return err
+			}
+			description.apply(cmd, k.metadata(&object))
+			if err := with.apply(ctx, cmd, c, args, &object); err != nil {
+				return err
+			}
+			changed, err := k.objects(c, parents).(updater[T]).Put(ctx, object)
+			if err != nil {
+				return err
+			}
+			if err := l.PrintResult(cmd.OutOrStdout(), changed, fmt.Sprintf("%s %s changed", k.one, strings.Join(args, "/"))); err != nil {
+				return err
+			}
+			return change.finish(ctx, cmd, a, c, args, l.Quiet)
+		})
+	cmd.PreRunE = checked(with, false)
+	change.addTo(cmd, k.planned)
+	description.addTo(cmd)
+	with.addTo(cmd)
+	return cmd
+}
+
+func checked[T any](with fields[T], fresh bool) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, _ []string) error {
+		if c, ok := with.(checker); ok {
+			return c.check(cmd, fresh)
+		}
+		return nil
+	}
+}
+
+func (k kind[T]) deleteCommand(a *kit.App) *cobra.Command {
+	f, change := &kit.Connection{}, &cloudChange{}
+	cmd := &cobra.Command{
+		Use: k.use("delete", true), Short: "Delete " + withArticle(k.one), Args: k.arguments(true),
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			parents, name := k.split(args)
+			if err := k.objects(c, parents).Delete(ctx, name); err != nil {
+				return err
+			}
+			if !f.Quiet {
+				fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("%s %s deleted", k.one, strings.Join(args, "/"))))
+			}
+			return change.finish(ctx, cmd, a, c, args, f.Quiet)
+		}),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	change.addTo(cmd, k.plannedPart())
+	return cmd
+}
+
+type metadataFlags struct{ description, userData1, userData2 string }
+
+func (d *metadataFlags) addTo(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&d.description, "description", "", "description, at most 1024 characters")
+	cmd.Flags().StringVar(&d.userData1, "user-data-1", "", "free text, at most 512 characters")
+	cmd.Flags().StringVar(&d.userData2, "user-data-2", "", "free text, at most 512 characters")
+}
+
+func (d *metadataFlags) apply(cmd *cobra.Command, to *wire.ObjectMetadata) {
+	for flag, set := range map[string]func(){
+		"description": func() { to.Description = d.description },
+		"user-data-1": func() { to.UserData1 = d.userData1 },
+		"user-data-2": func() { to.UserData2 = d.userData2 },
+	} {
+		if cmd.Flags().Changed(flag) {
+			set()
+		}
+	}
+}
+
+// noFields is for objects that have only metadata.
+type noFields[T any] struct{}
+
+func (noFields[T]) addTo(*cobra.Command) {}
+
+func (noFields[T]) apply(context.Context, *cobra.Command, *client.Client, []string, *T) error {
+	return nil
+}
+
+func namedArguments(names ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) == len(names) {
+			return nil
+		}
+		return kit.Usagef("%s needs %s, got %s", kit.CommandPath(cmd), cmp.Or(enumerated(names), "no arguments"), cmp.Or(given(args), "none"))
+	}
+}
+
+func given(args []string) string {
+	if len(args) == 0 {
+		return ""
+	}
+	return kit.Quoted(args)
+}
+
+// enumerated returns a text such as "a project, a logical cloud and a cluster reference".
+func enumerated(names []string) string {
+	for i, name := range names {
+		if i == 0 {
+			names = slices.Clone(names)
+		}
+		names[i] = "a " + name
+	}
+	if len(names) < 2 {
+		return strings.Join(names, "")
+	}
+	last := len(names) - 1
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}

@@ -1,0 +1,380 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/interchange"
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+type allocateFlags struct {
+	kit.Connection
+
+	namespace, pod, podUID string
+	keys                   int64
+	out, layout, kdf       string
+	passwordFile, kem      string
+	slashingProtection     string
+	remoteSigner           bool
+	signerURL              string
+}
+
+var kems = map[string]wire.RecipientKem{"mlkem768x25519": wire.KEMMLKEM768X25519, "x25519": wire.KEMX25519}
+
+func AllocateCommand(a *kit.App) *cobra.Command {
+	f := &allocateFlags{}
+	cmd := &cobra.Command{
+		Use:   "allocate --pod NAME --keys N --out DIR --layout LAYOUT",
+		Short: "Allocate validator keys to a pod and write keystores",
+		Long: `Allocate validator keys to a pod and write keystores (EIP-2335) in the layout that
+a validator client reads: all files or none. The command waits for pending deposits.
+
+It is made for init containers. Repeating it is safe: it continues an interrupted run,
+checks that the keys still belong to the pod, and writes only missing files.
+
+If --token-file is a projected service-account token of Kubernetes, it also names the
+pod.
+
+--slashing-protection writes a file (EIP-3076) that keeps the validator from signing
+what an earlier holder of its keys, or this pod before it lost its database, may have
+signed. Import the file before the validator starts. With it, keys of an earlier UID of
+this pod are available as soon as there is proof that it can no longer sign; without it,
+they stay in quarantine for one more epoch.
+
+With --remote-signer the keys stay in the cluster, and the command writes the
+configuration with which the validator client requests signatures at --signer-url. One pod
+uses either keystores or the remote signer.
+
+Without --pod-uid, a UID is generated and kept in DIR, so that a repeated command counts
+as the same pod. A pod that already holds more than --keys gets all of its keys.
+
+` + kit.ExitHelp,
+		Example: "  keysteward allocate --pod validator-0 --keys 4 --out ./keys --layout lighthouse",
+		Args:    kit.NoArguments,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+	}
+	f.AddTo(cmd, 0)
+	f.addOwnFlags(cmd)
+	return cmd
+}
+
+func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.pod, "pod", "", "pod name (default: from a projected token)")
+	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
+	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: from a projected token, or generated and kept in --out)")
+	flags.Int64Var(&f.keys, "keys", 0, "total number of keys for the pod")
+	flags.StringVar(&f.out, "out", "", "output folder; created if missing")
+	flags.StringVar(&f.layout, "layout", "", "validator client that reads the folder: "+strings.Join(LayoutNames(), ", "))
+	flags.StringVar(&f.kdf, "kdf", string(keystore.PBKDF2), "key derivation of the keystores: pbkdf2 or scrypt (stronger, slower)")
+	flags.StringVar(&f.passwordFile, "password-file", "", "file with the keystore password (default: random)")
+	flags.StringVar(&f.slashingProtection, "slashing-protection", "", "slashing protection file to write (EIP-3076); import it before the validator starts")
+	flags.BoolVar(&f.remoteSigner, "remote-signer", false, "keep the keys in the cluster, and write the client's configuration for the remote signer instead of keystores")
+	flags.StringVar(&f.signerURL, "signer-url", defaultSignerURL, "URL at which the validator client reaches the remote signer, such as that of keysteward signer-proxy (needs --remote-signer)")
+	flags.StringVar(&f.kem, "kem", "mlkem768x25519", "HPKE key encapsulation for received secrets: mlkem768x25519 or x25519")
+	kit.Complete(cmd, "layout", LayoutNames()...)
+	kit.Complete(cmd, "kdf", string(keystore.PBKDF2), string(keystore.Scrypt))
+	kit.Complete(cmd, "kem", "mlkem768x25519", "x25519")
+	_ = cmd.MarkFlagDirname("out")
+	_ = cmd.MarkFlagFilename("slashing-protection")
+}
+
+func LayoutNames() []string {
+	var names []string
+	for _, layout := range keystore.Layouts() {
+		names = append(names, string(layout))
+	}
+	return names
+}
+
+// plan is the result of checking the flags.
+type plan struct {
+	layout   keystore.Layout
+	kdf      keystore.KDF
+	kem      wire.RecipientKem
+	password keystore.Password
+}
+
+func (f *allocateFlags) plan(cmd *cobra.Command) (plan, error) {
+	var p plan
+	if err := f.checkPodAndLayout(cmd); err != nil {
+		return p, err
+	}
+	p.layout = keystore.Layout(f.layout)
+	var err error
+	if p.kdf, err = keystore.ParseKDF(f.kdf); err != nil {
+		return p, kit.Usagef("--kdf: %w", err)
+	}
+	if p.kem = kems[strings.ToLower(f.kem)]; p.kem == 0 {
+		return p, kit.Usagef("--kem %q: choose one of mlkem768x25519, x25519", f.kem)
+	}
+	// The flag shortens a quarantine, so the file must be one that can be imported.
+	if info, err := os.Stat(f.slashingProtection); err == nil && !info.Mode().IsRegular() {
+		return p, kit.Usagef("--slashing-protection %s: not a regular file: name the file that the validator client imports", f.slashingProtection)
+	}
+	p.password, err = readPassword(f.passwordFile)
+	return p, err
+}
+
+// checkPodAndLayout checks the flags that every request needs.
+func (f *allocateFlags) checkPodAndLayout(cmd *cobra.Command) error {
+	f.fromToken(cmd)
+	if err := kit.RequireFlags(cmd, "pod", "keys", "out", "layout"); err != nil {
+		return err
+	}
+	if err := client.CheckPod(f.namespace, f.pod); err != nil {
+		return err
+	}
+	if f.podUID != "" {
+		if err := client.CheckPodUID(f.podUID); err != nil {
+			return err
+		}
+	}
+	if f.keys < 1 {
+		return kit.Usagef("--keys %d: must be at least 1", f.keys)
+	}
+	if f.layout == "vouch" {
+		return kit.Usagef("--layout vouch: Vouch uses neither these keystores nor this remote signer, only Dirk: choose one of %s", strings.Join(LayoutNames(), ", "))
+	}
+	if _, err := keystore.ParseLayout(f.layout); err != nil {
+		return kit.Usagef("--layout: %w", err)
+	}
+	return nil
+}
+
+// fromToken sets the pod from a projected token, unless flags name it. Errors about the token are
+// reported later.
+func (f *allocateFlags) fromToken(cmd *cobra.Command) {
+	if f.TokenFile == "" || cmd.Flags().Changed("pod") {
+		return
+	}
+	token, err := client.ReadToken(f.TokenFile)
+	if err != nil {
+		return
+	}
+	pod, ok := client.PodOfToken(token)
+	if !ok {
+		return
+	}
+	f.pod = pod.Pod
+	if !cmd.Flags().Changed("namespace") {
+		f.namespace = pod.Namespace
+	}
+	if f.podUID == "" {
+		f.podUID = pod.UID
+	}
+	_ = cmd.Flags().Set("pod", f.pod) // for requireFlags
+}
+
+// readPassword returns the zero value, which means a random password, without a file.
+func readPassword(file string) (keystore.Password, error) {
+	if file == "" {
+		return keystore.Password{}, nil
+	}
+	password, err := keystore.ReadPassword(file)
+	if err != nil {
+		return keystore.Password{}, fmt.Errorf("--password-file: %w", err)
+	}
+	return password, nil
+}
+
+// run checks everything possible before the first request. It always sends one: a restarted init
+// container must learn whether its keys still belong to the pod.
+func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
+	if f.remoteSigner {
+		return f.runRemote(cmd, a)
+	}
+	if cmd.Flags().Changed("signer-url") {
+		return kit.Usagef("--signer-url needs --remote-signer")
+	}
+	p, err := f.plan(cmd)
+	if err != nil {
+		return err
+	}
+	defer p.password.Zero()
+	c, err := f.Open(cmd, a)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	has, err := keystore.Check(f.out, p.layout)
+	if err != nil {
+		return err
+	}
+	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
+	defer m.Close()
+	set, err := f.ask(cmd.Context(), c, has, p.kem, m)
+	if err != nil {
+		return err
+	}
+	defer set.Zero()
+	if err := f.protect(a, set.Allocation); err != nil {
+		return err
+	}
+	result, err := p.write(cmd.Context(), a, f.out, set, m)
+	if errors.Is(err, keystore.ErrOtherKeys) { // lost during the request
+		return f.mustNotSign(err)
+	}
+	if err == nil && f.importsIntoPrysm() {
+		err = preparePrysmData(f.out)
+	}
+	if err != nil {
+		return err
+	}
+	m.Close()
+	if !f.Quiet {
+		f.report(cmd.OutOrStdout(), set.Allocation, result)
+	}
+	if result.Kept > 0 {
+		f.reportKeptSettings(cmd, p, set.Allocation.PodUID, m)
+	}
+	return nil
+}
+
+// ask claims the folder and requests keys. It removes the claim if nothing was requested.
+func (f *allocateFlags) ask(ctx context.Context, c *client.Client, has []validator.PublicKey, kem wire.RecipientKem, m *kit.Meter) (*client.KeySet, error) {
+	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	options := f.options(folder, m)
+	options.KEM, options.Has, options.SlashingProtection = kem, has, f.slashingProtection != ""
+	set, err := c.AllocateKeys(ctx, options, f.progress(m))
+	if errors.Is(err, client.ErrRefused) {
+		folder.Undo()
+	}
+	if errors.Is(err, client.ErrKeysLost) {
+		err = f.mustNotSign(err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := folder.answered(set.Allocation.ClusterID, set.Allocation.Fence); err != nil {
+		set.Zero()
+		return nil, err
+	}
+	return set, nil
+}
+
+func (f *allocateFlags) options(folder *Claimed, m *kit.Meter) client.AllocateOptions {
+	o := client.AllocateOptions{
+		Namespace: f.namespace, Pod: f.pod, PodUID: folder.PodUID, Keys: f.keys, ClusterID: folder.Cluster, MinFence: folder.Fence,
+	}
+	if m.Terminal {
+		o.Hold = time.Second // a bar is to move
+	}
+	return o
+}
+
+func (f *allocateFlags) progress(m *kit.Meter) func(client.Progress) {
+	retrying := f.RetryReport(m.Say)
+	return func(p client.Progress) {
+		switch {
+		case p.Trouble != nil:
+			retrying(p.Trouble)
+		case p.Pending != nil:
+			m.Say(fmt.Sprintf("waiting: %s (%s)", p.Pending.Reason.Detail, p.Pending.Reason.Code))
+			m.Show("keys ready", p.Pending.Held+p.Pending.Ready, p.Pending.Keys)
+		}
+	}
+}
+
+// protect writes low watermarks before the first keystore.
+func (f *allocateFlags) protect(a *kit.App, held wire.Allocation) error {
+	if f.slashingProtection == "" {
+		return nil
+	}
+	data, err := interchange.Encode(held.SlashingProtection, held.Keys, a.Now())
+	if err != nil {
+		return fmt.Errorf("--slashing-protection: %w", err)
+	}
+	return interchange.Write(f.slashingProtection, data)
+}
+
+func (f *allocateFlags) importsIntoPrysm() bool {
+	return f.layout == string(keystore.Prysm) && f.slashingProtection != ""
+}
+
+// write writes the keystores to a folder.
+func (p plan) write(ctx context.Context, a *kit.App, dir string, set *client.KeySet, m *kit.Meter) (keystore.Result, error) {
+	keys := make([]keystore.Key, len(set.Keys))
+	for i, key := range set.Keys {
+		keys[i] = keystore.Key{Secret: key.Secret, Path: key.Path}
+	}
+	return keystore.Write(ctx, dir, p.layout, keys, keystore.Options{
+		KDF: p.kdf, Password: p.password, Rand: a.Random, Ended: set.Retired.Ended, Revoked: set.Retired.Revoked,
+		Progress: func(done int) { m.Show("keystores encrypted", done, len(keys)) },
+	})
+}
+
+// mustNotSign adds what to do about keys that the pod lost. With another folder, a validator would
+// continue to sign with them.
+func (f *allocateFlags) mustNotSign(err error) error {
+	return fmt.Errorf("%w: another pod may hold the keys in %s, so they must NOT sign any more: "+
+		"stop the validator that uses this folder, move the folder away, then repeat the command", err, f.out)
+}
+
+// reportKeptSettings reports flags that existing keystores ignore.
+func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p plan, podUID string, m *kit.Meter) {
+	if !cmd.Flags().Changed("kdf") {
+		p.kdf = ""
+	}
+	kdf, password, err := keystore.Unlike(f.out, p.kdf, p.password)
+	what := "key derivation and password"
+	switch {
+	case err != nil || !kdf && !password:
+		return
+	case !password:
+		what = "key derivation"
+	case !kdf:
+		what = "password"
+	}
+	m.Say(fmt.Sprintf("existing keystores in %s keep their %s; to replace them, stop the validator, move the folder away, "+
+		"and repeat the command with --pod-uid %s", f.out, what, podUID))
+}
+
+func (f *allocateFlags) heldText(a wire.Allocation) string {
+	held := fmt.Sprintf("pod %s/%s holds %s, fence %d", a.Namespace, a.Pod, kit.Plural(len(a.Keys), "key"), a.Fence)
+	if int64(len(a.Keys)) > f.keys {
+		held += fmt.Sprintf(" (%d requested: a pod gets all keys that it holds)", f.keys)
+	}
+	return held
+}
+
+func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.Result) {
+	if f.importsIntoPrysm() {
+		fmt.Fprintf(w, "give Prysm --datadir=%s --enable-minimal-slashing-protection, for the import and for the start: "+
+			"otherwise it ignores the file or can disable keys\n", filepath.Join(f.out, keystore.PrysmData))
+	}
+	if result.Ended > 0 {
+		fmt.Fprintf(w, "%s of exited validators kept in %s\n", kit.Plural(result.Ended, "key"), f.out)
+	}
+	if result.Revoked > 0 {
+		fmt.Fprintf(w, "%s retired and removed from %s: restart the validator if it uses them\n", kit.Plural(result.Revoked, "key"), f.out)
+	}
+	held := f.heldText(a)
+	if result.Written+result.Revoked == 0 {
+		fmt.Fprintf(w, "%s; %s is up to date\n", held, f.out)
+		return
+	}
+	fmt.Fprintf(w, "%s; %s written to %s for %s", held, kit.Plural(result.Written, "keystore"), f.out, f.layout)
+	if result.Kept > 0 {
+		fmt.Fprintf(w, ", %d kept", result.Kept)
+	}
+	fmt.Fprintln(w)
+}

@@ -1,0 +1,92 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/client/remotekeys"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// defaultSignerURL is where keysteward signer-proxy listens.
+const defaultSignerURL = "http://" + defaultSignerListen
+
+// runRemote assigns keys that stay with the remote signer. It checks everything possible before
+// the first request, which decides that the pod cannot have keystores.
+func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
+	if err := f.checkRemote(cmd); err != nil {
+		return err
+	}
+	c, err := f.Open(cmd, a)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := remotekeys.Check(f.out); err != nil {
+		return err
+	}
+	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
+	defer m.Close()
+	held, err := f.askRemote(cmd.Context(), c, m)
+	if err != nil {
+		return err
+	}
+	keys := make([]validator.PublicKey, len(held.Keys))
+	for i, text := range held.Keys {
+		if keys[i], err = validator.ParsePublicKey(text); err != nil {
+			return fmt.Errorf("%w: %w", client.ErrAnswer, err)
+		}
+	}
+	if err := remotekeys.Write(f.out, keystore.Layout(f.layout), f.signerURL, keys); err != nil {
+		return err
+	}
+	m.Close()
+	if !f.Quiet {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s with the remote signer; %s has the configuration for %s\n", f.heldText(*held), f.out, f.layout)
+	}
+	return nil
+}
+
+func (f *allocateFlags) checkRemote(cmd *cobra.Command) error {
+	if err := f.checkPodAndLayout(cmd); err != nil {
+		return err
+	}
+	for _, name := range []string{"kdf", "password-file", "slashing-protection", "kem"} {
+		if cmd.Flags().Changed(name) {
+			return kit.Usagef("--%s is for keystores, and --remote-signer writes none: omit one of them", name)
+		}
+	}
+	u, err := url.Parse(f.signerURL)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return kit.Usagef("--signer-url %q: expected http://HOST:PORT or https://HOST:PORT", f.signerURL)
+	}
+	f.signerURL = strings.TrimSuffix(f.signerURL, "/") // Prysm appends a path with a slash
+	return nil
+}
+
+// askRemote claims the folder and requests keys. It removes the claim if nothing was requested.
+func (f *allocateFlags) askRemote(ctx context.Context, c *client.Client, m *kit.Meter) (*wire.Allocation, error) {
+	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	held, err := c.AllocateToSigner(ctx, f.options(folder, m), f.progress(m))
+	if errors.Is(err, client.ErrRefused) {
+		folder.Undo()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return held, folder.answered(held.ClusterID, held.Fence)
+}

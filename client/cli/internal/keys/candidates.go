@@ -1,0 +1,37 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+func KeyCandidates(ctx context.Context, c *client.Client, l kit.CommandLine) (kit.Candidates, error) {
+	digits := strings.TrimPrefix(strings.TrimPrefix(l.Word, "0"), "x")
+	if strings.Trim(digits, "0123456789abcdef") != "" {
+		return nil, nil
+	}
+	keys, more, err := keysWithPrefix(ctx, c, digits)
+	if more { // the shell would insert the digits that only these keys share
+		return nil, errors.New("too many keys: type 0x and more digits")
+	}
+	return kit.CandidatesOf(keys, func(k wire.Key) (string, string) { return k.Pubkey, string(k.State) + " " + holder(k) }), err
+}
+
+func PodCandidates(pick func(wire.Allocation, kit.CommandLine) (name string, ok bool)) kit.Completer {
+	return func(ctx context.Context, c *client.Client, l kit.CommandLine) (kit.Candidates, error) {
+		list, err := c.Assignments(ctx, wire.ConsistencyStale)
+		found, keys := kit.Candidates{}, map[string]int{}
+		for _, a := range list.Assignments {
+			if name, ok := pick(a, l); ok {
+				keys[name] += len(a.Keys)
+				found[name] = kit.Plural(keys[name], "key")
+			}
+		}
+		return found, err
+	}
+}

@@ -1,0 +1,157 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+type confirmStoppedFlags struct {
+	kit.Connection
+
+	allImported, allAdopted bool
+	withoutDeposit          bool
+}
+
+// atOnce is the number of parallel requests; the leader logs them together.
+const atOnce = 16
+
+func confirmStoppedCommand(a *kit.App) *cobra.Command {
+	f := &confirmStoppedFlags{}
+	cmd := &cobra.Command{
+		Use:   "confirm-stopped (PUBLICKEY… | --all-imported | --all-adopted)",
+		Short: "Confirm that no other validator uses imported or adopted keys",
+		Long: `Confirm that no other validator uses imported or adopted keys. Adopted keys are derived
+from the seed, and their deposits were found on chain. Both are in quarantine until you
+run this command. A key that signs in two places is slashed: first stop the validators
+that used the keys permanently, and delete their keystores.
+
+The confirmation is recorded. After the usual wait the keys are free. An imported key also
+waits until its deposit is found on the chain, unless you give --without-deposit.
+
+--all-imported and --all-adopted include the keys in quarantine when the command starts.
+For the keys of a stopped pod use keysteward release --confirm-stopped.
+
+` + kit.ExitHelp,
+	}
+	cmd.RunE = f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+		return f.run(ctx, cmd, a, c, args)
+	})
+	f.AddTo(cmd, kit.DefaultTimeout)
+	cmd.Flags().BoolVar(&f.allImported, "all-imported", false, "confirm all imported keys in quarantine")
+	cmd.Flags().BoolVar(&f.allAdopted, "all-adopted", false, "confirm all adopted keys in quarantine")
+	cmd.Flags().BoolVar(&f.withoutDeposit, "without-deposit", false, "allocate imported keys even if the chain has no deposit for them")
+	return takeKeys(a, cmd, severalKeys)
+}
+
+func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string) error {
+	if (f.allImported || f.allAdopted) == (len(args) > 0) {
+		return kit.Usagef("give public keys, --all-imported or --all-adopted")
+	}
+	keys, err := f.keys(ctx, c, args)
+	if err != nil {
+		return err
+	}
+	if len(keys) == 0 {
+		if !f.Quiet {
+			fmt.Fprintln(cmd.OutOrStdout(), "nothing to do: no such key is in quarantine")
+		}
+		return nil
+	}
+	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
+	defer m.Close()
+	done, err := f.confirmAll(ctx, c, keys, func(done int) { m.Show("keys confirmed", done, len(keys)) })
+	m.Close()
+	if err != nil {
+		return fmt.Errorf("confirmed %d of %s: %w", done, kit.Plural(len(keys), "key"), err)
+	}
+	if !f.Quiet {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s confirmed; free after the usual wait\n", kit.Plural(len(keys), "key"))
+	}
+	if waiting := slices.DeleteFunc(keys, func(k wire.Key) bool { return !k.NoDeposit }); len(waiting) > 0 && !f.withoutDeposit {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no deposit found for %s, such as %s: not allocated until it is found, or you repeat this with --without-deposit\n",
+			kit.Plural(len(waiting), "key"), waiting[0].Pubkey)
+	}
+	return nil
+}
+
+// means reports whether --all-imported or --all-adopted includes a key.
+func (f *confirmStoppedFlags) means(key wire.Key) bool {
+	return key.Holder.Pod == "" && (f.allImported && (key.Imported || key.Returned) || f.allAdopted && isAdopted(key))
+}
+
+// keys returns the selected keys with their current fencing tokens.
+func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args []string) ([]wire.Key, error) {
+	var keys []wire.Key
+	if f.allImported || f.allAdopted {
+		for key, err := range c.Keys(ctx, wire.KeyStateResting) {
+			if err != nil {
+				return nil, err
+			}
+			if f.means(key) {
+				keys = append(keys, key)
+			}
+		}
+		return keys, nil
+	}
+	wanted, err := publicKeys(args)
+	if err != nil {
+		return nil, err
+	}
+	for _, pubkey := range wanted {
+		key, err := c.Key(ctx, pubkey)
+		if err != nil {
+			return nil, err
+		}
+		switch {
+		case !key.Imported && !key.Returned && !isAdopted(key):
+			return nil, fmt.Errorf("key %s was neither imported nor adopted", pubkey)
+		case key.Holder.Pod != "":
+			return nil, fmt.Errorf("key %s is %s with pod %s: see keysteward release --confirm-stopped", pubkey, key.State, holder(key))
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+// confirmAll returns the number of confirmed keys, also with an error.
+func (f *confirmStoppedFlags) confirmAll(ctx context.Context, c *client.Client, keys []wire.Key, progress func(done int)) (int, error) {
+	confirm := c.ConfirmStopped
+	if f.withoutDeposit {
+		confirm = c.ConfirmStoppedWithoutDeposit
+	}
+	var mu sync.Mutex
+	done := 0
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(atOnce)
+	for _, key := range keys {
+		work.Go(func() error {
+			pubkey, err := validator.ParsePublicKey(key.Pubkey)
+			if err != nil {
+				return fmt.Errorf("%w: %w", client.ErrAnswer, err)
+			}
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if err := confirm(ctx, pubkey, key.Fence); err != nil {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			done++
+			progress(done)
+			return nil
+		})
+	}
+	err := work.Wait()
+	return done, err
+}

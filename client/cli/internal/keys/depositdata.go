@@ -1,0 +1,226 @@
+package keys
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+	"runtime"
+	"strings"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+type depositDataFlags struct {
+	mnemonicFlags
+
+	network           string
+	forkVersion       string
+	start             uint64
+	count             int
+	amountGwei        uint64
+	withdrawalAddress string
+	compounding       bool
+	blsWithdrawal     bool
+	outputFile        string
+	quiet             bool
+}
+
+// maxDeposits is per file; launchpads accept far fewer.
+const maxDeposits = 100_000
+
+func DepositDataCommand(a *kit.App) *cobra.Command {
+	f := &depositDataFlags{}
+	cmd := &cobra.Command{
+		Use:   "deposit-data --mnemonic-file F --network NAME --count N (--withdrawal-address 0x… | --bls-withdrawal)",
+		Short: "Print deposit_data.json for a mnemonic, without a server",
+		Long: `Print deposit_data.json for keys of a mnemonic, without a server. The output is
+byte for byte that of the deposit command line tools. Every deposit is verified before
+anything is printed.
+
+Withdrawal credentials have no default, because wrong ones lose the stake.`,
+		Args: kit.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+	}
+	f.addTo(cmd, "file with the mnemonic")
+	flags := cmd.Flags()
+	flags.StringVar(&f.network, "network", "", "network of the deposits: "+strings.Join(validator.NetworkNames(), ", ")+
+		", or any other name, such as custom, with --fork-version")
+	flags.StringVar(&f.forkVersion, "fork-version", "", "genesis fork version of a custom network")
+	flags.Uint64Var(&f.start, "start", 0, "index of the first key")
+	flags.IntVar(&f.count, "count", 0, "number of keys")
+	flags.Uint64Var(&f.amountGwei, "amount-gwei", validator.ActivationGwei, "stake of each key in gwei")
+	flags.StringVar(&f.withdrawalAddress, "withdrawal-address", "", "execution address that receives withdrawals")
+	flags.BoolVar(&f.compounding, "compounding", false, "let balances grow beyond 32 ETH (0x02 credentials)")
+	flags.BoolVar(&f.blsWithdrawal, "bls-withdrawal", false, "use the mnemonic's BLS withdrawal keys (0x00 credentials)")
+	flags.StringVar(&f.outputFile, "output-file", "", "write to this new file instead of stdout")
+	kit.RenameToOut(cmd, "output-file")
+	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print errors only")
+	kit.Complete(cmd, "network", validator.NetworkNames()...)
+	return cmd
+}
+
+func (f *depositDataFlags) run(cmd *cobra.Command, a *kit.App) error {
+	network, credentials, err := f.plan(cmd)
+	if err != nil {
+		return err
+	}
+	passphrase, err := f.passphrase()
+	if err != nil {
+		return err
+	}
+	mnemonic, err := f.mnemonic()
+	if err != nil {
+		return err
+	}
+	if !f.quiet {
+		passphrase.warn(cmd.ErrOrStderr(), f.passphraseFile)
+	}
+	seed := mnemonic.Seed(passphrase.text)
+	defer seed.Zero()
+	m := a.Meter(cmd.ErrOrStderr(), f.quiet || !a.Terminal(cmd.ErrOrStderr()))
+	defer m.Close()
+	deposits, err := f.deposits(cmd.Context(), seed, network, credentials, m)
+	if err != nil {
+		return err
+	}
+	var file bytes.Buffer
+	if err := validator.EncodeDepositFile(&file, network, deposits); err != nil {
+		return err
+	}
+	m.Close()
+	return writeDepositData(cmd, f.outputFile, file.Bytes())
+}
+
+// writeDepositData writes to stdout without a name.
+func writeDepositData(cmd *cobra.Command, name string, content []byte) (err error) {
+	if name == "" {
+		_, err = cmd.OutOrStdout().Write(content)
+	} else {
+		err = kit.CreateFile(name, content, 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("write deposit data: %w", err)
+	}
+	return nil
+}
+
+// credentialsOf returns the withdrawal credentials for the key with an index.
+type credentialsOf func(seed *validator.Seed, index uint64) (validator.Credentials, error)
+
+func (f *depositDataFlags) plan(cmd *cobra.Command) (validator.Network, credentialsOf, error) {
+	var network validator.Network
+	if err := kit.RequireFlags(cmd, "mnemonic-file", "network", "count"); err != nil {
+		return network, nil, err
+	}
+	network, err := networkOf(f.network, f.forkVersion)
+	if err != nil {
+		return network, nil, err
+	}
+	if f.count < 1 || f.count > maxDeposits {
+		return network, nil, kit.Usagef("--count %d: must be 1 to %d", f.count, maxDeposits)
+	}
+	if last := uint64(f.count) - 1; f.start > math.MaxUint32-last {
+		return network, nil, kit.Usagef("--start %d: the last index would be above %d", f.start, uint32(math.MaxUint32))
+	}
+	credentials, sample, err := f.credentials()
+	if err != nil {
+		return network, nil, err
+	}
+	if err := validator.CheckAmount(f.amountGwei, sample); err != nil {
+		return network, nil, kit.Usagef("--amount-gwei: %w", err)
+	}
+	return network, credentials, nil
+}
+
+// networkOf returns the network of the flags --network and --fork-version.
+func networkOf(name, forkVersion string) (validator.Network, error) {
+	network, unknown := validator.NetworkByName(strings.ToLower(name))
+	if forkVersion == "" {
+		if unknown != nil {
+			return network, kit.Usagef("--network: %w; for a custom network, also give --fork-version", unknown)
+		}
+		return network, nil
+	}
+	version, err := parseForkVersion(forkVersion)
+	switch {
+	case err != nil:
+		return network, err
+	case unknown != nil:
+		return validator.Network{Name: name, ForkVersion: version}, nil
+	case version != network.ForkVersion: // a deposit with the wrong one is lost
+		return network, kit.Usagef("--fork-version %s: %s has 0x%x: omit it, or give --network custom",
+			forkVersion, network.Name, network.ForkVersion)
+	}
+	return network, nil
+}
+
+// credentials also returns a sample for checking the amount.
+func (f *depositDataFlags) credentials() (credentialsOf, validator.Credentials, error) {
+	var sample validator.Credentials
+	switch {
+	case (f.withdrawalAddress == "") == !f.blsWithdrawal:
+		return nil, sample, kit.Usagef("give --withdrawal-address or --bls-withdrawal: it decides who can withdraw the stake")
+	case f.blsWithdrawal && f.compounding:
+		return nil, sample, kit.Usagef("--compounding needs --withdrawal-address")
+	case f.blsWithdrawal:
+		return blsCredentials, sample, nil
+	}
+	address, err := validator.ParseAddress(f.withdrawalAddress)
+	if err != nil {
+		return nil, sample, kit.Usagef("--withdrawal-address: %w", err)
+	}
+	fixed := validator.AddressCredentials(address)
+	if f.compounding {
+		fixed = validator.CompoundingCredentials(address)
+	}
+	return func(*validator.Seed, uint64) (validator.Credentials, error) { return fixed, nil }, fixed, nil
+}
+
+func blsCredentials(seed *validator.Seed, index uint64) (validator.Credentials, error) {
+	key, err := seed.WithdrawalKey(index)
+	if err != nil {
+		return validator.Credentials{}, err
+	}
+	defer key.Zero()
+	return validator.BLSCredentials(key.PublicKey()), nil
+}
+
+// deposits signs in parallel and keeps the order of indexes.
+func (f *depositDataFlags) deposits(ctx context.Context, seed *validator.Seed, network validator.Network, credentials credentialsOf, m *kit.Meter) ([]validator.DepositData, error) {
+	deposits := make([]validator.DepositData, f.count)
+	var done atomic.Int64
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(runtime.GOMAXPROCS(0))
+	for i := range deposits {
+		work.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			var err error
+			deposits[i], err = f.deposit(seed, f.start+uint64(i), network, credentials) //nolint:gosec // an index of a slice
+			done.Add(1)
+			return err
+		})
+		m.Show("deposits signed", int(done.Load()), f.count)
+	}
+	return deposits, work.Wait()
+}
+
+func (f *depositDataFlags) deposit(seed *validator.Seed, index uint64, network validator.Network, credentials credentialsOf) (validator.DepositData, error) {
+	to, err := credentials(seed, index)
+	if err != nil {
+		return validator.DepositData{}, err
+	}
+	key, err := seed.SigningKey(index)
+	if err != nil {
+		return validator.DepositData{}, err
+	}
+	defer key.Zero()
+	return validator.NewDepositData(key, to, f.amountGwei, network.ForkVersion)
+}

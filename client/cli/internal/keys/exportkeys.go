@@ -1,0 +1,198 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/interchange"
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+type exportKeysFlags struct {
+	kit.Connection
+
+	out, layout, kdf, passwordFile string
+	yes, force, again              bool
+}
+
+const exportKeysHelp = `Move keys out of the cluster: retire them here, and write their keystores (EIP-2335),
+passwords and slashing protection (EIP-3076) to a folder. Import the slashing protection
+into the new validator client before it starts.
+
+Keys must be free: release them first, and wait for the end of their quarantine. With
+--force, keys of pods that use the remote signer leave at once. A pod that asks for keys
+again gets others, which can cost deposits.
+
+Either all keys are exported or none. If the command is interrupted, repeat it with the same
+folder. Another folder needs --again: a key that signs in two places is slashed.
+
+Make a backup afterwards: older ones do not know that the keys have left. To bring a key
+back, use keysteward keys import.
+
+`
+
+func exportKeysCommand(a *kit.App) *cobra.Command {
+	f := &exportKeysFlags{}
+	cmd := &cobra.Command{
+		Use:   "export PUBLICKEY… --out DIR --layout LAYOUT",
+		Short: "Move keys out of the cluster",
+		Long:  exportKeysHelp + kit.ExitHelp,
+		RunE:  func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	flags := cmd.Flags()
+	flags.StringVar(&f.out, "out", "", "new or empty folder (required)")
+	flags.StringVar(&f.layout, "layout", "", "validator client that reads the folder: "+strings.Join(LayoutNames(), ", ")+" (required)")
+	flags.StringVar(&f.kdf, "kdf", string(keystore.PBKDF2), "key derivation of the keystores: pbkdf2 or scrypt (stronger, slower)")
+	flags.StringVar(&f.passwordFile, "password-file", "", "file with the keystore password (default: random)")
+	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	flags.BoolVar(&f.force, "force", false, "take keys from pods that use the remote signer")
+	flags.BoolVar(&f.again, "again", false, "confirm that the keystores of an earlier export of these keys are destroyed")
+	kit.Complete(cmd, "layout", LayoutNames()...)
+	kit.Complete(cmd, "kdf", string(keystore.PBKDF2), string(keystore.Scrypt))
+	_ = cmd.MarkFlagDirname("out")
+	return takeKeys(a, cmd, severalKeys)
+}
+
+func (f *exportKeysFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
+	if len(args) < 1 || len(args) > client.MaxExportedKeys {
+		return kit.Usagef("keys export needs 1 to %d public keys, got %d", client.MaxExportedKeys, len(args))
+	}
+	keys, err := publicKeys(args)
+	if err != nil {
+		return err
+	}
+	p, err := f.plan(cmd, keys)
+	if err != nil {
+		return err
+	}
+	defer p.password.Zero()
+	c, err := f.Open(cmd, a)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := f.confirm(cmd, c, keys); err != nil {
+		return fmt.Errorf("%w; nothing was exported", err)
+	}
+	return f.export(cmd, a, c, p, keys)
+}
+
+// plan checks flags and folder before any key is retired.
+func (f *exportKeysFlags) plan(cmd *cobra.Command, keys []validator.PublicKey) (p plan, err error) {
+	if err := kit.RequireFlags(cmd, "out", "layout"); err != nil {
+		return p, err
+	}
+	if p.layout, err = keystore.ParseLayout(f.layout); err != nil {
+		return p, kit.Usagef("--layout: %w", err)
+	}
+	if p.kdf, err = keystore.ParseKDF(f.kdf); err != nil {
+		return p, kit.Usagef("--kdf: %w", err)
+	}
+	has, err := keystore.Check(f.out, p.layout)
+	if err != nil {
+		return p, err
+	}
+	for _, key := range has {
+		if !slices.Contains(keys, key) {
+			return p, fmt.Errorf("%w: %s contains the other key %s: choose an empty folder", keystore.ErrOccupied, f.out, key)
+		}
+	}
+	p.password, err = readPassword(f.passwordFile)
+	return p, err
+}
+
+func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []validator.PublicKey) error {
+	if f.yes {
+		return nil
+	}
+	ctx, cancel := f.Limit(cmd.Context())
+	defer cancel()
+	g := kit.NewGrid(cmd.ErrOrStderr())
+	g.Header("PUBLIC KEY", "STATE", "HOLDER", "VALIDATOR")
+	for _, pubkey := range keys {
+		key, err := c.Key(ctx, pubkey)
+		if err != nil {
+			return err
+		}
+		g.Row(key.Pubkey, key.State, holder(key), key.ValidatorStatus)
+	}
+	_ = g.Flush()
+	return kit.ConfirmByWord(cmd, "The cluster stops using these keys. Their validators lose stake until they run elsewhere.", "export", kit.Plural(len(keys), "key"))
+}
+
+func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Client, p plan, keys []validator.PublicKey) error {
+	folder, err := ClaimFolder(f.out, "", exportOwner, "")
+	if err != nil {
+		return err
+	}
+	ctx, cancel := f.Limit(cmd.Context())
+	defer cancel()
+	set, err := c.ExportKeys(ctx, keys, client.ExportOptions{ID: folder.PodUID, Force: f.force, Again: f.again})
+	if client.IsType(err, client.TypeKeyInUse) || client.IsType(err, client.TypeWrongState) || client.IsType(err, client.TypeNotFound) {
+		folder.Undo()
+		return fmt.Errorf("%w; nothing was exported", err)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; keep %s to repeat the command", err, f.out)
+	}
+	defer set.Zero()
+	history, err := encodedHistory(ctx, c, keys, folder.PodUID)
+	if err == nil {
+		err = f.write(cmd, a, p, set, history)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; the keys are retired, but %s is incomplete: do not use it, and repeat the command with it", err, f.out)
+	}
+	return nil
+}
+
+// encodedHistory returns nil if the servers do not know the beacon chain.
+func encodedHistory(ctx context.Context, c *client.Client, keys []validator.PublicKey, exportID string) ([]byte, error) {
+	file, err := c.HistoryOfExport(ctx, keys, exportID)
+	if client.IsType(err, client.TypeNoWatermarks) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return file.Encode()
+}
+
+func (f *exportKeysFlags) write(cmd *cobra.Command, a *kit.App, p plan, set *client.KeySet, history []byte) error {
+	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
+	_, err := p.write(cmd.Context(), a, f.out, set, m)
+	m.Close()
+	if err != nil {
+		return err
+	}
+	done := fmt.Sprintf("%s retired and written to %s for %s\n", kit.Plural(len(set.Keys), "key"), f.out, p.layout)
+	if history == nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: no slashing protection written, because the servers do not know the beacon chain: wait two epochs before the keys sign elsewhere")
+	} else {
+		name := filepath.Join(f.out, HistoryFileName(p.layout))
+		if err := interchange.Write(name, history); err != nil {
+			return err
+		}
+		done += "import " + name + " into the validator client before it starts\n"
+	}
+	if !f.Quiet {
+		fmt.Fprint(cmd.OutOrStdout(), done)
+	}
+	return nil
+}
+
+func HistoryFileName(layout keystore.Layout) string {
+	if layout == keystore.Teku { // it loads every *.json of the folder as a keystore
+		return "slashing_protection.eip3076"
+	}
+	return "slashing_protection.json"
+}

@@ -1,0 +1,185 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/lease"
+)
+
+type holdFlags struct {
+	kit.Connection
+
+	namespace, pod, podUID string
+	memory, health         string
+	every, grace           time.Duration
+}
+
+func HoldCommand(a *kit.App) *cobra.Command {
+	f := &holdFlags{}
+	cmd := &cobra.Command{
+		Use:   "hold --token-file FILE --memory FILE",
+		Short: "Renew a pod's key lease and stop its validator before it expires",
+		Long: `Renew a pod's key lease and stop its validator before it expires. Run this command as a
+native sidecar of the validator (an init container with restartPolicy: Always) that
+shares the pod's processes (shareProcessNamespace: true) and runs as the same user.
+
+After half of a lease without renewal, or as soon as the cluster reports that the keys no
+longer belong to this pod, the command kills all other processes of the pod, repeatedly:
+the cluster takes an expired lease as proof that the pod can no longer sign. --memory
+keeps the deadline when the sidecar restarts; it must be on a memory-backed volume that
+only this pod uses.
+
+If the servers run without leases (--lease-duration), nothing is renewed or killed.
+
+Probes are answered on --health. /livez returns 200 while the pod may sign: use it for
+the sidecar's startupProbe, so that the validator starts after the first renewal, and for
+the validator's livenessProbe, so that Kubernetes stops the validator if the sidecar is
+lost. /alive always returns 200, for the sidecar's own livenessProbe.
+
+A pod that lost its keys never signs again: delete it.
+
+` + kit.ExitHelp,
+		Example: "  keysteward hold --server https://keysteward:8200 --token-file /var/run/secrets/keysteward/token --memory /keys/.lease",
+		Args:    kit.NoArguments,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+	}
+	f.AddTo(cmd, 0)
+	f.Muted.Store(true) // the log has them
+	flags := cmd.Flags()
+	flags.StringVar(&f.pod, "pod", "", "pod name (default: from a projected token)")
+	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
+	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: from a projected token)")
+	flags.StringVar(&f.memory, "memory", "", "file that keeps the lease's deadline across restarts (required)")
+	flags.StringVar(&f.health, "health", ":8210", "listen address for probes")
+	flags.DurationVar(&f.every, "every", 0, "time between renewals (default: a tenth of the lease)")
+	flags.DurationVar(&f.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL for the pod's processes, before the deadline")
+	_ = cmd.MarkFlagFilename("memory")
+	return cmd
+}
+
+// identify sets the pod from a projected token, unless flags name it.
+func (f *holdFlags) identify(cmd *cobra.Command) error {
+	if f.TokenFile != "" && (f.pod == "" || f.podUID == "") {
+		token, err := client.ReadToken(f.TokenFile)
+		if err != nil {
+			return err
+		}
+		if pod, ok := client.PodOfToken(token); ok && (f.pod == "" || f.pod == pod.Pod) {
+			f.pod, f.podUID = pod.Pod, pod.UID
+			if !cmd.Flags().Changed("namespace") {
+				f.namespace = pod.Namespace
+			}
+		}
+	}
+	if f.pod == "" || f.podUID == "" {
+		return kit.Usagef("unknown pod: give --pod and --pod-uid, or a projected service-account token as --token-file")
+	}
+	if f.memory == "" {
+		return kit.Usagef("--memory is required: it keeps the lease's deadline when the sidecar restarts")
+	}
+	if f.every < 0 || f.grace < 0 {
+		return kit.Usagef("--every %v, --grace %v: must not be negative", f.every, f.grace)
+	}
+	return client.CheckPod(f.namespace, f.pod)
+}
+
+func (f *holdFlags) run(cmd *cobra.Command, a *kit.App) error {
+	if err := f.identify(cmd); err != nil {
+		return err
+	}
+	c, err := f.Open(cmd, a)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	keeper, err := f.keeper(a, c, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
+	if err != nil {
+		return err
+	}
+	listener, err := new(net.ListenConfig).Listen(cmd.Context(), "tcp", f.health)
+	if err != nil {
+		return fmt.Errorf("--health: %w", err)
+	}
+	g, ctx := errgroup.WithContext(cmd.Context())
+	g.Go(func() error { return keeper.Run(ctx) })
+	g.Go(func() error { return serveHealth(ctx, listener, keeper) })
+	if err := g.Wait(); err != nil && cmd.Context().Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// renewFor limits one attempt to renew.
+const renewFor = 10 * time.Second
+
+func (f *holdFlags) keeper(a *kit.App, c *client.Client, log *slog.Logger) (*lease.Keeper, error) {
+	boot, err := lease.BootID()
+	if err != nil {
+		return nil, err
+	}
+	processes := lease.Shared{Proc: a.Proc, Self: os.Getpid()}
+	if err := processes.Check(); err != nil {
+		return nil, err
+	}
+	return lease.New(lease.Config{
+		Renew: func(ctx context.Context, begin bool) (time.Duration, error) {
+			ctx, cancel := context.WithTimeout(ctx, renewFor)
+			defer cancel()
+			got, err := c.RenewLease(ctx, f.namespace, f.pod, f.podUID, begin)
+			return time.Duration(got.DurationMs) * time.Millisecond, leaseError(err)
+		},
+		Clock: lease.BootTime, Wall: time.Now, Others: processes.Others,
+		Memory: lease.File{Name: f.memory, PodUID: f.podUID, BootID: boot},
+		Every:  f.every, Grace: f.grace, Logger: log,
+	})
+}
+
+// leaseError marks the answers that concern the keys; other errors do not end the lease.
+func leaseError(err error) error {
+	switch {
+	case client.IsType(err, client.TypeNotTheHolder):
+		return errors.Join(lease.ErrLost, err)
+	case client.IsType(err, client.TypeLeasesOff):
+		return errors.Join(lease.ErrOff, err)
+	}
+	return err
+}
+
+func serveHealth(ctx context.Context, l net.Listener, k *lease.Keeper) error {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
+		state, left, detail := k.Status()
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		if !state.MaySign() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		fmt.Fprintf(w, "lease %s", state)
+		if left > 0 {
+			fmt.Fprintf(w, ", %s left to sign", left.Round(time.Second))
+		}
+		if detail != "" {
+			fmt.Fprintf(w, ": %s", kit.OneLine(detail))
+		}
+		fmt.Fprintln(w)
+	})
+	mux.HandleFunc("GET /alive", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "the sidecar runs") })
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second}
+	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
+	defer stop()
+	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serve probes: %w", err)
+	}
+	return ctx.Err()
+}

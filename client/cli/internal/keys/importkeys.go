@@ -1,0 +1,119 @@
+package keys
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/keystore"
+)
+
+type importFlags struct {
+	kit.Connection
+	kit.Output
+
+	passwordFile string
+	protection   string
+	dryRun       bool
+}
+
+const importHelp = `Import keys of existing validators. PATH is the folder of a validator client or signer,
+a single file, or a zip or tar archive. Keystores (EIP-2335) are recognized by their
+content, and decrypted with --password-file or with the passwords where Lighthouse, Teku,
+Prysm, Nimbus, Lodestar, Web3Signer, StakeWise and Rocket Pool keep them. The keys are sent
+to the cluster encrypted for its leader. No deposit is made.
+
+Each file is listed with its result. The command fails if there is no key, or if anything
+that looks like a key is left out. Keys that the cluster already has do not change, so the
+command can be interrupted and repeated. Exported keys and retired imported keys return.
+
+Slashing protection in the interchange format of validator clients (EIP-3076) is imported
+with the keys: the file of --slashing-protection, else those in PATH, whatever their
+names. Export it after you stopped the old validators.
+
+Imported keys are in quarantine: their old validators may still sign, and a key that signs
+in two places is slashed. Stop those validators permanently, delete their keystores, and
+only then run keysteward keys confirm-stopped.
+
+`
+
+// manyFiles is the number of files from which reading them shows progress.
+const manyFiles = 1000
+
+func importCommand(a *kit.App) *cobra.Command {
+	f := &importFlags{}
+	cmd := &cobra.Command{
+		Use:   "import PATH",
+		Short: "Import keys of existing validators",
+		Long:  importHelp + kit.ExitHelp,
+		Args:  kit.OneArgument("folder or file"),
+		RunE:  f.Checked(func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args[0]) }),
+	}
+	f.Connection.AddTo(cmd, kit.DefaultTimeout)
+	f.Output.AddTo(cmd)
+	cmd.Flags().StringVar(&f.passwordFile, "password-file", "", "file with the password of all keystores (default: the files beside them)")
+	cmd.Flags().StringVar(&f.protection, "slashing-protection", "", "slashing protection file of the old validators (default: those in the folder)")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "decrypt and compare without importing")
+	_ = cmd.MarkFlagFilename("password-file")
+	_ = cmd.MarkFlagFilename("slashing-protection")
+	return cmd
+}
+
+func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err error) {
+	ctx := cmd.Context()
+	r := &importRun{flags: f, now: a.Now, meter: a.Meter(cmd.ErrOrStderr(), f.Quiet)}
+	defer r.meter.Close()
+	if r.password, err = readExistingPassword(f.passwordFile); err != nil {
+		return err
+	}
+	defer r.password.Zero()
+	files, err := keystore.Find(ctx, path, func(done, total int) {
+		if total >= manyFiles {
+			r.meter.Show("files read", done, total)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if r.histories, err = f.readHistories(&files); err != nil {
+		return err
+	}
+	if len(files.Found)+len(files.Skipped) == 0 {
+		return errNoKeystore(path)
+	}
+	if r.client, err = f.Open(cmd, a); err != nil {
+		return err
+	}
+	defer r.client.Close()
+	known, err := r.knownKeys(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.checkChain(ctx); err != nil {
+		return err
+	}
+	r.importRows = newImportRows(files, known)
+	err = r.all(ctx, files)
+	r.meter.Close()
+	report := newImportReport(r.rows, r.histories.files)
+	printed := f.Print(cmd.OutOrStdout(), report, report.table)
+	if err == nil && report.Counts[string(wire.ImportResultImported)] > 0 && r.clusterPays(ctx) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: until you confirm the imported keys, the cluster pays deposits for new ones if pods or "+
+			"--spare-keys need more than are free: confirm them before you start pods")
+	}
+	return errors.Join(printed, err, r.historyFailure(), r.refusal(path))
+}
+
+// readExistingPassword is readPassword for keystores of other programs.
+func readExistingPassword(file string) (password keystore.Password, err error) {
+	if file == "" {
+		return password, nil
+	}
+	if password, err = keystore.ReadExistingPassword(file); err != nil {
+		return password, fmt.Errorf("--password-file: %w", err)
+	}
+	return password, nil
+}

@@ -1,0 +1,207 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// histories is the slashing protection of an import.
+type histories struct {
+	files []ImportedProtection
+	roots [][32]byte // of the files
+	byKey map[validator.PublicKey][]historyEntry
+	// unsupported means that the servers store no slashing protection.
+	unsupported bool
+}
+
+type historyEntry struct {
+	signinghistory.Key
+	file int
+}
+
+func (h *histories) add(name string, file *signinghistory.File) {
+	for _, key := range file.Keys {
+		h.byKey[key.PublicKey] = append(h.byKey[key.PublicKey], historyEntry{key, len(h.files)})
+	}
+	h.files = append(h.files, ImportedProtection{File: name, Keys: []wire.ImportedHistory{}})
+	h.roots = append(h.roots, file.GenesisValidatorsRoot)
+}
+
+// protects reports whether the import stores a signature of the key.
+func (h *histories) protects(key validator.PublicKey) bool {
+	return !h.unsupported && slices.ContainsFunc(h.byKey[key], func(entry historyEntry) bool { return !entry.IsEmpty() })
+}
+
+// readHistories reads the file of --slashing-protection, or else those that were found. It lists
+// the latter as skipped files.
+func (f *importFlags) readHistories(files *keystore.Inventory) (*histories, error) {
+	h := &histories{byKey: map[validator.PublicKey][]historyEntry{}}
+	if f.protection != "" {
+		file, err := readHistory(f.protection)
+		if err != nil {
+			return nil, err
+		}
+		h.add(f.protection, file)
+	}
+	for _, found := range files.Histories {
+		row := keystore.Skipped{File: found.File, Reason: "slashing protection"}
+		if f.protection == "" {
+			file, err := decodeHistory(found)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w; nothing was imported: export the slashing protection again", found.File, err)
+			}
+			h.add(found.File, file)
+		} else if !kit.SameFile(found.File, f.protection) {
+			row.Reason += ": --slashing-protection names another file"
+		}
+		files.Skipped = append(files.Skipped, row)
+	}
+	return h, nil
+}
+
+func decodeHistory(found keystore.History) (*signinghistory.File, error) {
+	in, err := found.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	return signinghistory.Read(in)
+}
+
+func (r *importRun) postHistory(ctx context.Context, root [32]byte, keys []signinghistory.Key) ([]wire.ImportedHistory, error) {
+	ctx, cancel := r.flags.Limit(ctx)
+	defer cancel()
+	return r.client.ImportHistory(ctx, &signinghistory.File{GenesisValidatorsRoot: root, Keys: keys}, r.now(), nil)
+}
+
+// checkChain fails if a file is for another chain. It changes nothing: no cluster has the zero key.
+func (r *importRun) checkChain(ctx context.Context) error {
+	h := r.histories
+	for i, root := range h.roots {
+		if i > 0 && root == h.roots[0] {
+			continue
+		}
+		_, err := r.postHistory(ctx, root, []signinghistory.Key{{}})
+		if h.unsupported = r.flags.protection == "" && storesNoHistory(err); h.unsupported {
+			for i := range h.files {
+				h.files[i].Error = err.Error()
+			}
+			return nil
+		}
+		if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Status < http.StatusInternalServerError {
+			err = problem
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w; nothing was imported", h.files[i].File, err)
+		}
+	}
+	return nil
+}
+
+// storesNoHistory recognizes servers that do not know the beacon chain, or are too old.
+func storesNoHistory(err error) bool {
+	problem, ok := errors.AsType[*client.Problem](err)
+	return ok && (problem.Type == client.TypeNoWatermarks || problem.Status == http.StatusNotFound || problem.Status == http.StatusMethodNotAllowed)
+}
+
+// postHistories sends all entries of the keys. A request can name a key only once.
+func (r *importRun) postHistories(ctx context.Context, keys []batchKey, result func(batchKey, *ImportedProtection, wire.ImportedHistory)) error {
+	h := r.histories
+	keys = slices.Clone(keys)
+	for round := 0; ; round++ {
+		keys = slices.DeleteFunc(keys, func(key batchKey) bool { return len(h.byKey[key.public]) <= round })
+		if len(keys) == 0 || h.unsupported {
+			return nil
+		}
+		entries := make([]signinghistory.Key, len(keys))
+		for i, key := range keys {
+			entries[i] = h.byKey[key.public][round].Key
+		}
+		results, err := r.postHistory(ctx, h.roots[0], entries)
+		if err != nil {
+			return err
+		}
+		for i, key := range keys {
+			markEmpty(&results[i], entries[i])
+			result(key, &h.files[h.byKey[key.public][round].file], results[i])
+		}
+	}
+}
+
+// checkHistories refuses new keys whose history the cluster would reject. It stores the histories
+// of returning keys already, so a dry run leaves those out.
+func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
+	keys = slices.DeleteFunc(r.withResult(keys, resultWould), func(key batchKey) bool {
+		r.rows[key.row].NoHistory = !r.histories.protects(key.public)
+		return r.flags.dryRun && r.known[key.public].reimportable
+	})
+	return r.postHistories(ctx, keys, func(key batchKey, file *ImportedProtection, result wire.ImportedHistory) {
+		if row := &r.rows[key.row]; result.Result != wire.HistoryResultImported && result.Result != resultEmpty && result.Reason != "" {
+			row.Result, row.Reason = ResultRefused, fmt.Sprintf("slashing protection in %s: %s", file.File, result.Reason)
+		}
+	})
+}
+
+// importHistories includes known keys: an earlier run can have ended before their histories.
+func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error {
+	for _, key := range keys {
+		// The warning asks to repeat the command with a file, which can be the wrong one.
+		if known := r.known[key.public]; known.imported && known.state == wire.KeyStateResting && len(r.histories.files) > 0 {
+			r.rows[key.row].NoHistory = !r.histories.protects(key.public)
+		}
+	}
+	if r.flags.dryRun {
+		r.eachHistory(keys, func(row *importRow, file *ImportedProtection, entry signinghistory.Key) {
+			result := wire.ImportedHistory{Pubkey: row.Pubkey, Result: wire.HistoryResultImported}
+			if markEmpty(&result, entry); result.Result != resultEmpty {
+				result.Result = resultWould
+			}
+			file.Keys = append(file.Keys, result)
+		})
+		return nil
+	}
+	err := r.postHistories(ctx, keys, func(key batchKey, file *ImportedProtection, result wire.ImportedHistory) {
+		if file.Keys = append(file.Keys, result); result.Result == wire.HistoryResultImported || result.Result == resultEmpty {
+			return
+		}
+		file.Error = "the cluster rejected it for some keys"
+		// The remote signer accepts no history for a key in use, and a folder can be imported again.
+		if r.flags.protection != "" || r.known[key.public].state != wire.KeyStateHeld {
+			r.rows[key.row].HistoryFailed = true
+		}
+	})
+	if err != nil {
+		r.eachHistory(keys, func(row *importRow, file *ImportedProtection, _ signinghistory.Key) {
+			row.HistoryFailed, file.Error = true, err.Error()
+		})
+	}
+	return err
+}
+
+func (r *importRun) eachHistory(keys []batchKey, do func(*importRow, *ImportedProtection, signinghistory.Key)) {
+	if r.histories.unsupported {
+		return
+	}
+	for _, key := range keys {
+		for _, entry := range r.histories.byKey[key.public] {
+			do(&r.rows[key.row], &r.histories.files[entry.file], entry.Key)
+		}
+	}
+}
+
+func (r *importRun) historyFailure() error {
+	if slices.ContainsFunc(r.rows, func(row importRow) bool { return row.HistoryFailed }) {
+		return errors.New("slashing protection not imported: do not run keys confirm-stopped before this command has succeeded")
+	}
+	return nil
+}

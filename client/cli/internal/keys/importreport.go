@@ -1,0 +1,136 @@
+package keys
+
+import (
+	"strings"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+// Results in addition to those of the API. They are part of the JSON output.
+const (
+	resultWould     = "would be imported"
+	resultOwn       = "own key" // known, and derived from the cluster's seed
+	resultRetired   = "retired" // known, and cannot return
+	resultDuplicate = "duplicate"
+	ResultRefused   = "refused"
+	resultSkipped   = "skipped"
+	resultUnknown   = "not known"
+)
+
+// MaxSkippedRows is per reason in the table: data folders have thousands of other files.
+const MaxSkippedRows = 20
+
+// importRow is the result for a key or a file.
+type importRow struct {
+	Pubkey    string `json:"pubkey,omitempty"`
+	Result    string `json:"result"`
+	File      string `json:"file"`
+	Reason    string `json:"reason,omitempty"`
+	NoDeposit bool   `json:"noDeposit,omitempty"`
+	Disabled  bool   `json:"disabled,omitempty"`
+	// NoHistory marks a key for which the import stores no signature.
+	NoHistory bool `json:"noHistory,omitempty"`
+	// HistoryFailed marks a key that is in the cluster without the slashing protection of its file.
+	HistoryFailed bool `json:"historyFailed,omitempty"`
+}
+
+func (r *importRow) remark(text string) { r.Reason = strings.TrimPrefix(r.Reason+"; "+text, "; ") }
+
+func (r *importRow) setNoDeposit(missing bool) {
+	if r.NoDeposit = missing; missing {
+		r.remark("no deposit found")
+	}
+}
+
+// ImportReport is the JSON output of keys import.
+type ImportReport struct {
+	Keys   []importRow    `json:"keys"`
+	Counts map[string]int `json:"counts"`
+	// SlashingProtection has the files that were imported.
+	SlashingProtection []ImportedProtection `json:"slashingProtection,omitempty"`
+}
+
+func newImportReport(rows []importRow, protection []ImportedProtection) ImportReport {
+	report := ImportReport{Keys: rows, Counts: map[string]int{}, SlashingProtection: protection}
+	for _, row := range rows {
+		report.Counts[row.Result]++
+	}
+	return report
+}
+
+func (r ImportReport) table(g *kit.Grid) {
+	g.Header("PUBLIC KEY", "RESULT", "FILE", "REASON")
+	inAll, skipped, hidden := map[string]int64{}, map[string]int{}, 0
+	for i, row := range r.Keys {
+		if inAll[row.Result]++; row.Result == resultSkipped {
+			if skipped[row.Reason]++; skipped[row.Reason] > MaxSkippedRows {
+				hidden++
+				continue
+			}
+		}
+		g.Row(row.Pubkey, row.Result, row.File, row.Reason)
+		if (i+1)%1000 == 0 && g.Width == 0 {
+			_ = g.Flush() // it keeps rows in memory to align them
+		}
+	}
+	if hidden > 0 {
+		g.Note("%s skipped for the same reasons: --output json lists all", kit.Plural(hidden, "more file"))
+	}
+	g.Note("total: %s", kit.Counts(inAll, []string{
+		string(wire.ImportResultImported), resultWould, string(wire.ImportResultKnown), resultOwn, resultRetired, resultDuplicate, ResultRefused, resultSkipped, resultUnknown,
+	}))
+	for _, file := range r.SlashingProtection {
+		file.notes(g)
+	}
+	r.warnings(g)
+}
+
+func (r ImportReport) warnings(g *kit.Grid) {
+	warn := func(applies func(importRow) bool, text string) (n int) {
+		for _, row := range r.Keys {
+			if applies(row) {
+				n++
+			}
+		}
+		if n > 0 {
+			g.Note("%s %s", kit.Plural(n, "key"), text)
+		}
+		return n
+	}
+	warn(func(row importRow) bool { return row.NoHistory }, "without slashing protection: if they ever signed, export it from the stopped validator and repeat the command")
+	warn(func(row importRow) bool { return row.NoDeposit }, "without a deposit on the cluster's chain: not allocated until one is final, or after keysteward keys confirm-stopped --without-deposit")
+	warn(func(row importRow) bool { return row.Disabled }, "disabled in the old client: check that they do not run elsewhere, or they are slashed")
+	failed := warn(func(row importRow) bool { return row.HistoryFailed }, "in the cluster without their slashing protection: do NOT run keys confirm-stopped before this command has succeeded")
+	if failed == 0 && r.Counts[string(wire.ImportResultImported)] > 0 {
+		g.Note("imported keys are in quarantine until you run: keysteward keys confirm-stopped PUBLICKEY… (or --all-imported)")
+	}
+}
+
+// ImportedProtection is the result for a slashing protection file.
+type ImportedProtection struct {
+	File string `json:"file"`
+	// Keys are those with a keystore in the same import.
+	Keys  []wire.ImportedHistory `json:"keys"`
+	Error string                 `json:"error,omitempty"`
+}
+
+func (p ImportedProtection) notes(g *kit.Grid) {
+	done, how := 0, string(wire.HistoryResultImported)
+	for _, key := range p.Keys {
+		switch key.Result {
+		case resultWould:
+			how = resultWould
+			done++
+		case wire.HistoryResultImported:
+			done++
+		case resultEmpty: // counted in the warnings
+		default:
+			g.Note("slashing protection of key %s %s: %s", key.Pubkey, key.Result, key.Reason)
+		}
+	}
+	g.Note("slashing protection of %s %s from %s", kit.Plural(done, "key"), how, p.File)
+	if p.Error != "" {
+		g.Note("slashing protection not imported completely: %s", p.Error)
+	}
+}

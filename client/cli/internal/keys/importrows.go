@@ -1,0 +1,198 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// KeystoresPerBatch bounds the secrets in memory, and the work that an interruption loses.
+const KeystoresPerBatch = 200
+
+const ReasonShare = "share of a distributed validator's key: it cannot validate alone; import the combined key"
+
+// knownKey is what an import needs of a wire.Key.
+type knownKey struct {
+	state                             wire.KeyState
+	retiredReason                     string
+	imported, reimportable, noDeposit bool
+}
+
+// importRows has a row for each key and each other file. keys check uses it without known keys.
+type importRows struct {
+	rows   []importRow
+	known  map[validator.PublicKey]knownKey
+	first  map[validator.PublicKey]int // row of the key's first usable keystore
+	claims map[validator.PublicKey]int // number of keystores that name the key
+	// copies are refused rows that lose nothing if the key comes from elsewhere.
+	copies map[int]validator.PublicKey
+}
+
+// batchKey is the first occurrence of a key.
+type batchKey struct {
+	public validator.PublicKey
+	secret *validator.SecretKey // nil unless the key is to be imported
+	row    int
+}
+
+func newImportRows(files keystore.Inventory, known map[validator.PublicKey]knownKey) *importRows {
+	r := &importRows{
+		rows:  make([]importRow, 0, len(files.Found)+len(files.Skipped)),
+		known: known, first: map[validator.PublicKey]int{}, claims: map[validator.PublicKey]int{}, copies: map[int]validator.PublicKey{},
+	}
+	for _, one := range files.Found {
+		r.claims[one.PublicKey]++
+	}
+	return r
+}
+
+// open decrypts what is necessary of a batch, and adds its rows. The caller zeroes the secrets.
+func (r *importRows) open(ctx context.Context, batch []keystore.Found, password keystore.Password, progress func(done int)) ([]batchKey, error) {
+	opened, err := keystore.OpenAll(ctx, slices.DeleteFunc(slices.Clone(batch), r.isKnown), password, keystore.Options{Progress: progress})
+	if err != nil {
+		return nil, err
+	}
+	progress(len(batch))
+	var keys []batchKey
+	for _, found := range batch {
+		one := keystore.Opened{Keys: []keystore.Entry{{PublicKey: found.PublicKey}}}
+		if !r.isKnown(found) {
+			one, opened = opened[0], opened[1:]
+		}
+		if one.Err != nil {
+			damaged := errors.Is(one.Err, keystore.ErrKeystore) || errors.Is(one.Err, keystore.ErrPublicKeyMismatch)
+			r.refuse(found.File, found.PublicKey, openFailure(one.Err), damaged)
+		} else if len(one.Keys) == 0 {
+			r.rows = append(r.rows, importRow{Result: resultSkipped, File: found.File, Reason: "wallet without keys"})
+		}
+		for _, entry := range one.Keys {
+			if key, isFirst := r.add(found, entry); isFirst {
+				keys = append(keys, key)
+			}
+		}
+	}
+	return keys, nil
+}
+
+func openFailure(err error) string {
+	if errors.Is(err, keystore.ErrNoPassword) {
+		return err.Error() + ": give --password-file"
+	}
+	return err.Error()
+}
+
+// isKnown reports whether a keystore needs no decryption. Of several that name one key, one may
+// contain another: they are decrypted unless a validator client has filed them under that key.
+func (r *importRows) isKnown(found keystore.Found) bool {
+	known, ok := r.known[found.PublicKey]
+	return ok && !known.reimportable && (r.claims[found.PublicKey] == 1 || strings.Contains(found.File, found.PublicKey.String()[2:]))
+}
+
+func (r *importRows) add(found keystore.Found, entry keystore.Entry) (key batchKey, isFirst bool) {
+	key = batchKey{public: entry.PublicKey, row: len(r.rows)}
+	row := r.classify(entry.PublicKey, found.File)
+	if isFirst = row.Result != resultDuplicate; isFirst {
+		r.first[key.public] = key.row
+	}
+	if found.Disabled {
+		row.Disabled = true
+		row.remark("disabled in the old client")
+	}
+	if row.Result == resultWould {
+		key.secret = entry.Secret
+	} else if entry.Secret != nil {
+		entry.Secret.Zero()
+	}
+	r.rows = append(r.rows, row)
+	return key, isFirst
+}
+
+func (r *importRows) classify(key validator.PublicKey, file string) importRow {
+	row := importRow{Pubkey: key.String(), Result: resultWould, File: file}
+	known, isKnown := r.known[key]
+	switch first, again := r.first[key]; {
+	case again:
+		row.Result, row.Reason = resultDuplicate, "same key as "+r.rows[first].File
+	case !isKnown:
+	case known.reimportable:
+		row.Reason = fmt.Sprintf("was retired in the cluster (%s)", known.retiredReason)
+	case known.state == wire.KeyStateRetired:
+		row.Result, row.Reason = resultRetired, fmt.Sprintf("permanently retired in the cluster (%s): no pod gets it", known.retiredReason)
+	case known.imported:
+		row.Result, row.Reason = string(wire.ImportResultKnown), "already in the cluster: "+string(known.state)
+		row.setNoDeposit(known.noDeposit)
+	default:
+		row.Result, row.Reason = resultOwn, fmt.Sprintf("derived from the cluster's seed: %s; no other validator may use it", known.state)
+	}
+	return row
+}
+
+// refuse adds a row. Key is zero if the file names none.
+func (r *importRows) refuse(file string, key validator.PublicKey, reason string, damaged bool) {
+	row := importRow{Result: ResultRefused, File: file, Reason: reason}
+	if key != (validator.PublicKey{}) && !damaged {
+		row.Pubkey, r.copies[len(r.rows)] = key.String(), key
+	}
+	r.rows = append(r.rows, row)
+}
+
+// finish adds the files without usable keys. It returns the known keys that only they name.
+func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
+	for _, one := range skipped {
+		if one.Damaged || one.Unavailable {
+			r.refuse(one.File, one.PublicKey, one.Reason, one.Damaged)
+		} else {
+			r.rows = append(r.rows, importRow{Result: resultSkipped, File: one.File, Reason: one.Reason})
+		}
+	}
+	for i, refused := range r.rows {
+		key, isCopy := r.copies[i]
+		if !isCopy {
+			continue
+		}
+		row := r.classify(key, refused.File)
+		if row.Result == resultWould {
+			continue
+		}
+		if r.rows[i] = row; row.Result != resultDuplicate {
+			r.first[key] = i
+			known = append(known, batchKey{public: key, row: i})
+		}
+	}
+	return known
+}
+
+// refusal returns an error if a file or key was rejected, or if there is no key.
+func (r *importRows) refusal(path string) error {
+	n := 0
+	for _, row := range r.rows {
+		if row.Result == ResultRefused || row.Result == resultRetired {
+			n++
+		}
+	}
+	switch {
+	case n > 0:
+		return fmt.Errorf("%d of %d rejected", n, len(r.rows))
+	case !slices.ContainsFunc(r.rows, func(row importRow) bool { return row.Result != resultSkipped }):
+		return errNoKeystore(path)
+	}
+	return nil
+}
+
+func errNoKeystore(path string) error {
+	return fmt.Errorf("no keystore in %s: give the folder of the validator client, a keystore or an archive", path)
+}
+
+func zeroBatch(keys []batchKey) {
+	for _, key := range keys {
+		if key.secret != nil {
+			key.secret.Zero()
+		}
+	}
+}

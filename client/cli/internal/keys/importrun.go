@@ -1,0 +1,179 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const reasonInterrupted = "import interrupted: repeat it"
+
+// importRun is one run of keys import. --timeout applies to each of its requests.
+type importRun struct {
+	*importRows
+	flags     *importFlags
+	client    *client.Client
+	now       func() time.Time
+	meter     *kit.Meter
+	password  keystore.Password
+	histories *histories
+
+	sent, stored int // keys
+}
+
+// knownKeys also checks that the leader accepts keys from this caller, before the slow decryption.
+func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]knownKey, error) {
+	ctx, cancel := r.flags.Limit(ctx)
+	defer cancel()
+	if _, err := r.client.Seed(ctx); err != nil {
+		return nil, err
+	}
+	known := map[validator.PublicKey]knownKey{}
+	for key, err := range r.client.Keys(ctx, "") {
+		if err != nil {
+			return nil, err
+		}
+		public, err := validator.ParsePublicKey(key.Pubkey)
+		if err != nil {
+			return nil, errors.Join(client.ErrAnswer, err)
+		}
+		known[public] = knownKey{
+			state: key.State, retiredReason: key.RetiredReason, imported: key.Imported, reimportable: key.Reimportable, noDeposit: key.NoDeposit,
+		}
+	}
+	return known, nil
+}
+
+// clusterPays reports whether the leader has a funding account and makes deposits. It is false if that is unknown.
+func (r *importRun) clusterPays(ctx context.Context) bool {
+	ctx, cancel := r.flags.Limit(ctx)
+	defer cancel()
+	page, err := r.client.DepositPage(ctx, wire.DepositStatePlanned, "")
+	return err == nil && page.Funds.Account != "" && !page.Pace.Off
+}
+
+// all imports batch after batch. Every file has a row afterwards, also with an error.
+func (r *importRun) all(ctx context.Context, files keystore.Inventory) (err error) {
+	found := slices.DeleteFunc(files.Found, func(one keystore.Found) bool {
+		if one.Share {
+			r.refuse(one.File, one.PublicKey, ReasonShare, true)
+		}
+		return one.Share
+	})
+	done := 0
+	for err == nil && done < len(found) {
+		batch := found[done:min(done+KeystoresPerBatch, len(found))]
+		var keys []batchKey
+		keys, err = r.open(ctx, batch, r.password, func(n int) { r.meter.Show("keystores decrypted", done+n, len(found)) })
+		if err == nil {
+			done += len(batch)
+			err = r.store(ctx, keys)
+		}
+	}
+	for _, one := range found[done:] {
+		r.rows = append(r.rows, importRow{Result: resultUnknown, File: one.File, Reason: reasonInterrupted})
+	}
+	if known := r.finish(files.Skipped); err == nil {
+		err = r.store(ctx, known)
+	}
+	if r.sent > 0 {
+		r.meter.Show("keys imported", r.stored, r.sent)
+	}
+	return err
+}
+
+// store takes ownership of the secrets. A wallet can have more of them than one batch.
+func (r *importRun) store(ctx context.Context, keys []batchKey) (err error) {
+	defer zeroBatch(keys)
+	for batch := range slices.Chunk(keys, KeystoresPerBatch) {
+		if err = r.storeBatch(ctx, batch); err != nil {
+			break
+		}
+	}
+	for _, key := range keys {
+		if row := &r.rows[key.row]; err != nil && row.Result == resultWould {
+			row.Result, row.Reason = resultUnknown, reasonInterrupted
+		}
+	}
+	return err
+}
+
+func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
+	if err := r.checkHistories(ctx, keys); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	// The cluster accepts a history only after its key, so a signal must not come between them.
+	ctx = context.WithoutCancel(ctx)
+	if fresh := r.withResult(keys, resultWould); r.flags.dryRun {
+		r.previewDeposits(ctx, fresh)
+	} else if err := r.importKeys(ctx, fresh); err != nil {
+		return err
+	}
+	return r.importHistories(ctx, r.withResult(keys, resultWould, string(wire.ImportResultImported), string(wire.ImportResultKnown), resultOwn))
+}
+
+func (r *importRun) withResult(keys []batchKey, results ...string) []batchKey {
+	return slices.DeleteFunc(slices.Clone(keys), func(key batchKey) bool { return !slices.Contains(results, r.rows[key.row].Result) })
+}
+
+// previewDeposits marks keys without a deposit. An import works without the answer, so a dry run does too.
+func (r *importRun) previewDeposits(ctx context.Context, keys []batchKey) {
+	if len(keys) == 0 {
+		return
+	}
+	ctx, cancel := r.flags.Limit(ctx)
+	defer cancel()
+	pubkeys := make([]string, len(keys))
+	for i, key := range keys {
+		pubkeys[i] = key.public.String()
+	}
+	missing, err := r.client.MissingDeposits(ctx, pubkeys)
+	if err != nil {
+		r.meter.Say("deposits not checked: " + err.Error())
+	}
+	for i, key := range keys {
+		r.rows[key.row].setNoDeposit(slices.Contains(missing, pubkeys[i]))
+	}
+}
+
+func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
+	ctx, cancel := r.flags.Limit(ctx)
+	defer cancel()
+	secrets := make([]*validator.SecretKey, len(keys))
+	for i, key := range keys {
+		secrets[i] = key.secret
+	}
+	results, err := r.client.ImportKeys(ctx, secrets, nil)
+	r.sent, r.stored = r.sent+len(keys), r.stored+len(results)
+	for i, result := range results {
+		row := &r.rows[keys[i].row]
+		row.Result = string(result.Result)
+		row.setNoDeposit(result.NoDeposit)
+		if result.Result == wire.ImportResultKnown && r.known[keys[i].public].reimportable {
+			// Either a repeated request, or the cluster did not take the key back.
+			key, err := r.client.Key(ctx, keys[i].public)
+			if err != nil {
+				row.Result = resultWould
+				return err
+			}
+			if key.State == wire.KeyStateRetired {
+				row.Result = resultRetired
+				row.remark("it can return once all nodes are upgraded and no deposit for it is pending")
+			}
+		}
+	}
+	for _, key := range keys[len(results):] { // they may have arrived
+		r.rows[key.row].HistoryFailed = len(r.histories.byKey[key.public]) > 0
+	}
+	return err
+}

@@ -1,0 +1,204 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+type initFlags struct {
+	kit.Connection
+	mnemonicFlags
+
+	out string
+	yes bool
+
+	earlier string // fingerprint that earlier versions gave the same files, if it is another one
+}
+
+func InitCommand(a *kit.App) *cobra.Command {
+	f := &initFlags{}
+	cmd := &cobra.Command{
+		Use:   "init",
+		Short: "Set the cluster's seed",
+		Long: `Set the cluster's seed, from which all its keys are derived (BIP-39, EIP-2333, EIP-2334).
+
+Without --mnemonic-file, a mnemonic of 24 words is generated and shown once, and you are
+asked for some of its words. The cluster never receives the mnemonic, only the seed,
+encrypted for the leader. Anyone with the mnemonic can restore every key: write it on
+paper and keep it safe.
+
+Repeating the command with the same mnemonic changes nothing. A cluster with a different
+seed rejects it.
+
+For a mnemonic that was used before, existing deposits are searched first: keys that have
+one go into quarantine and get no second deposit. Only one cluster at a time may use a
+mnemonic: first stop the old cluster permanently, with no deposit pending.
+
+` + kit.ExitHelp,
+		Args: kit.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+	}
+	f.Connection.AddTo(cmd, kit.DefaultTimeout)
+	f.mnemonicFlags.addTo(cmd, "file with the mnemonic (default: a new one is generated)")
+	cmd.Flags().StringVar(&f.out, "mnemonic-out", "", "write the generated mnemonic to this new file (mode 0600) instead of showing it")
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for words of the generated mnemonic")
+	_ = cmd.MarkFlagFilename("mnemonic-out")
+	return cmd
+}
+
+// SearchNote is printed for a mnemonic that is not new.
+const SearchNote = `Existing deposits of this mnemonic are searched first, from index 0 and from round
+numbers up to 1,000,000; no key is generated before that. If your keys begin elsewhere,
+start the servers with --seed-start-indexes. Keys with a deposit go into quarantine,
+because a validator may be using them, and get no second deposit: see keysteward keys
+list --state resting, and keysteward keys confirm-stopped
+`
+
+func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
+	if f.file != "" && f.out != "" {
+		return kit.Usagef("--mnemonic-out is for a generated mnemonic: omit it, or --mnemonic-file")
+	}
+	if f.file == "" && f.out == "" && !a.Terminal(cmd.ErrOrStderr()) {
+		return kit.Usagef("cannot show a generated mnemonic without a terminal: use --mnemonic-out or --mnemonic-file")
+	}
+	c, err := f.Open(cmd, a)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	status, err := f.status(cmd.Context(), c)
+	if err != nil {
+		return err
+	}
+	if status.Installed && f.file == "" {
+		return fmt.Errorf("the cluster already has a seed, with the fingerprint %s: to compare a mnemonic with it, give --mnemonic-file", status.Fingerprint)
+	}
+	seed, err := f.seed(cmd, a)
+	if err != nil {
+		return err
+	}
+	defer seed.Zero()
+	return f.install(cmd, c, status, seed)
+}
+
+func (f *initFlags) status(ctx context.Context, c *client.Client) (wire.SeedStatus, error) {
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	return c.Seed(ctx)
+}
+
+// seed reads the mnemonic, or generates one and ensures that the user has a copy.
+func (f *initFlags) seed(cmd *cobra.Command, a *kit.App) (*validator.Seed, error) {
+	passphrase, err := f.passphrase()
+	if err != nil {
+		return nil, err
+	}
+	if !f.Quiet {
+		passphrase.warn(cmd.ErrOrStderr(), f.passphraseFile)
+	}
+	if f.file != "" {
+		mnemonic, err := f.mnemonic()
+		if err != nil {
+			return nil, err
+		}
+		if passphrase.earlier != passphrase.text {
+			other := mnemonic.Seed(passphrase.earlier)
+			f.earlier = other.Fingerprint()
+			other.Zero()
+		}
+		return mnemonic.Seed(passphrase.text), nil
+	}
+	var entropy [32]byte
+	defer clear(entropy[:])
+	if _, err := io.ReadFull(a.Random, entropy[:]); err != nil {
+		return nil, fmt.Errorf("draw randomness: %w", err)
+	}
+	mnemonic, err := validator.NewMnemonic(entropy)
+	if err != nil {
+		return nil, err
+	}
+	if f.out != "" {
+		if err := kit.CreateFile(f.out, []byte(mnemonic.Reveal()+"\n"), 0o600); err != nil {
+			return nil, fmt.Errorf("write --mnemonic-out: %w", err)
+		}
+		return mnemonic.Seed(passphrase.text), nil
+	}
+	return mnemonic.Seed(passphrase.text), confirmWords(a, cmd, mnemonic, f.yes)
+}
+
+// maxSubmissions limits repetitions after a change of the leader.
+const maxSubmissions = 5
+
+// install submits the seed, encrypted for the current leader.
+func (f *initFlags) install(cmd *cobra.Command, c *client.Client, status wire.SeedStatus, seed *validator.Seed) error {
+	ctx, cancel := f.Limit(cmd.Context())
+	defer cancel()
+	fingerprint := seed.Fingerprint()
+	for try := 1; ; try++ {
+		if status.Installed {
+			return f.compare(cmd, status, fingerprint)
+		}
+		err := submit(ctx, c, status, seed)
+		if err == nil {
+			fmt.Fprintf(cmd.OutOrStdout(), "seed set, with the fingerprint %s\n", fingerprint)
+			if f.file != "" && !f.Quiet {
+				fmt.Fprint(cmd.OutOrStdout(), SearchNote)
+			}
+			return nil
+		}
+		if try == maxSubmissions || !client.IsType(err, client.TypeStaleRecipient) {
+			return f.repeatHint(err)
+		}
+		if status, err = c.Seed(ctx); err != nil {
+			return f.repeatHint(err)
+		}
+	}
+}
+
+// repeatHint adds how to repeat the command with the generated mnemonic.
+func (f *initFlags) repeatHint(err error) error {
+	switch {
+	case f.file != "":
+		return err
+	case f.out != "":
+		return fmt.Errorf("%w; the mnemonic is in %s: repeat with --mnemonic-file %s", err, f.out, f.out)
+	default:
+		return fmt.Errorf("%w; to use the mnemonic shown above, write it to a file and repeat with --mnemonic-file", err)
+	}
+}
+
+func (f *initFlags) compare(cmd *cobra.Command, status wire.SeedStatus, fingerprint string) error {
+	if f.earlier != "" && strings.EqualFold(status.Fingerprint, f.earlier) {
+		return fmt.Errorf("the cluster has a different seed: its mnemonic is the same, but an earlier version used every byte of %s as the passphrase: repeat with --%s", f.passphraseFile, exactFlag)
+	}
+	if !strings.EqualFold(status.Fingerprint, fingerprint) {
+		return fmt.Errorf("the cluster has a different seed: its fingerprint is %s, this mnemonic's is %s", status.Fingerprint, fingerprint)
+	}
+	if !f.Quiet {
+		fmt.Fprintf(cmd.OutOrStdout(), "nothing to do: the cluster has this seed, with the fingerprint %s\n", fingerprint)
+	}
+	return nil
+}
+
+func submit(ctx context.Context, c *client.Client, status wire.SeedStatus, seed *validator.Seed) error {
+	if status.ClusterID == "" {
+		return errors.New("the cluster is not bootstrapped yet")
+	}
+	plaintext := seed.Bytes()
+	defer clear(plaintext)
+	sealed, err := status.Recipient.Seal(wire.SeedInfo(status.ClusterID), plaintext)
+	if err != nil {
+		return fmt.Errorf("encrypt the seed for the leader: %w", err)
+	}
+	return c.PutSeed(ctx, wire.SealedSeed{Recipient: status.Recipient, Sealed: sealed})
+}

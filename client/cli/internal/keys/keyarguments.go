@@ -1,0 +1,334 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+const (
+	FlagKeysFile = "keys-file"
+	// maxKeysFile is in bytes: a million keys in UTF-16.
+	maxKeysFile = 256 << 20
+	// thousands is a group of digits after a separator, in several languages.
+	thousands = `[,'\x{a0}\x{202f}][0-9]{3}`
+)
+
+// keyUse says which keys a command takes.
+type keyUse int
+
+const (
+	severalKeys keyUse = iota
+	oneKey
+	// shownKey is one key, which can be abbreviated: the command changes nothing.
+	shownKey
+)
+
+var (
+	validatorIndex = regexp.MustCompile(`^(index:)?(0|[1-9][0-9]{0,17})$`)
+	// groupedNumber is one index with separators of thousands, or a list of indexes.
+	groupedNumber = regexp.MustCompile(`(?:^|\s|")((?:[1-9][0-9]{0,2}|[1-9]` + thousands + `)` + thousands + `),?(?:$|\s|")`)
+)
+
+// takeKeys lets a command take keys as people have them: as lists, from a file, or as validator indexes. Its RunE
+// gets whole public keys, each once, and so does its flag --into.
+func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
+	cmd.Flags().String(FlagKeysFile, "", "file with public keys or validator indexes, in place of PUBLICKEY; - for standard input")
+	_ = cmd.MarkFlagFilename(FlagKeysFile)
+	kit.WithoutVariable(cmd, FlagKeysFile)
+	run := cmd.RunE
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		names, err := keyNames(cmd, args, use)
+		if err != nil {
+			return err
+		}
+		if use != severalKeys && len(names) == 0 {
+			return kit.Usagef("%s needs a public key, got none", kit.CommandPath(cmd))
+		}
+		if use != severalKeys && len(names) > 1 {
+			return kit.Usagef("%s takes one public key, got %d", kit.CommandPath(cmd), len(names))
+		}
+		lookup := &keyLookup{cmd: cmd, app: a, abbreviated: use == shownKey}
+		defer lookup.close()
+		keys, err := lookup.all(names)
+		if err != nil {
+			return err
+		}
+		if err := lookup.flag("into"); err != nil {
+			return err
+		}
+		return run(cmd, keys)
+	}
+	return cmd
+}
+
+// keyName is a public key, its abbreviation or a validator index, in lower case. Errors show only where it is,
+// because it can be a secret that was pasted by mistake.
+type keyName struct{ text, where string }
+
+func (n keyName) isIndex() bool { return validatorIndex.MatchString(n.text) }
+
+// keyNames reads the arguments and the file. An empty list is an error: to some commands, none means all keys.
+func keyNames(cmd *cobra.Command, args []string, use keyUse) (names []keyName, err error) {
+	var files []string
+	if cmd.Flags().Changed(FlagKeysFile) {
+		files = append(files, kit.FlagText(cmd, FlagKeysFile))
+	}
+	for i, arg := range args {
+		if arg == "-" {
+			files = append(files, arg)
+			continue
+		}
+		// $(cat FILE) drops the zero bytes of UTF-16, and leaves its mark.
+		more, err := splitKeys(strings.TrimPrefix(arg, "\xff\xfe"), fmt.Sprintf("argument %d", i+1), use)
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, more...)
+	}
+	for _, file := range files {
+		more, err := readKeys(cmd, file, use)
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, more...)
+	}
+	if len(names) == 0 && len(args)+len(files) > 0 {
+		return nil, kit.Usagef("the list of keys is empty")
+	}
+	return names, nil
+}
+
+func readKeys(cmd *cobra.Command, file string, use keyUse) (names []keyName, err error) {
+	from, label := cmd.InOrStdin(), "standard input"
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return nil, kit.Usagef("--%s: %w", FlagKeysFile, err)
+		}
+		defer f.Close()
+		from, label = f, file
+	}
+	raw, err := textfile.ReadAll(from, "the list", maxKeysFile)
+	if err == nil {
+		raw, err = textfile.Document(raw)
+	}
+	if err != nil {
+		return nil, kit.Usagef("%s: %w", label, err)
+	}
+	for i, line := range strings.Split(string(raw), "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		where := fmt.Sprintf("%s, line %d", label, i+1)
+		more, err := splitKeys(strings.TrimPrefix(strings.TrimSpace(line), "- "), where, use)
+		if err != nil {
+			return nil, err
+		}
+		// In a row of a table, the number can be a line number or a balance.
+		if slices.ContainsFunc(more, func(n keyName) bool { return n.isIndex() != more[0].isIndex() }) {
+			return nil, kit.Usagef("%s has public keys and numbers: keep one column, either the keys or their validator indexes", where)
+		}
+		names = append(names, more...)
+	}
+	return names, nil
+}
+
+// splitKeys also takes a JSON list.
+func splitKeys(text, where string, use keyUse) ([]keyName, error) {
+	if m := groupedNumber.FindStringSubmatch(text); m != nil {
+		return nil, kit.Usagef("%s: %s can be one validator index or several: "+
+			"write an index with digits only, and put spaces between several", where, m[1])
+	}
+	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool {
+		return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || strings.ContainsRune(`,;"'[]“”`, r)
+	})
+	names := make([]keyName, len(words))
+	for i, word := range words {
+		n := keyName{word, where}
+		if len(words) > 1 {
+			n.where += fmt.Sprintf(", item %d", i+1)
+		}
+		_, err := validator.ParsePublicKey(word)
+		if err != nil && !n.isIndex() && (use != shownKey || !shortKey.MatchString(word)) {
+			hint := "give all of its digits, or a validator index"
+			if use == shownKey {
+				hint = "give all of its digits, or at least the first four, or a validator index"
+			}
+			return nil, kit.Usagef("%s: %w; %s", n.where, withoutCharacter(err, word), hint)
+		}
+		names[i] = n
+	}
+	return names, nil
+}
+
+// withoutCharacter names the place of a wrong character instead of showing it.
+func withoutCharacter(err error, word string) error {
+	digits := strings.TrimPrefix(word, "0x")
+	if i := strings.IndexFunc(digits, func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }); i >= 0 {
+		return fmt.Errorf("%w: character %d is not a hexadecimal digit", validator.ErrPublicKey, len(word)-len(digits)+i+1)
+	}
+	return err
+}
+
+// keyLookup finds the keys of names. It asks the servers only for those that are not whole public keys.
+type keyLookup struct {
+	cmd         *cobra.Command
+	app         *kit.App
+	abbreviated bool
+
+	connection *kit.Connection
+	client     *client.Client
+	keys       []wire.Key        // of the cluster, sorted
+	byIndex    map[string][]int  // places in keys, by validator index
+	derived    map[string]string // public keys by derivation index
+}
+
+func (l *keyLookup) close() {
+	if l.client != nil {
+		l.client.Close()
+	}
+}
+
+func (l *keyLookup) all(names []keyName) ([]string, error) {
+	keys, seen := []string{}, map[string]bool{}
+	for _, name := range names {
+		key, err := l.one(name)
+		if err != nil {
+			return nil, err
+		}
+		if !seen[key] {
+			keys, seen[key] = append(keys, key), true
+		}
+	}
+	return keys, nil
+}
+
+// flag replaces the value of a flag, if the command has it, by the whole key.
+func (l *keyLookup) flag(name string) error {
+	names, err := splitKeys(kit.FlagText(l.cmd, name), "--"+name, oneKey)
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	if len(names) > 1 {
+		return kit.Usagef("--%s takes one public key, got %d", name, len(names))
+	}
+	key, err := l.one(names[0])
+	if err != nil {
+		return err
+	}
+	return l.cmd.Flags().Set(name, key)
+}
+
+func (l *keyLookup) one(name keyName) (_ string, err error) {
+	if key, err := validator.ParsePublicKey(name.text); err == nil {
+		return key.String(), nil
+	}
+	if l.client == nil {
+		l.connection = kit.ConnectionOf(l.cmd)
+		if l.client, err = l.connection.Open(l.cmd, l.app); err != nil {
+			return "", err
+		}
+	}
+	ctx, cancel := l.connection.Limit(l.cmd.Context())
+	defer cancel()
+	if name.isIndex() {
+		key, err := l.ofIndex(ctx, name.text)
+		if !errors.Is(err, errNoIndex) || !l.abbreviated || !shortKey.MatchString(name.text) || len(l.beginningWith(name.text)) == 0 {
+			return key, err
+		}
+	}
+	return keyOfAbbreviation(ctx, l.client, name.text)
+}
+
+var errNoIndex = errors.New("no key of the cluster has the validator index")
+
+// ofIndex refuses a number that could also mean another key: one that begins with these digits, which keys show
+// accepts, or one with this derivation index, which keys list shows.
+func (l *keyLookup) ofIndex(ctx context.Context, text string) (string, error) {
+	if err := l.load(ctx); err != nil {
+		return "", fmt.Errorf("look up validator indexes: %w", err)
+	}
+	number, explicit := strings.CutPrefix(text, "index:")
+	places := l.byIndex[number]
+	if len(places) == 0 {
+		return "", fmt.Errorf("%w %s: give the whole public key; the servers know indexes only with --beacon-api", errNoIndex, number)
+	}
+	if len(places) > 1 {
+		return "", fmt.Errorf("%d keys have the validator index %s: give the whole public key", len(places), number)
+	}
+	key := l.keys[places[0]].Pubkey
+	if explicit {
+		return key, nil
+	}
+	ambiguous := func(meaning, other string) error {
+		return fmt.Errorf("%s is the validator index of %s, and %s of %s: write index:%s for the first, or give the whole public key",
+			number, key, meaning, other, number)
+	}
+	for _, other := range l.beginningWith(number) {
+		if other.Pubkey != key {
+			return "", ambiguous("the beginning", other.Pubkey)
+		}
+	}
+	if other := l.derived[number]; other != "" && other != key && !l.abbreviated {
+		return "", ambiguous("the derivation index", other)
+	}
+	return key, nil
+}
+
+// beginningWith returns the keys for which the digits are an abbreviation.
+func (l *keyLookup) beginningWith(digits string) []wire.Key {
+	if !shortKey.MatchString(digits) {
+		return nil
+	}
+	place := func(text string) int {
+		i, _ := slices.BinarySearchFunc(l.keys, text, func(key wire.Key, text string) int { return strings.Compare(key.Pubkey, text) })
+		return i
+	}
+	return l.keys[place("0x"+digits):place("0x"+digits+"g")]
+}
+
+func (l *keyLookup) load(ctx context.Context) error {
+	if l.byIndex != nil {
+		return nil
+	}
+	l.byIndex, l.derived = map[string][]int{}, map[string]string{}
+	for key, err := range l.client.Keys(ctx, "") {
+		if err != nil {
+			return err
+		}
+		if key.ValidatorIndex != nil {
+			number := strconv.FormatInt(*key.ValidatorIndex, 10)
+			l.byIndex[number] = append(l.byIndex[number], len(l.keys))
+		}
+		if key.Path != "" {
+			l.derived[strconv.FormatInt(key.Index, 10)] = key.Pubkey
+		}
+		l.keys = append(l.keys, key)
+	}
+	return nil
+}
+
+// publicKeys parses the arguments that takeKeys gives a command.
+func publicKeys(args []string) (keys []validator.PublicKey, err error) {
+	keys = make([]validator.PublicKey, len(args))
+	for i, arg := range args {
+		if keys[i], err = validator.ParsePublicKey(arg); err != nil {
+			return nil, fmt.Errorf("%w: %w", client.ErrAnswer, err)
+		}
+	}
+	return keys, nil
+}

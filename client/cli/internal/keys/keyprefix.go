@@ -1,0 +1,47 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+const (
+	publicKeyDigits = 96
+	// cursorDigits identify a key. More are not sent: the text could be a secret key, pasted by mistake.
+	cursorDigits = 12
+)
+
+// shortKey is a public key as tables and the web page abbreviate it.
+var shortKey = regexp.MustCompile(`^(?:0x)?([0-9a-f]{4,95})(?:(?:…|\.\.\.)([0-9a-f]*))?$`)
+
+// keysWithPrefix returns up to a page of the keys that begin with these hex digits.
+func keysWithPrefix(ctx context.Context, c *client.Client, digits string) (keys []wire.Key, more bool, err error) {
+	// A cursor is the public key after which a page begins.
+	from := digits[:min(len(digits), cursorDigits)]
+	page, err := c.KeyPage(ctx, "", "0x"+from+strings.Repeat("0", publicKeyDigits-len(from)))
+	keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !strings.HasPrefix(key.Pubkey, "0x"+digits) })
+	return keys, page.NextCursor != "" && len(keys) == len(page.Keys), err
+}
+
+// keyOfAbbreviation returns the only key that matches a shortKey.
+func keyOfAbbreviation(ctx context.Context, c *client.Client, text string) (string, error) {
+	parts := shortKey.FindStringSubmatch(text)
+	keys, more, err := keysWithPrefix(ctx, c, parts[1])
+	keys = slices.DeleteFunc(keys, func(key wire.Key) bool { return !strings.HasSuffix(key.Pubkey, parts[2]) })
+	switch {
+	case err != nil:
+		return "", err
+	case more || len(keys) > 1:
+		return "", fmt.Errorf("several public keys begin with %s: give more digits", text)
+	case len(keys) == 0:
+		return "", fmt.Errorf("no public key matches %s: see keysteward keys list", kit.Abbreviated("0x"+strings.TrimPrefix(parts[0], "0x")))
+	}
+	return keys[0].Pubkey, nil
+}

@@ -1,0 +1,273 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+func AssignmentsCommand(a *kit.App) *cobra.Command {
+	l := &kit.Listing{}
+	consistency := string(wire.ConsistencyStale)
+	cmd := l.List(a, "assignments", "List the public keys that each pod holds", kit.NoArguments,
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+			if !wire.Consistency(consistency).Valid() {
+				return kit.Usagef("--consistency %q: choose one of stale, linearizable", consistency)
+			}
+			list, err := c.Assignments(ctx, wire.Consistency(consistency))
+			if err != nil {
+				return err
+			}
+			list.Assignments = slices.DeleteFunc(list.Assignments, func(a wire.Allocation) bool {
+				return !l.HasPod(a.Namespace, a.Pod) || !l.HasState(string(a.State))
+			})
+			return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) { assignmentsTable(g, list) })
+		})
+	cmd.Flags().StringVar(&consistency, "consistency", consistency, "stale (any node, the age is shown) or linearizable (leader)")
+	kit.Complete(cmd, "consistency", string(wire.ConsistencyStale), string(wire.ConsistencyLinearizable))
+	return l.ByState(l.ByPod(cmd), []string{string(wire.AllocationStateHeld), string(wire.AllocationStateResting)})
+}
+
+// assignmentsTable has the column SIGNER only if a pod uses the remote signer.
+func assignmentsTable(g *kit.Grid, list wire.Assignments) {
+	header := []any{"NAMESPACE", "POD", "UID", "STATE", "FENCE", "PUBLIC KEY"}
+	if slices.ContainsFunc(list.Assignments, func(a wire.Allocation) bool { return a.RemoteSigner }) {
+		header = append(header, "SIGNER")
+	}
+	g.Header(header...)
+	g.NameCells = 2
+	keys := 0
+	for _, a := range list.Assignments {
+		signer := "keystore"
+		if a.RemoteSigner {
+			signer = "remote"
+		}
+		for _, key := range a.Keys {
+			g.Row([]any{a.Namespace, a.Pod, a.PodUID, a.State, a.Fence, key, signer}[:len(header)]...)
+		}
+		keys += len(a.Keys)
+	}
+	g.Note("%s of %s, at index %d, %d ms old", kit.Plural(keys, "key"), kit.Plural(len(list.Assignments), "pod"), list.AppliedIndex, list.AgeMs)
+}
+
+type listing struct{ kit.Listing }
+
+func KeysCommand(a *kit.App) *cobra.Command {
+	list, show := &listing{}, &listing{}
+	return kit.Group("keys", "Manage validator keys",
+		list.ByState(list.ByPod(list.List(a, "list", "List keys", kit.NoArguments, list.keys)), kit.KeyStates),
+		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its pod; its first digits are enough", nil, show.key), shownKey),
+		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(a), historyCommand(a))
+}
+
+func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	all := wire.KeyPage{Keys: []wire.Key{}}
+	err := pages(func(cursor string) (string, error) {
+		page, err := c.KeyPage(ctx, wire.KeyState(l.State), cursor)
+		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !l.HasKey(key) })
+		all.Keys, all.Counts = append(all.Keys, page.Keys...), page.Counts
+		return page.NextCursor, err
+	})
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
+		g.Header("PUBLIC KEY", "STATE", "INDEX", "FENCE", "HOLDER", "VALIDATOR")
+		for _, key := range all.Keys {
+			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, holder(key), key.ValidatorStatus)
+		}
+		g.Note("%s; total: %s", kit.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates))
+	})
+}
+
+func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	pubkey, err := validator.ParsePublicKey(args[0])
+	if err != nil {
+		return err
+	}
+	key, err := c.Key(ctx, pubkey)
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), key, func(g *kit.Grid) {
+		g.Row("public key", key.Pubkey)
+		g.Row("state", key.State)
+		g.Row("path", key.Path)
+		g.Row("fence", key.Fence)
+		g.Row("holder", holder(key))
+		g.Row("reserved by", key.ReservedBy)
+		if s := key.Adopted; isAdopted(key) {
+			where := "transaction " + s.TxHash
+			if strings.Trim(s.TxHash, "0x") == "" {
+				where = "the beacon state"
+			}
+			g.Row("adopted", fmt.Sprintf("%d gwei in %s, block %d, before this cluster had the seed", s.AmountGwei, where, s.BlockNumber))
+			g.Row("withdrawal credentials", s.WithdrawalCredentials)
+			g.Row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
+		}
+		if key.NoDeposit {
+			g.Row("deposit", "none found on the chain")
+		}
+		if key.Imported || key.Returned && !isAdopted(key) {
+			g.Row("imported", "yes")
+			g.Row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
+		}
+		if key.RetiredReason != "" {
+			g.Row("retired", retirement(key.RetiredReason, key.RetiredDetail))
+		}
+		if key.ValidatorIndex != nil {
+			g.Row("validator", fmt.Sprintf("%s, index %d", key.ValidatorStatus, *key.ValidatorIndex))
+			g.Row("effective balance in gwei", key.EffectiveBalanceGwei)
+		}
+	})
+}
+
+func isAdopted(key wire.Key) bool { return key.Adopted != wire.Stake{} }
+
+// stateOf returns the key's state, and its origin unless it was generated from the seed.
+func stateOf(key wire.Key) string {
+	switch {
+	case key.NoDeposit:
+		return string(key.State) + " (imported, no deposit)"
+	case key.Imported, key.Returned:
+		return string(key.State) + " (imported)"
+	case isAdopted(key):
+		return string(key.State) + " (adopted)"
+	}
+	return string(key.State)
+}
+
+// index is the key's index in the seed; an imported key has none.
+func index(key wire.Key) string {
+	if key.Imported {
+		return ""
+	}
+	return strconv.FormatInt(key.Index, 10)
+}
+
+func holder(key wire.Key) string {
+	if key.Holder.Pod == "" {
+		return ""
+	}
+	return key.Holder.Namespace + "/" + key.Holder.Pod
+}
+
+func DepositsCommand(a *kit.App) *cobra.Command {
+	list, show := &listing{}, &listing{}
+	return kit.Group("deposits", "List and verify deposits",
+		list.ByState(list.ByPod(list.List(a, "list", "List deposits, their cost, and what they wait for", kit.NoArguments, list.deposits)), kit.DepositStates),
+		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show the deposit for a key", nil, show.deposit), shownKey),
+		exportCommand(a), verifyCommand(a), resumeCommand(a),
+		topUpCommand(a), withdrawCommand(a), consolidateCommand(a), compoundCommand(a), stakeChangesCommand(a))
+}
+
+func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	all := wire.DepositPage{Deposits: []wire.Deposit{}}
+	err := pages(func(cursor string) (string, error) {
+		page, err := c.DepositPage(ctx, wire.DepositState(l.State), cursor)
+		all.Deposits, all.Counts, all.Waiting = append(all.Deposits, page.Deposits...), page.Counts, page.Waiting
+		all.Funds, all.Pace, all.Spares = page.Funds, page.Pace, page.Spares
+		return page.NextCursor, err
+	})
+	if err != nil {
+		return err
+	}
+	if all.Deposits, err = l.depositsOfPods(ctx, c, all.Deposits); err != nil {
+		return err
+	}
+	kit.WatchFor(cmd.OutOrStdout(), all.Waiting.Code)
+	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
+		g.Header("PUBLIC KEY", "STATE", "GWEI", "NONCE", "BLOCK", "TRANSACTION")
+		for _, d := range all.Deposits {
+			g.Row(d.Pubkey, d.State, number(d.AmountGwei), nonce(d), number(d.BlockNumber), d.TxHash)
+		}
+		g.Note("%s; total: %s", kit.Plural(len(all.Deposits), "deposit"), kit.Counts(all.Counts, kit.DepositStates))
+		if all.Waiting.Code != "" {
+			g.Note("waiting: %s (%s)", all.Waiting.Detail, all.Waiting.Code)
+		}
+		funds(g, all.Funds)
+		pace(g, all.Pace)
+		spares(g, all.Spares)
+	})
+}
+
+// depositsOfPods applies --namespace and --pod, by the keys.
+func (l *listing) depositsOfPods(ctx context.Context, c *client.Client, all []wire.Deposit) ([]wire.Deposit, error) {
+	if l.OnlyNamespace == "" && l.OnlyPod == "" {
+		return all, nil
+	}
+	selected := make(map[string]bool)
+	for key, err := range c.Keys(ctx, "") {
+		if err != nil {
+			return nil, err
+		}
+		selected[key.Pubkey] = l.HasKey(key)
+	}
+	return slices.DeleteFunc(all, func(d wire.Deposit) bool { return !selected[d.Pubkey] }), nil
+}
+
+func (l *listing) deposit(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	pubkey, err := validator.ParsePublicKey(args[0])
+	if err != nil {
+		return err
+	}
+	d, err := c.Deposit(ctx, pubkey)
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), d, func(g *kit.Grid) {
+		g.Row("public key", d.Pubkey)
+		g.Row("state", d.State)
+		g.Row("amount in gwei", number(d.AmountGwei))
+		g.Row("withdrawal credentials", d.WithdrawalCredentials)
+		g.Row("chain", number(d.ChainID))
+		g.Row("account", d.Account)
+		g.Row("block", strings.TrimSpace(number(d.BlockNumber)+" "+d.BlockHash))
+		for _, attempt := range d.Attempts {
+			g.Row("attempt", fmt.Sprintf("nonce %d, %s, fee cap %d wei, tip %d wei", attempt.Nonce, attempt.TxHash, attempt.FeeCapWei, attempt.TipWei))
+		}
+		for _, loss := range d.Losses {
+			g.Row("lost", fmt.Sprintf("nonce %d, %s: %s", loss.Nonce, loss.TxHash, loss.Reason))
+		}
+	})
+}
+
+// nonce is empty before there is a transaction.
+func nonce(d wire.Deposit) string {
+	if len(d.Attempts) == 0 && d.TxHash == "" {
+		return ""
+	}
+	return strconv.FormatInt(d.Nonce, 10)
+}
+
+// number returns an empty text for 0, which means unknown.
+func number(n int64) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+// pages calls page with each cursor until there is none.
+func pages(page func(cursor string) (next string, err error)) error {
+	seen := map[string]bool{"": true}
+	for cursor := ""; ; {
+		next, err := page(cursor)
+		if err != nil || next == "" {
+			return err
+		}
+		if seen[next] {
+			return fmt.Errorf("%w: its pages repeat", client.ErrAnswer)
+		}
+		seen[next], cursor = true, next
+	}
+}

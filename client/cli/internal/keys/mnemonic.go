@@ -1,0 +1,104 @@
+package keys
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+type mnemonicFlags struct {
+	file, passphraseFile string
+	exact                bool
+}
+
+const exactFlag = "mnemonic-passphrase-exact"
+
+func (f *mnemonicFlags) addTo(cmd *cobra.Command, usage string) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.file, "mnemonic-file", "", usage)
+	flags.StringVar(&f.passphraseFile, "mnemonic-passphrase-file", "", "file with the BIP-39 passphrase, text in UTF-8 or UTF-16 (default: none)")
+	flags.BoolVar(&f.exact, exactFlag, false, "use every byte of the passphrase file, including a byte-order mark and blank lines, as earlier versions did")
+	_ = cmd.MarkFlagFilename("mnemonic-file")
+	_ = cmd.MarkFlagFilename("mnemonic-passphrase-file")
+}
+
+func (f *mnemonicFlags) mnemonic() (validator.Mnemonic, error) {
+	raw, err := textfile.Read(f.file)
+	if err != nil {
+		return validator.Mnemonic{}, fmt.Errorf("read --mnemonic-file: %w", err)
+	}
+	defer clear(raw)
+	text, err := textfile.Decode(raw)
+	if err != nil {
+		return validator.Mnemonic{}, fmt.Errorf("--mnemonic-file %s: %w", f.file, err)
+	}
+	defer clear(text)
+	mnemonic, err := validator.ParseMnemonic(string(text))
+	if err != nil {
+		return validator.Mnemonic{}, fmt.Errorf("--mnemonic-file %s: %w", f.file, err)
+	}
+	return mnemonic, nil
+}
+
+// passphrase is the text of a passphrase file, and the exact bytes that earlier versions used. They
+// lead to different seeds.
+type passphrase struct{ text, earlier string }
+
+// passphrase returns empty texts without a file.
+func (f *mnemonicFlags) passphrase() (passphrase, error) {
+	if f.passphraseFile == "" {
+		return passphrase{}, nil
+	}
+	raw, err := textfile.Read(f.passphraseFile)
+	if err != nil {
+		return passphrase{}, fmt.Errorf("read --mnemonic-passphrase-file: %w", err)
+	}
+	defer clear(raw)
+	earlier := string(bytes.TrimRight(raw, "\r\n"))
+	if f.exact {
+		return passphrase{earlier, earlier}, nil
+	}
+	text, err := textfile.Decode(raw)
+	defer clear(text)
+	if err == nil {
+		err = checkPassphrase(string(text))
+	}
+	if errors.Is(err, textfile.ErrEmpty) {
+		return passphrase{}, fmt.Errorf("--mnemonic-passphrase-file %s: %w: omit the flag if there is no passphrase", f.passphraseFile, err)
+	}
+	if err != nil {
+		return passphrase{}, fmt.Errorf("--mnemonic-passphrase-file %s: %w (for keys that an earlier version derived from this file add --%s)", f.passphraseFile, err, exactFlag)
+	}
+	return passphrase{string(text), earlier}, nil
+}
+
+// checkPassphrase rejects unlikely characters: a wrong passphrase causes no error later.
+func checkPassphrase(text string) error {
+	switch {
+	case strings.ContainsAny(text, "\r\n"):
+		return errors.New("more than one line: keep only the passphrase")
+	case strings.ContainsFunc(text, func(r rune) bool { return unicode.IsControl(r) || r == '\ufeff' || r == '\u200b' }):
+		return errors.New("invisible character: save it again as plain text")
+	case strings.ContainsRune(text, unicode.ReplacementChar):
+		return errors.New("a character was lost when the file was converted: write it again in UTF-8")
+	}
+	return nil
+}
+
+// warn prints notes about texts that lead to unexpected keys.
+func (p passphrase) warn(w io.Writer, file string) {
+	if strings.TrimSpace(p.text) != p.text {
+		fmt.Fprintf(w, "note: the passphrase in %s begins or ends with a space, which is used: without it the keys are DIFFERENT\n", file)
+	}
+	if p.earlier != p.text {
+		fmt.Fprintf(w, "note: %s is not one line of plain UTF-8. Only its text is used; earlier versions used every byte, which gives DIFFERENT KEYS: for those add --%s\n", file, exactFlag)
+	}
+}

@@ -1,0 +1,44 @@
+package keys
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/atomicfile"
+)
+
+// prysmDatabase is the folder of Prysm's minimal slashing protection database, in its --datadir.
+const prysmDatabase = "validator-client-data"
+
+// preparePrysmData makes a --datadir into which Prysm can import slashing protection any number of times.
+//
+// Its complete database takes a watermark for a double vote, and disables the key. Its minimal one keeps the
+// highest values, but the import needs an existing folder, and in v7.1.6 writes to a subfolder of the same
+// name, which the validator client never reads. A link makes both the same folder.
+func preparePrysmData(out string) error {
+	dir := filepath.Join(out, keystore.PrysmData)
+	if _, err := os.Lstat(filepath.Join(dir, "validator.db")); err == nil {
+		return fmt.Errorf("%s has Prysm's complete database, and an import into it can disable keys: stop Prysm, move that folder away, "+
+			"repeat the command, and give Prysm --enable-minimal-slashing-protection for the import and for the start", dir)
+	}
+	database := filepath.Join(dir, prysmDatabase)
+	if _, err := atomicfile.MakeFolder(database); err != nil {
+		return fmt.Errorf("create Prysm's data folder: %w", err)
+	}
+	link := filepath.Join(database, prysmDatabase)
+	err := os.Symlink(".", link)
+	if errors.Is(err, fs.ErrExist) {
+		if target, _ := os.Readlink(link); target == "." {
+			return nil
+		}
+		return fmt.Errorf("%s is not a link to its own folder, so Prysm would ignore what it imports: remove it and repeat the command", link)
+	}
+	if err != nil {
+		return fmt.Errorf("create Prysm's data folder: %w", err)
+	}
+	return atomicfile.SyncFolder(database)
+}

@@ -1,0 +1,138 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+type releaseFlags struct {
+	kit.Connection
+
+	namespace, pod, podUID string
+	fence                  int64
+	confirmStopped         bool
+}
+
+func ReleaseCommand(a *kit.App) *cobra.Command {
+	f := &releaseFlags{}
+	cmd := &cobra.Command{
+		Use:   "release --pod NAME",
+		Short: "Release a pod's keys",
+		Long: `Release a pod's keys. They stay in quarantine until there is proof that the pod can no
+longer sign, and can be allocated again only then. With --pod-uid, other pods of the same
+name are not affected, and repeating the command has no further effect. Keys that the pod
+used through the remote signer are free at once.
+
+--confirm-stopped confirms that the pod can no longer sign. A key that signs in two
+places is slashed: stop the validator permanently or switch its machine off first. The
+flag needs --pod-uid, the UID of the stopped pod: see keysteward assignments.
+
+` + kit.ExitHelp,
+		Args: kit.NoArguments,
+		RunE: f.With(a, f.run),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	flags := cmd.Flags()
+	flags.StringVar(&f.pod, "pod", "", "pod name")
+	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
+	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: the pod that has the name now)")
+	flags.Int64Var(&f.fence, flagFence, 0, "fencing token of the allocation; 0 withdraws a waiting request (default: the current one)")
+	flags.BoolVar(&f.confirmStopped, "confirm-stopped", false, "confirm that the holder is stopped permanently")
+	return cmd
+}
+
+const flagFence = "fence"
+
+func (f *releaseFlags) check(cmd *cobra.Command) error {
+	if err := kit.RequireFlags(cmd, "pod"); err != nil {
+		return err
+	}
+	if f.fence < 0 {
+		return kit.Usagef("--fence %d is negative", f.fence)
+	}
+	if f.podUID != "" {
+		return client.CheckPodUID(f.podUID)
+	}
+	if f.confirmStopped {
+		return kit.Usagef("--confirm-stopped needs --pod-uid (or the environment variable %s), the UID of the stopped pod: "+
+			"`keysteward assignments` shows it. Another pod may have the name by now", kit.EnvName("pod-uid"))
+	}
+	return nil
+}
+
+func (f *releaseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	if err := f.check(cmd); err != nil {
+		return err
+	}
+	before, err := c.Allocation(ctx, f.namespace, f.pod)
+	nothing := f.podUID != "" && client.IsType(err, client.TypeNotFound)
+	if err != nil && !nothing {
+		return err
+	}
+	o := f.meant(before, cmd.Flags().Changed(flagFence))
+	if nothing = nothing || o.PodUID != before.Allocation.PodUID && o.PodUID != before.Pending.PodUID; !nothing {
+		err = c.Release(ctx, o)
+		nothing = f.podUID != "" && client.IsType(err, client.TypeNotFound)
+		if err != nil && !nothing {
+			return err
+		}
+	}
+	if f.Quiet {
+		return nil
+	}
+	result := fmt.Sprintf("nothing to do: UID %s of pod %s/%s holds no keys", f.podUID, f.namespace, f.pod)
+	if !nothing {
+		result = f.outcome(ctx, c, o, before)
+	}
+	fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(result))
+	return nil
+}
+
+// meant selects what to release. It always sends the UID, because another pod may get the name
+// meanwhile.
+func (f *releaseFlags) meant(before wire.PodStatus, fenceGiven bool) client.ReleaseOptions {
+	o := client.ReleaseOptions{
+		Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, Fence: f.fence, ConfirmStopped: f.confirmStopped,
+	}
+	holder, waiter := before.Allocation.PodUID, before.Pending.PodUID
+	withdraws := waiter != "" && (holder == "" || o.PodUID != "" && o.PodUID != holder)
+	if fenceGiven {
+		withdraws = waiter != "" && f.fence == 0
+	} else if !withdraws {
+		o.Fence = before.Allocation.Fence
+	}
+	if o.PodUID == "" {
+		o.PodUID = holder
+		if withdraws {
+			o.PodUID = waiter
+		}
+	}
+	return o
+}
+
+// outcome describes the state after a successful release.
+func (f *releaseFlags) outcome(ctx context.Context, c *client.Client, o client.ReleaseOptions, before wire.PodStatus) string {
+	pod := fmt.Sprintf("pod %s/%s (UID %s)", o.Namespace, o.Pod, o.PodUID)
+	if o.Fence == 0 {
+		return pod + " no longer waits for keys"
+	}
+	keys := kit.Plural(len(before.Allocation.Keys), "key")
+	after, err := c.Allocation(ctx, o.Namespace, o.Pod)
+	switch {
+	case client.IsType(err, client.TypeNotFound), err == nil && after.Allocation.PodUID != o.PodUID:
+		return fmt.Sprintf("%s of %s: free", keys, pod)
+	case err != nil:
+		return fmt.Sprintf("%s of %s: released; their state is unknown: %v", keys, pod, err)
+	case after.Allocation.State == wire.AllocationStateResting:
+		return fmt.Sprintf("%s of %s: quarantined until %s", keys, pod, cmp.Or(after.Allocation.RestsUntil, "there is proof that the pod is stopped"))
+	default:
+		return fmt.Sprintf("%s of %s: released", keys, pod)
+	}
+}

@@ -1,0 +1,78 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// reasonStopped is the only reason for waiting that deposits resume ends.
+const reasonStopped = "stopped"
+
+type resumeFlags struct {
+	kit.Connection
+
+	account string
+}
+
+func resumeCommand(a *kit.App) *cobra.Command {
+	f := &resumeFlags{}
+	cmd := &cobra.Command{
+		Use:   "resume",
+		Short: "Resume deposits after other use of the funding account",
+		Long: `Resume deposits that stopped because another party used the funding account. Nonces
+used by its transactions are skipped once those are final. Any further use stops deposits
+again.
+
+First find out who else has the account's key. If it was stolen, do not resume: move the
+money and give Keysteward another account (--funding-keystore).
+
+` + kit.ExitHelp,
+		Args: kit.NoArguments,
+		RunE: f.With(a, f.run),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	cmd.Flags().StringVar(&f.account, "account", "", "resume only this funding account (default: all stopped ones)")
+	return cmd
+}
+
+func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	if f.account != "" {
+		if _, err := validator.ParseAddress(f.account); err != nil {
+			return kit.Usagef("--account: %w", err)
+		}
+	}
+	before, err := c.DepositPage(ctx, "", "")
+	if err != nil {
+		return err
+	}
+	var lines []string
+	for _, account := range before.Accounts {
+		if account.Stop.Reason == "" || f.account != "" && !strings.EqualFold(f.account, account.Address) {
+			continue
+		}
+		if err := c.ResumeDeposits(ctx, account); err != nil {
+			return err
+		}
+		lines = append(lines, "deposits resumed; they were stopped because: "+account.Stop.Reason)
+	}
+	if why := before.Waiting; why.Code != "" && why.Code != reasonStopped {
+		lines = append(lines, fmt.Sprintf("deposits wait for another reason, %s, and continue automatically: %s", why.Code, why.Detail))
+	}
+	if len(lines) == 0 {
+		lines = []string{"deposits were not stopped"}
+	}
+	if f.Quiet {
+		return nil
+	}
+	for _, line := range lines {
+		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(line))
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+type retireFlags struct {
+	kit.Connection
+
+	reason string
+	force  bool
+}
+
+func retireCommand(a *kit.App) *cobra.Command {
+	f := &retireFlags{}
+	cmd := &cobra.Command{
+		Use:   "retire PUBLICKEY… --reason TEXT",
+		Short: "Retire a key permanently",
+		Long: `Retire a key permanently: it is never allocated again. Only an imported or adopted key
+can return, with keysteward keys import. If the servers have a beacon node, keys of exited,
+slashed and withdrawn validators are retired automatically.
+
+This does not exit the validator. Its stake stays deposited, and shrinks every epoch while
+the validator is not running. Exit it first: keysteward keys exit.
+
+The mnemonic restores the secret key at any time, unless the key was imported. The cluster
+may have the only copy of an imported key, and does not disclose it after retirement: keep
+a copy of its keystore first, or use keysteward keys export instead.
+
+Imported keys and keys in use are retired only with --force:
+  - A held key leaves its pod's allocation. The pod signs with it until it is stopped.
+    When the pod requests its keys again, the keystore is removed and another key is
+    allocated, which may need a deposit.
+  - A quarantined key may still be in use: do not run it elsewhere.
+  - An imported key without another keystore is lost: its validator can neither attest
+    nor exit, and loses stake.
+  - A pending deposit continues. No pod gets its key, so the validator loses stake until
+    you exit it.
+
+` + kit.ExitHelp,
+		RunE: f.With(a, f.run),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	flags := cmd.Flags()
+	flags.StringVar(&f.reason, "reason", "", "reason, kept with the key and in the audit log (required)")
+	flags.BoolVar(&f.force, "force", false, "retire the key even if it is held, quarantined, imported, or has a pending deposit")
+	return takeKeys(a, cmd, severalKeys)
+}
+
+func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	if err := kit.RequireFlags(cmd, "reason"); err != nil {
+		return err
+	}
+	if strings.TrimSpace(f.reason) == "" {
+		return kit.Usagef("--reason is empty")
+	}
+	keys, err := publicKeys(args)
+	if err != nil {
+		return err
+	}
+	if len(keys) == 0 {
+		return kit.Usagef("keys retire needs a public key, got none")
+	}
+	for i, key := range keys {
+		err := f.retire(ctx, cmd, c, key)
+		if err != nil && len(keys) > 1 {
+			return fmt.Errorf("%d of %d keys retired: %w", i, len(keys), err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *retireFlags) retire(ctx context.Context, cmd *cobra.Command, c *client.Client, pubkey validator.PublicKey) error {
+	key, err := c.RetireKey(ctx, pubkey, f.reason, f.force)
+	if client.IsType(err, client.TypeKeyInUse) || client.IsType(err, client.TypeOnlyCopy) {
+		return fmt.Errorf("%w; see --help for the effects of --force", err)
+	}
+	if err != nil || f.Quiet {
+		return err
+	}
+	fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("%s is retired (%s)", key.Pubkey, retirement(key.RetiredReason, key.RetiredDetail))))
+	return nil
+}
+
+// retirement returns the reason in one line; it is empty if the key is not retired.
+func retirement(reason, detail string) string {
+	if detail == "" {
+		return reason
+	}
+	return reason + ": " + detail
+}

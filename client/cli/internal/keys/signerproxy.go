@@ -1,0 +1,124 @@
+package keys
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/signerproxy"
+)
+
+type signerProxyFlags struct {
+	client.Config
+
+	listen, podUID string
+	namespace, pod string
+	anyAddress     bool
+	verbose        bool
+}
+
+// defaultSignerListen is the address of the proxy, where configurations of validator clients expect it.
+const defaultSignerListen = "127.0.0.1:9000"
+
+func SignerProxyCommand(a *kit.App) *cobra.Command {
+	f := &signerProxyFlags{}
+	cmd := &cobra.Command{
+		Use:   "signer-proxy --signer URL,… --token-file FILE",
+		Short: "Forward a validator client's signing requests to the cluster",
+		Long: `Forward a validator client's signing requests to the cluster. Run this command as a
+sidecar of the validator client, which then uses ` + defaultSignerURL + ` as its
+Web3Signer.
+
+Validator clients send no token and do not repeat a failed request. The proxy adds the
+token, and asks the next node if one does not answer or fails, for 2.5 s in all. This is
+safe: the cluster never signs two conflicting messages. Requests are limited to 32 MiB.
+
+A pod authenticates with its projected service-account token. Outside Kubernetes use an
+access token for this pod (keysteward tokens create --pod), or a client certificate, with
+the --pod-uid that requested the keys. Every answer but 200 is logged with its reason, at
+most once in 10 s for each status.
+
+Whoever reaches --listen can sign with the pod's keys. So it must be a loopback address,
+unless you give --listen-any-address.`,
+		Example: "  keysteward signer-proxy --signer https://keysteward:9000 --token-file /var/run/secrets/keysteward/token --ca-file ca.crt",
+		Args:    kit.NoArguments,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+	}
+	flags := cmd.Flags()
+	flags.StringSliceVar(&f.Servers, "signer", nil, "URLs of the nodes' --signer-addr, separated by commas; the next one is used if one fails (required)")
+	flags.StringVar(&f.TokenFile, "token-file", "", "file with the pod's service-account token, or with an access token")
+	flags.StringVar(&f.podUID, "pod-uid", "", "UID of the pod that holds the keys (needed unless --token-file is that pod's service-account token)")
+	flags.StringVar(&f.pod, "pod", "", "name of that pod, if others have the same --pod-uid")
+	flags.StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
+	kit.WithoutVariable(cmd, "pod") // released sidecars may have the variables of other commands
+	flags.StringVar(&f.CAFile, "ca-file", "", "PEM file with the CAs of the nodes' certificates (default: the system's)")
+	flags.StringVar(&f.CertFile, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
+	flags.StringVar(&f.KeyFile, "client-key", "", "PEM file with the private key of --client-cert")
+	flags.StringVar(&f.listen, "listen", defaultSignerListen, "listen address for the validator client")
+	flags.BoolVar(&f.anyAddress, "listen-any-address", false, "accept a --listen address other than loopback: everyone who can reach it can sign with the pod's keys")
+	flags.BoolVarP(&f.verbose, "verbose", "v", false, "log every failed attempt")
+	for _, name := range []string{"token-file", "ca-file", "client-cert", "client-key"} {
+		_ = cmd.MarkFlagFilename(name)
+	}
+	return cmd
+}
+
+func (f *signerProxyFlags) check(cmd *cobra.Command) error {
+	if err := kit.RequireFlags(cmd, "signer"); err != nil {
+		return err
+	}
+	host, _, err := net.SplitHostPort(f.listen)
+	if err != nil {
+		return kit.Usagef("--listen %q: expected HOST:PORT", f.listen)
+	}
+	if ip := net.ParseIP(host); !f.anyAddress && host != "localhost" && !ip.IsLoopback() {
+		return kit.Usagef("--listen %s: everyone who can reach this address could sign with the pod's keys: use a loopback address such as %s, or add --listen-any-address", f.listen, defaultSignerListen)
+	}
+	if (f.CertFile == "") != (f.KeyFile == "") {
+		return kit.Usagef("--client-cert and --client-key must be given together")
+	}
+	if f.podUID != "" {
+		if err := client.CheckPodUID(f.podUID); err != nil {
+			return err
+		}
+	}
+	if f.TokenFile == "" {
+		if f.CertFile == "" {
+			return kit.Usagef("--token-file is required, unless there is a --client-cert")
+		}
+		return kit.RequireFlags(cmd, "pod-uid")
+	}
+	token, err := client.ReadToken(f.TokenFile)
+	if err != nil {
+		return err
+	}
+	if _, ofPod := client.PodOfToken(token); !ofPod && f.podUID == "" {
+		return kit.Usagef("--pod-uid is required, because %s is not the service-account token of a pod", f.TokenFile)
+	}
+	return nil
+}
+
+func (f *signerProxyFlags) run(cmd *cobra.Command, _ *kit.App) error {
+	if err := f.check(cmd); err != nil {
+		return err
+	}
+	level := slog.LevelInfo
+	if f.verbose {
+		level = slog.LevelDebug
+	}
+	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: level}))
+	proxy, err := signerproxy.New(signerproxy.Config{Client: f.Config, PodUID: f.podUID, Namespace: f.namespace, Pod: f.pod, Logger: log})
+	if err != nil {
+		return err
+	}
+	listener, err := new(net.ListenConfig).Listen(cmd.Context(), "tcp", f.listen)
+	if err != nil {
+		return fmt.Errorf("--listen: %w", err)
+	}
+	log.Info("signer proxy started", "listen", listener.Addr().String(), "signers", f.Servers)
+	return proxy.Serve(cmd.Context(), listener)
+}

@@ -1,0 +1,178 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+type stakeFlags struct {
+	kit.Connection
+
+	id               string
+	yes, print, wait bool
+}
+
+const stakeHelp = `
+Repeating the command is safe: it shows the state of the first one and sends nothing new. To
+do the same a second time, give a new --id.
+
+`
+
+// stakeCommand returns a command that changes the stake of its argument. fill completes the operation.
+func stakeCommand(a *kit.App, use, short, help string, fill func(*wire.StakeOperation) error) *cobra.Command {
+	f := &stakeFlags{}
+	cmd := &cobra.Command{Use: use, Short: short, Long: short + ".\n" + help + stakeHelp + kit.ExitHelp, Args: kit.OneArgument("public key")}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		pubkey, err := validator.ParsePublicKey(args[0])
+		if err != nil {
+			return kit.UsageError(err)
+		}
+		op := wire.StakeOperation{Pubkey: pubkey.String()}
+		if err := fill(&op); err != nil {
+			return err
+		}
+		c, err := f.Open(cmd, a)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		return f.run(cmd, c, cmp.Or(f.id, defaultChangeID(op)), op)
+	}
+	f.AddTo(cmd, 0)
+	flags := cmd.Flags()
+	flags.StringVar(&f.id, "id", "", "name of this change; each is executed at most once (default: from operation, key and amount)")
+	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	flags.BoolVar(&f.print, "print", false, "print the transaction for a wallet as JSON, and send nothing")
+	flags.BoolVar(&f.wait, "wait", false, "wait until the transaction is finalized, and the beacon chain has accepted or ignored a request")
+	return cmd
+}
+
+// defaultChangeID must not change between versions: a repeated command would pay again.
+func defaultChangeID(op wire.StakeOperation) string {
+	id := fmt.Sprintf("%s-%.14s", op.Kind, op.Pubkey)
+	if op.AmountGwei > 0 {
+		id += "-" + gweiAsETH(op.AmountGwei)
+	}
+	if op.Target != "" {
+		id += fmt.Sprintf("-%.14s", op.Target)
+	}
+	return id
+}
+
+func describeOperation(op wire.StakeOperation) (verb, object string) {
+	switch {
+	case op.Kind == wire.StakeOperationKindTopUp:
+		return "add", gweiAsETH(op.AmountGwei) + " ETH to " + op.Pubkey
+	case op.Kind == wire.StakeOperationKindWithdrawal:
+		return "withdraw", gweiAsETH(op.AmountGwei) + " ETH from " + op.Pubkey
+	case op.Kind == wire.StakeOperationKindExit:
+		return "exit", op.Pubkey
+	case op.Target == op.Pubkey:
+		return "convert", op.Pubkey + " to compounding"
+	}
+	return "consolidate", op.Pubkey + " into " + op.Target
+}
+
+func (f *stakeFlags) run(cmd *cobra.Command, c *client.Client, id string, op wire.StakeOperation) error {
+	ctx, cancel := f.Limit(cmd.Context())
+	defer cancel()
+	old, err := c.StakeChange(ctx, id)
+	if err != nil && !client.IsType(err, client.TypeNotFound) {
+		return err
+	}
+	if neverSigned := old.State == wire.StakeChangeStateFailed && old.TxHash == ""; old.Operation == op && !neverSigned && !f.print {
+		fmt.Fprintf(cmd.ErrOrStderr(), "already requested at %s: nothing new is sent; to do it a second time, give a new --id\n", old.PlannedAt.Format(time.RFC3339))
+		return f.await(ctx, cmd, c, old)
+	}
+	p, err := c.PreviewStakeChange(ctx, op)
+	if err != nil {
+		return err
+	}
+	showStake(cmd, p)
+	if f.print || !p.ByCluster {
+		return f.printTransaction(cmd, p.Transaction)
+	}
+	return f.request(cmd, c, id, op)
+}
+
+func showStake(cmd *cobra.Command, p wire.StakePreview) {
+	w := cmd.ErrOrStderr()
+	if p.Status != "" {
+		fmt.Fprintf(w, "validator: %s, %s ETH\n", kit.OneLine(p.Status), gweiAsETH(p.BalanceGwei))
+	}
+	fmt.Fprintln(w, "withdrawal credentials:", kit.OneLine(p.WithdrawalCredentials))
+	for _, warning := range p.Warnings {
+		fmt.Fprintln(w, "warning:", kit.OneLine(warning))
+	}
+}
+
+// printTransaction fails unless that was asked for, so that no script takes the change for done.
+func (f *stakeFlags) printTransaction(cmd *cobra.Command, tx wire.WalletTransaction) error {
+	if err := json.NewEncoder(cmd.OutOrStdout()).Encode(tx); err != nil || f.print {
+		return err
+	}
+	return fmt.Errorf("nothing was sent, because the funding account is not the withdrawal address: send the printed transaction from %s", tx.From)
+}
+
+// request has its own time limit: waiting for the confirmation does not count.
+func (f *stakeFlags) request(cmd *cobra.Command, c *client.Client, id string, op wire.StakeOperation) error {
+	if verb, object := describeOperation(op); !f.yes {
+		if err := kit.ConfirmByWord(cmd, "This cannot be undone.", verb, object); err != nil {
+			return fmt.Errorf("%w: nothing was sent", err)
+		}
+	}
+	ctx, cancel := f.Limit(cmd.Context())
+	defer cancel()
+	s, err := c.ChangeStake(ctx, id, op)
+	if err != nil {
+		return err
+	}
+	return f.await(ctx, cmd, c, s)
+}
+
+const stakePoll = 500 * time.Millisecond
+
+// await reports each state of the change until it is signed, or with --wait until its outcome is known.
+func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Client, s wire.StakeChange) (err error) {
+	for id, shown := s.ID, ""; ; {
+		if s.State == wire.StakeChangeStateFailed || s.State == wire.StakeChangeStateUnknown {
+			return fmt.Errorf("%s: %s: %s", id, s.State, s.Reason)
+		}
+		if line := strings.TrimSpace(kit.OneLine(fmt.Sprintf("%s: %s %s%s", id, s.State, s.TxHash, beaconChainText(s)))); line != shown && !f.Quiet {
+			fmt.Fprintln(cmd.OutOrStdout(), line)
+			shown = line
+		}
+		if s.State == wire.StakeChangeStateFinal && s.BeaconChain != "awaited" || s.State != wire.StakeChangeStatePlanned && !f.wait {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(stakePoll):
+		}
+		if s, err = c.StakeChange(ctx, id); err != nil {
+			return fmt.Errorf("%w; %s continues: see keysteward deposits changes", err, id)
+		}
+	}
+}
+
+// beaconChainText says what became of the request of a final change.
+func beaconChainText(s wire.StakeChange) string {
+	switch {
+	case s.State != wire.StakeChangeStateFinal || s.BeaconChain == "":
+		return ""
+	case s.Reason == "":
+		return "; beacon chain: " + s.BeaconChain
+	}
+	return "; beacon chain: " + s.BeaconChain + ": " + s.Reason
+}

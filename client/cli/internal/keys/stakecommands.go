@@ -1,0 +1,132 @@
+package keys
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const ownerHelp = `
+Only the validator's withdrawal address can ask for this. If that is not the cluster's funding
+account, the command prints the transaction for the owner's wallet instead.
+`
+
+func topUpCommand(a *kit.App) *cobra.Command {
+	var amount string
+	cmd := stakeCommand(a, "top-up PUBLICKEY --amount-eth AMOUNT", "Add ETH to the stake of a validator", `
+The funding account pays. Only the validator's withdrawal address gets the ETH back. A balance
+above 32 ETH earns rewards only if the validator is compounding.
+`, func(op *wire.StakeOperation) (err error) {
+		op.Kind = wire.StakeOperationKindTopUp
+		op.AmountGwei, err = parseETH(amount)
+		return err
+	})
+	cmd.Flags().StringVar(&amount, "amount-eth", "", "ETH to add, at least 1 (required)")
+	return takeKeys(a, cmd, oneKey)
+}
+
+func withdrawCommand(a *kit.App) *cobra.Command {
+	var amount string
+	var exit bool
+	cmd := stakeCommand(a, "withdraw PUBLICKEY (--amount-eth AMOUNT | --exit)", "Withdraw a part of a stake, or all of it", `
+A compounding validator can withdraw its balance above 32 ETH (EIP-7002). --exit ends any
+validator permanently: keep it running until the exit takes effect.
+`+ownerHelp, func(op *wire.StakeOperation) (err error) {
+		if exit == (amount != "") {
+			return kit.Usagef("give either --amount-eth or --exit")
+		}
+		if op.Kind = wire.StakeOperationKindExit; !exit {
+			op.Kind = wire.StakeOperationKindWithdrawal
+			op.AmountGwei, err = parseETH(amount)
+		}
+		return err
+	})
+	cmd.Flags().StringVar(&amount, "amount-eth", "", "ETH to withdraw")
+	cmd.Flags().BoolVar(&exit, "exit", false, "exit the validator permanently and withdraw everything")
+	return takeKeys(a, cmd, oneKey)
+}
+
+func consolidateCommand(a *kit.App) *cobra.Command {
+	var into string
+	cmd := stakeCommand(a, "consolidate PUBLICKEY --into PUBLICKEY", "Move the stake of a validator to another one", `
+The first validator exits permanently (EIP-7251): keep it running until then. Its key is retired,
+and a pod that still asks for as many keys gets another one, which can cost a deposit. The target
+must be a compounding validator of this cluster with the same withdrawal address.
+`+ownerHelp, func(op *wire.StakeOperation) error {
+		target, err := validator.ParsePublicKey(into)
+		if err != nil {
+			return kit.Usagef("--into: %w", err)
+		}
+		if target.String() == op.Pubkey {
+			return kit.Usagef("--into is the same key: to make it compounding, use keysteward deposits compound")
+		}
+		op.Kind, op.Target = wire.StakeOperationKindConsolidation, target.String()
+		return nil
+	})
+	cmd.Flags().StringVar(&into, "into", "", "public key or index of the validator that gets the stake (required)")
+	return takeKeys(a, cmd, oneKey)
+}
+
+func compoundCommand(a *kit.App) *cobra.Command {
+	cmd := stakeCommand(a, "compound PUBLICKEY", "Make a validator compounding", `
+Its credentials change from 0x01 to 0x02 permanently (EIP-7251). Up to 2,048 ETH then earn
+rewards, and rewards are no longer withdrawn automatically.
+`+ownerHelp, func(op *wire.StakeOperation) error {
+		op.Kind, op.Target = wire.StakeOperationKindConsolidation, op.Pubkey
+		return nil
+	})
+	return takeKeys(a, cmd, oneKey)
+}
+
+func stakeChangesCommand(a *kit.App) *cobra.Command {
+	l := &kit.Listing{}
+	cmd := l.List(a, "changes", "List top-ups, withdrawals and consolidations", kit.NoArguments,
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+			all := wire.StakeChangePage{Changes: []wire.StakeChange{}}
+			for s, err := range c.StakeChanges(ctx) {
+				if err != nil {
+					return err
+				}
+				if l.HasState(string(s.State)) {
+					all.Changes = append(all.Changes, s)
+				}
+			}
+			slices.SortStableFunc(all.Changes, func(a, b wire.StakeChange) int { return a.PlannedAt.Compare(b.PlannedAt) })
+			return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
+				g.Header("ID", "STATE", "PLANNED", "OPERATION", "TRANSACTION", "REASON")
+				for _, s := range all.Changes {
+					verb, object := describeOperation(s.Operation)
+					g.Row(s.ID, s.State, s.PlannedAt.Format(time.RFC3339), verb+" "+object, s.TxHash, s.Reason)
+				}
+			})
+		})
+	return l.ByState(cmd, []string{
+		string(wire.StakeChangeStatePlanned), string(wire.StakeChangeStatePending), string(wire.StakeChangeStateFinal),
+		string(wire.StakeChangeStateFailed), string(wire.StakeChangeStateUnknown),
+	})
+}
+
+// ethAmount has no comma: 1,000 is one ETH for some users and a thousand for others.
+var ethAmount = regexp.MustCompile(`^([0-9]{1,4})(?:\.([0-9]{1,9}))?$`)
+
+// parseETH returns the value of --amount-eth in gwei.
+func parseETH(text string) (int64, error) {
+	if m := ethAmount.FindStringSubmatch(text); m != nil {
+		if gwei, err := strconv.ParseInt(m[1]+m[2]+strings.Repeat("0", kit.GweiDigits-len(m[2])), 10, 64); err == nil && gwei > 0 {
+			return gwei, nil
+		}
+	}
+	return 0, kit.Usagef("--amount-eth %q: expected ETH above 0 and below 10000, with at most 9 digits after a decimal point, such as 8 or 1.5", text)
+}
+
+func gweiAsETH(gwei int64) string { return kit.Decimal(strconv.FormatInt(gwei, 10), kit.GweiDigits) }

@@ -1,0 +1,31 @@
+package kit
+
+import (
+	"context"
+
+	"github.com/keysteward/keysteward/client"
+)
+
+// Candidates are names for completion, with their descriptions.
+type Candidates map[string]string
+
+// CommandLine is what the user has typed before the Tab key.
+type CommandLine struct {
+	Word  string
+	Names map[string]string // by subject
+}
+
+type Completer func(context.Context, *client.Client, CommandLine) (Candidates, error)
+
+func (l CommandLine) Allows(subject, name string) bool {
+	return l.Names[subject] == "" || l.Names[subject] == name
+}
+
+func CandidatesOf[T any](list []T, of func(T) (name, description string)) Candidates {
+	found := make(Candidates, len(list))
+	for _, one := range list {
+		name, description := of(one)
+		found[name] = description
+	}
+	return found
+}

@@ -1,0 +1,52 @@
+package kit
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// ReadLine returns early when ctx ends. A terminal read cannot be interrupted, so its goroutine ends
+// with the process, which is about to exit.
+func ReadLine(ctx context.Context, r *bufio.Reader) (string, error) {
+	type line struct {
+		text string
+		err  error
+	}
+	lines := make(chan line, 1)
+	go func() {
+		text, err := r.ReadString('\n')
+		if text != "" && errors.Is(err, io.EOF) {
+			err = nil
+		}
+		lines <- line{strings.TrimPrefix(text, textfile.Mark), err}
+	}()
+	select {
+	case got := <-lines:
+		return got.text, got.err
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+}
+
+// ConfirmByWord prints the warning, and returns an error unless the user types the verb.
+func ConfirmByWord(cmd *cobra.Command, warning, verb, object string) error {
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s\nType %q to %s %s: ", warning, verb, verb, object)
+	answer, err := ReadLine(cmd.Context(), bufio.NewReader(cmd.InOrStdin()))
+	switch {
+	case errors.Is(err, io.EOF):
+		return errors.New("cannot ask for confirmation without input: repeat with --yes")
+	case err != nil:
+		return err
+	case strings.TrimSpace(answer) != verb:
+		return errors.New("not confirmed")
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+package kit
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/contexts"
+)
+
+// ConnectionOf returns the connection that the flags of a command describe, for requests before its own.
+func ConnectionOf(cmd *cobra.Command) *Connection {
+	n, flags := &Connection{}, cmd.Flags()
+	n.Servers, _ = flags.GetStringSlice("server")
+	n.Timeout, _ = flags.GetDuration("timeout")
+	n.Quiet, _ = flags.GetBool("quiet")
+	n.Verbose, _ = flags.GetBool("verbose")
+	for flag, value := range n.Files() {
+		*value = FlagText(cmd, flag)
+	}
+	return n
+}
+
+// Connection contains the flags of all commands that send requests.
+type Connection struct {
+	Servers   []string
+	TokenFile string
+	CAFile    string
+	Cert, Key string // of the caller
+	Timeout   time.Duration
+	Quiet     bool
+	Verbose   bool
+	Muted     atomic.Bool // failed attempts are not printed
+
+	Token     client.Token     // instead of tokenFile
+	Saved     contexts.Context // that the servers come from, if any
+	NoRetries bool
+	onRetry   func(line string) // replaces printing
+}
+
+// AddTo sets the default of --timeout; 0 is forever.
+func (n *Connection) AddTo(cmd *cobra.Command, timeout time.Duration) {
+	flags := cmd.Flags()
+	flags.StringSliceVar(&n.Servers, "server", nil, "URLs of members, separated by commas; other members are found through them")
+	flags.StringVar(&n.TokenFile, "token-file", "", "file with the bearer token (default: KEYSTEWARD_TOKEN, or the context's)")
+	flags.StringVar(&n.CAFile, "ca-file", "", "PEM file with the CAs of the servers' certificates (default: the system's)")
+	flags.StringVar(&n.Cert, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
+	flags.StringVar(&n.Key, "client-key", "", "PEM file with the private key of --client-cert")
+	flags.DurationVar(&n.Timeout, "timeout", timeout, "time after which the command gives up; 0: never")
+	flags.BoolVarP(&n.Quiet, "quiet", "q", false, "print errors only")
+	flags.BoolVarP(&n.Verbose, "verbose", "v", false, "log every attempt")
+	_ = cmd.MarkFlagFilename("token-file")
+	_ = cmd.MarkFlagFilename("ca-file")
+	_ = cmd.MarkFlagFilename("client-cert")
+	_ = cmd.MarkFlagFilename("client-key")
+}
+
+// Open checks the flags and returns a client, without sending a request. The caller closes it.
+func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
+	if err := n.Resolve(cmd, a); err != nil {
+		return nil, err
+	}
+	if len(n.Servers) == 0 {
+		return nil, Usagef("--server is required (or the environment variable %s), such as https://node-1:8443; keysteward login saves it", EnvName("server"))
+	}
+	if n.Timeout < 0 {
+		return nil, Usagef("--timeout %s is negative", n.Timeout)
+	}
+	if (n.Cert == "") != (n.Key == "") {
+		return nil, Usagef("--client-cert and --client-key must be given together")
+	}
+	if n.TokenFile != "" { // before anything is prepared for requests
+		if _, err := client.ReadToken(n.TokenFile); err != nil {
+			return nil, err
+		}
+	}
+	retryFor := time.Duration(-1) // --timeout decides
+	if n.NoRetries {
+		retryFor = time.Nanosecond
+	}
+	return client.New(client.Config{
+		Servers: n.Servers, TokenFile: n.TokenFile, CAFile: n.CAFile, CertFile: n.Cert, KeyFile: n.Key,
+		Token: n.Token, RetryFor: retryFor,
+		Logger: n.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: n.Trouble(cmd),
+	})
+}
+
+func (n *Connection) Trouble(cmd *cobra.Command) func(error) {
+	if n.onRetry != nil {
+		return n.RetryReport(n.onRetry)
+	}
+	if n.Quiet {
+		return nil
+	}
+	return n.RetryReport(func(line string) {
+		if !n.Muted.Load() {
+			fmt.Fprintln(cmd.ErrOrStderr(), line)
+		}
+	})
+}
+
+func (n *Connection) Logger(cmd *cobra.Command) *slog.Logger {
+	if !n.Verbose {
+		return slog.New(slog.DiscardHandler)
+	}
+	return slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelDebug}))
+}
+
+func (n *Connection) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if n.Timeout == 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, n.Timeout)
+}
+
+// DefaultTimeout is longer than an election.
+const DefaultTimeout = 30 * time.Second
+
+type clientFunc = func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error
+
+// With returns the RunE function of a command that needs a client and a context limited by --timeout.
+func (n *Connection) With(a *App, work clientFunc) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := n.Open(cmd, a)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		ctx, cancel := n.Limit(cmd.Context())
+		defer cancel()
+		return work(ctx, cmd, c, args)
+	}
+}

@@ -1,0 +1,34 @@
+package kit
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/client"
+)
+
+func TestRetryReportRepeatsItself(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var lines []string
+		report := (&Connection{}).RetryReport(func(line string) { lines = append(lines, line) })
+		for range 12 { // seconds
+			report(errors.New("x"))
+			<-time.After(time.Second) // fake time
+		}
+		report(&client.Problem{Type: client.TypeNoLeader, Detail: "y"})
+		<-time.After(2 * time.Minute)
+		report(errors.New("z"))
+		require.Equal(t, []string{
+			"no server could answer: x; trying again",
+			"no server could answer for 5s: x; trying again",
+			"no server could answer for 10s: x; trying again",
+			"no leader for 12s: y (0 no-leader); trying again",
+			"no server could answer: z; trying again",
+		}, lines)
+	})
+}

@@ -1,0 +1,82 @@
+package kit
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// RenameToOut makes --out the name of a flag for a file to write. The released name and its variable
+// keep working. KEYSTEWARD_OUT is not read: scripts set it for allocate.
+func RenameToOut(cmd *cobra.Command, released string) {
+	old := cmd.Flags().Lookup(released)
+	cmd.Flags().AddFlag(&pflag.Flag{Name: "out", Value: old.Value, DefValue: old.DefValue, Usage: old.Usage})
+	_ = cmd.MarkFlagFilename("out")
+	WithoutVariable(cmd, "out")
+	old.Hidden = true
+	_ = cmd.Flags().SetAnnotation(released, renamedTo, []string{"out"})
+}
+
+// Annotations of flags.
+const (
+	noVariable    = "no-variable"
+	setByVariable = "set-by-variable"
+	renamedTo     = "renamed-to"
+)
+
+// EnvName returns the environment variable of a flag: KEYSTEWARD_TOKEN_FILE for token-file.
+func EnvName(flag string) string {
+	return "KEYSTEWARD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+func BindEnv(cmd *cobra.Command, lookup func(string) (string, bool)) error {
+	var failures []error
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		if flag.Changed || flag.Name == "help" || flag.Name == "version" || flag.Annotations[noVariable] != nil {
+			return
+		}
+		if slices.ContainsFunc(flag.Annotations[renamedTo], cmd.Flags().Changed) {
+			return
+		}
+		value, found := lookup(EnvName(flag.Name))
+		if !found || value == "" {
+			return
+		}
+		_ = cmd.Flags().SetAnnotation(flag.Name, setByVariable, []string{})
+		if err := cmd.Flags().Set(flag.Name, value); err != nil {
+			name := "environment variable " + EnvName(flag.Name)
+			if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+				err = valueError(name, invalid)
+			} else {
+				err = fmt.Errorf("%s: %w", name, err)
+			}
+			failures = append(failures, err)
+		}
+	})
+	if len(failures) > 0 {
+		return BadUsage{errors.Join(failures...)}
+	}
+	return nil
+}
+
+// WithoutVariable is for a flag whose variable is set for other commands: KEYSTEWARD_POD of a container
+// must not shorten its lists.
+func WithoutVariable(cmd *cobra.Command, flag string) {
+	_ = cmd.Flags().SetAnnotation(flag, noVariable, []string{})
+}
+
+func OnCommandLine(cmd *cobra.Command, flag string) bool {
+	return cmd.Flags().Changed(flag) && cmd.Flags().Lookup(flag).Annotations[setByVariable] == nil
+}
+
+// FlagText is empty if the command has no such flag.
+func FlagText(cmd *cobra.Command, flag string) string {
+	if f := cmd.Flags().Lookup(flag); f != nil {
+		return f.Value.String()
+	}
+	return ""
+}

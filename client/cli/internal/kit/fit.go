@@ -1,0 +1,166 @@
+package kit
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/rivo/uniseg"
+)
+
+// optionalColumns are hidden, in this order, while a table is too wide.
+var optionalColumns = []string{
+	"UID", "FENCE", "RAFT", "API", "FROM", "CREATED", "BY", "ISSUER", "HOSTS", "TRANSACTION", "PLANNED",
+	"AUTHORITY", "REGISTERED", "USER ENDPOINT", "USERS GET", "LABELS", "EXPIRATION", "KEY", "RENEWED AT", "DESCRIPTION",
+}
+
+// longHex matches public keys and hashes, but not addresses, to which users send money.
+var longHex = regexp.MustCompile(`(0x[0-9a-f]{10})[0-9a-f]{54,}`)
+
+// Abbreviated shortens public keys to a prefix that completion and the show commands accept.
+func Abbreviated(text string) string {
+	if !strings.Contains(text, "0x") {
+		return text
+	}
+	return longHex.ReplaceAllString(text, "$1…")
+}
+
+// datePart matches where a time may be wrapped.
+var datePart = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)T`)
+
+// narrowestText is the width below which wrapped sentences are hard to read.
+const narrowestText = 20
+
+// fitted is a table for a terminal.
+type fitted struct {
+	titles []string
+	rows   [][]string
+	width  int
+	widths []int    // of the columns; 0 hides one
+	hidden []string // titles
+	below  bool     // the last column gets a line of its own
+}
+
+// Fit takes these steps until a table is narrow enough: abbreviate keys, hide optional and empty
+// columns, wrap the last column or move it below its row, wrap the widest columns. It changes rows.
+func Fit(titles []string, rows [][]string, width int) *fitted {
+	t := &fitted{titles: titles, rows: rows, width: width}
+	if t.measure(); t.excess() <= 0 {
+		return t
+	}
+	if titles != nil {
+		for i, row := range rows {
+			rows[i] = Each(row, func(cell string) string { return datePart.ReplaceAllString(Abbreviated(cell), "$1 ") })
+		}
+		t.measure()
+		t.hideOptional()
+	}
+	last := len(t.widths) - 1
+	switch left := t.widths[last] - t.excess(); {
+	case t.excess() <= 0:
+	case titles == nil:
+		t.widths[last] = max(left, narrowestText)
+		return t
+	case left >= narrowestText:
+		t.widths[last] = left
+	case titles[len(titles)-1] == "DETAIL" || titles[len(titles)-1] == "REASON":
+		t.widths[last], t.below = 0, true
+	}
+	for t.excess() > 0 && slices.Max(t.widths) > 2 {
+		t.widths[t.nextToNarrow()]--
+	}
+	return t
+}
+
+func (t *fitted) measure() {
+	t.widths = Each(t.titles, uniseg.StringWidth)
+	for _, row := range t.rows {
+		for i, cell := range row {
+			if i == len(t.widths) {
+				t.widths = append(t.widths, 0)
+			}
+			t.widths[i] = max(t.widths[i], uniseg.StringWidth(cell))
+		}
+	}
+}
+
+func (t *fitted) excess() int {
+	sum := -ColumnGap
+	for _, width := range t.widths {
+		if width > 0 {
+			sum += width + ColumnGap
+		}
+	}
+	return sum - t.width
+}
+
+// hideOptional shows columns again if hiding a later, wider one has made room.
+func (t *fitted) hideOptional() {
+	full := slices.Clone(t.widths)
+	var empty []string
+	for i, title := range t.titles {
+		if !slices.ContainsFunc(t.rows, func(row []string) bool { return i < len(row) && row[i] != "-" }) {
+			empty = append(empty, title)
+		}
+	}
+	for _, title := range slices.Concat(optionalColumns, empty) {
+		if i := slices.Index(t.titles, title); i > 0 && t.excess() > 0 {
+			t.widths[i] = 0
+		}
+	}
+	for i, title := range t.titles {
+		switch {
+		case t.widths[i] > 0:
+		case t.excess()+full[i]+ColumnGap <= 0:
+			t.widths[i] = full[i]
+		default:
+			t.hidden = append(t.hidden, title)
+		}
+	}
+}
+
+// nextToNarrow returns the widest column. The first has the names that users copy, so it may keep half of
+// the width.
+func (t *fitted) nextToNarrow() int {
+	if others := t.widths[1:]; len(others) > 0 && t.widths[0] <= t.width/2 && slices.Max(others) > narrowestText/2 {
+		return 1 + slices.Index(others, slices.Max(others))
+	}
+	return slices.Index(t.widths, slices.Max(t.widths))
+}
+
+func (t *fitted) Print(w io.Writer, withTitles bool) {
+	if withTitles && t.titles != nil {
+		t.printRow(w, t.titles)
+	}
+	for _, row := range t.rows {
+		t.printRow(w, row)
+		if text := row[len(row)-1]; t.below && text != "-" {
+			const indent = "    "
+			fmt.Fprintln(w, indent+strings.Join(wrapAnywhere(text, t.width-len(indent)), "\n"+indent))
+		}
+	}
+}
+
+func (t *fitted) printRow(w io.Writer, row []string) {
+	split := wrapAnywhere
+	if t.titles == nil {
+		split = Wrap // a single object's key stays whole, to be copied
+	}
+	var lines []string
+	start := 0
+	for i, cell := range row {
+		if t.widths[i] == 0 {
+			continue
+		}
+		for n, part := range split(cell, t.widths[i]) {
+			if n == len(lines) {
+				lines = append(lines, "")
+			}
+			lines[n] = Padded(lines[n], start) + part
+		}
+		start += t.widths[i] + ColumnGap
+	}
+	fmt.Fprintln(w, strings.Join(lines, "\n"))
+}

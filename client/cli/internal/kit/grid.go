@@ -1,0 +1,89 @@
+package kit
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+)
+
+// ColumnGap is the number of spaces between columns.
+const ColumnGap = 2
+
+// Grid prints tables with aligned columns, and lines between them. It removes characters that could
+// control a terminal, because texts come from servers.
+type Grid struct {
+	w         *bufio.Writer
+	Width     int  // that tables must fit; 0 prints everything, as scripts expect it
+	rowsOnly  bool // without titles and notes
+	namesOnly bool
+	NameCells int                        // the first cells of a row, which are its name
+	visit     func(titles, row []string) // if set, it gets the rows instead
+
+	titles []string
+	rows   [][]string
+}
+
+func NewGrid(w io.Writer) *Grid { return &Grid{w: bufio.NewWriter(w), NameCells: 1} }
+
+// Header sets the titles of the next rows. Rows without titles are pairs of a name and a value.
+func (g *Grid) Header(titles ...any) { g.titles = cellTexts(titles) }
+
+func (g *Grid) Row(cells ...any) {
+	if g.visit != nil {
+		g.visit(g.titles, cellTexts(cells))
+		return
+	}
+	g.rows = append(g.rows, cellTexts(cells))
+}
+
+func cellTexts(cells []any) []string {
+	return Each(cells, func(cell any) string { return cmp.Or(OneLine(fmt.Sprint(cell)), "-") })
+}
+
+// Note ends a table and adds a line without columns.
+func (g *Grid) Note(format string, args ...any) {
+	_ = g.Flush()
+	if !g.rowsOnly {
+		fmt.Fprintln(g.w, strings.Join(Wrap(OneLine(fmt.Sprintf(format, args...)), g.Width), "\n"))
+		_ = g.w.Flush()
+	}
+}
+
+// Flush prints the table. It also returns the errors of earlier writes.
+func (g *Grid) Flush() error {
+	titles, rows := g.titles, g.rows
+	g.titles, g.rows = nil, nil
+	switch {
+	case g.namesOnly:
+		g.printNames(rows)
+	case g.Width > 0:
+		t := Fit(titles, rows, g.Width)
+		t.Print(g.w, !g.rowsOnly)
+		if len(t.hidden) > 0 {
+			g.Note("(--output wide adds %s)", strings.Join(t.hidden, ", "))
+		}
+	default:
+		w := tabwriter.NewWriter(g.w, 0, 0, ColumnGap, ' ', 0)
+		if titles != nil && !g.rowsOnly {
+			fmt.Fprintln(w, strings.Join(titles, "\t"))
+		}
+		for _, row := range rows {
+			fmt.Fprintln(w, strings.Join(row, "\t"))
+		}
+		_ = w.Flush()
+	}
+	return g.w.Flush()
+}
+
+func (g *Grid) printNames(rows [][]string) {
+	last := ""
+	for _, row := range rows {
+		if name := strings.Join(row[:g.NameCells], "/"); name != last {
+			fmt.Fprintln(g.w, name)
+			last = name
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package kit
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// Listing contains the flags of commands that print objects.
+type Listing struct {
+	Connection
+	Output
+
+	State                  string
+	states                 []string
+	OnlyNamespace, OnlyPod string
+
+	Watching bool
+	perKey   bool             // the list grows with the number of keys
+	Appends  bool             // with --watch, each run prints only what is new
+	OnEvent  func(wire.Event) // with --watch; it may be nil, and runs concurrently with the command
+}
+
+func (l *Listing) Command(a *App, use, short string, args cobra.PositionalArgs, run clientFunc) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short, Args: args, RunE: l.Checked(l.With(a, run))}
+	l.Connection.AddTo(cmd, DefaultTimeout)
+	l.Output.AddTo(cmd)
+	return cmd
+}
+
+// List is command for a table whose rows begin with a name. With --watch, run is called repeatedly.
+func (l *Listing) List(a *App, use, short string, args cobra.PositionalArgs, run clientFunc) *cobra.Command {
+	cmd := l.Watchable(a, l.Command(a, use, short, args, run), run)
+	cmd.PreRunE = func(*cobra.Command, []string) error { return cmp.Or(l.checkState(), l.checkPod()) }
+	l.AddListFlags(cmd)
+	return cmd
+}
+
+func (l *Listing) ByState(cmd *cobra.Command, states []string) *cobra.Command {
+	l.states = states
+	cmd.Flags().StringVar(&l.State, "state", "", "show only this state: "+strings.Join(states, ", "))
+	Complete(cmd, "state", states...)
+	// Scripts set KEYSTEWARD_STATE for these two lists; their other lists must stay complete.
+	if !slices.Equal(states, KeyStates) && !slices.Equal(states, DepositStates) {
+		WithoutVariable(cmd, "state")
+	}
+	return cmd
+}
+
+func (l *Listing) ByNamespace(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVarP(&l.OnlyNamespace, "namespace", "n", "", "show only this namespace")
+	WithoutVariable(cmd, "namespace")
+	return cmd
+}
+
+func (l *Listing) ByPod(cmd *cobra.Command) *cobra.Command {
+	l.perKey = true
+	cmd.Flags().StringVar(&l.OnlyPod, "pod", "", "show only this pod: NAME or NAMESPACE/NAME")
+	WithoutVariable(cmd, "pod")
+	return l.ByNamespace(cmd)
+}
+
+func (l *Listing) checkState() error {
+	if l.State == "" {
+		return nil
+	}
+	i := slices.IndexFunc(l.states, func(state string) bool {
+		return strings.EqualFold(state, l.State) || strings.EqualFold(StateWords[state], l.State)
+	})
+	if i < 0 {
+		return Usagef("--state %q: choose one of %s", l.State, strings.Join(l.states, ", "))
+	}
+	l.State = l.states[i]
+	return nil
+}
+
+// StateWords are the words of the documentation for states that the API names otherwise.
+var StateWords = map[string]string{string(wire.KeyStateResting): "quarantined", string(wire.DepositStateMined): "included"}
+
+func (l *Listing) checkPod() error {
+	namespace, pod, both := strings.Cut(l.OnlyPod, "/")
+	switch {
+	case !both:
+	case namespace == "" || pod == "":
+		return Usagef("--pod %q: expected NAME or NAMESPACE/NAME", l.OnlyPod)
+	case !l.InNamespace(namespace):
+		return Usagef("--pod %s is not in --namespace %s", l.OnlyPod, l.OnlyNamespace)
+	default:
+		l.OnlyNamespace, l.OnlyPod = namespace, pod
+	}
+	return nil
+}
+
+func (l *Listing) HasState(state string) bool { return l.State == "" || l.State == state }
+
+func (l *Listing) InNamespace(namespace string) bool {
+	return l.OnlyNamespace == "" || l.OnlyNamespace == namespace
+}
+
+func (l *Listing) HasPod(namespace, pod string) bool {
+	return l.InNamespace(namespace) && (l.OnlyPod == "" || l.OnlyPod == pod)
+}
+
+// HasKey reports whether a pod that the flags select holds the key, or waits for it.
+func (l *Listing) HasKey(key wire.Key) bool {
+	namespace, pod, _ := strings.Cut(key.ReservedBy, "/")
+	return l.HasPod(key.Holder.Namespace, key.Holder.Pod) || l.HasPod(namespace, pod)
+}
+
+var (
+	KeyStates = []string{
+		string(wire.KeyStateGenerated), string(wire.KeyStateDepositing), string(wire.KeyStateFree),
+		string(wire.KeyStateHeld), string(wire.KeyStateResting), string(wire.KeyStateRetired),
+	}
+	DepositStates = []string{
+		string(wire.DepositStatePlanned), string(wire.DepositStateSigned), string(wire.DepositStateSent),
+		string(wire.DepositStateMined), string(wire.DepositStateFinal),
+	}
+)

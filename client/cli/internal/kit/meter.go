@@ -1,0 +1,74 @@
+package kit
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/schollz/progressbar/v3"
+)
+
+// Meter shows progress: a bar on a terminal, otherwise lines, and nothing with --quiet. It is not safe
+// for concurrent use.
+type Meter struct {
+	w        io.Writer
+	Terminal bool
+	quiet    bool
+
+	bar     *progressbar.ProgressBar
+	label   string
+	total   int
+	printed int    // number of the last line
+	last    string // remark
+}
+
+func (a *App) Meter(w io.Writer, quiet bool) *Meter {
+	return &Meter{w: w, Terminal: a.Terminal(w), quiet: quiet, printed: -1}
+}
+
+// Show reports that done of total items are done; label names the items.
+func (m *Meter) Show(label string, done, total int) {
+	if m.quiet {
+		return
+	}
+	fresh := label != m.label || total != m.total
+	if fresh {
+		m.Close()
+		m.label, m.total, m.printed = label, total, -1
+	}
+	if m.Terminal {
+		if m.bar == nil {
+			m.bar = progressbar.NewOptions(total, progressbar.OptionSetWriter(m.w), progressbar.OptionSetDescription(label),
+				progressbar.OptionShowCount(), progressbar.OptionSetPredictTime(false), progressbar.OptionClearOnFinish(),
+				progressbar.OptionSetWidth(30))
+		}
+		_ = m.bar.Set(done)
+		return
+	}
+	// Print the first, the last, and every tenth in between.
+	if step := max(1, total/10); m.printed < 0 || done == total && m.printed != done || done-m.printed >= step || done < m.printed {
+		m.printed = done
+		fmt.Fprintf(m.w, "%s: %d of %d\n", label, done, total)
+	}
+}
+
+// Say prints a line unless it repeats the last one.
+func (m *Meter) Say(remark string) {
+	if remark = OneLine(remark); m.quiet || remark == m.last {
+		return
+	}
+	m.last = remark
+	if m.bar != nil {
+		_ = m.bar.Clear()
+	}
+	fmt.Fprintln(m.w, remark)
+	if m.bar != nil {
+		_ = m.bar.RenderBlank()
+	}
+}
+
+func (m *Meter) Close() {
+	if m.bar != nil {
+		_ = m.bar.Finish()
+		m.bar = nil
+	}
+}

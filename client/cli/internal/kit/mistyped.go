@@ -1,0 +1,99 @@
+package kit
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// unknownCommand names the subcommand of cmd that is nearest to what was typed.
+func unknownCommand(cmd *cobra.Command, typed string) error {
+	text := fmt.Sprintf("unknown command %q for %q", typed, cmd.CommandPath())
+	if near := nearest(typed, subcommands(cmd)); near != "" {
+		text += ": did you mean " + near + "?"
+	}
+	return BadUsage{errors.New(text)}
+}
+
+func subcommands(cmd *cobra.Command) (names []string) {
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() {
+			names = append(names, sub.Name())
+		}
+	}
+	return names
+}
+
+// FlagError explains why the flags of cmd cannot be parsed. If a command is mistyped, its
+// flags are parsed as those of its parent, and only the command is reported.
+func FlagError(cmd *cobra.Command, err error) error {
+	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
+		if cmd.Args == nil || cmd.Args(cmd, args) != nil || nearest(args[0], subcommands(cmd)) != "" {
+			return unknownCommand(cmd, args[0])
+		}
+	}
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		var names []string
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+		if near := nearest(unknown.GetSpecifiedName(), names); near != "" {
+			err = fmt.Errorf("%w: did you mean --%s?", err, near)
+		}
+	}
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		err = valueError("--"+invalid.GetFlag().Name, invalid)
+	}
+	return BadUsage{err}
+}
+
+// valueError says what a flag or variable called name accepts.
+func valueError(name string, err *pflag.InvalidValueError) error {
+	expected := map[string]string{
+		"duration": "a duration, such as 30s or 10m", "bool": "true or false",
+		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number from 0",
+	}[err.GetFlag().Value.Type()]
+	if expected == "" || errors.Is(err, strconv.ErrRange) {
+		return fmt.Errorf("%s %q: %w", name, err.GetValue(), err.Unwrap())
+	}
+	return fmt.Errorf("%s %q: expected %s", name, err.GetValue(), expected)
+}
+
+// nearest returns the name that is typed with the fewest changes, or that typed begins;
+// it is empty if none is similar.
+func nearest(typed string, names []string) string {
+	best, fewest := "", 3
+	for _, name := range names {
+		changes := distance(typed, name)
+		if len(typed) > 2 && strings.HasPrefix(name, typed) {
+			changes = 1
+		}
+		if changes < fewest && changes <= (len(name)+2)/3 {
+			best, fewest = name, changes
+		}
+	}
+	return best
+}
+
+// distance is the number of characters to insert, delete or replace (Levenshtein).
+func distance(a, b string) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0] = i + 1
+		for j := range len(b) {
+			replace := diagonal
+			if a[i] != b[j] {
+				replace++
+			}
+			diagonal = row[j+1]
+			row[j+1] = min(replace, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}

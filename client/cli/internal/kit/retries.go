@@ -1,0 +1,54 @@
+package kit
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/client"
+)
+
+const (
+	// reportEvery is how often a command reports that it is still trying.
+	reportEvery = 5 * time.Second
+	// outageEnds is the time without failures after which the next one is a new outage.
+	outageEnds = time.Minute
+)
+
+// RetryReport returns a function for [client.Config].Trouble. It passes to say why no
+// server answers, at once and then every reportEvery.
+func (n *Connection) RetryReport(say func(line string)) func(error) {
+	again := "trying again"
+	if n.Timeout > 0 {
+		again += fmt.Sprintf(" until --timeout %s ends", n.Timeout)
+	}
+	var mu sync.Mutex
+	var what string
+	var began, failed, reported time.Time
+	return func(err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		now, is := time.Now(), "no server could answer"
+		switch {
+		case client.IsType(err, client.TypeBeaconUnavailable):
+			is = "the servers cannot use their beacon node"
+		case errors.Is(err, client.ErrSilent):
+			is = "still waiting"
+		case client.IsType(err, client.TypeNoLeader):
+			is = "no leader"
+		}
+		if now.Sub(failed) > outageEnds {
+			began, what = now, ""
+		}
+		failed = now
+		if is == what && now.Sub(reported) < reportEvery {
+			return
+		}
+		what, reported = is, now
+		if lasts := now.Sub(began).Round(time.Second); lasts > 0 {
+			is += " for " + lasts.String()
+		}
+		say(OneLine(fmt.Sprintf("%s: %v; %s", is, err, again)))
+	}
+}

@@ -1,0 +1,87 @@
+package kit
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rivo/uniseg"
+	"golang.org/x/term"
+)
+
+// The size of a terminal that reports none.
+const UsualWidth, UsualHeight = 80, 24
+
+// SizeOf returns the size of a terminal, and zeros for files and pipes.
+func SizeOf(w io.Writer) (width, height int) {
+	switch w := w.(type) {
+	case interface{ Size() (int, int) }:
+		return w.Size()
+	case *os.File:
+		if width, height, err := term.GetSize(int(w.Fd())); err == nil {
+			return cmp.Or(width, UsualWidth), cmp.Or(height, UsualHeight)
+		}
+	}
+	return 0, 0
+}
+
+// Controls reports whether w is a terminal that understands escape sequences.
+func (a *App) Controls(w io.Writer) bool {
+	width, _ := SizeOf(w)
+	name, _ := a.LookupEnv("TERM")
+	return width > 0 && name != "dumb"
+}
+
+var colorSequence = regexp.MustCompile("\x1b\\[[0-9;]*m")
+
+// screen draws a text over the previous one, with a last line that says how old it is. It changes no
+// mode of the terminal, so a killed command leaves nothing to repair.
+type screen struct {
+	w io.Writer
+
+	mu      sync.Mutex
+	text    string
+	updated time.Time
+}
+
+func (s *screen) show(text string, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.updated.IsZero() { // scrolls earlier output out of the way
+		_, height := SizeOf(s.w)
+		fmt.Fprint(s.w, strings.Repeat("\n", height))
+	}
+	s.text, s.updated = text, now
+	s.draw("Updated " + now.Format(time.TimeOnly) + ". Ctrl-C ends.")
+}
+
+// warn says why the text is not updated.
+func (s *screen) warn(reason string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.updated.IsZero() {
+		fmt.Fprintln(s.w, reason)
+		return
+	}
+	s.draw("NOT UPDATED since " + s.updated.Format(time.TimeOnly) + ": " + reason)
+}
+
+func (s *screen) draw(footer string) {
+	const home, clearBelow = "\x1b[H", "\x1b[J"
+	width, height := SizeOf(s.w)
+	room, end := height-2, 0 // for the footer and the cursor
+	for line := range strings.Lines(s.text) {
+		if room -= 1 + (uniseg.StringWidth(colorSequence.ReplaceAllString(line, ""))-1)/max(width, 2); room < 0 {
+			footer = fmt.Sprintf("(%s) %s", Plural(strings.Count(s.text[end:], "\n"), "more line"), footer)
+			break
+		}
+		end += len(line)
+	}
+	// Some terminals add the screen to their history if it is cleared from its first line.
+	fmt.Fprint(s.w, home+"\x1b[K\n"+clearBelow+home+s.text[:end]+firstColumns(footer, width)+"\n")
+}

@@ -1,0 +1,153 @@
+package kit
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/contexts"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// Annotations of a command that say where its settings came from, if not from flags.
+const (
+	UsedContext     = "context"
+	UsedLocalDir    = "local-dir"
+	CredentialsFrom = "source"
+)
+
+func Annotate(cmd *cobra.Command, name, value string) {
+	if cmd.Annotations == nil {
+		cmd.Annotations = make(map[string]string)
+	}
+	cmd.Annotations[name] = value
+}
+
+const (
+	FlagContext     = "context"
+	FlagKubeContext = "kube-context"
+	// TokenVariable has no flag, because all users of a machine can read command lines.
+	TokenVariable = "KEYSTEWARD_TOKEN"
+)
+
+// AddContextFlag adds --context to a command that sends requests. If it has one for a kubeconfig, that
+// becomes --kube-context.
+func AddContextFlag(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	// hold kills processes, and belongs in a pod.
+	if flags.Lookup("server") == nil || cmd.Name() == "login" || cmd.Name() == "hold" {
+		return
+	}
+	var own pflag.FlagSet
+	own.String(FlagContext, "", "servers and credentials from keysteward login (default: the current context)")
+	added := own.Lookup(FlagContext)
+	released := flags.Lookup(FlagContext)
+	if released == nil {
+		flags.AddFlag(added)
+		return
+	}
+	flags.AddFlag(&pflag.Flag{Name: FlagKubeContext, Value: released.Value, Usage: released.Usage})
+	released.Value, released.Usage = added.Value, added.Usage+"; with --server: the same as --kube-context"
+}
+
+// KeepKubeContext gives --context its released meaning in calls with a server, which all released ones were.
+func KeepKubeContext(cmd *cobra.Command) error {
+	flags := cmd.Flags()
+	if flags.Lookup(FlagKubeContext) == nil || flags.Changed(FlagKubeContext) || !flags.Changed("server") || !flags.Changed(FlagContext) {
+		return nil
+	}
+	flags.Lookup(FlagContext).Changed = false
+	return flags.Set(FlagKubeContext, FlagText(cmd, FlagContext))
+}
+
+// Resolve adds KEYSTEWARD_TOKEN and the context to the flags. Nothing of a context is used for servers
+// from a flag or variable.
+func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
+	if OnCommandLine(cmd, FlagContext) {
+		if err := n.ignoreVariables(cmd); err != nil {
+			return err
+		}
+	} else if token, _ := a.LookupEnv(TokenVariable); !n.HasCredentials() {
+		if n.Token = client.Token(strings.TrimSpace(token)); n.Token != "" {
+			Annotate(cmd, CredentialsFrom, TokenVariable)
+		}
+	}
+	// An empty --server, as from an unset shell variable, must not select another cluster.
+	if len(n.Servers) > 0 || OnCommandLine(cmd, "server") || cmd.Flags().Lookup(FlagContext) == nil {
+		return nil
+	}
+	file, err := a.ReadContexts()
+	if err != nil {
+		return err
+	}
+	name := cmp.Or(FlagText(cmd, FlagContext), file.Current)
+	if name == "" {
+		return nil
+	}
+	if n.Saved, err = FindContext(file, name); err != nil {
+		if cmd.Flags().Lookup(FlagKubeContext) != nil {
+			return fmt.Errorf("%w; for a context of a kubeconfig use --kube-context", err)
+		}
+		return err
+	}
+	n.useSaved(cmd)
+	return nil
+}
+
+// ignoreVariables is for --context: the variables may belong to another cluster.
+func (n *Connection) ignoreVariables(cmd *cobra.Command) error {
+	switch {
+	case OnCommandLine(cmd, "server"):
+		return Usagef("give either --context or --server: a context's credentials are sent only to its own servers")
+	case FlagText(cmd, FlagContext) == "":
+		return Usagef("--context is empty: omit it for the current context")
+	}
+	n.Servers = nil
+	for flag, value := range n.Files() {
+		if !OnCommandLine(cmd, flag) {
+			*value = ""
+		}
+	}
+	return nil
+}
+
+func (n *Connection) useSaved(cmd *cobra.Command) {
+	n.Servers, n.CAFile = n.Saved.Servers, cmp.Or(n.CAFile, n.Saved.CAFile)
+	Annotate(cmd, UsedContext, n.Saved.Name)
+	Annotate(cmd, UsedLocalDir, n.Saved.LocalDir)
+	if !n.HasCredentials() {
+		n.TokenFile, n.Cert, n.Key = n.Saved.TokenFile, n.Saved.ClientCert, n.Saved.ClientKey
+		Annotate(cmd, CredentialsFrom, FlagContext)
+	}
+}
+
+func (n *Connection) Files() map[string]*string {
+	return map[string]*string{"token-file": &n.TokenFile, "ca-file": &n.CAFile, "client-cert": &n.Cert, "client-key": &n.Key}
+}
+
+func (n *Connection) HasCredentials() bool {
+	return n.Token != "" || n.TokenFile != "" || n.Cert != "" || n.Key != ""
+}
+
+func (a *App) ReadContexts() (*contexts.File, error) {
+	return contexts.Read(contexts.Path(a.LookupEnv))
+}
+
+func FindContext(file *contexts.File, name string) (contexts.Context, error) {
+	c, found := file.Get(name)
+	switch {
+	case found:
+		return c, nil
+	case len(file.Contexts) == 0:
+		return c, Usagef("unknown context %s: create one with keysteward login", textfile.Quote(name))
+	}
+	return c, Usagef("unknown context %s: choose one of %s", textfile.Quote(name), strings.Join(ContextNames(file), ", "))
+}
+
+func ContextNames(file *contexts.File) []string {
+	return Each(file.Contexts, func(c contexts.Context) string { return c.Name })
+}

@@ -1,0 +1,41 @@
+package kit
+
+import (
+	"fmt"
+	"io"
+	"time"
+)
+
+// waiting shows what a command waits for: on a terminal in one line with the elapsed time, otherwise in
+// a line for each change.
+type waiting struct {
+	w        io.Writer
+	Terminal bool
+	quiet    bool
+	since    time.Time
+	last     string // line
+	shown    bool
+}
+
+func NewWaiting(w io.Writer, terminal, quiet bool) *waiting {
+	return &waiting{w: w, Terminal: terminal, quiet: quiet, since: time.Now()}
+}
+
+func (l *waiting) Show(what string) {
+	what = OneLine(what)
+	switch {
+	case l.quiet:
+	case l.Terminal:
+		l.shown = true
+		fmt.Fprintf(l.w, "\r\x1b[K%s [%s]", what, time.Since(l.since).Round(time.Second))
+	case what != l.last:
+		l.last = what
+		fmt.Fprintln(l.w, what)
+	}
+}
+
+func (l *waiting) End() {
+	if l.shown {
+		fmt.Fprint(l.w, "\r\x1b[K")
+	}
+}

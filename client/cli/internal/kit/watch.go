@@ -1,0 +1,197 @@
+package kit
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+)
+
+const (
+	// watchPause is the least time between two updates.
+	watchPause = 200 * time.Millisecond
+	// watchPoll is for changes without an event, such as an unreachable member, and for older servers.
+	watchPoll = 2 * time.Second
+	// A list that takes long to read waits for these multiples of that time instead.
+	pauseFactor, pollFactor = 2, 20
+)
+
+// frame is the output of one run of a watched command.
+type frame struct {
+	bytes.Buffer
+
+	target io.Writer
+	state  []byte // without ages, which always differ
+}
+
+func (f *frame) size() (int, int) { return SizeOf(f.target) }
+
+// WatchFor makes --watch print the output w again when these values change.
+func WatchFor(w io.Writer, values ...any) {
+	if f, ok := w.(*frame); ok {
+		f.state = fmt.Appendln(f.state, values...)
+	}
+}
+
+// watchRows is watchFor for the rows of a table.
+func watchRows(w io.Writer, table func(*Grid)) {
+	if _, ok := w.(*frame); !ok || table == nil {
+		return
+	}
+	g := NewGrid(io.Discard)
+	g.visit = func(titles, row []string) {
+		for i, cell := range row {
+			if i >= len(titles) || !slices.Contains([]string{"AGE", "LAG"}, titles[i]) {
+				WatchFor(w, cell)
+			}
+		}
+	}
+	table(g)
+}
+
+// watcher repeats a command after each change.
+type watcher struct {
+	*Listing
+
+	out    io.Writer
+	screen *screen // nil if outputs follow each other
+	now    func() time.Time
+	last   *frame
+	stale  atomic.Bool // a request has failed since the last output
+}
+
+// Watchable adds --watch to a command that calls run.
+func (l *Listing) Watchable(a *App, cmd *cobra.Command, run clientFunc) *cobra.Command {
+	cmd.Flags().BoolVarP(&l.Watching, "watch", "w", false, "follow changes until Ctrl-C, or until --timeout if it is given")
+	WithoutVariable(cmd, "watch")
+	cmd.RunE = l.Checked(func(cmd *cobra.Command, args []string) error {
+		if !l.Watching {
+			return l.With(a, run)(cmd, args)
+		}
+		if !OnCommandLine(cmd, "timeout") {
+			l.Timeout = 0
+		}
+		w := l.newWatcher(a, cmd)
+		defer cmd.SetOut(w.out)
+		return l.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			return w.follow(ctx, c, func(f *frame) error {
+				cmd.SetOut(f)
+				return run(ctx, cmd, c, args)
+			})
+		})(cmd, args)
+	})
+	return cmd
+}
+
+func (l *Listing) newWatcher(a *App, cmd *cobra.Command) *watcher {
+	w := &watcher{Listing: l, out: cmd.OutOrStdout(), now: a.Now}
+	if l.Form == OutputTable && !l.Appends && a.Controls(w.out) {
+		w.screen = &screen{w: w.out}
+	}
+	l.onRetry = func(line string) {
+		w.stale.Store(true)
+		if w.screen != nil {
+			w.screen.warn(line)
+		} else if !l.Quiet {
+			fmt.Fprintln(cmd.ErrOrStderr(), line)
+		}
+	}
+	return w
+}
+
+// follow ends with the context, or with an error that left no output. An error with output, such as a
+// missing leader, is the result only if it is the last one.
+func (w *watcher) follow(ctx context.Context, c *client.Client, run func(*frame) error) (result error) {
+	changed, stop := w.subscribe(ctx, c)
+	defer stop()
+	for {
+		f, began := &frame{target: w.out}, time.Now()
+		err := run(f)
+		if hasEnded(ctx) && w.last != nil && !w.stale.Load() {
+			return result
+		}
+		if err != nil && f.Len() == 0 {
+			return err
+		}
+		result = err
+		cost := w.cost(began)
+		if err := w.show(f); err != nil {
+			return err
+		}
+		if !pauseUntil(ctx, nil, max(watchPause, pauseFactor*cost)) || !pauseUntil(ctx, changed, max(watchPoll, pollFactor*cost)) {
+			return result
+		}
+	}
+}
+
+// hasEnded also reads the deadline, which connections can notice before the context does.
+func hasEnded(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return ctx.Err() != nil || limited && time.Now().After(deadline)
+}
+
+// cost is the time that a run took because of the list's size, and not because of failures.
+func (w *watcher) cost(began time.Time) time.Duration {
+	if !w.perKey || w.stale.Load() {
+		return 0
+	}
+	return time.Since(began)
+}
+
+func (w *watcher) subscribe(ctx context.Context, c *client.Client) (_ <-chan struct{}, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	changed := make(chan struct{}, 1)
+	var running sync.WaitGroup
+	running.Go(func() {
+		// Without events, polling continues, and reports what is wrong.
+		_ = c.Follow(ctx, func(event wire.Event) {
+			if w.OnEvent != nil && event.ID != "" {
+				w.OnEvent(event)
+			}
+			select {
+			case changed <- struct{}{}:
+			default:
+			}
+		})
+	})
+	return changed, func() { cancel(); running.Wait() }
+}
+
+// pauseUntil returns false if the context ends first.
+func pauseUntil(ctx context.Context, changed <-chan struct{}, limit time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-changed:
+	case <-time.After(limit):
+	}
+	return ctx.Err() == nil
+}
+
+func (w *watcher) show(f *frame) error {
+	last, separator := w.last, ""
+	w.last = f
+	w.stale.Store(false)
+	switch {
+	case w.screen != nil:
+		w.screen.show(f.String(), w.now())
+		return nil
+	case last == nil:
+	case bytes.Equal(last.state, f.state), w.Appends && f.Len() == 0:
+		return nil
+	case w.Form == OutputYAML:
+		separator = "---\n"
+	case w.Form != outputJSON && !w.Appends:
+		separator = "\n"
+	}
+	_, err := io.WriteString(w.out, separator+f.String())
+	return err
+}
