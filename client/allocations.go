@@ -43,11 +43,7 @@ func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, w
 	if err := checkRequest(request); err != nil {
 		return answer, err
 	}
-	body, err := encode(request)
-	if err != nil {
-		return answer, err
-	}
-	q.method, q.path, q.body = http.MethodPost, pathAllocations, body
+	q.method, q.path, q.json = http.MethodPost, pathAllocations, request
 	if wait = min(wait, maxWait); wait > 0 {
 		q.wait, q.query = wait, url.Values{"wait": {wait.String()}}
 	}

@@ -147,11 +147,7 @@ func (c *Client) Seed(ctx context.Context) (wire.SeedStatus, error) {
 // type seed-exists means that the cluster has a different one, stale-recipient that the
 // leader has changed.
 func (c *Client) PutSeed(ctx context.Context, seed wire.SealedSeed) error {
-	body, err := encode(seed)
-	if err != nil {
-		return err
-	}
-	if _, err := c.do(ctx, call{method: http.MethodPut, path: pathSeed, body: body}); err != nil {
+	if _, err := c.do(ctx, call{method: http.MethodPut, path: pathSeed, json: seed}); err != nil {
 		return fmt.Errorf("set the cluster's seed: %w", err)
 	}
 	return nil

@@ -26,11 +26,7 @@ func (c *Client) PreviewExit(ctx context.Context, pubkey validator.PublicKey) (w
 
 // ExitValidator signs a voluntary exit, and submits it if the request says so. That cannot be undone.
 func (c *Client) ExitValidator(ctx context.Context, pubkey validator.PublicKey, request wire.ExitRequest) (wire.SignedExit, error) {
-	body, err := encode(request)
-	if err != nil {
-		return wire.SignedExit{}, err
-	}
-	exit, err := get[wire.SignedExit](ctx, c, call{method: http.MethodPost, path: exitPath(pubkey), body: body})
+	exit, err := get[wire.SignedExit](ctx, c, call{method: http.MethodPost, path: exitPath(pubkey), json: request})
 	if err != nil {
 		return exit, fmt.Errorf("exit of key %s: %w", pubkey, err)
 	}

@@ -97,11 +97,7 @@ func (c *Client) exportBatch(ctx context.Context, keys []validator.PublicKey, re
 	for _, key := range keys {
 		request.Pubkeys = append(request.Pubkeys, key.String())
 	}
-	body, err := encode(request)
-	if err != nil {
-		return nil, err
-	}
-	answer, err := get[json.RawMessage](ctx, c, call{method: http.MethodPost, path: pathKeys + "/export-history", body: body})
+	answer, err := get[json.RawMessage](ctx, c, call{method: http.MethodPost, path: pathKeys + "/export-history", json: request})
 	if err != nil {
 		return nil, err
 	}

@@ -75,11 +75,7 @@ func (c *Client) submitKeys(ctx context.Context, status wire.SeedStatus, secrets
 	if err != nil {
 		return nil, fmt.Errorf("encrypt keys for the leader: %w", err)
 	}
-	body, err := encode(wire.SealedKeys{Recipient: status.Recipient, Sealed: sealed})
-	if err != nil {
-		return nil, err
-	}
-	answer, err := get[wire.ImportedKeys](ctx, c, call{method: http.MethodPost, path: pathImport, body: body})
+	answer, err := get[wire.ImportedKeys](ctx, c, call{method: http.MethodPost, path: pathImport, json: wire.SealedKeys{Recipient: status.Recipient, Sealed: sealed}})
 	if err != nil {
 		return nil, err
 	}
@@ -102,11 +98,7 @@ func checkImported(pubkeys []string, results []wire.ImportedKey) error {
 // MissingDeposits returns those of 1 to 1,000 public keys ("0x…") that have no deposit on the
 // cluster's chain. A Problem of type wrong-state means that the leader cannot tell yet.
 func (c *Client) MissingDeposits(ctx context.Context, pubkeys []string) ([]string, error) {
-	body, err := encode(wire.PublicKeys{Pubkeys: pubkeys})
-	if err != nil {
-		return nil, err
-	}
-	answer, err := get[wire.PublicKeys](ctx, c, call{method: http.MethodPost, path: pathKeys + "/missing-deposits", body: body})
+	answer, err := get[wire.PublicKeys](ctx, c, call{method: http.MethodPost, path: pathKeys + "/missing-deposits", json: wire.PublicKeys{Pubkeys: pubkeys}})
 	return answer.Pubkeys, err
 }
 
@@ -125,11 +117,7 @@ func (c *Client) ConfirmStoppedWithoutDeposit(ctx context.Context, pubkey valida
 }
 
 func (c *Client) confirmStopped(ctx context.Context, pubkey validator.PublicKey, stopped wire.StoppedKey) error {
-	body, err := encode(stopped)
-	if err != nil {
-		return err
-	}
-	r, err := c.do(ctx, call{method: http.MethodPost, path: pathKeys + "/" + pubkey.String() + "/confirm-stopped", body: body})
+	r, err := c.do(ctx, call{method: http.MethodPost, path: pathKeys + "/" + pubkey.String() + "/confirm-stopped", json: stopped})
 	if r.uncertain && IsType(err, TypeStaleFence) {
 		return nil // an earlier attempt, whose answer was lost, succeeded
 	}

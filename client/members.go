@@ -32,11 +32,7 @@ const (
 // AddMember adds the node with this Raft address (host:port). It votes automatically once
 // it has caught up.
 func (c *Client) AddMember(ctx context.Context, raft string) (wire.Member, error) {
-	body, err := encode(wire.MemberAddress{Raft: raft})
-	if err != nil {
-		return wire.Member{}, err
-	}
-	m, err := get[wire.Member](ctx, c, call{method: http.MethodPost, path: pathMembers, body: body})
+	m, err := get[wire.Member](ctx, c, call{method: http.MethodPost, path: pathMembers, json: wire.MemberAddress{Raft: raft}})
 	if err != nil {
 		return m, fmt.Errorf("add %s: %w", raft, err)
 	}
@@ -72,11 +68,7 @@ func (c *Client) PromoteMember(ctx context.Context, id string) error {
 // that is empty. It returns the ID of the new leader; empty if there is none yet. Without
 // an ID there is only one attempt: another one could transfer leadership again.
 func (c *Client) Transfer(ctx context.Context, to string) (leader string, err error) {
-	body, err := encode(wire.Transfer{To: to})
-	if err != nil {
-		return "", err
-	}
-	done, err := get[wire.Transferred](ctx, c, call{method: http.MethodPost, path: pathTransfer, body: body, once: to == ""})
+	done, err := get[wire.Transferred](ctx, c, call{method: http.MethodPost, path: pathTransfer, json: wire.Transfer{To: to}, once: to == ""})
 	if err != nil {
 		return "", fmt.Errorf("transfer leadership: %w", err)
 	}

@@ -115,21 +115,13 @@ func (o Objects[T]) Get(ctx context.Context, name string) (T, error) {
 
 // Create creates an object and returns it as stored. Attempts carry an idempotency key.
 func (o Objects[T]) Create(ctx context.Context, object T) (T, error) {
-	body, err := encode(object)
-	if err != nil {
-		return object, err
-	}
-	return o.one(ctx, o.name(object), "create ", call{method: http.MethodPost, path: o.path, body: body, idempotencyKey: rand.Text()})
+	return o.one(ctx, o.name(object), "create ", call{method: http.MethodPost, path: o.path, json: object, idempotencyKey: rand.Text()})
 }
 
 // Put replaces an existing object and returns it as stored.
 func (o Editable[T]) Put(ctx context.Context, object T) (T, error) {
-	body, err := encode(object)
-	if err != nil {
-		return object, err
-	}
 	name := o.name(object)
-	return o.one(ctx, name, "change ", call{method: http.MethodPut, path: o.path + "/" + name, body: body})
+	return o.one(ctx, name, "change ", call{method: http.MethodPut, path: o.path + "/" + name, json: object})
 }
 
 // Delete deletes an object.

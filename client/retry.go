@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -37,6 +38,12 @@ type callState struct {
 // do sends a request to the servers in turn until one gives a final answer. The package
 // comment says why requests can be repeated. The reply is also valid with an error.
 func (c *Client) do(ctx context.Context, q call) (reply, error) {
+	if q.json != nil {
+		var err error
+		if q.body, err = json.Marshal(q.json); err != nil {
+			return reply{}, fmt.Errorf("encode request: %w", err)
+		}
+	}
 	ctx = ensureRequestID(ctx)
 	t := &callState{q: q, since: c.config.Clock.Now(), pause: c.config.BackoffMin, skipped: map[string]bool{}, silent: map[string]bool{}}
 	for {

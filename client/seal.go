@@ -34,11 +34,7 @@ func (c *Client) RotateSeal(ctx context.Context) error {
 // caller confirms that it compared the ID on the machine that has the key. A Problem of
 // type [TypeKeyRemoved] means that this needs force.
 func (c *Client) AddSealKey(ctx context.Context, id string, force bool) error {
-	body, err := encode(wire.SealKeyID{ID: id, Force: force})
-	if err != nil {
-		return err
-	}
-	return c.changeSeal(ctx, call{method: http.MethodPost, path: pathSeal + "/keys", body: body})
+	return c.changeSeal(ctx, call{method: http.MethodPost, path: pathSeal + "/keys", json: wire.SealKeyID{ID: id, Force: force}})
 }
 
 // RemoveSealKey removes a key-encryption key. It still decrypts older data. A Problem of

@@ -30,6 +30,7 @@ type call struct {
 	method  string
 	path    string // with escaped segments
 	query   url.Values
+	json    any // the body, if it is to be encoded
 	body    []byte
 	wait    time.Duration         // for which the server may hold the request
 	limit   int64                 // of the answer in bytes; maxAnswer if zero
@@ -150,12 +151,4 @@ func decode[T any](r reply) (T, error) {
 		return value, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
 	return value, nil
-}
-
-func encode(value any) ([]byte, error) {
-	body, err := json.Marshal(value)
-	if err != nil {
-		return nil, fmt.Errorf("encode request: %w", err)
-	}
-	return body, nil
 }

@@ -14,21 +14,13 @@ const pathStakeChanges = "/v1/stake-changes"
 // PreviewStakeChange checks a top-up, withdrawal or consolidation, and returns its transaction for
 // a wallet. A Problem of type wrong-state means that it is not possible.
 func (c *Client) PreviewStakeChange(ctx context.Context, op wire.StakeOperation) (wire.StakePreview, error) {
-	body, err := encode(op)
-	if err != nil {
-		return wire.StakePreview{}, err
-	}
-	return get[wire.StakePreview](ctx, c, call{method: http.MethodPost, path: "/v1/stake-preview", body: body})
+	return get[wire.StakePreview](ctx, c, call{method: http.MethodPost, path: "/v1/stake-preview", json: op})
 }
 
 // ChangeStake has the cluster send a top-up, withdrawal or consolidation from its funding account.
 // Each ID is executed at most once, so repeating is safe. It returns before anything is sent.
 func (c *Client) ChangeStake(ctx context.Context, id string, op wire.StakeOperation) (wire.StakeChange, error) {
-	body, err := encode(op)
-	if err != nil {
-		return wire.StakeChange{}, err
-	}
-	return get[wire.StakeChange](ctx, c, call{method: http.MethodPut, path: pathStakeChanges + "/" + url.PathEscape(id), body: body})
+	return get[wire.StakeChange](ctx, c, call{method: http.MethodPut, path: pathStakeChanges + "/" + url.PathEscape(id), json: op})
 }
 
 // StakeChange returns one top-up, withdrawal or consolidation.

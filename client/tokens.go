@@ -59,14 +59,10 @@ func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (w
 		}
 		path, to.Projects, to.Cloud = cloudPath(to.Projects[0], to.Cloud)+"/tokens", nil, ""
 	}
-	body, err := encode(wire.NewToken{
+	made, err := get[wire.Token](ctx, c, call{method: http.MethodPost, path: path, json: wire.NewToken{
 		Name: to.Name, Role: to.Role, Namespaces: to.Namespaces, Projects: to.Projects, Cloud: to.Cloud, User: to.User,
 		Pod: to.Pod, MaxKeys: to.MaxKeys, Expires: to.Expires, Sha256: hex.EncodeToString(hash[:]),
-	})
-	if err != nil {
-		return wire.Token{}, err
-	}
-	made, err := get[wire.Token](ctx, c, call{method: http.MethodPost, path: path, body: body})
+	}})
 	if err != nil {
 		return made, fmt.Errorf("create token %s: %w", to.Name, err)
 	}
