@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"time"
+
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const confirmInterval = 500 * time.Millisecond
@@ -16,7 +18,7 @@ func AfterRestoreConfirmed(d Controller) Controller {
 			s.node.log.Warn("controller waits for restore confirmation", "duty", d.Name())
 		}
 		for s.View().RestoreOpen() {
-			if pause(ctx, confirmInterval) != nil {
+			if sleep.For(ctx, confirmInterval) != nil {
 				return ctx.Err()
 			}
 		}

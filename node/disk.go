@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/keysteward/keysteward/node/gauge"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -157,7 +158,7 @@ func (n *Node) watchDisk(ctx context.Context) {
 		if looks > 0 && looks&(looks-1) == 0 {
 			n.transferToFit(ctx, reason, !n.disk.isLow())
 		}
-		if pause(ctx, n.cfg.diskInterval) != nil {
+		if sleep.For(ctx, n.cfg.diskInterval) != nil {
 			return
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // followLeadership calls start for each leadership. Every value on the channel ends the
@@ -154,7 +155,7 @@ func (n *Node) commit(ctx context.Context, what string, op func() error) error {
 		if errors.Is(err, raft.ErrRaftShutdown) || time.Now().After(deadline) && cannotCommit(err) {
 			return fmt.Errorf("commit %s: %w", what, err)
 		}
-		if err := pause(ctx, n.cfg.LeaseTimeout/4); err != nil {
+		if err := sleep.For(ctx, n.cfg.LeaseTimeout/4); err != nil {
 			return err
 		}
 	}
@@ -165,15 +166,4 @@ func (n *Node) commit(ctx context.Context, what string, op func() error) error {
 func cannotCommit(err error) bool {
 	return !errors.Is(err, raft.ErrNotLeader) && !errors.Is(err, raft.ErrLeadershipLost) &&
 		!errors.Is(err, fsm.Refused(fsm.StaleSession))
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
 }

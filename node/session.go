@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Controller is a control loop that runs on the leader only: it reads the state, observes
@@ -87,7 +88,7 @@ func (s *Session) runController(ctx context.Context, d Controller) {
 			return
 		}
 		s.node.log.Warn("controller failed: restarting", "duty", d.Name(), "error", err)
-		if pause(ctx, controllerPause) != nil {
+		if sleep.For(ctx, controllerPause) != nil {
 			return
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 var errNoCandidate = errors.New("no other voter can lead")
@@ -44,7 +46,7 @@ func (n *Node) awaitEligible(ctx context.Context) error {
 				n.log.Warn("no eligible leader", "reason", reason, "error", err)
 			}
 		}
-		if err := pause(ctx, n.cfg.HeartbeatTimeout/2); err != nil {
+		if err := sleep.For(ctx, n.cfg.HeartbeatTimeout/2); err != nil {
 			return err
 		}
 	}
@@ -160,7 +162,7 @@ func (n *Node) transferBeforeStop(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil || n.ctx.Err() != nil {
 			return err
 		}
-		if pause(ctx, n.cfg.LeaseTimeout) != nil {
+		if sleep.For(ctx, n.cfg.LeaseTimeout) != nil {
 			return err
 		}
 	}

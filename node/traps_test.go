@@ -16,7 +16,9 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // These tests cover problems of the Raft library that this package works around. Each fails without its
@@ -58,7 +60,7 @@ func stranger() raft.RPCHeader {
 // newStranger returns a transport that sends forged requests.
 func newStranger(t *testing.T) *transport {
 	t.Helper()
-	k, err := Listen(t.Context(), "127.0.0.1:0", "")
+	k, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 	require.NoError(t, err)
 	j := &logtest.Log{}
 	s := newTransport(k, "x-1", raftLogger(logTo(j), func() bool { return false }), logTo(j))
@@ -127,8 +129,8 @@ func (c *gatedConn) Write(p []byte) (int, error) {
 
 // gated adds a gate to a member's connections to another one.
 func (m *member) gated(to *member, g *gate) {
-	dial := m.link.dialer
-	m.link.dialer = func(ctx context.Context, address string) (net.Conn, error) {
+	dial := m.link.Dialer
+	m.link.Dialer = func(ctx context.Context, address string) (net.Conn, error) {
 		c, err := dial(ctx, address)
 		if err != nil || address != to.address {
 			return c, err
@@ -154,7 +156,7 @@ func (c *testCluster) electNow(from *transport, m *member) {
 			if m.raft.State() == raft.Leader && m.session.Load() != nil {
 				return true
 			}
-			if pause(c.t.Context(), 5*time.Millisecond) != nil {
+			if sleep.For(c.t.Context(), 5*time.Millisecond) != nil {
 				return false
 			}
 		}

@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"time"
+
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const sealInterval = 500 * time.Millisecond
@@ -23,7 +25,7 @@ func (n *Node) watchSeal(ctx context.Context) {
 				n.log.Warn("leadership transfer failed", "error", err)
 			}
 		}
-		if pause(ctx, sealInterval) != nil {
+		if sleep.For(ctx, sealInterval) != nil {
 			return
 		}
 	}

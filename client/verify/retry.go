@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/ethereum/go-ethereum/rpc"
+
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -89,7 +91,7 @@ func (e *endpoint) backOff(ctx context.Context, attempt int, cause error) error 
 	if e.retrying != nil {
 		e.retrying(cause)
 	}
-	if err := wait(ctx, cmp.Or(e.pause, time.Second)<<(attempt-1)); err != nil {
+	if err := sleep.For(ctx, cmp.Or(e.pause, time.Second)<<(attempt-1)); err != nil {
 		return fmt.Errorf("%w: %w", cause, err)
 	}
 	return nil

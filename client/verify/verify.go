@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Config configures [Run].
@@ -103,21 +104,12 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		if cfg.Rechecking != nil {
 			cfg.Rechecking(len(lasting))
 		}
-		if err := wait(ctx, cmp.Or(cfg.Pause, 3*time.Second)); err != nil {
+		if err := sleep.For(ctx, cmp.Or(cfg.Pause, 3*time.Second)); err != nil {
 			return nil, fmt.Errorf("wait for pending deposits: %w", err)
 		}
 		if books, err = ReadBooks(ctx, cfg.Client); err != nil {
 			return nil, err
 		}
-	}
-}
-
-func wait(ctx context.Context, pause time.Duration) error {
-	select {
-	case <-time.After(pause):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

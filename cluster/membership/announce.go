@@ -17,6 +17,8 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // announcement asks the leader to record a member's API address and deposit settings.
@@ -60,7 +62,7 @@ func keepAnnounced(ctx context.Context, cfg Config, p *peers) error {
 				cfg.Logger.Debug("API address not announced yet", "error", err)
 			}
 		}
-		if err := pause(ctx, announceInterval); err != nil {
+		if err := sleep.For(ctx, announceInterval); err != nil {
 			return err
 		}
 	}
@@ -91,7 +93,7 @@ func (p *peers) serveAnnounce(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case err == nil:
-	case errors.Is(err, errNotMember), errors.Is(err, node.ErrNotMember):
+	case errors.Is(err, errNotMember), errors.Is(err, link.ErrNotMember):
 		http.Error(w, err.Error(), http.StatusForbidden)
 	case errors.Is(err, errAnnouncement):
 		http.Error(w, err.Error(), http.StatusBadRequest)

@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -56,7 +57,7 @@ func checkMembers(ctx context.Context, p *peers) error {
 			}
 			logged = reason
 		}
-		if err := pause(ctx, checkInterval); err != nil {
+		if err := sleep.For(ctx, checkInterval); err != nil {
 			return err
 		}
 	}

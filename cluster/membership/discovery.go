@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -42,7 +43,7 @@ func discover(ctx context.Context, p *peers) error {
 		if !p.node.HasState() {
 			wait = bootstrapInterval
 		}
-		if err := pause(ctx, wait); err != nil {
+		if err := sleep.For(ctx, wait); err != nil {
 			return err
 		}
 	}

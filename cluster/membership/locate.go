@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // locateMembers looks for members, this one included, at other addresses than those of the configuration, until the
@@ -27,7 +28,7 @@ func locateMembers(ctx context.Context, p *peers) error {
 			asked.Go(func() { p.locate(ctx, m, listed[m.Name()]) })
 		}
 		asked.Wait()
-		if err := pause(ctx, discoveryInterval); err != nil {
+		if err := sleep.For(ctx, discoveryInterval); err != nil {
 			return err
 		}
 	}

@@ -18,7 +18,9 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // withOutsider returns three members of a cluster, followed by a node outside their series.
@@ -134,7 +136,7 @@ func writers(t *testing.T, list []*testNode) (stop func()) {
 			if err == nil {
 				done.Add(1)
 			} else {
-				_ = pause(ctx, time.Millisecond)
+				_ = sleep.For(ctx, time.Millisecond)
 			}
 		}
 	})
@@ -198,7 +200,7 @@ func replicas(t *testing.T, founders, all int) ([]*testNode, *fakeScale) {
 	require.NoError(t, err)
 	for i, p := range list {
 		p.peers, p.scale = peers, scale
-		p.security = &node.Security{Certificates: certificates(t, ca, hosts[i]), AllowHost: PatternOf(known).MatchesHost}
+		p.security = &link.Security{Certificates: certificates(t, ca, hosts[i]), AllowHost: PatternOf(known).MatchesHost}
 		for _, f := range known {
 			p.security.Founders = append(p.security.Founders, f.Raft)
 		}

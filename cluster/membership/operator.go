@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -73,7 +74,7 @@ func (c *Cluster) awaitJoin(ctx context.Context, q joinRequest) (node.Member, er
 		if m, member := config.Find(q.ID); member {
 			return m, nil
 		}
-		if pause(ctx, reconcileInterval) != nil {
+		if sleep.For(ctx, reconcileInterval) != nil {
 			return node.Member{}, node.MembershipErrorf(node.CannotJoin, "%s joins automatically, but is not a member yet: see its /readyz", q.ID)
 		}
 	}

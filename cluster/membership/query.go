@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // queryMembers queries the other members: every node for their last restore, the leader also for their
@@ -19,7 +20,7 @@ func queryMembers(ctx context.Context, p *peers) error {
 			}
 		}
 		asked.Wait()
-		if err := pause(ctx, queryInterval); err != nil {
+		if err := sleep.For(ctx, queryInterval); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Scale is the configured number of replicas. It is safe for concurrent use.
@@ -52,7 +53,7 @@ func reconcile(ctx context.Context, p *peers) error {
 			}
 			t.reconcile(ctx, status)
 		}
-		if err := pause(ctx, reconcileInterval); err != nil {
+		if err := sleep.For(ctx, reconcileInterval); err != nil {
 			return err
 		}
 	}

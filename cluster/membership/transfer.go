@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const newLeaderTimeout = 5 * time.Second
@@ -75,7 +76,7 @@ func (c *Cluster) awaitNewLeader(ctx context.Context, before uint64) (leader str
 		case s.LeaderID != "" && s.LeaderID != s.NodeID:
 			return s.LeaderID, nil
 		}
-		if pause(ctx, reconcileInterval/5) != nil {
+		if sleep.For(ctx, reconcileInterval/5) != nil {
 			return "", nil
 		}
 	}

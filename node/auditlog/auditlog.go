@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -103,7 +104,7 @@ func (s *Shipper) Run(ctx context.Context) error {
 		more, err := s.ship(view)
 		switch s.logTrouble(err); {
 		case err != nil:
-			pause(ctx, retry)
+			_ = sleep.For(ctx, retry)
 			retry = min(2*retry, lastRetry)
 			continue
 		case more:
@@ -111,19 +112,10 @@ func (s *Shipper) Run(ctx context.Context) error {
 		}
 		retry = firstRetry
 		if changes.Wait(ctx.Done()) {
-			pause(ctx, gather)
+			_ = sleep.For(ctx, gather)
 		}
 	}
 	return nil
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
 }
 
 // ship writes one batch of new records, and reports whether there are more.

@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 func TestEveryRecordOnceInOrder(t *testing.T) {
@@ -174,7 +175,7 @@ func TestRecoveryAfterAMissingFolder(t *testing.T) {
 		var running sync.WaitGroup
 		running.Go(func() { require.NoError(t, s.shipper.Run(ctx)) })
 		settle := func(d time.Duration) {
-			pause(ctx, d) // fake time
+			_ = sleep.For(ctx, d) // fake time
 			synctest.Wait()
 		}
 		s.change(2)

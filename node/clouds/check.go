@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Report is the result of [Controller.Check].
@@ -135,7 +136,7 @@ func (w *worker) awaitSigner(ctx context.Context, c *connection, wanted certific
 	}
 	defer func() { _ = c.requests.Delete(ctx, wanted.Name, metav1.DeleteOptions{}) }()
 	wanted.UID = got.UID
-	for began := time.Now(); ; sleep(ctx, pollPause(began), nil) {
+	for began := time.Now(); ; sleep.UnlessCalled(ctx, pollPause(began), nil) {
 		got, err := c.requests.Get(ctx, wanted.Name, metav1.GetOptions{})
 		if err != nil {
 			return nil, fmt.Errorf("get CSR %s: %w", wanted.Name, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Session is the leadership session in which the controller runs.
@@ -78,7 +79,7 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 		changed := view.WatchClouds()
 		began := time.Now()
 		next := r.pass(ctx, view)
-		sleep(ctx, busyShare*time.Since(began), nil)
+		sleep.UnlessCalled(ctx, busyShare*time.Since(began), nil)
 		until, stop := context.WithTimeout(ctx, next)
 		changed.Wait(until.Done())
 		stop()
@@ -180,7 +181,7 @@ func (c *Controller) connection(ctx context.Context, key clusterKey) (*connectio
 			return conn, w.session.View(), nil
 		case why.code != "":
 			return nil, nil, &reasonError{reason: why}
-		case !sleep(ctx, pollEvery, nil):
+		case !sleep.UnlessCalled(ctx, pollEvery, nil):
 			return nil, nil, ctx.Err()
 		}
 	}
@@ -198,7 +199,7 @@ func (c *Controller) worker(ctx context.Context, key clusterKey) (*worker, error
 		if w != nil {
 			return w, nil
 		}
-		if !sleep(ctx, pollEvery, nil) {
+		if !sleep.UnlessCalled(ctx, pollEvery, nil) {
 			return nil, reasonErrorf(CodeInternal, "this node does not apply logical clouds now: it lost its leadership, or a restore is not confirmed")
 		}
 	}

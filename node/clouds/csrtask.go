@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/sleep"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
@@ -216,7 +217,7 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 				return r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, r.neverSigned())
 			}
 		}
-		byTime := sleep(ctx, pause, r.changed)
+		byTime := sleep.UnlessCalled(ctx, pause, r.changed)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

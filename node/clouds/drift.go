@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -37,7 +38,7 @@ func (w *worker) checkDriftSoon() {
 // or that others changed or deleted.
 func (w *worker) checkDriftPeriodically(ctx context.Context) {
 	every := w.cfg.DriftCheckEvery
-	sleep(ctx, every/soonPart, nil)
+	sleep.UnlessCalled(ctx, every/soonPart, nil)
 	for ctx.Err() == nil {
 		c, err := w.connected(ctx)
 		if err != nil {
@@ -50,8 +51,8 @@ func (w *worker) checkDriftPeriodically(ctx context.Context) {
 		}
 		w.controller.metrics.driftChecks.WithLabelValues(result).Inc()
 		next := time.Now().Add(every*3/4 + rand.N(every/2+1)) //nolint:gosec // no secret
-		if !sleep(ctx, time.Until(next), w.driftDue) {
-			sleep(ctx, min(every/soonPart, time.Until(next)), nil)
+		if !sleep.UnlessCalled(ctx, time.Until(next), w.driftDue) {
+			sleep.UnlessCalled(ctx, min(every/soonPart, time.Until(next)), nil)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -47,7 +48,7 @@ func (w directRoute) reportHealth(ctx context.Context) {
 				w.log.Warn("cannot test certificates", "error", err)
 			}
 		}
-		sleep(ctx, pause, called)
+		sleep.UnlessCalled(ctx, pause, called)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/seal"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Limits of concurrently generated keys. An RSA key takes a core for seconds.
@@ -98,7 +99,7 @@ func (k *keyGenerator) run(ctx context.Context, id keyID) {
 		k.mu.Lock()
 		k.reasons[id] = explain(err)
 		k.mu.Unlock()
-		sleep(ctx, k.controller.cfg.pauseAfter(failures), nil)
+		sleep.UnlessCalled(ctx, k.controller.cfg.pauseAfter(failures), nil)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/monitor"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // link is the state of a worker's connection to its cluster.
@@ -65,7 +66,7 @@ func (w *worker) keepConnected(ctx context.Context) {
 		}
 		if err != nil {
 			w.setUnreachable(nil, explain(err))
-			if !sleep(ctx, w.cfg.pauseAfter(failures), reconnect) {
+			if !sleep.UnlessCalled(ctx, w.cfg.pauseAfter(failures), reconnect) {
 				failures = 0
 			}
 			continue

@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 	"github.com/keysteward/keysteward/node/clouds/monitor"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // pollPause grows with the time for which nothing has happened.
@@ -28,7 +29,7 @@ func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
 		}
 	}
 	r.priorityTimer.Reset(priorityFor)
-	for began := time.Now(); sleep(ctx, pollPause(began), nil); {
+	for began := time.Now(); sleep.UnlessCalled(ctx, pollPause(began), nil); {
 		status, err := r.c.monitor.Status(ctx, r.wanted.Name)
 		if apierrors.IsNotFound(err) {
 			return r.fail(ctx, reason{CodeRequestGone, "CSR " + r.wanted.Name + " has no ResourceBundleState: creating another one"})
@@ -113,7 +114,7 @@ func (w *worker) signThroughMonitor(ctx context.Context, c *connection, wanted c
 	if _, err := c.createApproved(ctx, wanted, w.cfg.Now()); err != nil {
 		return nil, err
 	}
-	for began := time.Now(); ; sleep(ctx, pollPause(began), nil) {
+	for began := time.Now(); ; sleep.UnlessCalled(ctx, pollPause(began), nil) {
 		status, err := c.monitor.Status(ctx, wanted.Name)
 		got := status.Find(wanted)
 		switch {
@@ -152,7 +153,7 @@ func (c *connection) deleteTracked(ctx context.Context, name string) error {
 
 // pollMonitor replaces the watch as the test of the connection.
 func (c *connection) pollMonitor(ctx context.Context, report func(error)) {
-	for ; ctx.Err() == nil; sleep(ctx, healthEvery, nil) {
+	for ; ctx.Err() == nil; sleep.UnlessCalled(ctx, healthEvery, nil) {
 		_, err := c.listRequests(ctx, metav1.ListOptions{LabelSelector: c.selector, Limit: 1})
 		report(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/rsync"
 	"github.com/keysteward/keysteward/node/seal"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // rsyncVersion is recorded as the version of Kubernetes, which rsync does not report.
@@ -37,7 +38,7 @@ func (w rsyncRoute) run(ctx context.Context) {
 		w.noteRsync(ctx, explain(err))
 		for until := time.Now().Add(w.cfg.pauseAfter(failures)); w.usesRsync(ctx, via) && time.Now().Before(until); {
 			w.passiveTasks(w.session.View())
-			sleep(ctx, time.Until(until), w.wake)
+			sleep.UnlessCalled(ctx, time.Until(until), w.wake)
 		}
 	}
 }
@@ -73,8 +74,8 @@ func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time
 		if p.waiting {
 			pause = pollPause(cluster.LastWrite)
 		}
-		sleep(ctx, min(time.Since(began), time.Second), nil)
-		sleep(ctx, pause, w.wake)
+		sleep.UnlessCalled(ctx, min(time.Since(began), time.Second), nil)
+		sleep.UnlessCalled(ctx, pause, w.wake)
 	}
 	return worked, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -16,7 +17,7 @@ const (
 
 // reportReasons records why rows wait when that changes.
 func (w *worker) reportReasons(ctx context.Context) {
-	for sleep(ctx, reportEvery, nil) {
+	for sleep.UnlessCalled(ctx, reportEvery, nil) {
 		if list := w.unreportedReasons(); len(list) > 0 {
 			if err := w.observer.observe(ctx, list...); err != nil && ctx.Err() == nil {
 				w.log.Debug("cannot report wait reasons", "error", err)

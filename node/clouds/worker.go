@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Limits of concurrent work in one Kubernetes cluster.
@@ -90,7 +91,7 @@ func (w directRoute) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()
 		w.assign(ctx, &owned)
-		sleep(ctx, busyShare*time.Since(began), nil)
+		sleep.UnlessCalled(ctx, busyShare*time.Since(began), nil)
 		select {
 		case <-w.wake:
 		case <-ctx.Done():

@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-tpm/tpm2"
 	"github.com/google/go-tpm/tpm2/transport"
+
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Sizes of a TPM's response: its header has a tag, the length of the whole, and a response
@@ -37,19 +39,9 @@ func openTPM(ctx context.Context, device string) (transport.TPMCloser, error) {
 		if !errors.Is(err, syscall.EBUSY) && !errors.Is(err, syscall.EAGAIN) {
 			return tpm, err
 		}
-		if pause(ctx, wait) != nil {
+		if sleep.For(ctx, wait) != nil {
 			return nil, fmt.Errorf("the TPM is busy: %w", err)
 		}
-	}
-}
-
-// pause waits, or returns the context's error.
-func pause(ctx context.Context, wait time.Duration) error {
-	select {
-	case <-time.After(wait):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 
@@ -109,7 +101,7 @@ func retryTPM(ctx context.Context, send func() ([]byte, error)) ([]byte, error) 
 		if binary.BigEndian.Uint32(answer[6:]) != uint32(tpm2.TPMRCRetry) {
 			return answer, nil
 		}
-		if err := pause(ctx, wait); err != nil {
+		if err := sleep.For(ctx, wait); err != nil {
 			return nil, fmt.Errorf("the TPM is busy: %w", err)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -79,7 +80,7 @@ func (c *clouds) build(ctx context.Context, i int, r *rand.Rand) {
 		if c.act(ctx, name, client.Terminate) && r.IntN(2) == 0 {
 			_ = c.client.LogicalClouds(project).Delete(ctx, name) // its description may stay
 		}
-		_ = pause(ctx, time.Duration(r.IntN(1000))*time.Millisecond)
+		_ = sleep.For(ctx, time.Duration(r.IntN(1000))*time.Millisecond)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/test/chaos/history"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -48,7 +49,7 @@ func (d *depositors) run(ctx context.Context) {
 	defer d.asking.Wait()
 	for {
 		d.request(ctx, 1)
-		if pause(ctx, depositGap) != nil {
+		if sleep.For(ctx, depositGap) != nil {
 			return
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -69,7 +71,7 @@ func (t *injector) unreserve(member int) {
 func (t *injector) execute(ctx context.Context, plan []plannedFault) {
 	began := time.Now()
 	for _, s := range plan {
-		if pause(ctx, time.Until(began.Add(s.at))) != nil {
+		if sleep.For(ctx, time.Until(began.Add(s.at))) != nil {
 			break
 		}
 		t.onDone.Go(func() { t.inject(ctx, s) })
@@ -108,7 +110,7 @@ func (t *injector) inject(ctx context.Context, s plannedFault) {
 		t.fail("#%d %v", s.number, err)
 		return
 	}
-	_ = pause(ctx, s.duration)
+	_ = sleep.For(ctx, s.duration)
 	limit := healTime
 	if s.kind.scope == disk {
 		limit = diskTime

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/keysteward/keysteward/cluster/test/chaos/history"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -36,7 +37,7 @@ func (p *pod) run(ctx context.Context) {
 
 // wait waits for a random multiple of the think time.
 func (p *pod) wait(ctx context.Context, times float64) {
-	_ = pause(ctx, time.Duration(p.r.ExpFloat64()*times*float64(p.think)))
+	_ = sleep.For(ctx, time.Duration(p.r.ExpFloat64()*times*float64(p.think)))
 }
 
 func (p *pod) anyNode() int { return p.r.IntN(len(p.apis)) }

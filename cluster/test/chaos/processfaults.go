@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -41,11 +42,11 @@ func (s *testCluster) pauseUnderLoad(member int, _ *rand.Rand) faults.Fault {
 			all.Go(func() {
 				for working.Err() == nil {
 					_ = s.send(working, http.MethodDelete, s.Nodes.APIs()[member]+podPath("nobody")+"?fence=1&podUid="+nobody, nil, nil)
-					_ = pause(working, time.Millisecond)
+					_ = sleep.For(working, time.Millisecond)
 				}
 			})
 		}
-		_ = pause(ctx, gatherTime)
+		_ = sleep.For(ctx, gatherTime)
 		wake, err := pausing.Inject(ctx)
 		if err != nil {
 			stop()
@@ -54,7 +55,7 @@ func (s *testCluster) pauseUnderLoad(member int, _ *rand.Rand) faults.Fault {
 		}
 		return func(ctx context.Context) error {
 			err := wake(ctx)
-			_ = pause(ctx, gatherTime)
+			_ = sleep.For(ctx, gatherTime)
 			stop()
 			all.Wait()
 			return err

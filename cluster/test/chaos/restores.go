@@ -13,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -137,7 +138,7 @@ func (x *restoreRound) withFaults(ctx context.Context, step func(context.Context
 	defer heal()
 	injecting.Go(func() { x.injector.execute(faultTime, planned) })
 	if len(planned) > 0 {
-		_ = pause(ctx, planned[0].at+time.Duration(x.r.NormFloat64()*float64(pollTime)))
+		_ = sleep.For(ctx, planned[0].at+time.Duration(x.r.NormFloat64()*float64(pollTime)))
 	}
 	return step(ctx)
 }
@@ -187,7 +188,7 @@ func (x *restoreRound) repeat(ctx context.Context, name string, command func() e
 	var last error
 	if err := await.For(ctx, restoreStepTime, errOperator, func() bool {
 		if last = command(); last != nil {
-			_ = pause(ctx, operatorGap)
+			_ = sleep.For(ctx, operatorGap)
 		}
 		return last == nil
 	}); err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 var (
@@ -149,7 +150,7 @@ func (p program) chaos(ctx context.Context, w *workload, t *injector, k *supervi
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
-		for pause(faultTime, glanceTime) == nil {
+		for sleep.For(faultTime, glanceTime) == nil {
 			if len(w.signing.Found()) > 0 || len(w.validators.received.Slashable()) > 0 || k.detectedBug() {
 				cancelFaults() // further faults would show nothing new
 			}
@@ -173,6 +174,6 @@ func (p program) chaos(ctx context.Context, w *workload, t *injector, k *supervi
 	if err := await.For(ctx, workTime, errNoSignatures, func() bool { return w.validators.signed.Load() > signed+signerPods }); err != nil {
 		return []string{err.Error()}
 	}
-	_ = pause(ctx, afterTime)
+	_ = sleep.For(ctx, afterTime)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -78,7 +79,7 @@ func (s *testCluster) isolateOnce(ctx context.Context, member int) error {
 	if err := s.Points.HoldRequests(name); err != nil {
 		return fmt.Errorf("hold commands: %w", err)
 	}
-	_ = pause(ctx, calmTime)
+	_ = sleep.For(ctx, calmTime)
 	var undo []func()
 	for other := range s.count {
 		if other != member {
@@ -87,7 +88,7 @@ func (s *testCluster) isolateOnce(ctx context.Context, member int) error {
 	}
 	s.awaitTerm(ctx, member)
 	err := s.Points.ReleaseRequests(name)
-	_ = pause(ctx, maxDelay) // delayed messages arrive after that
+	_ = sleep.For(ctx, maxDelay) // delayed messages arrive after that
 	for _, f := range undo {
 		f()
 	}
@@ -102,7 +103,7 @@ func (s *testCluster) cutOff(ctx context.Context, member int) error {
 	if err != nil {
 		return err
 	}
-	_ = pause(ctx, cutOffTime)
+	_ = sleep.For(ctx, cutOffTime)
 	return heal(ctx)
 }
 
@@ -119,7 +120,7 @@ func (s *testCluster) awaitTerm(ctx context.Context, member int) {
 		return now
 	}
 	for began := term(); term() <= began; {
-		if pause(ctx, lookGap) != nil {
+		if sleep.For(ctx, lookGap) != nil {
 			return
 		}
 	}

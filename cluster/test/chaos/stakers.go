@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -29,7 +30,7 @@ func (s *stakers) run(ctx context.Context, d *depositors, r *rand.Rand) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	s.asked, s.acknowledged = map[string]wire.StakeOperation{}, map[string]bool{}
-	for n := 0; pause(ctx, changeGap) == nil; n++ {
+	for n := 0; sleep.For(ctx, changeGap) == nil; n++ {
 		keys := d.keys()
 		if len(keys) == 0 {
 			continue
@@ -39,7 +40,7 @@ func (s *stakers) run(ctx context.Context, d *depositors, r *rand.Rand) {
 		for i := range changeRepeats {
 			delay := time.Duration(i*r.IntN(3)) * time.Second
 			asking.Go(func() {
-				if pause(ctx, delay) == nil && s.ask(ctx, d.cluster, n+i, id, op) == nil {
+				if sleep.For(ctx, delay) == nil && s.ask(ctx, d.cluster, n+i, id, op) == nil {
 					s.mu.Lock()
 					defer s.mu.Unlock()
 					s.acknowledged[id] = true

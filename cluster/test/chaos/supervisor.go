@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const watchGap = 200 * time.Millisecond
@@ -33,7 +34,7 @@ func (k *supervisor) start(ctx context.Context) (stop func()) {
 
 func (k *supervisor) supervise(ctx context.Context) {
 	before := make([]int, k.cluster.count) // PIDs of reported processes
-	for pause(ctx, watchGap) == nil {
+	for sleep.For(ctx, watchGap) == nil {
 		for i := range k.cluster.count {
 			pid := k.cluster.Nodes.PID(i)
 			how, ended := k.cluster.Nodes.Ended(i)

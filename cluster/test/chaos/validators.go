@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/cluster/test/chaos/history"
 	"github.com/keysteward/keysteward/cluster/test/chaos/slashing"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -73,7 +74,7 @@ func (v *validators) run(ctx context.Context, p *pod) {
 			hold, late := about(p.r, holdTime), about(p.r, lateTime)
 			c := v.newClient(p, uid, mine.Keys)
 			asking.Go(func() { c.run(ctx, hold+late) })
-			_ = pause(ctx, hold)
+			_ = sleep.For(ctx, hold)
 			v.replace(ctx, p, uid, next, mine)
 		}
 		uid = next
@@ -117,7 +118,7 @@ func (c *validatorClient) run(ctx context.Context, limit time.Duration) {
 	defer c.signer.Close()
 	var asking errgroup.Group
 	asking.SetLimit(maxRequests)
-	for pause(ctx, about(c.r, dutyGap)) == nil {
+	for sleep.For(ctx, about(c.r, dutyGap)) == nil {
 		c.attempt(ctx, &asking)
 	}
 	_ = asking.Wait() // never fails

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/cluster/test/chaos/history"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -107,6 +108,6 @@ func (x *reader) read(ctx context.Context) {
 			kind = history.StaleRead
 		}
 		x.caller.read(ctx, x.r.IntN(len(x.apis)), podName(x.r.IntN(pods)), kind)
-		_ = pause(ctx, time.Duration(x.r.ExpFloat64()*float64(x.think)))
+		_ = sleep.For(ctx, time.Duration(x.r.ExpFloat64()*float64(x.think)))
 	}
 }

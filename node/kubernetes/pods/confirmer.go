@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // maxLookups limits concurrent reads.
@@ -84,7 +85,7 @@ func (c *confirmer) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		list, pause := c.due(time.Now())
 		if len(list) == 0 {
-			sleep(ctx, pause, c.wake)
+			sleep.UnlessCalled(ctx, pause, c.wake)
 			continue
 		}
 		var running sync.WaitGroup

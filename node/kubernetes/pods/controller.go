@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Session is the leadership session in which the controller runs.
@@ -63,14 +64,14 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 		if err := errors.Join(r.propose(ctx, identity, list), r.withdraw(ctx, view)); err != nil && ctx.Err() == nil {
 			failures++
 			c.w.log.Warn("cannot report pod status: retrying", "observations", len(list), "error", err)
-			sleep(ctx, c.w.cfg.pauseAfter(failures), nil)
+			sleep.UnlessCalled(ctx, c.w.cfg.pauseAfter(failures), nil)
 			continue
 		}
 		failures = 0
 		if len(list) == 0 {
 			r.wait(ctx, changed)
 		}
-		sleep(ctx, max(coalesce, busyShare*took), nil)
+		sleep.UnlessCalled(ctx, max(coalesce, busyShare*took), nil)
 	}
 	return nil
 }
@@ -247,15 +248,4 @@ func (c *Config) pauseAfter(failures int) time.Duration {
 		pause = c.RetryMax
 	}
 	return pause/2 + rand.N(pause/2+1) //nolint:gosec // no secret
-}
-
-// sleep waits until d has passed, ctx ends or called is ready.
-func sleep(ctx context.Context, d time.Duration, called <-chan struct{}) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-called:
-	case <-ctx.Done():
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/keysteward/keysteward/node/kubernetes/apierror"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // maxRetrySteps is more than enough to double the shortest pause up to the longest.
@@ -49,7 +50,7 @@ func (l *listWatch) run(ctx context.Context) {
 	quiet := klog.Logger{} // has no sink
 	for again := 0; ctx.Err() == nil; again++ {
 		if again > 0 { // it was restarted, and may be again
-			sleep(ctx, l.w.cfg.pauseAfter(min(again, fewRestarts)), nil)
+			sleep.UnlessCalled(ctx, l.w.cfg.pauseAfter(min(again, fewRestarts)), nil)
 		}
 		lifetime, stop := l.begin(klog.NewContext(ctx, quiet))
 		cache.NewReflectorWithOptions(&cache.ListWatch{
@@ -94,7 +95,7 @@ func (l *listWatch) watching(ctx context.Context, o metav1.ListOptions) (watch.I
 		if err == nil || begins || ctx.Err() != nil || apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
 			return w, err
 		}
-		sleep(ctx, l.w.cfg.pauseAfter(failures), nil)
+		sleep.UnlessCalled(ctx, l.w.cfg.pauseAfter(failures), nil)
 	}
 }
 
