@@ -17,6 +17,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logtest"
 )
 
@@ -94,7 +95,7 @@ type member struct {
 	journal     *logtest.Log
 	controllers []Controller
 	// security is the TLS configuration of the Raft port, nil without TLS.
-	security *Security
+	security *link.Security
 }
 
 func newMember(t *testing.T, w *wires, name string) *member {
@@ -117,20 +118,20 @@ func newMember(t *testing.T, w *wires, name string) *member {
 	return m
 }
 
-func (m *member) listen() *Link {
+func (m *member) listen() *link.Link {
 	m.t.Helper()
-	var k *Link
+	var k *link.Link
 	eventually(m.t, "listen on "+m.address, func() bool {
 		var err error
 		if m.security != nil {
-			k, err = ListenTLS(m.t.Context(), m.address, "", *m.security)
+			k, err = link.ListenTLS(m.t.Context(), m.address, "", *m.security)
 		} else {
-			k, err = Listen(m.t.Context(), m.address, "")
+			k, err = link.Listen(m.t.Context(), m.address, "")
 		}
 		return err == nil
 	})
 	m.address = k.Advertised()
-	k.dialer = m.wires.dialer(m.address)
+	k.Dialer = m.wires.dialer(m.address)
 	return k
 }
 

@@ -7,13 +7,14 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/link"
+	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
 	"github.com/keysteward/keysteward/node/raftlog"
 )
@@ -155,34 +156,6 @@ func TestClusterOfAFolder(t *testing.T) {
 	require.ErrorIs(t, err, errClusterID)
 }
 
-// The Raft port accepts hosts of possible members, besides founders and members.
-func TestPossibleMembersAreAccepted(t *testing.T) {
-	t.Parallel()
-	ca := pkitest.NewAuthority(t, "Raft CA")
-	j := &logtest.Log{}
-	k, err := ListenTLS(t.Context(), "127.0.0.1:0", "", Security{
-		Certificates: certified(t, ca, []string{"127.0.0.1"}), Founders: []string{"127.0.0.1:1"}, Logger: logTo(j),
-		AllowHost: func(host string) bool { return host == "n9.example" },
-	})
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = k.Close() })
-	for host, in := range map[string]bool{"n9.example": true, "n8.example": false} {
-		from, err := ListenTLS(t.Context(), "127.0.0.1:0", "", Security{Certificates: certified(t, ca, []string{host})})
-		require.NoError(t, err)
-		c, err := from.Dial(t.Context(), k.Advertised())
-		require.NoError(t, err, "the answer comes later")
-		if in {
-			accepted, err := k.PeerListener().Accept()
-			require.NoError(t, err)
-			require.NoError(t, accepted.Close())
-		} else {
-			eventually(t, "it is refused", func() bool { return j.Has("is for n8.example, members are at") })
-		}
-		_ = c.Close()
-		require.NoError(t, from.Close())
-	}
-}
-
 // nameService simulates DNS records that change or do not exist yet.
 type nameService struct {
 	mu    sync.Mutex
@@ -213,10 +186,10 @@ func TestMemberWithANewAddressIsFound(t *testing.T) {
 	var servers []raft.Server
 	open := func(m *member) {
 		name := m.cfg.Name + ".test:8300"
-		k, err := Listen(t.Context(), "127.0.0.1:0", name)
+		k, err := link.Listen(t.Context(), "127.0.0.1:0", name)
 		require.NoError(t, err)
-		k.dialer = n.dial
-		n.set(name, k.listener.Addr().String())
+		k.Dialer = n.dial
+		n.set(name, k.Addr().String())
 		m.Node, err = Open(m.cfg, k)
 		require.NoError(t, err)
 		m.Start()
@@ -244,26 +217,46 @@ func TestMemberWithANewAddressIsFound(t *testing.T) {
 	}
 }
 
-// Connections without a peer are closed within seconds, not after TCP's 15 minutes.
-func TestLostConnectionsAreClosedSoon(t *testing.T) {
+// certified creates certificates of a member.
+func certified(t *testing.T, ca *pkitest.Authority, hosts []string, changes ...pkitest.Change) *pki.Source {
+	t.Helper()
+	s, err := pki.Open(pki.Config{Port: "raft", Files: ca.Write(t, t.TempDir(), hosts, changes...)})
+	require.NoError(t, err)
+	return s
+}
+
+// A cluster with TLS elects leaders and reconnects after partitions. Only members and configured
+// founders can connect.
+func TestClusterUnderTLS(t *testing.T) {
 	t.Parallel()
-	k, err := Listen(t.Context(), "127.0.0.1:0", "")
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = k.Close() })
-	c, err := k.Dial(t.Context(), k.Advertised())
-	require.NoError(t, err)
-	accepted, err := k.PeerListener().Accept()
-	require.NoError(t, err)
-	for _, conn := range []net.Conn{c, accepted} {
-		of, ok := conn.(*linkConn)
-		require.True(t, ok)
-		require.Equal(t, ackTimeout, userTimeout(t, of.raw))
+	ca := pkitest.NewAuthority(t, "Raft CA")
+	var asked atomic.Bool
+	c := newCluster(t, 3, func(m *member) {
+		m.security = &link.Security{Certificates: certified(t, ca, []string{"127.0.0.1"}), Founders: []string{"127.0.0.1:1"}}
+		m.cfg.Checks = func() []Check {
+			asked.Store(true)
+			return []Check{{Name: "tls-raft", Detail: "expired", OK: false}}
+		}
+	})
+	l := c.leader()
+	checks := l.Checks()
+	require.True(t, asked.Load())
+	require.Equal(t, "tls-raft", checks[len(checks)-1].Name)
+	for _, m := range c.members {
+		eventually(t, "the cluster's members are let in", func() bool {
+			have := m.link.Admitted()
+			return len(have) == 4 && !slices.ContainsFunc(c.members, func(o *member) bool { return !slices.Contains(have, o.address) })
+		})
 	}
-	// No host has an address for documentation (RFC 5737); some networks reject it immediately.
-	began := time.Now()
-	_, err = k.dialer(t.Context(), "192.0.2.1:8300")
-	require.Error(t, err)
-	require.Less(t, time.Since(began), 2*dialTimeout)
-	var network net.Error
-	require.ErrorAs(t, err, &network)
+	require.NoError(t, l.raft.Barrier(patience).Error())
+	l.down()
+	l.up()
+	eventually(t, "a leader is there again", func() bool {
+		for _, m := range c.members {
+			if m.Status().IsLeader {
+				return true
+			}
+		}
+		return false
+	})
 }

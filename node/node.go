@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/raftlog"
 	"github.com/keysteward/keysteward/node/stablestore"
 )
@@ -27,7 +28,7 @@ type Node struct {
 	cfg       Config
 	log       *slog.Logger
 	folder    *folder
-	link      *Link
+	link      *link.Link
 	replica   *replica
 	raft      *raft.Raft
 	store     *raftlog.Store
@@ -67,7 +68,7 @@ const (
 // Open opens the node's data folder and joins the members that its log names. The node
 // votes and replicates; it leads only after Start. The link is closed by Close, or by Open if
 // that fails.
-func Open(cfg Config, link *Link) (opened *Node, err error) {
+func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	cfg.RaftAdvertise = link.Advertised()
 	failpoint.SetNode(cfg.Name)
 	n := &Node{link: link, failed: make(chan error, 1), metrics: newMetrics()}
@@ -152,10 +153,8 @@ func (n *Node) startRaft() error {
 	}
 	n.watchElections()
 	n.replica.live.Store(true)
-	n.link.running.Go(n.serveTerms)
-	if n.link.guard != nil {
-		n.link.guard.follow(n.memberAddresses)
-	}
+	n.link.ServeTerms(n.ID(), n.log, n.answerTerms)
+	n.link.Admit(n.memberAddresses)
 	return nil
 }
 

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/link"
 )
 
 // stableLeader returns a cluster whose first member leads until the test elects another one.
@@ -57,7 +59,7 @@ func TestReadsUseTheLogWithOlderMembers(t *testing.T) {
 	t.Parallel()
 	c, leader := stableLeader(t)
 	for _, m := range c.others(leader) {
-		require.NoError(t, m.link.terms.Close())
+		require.NoError(t, m.link.CloseTerms())
 	}
 	before := leader.raft.LastIndex()
 	require.NoError(t, leader.ReadBarrier(t.Context()))
@@ -86,11 +88,11 @@ func TestLateAnswersConfirmNoRead(t *testing.T) {
 	c, old := stableLeader(t)
 	r, g := &readIndex{Session: old.session.Load(), quorum: 1}, newGate()
 	defer g.set(false, false)
-	link, err := Listen(t.Context(), "127.0.0.1:0", "")
+	link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 	require.NoError(t, err)
 	defer link.Close()
-	dial, next := link.dialer, c.members[1]
-	link.dialer = func(ctx context.Context, address string) (net.Conn, error) {
+	dial, next := link.Dialer, c.members[1]
+	link.Dialer = func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := dial(ctx, address)
 		return &gatedConn{Conn: conn, gate: g}, err
 	}

@@ -4,9 +4,12 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
+	"net"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/node/link"
 )
 
 // In the term protocol, each byte is a question, and its answer is the node's Raft term in 8 bytes.
@@ -14,33 +17,22 @@ import (
 // redialAfter is the pause after a failure, in which questions fail at once.
 const redialAfter = 100 * time.Millisecond
 
-// serveTerms answers until the link is closed. Like Raft, it answers only for this node's ID.
-func (n *Node) serveTerms() {
-	listener := &stream{protocolListener: n.link.terms, nodeID: n.ID(), log: n.log}
+func (n *Node) answerTerms(conn net.Conn) {
+	var b [8]byte
 	for {
-		conn, err := listener.Accept()
-		if err != nil {
+		if _, err := io.ReadFull(conn, b[:1]); err != nil {
 			return
 		}
-		n.link.running.Go(func() {
-			defer conn.Close()
-			var b [8]byte
-			for {
-				if _, err := io.ReadFull(conn, b[:1]); err != nil {
-					return
-				}
-				binary.BigEndian.PutUint64(b[:], n.raft.CurrentTerm())
-				if _, err := conn.Write(b[:]); err != nil {
-					return
-				}
-			}
-		})
+		binary.BigEndian.PutUint64(b[:], n.raft.CurrentTerm())
+		if _, err := conn.Write(b[:]); err != nil {
+			return
+		}
 	}
 }
 
 // termClient asks one member for its term, one question at a time.
 type termClient struct {
-	link      *Link
+	link      *link.Link
 	server    raft.Server
 	questions chan chan<- termAnswer // the next one
 }
@@ -85,7 +77,7 @@ func (c *termClient) run(ctx context.Context) {
 
 // answerUntilFailure uses one connection, and returns the question that it could not answer.
 func (c *termClient) answerUntilFailure(ctx context.Context, q chan<- termAnswer) chan<- termAnswer {
-	conn, err := c.link.dial(ctx, string(c.server.Address), protocolTerm, string(c.server.ID))
+	conn, err := c.link.DialTerms(ctx, c.server)
 	if err != nil {
 		return q
 	}
@@ -93,7 +85,7 @@ func (c *termClient) answerUntilFailure(ctx context.Context, q chan<- termAnswer
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	var b [8]byte
 	for ; q != nil; q = c.next(ctx) {
-		_ = conn.SetReadDeadline(time.Now().Add(ackTimeout))
+		_ = conn.SetReadDeadline(time.Now().Add(link.AckTimeout))
 		if _, err := conn.Write(b[:1]); err != nil {
 			break
 		}

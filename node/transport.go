@@ -2,19 +2,18 @@ package node
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/node/link"
 )
 
 const (
@@ -54,15 +53,15 @@ var (
 	_ raft.WithClose   = (*transport)(nil)
 )
 
-func newTransport(k *Link, nodeID string, logger hclog.Logger, log *slog.Logger) *transport {
+func newTransport(k *link.Link, nodeID string, logger hclog.Logger, log *slog.Logger) *transport {
 	return newTransportWithin(k, nodeID, transportTimeout, logger, log)
 }
 
 // newTransportWithin sets the timeout of requests.
-func newTransportWithin(k *Link, nodeID string, timeout time.Duration, logger hclog.Logger, log *slog.Logger) *transport {
+func newTransportWithin(k *link.Link, nodeID string, timeout time.Duration, logger hclog.Logger, log *slog.Logger) *transport {
 	t := &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-			Stream:  &stream{protocolListener: k.raft, nodeID: nodeID, log: log},
+			Stream:  k.RaftLayer(nodeID, log),
 			MaxPool: transportPool, Timeout: timeout, Logger: logger,
 		}),
 		rpcs: make(chan raft.RPC), closed: make(chan struct{}), stuckAfter: 2 * timeout, pipelines: make(map[*pipeline]bool),
@@ -165,34 +164,4 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *
 // TimeoutNow implements raft.Transport.
 func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
 	return t.NetworkTransport.TimeoutNow(id, t.at(id, to), q, a)
-}
-
-// stream implements raft.StreamLayer.
-type stream struct {
-	*protocolListener
-	nodeID string
-	log    *slog.Logger
-}
-
-// Accept implements net.Listener. It returns only connections for this node.
-func (s *stream) Accept() (net.Conn, error) {
-	for {
-		c, err := s.next()
-		if err != nil {
-			return nil, err
-		}
-		if c.target == s.nodeID {
-			return c, nil
-		}
-		s.log.Warn("connection meant for another node", "asked", c.target, "node", s.nodeID)
-		_ = c.Close()
-	}
-}
-
-// Dial implements raft.StreamLayer.
-func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(s.link.ctx, timeout)
-	defer cancel()
-	target, hostPort, _ := strings.Cut(string(address), "@")
-	return s.link.dial(ctx, hostPort, protocolRaft, target)
 }

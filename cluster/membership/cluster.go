@@ -12,12 +12,13 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 )
 
 // Config has what [New] needs.
 type Config struct {
 	Node *node.Node
-	Link *node.Link
+	Link *link.Link
 	// API is the URL at which clients reach this node.
 	API string
 	// Terms are this node's deposit settings, which must be equal on all nodes; empty if it makes no
@@ -84,15 +85,4 @@ func (c *Cluster) Run(ctx context.Context) error {
 		return fmt.Errorf("cluster: %w", err)
 	}
 	return nil
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
 }

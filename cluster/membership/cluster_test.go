@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
 )
 
@@ -199,7 +199,7 @@ func TestNodeDoesNotBootstrapIfAnotherHasItsAddress(t *testing.T) {
 }
 
 // post sends an announcement as any client could.
-func post(t *testing.T, from *node.Link, to string, body []byte) int {
+func post(t *testing.T, from *link.Link, to string, body []byte) int {
 	t.Helper()
 	c := &http.Client{Transport: &http.Transport{
 		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) },
@@ -222,7 +222,7 @@ func TestInvalidAnnouncementsAreRejected(t *testing.T) {
 	p.up()
 	eventually(t, "its own API is known", func() bool { return len(apis(p)) == 1 })
 	id := p.node.ID()
-	link, err := node.Listen(t.Context(), "127.0.0.1:0", "")
+	link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = link.Close() })
 	require.Equal(t, http.StatusBadRequest, post(t, link, p.address, []byte("{")))
@@ -300,7 +300,7 @@ func TestMemberCannotAnnounceForAnother(t *testing.T) {
 	for _, p := range list {
 		host, _, err := net.SplitHostPort(p.address)
 		require.NoError(t, err)
-		p.security = &node.Security{Certificates: certificates(t, ca, host)}
+		p.security = &link.Security{Certificates: certificates(t, ca, host)}
 		for _, other := range list {
 			p.security.Founders = append(p.security.Founders, other.address)
 		}
@@ -336,7 +336,7 @@ func TestFounderReportsInvalidCertificates(t *testing.T) {
 	ca := pkitest.NewAuthority(t, "Raft CA")
 	list := testNodes(t, "n1", "n2")
 	for i, hosts := range [][]string{{"127.0.0.1"}, {"n2.example"}} {
-		list[i].security = &node.Security{Certificates: certificates(t, ca, hosts...), Founders: []string{"127.0.0.1:1", "n2.example:1"}}
+		list[i].security = &link.Security{Certificates: certificates(t, ca, hosts...), Founders: []string{"127.0.0.1:1", "n2.example:1"}}
 		list[i].up()
 	}
 	eventually(t, "it is logged", func() bool { return list[0].journal.Has("has an invalid certificate") })
@@ -344,7 +344,7 @@ func TestFounderReportsInvalidCertificates(t *testing.T) {
 
 	list = testNodes(t, "n1", "n2")
 	for i, founders := range [][]string{{"127.0.0.1:1"}, {"n2.example:1"}} {
-		list[i].security = &node.Security{Certificates: certificates(t, ca, "127.0.0.1"), Founders: founders}
+		list[i].security = &link.Security{Certificates: certificates(t, ca, "127.0.0.1"), Founders: founders}
 		list[i].up()
 	}
 	eventually(t, "it is logged", func() bool { return list[0].journal.Has("rejected this node's certificate") })

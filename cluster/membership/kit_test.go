@@ -13,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
@@ -44,11 +45,11 @@ type testNode struct {
 	report  *Report
 	journal *logtest.Log
 	// security is nil without TLS.
-	security *node.Security
+	security *link.Security
 
 	node    *node.Node
 	cluster *Cluster
-	link    *node.Link
+	link    *link.Link
 	stop    context.CancelFunc
 	done    chan error
 }
@@ -99,9 +100,9 @@ func (p *testNode) open() {
 	eventually(p.t, "listen on "+p.address, func() bool {
 		var err error
 		if p.security != nil {
-			p.link, err = node.ListenTLS(p.t.Context(), p.address, "", *p.security)
+			p.link, err = link.ListenTLS(p.t.Context(), p.address, "", *p.security)
 		} else {
-			p.link, err = node.Listen(p.t.Context(), p.address, "")
+			p.link, err = link.Listen(p.t.Context(), p.address, "")
 		}
 		return err == nil
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
 )
 
@@ -25,7 +26,7 @@ func configure(t *testing.T, ca *pkitest.Authority, list ...*testNode) {
 	for _, p := range list {
 		if p.peers = peers; ca != nil {
 			host, _, _ := net.SplitHostPort(p.address)
-			p.security = &node.Security{Certificates: certificates(t, ca, host), Founders: addresses}
+			p.security = &link.Security{Certificates: certificates(t, ca, host), Founders: addresses}
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 )
 
 // Identity is how a node describes itself to other members.
@@ -111,9 +112,9 @@ type connKey struct{}
 func verifySender(ctx context.Context, address string) error {
 	conn, ok := ctx.Value(connKey{}).(net.Conn)
 	if !ok {
-		return node.ErrNotMember
+		return link.ErrNotMember
 	}
-	return node.VerifyPeer(conn, address)
+	return link.VerifyPeer(conn, address)
 }
 
 // serve answers the other members until the context ends.

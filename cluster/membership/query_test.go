@@ -16,6 +16,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 )
 
 func (p *testNode) recoverAlone() {
@@ -86,7 +87,7 @@ func TestReportedRestoreSpreadsAndEndsWhenApplied(t *testing.T) {
 // answering returns the address of a fake member with this identity.
 func answering(t *testing.T, identity string) string {
 	t.Helper()
-	link, err := node.Listen(t.Context(), "127.0.0.1:0", "")
+	link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 	require.NoError(t, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, identity) })}
 	go func() { _ = server.Serve(link.PeerListener()) }()

@@ -35,6 +35,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/kubernetes/pods"
 	"github.com/keysteward/keysteward/node/kubernetes/statefulset"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/seal"
 	"github.com/keysteward/keysteward/node/tracing"
 )
@@ -52,7 +53,7 @@ type components struct {
 	origins      *tracing.Origins
 	requestLevel slog.Level // of log lines about requests
 
-	link      *node.Link
+	link      *link.Link
 	node      *node.Node
 	sealer    *seal.Sealer
 	deposits  *deposits.Controller

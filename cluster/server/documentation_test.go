@@ -67,8 +67,8 @@ func requireCommand(t *testing.T, root *cobra.Command, page, line string) {
 }
 
 var (
-	link    = regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
-	heading = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	linkPattern = regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
+	heading     = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	// dropped characters of a heading are not part of its anchor.
 	dropped = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
 )
@@ -83,7 +83,7 @@ func TestDocumentationLinksExist(t *testing.T) {
 		}
 	}
 	for page, text := range texts {
-		for _, m := range link.FindAllStringSubmatch(text, -1) {
+		for _, m := range linkPattern.FindAllStringSubmatch(text, -1) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}

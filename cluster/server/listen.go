@@ -13,7 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/cluster/membership"
-	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 )
 
 // listenOptions are the flags about this node's two ports and the founding members.
@@ -66,9 +66,9 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 		c.apiURL = scheme + "://" + c.listener.Addr().String()
 	}
 	if c.certificates.raft != nil {
-		c.link, err = node.ListenTLS(ctx, o.raftAddr, o.raftAdvertise, c.certificates.security(c.founders, c.log))
+		c.link, err = link.ListenTLS(ctx, o.raftAddr, o.raftAdvertise, c.certificates.security(c.founders, c.log))
 	} else {
-		c.link, err = node.Listen(ctx, o.raftAddr, o.raftAdvertise)
+		c.link, err = link.Listen(ctx, o.raftAddr, o.raftAdvertise)
 	}
 	if err != nil {
 		return fmt.Errorf("--raft-addr: %w", err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/cluster/membership"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki"
 )
 
@@ -74,8 +75,8 @@ func (t *tlsOptions) open(raftHost string, log *slog.Logger) (c certificates, er
 	return c, nil
 }
 
-func (c certificates) security(founders []membership.Peer, log *slog.Logger) node.Security {
-	s := node.Security{Certificates: c.raft, AllowHost: membership.PatternOf(founders).MatchesHost, Logger: log}
+func (c certificates) security(founders []membership.Peer, log *slog.Logger) link.Security {
+	s := link.Security{Certificates: c.raft, AllowHost: membership.PatternOf(founders).MatchesHost, Logger: log}
 	for _, f := range founders {
 		s.Founders = append(s.Founders, f.Raft)
 	}

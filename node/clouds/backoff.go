@@ -16,19 +16,6 @@ func (c *Config) pauseAfter(failures int) time.Duration {
 	return pause/2 + rand.N(pause/2+1) //nolint:gosec // no secret
 }
 
-// sleep waits, and reports whether d passed before ctx ended or called was ready.
-func sleep(ctx context.Context, d time.Duration, called <-chan struct{}) (byTime bool) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-called:
-	case <-ctx.Done():
-	}
-	return false
-}
-
 // acquire takes one of a limited number of slots.
 func acquire(ctx context.Context, slots chan struct{}) (release func(), err error) {
 	select {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -284,7 +285,7 @@ func TestKeyringOutlivesARestart(t *testing.T) {
 // lead starts a cluster of one on the folder and waits until it has a keyring.
 func lead(t *testing.T, folder string, v *Sealer, duties ...node.Controller) *node.Node {
 	t.Helper()
-	link, err := node.Listen(t.Context(), "127.0.0.1:0", "")
+	link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 	require.NoError(t, err)
 	n, err := node.Open(node.Config{
 		Name: "n1", DataDir: folder, APIAdvertise: "http://n1.test", Sealer: v,

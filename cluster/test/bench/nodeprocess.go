@@ -18,6 +18,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 )
 
 const nodeProcessArg = "steward-member" // first argument: run one node without its API
@@ -71,7 +72,7 @@ func runNodeProcess(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return fmt.Errorf("heartbeat timeout: %w", err)
 	}
-	link, err := node.Listen(ctx, args[2], "")
+	link, err := link.Listen(ctx, args[2], "")
 	if err != nil {
 		return fmt.Errorf("node: %w", err)
 	}

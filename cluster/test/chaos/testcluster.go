@@ -167,15 +167,3 @@ func (s *testCluster) close(ctx context.Context) error {
 	}
 	return nil
 }
-
-// pause returns an error if the context ends first.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

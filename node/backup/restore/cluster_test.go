@@ -25,6 +25,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/backup/create"
 	"github.com/keysteward/keysteward/node/backup/restore"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/seal"
 )
 
@@ -67,7 +68,7 @@ func bootstrap(t *testing.T, keks ...seal.KEK) *cluster {
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:usetesting // ends after the nodes
 	var running sync.WaitGroup
 	for i := range 3 {
-		link, err := node.Listen(t.Context(), "127.0.0.1:0", "")
+		link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 		require.NoError(t, err)
 		m := &member{sealer: seal.NewSealer(nil, keks...)}
 		dir := t.TempDir()

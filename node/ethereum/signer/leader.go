@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/link"
 )
 
 // Paths of the protocol between members.
@@ -42,7 +43,7 @@ type leader struct {
 	http  *http.Client
 }
 
-func newLeader(n *node.Node, link *node.Link, chain Chain) *leader {
+func newLeader(n *node.Node, link *link.Link, chain Chain) *leader {
 	return &leader{node: n, chain: chain, http: &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{

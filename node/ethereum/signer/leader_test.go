@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 )
 
 type unsealed struct{}
@@ -19,7 +20,7 @@ func (unsealed) Usable(*fsm.View) (string, bool) { return "", true }
 // Followers of older versions do not hear of restores, and sign what the leader allows.
 func TestNodeThatMissedRestoreAllowsOthersNothing(t *testing.T) {
 	t.Parallel()
-	link, err := node.Listen(t.Context(), "127.0.0.1:0", "")
+	link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 	require.NoError(t, err)
 	n, err := node.Open(node.Config{Name: "n1", DataDir: t.TempDir(), APIAdvertise: "http://n1.test", Sealer: unsealed{}, Logger: slog.New(slog.DiscardHandler)}, link)
 	require.NoError(t, err)

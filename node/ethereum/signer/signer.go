@@ -16,13 +16,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/link"
 )
 
 // Config has what [New] needs.
 type Config struct {
 	Node *node.Node
 	// Link reaches the leader.
-	Link *node.Link
+	Link *link.Link
 	// Keys decrypts and derives secrets.
 	Keys  Keys
 	Chain Chain

@@ -24,6 +24,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/kubernetes"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logtest"
 )
 
@@ -180,7 +181,7 @@ func TestLabelFollowsTheLeader(t *testing.T) {
 	nodes, servers := map[string]*node.Node{}, []raft.Server(nil)
 	for i := range 3 {
 		name := fmt.Sprintf("ks-%d", i)
-		link, err := node.Listen(t.Context(), "127.0.0.1:0", "")
+		link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 		require.NoError(t, err)
 		n, err := node.Open(node.Config{Name: name, DataDir: t.TempDir(), Sealer: openSealer{}}, link)
 		require.NoError(t, err)

@@ -1,4 +1,4 @@
-package node
+package link
 
 import (
 	"context"
@@ -6,8 +6,6 @@ import (
 	"crypto/x509"
 	"io"
 	"net"
-	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -242,42 +240,6 @@ func TestListenTLSBeyondLoopback(t *testing.T) {
 	require.NoError(t, k.Close())
 }
 
-// A cluster with TLS elects leaders and reconnects after partitions. Only members and configured
-// founders can connect.
-func TestClusterUnderTLS(t *testing.T) {
-	t.Parallel()
-	ca := pkitest.NewAuthority(t, "Raft CA")
-	var asked atomic.Bool
-	c := newCluster(t, 3, func(m *member) {
-		m.security = &Security{Certificates: certified(t, ca, []string{"127.0.0.1"}), Founders: []string{"127.0.0.1:1"}}
-		m.cfg.Checks = func() []Check {
-			asked.Store(true)
-			return []Check{{Name: "tls-raft", Detail: "expired", OK: false}}
-		}
-	})
-	l := c.leader()
-	checks := l.Checks()
-	require.True(t, asked.Load())
-	require.Equal(t, "tls-raft", checks[len(checks)-1].Name)
-	for _, m := range c.members {
-		eventually(t, "the cluster's members are let in", func() bool {
-			have := m.link.guard.addresses()
-			return len(have) == 4 && !slices.ContainsFunc(c.members, func(o *member) bool { return !slices.Contains(have, o.address) })
-		})
-	}
-	require.NoError(t, l.raft.Barrier(patience).Error())
-	l.down()
-	l.up()
-	eventually(t, "a leader is there again", func() bool {
-		for _, m := range c.members {
-			if m.Status().IsLeader {
-				return true
-			}
-		}
-		return false
-	})
-}
-
 // BenchmarkRoundTrip measures a round trip between members with and without TLS.
 func BenchmarkRoundTrip(b *testing.B) {
 	for name, secure := range map[string]bool{"plain": false, "tls": true} {
@@ -313,5 +275,33 @@ func BenchmarkRoundTrip(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// The Raft port accepts hosts of possible members, besides founders and members.
+func TestPossibleMembersAreAccepted(t *testing.T) {
+	t.Parallel()
+	ca := pkitest.NewAuthority(t, "Raft CA")
+	j := &logtest.Log{}
+	k, err := ListenTLS(t.Context(), "127.0.0.1:0", "", Security{
+		Certificates: certified(t, ca, []string{"127.0.0.1"}), Founders: []string{"127.0.0.1:1"}, Logger: logTo(j),
+		AllowHost: func(host string) bool { return host == "n9.example" },
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = k.Close() })
+	for host, in := range map[string]bool{"n9.example": true, "n8.example": false} {
+		from, err := ListenTLS(t.Context(), "127.0.0.1:0", "", Security{Certificates: certified(t, ca, []string{host})})
+		require.NoError(t, err)
+		c, err := from.Dial(t.Context(), k.Advertised())
+		require.NoError(t, err, "the answer comes later")
+		if in {
+			accepted, err := k.PeerListener().Accept()
+			require.NoError(t, err)
+			require.NoError(t, accepted.Close())
+		} else {
+			eventually(t, "it is refused", func() bool { return j.Has("is for n8.example, members are at") })
+		}
+		_ = c.Close()
+		require.NoError(t, from.Close())
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package link
 
 import (
 	"context"
@@ -20,9 +20,9 @@ const (
 	// dialTimeout bounds name resolution and connecting: a restarted pod has another IP
 	// address, and packets to the old one may be dropped.
 	dialTimeout = 2 * time.Second
-	// ackTimeout is how long sent data may stay unacknowledged before the connection is
+	// AckTimeout is how long sent data may stay unacknowledged before the connection is
 	// closed. The next dial resolves the name again.
-	ackTimeout = 2 * time.Second
+	AckTimeout = 2 * time.Second
 	// maxPending connections may be before their hello; a new one closes the oldest, so
 	// that idle connections do not block members.
 	maxPending = 128
@@ -33,13 +33,15 @@ const (
 // Link is the port between members, for Raft and the peer protocol. Its address is the
 // advertised host name, since pods change their IP address.
 type Link struct {
+	// Dialer opens TCP connections. Tests replace it before the link is used.
+	Dialer func(ctx context.Context, address string) (net.Conn, error)
+
 	listener net.Listener
 	guard    *memberAuth // nil without TLS
 	address  raft.ServerAddress
 	raft     *protocolListener
 	peer     *protocolListener
 	terms    *protocolListener
-	dialer   func(ctx context.Context, address string) (net.Conn, error)
 
 	ctx     context.Context // ends with the link and everything it dials
 	cancel  context.CancelFunc
@@ -65,7 +67,7 @@ func ListenTLS(ctx context.Context, address, advertise string, security Security
 }
 
 func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link, error) {
-	lc := net.ListenConfig{Control: tcpUserTimeout(ackTimeout), KeepAliveConfig: keepAlive()} // connections inherit it
+	lc := net.ListenConfig{Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()} // connections inherit it
 	l, err := lc.Listen(ctx, "tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("listen for members: %w", err)
@@ -79,8 +81,8 @@ func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link,
 		k.address = raft.ServerAddress(l.Addr().String())
 	}
 	from := localAddr(l.Addr())
-	k.dialer = func(ctx context.Context, address string) (net.Conn, error) {
-		d := net.Dialer{LocalAddr: from, Timeout: dialTimeout, Control: tcpUserTimeout(ackTimeout), KeepAliveConfig: keepAlive()}
+	k.Dialer = func(ctx context.Context, address string) (net.Conn, error) {
+		d := net.Dialer{LocalAddr: from, Timeout: dialTimeout, Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()}
 		return d.DialContext(ctx, "tcp", address)
 	}
 	k.raft, k.peer, k.terms = newAccepted(k), newAccepted(k), newAccepted(k)
@@ -104,6 +106,9 @@ func localAddr(listening net.Addr) net.Addr {
 	}
 	return &net.TCPAddr{IP: a.IP, Zone: a.Zone}
 }
+
+// Addr returns the address on which the link listens.
+func (k *Link) Addr() net.Addr { return k.listener.Addr() }
 
 // Advertised returns the address at which other members reach this one.
 func (k *Link) Advertised() string { return string(k.address) }
@@ -247,7 +252,7 @@ func (k *Link) dial(ctx context.Context, address string, protocol byte, target s
 	if err != nil {
 		return nil, err
 	}
-	conn, err := k.dialer(ctx, address)
+	conn, err := k.Dialer(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("connect to member: %w", err)
 	}

@@ -1,4 +1,4 @@
-package node
+package link
 
 import (
 	"crypto/tls"
@@ -139,10 +139,16 @@ func (g *memberAuth) addresses() []string {
 	return list
 }
 
-func (g *memberAuth) follow(members func() []string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.members = members
+// Admitted returns the addresses whose hosts may connect with TLS.
+func (k *Link) Admitted() []string { return k.guard.addresses() }
+
+// Admit lets the hosts of the present members connect, besides the founders. The function returns their host:port.
+func (k *Link) Admit(members func() []string) {
+	if g := k.guard; g != nil {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.members = members
+	}
 }
 
 // clientConfig returns the configuration for outgoing connections: the server's certificate

@@ -1,8 +1,7 @@
-package node
+package link
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"net"
 	"net/netip"
@@ -12,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/logtest"
@@ -135,7 +134,7 @@ func TestOtherTarget(t *testing.T) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		c, err := s.Accept()
-		assertThat(t, err == nil, err)
+		assert.NoError(t, err)
 		right <- c
 	})
 	closed(t, wrong)
@@ -250,7 +249,7 @@ func TestListenerOfOneProtocol(t *testing.T) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		_, err := l.Accept()
-		assertThat(t, isAny(err, net.ErrClosed), err)
+		assert.ErrorIs(t, err, net.ErrClosed)
 	})
 	require.NoError(t, l.Close())
 	running.Wait()
@@ -260,86 +259,26 @@ func TestListenerOfOneProtocol(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func twoTransports(t *testing.T) (from, to *transport, address raft.ServerAddress) {
-	t.Helper()
-	make1 := func(id string) (*transport, *Link) {
-		k := listen(t)
-		tr := newTransport(k, id, raftLogger(logTo(&logtest.Log{}), func() bool { return false }), logTo(&logtest.Log{}))
-		t.Cleanup(func() { _ = k.Close(); _ = tr.Close() })
-		return tr, k
-	}
-	from, _ = make1("a-1")
-	to, k := make1("b-1")
-	return from, to, raft.ServerAddress(k.Advertised())
-}
-
-// Heartbeats must go through the main loop, whatever handler Raft installs: the fast path can raise a
-// leader's term concurrently.
-func TestHeartbeatsAreSerial(t *testing.T) {
+// Connections without a peer are closed within seconds, not after TCP's 15 minutes.
+func TestLostConnectionsAreClosedSoon(t *testing.T) {
 	t.Parallel()
-	from, to, address := twoTransports(t)
-	to.SetHeartbeatHandler(func(raft.RPC) { t.Error("the fast path is installed") })
-	require.Equal(t, address, to.LocalAddr())
-	heartbeat := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("a-1"), Addr: []byte(from.LocalAddr())}, Term: 3,
-	}
-	var running sync.WaitGroup
-	running.Go(func() {
-		rpc := <-to.Consumer()
-		got, ok := rpc.Command.(*raft.AppendEntriesRequest)
-		assertThat(t, ok && got.Term == 3 && len(got.Entries) == 0, nil)
-		rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
-	})
-	var answer raft.AppendEntriesResponse
-	require.NoError(t, from.AppendEntries("b-1", address, heartbeat, &answer))
-	require.True(t, answer.Success)
-	running.Wait()
-	require.Zero(t, to.committed.Load(), "a heartbeat does not say what is committed")
-}
-
-func TestTransportNotesTheFirstCommit(t *testing.T) {
-	t.Parallel()
-	from, to, address := twoTransports(t)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for range 2 {
-			rpc := <-to.Consumer()
-			rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
-		}
-	})
-	for _, commit := range []uint64{40, 50} {
-		require.NoError(t, from.AppendEntries("b-1", address, &raft.AppendEntriesRequest{LeaderCommitIndex: commit}, &raft.AppendEntriesResponse{}))
-	}
-	running.Wait()
-	require.EqualValues(t, 40, to.committed.Load())
-}
-
-// Every kind of request contains its target.
-func TestRequestsForAnotherNode(t *testing.T) {
-	t.Parallel()
-	from, to, address := twoTransports(t)
-	var running sync.WaitGroup
-	stop, cancel := context.WithCancel(t.Context())
-	running.Go(func() {
-		select {
-		case rpc := <-to.Consumer():
-			t.Errorf("a request for another node came through: %T", rpc.Command)
-			rpc.Respond(nil, errCut)
-		case <-stop.Done():
-		}
-	})
-	require.Error(t, from.RequestVote("b-0", address, &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{}))
-	require.Error(t, from.RequestPreVote("b-0", address, &raft.RequestPreVoteRequest{}, &raft.RequestPreVoteResponse{}))
-	require.Error(t, from.AppendEntries("b-0", address, &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}))
-	require.Error(t, from.TimeoutNow("b-0", address, &raft.TimeoutNowRequest{}, &raft.TimeoutNowResponse{}))
-	require.Error(t, from.InstallSnapshot("b-0", address, &raft.InstallSnapshotRequest{}, &raft.InstallSnapshotResponse{}, strings.NewReader("")))
-	p, err := from.AppendEntriesPipeline("b-0", address)
+	k, err := Listen(t.Context(), "127.0.0.1:0", "")
 	require.NoError(t, err)
-	_, err = p.AppendEntries(&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
-	if err == nil {
-		require.Error(t, (<-p.Consumer()).Error())
+	t.Cleanup(func() { _ = k.Close() })
+	c, err := k.Dial(t.Context(), k.Advertised())
+	require.NoError(t, err)
+	accepted, err := k.PeerListener().Accept()
+	require.NoError(t, err)
+	for _, conn := range []net.Conn{c, accepted} {
+		of, ok := conn.(*linkConn)
+		require.True(t, ok)
+		require.Equal(t, AckTimeout, userTimeout(t, of.raw))
 	}
-	require.NoError(t, p.Close())
-	cancel()
-	running.Wait()
+	// No host has an address for documentation (RFC 5737); some networks reject it immediately.
+	began := time.Now()
+	_, err = k.Dialer(t.Context(), "192.0.2.1:8300")
+	require.Error(t, err)
+	require.Less(t, time.Since(began), 2*dialTimeout)
+	var network net.Error
+	require.ErrorAs(t, err, &network)
 }

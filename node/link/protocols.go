@@ -1,0 +1,71 @@
+package link
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// RaftLayer carries Raft's requests for the node with this ID. It dials addresses of the form ID@host:port.
+func (k *Link) RaftLayer(nodeID string, log *slog.Logger) raft.StreamLayer {
+	return &stream{protocolListener: k.raft, nodeID: nodeID, log: log}
+}
+
+// ServeTerms calls answer for each connection of the term protocol that is meant for this node, until the link is closed.
+func (k *Link) ServeTerms(nodeID string, log *slog.Logger, answer func(net.Conn)) {
+	listener := &stream{protocolListener: k.terms, nodeID: nodeID, log: log}
+	k.running.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			k.running.Go(func() {
+				defer conn.Close()
+				answer(conn)
+			})
+		}
+	})
+}
+
+// CloseTerms accepts no further connections of the term protocol, like a version that does not have it.
+func (k *Link) CloseTerms() error { return k.terms.Close() }
+
+// DialTerms connects to a member's term protocol.
+func (k *Link) DialTerms(ctx context.Context, member raft.Server) (net.Conn, error) {
+	return k.dial(ctx, string(member.Address), protocolTerm, string(member.ID))
+}
+
+// stream implements raft.StreamLayer.
+type stream struct {
+	*protocolListener
+	nodeID string
+	log    *slog.Logger
+}
+
+// Accept implements net.Listener. It returns only connections for this node.
+func (s *stream) Accept() (net.Conn, error) {
+	for {
+		c, err := s.next()
+		if err != nil {
+			return nil, err
+		}
+		if c.target == s.nodeID {
+			return c, nil
+		}
+		s.log.Warn("connection meant for another node", "asked", c.target, "node", s.nodeID)
+		_ = c.Close()
+	}
+}
+
+// Dial implements raft.StreamLayer.
+func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(s.link.ctx, timeout)
+	defer cancel()
+	target, hostPort, _ := strings.Cut(string(address), "@")
+	return s.link.dial(ctx, hostPort, protocolRaft, target)
+}
