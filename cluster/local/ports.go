@@ -35,7 +35,7 @@ func (p ports) fit(nodes int) bool { return len(p.API) == nodes && len(p.Raft) =
 
 // choosePorts returns the requested ports, else those of an earlier start, else the defaults. With 0,
 // those of an earlier start are replaced if they are in use. The ports are free, and reserved until
-// the folder is closed. Raft ports cannot change, because the cluster's configuration contains them.
+// the folder is closed. Raft ports stay the same, because the cluster's configuration contains them.
 func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, error) {
 	var before ports
 	if !f.fresh {
