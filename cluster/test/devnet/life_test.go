@@ -38,9 +38,6 @@ func TestLife(t *testing.T) {
 			})
 		},
 	})
-	if t.Failed() {
-		return
-	}
 	// The chain knows the duties up to the epoch before last. Pods start until two epochs after the fork.
 	w.assertDuties(t, begin, max(w.EpochOf(w.Now())-2, ForkEpoch+4))
 	assertNoRefusal(t, w, staker, files, first, second)

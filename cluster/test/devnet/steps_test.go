@@ -102,7 +102,6 @@ func (w *world) awaitStake(t *testing.T, key, what string, epochs uint64, shows 
 		s, err = w.Stake(t.Context(), key)
 		return err == nil && shows(s)
 	})
-	w.logf(t, "the chain shows %s of validator %d", what, s.Index)
 	return s
 }
 
@@ -189,7 +188,8 @@ func (p *pod) allocate(t *testing.T, flags ...string) {
 	require.Len(t, p.keys, p.count)
 }
 
-// startRemote allocates keys of the remote signer, and starts proxy and client. It returns the first slot on duty.
+// startRemote allocates keys of the remote signer, and starts the proxy. It starts the client once the keys are active,
+// because Prysm would notice that an epoch late. It returns the first slot on duty.
 func (p *pod) startRemote(t *testing.T) uint64 {
 	t.Helper()
 	ports, err := p.Nodes.FreePorts(t.Context(), 1)
@@ -202,6 +202,9 @@ func (p *pod) startRemote(t *testing.T) uint64 {
 	require.NoError(t, p.Launch(t.Context(), p.name+"-proxy", p.Program, "signer-proxy", "--listen", listen,
 		"--signer", strings.Join(p.Nodes.Signers(), ","), "--token-file", p.path("token"), "--ca-file", p.Nodes.CA(),
 		"--pod-uid", strings.TrimSpace(string(uid))))
+	for _, key := range p.keys {
+		p.awaitStake(t, key, "the activation", 8, func(s Stake) bool { return s.Status == "active_ongoing" })
+	}
 	return p.startClient(t, "--config-file", p.path("config", "remote-signer.yaml"), "--datadir", p.path("data"),
 		"--wallet-dir", p.path("wallet"))
 }
@@ -234,7 +237,7 @@ func (p *pod) documented(t *testing.T) (importProtection, start []string) {
 	return arguments(row[1]), arguments(row[2])
 }
 
-// startClient waits until Prysm has an active key and its duties, and returns the first slot that it surely serves.
+// startClient waits until Prysm has its duties, and returns the first slot that it surely serves.
 func (p *pod) startClient(t *testing.T, flags ...string) uint64 {
 	t.Helper()
 	schedules := func() int {
@@ -243,7 +246,7 @@ func (p *pod) startClient(t *testing.T, flags ...string) uint64 {
 	}
 	before := schedules()
 	require.NoError(t, p.Launch(t.Context(), p.name, p.Validator(), append(p.ValidatorFlags(), flags...)...))
-	p.await(t, "the start of "+p.name, 8, func() bool { return schedules() > before })
+	p.await(t, "the start of "+p.name, 2, func() bool { return schedules() > before })
 	p.logf(t, "%s is on duty", p.name)
 	return p.Now() + 2
 }
