@@ -246,7 +246,7 @@ linters:
         path: _test\.go$
       - linters: [gosec]
         path: _test\.go$
-        text: G(101|104|107|112|115|117|204|301|302|306|402|404|407|703|704)
+        text: G(101|104|107|112|115|117|204|301|302|306|402|404|407|702|703|704|705)
       - linters: [revive]
         path: _test\.go$
         text: (exported|package-comments|unused-parameter)

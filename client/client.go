@@ -45,6 +45,7 @@ func New(config Config) (*Client, error) {
 // Transport sends requests to the servers. It adds no token.
 type Transport interface {
 	http.RoundTripper
+	// CloseIdleConnections is that of [http.Transport].
 	CloseIdleConnections()
 }
 

@@ -164,7 +164,7 @@ func TestOIDCClaimsComeFromUserInfoOrAreNamedAsMissing(t *testing.T) {
 		{``, sub + `,"groups":["staking"]`}:                 "operator",
 		{`"groups":["staking"]`, `an answer that is wrong`}: "operator",
 	} {
-		require.EqualValues(t, role, read[wire.Session](t, o.get("/v1/session", cookiesOf(o.visitAs(user, "/")))).Role, user)
+		require.Equal(t, role, read[wire.Session](t, o.get("/v1/session", cookiesOf(o.visitAs(user, "/")))).Role, user)
 	}
 	for user, want := range map[splitUser]string{
 		{``, sub}:                   `the provider sent no claim "email"; the provider sent no claim "groups"`,

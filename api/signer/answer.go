@@ -70,7 +70,7 @@ func answerText(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, text) //nolint:gosec // plain text, which no browser interprets
+	_, _ = io.WriteString(w, text)
 }
 
 // wantsJSON reports whether the client accepts JSON. Without the header it gets text.

@@ -67,7 +67,7 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 		keys.AssignmentsCommand(a), keys.KeysCommand(a), keys.DepositsCommand(a), keys.DepositDataCommand(a),
 		clouds.CloudsCommand(a), clouds.ApplyCommand(a), clouds.KubeconfigCommand(a), clouds.CredentialCommand(a),
 		admin.StatusCommand(a), admin.LoginCommand(a), admin.ContextCommand(a), admin.ClusterCommand(a), admin.SealCommand(a),
-		admin.TokensCommand(a), admin.BackupCommand(a), admin.RestoreCommand(a), admin.AuditCommand(a), admin.TLSCommand(a),
+		admin.TokensCommand(a), admin.BackupCommand(a), admin.RestoreCommand(a), admin.AuditCommand(a), admin.TLSCommand(),
 		admin.VersionCommand(a), getCommand(a),
 	)
 	addConventions(a, root)

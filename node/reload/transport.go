@@ -8,6 +8,7 @@ import (
 // Transport is an HTTP transport that closes its idle connections on request.
 type Transport interface {
 	http.RoundTripper
+	// CloseIdleConnections is that of [http.Transport].
 	CloseIdleConnections()
 }
 

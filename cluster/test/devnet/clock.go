@@ -24,7 +24,7 @@ func (d *Devnet) TimeOf(slot uint64) time.Time {
 }
 
 // Now is the present slot; 0 before genesis.
-func (d *Devnet) Now() uint64 { return uint64(max(0, time.Since(d.genesis)/d.Slot)) } //nolint:gosec // not negative
+func (d *Devnet) Now() uint64 { return uint64(max(0, time.Since(d.genesis)/d.Slot)) }
 
 // AwaitSlot waits for the start of a slot.
 func (d *Devnet) AwaitSlot(ctx context.Context, slot uint64) error {

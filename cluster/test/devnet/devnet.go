@@ -49,11 +49,11 @@ type Devnet struct {
 func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 	d := &Devnet{Options: o, running: map[string]<-chan struct{}{}}
 	fmt.Fprintln(out, "building keysteward and geth (first run: a few minutes)")
-	geth, err := programs.Find("geth")
+	geth, err := programs.Find("geth") //nolint:contextcheck // Ctrl-C ends the build too
 	if err != nil {
 		return nil, err
 	}
-	if d.Program, err = programs.Find("keysteward"); err != nil {
+	if d.Program, err = programs.Find("keysteward"); err != nil { //nolint:contextcheck // as above
 		return nil, err
 	}
 	if err := d.open(ctx); err != nil {

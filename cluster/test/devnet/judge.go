@@ -47,7 +47,7 @@ func (j *Judge) Verdict(out io.Writer, first uint64, epochs [][]Duty) error {
 		if len(control.missed) == 0 {
 			judged, count, note = append(judged, duties...), count+1, ""
 		}
-		fmt.Fprintf(out, "epoch %2d  control: %v  ours: %v%s\n", first+uint64(i), control, tally(duties, j.covers("")), note) //nolint:gosec // small
+		fmt.Fprintf(out, "epoch %2d  control: %v  ours: %v%s\n", first+uint64(i), control, tally(duties, j.covers("")), note)
 	}
 	if count == 0 || 3*count < 2*len(epochs) {
 		failures = append(failures, fmt.Errorf("only %d of %d epochs can be judged: use an idle machine or a longer SLOT", count, len(epochs)))

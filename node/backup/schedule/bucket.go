@@ -133,7 +133,7 @@ func (r roleCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (c
 	if arn := os.Getenv("AWS_ROLE_ARN"); arn != "" && os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "" {
 		role = "the role " + arn
 	}
-	//nolint:errorlint // not wrapped: a network error here does not mean that the bucket is unreachable
+	// Not wrapped: a network error here does not mean that the bucket is unreachable
 	return v, fmt.Errorf("%w: cannot assume %s: %v; correct the role, or set --backup-s3-credentials-file, "+
 		"or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", errNoCredentials, role, err)
 }

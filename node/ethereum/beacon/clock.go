@@ -37,5 +37,5 @@ func (c *client) clock(ctx context.Context) (slotClock, error) {
 }
 
 func (k slotClock) slotAt(t time.Time) uint64 {
-	return uint64(max(0, t.Sub(k.genesis)/k.slot)) //nolint:gosec // not negative
+	return uint64(max(0, t.Sub(k.genesis)/k.slot))
 }

@@ -88,7 +88,7 @@ func (c *client) attesters(ctx context.Context, epoch, slot uint64) (indexes []u
 	path := fmt.Sprintf("/eth/v1/beacon/states/head/committees?epoch=%d&slot=%d&index=%d", epoch, slot, first)
 	_, err = readList(ctx, c, path, func(k committee) error {
 		for i, index := range k.Validators {
-			if uint64(k.Index) == first && found.Members.has(uint64(i)) { //nolint:gosec // not negative
+			if uint64(k.Index) == first && found.Members.has(uint64(i)) {
 				indexes = append(indexes, uint64(index))
 			}
 		}

@@ -48,7 +48,7 @@ places. Names, counts and public keys are readable in the file.
 	cmd.Flags().StringVarP(&f.out, "output", "o", "", "output file, replaced if it exists; -: standard output (default: cluster and time, in this folder)")
 	cmd.Flags().BoolVar(&f.stale, "stale", false, "download from any member, which may lack recent changes")
 	kit.RenameToOut(cmd, "output")
-	cmd.AddCommand(backupVerifyCommand(a), backupShowCommand(a), backupStatusCommand(a))
+	cmd.AddCommand(backupVerifyCommand(), backupShowCommand(), backupStatusCommand(a))
 	return cmd
 }
 

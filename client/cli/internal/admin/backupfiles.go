@@ -40,7 +40,7 @@ type BackupState struct {
 	SHA256 string `json:"sha256,omitempty"`
 }
 
-func backupVerifyCommand(a *kit.App) *cobra.Command {
+func backupVerifyCommand() *cobra.Command {
 	o := &kit.Output{}
 	cmd := &cobra.Command{
 		Use: "verify FILE", Short: "Check a backup file offline", Args: kit.OneArgument("file"),
@@ -70,7 +70,7 @@ Exit code 1 if the file is not a backup, is truncated or damaged, or has a newer
 	return cmd
 }
 
-func backupShowCommand(a *kit.App) *cobra.Command {
+func backupShowCommand() *cobra.Command {
 	o := &kit.Output{}
 	cmd := &cobra.Command{
 		Use: "show FILE", Short: "Show a backup's manifest without checking it", Args: kit.OneArgument("file"),

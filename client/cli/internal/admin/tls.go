@@ -14,9 +14,9 @@ import (
 	"github.com/keysteward/keysteward/client/pki"
 )
 
-func TLSCommand(a *kit.App) *cobra.Command {
+func TLSCommand() *cobra.Command {
 	return kit.Group("tls", "Create and inspect certificates",
-		tlsInitCommand(a), tlsClientCommand(a), tlsShowCommand(a))
+		tlsInitCommand(), tlsClientCommand(), tlsShowCommand())
 }
 
 type tlsFlags struct {
@@ -37,7 +37,7 @@ adds a node or renews certificates. New certificates get new keys.
 --nodes lists every node with its host names and IP addresses, without ports:
 --nodes n1=n1.example,10.0.0.1,n2=n2.example. Members verify these names.`
 
-func tlsInitCommand(a *kit.App) *cobra.Command {
+func tlsInitCommand() *cobra.Command {
 	c := &tlsFlags{}
 	cmd := &cobra.Command{
 		Use: "init", Short: "Create CAs and node certificates", Long: tlsInitHelp, Args: kit.NoArguments,
@@ -134,7 +134,7 @@ func issueCaller(w io.Writer, folder *pki.Folder, caller pki.Caller, lifetime ti
 
 const callerLifetime = 90 * 24 * time.Hour
 
-func tlsClientCommand(a *kit.App) *cobra.Command {
+func tlsClientCommand() *cobra.Command {
 	c := &tlsFlags{}
 	cmd := &cobra.Command{
 		Use: "client NAME", Short: "Create a client certificate", Args: kit.OneArgument("name"),
@@ -167,7 +167,7 @@ Certificates cannot be revoked: use a short --lifetime.`,
 	return cmd
 }
 
-func tlsShowCommand(a *kit.App) *cobra.Command {
+func tlsShowCommand() *cobra.Command {
 	o := &kit.Output{}
 	cmd := &cobra.Command{
 		Use: "show FOLDER|FILE", Short: "Show certificate subjects and expiry", Args: kit.OneArgument("folder or file"),

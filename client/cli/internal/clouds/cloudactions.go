@@ -68,7 +68,7 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 		status, started, err := f.start(ctx, c, args[0], args[1])
 		if err == nil && f.wait && status.State != wire.CloudStateCreated {
-			status, err = awaitCloud(a, ctx, cmd, c, args[0], args[1], f.action, f.Quiet)
+			status, err = awaitCloud(ctx, a, cmd, c, args[0], args[1], f.action, f.Quiet)
 		}
 		if err != nil {
 			return err
@@ -104,7 +104,7 @@ func (f *cloudActionFlags) start(ctx context.Context, c *client.Client, project,
 }
 
 // awaitCloud reports the progress in each cluster until an action is done, then the warnings.
-func awaitCloud(a *kit.App, ctx context.Context, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool) (wire.LogicalCloudStatus, error) {
+func awaitCloud(ctx context.Context, a *kit.App, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool) (wire.LogicalCloudStatus, error) {
 	p := &clusterProgress{meter: a.Meter(cmd.ErrOrStderr(), quiet)}
 	status, err := c.AwaitCloud(ctx, project, cloud, isSettled, p.show)
 	if err != nil {

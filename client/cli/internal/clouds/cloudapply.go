@@ -87,7 +87,7 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 	}
 	r.pruneOthers(ctx, cmd, c, clouds)
 	for _, plan := range started {
-		status, err := awaitCloud(a, ctx, cmd, c, plan.Project, plan.Cloud, client.Update, f.Quiet || plan.Action == "")
+		status, err := awaitCloud(ctx, a, cmd, c, plan.Project, plan.Cloud, client.Update, f.Quiet || plan.Action == "")
 		if r.failed = errors.Join(r.failed, err); err == nil && plan.Action != "" {
 			r.say("logical cloud %s/%s is %s", plan.Project, plan.Cloud, status.State)
 		}

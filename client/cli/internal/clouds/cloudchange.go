@@ -36,7 +36,7 @@ func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App
 		printNotes(cmd, pendingNotes(status)...)
 	case err == nil && cloudfile.IsLive(status.State):
 		if _, err = c.Act(ctx, project, cloud, client.Update); err == nil {
-			_, err = awaitCloud(a, ctx, cmd, c, project, cloud, client.Update, quiet)
+			_, err = awaitCloud(ctx, a, cmd, c, project, cloud, client.Update, quiet)
 		}
 	case err == nil:
 		printNotes(cmd, fmt.Sprintf("warning: %s/%s is %s: the change reaches no cluster until you instantiate it",

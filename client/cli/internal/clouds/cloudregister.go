@@ -49,7 +49,7 @@ type registerFlags struct {
 }
 
 func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
-	cmd := f.Listing.Command(a, use, short, namedArguments("cluster provider", "Kubernetes cluster"), f.run)
+	cmd := f.Command(a, use, short, namedArguments("cluster provider", "Kubernetes cluster"), f.run)
 	cmd.Long = short + ".\n\n" + registerHelp
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if refused, ok := errors.AsType[*kubeconfig.Refused](kubeconfig.CheckServer(f.userEndpoint)); ok && f.userEndpoint != "" {

@@ -22,7 +22,7 @@ type checkFlags struct {
 	password     keystore.Password
 }
 
-func checkKeysCommand(a *kit.App) *cobra.Command {
+func checkKeysCommand() *cobra.Command {
 	f := &checkFlags{}
 	cmd := &cobra.Command{
 		Use:   "check PATH",

@@ -22,7 +22,7 @@ const (
 )
 
 // confirmWords prints a mnemonic and asks for some of its words, to ensure that the user has a copy.
-func confirmWords(a *kit.App, cmd *cobra.Command, mnemonic validator.Mnemonic, yes bool) error {
+func confirmWords(cmd *cobra.Command, mnemonic validator.Mnemonic, yes bool) error {
 	w := cmd.ErrOrStderr()
 	words := strings.Fields(mnemonic.Reveal())
 	fmt.Fprint(w, "This mnemonic restores all keys. It is shown once: write it down.\n\n")

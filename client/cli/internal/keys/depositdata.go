@@ -152,7 +152,7 @@ func networkOf(name, forkVersion string) (validator.Network, error) {
 	case err != nil:
 		return network, err
 	case unknown != nil:
-		return validator.Network{Name: name, ForkVersion: version}, nil
+		return validator.Network{Name: name, ForkVersion: version}, nil //nolint:nilerr // a custom network
 	case version != network.ForkVersion: // a deposit with the wrong one is lost
 		return network, kit.Usagef("--fork-version %s: %s has 0x%x: omit it, or give --network custom",
 			forkVersion, network.Name, network.ForkVersion)

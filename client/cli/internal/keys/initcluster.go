@@ -48,8 +48,8 @@ mnemonic: first stop the old cluster permanently, with no deposit pending.
 		Args: kit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
-	f.Connection.AddTo(cmd, kit.DefaultTimeout)
-	f.mnemonicFlags.addTo(cmd, "file with the mnemonic (default: a new one is generated)")
+	f.AddTo(cmd, kit.DefaultTimeout)
+	f.addTo(cmd, "file with the mnemonic (default: a new one is generated)")
 	cmd.Flags().StringVar(&f.out, "mnemonic-out", "", "write the generated mnemonic to this new file (mode 0600) instead of showing it")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for words of the generated mnemonic")
 	_ = cmd.MarkFlagFilename("mnemonic-out")
@@ -133,7 +133,7 @@ func (f *initFlags) seed(cmd *cobra.Command, a *kit.App) (*validator.Seed, error
 		}
 		return mnemonic.Seed(passphrase.text), nil
 	}
-	return mnemonic.Seed(passphrase.text), confirmWords(a, cmd, mnemonic, f.yes)
+	return mnemonic.Seed(passphrase.text), confirmWords(cmd, mnemonic, f.yes)
 }
 
 // maxSubmissions limits repetitions after a change of the leader.

@@ -66,7 +66,7 @@ func KeysCommand(a *kit.App) *cobra.Command {
 	return kit.Group("keys", "Manage validator keys",
 		list.ByState(list.ByPod(list.List(a, "list", "List keys", kit.NoArguments, list.keys)), kit.KeyStates),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its pod; its first digits are enough", nil, show.key), shownKey),
-		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(a), historyCommand(a))
+		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(), historyCommand(a))
 }
 
 func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {

@@ -33,7 +33,7 @@ type frame struct {
 	state  []byte // without ages, which always differ
 }
 
-func (f *frame) size() (int, int) { return SizeOf(f.target) }
+func (f *frame) Size() (int, int) { return SizeOf(f.target) }
 
 // WatchFor makes --watch print the output w again when these values change.
 func WatchFor(w io.Writer, values ...any) {
