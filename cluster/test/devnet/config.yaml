@@ -24,6 +24,8 @@ SHARD_COMMITTEE_PERIOD: 0
 # With 1, a consolidation would be complete before its request is final.
 MIN_VALIDATOR_WITHDRAWABILITY_DELAY: 2
 MAX_SEED_LOOKAHEAD: 1
+# Proposers orphan no late blocks: with two cores, some miss the first third of a short slot.
+REORG_MAX_EPOCHS_SINCE_FINALIZATION: 0
 ETH1_FOLLOW_DISTANCE: 2048
 # Consolidations get the difference of these two.
 MIN_PER_EPOCH_CHURN_LIMIT_ELECTRA: 1024000000000

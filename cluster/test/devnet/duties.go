@@ -72,7 +72,8 @@ func (d *Devnet) blocksAndSyncMessages(ctx context.Context, epoch uint64) (list 
 	if err != nil {
 		return nil, err
 	}
-	committee, err := Ask[struct{ Validators []Number }](ctx, d, fmt.Sprintf("/eth/v1/beacon/states/%d/sync_committees", d.FirstSlot(epoch)), "")
+	path := fmt.Sprintf("/eth/v1/beacon/states/%d/sync_committees", d.FirstSlot(epoch))
+	committee, err := Ask[struct{ Validators []Number }](ctx, d, path, "")
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,8 @@ import (
 
 // TestLife is `make devnet-test`. New keys need seven epochs to become active, so validators of the genesis state move in
 // and go through the steps for pods meanwhile.
+//
+//nolint:thelper // together runs subtests
 func TestLife(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -131,14 +133,17 @@ func depositToRetirement(t *testing.T, p *pod) {
 // refusal matches what Prysm logs if it gets no signature, or if an import has disabled a key.
 var refusal = regexp.MustCompile(`(?im)^.*(failed to sign the request|not including slashable public key).*$`)
 
+// withdrawn matches requests that Prysm gave up: it was stopped, or the beacon node took until the end of the slot to
+// deliver a contribution.
+var withdrawn = regexp.MustCompile(`context canceled|sign contribution.*context deadline exceeded`)
+
 // assertNoRefusal reads the clients' logs as well, because a killed node can lose its counts.
 func assertNoRefusal(t *testing.T, w *world, pods ...*pod) {
 	t.Helper()
 	for _, p := range pods {
 		log, err := os.ReadFile(p.path("log"))
 		require.NoError(t, err)
-		stopped := func(line string) bool { return strings.Contains(line, "context canceled") }
-		lines := slices.DeleteFunc(refusal.FindAllString(string(log), -1), stopped)
+		lines := slices.DeleteFunc(refusal.FindAllString(string(log), -1), withdrawn.MatchString)
 		assert.Empty(t, lines[:min(len(lines), 5)], "%d refusals in %s", len(lines), p.path("log"))
 	}
 	overview, err := w.client.Overview(t.Context())
