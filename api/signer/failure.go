@@ -75,8 +75,10 @@ func classify(r *http.Request, err error) (status int, reason string) {
 		return http.StatusInternalServerError, "malformed"
 	case invalid != nil && invalid.Kind == message.NotSigned:
 		return http.StatusBadRequest, "not-signed"
-	case invalid != nil, errors.Is(err, errBody):
+	case invalid != nil, errors.As(err, new(*http.MaxBytesError)):
 		return http.StatusBadRequest, "malformed"
+	case errors.Is(err, errBody): // the client gave up, which says nothing about its settings
+		return http.StatusBadRequest, "interrupted"
 	case errors.Is(err, errPath):
 		return http.StatusNotFound, "unknown-path"
 	case errors.Is(err, signer.ErrUnknownKey), errors.Is(err, access.ErrNotVisible):

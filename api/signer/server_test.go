@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
@@ -194,6 +196,19 @@ func TestStatusCodes(t *testing.T) {
 			require.NotEmpty(t, h.signer.failed[0].Reason)
 		})
 	}
+}
+
+// One malformed request is an attention item, and Prysm cancels requests at the end of a slot.
+func TestCanceledRequestIsNotMalformed(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.do(http.MethodPost, "/api/v1/eth2/sign/"+heldKey, syncMessage, func(r *http.Request) {
+		r.Body = io.NopCloser(iotest.ErrReader(io.ErrUnexpectedEOF))
+	})
+	h.do(http.MethodPost, "/api/v1/eth2/sign/"+heldKey, strings.Repeat(" ", MaxBody+1))
+	require.Len(t, h.signer.failed, 2)
+	require.Equal(t, "interrupted", h.signer.failed[0].Reason)
+	require.Equal(t, "malformed", h.signer.failed[1].Reason)
 }
 
 func TestNodeThatLagsBehindCatchesUpBeforeItRefuses(t *testing.T) {
