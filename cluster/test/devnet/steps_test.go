@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -18,6 +19,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -25,6 +27,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/scripts/programs"
 )
@@ -202,6 +205,10 @@ func (p *pod) startRemote(t *testing.T) uint64 {
 	require.NoError(t, p.Launch(t.Context(), p.name+"-proxy", p.Program, "signer-proxy", "--listen", listen,
 		"--signer", strings.Join(p.Nodes.Signers(), ","), "--token-file", p.path("token"), "--ca-file", p.Nodes.CA(),
 		"--pod-uid", strings.TrimSpace(string(uid))))
+	require.NoError(t, await.Until(t.Context(), time.Minute, errors.New("the proxy does not listen"), func() (bool, error) {
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", listen)
+		return err == nil && conn.Close() == nil, nil
+	}))
 	for _, key := range p.keys {
 		p.awaitStake(t, key, "the activation", 8, func(s Stake) bool { return s.Status == "active_ongoing" })
 	}
