@@ -23,7 +23,7 @@ func TestFollowContinuesOnAnotherMember(t *testing.T) {
 		case node == 0:
 			fmt.Fprintf(w, "event: heartbeat\ndata: {}\n\n"+change+"\n"+change, "1", "incomplete")
 		case node == 1:
-			fmt.Fprintf(w, change+"\nevent: reset\ndata: {}\n\n", "after "+r.URL.Query().Get("after")) //nolint:gosec // no page
+			fmt.Fprintf(w, change+"\nevent: reset\ndata: {}\n\n", "after "+r.URL.Query().Get("after"))
 		default:
 			clienttest.Problem(w, http.StatusUnauthorized, client.TypeUnauthenticated, "revoked")
 		}

@@ -128,7 +128,7 @@ func runAsPlugin() {
 func fakeKubernetes(t *testing.T, authority *x509.Certificate) (url string, ca []byte) {
 	t.Helper()
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, r.TLS.PeerCertificates[0].Subject.CommonName, " ", r.TLS.PeerCertificates[0].SerialNumber) //nolint:gosec // no page
+		fmt.Fprint(w, r.TLS.PeerCertificates[0].Subject.CommonName, " ", r.TLS.PeerCertificates[0].SerialNumber)
 	}))
 	pool := x509.NewCertPool()
 	pool.AddCert(authority)

@@ -108,7 +108,7 @@ func TestRequestAndAnswerPassUnchanged(t *testing.T) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json; charset=utf-8")
 		w.WriteHeader(http.StatusPreconditionFailed)
-		_, _ = io.WriteString(w, strings.Join([]string{r.Method, r.URL.Path, r.Header.Get("Accept"), r.Header.Get("Authorization"), string(body)}, " ")) //nolint:gosec // no browser
+		_, _ = io.WriteString(w, strings.Join([]string{r.Method, r.URL.Path, r.Header.Get("Accept"), r.Header.Get("Authorization"), string(body)}, " "))
 	})
 	p := newProxy(t, "", "token-1", n.URL)
 	w := send(p, http.MethodPost, signPath, `{"type":"BLOCK_V2"}`, "Accept: application/json", "Authorization: Basic of-the-client")

@@ -103,7 +103,7 @@ func (b *manipulatingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", asJSON)
 	w.WriteHeader(status)
-	_, _ = w.Write(answer) //nolint:gosec // a node's answer, not for a browser
+	_, _ = w.Write(answer)
 }
 
 func (b *manipulatingProxy) note(text []byte) {

@@ -52,7 +52,7 @@ func runFakeChild(args []string) int {
 		return 0
 	case "parent": // starts a child, prints its PID, and waits to be killed
 		s := newSpawner()
-		cmd := exec.Command(os.Args[0], "stubborn") //nolint:gosec // ourselves
+		cmd := exec.Command(os.Args[0], "stubborn")
 		cmd.SysProcAttr = childAttributes()
 		if err := s.start(cmd); err != nil {
 			return 8

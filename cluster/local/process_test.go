@@ -194,7 +194,7 @@ func TestChildrenDoNotInheritKeystewardVariables(t *testing.T) {
 
 func TestChildrenEndWithTheirParent(t *testing.T) {
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "parent") //nolint:gosec // ourselves
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "parent")
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())

@@ -128,7 +128,7 @@ func TestKill(t *testing.T) {
 // spawn runs a chain in another process and returns its URL.
 func spawn(t *testing.T, dir string, key *ecdsa.PrivateKey) (*os.Process, string) {
 	t.Helper()
-	command := exec.CommandContext(t.Context(), os.Args[0]) //nolint:gosec // this binary
+	command := exec.CommandContext(t.Context(), os.Args[0])
 	command.Env = append(os.Environ(), hostEnv+"="+dir+" "+address(key).Hex())
 	command.Stderr = os.Stderr
 	_, err := command.StdinPipe()

@@ -150,7 +150,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	maps.Copy(w.Header(), header)
 	w.WriteHeader(status)
-	_, _ = w.Write(answer) //nolint:gosec // a test server of JSON
+	_, _ = w.Write(answer)
 }
 
 // answer returns the response; wrong is set if it can violate the interface.

@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 // returns its URL.
 func startFakeChain(b *testing.B, blocks, perBlock uint64) string {
 	b.Helper()
-	cmd := exec.CommandContext(b.Context(), os.Args[0]) //nolint:gosec // this very program
+	cmd := exec.CommandContext(b.Context(), os.Args[0])
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d %d", serveFakeChain, blocks, perBlock))
 	out, err := cmd.StdoutPipe()
 	require.NoError(b, err)
