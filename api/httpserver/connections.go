@@ -124,6 +124,15 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
+// CloseWrite is how net/http ends its answer to a request that it did not read completely. Without it the client gets
+// a reset instead of the answer.
+func (c *conn) CloseWrite() error {
+	if tcp, ok := c.Conn.(*net.TCPConn); ok {
+		return tcp.CloseWrite()
+	}
+	return nil
+}
+
 func (c *conn) forget() {
 	if c.gone {
 		return

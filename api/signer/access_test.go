@@ -135,3 +135,22 @@ func TestIdleConnectionsDoNotLockValidatorsOut(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(answer), "200 OK")
 }
+
+func TestHugeHeaderGetsAnAnswerAndNoReset(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.server.cfg.MaxConnections = 3
+	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	served := make(chan error)
+	go func() { served <- h.server.Serve(t.Context(), ln, nil) }()
+	t.Cleanup(func() { require.NoError(t, <-served) })
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", ln.Addr().String())
+	require.NoError(t, err)
+	defer conn.Close()
+	_, err = io.WriteString(conn, "GET /upcheck HTTP/1.0\r\nAuthorization: "+strings.Repeat("x", 60_000)+"\r\n\r\n")
+	require.NoError(t, err)
+	answer, err := io.ReadAll(conn)
+	require.NoError(t, err)
+	require.Contains(t, string(answer), "431")
+}
