@@ -136,7 +136,7 @@ func (b *fileBench) arguments(in input, path string) []string {
 	args := strings.Fields(in.cmd.CommandPath())[1:]
 	for _, word := range strings.Fields(in.cmd.Use)[1:] {
 		switch folder := strings.HasPrefix(word, "DIR") || word == "FOLDER" || in.flag != "" && pathArgument.MatchString(word); {
-		case word[0] == '-' || word[0] == '[':
+		case word[0] == '-' || word[0] == '[' || in.flag == "keys-file":
 			return append(args, b.flags(in, path)...)
 		case folder:
 			args = append(args, filepath.Dir(path))
