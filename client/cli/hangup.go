@@ -20,7 +20,7 @@ func isService(cmd *cobra.Command) bool {
 }
 
 // handleHangups makes SIGHUP reload files until the process ends. The signal also means that a terminal was closed:
-// then a command that is no service is interrupted as by Ctrl-C, since nobody can read it or stop it any more.
+// other commands than services then stop as with Ctrl-C, because the user can no longer see or stop them.
 func handleHangups(ctx context.Context, service bool, interrupt func()) {
 	var terminals []*os.File
 	if service {

@@ -15,7 +15,7 @@ import (
 )
 
 // locateMembers looks for members, this one included, at other addresses than those of the configuration, until the
-// context ends. It asks nobody while all addresses agree.
+// context ends. It sends no requests while all addresses agree.
 func locateMembers(ctx context.Context, p *peers) error {
 	listed := make(map[string]string) // by name
 	for _, peer := range slices.Concat(p.pattern.others(p.founders, maxOthers), p.founders) {

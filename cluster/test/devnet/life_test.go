@@ -47,7 +47,7 @@ func TestLife(t *testing.T) {
 	w.logf(t, "%s", w.keysteward(t, "status"))
 }
 
-// moveIn follows docs/moving-validators.md. Pods that ask now get the keys as soon as their quarantine is over.
+// moveIn follows docs/moving-validators.md. Pods that ask now get the keys as soon as their quarantine ends.
 func moveIn(t *testing.T, w *world) {
 	t.Helper()
 	w.keysteward(t, "keys", "import", w.exportOutside(t))
