@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 )
 
-// TestCloudInThreeCommands follows docs/cloud-files.md with kubectl, in a Kubernetes cluster that
+// TestCloudInThreeCommands follows docs/logical-clouds.md with kubectl, in a Kubernetes cluster that
 // signs certificates and then does not.
 func TestCloudInThreeCommands(t *testing.T) {
 	t.Parallel()
@@ -24,7 +24,7 @@ func TestCloudInThreeCommands(t *testing.T) {
 	kube := kubetest.Start(t, kubetest.WithSigner())
 	require.NoError(t, d.startNodes(t.Context()))
 	d.findTools()
-	example := regexp.MustCompile(`(?m)^    apiVersion:.*\n(    .*\n)+`).FindString(readText(t, "../../docs/cloud-files.md"))
+	example := regexp.MustCompile(`(?m)^    apiVersion: keysteward.*\n(    .*\n)+`).FindString(readText(t, "../../docs/logical-clouds.md"))
 	file, bob := filepath.Join(d.files, "cloud.yaml"), filepath.Join(d.files, "bob")
 	apply := func(replacements ...string) {
 		example = strings.NewReplacer(replacements...).Replace(example)

@@ -1,3 +1,3 @@
 // Package rsync is a client of EMCO's resource synchronizer, which applies AppContexts from an etcd
-// to the Kubernetes clusters that it manages. See docs/rsync.md.
+// to the Kubernetes clusters that it manages. See docs/emco.md.
 package rsync
