@@ -17,7 +17,7 @@ linters:
     # Layers and purity
     depguard, forbidigo,
     # What is hard to read. gocognit counts nesting, so a flat switch or table may be long.
-    dupword, gocognit, gocritic, intrange, misspell, nolintlint, perfsprint, revive, unconvert, usestdlibvars, whitespace,
+    dupword, gocognit, gocritic, intrange, lll, misspell, nolintlint, perfsprint, revive, unconvert, usestdlibvars, whitespace,
     # Tests
     paralleltest, testifylint, thelper, tparallel, usetesting,
   ]
@@ -51,7 +51,7 @@ linters:
             - "${config-path}/client/**.go"
             - "!${config-path}/client/clienttest/*.go"
             - "${config-path}/api/wire/*.go"
-            - "${config-path}/node/{atomicfile,reload,sleep,textfile}/**.go"
+            - "${config-path}/node/{atomicfile,format,reload,sleep,textfile}/**.go"
             - "${config-path}/node/backup/*.go"
             - "${config-path}/node/ethereum/{signinghistory,validator}/**.go"
             - "${config-path}/node/kubernetes/kubeconfig/*.go"
@@ -64,6 +64,7 @@ linters:
             - github.com/keysteward/keysteward/node/backup$
             - github.com/keysteward/keysteward/node/ethereum/signinghistory
             - github.com/keysteward/keysteward/node/ethereum/validator
+            - github.com/keysteward/keysteward/node/format
             - github.com/keysteward/keysteward/node/kubernetes/kubeconfig
             - github.com/keysteward/keysteward/node/reload
             - github.com/keysteward/keysteward/node/sleep
@@ -85,6 +86,7 @@ linters:
             - {pkg: github.com/keysteward/keysteward/api/apitest, desc: "only tests may import it: it encrypts nothing"}
             - {pkg: github.com/keysteward/keysteward/client/clienttest, desc: "only tests may import it: it contains the server"}
             - {pkg: github.com/keysteward/keysteward/cluster/test, desc: "only tests may import it"}
+            - {pkg: github.com/keysteward/keysteward/fsm/fsmtest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/clouds/emcotest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/logtest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/textfile/texttest, desc: "only tests may import it"}
@@ -172,6 +174,10 @@ linters:
         global:
           # Our suppressions are //nolint with a reason.
           nosec: true
+
+    lll:
+      line-length: 140
+      tab-width: 1
 
     nolintlint:
       require-explanation: true

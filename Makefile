@@ -60,10 +60,14 @@ lint: setup ## check scripts, generated code, go.mod, style and architecture
 	@go mod tidy -diff >/dev/null || { echo "go.mod is not tidy: run 'make fix'" >&2; exit 1; }
 
 .PHONY: fix
-fix: setup ## format, apply the linter's corrections, tidy go.mod, record new interfaces
+fix: setup ## format, apply the linter's corrections, tidy go.mod
 	@$(GOLANGCI) fmt
 	@go mod tidy
 	@$(GOLANGCI) run --fix
+
+.PHONY: freeze
+freeze: setup ## on a commit that is being released: record its interfaces, which must work from then on
+	@git diff --quiet HEAD || { echo "freeze: the checkout differs from its commit: commit or discard the changes" >&2; exit 1; }
 	@KEYSTEWARD_RECORD_INTERFACES=$(CURDIR)/cluster/test/upgrade/interfaces \
 		go test -vet=off -run 'TestReleased.*Stay' ./cluster/server ./cluster/test/upgrade/interfaces
 

@@ -155,16 +155,16 @@ func (w *entryTxn) checkParents(o *fsmpb.Object) *Refusal {
 	kind, names := objectNames(o)
 	switch kind {
 	case kindCluster:
-		return w.want(kindProvider, names[0])
+		return w.requireObject(kindProvider, names[0])
 	case kindCloud:
-		return w.want(kindProject, names[0])
+		return w.requireObject(kindProject, names[0])
 	case kindClusterLabel, kindClusterKeyValues:
-		return w.want(kindCluster, names[0], names[1])
+		return w.requireObject(kindCluster, names[0], names[1])
 	case kindReference, kindPermission, kindQuota, kindKeyValues, kindUserKey:
-		if no := w.want(kindProject, names[0]); no != nil {
+		if no := w.requireObject(kindProject, names[0]); no != nil {
 			return no
 		}
-		if no := w.want(kindCloud, names[0], names[1]); no != nil {
+		if no := w.requireObject(kindCloud, names[0], names[1]); no != nil {
 			return no
 		}
 	}
@@ -172,12 +172,12 @@ func (w *entryTxn) checkParents(o *fsmpb.Object) *Refusal {
 		return refuseCloudLevel0(names[0], names[1], "quotas")
 	}
 	if r := o.GetReference(); r != nil {
-		return w.want(kindCluster, r.GetProvider(), r.GetCluster())
+		return w.requireObject(kindCluster, r.GetProvider(), r.GetCluster())
 	}
 	return nil
 }
 
-func (w *entryTxn) want(kind byte, names ...string) *Refusal {
+func (w *entryTxn) requireObject(kind byte, names ...string) *Refusal {
 	if w.object(kind, names...) != nil {
 		return nil
 	}

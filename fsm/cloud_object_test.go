@@ -165,7 +165,7 @@ func TestWhatIsInUseStays(t *testing.T) {
 	for _, o := range []*fsmpb.Object{testReference("p", "cc", "r"), testCluster("cp", "k"), testProvider("cp"), testCloud("p", "cc"), testProject("p")} {
 		r.ok(remove(o))
 	}
-	terms := r.View().Meta().GetSeal().GetTerms()
+	terms := r.View().Meta().GetSeal().GetVersions()
 	require.EqualValues(t, 1, terms[0].GetRecords(), "the seed is left")
 }
 
@@ -197,7 +197,7 @@ func TestObjectsAreSealedAgain(t *testing.T) {
 	r.act(instantiate, "p", "c")
 	r.giveKey("p", "c", "r")
 	s := r.View().Meta().GetSeal()
-	r.ok(&fsmpb.UpdateKeyring{Sealed: []byte("k2"), Revision: s.GetRevision(), CurrentTerm: 2, OldestTerm: 1, Change: rotate})
+	r.ok(&fsmpb.UpdateKeyring{Sealed: []byte("k2"), Revision: s.GetRevision(), CurrentVersion: 2, OldestVersion: 1, Change: rotate})
 	var sealed []*fsmpb.Resealed
 	for o := range r.View().ObjectsEncryptedBelow(2) {
 		again := &fsmpb.Resealed{OldSha256: sumOf(sealedIn(o)), Sealed: under(2, "again")}
@@ -211,7 +211,7 @@ func TestObjectsAreSealedAgain(t *testing.T) {
 	require.Len(t, sealed, 2)
 	seed := &fsmpb.Resealed{Secret: SecretSeed, OldSha256: sumOf(under(1, "sealed")), Sealed: under(2, "seed")}
 	require.Equal(t, Resealed(1), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{seed}}))
-	give := &fsmpb.UpdateKeyring{Sealed: []byte("k3"), Revision: s.GetRevision() + 1, CurrentTerm: 2, OldestTerm: 2, Change: prune}
+	give := &fsmpb.UpdateKeyring{Sealed: []byte("k3"), Revision: s.GetRevision() + 1, CurrentVersion: 2, OldestVersion: 2, Change: prune}
 	r.refused(StaleKeyring, give)
 	require.Equal(t, Resealed(2), r.ok(&fsmpb.Reseal{Records: sealed}))
 	require.Equal(t, Resealed(0), r.ok(&fsmpb.Reseal{Records: sealed}), "late")

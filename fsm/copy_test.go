@@ -104,6 +104,6 @@ func TestCopiesShareNoList(t *testing.T) {
 	m.KeyCounts[0]++
 	m.DepositCounts[0]++
 	m.Seal.Revision++
-	m.Seal.Terms[0].Uses++
+	m.Seal.Versions[0].Uses++
 	require.True(t, proto.Equal(before, meta))
 }

@@ -221,11 +221,11 @@ func copySeal(s *fsmpb.SealState) *fsmpb.SealState {
 		return nil
 	}
 	c := &fsmpb.SealState{
-		Revision: s.GetRevision(), CurrentTerm: s.GetCurrentTerm(), OldestTerm: s.GetOldestTerm(),
+		Revision: s.GetRevision(), CurrentVersion: s.GetCurrentVersion(), OldestVersion: s.GetOldestVersion(),
 		SinceMs: s.GetSinceMs(), SinceWallMs: s.GetSinceWallMs(), NewestRemoval: s.GetNewestRemoval(),
 	}
-	for _, t := range s.GetTerms() {
-		c.Terms = append(c.Terms, &fsmpb.SealTerm{Term: t.GetTerm(), Records: t.GetRecords(), Uses: t.GetUses()})
+	for _, t := range s.GetVersions() {
+		c.Versions = append(c.Versions, &fsmpb.DataKeyUse{Version: t.GetVersion(), Records: t.GetRecords(), Uses: t.GetUses()})
 	}
 	return c
 }

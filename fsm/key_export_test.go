@@ -103,7 +103,7 @@ func TestImportsAreDecidedAsBeforeAtLevel3(t *testing.T) {
 }
 
 func (r *replica) readsChain() {
-	r.ok(&fsmpb.SetMember{Member: &fsmpb.Member{NodeId: "n1", RaftAddress: "r", ApiUrl: "u", Terms: "t"}})
+	r.ok(&fsmpb.SetMember{Member: &fsmpb.Member{NodeId: "n1", RaftAddress: "r", ApiUrl: "u", DepositSettings: "t"}})
 }
 
 func TestImportedKeysWaitForConfirmationAndDeposit(t *testing.T) {

@@ -153,7 +153,7 @@ func WaitsForDeposit(k *fsmpb.Key) bool {
 // read the chain.
 func (w *entryTxn) firstDepositCheck() fsmpb.DepositCheck {
 	for m := range lowerBound[*fsmpb.Member](w.txn, tableMembers, nil) {
-		if m.GetTerms() != "" && w.meta.GetFeatureLevel() >= 4 {
+		if m.GetDepositSettings() != "" && w.meta.GetFeatureLevel() >= 4 {
 			return fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
+	"iter"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -334,3 +335,6 @@ func sameResult(t rapid.TB, want, got Result) {
 	require.True(t, ok)
 	require.True(t, proto.Equal(a.Allocation, b.Allocation) && proto.Equal(a.Request, b.Request), "%v\n%v", want, got)
 }
+
+// records lists all rows in the order of a snapshot.
+func (v *View) records() iter.Seq[*fsmpb.Record] { return v.recordsBut(nil) }

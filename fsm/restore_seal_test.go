@@ -35,7 +35,7 @@ func TestCiphertextsOfALostHistory(t *testing.T) {
 			Pubkey: pubkey(900), OldSha256: sumOf(under(1, "x")), Sealed: under(1, "z"),
 		}}}},
 		"a keyring": {StaleKeyring, &fsmpb.UpdateKeyring{
-			Sealed: []byte("lost"), Revision: revision, Change: fsmpb.UpdateKeyring_CHANGE_ROTATE, CurrentTerm: 2, OldestTerm: 1,
+			Sealed: []byte("lost"), Revision: revision, Change: fsmpb.UpdateKeyring_CHANGE_ROTATE, CurrentVersion: 2, OldestVersion: 1,
 		}},
 		"the first keyring": {StaleKeyring, &fsmpb.InstallKeyring{Sealed: []byte("lost")}},
 	} {

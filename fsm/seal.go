@@ -16,16 +16,16 @@ import (
 )
 
 const (
-	firstTerm  = 1
-	termBytes  = 4         // every ciphertext begins with its data key version, big endian
-	maxReseal  = 512       // ciphertexts in one command
-	maxKeyring = 256 << 10 // bytes
+	firstVersion = 1
+	versionBytes = 4         // every ciphertext begins with its data key version, big endian
+	maxReseal    = 512       // ciphertexts in one command
+	maxKeyring   = 256 << 10 // bytes
 )
 
 // DataKeyVersion is the version of the data key that encrypted a ciphertext, 0 if it is too
 // short to have one.
 func DataKeyVersion(sealed []byte) uint32 {
-	if len(sealed) < termBytes {
+	if len(sealed) < versionBytes {
 		return 0
 	}
 	return binary.BigEndian.Uint32(sealed)
@@ -42,12 +42,12 @@ func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
 	if no := w.checkKeyringRestore(StaleSeal); no != nil {
 		return no
 	}
-	s, term := w.meta.GetSeal(), DataKeyVersion(sealed)
-	oldest := max(s.GetOldestTerm(), s.GetNewestRemoval())
-	if w.secret(SecretKeyring) == nil || term >= oldest && term <= s.GetCurrentTerm() {
+	s, version := w.meta.GetSeal(), DataKeyVersion(sealed)
+	oldest := max(s.GetOldestVersion(), s.GetNewestRemoval())
+	if w.secret(SecretKeyring) == nil || version >= oldest && version <= s.GetCurrentVersion() {
 		return nil
 	}
-	return refuseCiphertextVersionOutdated(term, oldest, s.GetCurrentTerm())
+	return refuseCiphertextVersionOutdated(version, oldest, s.GetCurrentVersion())
 }
 
 // checkKeyringRestore refuses ciphertexts and keyrings that were made before a restore.
@@ -85,14 +85,14 @@ func (w *entryTxn) countCiphertext(old, sealed []byte) {
 }
 
 // versionUse is the use of a data key version, which is added if it is missing.
-func versionUse(s *fsmpb.SealState, term uint32) *fsmpb.SealTerm {
-	i, found := slices.BinarySearchFunc(s.GetTerms(), term, func(t *fsmpb.SealTerm, term uint32) int {
-		return int(t.GetTerm()) - int(term)
+func versionUse(s *fsmpb.SealState, version uint32) *fsmpb.DataKeyUse {
+	i, found := slices.BinarySearchFunc(s.GetVersions(), version, func(t *fsmpb.DataKeyUse, version uint32) int {
+		return int(t.GetVersion()) - int(version)
 	})
 	if !found {
-		s.Terms = slices.Insert(s.GetTerms(), i, &fsmpb.SealTerm{Term: term})
+		s.Versions = slices.Insert(s.GetVersions(), i, &fsmpb.DataKeyUse{Version: version})
 	}
-	return s.GetTerms()[i]
+	return s.GetVersions()[i]
 }
 
 // countAllCiphertexts counts the ciphertexts of a snapshot that is older than these counters.
@@ -102,7 +102,7 @@ func countAllCiphertexts(txn *memdb.Txn) {
 		return
 	}
 	meta = proto.CloneOf(meta)
-	meta.Seal = &fsmpb.SealState{Revision: 1, CurrentTerm: firstTerm, OldestTerm: firstTerm}
+	meta.Seal = &fsmpb.SealState{Revision: 1, CurrentVersion: firstVersion, OldestVersion: firstVersion}
 	for sealed := range allCiphertexts(txn) {
 		t := versionUse(meta.GetSeal(), DataKeyVersion(sealed))
 		t.Records++
@@ -131,10 +131,10 @@ func allCiphertexts(txn *memdb.Txn) iter.Seq[[]byte] {
 }
 
 // useDataKey makes this version the one that encrypts from now on.
-func (w *entryTxn) useDataKey(term uint32) {
+func (w *entryTxn) useDataKey(version uint32) {
 	s := w.seal()
 	s.Revision++
-	s.CurrentTerm, s.SinceMs, s.SinceWallMs = term, w.meta.GetClusterTimeMs(), w.cmd.GetWallMs()
+	s.CurrentVersion, s.SinceMs, s.SinceWallMs = version, w.meta.GetClusterTimeMs(), w.cmd.GetWallMs()
 }
 
 // keyringChanges are the actions of audit records.
@@ -163,35 +163,35 @@ func (w *entryTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 		return Result{Refusal: refuseKeyringMissing()}
 	case c.GetRevision() != s.GetRevision():
 		return Result{Refusal: refuseKeyringOutdated(c.GetRevision(), s.GetRevision())}
-	case c.GetCurrentTerm() != s.GetCurrentTerm() && c.GetCurrentTerm() != s.GetCurrentTerm()+1,
-		c.GetOldestTerm() < s.GetOldestTerm(), c.GetOldestTerm() > c.GetCurrentTerm():
-		return Result{Refusal: refuseKeyringVersionsInvalid(c.GetOldestTerm(), c.GetCurrentTerm(), s.GetOldestTerm(), s.GetCurrentTerm())}
-	case c.GetOldestTerm() > oldest:
+	case c.GetCurrentVersion() != s.GetCurrentVersion() && c.GetCurrentVersion() != s.GetCurrentVersion()+1,
+		c.GetOldestVersion() < s.GetOldestVersion(), c.GetOldestVersion() > c.GetCurrentVersion():
+		return Result{Refusal: refuseKeyringVersionsInvalid(c.GetOldestVersion(), c.GetCurrentVersion(), s.GetOldestVersion(), s.GetCurrentVersion())}
+	case c.GetOldestVersion() > oldest:
 		return Result{Refusal: refuseDataKeyInUse(oldest)}
 	}
 	mustInsert(w.txn, tableSecrets, &fsmpb.Secret{Name: SecretKeyring, Sealed: c.GetSealed()})
-	if c.GetCurrentTerm() != s.GetCurrentTerm() {
-		w.useDataKey(c.GetCurrentTerm())
+	if c.GetCurrentVersion() != s.GetCurrentVersion() {
+		w.useDataKey(c.GetCurrentVersion())
 	} else {
 		s.Revision++
 	}
-	s.OldestTerm = c.GetOldestTerm()
+	s.OldestVersion = c.GetOldestVersion()
 	if c.GetChange() == fsmpb.UpdateKeyring_CHANGE_REMOVE {
-		s.NewestRemoval = c.GetCurrentTerm()
+		s.NewestRemoval = c.GetCurrentVersion()
 	}
-	s.Terms = slices.DeleteFunc(s.GetTerms(), func(t *fsmpb.SealTerm) bool { return t.GetTerm() < s.GetOldestTerm() })
+	s.Versions = slices.DeleteFunc(s.GetVersions(), func(t *fsmpb.DataKeyUse) bool { return t.GetVersion() < s.GetOldestVersion() })
 	w.record(action, SecretKeyring, c.GetKey())
 	return Result{}
 }
 
 // oldestInUse is the lowest data key version in use, or else the current one.
 func (w *entryTxn) oldestInUse() uint32 {
-	for _, t := range w.meta.GetSeal().GetTerms() {
+	for _, t := range w.meta.GetSeal().GetVersions() {
 		if t.GetRecords() > 0 {
-			return t.GetTerm()
+			return t.GetVersion()
 		}
 	}
-	return w.meta.GetSeal().GetCurrentTerm()
+	return w.meta.GetSeal().GetCurrentVersion()
 }
 
 // Resealed is the value of a Reseal command: how many ciphertexts it replaced.
@@ -207,8 +207,8 @@ func (w *entryTxn) reseal(c *fsmpb.Reseal) Result {
 		return Result{Refusal: no}
 	}
 	for _, r := range c.GetRecords() {
-		if DataKeyVersion(r.GetSealed()) != w.meta.GetSeal().GetCurrentTerm() || w.secret(SecretKeyring) == nil {
-			return Result{Refusal: refuseCiphertextVersionNotCurrent(DataKeyVersion(r.GetSealed()), w.meta.GetSeal().GetCurrentTerm())}
+		if DataKeyVersion(r.GetSealed()) != w.meta.GetSeal().GetCurrentVersion() || w.secret(SecretKeyring) == nil {
+			return Result{Refusal: refuseCiphertextVersionNotCurrent(DataKeyVersion(r.GetSealed()), w.meta.GetSeal().GetCurrentVersion())}
 		}
 		if len(r.GetPubkey()) > 0 && len(r.GetSealed()) > maxSealedKey {
 			return Result{Refusal: refuseCiphertextInvalid(len(r.GetSealed()))}
@@ -221,7 +221,7 @@ func (w *entryTxn) reseal(c *fsmpb.Reseal) Result {
 		}
 	}
 	if done > 0 { // one record for all of them
-		w.record("keyring.reseal", SecretKeyring, fmt.Sprintf("%d under term %d", done, w.meta.GetSeal().GetCurrentTerm()))
+		w.record("keyring.reseal", SecretKeyring, fmt.Sprintf("%d under term %d", done, w.meta.GetSeal().GetCurrentVersion()))
 	}
 	return Result{Value: Resealed(done)}
 }
@@ -284,10 +284,10 @@ func (w *entryTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool 
 
 // EncryptedBelow iterates over the imported keys whose ciphertext has a lower data key version
 // than this one, lowest first.
-func (v *View) EncryptedBelow(term uint32) iter.Seq[*fsmpb.Key] {
+func (v *View) EncryptedBelow(version uint32) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexSealed) {
-			if DataKeyVersion(k.GetSealed()) >= term || !yield(k) {
+			if DataKeyVersion(k.GetSealed()) >= version || !yield(k) {
 				return
 			}
 		}
@@ -299,20 +299,20 @@ func (c *checker) checkCiphertexts() {
 	s := c.meta.GetSeal()
 	count := make(map[uint32]uint64)
 	for sealed := range allCiphertexts(c.view.txn) {
-		term := DataKeyVersion(sealed)
-		count[term]++
-		if c.view.Secret(SecretKeyring) != nil && (term < s.GetOldestTerm() || term > s.GetCurrentTerm()) {
-			c.failf("a ciphertext is under term %d, the keyring has %d to %d", term, s.GetOldestTerm(), s.GetCurrentTerm())
+		version := DataKeyVersion(sealed)
+		count[version]++
+		if c.view.Secret(SecretKeyring) != nil && (version < s.GetOldestVersion() || version > s.GetCurrentVersion()) {
+			c.failf("a ciphertext is under version %d, the keyring has %d to %d", version, s.GetOldestVersion(), s.GetCurrentVersion())
 		}
 	}
-	for _, t := range s.GetTerms() {
-		if t.GetRecords() != count[t.GetTerm()] || t.GetUses() < t.GetRecords() {
-			c.failf("term %d counts %d ciphertexts of %d uses, there are %d", t.GetTerm(), t.GetRecords(), t.GetUses(), count[t.GetTerm()])
+	for _, t := range s.GetVersions() {
+		if t.GetRecords() != count[t.GetVersion()] || t.GetUses() < t.GetRecords() {
+			c.failf("version %d counts %d ciphertexts of %d uses, there are %d", t.GetVersion(), t.GetRecords(), t.GetUses(), count[t.GetVersion()])
 		}
-		delete(count, t.GetTerm())
+		delete(count, t.GetVersion())
 	}
-	for term, n := range count {
-		c.failf("%d ciphertexts are under term %d, which nobody counts", n, term)
+	for version, n := range count {
+		c.failf("%d ciphertexts are under version %d, which nobody counts", n, version)
 	}
 }
 
@@ -347,8 +347,8 @@ func (w *entryTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
 		return Result{Refusal: refuseKeyringTooNew()}
 	}
 	mustInsert(w.txn, tableSecrets, &fsmpb.Secret{Name: SecretKeyring, Sealed: c.GetSealed()})
-	w.useDataKey(firstTerm)
-	w.meta.Seal.OldestTerm = firstTerm
+	w.useDataKey(firstVersion)
+	w.meta.Seal.OldestVersion = firstVersion
 	w.record("keyring.install", SecretKeyring, "")
 	return Result{}
 }

@@ -22,7 +22,7 @@ const (
 func (r *replica) keyring(current, oldest uint32, change fsmpb.UpdateKeyring_Change) *fsmpb.UpdateKeyring {
 	return &fsmpb.UpdateKeyring{
 		Sealed: under(current, "keyring"), Revision: r.View().Meta().GetSeal().GetRevision(),
-		CurrentTerm: current, OldestTerm: oldest, Change: change,
+		CurrentVersion: current, OldestVersion: oldest, Change: change,
 	}
 }
 
@@ -38,8 +38,8 @@ func TestRotation(t *testing.T) {
 	r.ok(&fsmpb.Tick{ElapsedMs: 5000})
 	r.ok(r.keyring(2, 1, rotate))
 	s := r.View().Meta().GetSeal()
-	require.Equal(t, []uint64{2, 1, 5000, 2}, []uint64{uint64(s.GetCurrentTerm()), uint64(s.GetOldestTerm()), s.GetSinceMs(), s.GetRevision()})
-	require.EqualValues(t, 2, s.GetTerms()[0].GetRecords())
+	require.Equal(t, []uint64{2, 1, 5000, 2}, []uint64{uint64(s.GetCurrentVersion()), uint64(s.GetOldestVersion()), s.GetSinceMs(), s.GetRevision()})
+	require.EqualValues(t, 2, s.GetVersions()[0].GetRecords())
 
 	r.refused(StaleKeyring, r.keyring(2, 2, prune))
 	seed, key := r.View().Secret(SecretSeed).GetSealed(), r.View().Key(pubkey(1)).GetSealed()
@@ -59,7 +59,7 @@ func TestRotation(t *testing.T) {
 	r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{late}})
 	r.ok(r.keyring(2, 2, prune))
 	r.refused(StaleSeal, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(3), Sealed: under(1, "too late")}}})
-	require.Len(t, r.View().Meta().GetSeal().GetTerms(), 1)
+	require.Len(t, r.View().Meta().GetSeal().GetVersions(), 1)
 }
 
 func TestKeyringsThatAreRefused(t *testing.T) {
@@ -76,11 +76,11 @@ func TestKeyringsThatAreRefused(t *testing.T) {
 		"unknown change":   {func(c *fsmpb.UpdateKeyring) { c.Change = 99 }, Invalid},
 		"older revision":   {func(c *fsmpb.UpdateKeyring) { c.Revision-- }, StaleKeyring},
 		"newer revision":   {func(c *fsmpb.UpdateKeyring) { c.Revision++ }, StaleKeyring},
-		"a term back":      {func(c *fsmpb.UpdateKeyring) { c.CurrentTerm = 1 }, Invalid},
-		"terms left out":   {func(c *fsmpb.UpdateKeyring) { c.CurrentTerm = 4 }, Invalid},
-		"oldest goes back": {func(c *fsmpb.UpdateKeyring) { c.OldestTerm = 0 }, Invalid},
-		"no term is left":  {func(c *fsmpb.UpdateKeyring) { c.OldestTerm = 3 }, Invalid},
-		"data keys in use": {func(c *fsmpb.UpdateKeyring) { c.OldestTerm = 2 }, StaleKeyring},
+		"a term back":      {func(c *fsmpb.UpdateKeyring) { c.CurrentVersion = 1 }, Invalid},
+		"terms left out":   {func(c *fsmpb.UpdateKeyring) { c.CurrentVersion = 4 }, Invalid},
+		"oldest goes back": {func(c *fsmpb.UpdateKeyring) { c.OldestVersion = 0 }, Invalid},
+		"no term is left":  {func(c *fsmpb.UpdateKeyring) { c.OldestVersion = 3 }, Invalid},
+		"data keys in use": {func(c *fsmpb.UpdateKeyring) { c.OldestVersion = 2 }, StaleKeyring},
 	} {
 		c := r.keyring(2, 1, rotate)
 		tc.change(c)
@@ -143,7 +143,7 @@ func TestOldSnapshotIsCounted(t *testing.T) {
 	require.NoError(t, m.Restore(bytes.NewReader(snapshot(t, r.View()))))
 	require.NoError(t, m.View().Check())
 	s := m.View().Meta().GetSeal()
-	require.EqualValues(t, 3, s.GetTerms()[0].GetRecords())
+	require.EqualValues(t, 3, s.GetVersions()[0].GetRecords())
 	require.EqualValues(t, 1, s.GetRevision())
 }
 
@@ -157,22 +157,22 @@ func collect(seq func(func(*fsmpb.Key) bool)) (keys []*fsmpb.Key) {
 // drawKeyring mostly draws the next thing that a leader would do.
 func drawKeyring(t *rapid.T, w *stateCopy) proto.Message {
 	s := w.meta.GetSeal()
-	c := &fsmpb.UpdateKeyring{Sealed: []byte("k"), Revision: s.GetRevision(), CurrentTerm: s.GetCurrentTerm(), OldestTerm: s.GetOldestTerm()}
+	c := &fsmpb.UpdateKeyring{Sealed: []byte("k"), Revision: s.GetRevision(), CurrentVersion: s.GetCurrentVersion(), OldestVersion: s.GetOldestVersion()}
 	switch rapid.IntRange(0, 4).Draw(t, "change") {
 	case 0, 1:
-		c.Change, c.CurrentTerm = rotate, s.GetCurrentTerm()+1
+		c.Change, c.CurrentVersion = rotate, s.GetCurrentVersion()+1
 	case 2, 3:
-		c.Change, c.OldestTerm = prune, s.GetCurrentTerm()
+		c.Change, c.OldestVersion = prune, s.GetCurrentVersion()
 	default:
 		c.Change = fsmpb.UpdateKeyring_Change(rapid.Int32Range(0, 6).Draw(t, "kind"))
-		c.CurrentTerm += rapid.Uint32Range(0, 2).Draw(t, "terms") - 1
+		c.CurrentVersion += rapid.Uint32Range(0, 2).Draw(t, "terms") - 1
 		c.Revision += rapid.SampledFrom([]uint64{0, 0, 1, ^uint64(0)}).Draw(t, "revision")
 	}
 	return c
 }
 
 func drawReseal(t *rapid.T, w *stateCopy) proto.Message {
-	term := w.meta.GetSeal().GetCurrentTerm() - uint32(rapid.SampledFrom([]int{0, 0, 0, 0, 1}).Draw(t, "back"))
+	term := w.meta.GetSeal().GetCurrentVersion() - uint32(rapid.SampledFrom([]int{0, 0, 0, 0, 1}).Draw(t, "back"))
 	c := &fsmpb.Reseal{}
 	if w.seed != nil && oneIn(t, 2, "seed") {
 		r := anew(w.seed.GetSealed(), term)

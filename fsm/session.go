@@ -49,7 +49,7 @@ func (w *entryTxn) setMember(c *fsmpb.SetMember) Result {
 		return Result{}
 	}
 	mustInsert(w.txn, tableMembers, m)
-	w.record("member.set", m.GetNodeId(), strings.TrimSpace(m.GetApiUrl()+" "+m.GetTerms()))
+	w.record("member.set", m.GetNodeId(), strings.TrimSpace(m.GetApiUrl()+" "+m.GetDepositSettings()))
 	return Result{}
 }
 

@@ -51,9 +51,6 @@ func (v *View) Hash() [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// records lists all rows in the order of a snapshot.
-func (v *View) records() iter.Seq[*fsmpb.Record] { return v.recordsBut(nil) }
-
 // recordsBut is records, but calls packed for packed deposits, unless it is nil, until it
 // returns false.
 func (v *View) recordsBut(packed func(*packedDeposit) bool) iter.Seq[*fsmpb.Record] {

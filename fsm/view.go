@@ -187,9 +187,6 @@ func (v *View) WatchSigner() Changes { return v.watch(tableAllocations, tableSec
 // WatchSecrets returns changes of the keyring and the seed.
 func (v *View) WatchSecrets() Changes { return v.watch(tableSecrets) }
 
-// WatchMembers returns changes of the members.
-func (v *View) WatchMembers() Changes { return v.watch(tableMembers) }
-
 // WatchReplaced returns when the whole state is replaced, by a restored backup or by another
 // member's snapshot.
 func (v *View) WatchReplaced() Changes { return Changes{chans: []<-chan struct{}{v.from.replaced}} }

@@ -230,3 +230,9 @@ func TestManyLeadersInARow(t *testing.T) {
 		require.NotNil(t, c.members[0].View().Member(fmt.Sprint("round", i)))
 	}
 }
+
+// HasMembers reports whether the node knows a Raft configuration.
+func (n *Node) HasMembers() bool { return len(n.servers()) > 0 }
+
+// Number returns the term of the log entry that began the session.
+func (s *Session) Number() uint64 { return s.term }

@@ -77,7 +77,8 @@ func (f *folder) verifyStable(inLog raftlog.Found) error {
 			return err
 		}
 		if v > copied {
-			return fmt.Errorf("%w: %s has %s %d, its copy in %s is older: %d", ErrDamaged, stablestore.File, name, v, raftlog.Folder, copied)
+			return fmt.Errorf("%w: %s is %d in %s, but %d in the log store %s: the log store is outdated",
+				ErrDamaged, name, v, stablestore.File, copied, raftlog.Folder)
 		}
 	}
 	if owner, ok := values[raftlog.KeyNodeID]; ok && string(owner) != f.nodeID {

@@ -208,9 +208,6 @@ func (n *Node) fail(err error) {
 // HasState reports whether the node is or was part of a cluster.
 func (n *Node) HasState() bool { return n.raft.LastIndex() > 0 || n.raft.CurrentTerm() > 0 }
 
-// HasMembers reports whether the node knows a Raft configuration.
-func (n *Node) HasMembers() bool { return len(n.servers()) > 0 }
-
 // Bootstrap creates a cluster of these members. It must be called on a single node, after
 // all members have reported that they have no state.
 func (n *Node) Bootstrap(servers []raft.Server) error {

@@ -59,7 +59,7 @@ func (r readinessLog) observe(c Check) line {
 		return lineNone
 	}
 	r.failing[c.Name]++
-	// One line is enough, since reasons can contain changing numbers.
+	// A failing check is logged once, even if its message changes.
 	if told || r.failing[c.Name] < 2 {
 		return lineNone
 	}

@@ -49,7 +49,7 @@ func (n *Node) peer(server raft.Server, s Status) Peer {
 	member := n.member(server)
 	p := Peer{ID: member.ID, Raft: member.Address, Voter: member.Voter, Moved: member.Stored != "", Lag: -1}
 	if m := n.View().Member(p.ID); m != nil {
-		p.API, p.DepositSettings = m.GetApiUrl(), m.GetTerms()
+		p.API, p.DepositSettings = m.GetApiUrl(), m.GetDepositSettings()
 	}
 	if !s.IsLeader && (p.ID == s.NodeID || p.ID == s.ElectedID) {
 		p.Heard = n.raft.LastContact()

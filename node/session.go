@@ -54,9 +54,6 @@ func newSession(n *Node, term uint64) *Session {
 	return &Session{node: n, term: term, queue: make(chan *proposal, queueLength), readers: make(chan chan error), barriers: make(chan chan error)}
 }
 
-// Number returns the term of the log entry that began the session.
-func (s *Session) Number() uint64 { return s.term }
-
 // View returns the applied state.
 func (s *Session) View() *fsm.View { return s.node.View() }
 

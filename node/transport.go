@@ -53,10 +53,6 @@ var (
 	_ raft.WithClose   = (*transport)(nil)
 )
 
-func newTransport(k *link.Link, nodeID string, logger hclog.Logger, log *slog.Logger) *transport {
-	return newTransportWithin(k, nodeID, transportTimeout, logger, log)
-}
-
 // newTransportWithin sets the timeout of requests.
 func newTransportWithin(k *link.Link, nodeID string, timeout time.Duration, logger hclog.Logger, log *slog.Logger) *transport {
 	t := &transport{

@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
@@ -96,4 +98,8 @@ func TestRequestsForAnotherNode(t *testing.T) {
 	require.NoError(t, p.Close())
 	cancel()
 	running.Wait()
+}
+
+func newTransport(k *link.Link, nodeID string, logger hclog.Logger, log *slog.Logger) *transport {
+	return newTransportWithin(k, nodeID, transportTimeout, logger, log)
 }

@@ -123,8 +123,8 @@ func newer(a, b raft.SnapshotMeta) bool {
 var errFilesMissing = errors.New("snapshot files are missing")
 
 // readSnapshot checks a snapshot without applying it. For a damaged or incomplete one it
-// returns what the name says. Errors that do not wrap ErrDamaged mean that a file could not
-// be read.
+// returns the term and index in the directory's name. Errors that do not wrap ErrDamaged mean
+// that a file could not be read.
 //
 // The library relies on meta.json alone. inPlace is true if it will not mistake a damaged
 // snapshot for a newer one: its meta.json is intact, or invalid JSON.

@@ -65,8 +65,8 @@ func wait(ctx context.Context, changes fsm.Changes, until time.Time) {
 	}
 }
 
-// addChanges reports whether it reached the newest record. A position beyond that is from a node that
-// is ahead of this one, and stays.
+// addChanges reports whether it reached the newest record. A position after the newest record came from
+// a node that is ahead of this one, and is left unchanged.
 func (s *stream) addChanges(view *fsm.View) (complete bool) {
 	head, oldest := headOf(view), view.AuditAnchor().Seq
 	if head.history == "" { // the node has just started

@@ -2,6 +2,7 @@ package httpserver
 
 import (
 	"bufio"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/labstack/echo/v4"
 
-	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/problem"
 )
 
@@ -72,7 +72,7 @@ func (a Answer) send(e echo.Context) error {
 		e.Response().WriteHeader(a.Status)
 		return nil
 	}
-	body, err := jsonbody.Marshal(a.Body)
+	body, err := json.Marshal(a.Body)
 	if err != nil {
 		return fmt.Errorf("encode the answer: %w", err)
 	}

@@ -3,7 +3,6 @@ package httpserver
 import (
 	"encoding/hex"
 	"math"
-	"strconv"
 	"time"
 )
 
@@ -27,12 +26,4 @@ func Time(ms int64) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMilli(ms).UTC()
-}
-
-// Plural returns a number with its noun.
-func Plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return strconv.Itoa(n) + " " + many
 }

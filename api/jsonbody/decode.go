@@ -2,12 +2,16 @@ package jsonbody
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
+
+	kjson "sigs.k8s.io/json"
 
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/node/textfile"
@@ -17,29 +21,52 @@ import (
 func Decode[T any](data []byte) (*T, error) {
 	data = Unmarked(data)
 	body := new(T)
-	if flat, ok := any(body).(Flat); ok {
-		if readFlat(data, flat) {
-			return body, nil
-		}
-		body = new(T)
-	}
-	wrong := json.Unmarshal(data, body)
-	if wrong != nil {
+	strict, err := kjson.UnmarshalStrict(data, body)
+	if err != nil {
 		if err := wellFormed(data, problem.MalformedBody); err != nil {
 			return nil, err
 		}
 	}
-	s := scanner{rest: data, decoded: wrong == nil}
-	if s.next() != '{' {
+	switch _, encoding := errors.AsType[base64.CorruptInputError](err); {
+	case bytes.TrimSpace(data)[0] != '{':
 		return nil, problem.New(problem.MalformedBody, "expected a JSON object")
-	}
-	if err := s.object(shapeOf(reflect.TypeFor[T]()), ""); err != nil {
-		return nil, err
-	}
-	if wrong != nil {
-		return nil, wrongType(wrong)
+	case encoding:
+		return nil, problem.BadField(undecoded(data, body), "not base64 (RFC 4648, section 4, with padding)")
+	case err != nil:
+		return nil, wrongType(err)
+	case len(strict) > 0:
+		return nil, wrongName(strict[0])
 	}
 	return body, nil
+}
+
+func wrongName(err error) error {
+	field, ok := errors.AsType[kjson.FieldError](err)
+	switch {
+	case !ok:
+		return problem.New(problem.MalformedBody, "unexpected body")
+	case strings.HasPrefix(err.Error(), "duplicate"):
+		return problem.BadField(problem.QuoteName(field.FieldPath()), "duplicate")
+	}
+	return problem.BadField(problem.QuoteName(field.FieldPath()), "unknown field")
+}
+
+// undecoded names a string of the data that is null in the body: the decoder does not say which base64 was invalid.
+func undecoded(data []byte, body any) string {
+	var given, got map[string]json.RawMessage
+	decoded, err := json.Marshal(body)
+	if err != nil || json.Unmarshal(data, &given) != nil || json.Unmarshal(decoded, &got) != nil {
+		return ""
+	}
+	for _, name := range slices.Sorted(maps.Keys(got)) {
+		if string(got[name]) == "null" && bytes.HasPrefix(given[name], []byte(`"`)) {
+			return name
+		}
+		if inner := undecoded(given[name], got[name]); inner != "" {
+			return name + "." + inner
+		}
+	}
+	return ""
 }
 
 // Unmarked converts a file that was saved with a byte-order mark to plain UTF-8 (RFC 8259, section
@@ -91,8 +118,12 @@ func wrongType(err error) error {
 	switch wrong.Type.Kind() { //nolint:exhaustive // other kinds have clear names
 	case reflect.Int, reflect.Int64:
 		want = "an integer"
-	case reflect.String, reflect.Slice:
+	case reflect.String:
 		want = "a string"
+	case reflect.Slice:
+		if want = "an array"; wrong.Type == reflect.TypeFor[[]byte]() {
+			want = "a string"
+		}
 	case reflect.Struct:
 		want = "an object"
 	}

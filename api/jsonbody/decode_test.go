@@ -18,33 +18,6 @@ type allocation struct {
 	Names     []string        `json:"names,omitempty"`
 }
 
-// Member implements [Flat], so all tests here cover both paths.
-func (a *allocation) Member(name []byte) (into any, number uint) {
-	switch string(name) {
-	case "keys":
-		return &a.Keys, 0
-	case "pod":
-		return &a.Pod, 1
-	case "slashingProtection":
-		return &a.SlashingProtection, 2
-	}
-	return nil, 0
-}
-
-func TestOnlySimpleValidBodiesAreFlat(t *testing.T) {
-	t.Parallel()
-	for text, flat := range map[string]bool{
-		`{"keys":10,"pod":"a","slashingProtection":true}`: true, "\r\n{ \"keys\" :\t0 , \"slashingProtection\": false }\n": true,
-		`{"keys":01}`: false, `{"keys":1.0}`: false, `{"keys":1e3}`: false, `{"keys":-1}`: false, `{"keys":9223372036854775808}`: false,
-		`{"keys":1,"keys":2}`: false, `{"keys":1,}`: false, `{"keys":1}x`: false, `{"keys":1`: false, `{"keys":"1"}`: false, `{"Keys":1}`: false,
-		`{"pod":"\u0061"}`: false, `{"pod":"a\"}`: false, "{\"pod\":\"\n\"}": false, `{"pod":null}`: false, `{"pod":"a`: false,
-		`{"slashingProtection":truefalse}`: false, `{"recipient":{}}`: false, `{}`: false, ``: false,
-	} {
-		require.Equal(t, flat, readFlat([]byte(text), new(allocation)), text)
-		requireStrict(t, []byte(text), flat, "listed")
-	}
-}
-
 func TestDecodeReadsAllKindsOfValues(t *testing.T) {
 	t.Parallel()
 	_, recipient, err := wire.NewRecipient(wire.KEMMLKEM768X25519)
@@ -69,13 +42,11 @@ func TestDecodeReadsAllKindsOfValues(t *testing.T) {
 func TestDecodeRejectsWhatTheStandardDecoderAccepts(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		`null`:                       "expected a JSON object",
-		`{"KEYS":1}`:                 "KEYS: unknown field",
-		`{"keys":1,"keys":1}`:        "keys: duplicate",
-		`{"keys":1,"k\u0065ys":1}`:   "keys: duplicate",
-		`{"recipient":{"keys":1}}`:   "keys: unknown field",
-		`{"recipient":{"key":[65]}}`: "key: unexpected array",
-		`{"names":["a",null]}`:       "names: expected an array of strings",
+		`null`:                     "expected a JSON object",
+		`{"KEYS":1}`:               "KEYS: unknown field",
+		`{"keys":1,"keys":1}`:      "keys: duplicate",
+		`{"keys":1,"k\u0065ys":1}`: "keys: duplicate",
+		`{"recipient":{"keys":1}}`: "recipient.keys: unknown field",
 	} {
 		_, err := Decode[allocation]([]byte(text))
 		require.ErrorContains(t, err, ": "+want, text)
@@ -85,15 +56,15 @@ func TestDecodeRejectsWhatTheStandardDecoderAccepts(t *testing.T) {
 func TestDecodeNamesFieldOfWrongType(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		`{"keys":"1"}`:                       "keys: unexpected string: expected an integer",
-		`{"keys":{}}`:                        "keys: unexpected object",
-		`{"pod":1}`:                          "pod: unexpected number: expected a string",
-		`{"recipient":1}`:                    "recipient: unexpected number: expected an object",
-		`{"recipient":{"kem":"32"}}`:         "recipient.kem: unexpected string: expected an integer",
-		`{"recipient":{"key":"AAA"}}`:        "recipient.key: not base64 (RFC 4648, section 4, with padding)",
-		`{"names":["a",1]}`:                  "names: expected an array of strings",
-		`{"keys":1.5}`:                       "keys: unexpected number 1.5: expected an integer",
-		`{"pod":1,"recipient":{"color":""}}`: "color: unknown field",
+		`{"keys":"1"}`:                "keys: unexpected string: expected an integer",
+		`{"keys":{}}`:                 "keys: unexpected object",
+		`{"pod":1}`:                   "pod: unexpected number: expected a string",
+		`{"recipient":1}`:             "recipient: unexpected number: expected an object",
+		`{"recipient":{"kem":"32"}}`:  "recipient.kem: unexpected string: expected an integer",
+		`{"recipient":{"key":"AAA"}}`: "recipient.key: not base64 (RFC 4648, section 4, with padding)",
+		`{"names":["a",1]}`:           "names: unexpected number: expected a string",
+		`{"names":"a"}`:               "names: unexpected string: expected an array",
+		`{"keys":1.5}`:                "keys: unexpected number 1.5: expected an integer",
 	} {
 		_, err := Decode[allocation]([]byte(text))
 		require.ErrorContains(t, err, ": "+want, text)

@@ -1,6 +1,5 @@
 // Package jsonbody reads JSON bodies strictly: known names, each once, and no others. The standard
-// decoder alone would accept misspelled names, and the last of two values. It also writes the
-// most frequent answers ([Encoder]).
+// decoder alone would accept misspelled names, and the last of two values.
 package jsonbody
 
 import (

@@ -88,8 +88,8 @@ func collectRestore(view *fsm.View, send gauge.Tell) {
 // in seconds.
 func sealAges(m *fsmpb.Meta) (outdated, age float64) {
 	s := m.GetSeal()
-	for _, t := range s.GetTerms() {
-		if t.GetTerm() < s.GetCurrentTerm() {
+	for _, t := range s.GetVersions() {
+		if t.GetVersion() < s.GetCurrentVersion() {
 			outdated += float64(t.GetRecords())
 		}
 	}

@@ -26,16 +26,16 @@ func (s *Service) getSeal(c *httpserver.Call) (httpserver.Answer, error) {
 	st := view.Meta().GetSeal()
 	w := wire.Seal{
 		Node: c.Node().Status().NodeID, Sealed: isSealed, Reason: reason,
-		Revision: httpserver.Int(st.GetRevision()), CurrentTerm: int64(st.GetCurrentTerm()),
-		Keys: sealKeys(view), Terms: make([]wire.SealTerm, 0, len(st.GetTerms())),
+		Revision: httpserver.Int(st.GetRevision()), CurrentTerm: int64(st.GetCurrentVersion()),
+		Keys: sealKeys(view), Terms: make([]wire.SealTerm, 0, len(st.GetVersions())),
 	}
 	if wall := st.GetSinceWallMs(); wall != 0 {
 		w.Since = time.UnixMilli(wall).UTC()
 	}
 	seed := view.Secret(fsm.SecretSeed).GetSealed()
-	for _, t := range st.GetTerms() {
-		one := wire.SealTerm{Term: int64(t.GetTerm()), Records: httpserver.Int(t.GetRecords()), ImportedKeys: httpserver.Int(t.GetRecords()), Uses: httpserver.Int(t.GetUses())}
-		if one.Seed = seed != nil && fsm.DataKeyVersion(seed) == t.GetTerm(); one.Seed {
+	for _, t := range st.GetVersions() {
+		one := wire.SealTerm{Term: int64(t.GetVersion()), Records: httpserver.Int(t.GetRecords()), ImportedKeys: httpserver.Int(t.GetRecords()), Uses: httpserver.Int(t.GetUses())}
+		if one.Seed = seed != nil && fsm.DataKeyVersion(seed) == t.GetVersion(); one.Seed {
 			one.ImportedKeys--
 		}
 		w.Terms = append(w.Terms, one)

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const (
@@ -90,7 +91,7 @@ func (s *snapshot) unreachableItem(m wire.MemberFigures) item {
 		it.text = "It cannot help to elect a leader."
 		it.action = "Start the node, or repair its network. If it has a new address, restart the others with that in --peers."
 	} else if n > 0 {
-		it.text = "The cluster can lose " + httpserver.Plural(n, "more node", "more nodes") + "."
+		it.text = "The cluster can lose " + format.Plural(n, "more node") + "."
 	}
 	return it
 }

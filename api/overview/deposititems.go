@@ -3,7 +3,6 @@ package overview
 import (
 	"cmp"
 	"fmt"
-	"math/big"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const depositsList = "keysteward deposits list"
@@ -80,15 +80,9 @@ func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
 	it.code, it.object, it.title, it.grace = "funds-low", httpserver.Hex(f.GetAccount()), "Funding account is low", 0
 	it.action = "Send ETH to the funding account. Deposits then continue automatically."
 	if missing := wei(f.GetMissingWei()); missing.Sign() > 0 { // the figures can be older than the reason
-		it.text = httpserver.Plural(int(httpserver.Int(f.GetWaiting())), "deposit waits", "deposits wait") + " for money."
-		it.action = fmt.Sprintf("Send at least %s ETH to %s. Deposits then continue automatically.", etherRoundedUp(missing), it.object)
+		it.text = format.Count(int(httpserver.Int(f.GetWaiting())), "deposit waits", "deposits wait") + " for money."
+		it.action = fmt.Sprintf("Send at least %s ETH to %s. Deposits then continue automatically.", format.Hundredths(missing, format.ETHDigits, true), it.object)
 		it.command = ""
 	}
 	return it
-}
-
-func etherRoundedUp(amountWei *big.Int) string {
-	const hundredth = 1e16
-	n := new(big.Int).Add(amountWei, big.NewInt(hundredth-1))
-	return new(big.Rat).SetFrac(n.Div(n, big.NewInt(hundredth)), big.NewInt(100)).FloatString(2)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
@@ -32,7 +33,7 @@ func (c *census) checkQuarantine(a *fsmpb.Allocation) {
 	p := a.GetPod()
 	it := podItem("quarantine-unproven", p, httpserver.Time(a.GetSinceWallMs()))
 	it.title = "Keys of " + it.object + " stay in quarantine"
-	it.text = withReason(httpserver.Plural(len(a.GetKeys()), "key", "keys")+" cannot be reassigned without proof that the pod has terminated", a.GetDetail())
+	it.text = withReason(format.Plural(len(a.GetKeys()), "key")+" cannot be reassigned without proof that the pod has terminated", a.GetDetail())
 	if a.GetCode() == podproof.CodeRestored {
 		it.action = "Restart the pod: its next request ends the quarantine. If it no longer runs, see the runbook: Restore a backup."
 	} else {
@@ -61,7 +62,7 @@ func (c *census) unconfirmedItems() []item {
 	}
 	return []item{{
 		code: "keys-unconfirmed", title: "Keys wait for a confirmation",
-		text:    httpserver.Plural(c.unconfirmed, "imported or adopted key", "imported or adopted keys") + " cannot be assigned: another validator may still sign.",
+		text:    format.Plural(c.unconfirmed, "imported or adopted key") + " cannot be assigned: another validator may still sign.",
 		action:  "Stop that validator permanently, then run keysteward keys confirm-stopped. If it still runs, the keys are slashed.",
 		command: "keysteward keys list --state resting",
 	}}

@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // ReportPath is where [Reports] answers on the members' port.
@@ -96,10 +97,8 @@ func (r *Reports) Run(ctx context.Context, status func() node.Status) {
 	for {
 		r.collect(ctx, status())
 		r.collected()
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, reportInterval) != nil {
 			return
-		case <-time.After(reportInterval):
 		}
 	}
 }

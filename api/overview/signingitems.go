@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // refusals sums up the members' refusals, most frequent first.
@@ -50,7 +50,7 @@ func (s *snapshot) refusalItems() (items []item) {
 			it.object = cmp.Or(r.PodUID, "An unknown caller")
 		}
 		it.title = it.object + " gets no signatures: " + r.Reason
-		it.text = withReason("The remote signer refused "+httpserver.Plural(int(r.Count), "request", "requests"), r.Detail)
+		it.text = withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
 		it.action = "Check the validator client's network, clock and credentials. Its validators miss these duties."
 		items = append(items, it)
 	}

@@ -11,14 +11,15 @@ import (
 	"unicode/utf8"
 
 	"github.com/keysteward/keysteward/api/page/static"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 var formats = template.FuncMap{
 	"static": func(name string) string { return "/static/" + name + "?" + static.Version() },
 	"number": number, "count": count, "short": short, "capital": capital, "size": size,
-	"eth":     func(wei string) string { return decimal(wei, 1e18, false) },
-	"owed":    func(wei string) string { return decimal(wei, 1e18, true) },
-	"gwei":    func(wei string) string { return decimal(wei, 1e9, false) },
+	"eth":     func(wei string) string { return decimal(wei, format.ETHDigits, false) },
+	"owed":    func(wei string) string { return decimal(wei, format.ETHDigits, true) },
+	"gwei":    func(wei string) string { return decimal(wei, format.GweiDigits, false) },
 	"time":    func(t time.Time) template.HTML { return timeElement(t, "") },
 	"exact":   func(t time.Time) template.HTML { return timeElement(t, " data-seconds") },
 	"seconds": func(n int64) time.Duration { return time.Duration(n) * time.Second },
@@ -48,20 +49,16 @@ func count(n any, one, many string) string {
 }
 
 // decimal shows an amount in a larger unit, with two decimals. An amount to pay is rounded up.
-func decimal(amount string, unit int64, roundUp bool) string {
+func decimal(amount string, places int, roundUp bool) string {
 	n, valid := new(big.Int).SetString(amount, 10)
 	if !valid {
 		return ""
 	}
-	hundredths, rest := n.QuoRem(n, big.NewInt(unit/100), new(big.Int))
-	switch {
-	case rest.Sign() > 0 && roundUp:
-		hundredths.Add(hundredths, big.NewInt(1))
-	case rest.Sign() > 0 && hundredths.Sign() == 0:
+	whole, fraction, _ := strings.Cut(format.Hundredths(n, places, roundUp), ".")
+	if n.Sign() > 0 && whole+fraction == "000" {
 		return "< 0.01"
 	}
-	whole, fraction := hundredths.QuoRem(hundredths, big.NewInt(100), rest)
-	return fmt.Sprintf("%s.%02d", number(whole), fraction.Int64())
+	return number(whole) + "." + fraction
 }
 
 // billions shows gwei as ETH and wei as gwei; 0 is empty.
@@ -69,7 +66,7 @@ func billions(n uint64) string {
 	if n == 0 {
 		return ""
 	}
-	return decimal(strconv.FormatUint(n, 10), 1e9, false)
+	return decimal(strconv.FormatUint(n, 10), format.GweiDigits, false)
 }
 
 func size(n int64) string {

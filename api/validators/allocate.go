@@ -160,7 +160,7 @@ func recentlySigned(view *fsm.View, a *fsmpb.Allocation) httpserver.Answer {
 // answerGranted answers 200, or 202 for secrets that the pod must not have yet.
 func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, a *fsmpb.Allocation) (httpserver.Answer, error) {
 	view := c.Node().View()
-	granted := new(allocationAnswer(allocationOf(view.Meta(), a)))
+	granted := new(allocationOf(view.Meta(), a))
 	if body.SlashingProtection {
 		granted.SlashingProtection = s.watermarks(c.Context(), view, a)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -24,7 +24,7 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 	if a == nil && r == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "pod %s/%s has no keys and no pending request", namespace, pod)
 	}
-	status := new(podAnswer)
+	status := new(wire.PodStatus)
 	if a != nil {
 		status.Allocation = allocationOf(view.Meta(), a)
 	}
@@ -49,7 +49,7 @@ func (r reading) writeJSON(w io.Writer) error {
 	for a := range r.allocations() {
 		shown := allocationOf(m, a)
 		shown.LastSignedEpochs = r.lastSignedEpochs(a)
-		row, err := jsonbody.Marshal((*allocationAnswer)(&shown))
+		row, err := json.Marshal(&shown)
 		if err != nil {
 			return fmt.Errorf("encode an allocation: %w", err)
 		}

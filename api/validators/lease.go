@@ -6,6 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
@@ -46,10 +47,10 @@ func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(s.leaseOf(c, pod)), nil
 }
 
-func (s *Service) leaseOf(c *httpserver.Call, pod *fsmpb.Pod) *leaseAnswer {
+func (s *Service) leaseOf(c *httpserver.Call, pod *fsmpb.Pod) *wire.Lease {
 	view := c.Node().View()
 	a := view.Allocation(pod.GetNamespace(), pod.GetName())
-	return &leaseAnswer{ClusterID: view.Meta().GetClusterId(), DurationMs: s.cfg.LeaseDuration.Milliseconds(), Fence: httpserver.Int(a.GetFence()), Begun: a.GetLeaseUntilMs() > 0}
+	return &wire.Lease{ClusterID: view.Meta().GetClusterId(), DurationMs: s.cfg.LeaseDuration.Milliseconds(), Fence: httpserver.Int(a.GetFence()), Begun: a.GetLeaseUntilMs() > 0}
 }
 
 // notHolder uses a type of its own for the answer after which the pod must stop signing: unknown

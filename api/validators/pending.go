@@ -8,6 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // Reasons for pending requests, besides the codes of [fsmpb.DepositStatus].
@@ -118,15 +119,15 @@ func reasonFor(view *fsm.View, r *fsmpb.Request, a *fsmpb.Allocation, p wire.Pen
 		due, now := view.DueFor(r), view.Meta().GetClusterTimeMs()
 		left := time.Duration(httpserver.Int(due-min(due, now))) * time.Millisecond
 		reason.Detail = fmt.Sprintf("waiting for %s in quarantine instead of paying for new ones, until about %s",
-			httpserver.Plural(p.Missing, "key", "keys"), time.Now().Add(left).UTC().Format("2006-01-02 15:04:05 UTC"))
+			format.Plural(p.Missing, "key"), time.Now().Add(left).UTC().Format("2006-01-02 15:04:05 UTC"))
 	case reasonSeedMissing:
 		reason.Detail = "the cluster has no seed: run keysteward init"
 	case reasonGenerating:
-		reason.Detail = "generating " + httpserver.Plural(p.Missing, "key", "keys")
+		reason.Detail = "generating " + format.Plural(p.Missing, "key")
 	case reasonDepositing:
 		reason.Detail = fmt.Sprintf(
 			"%s pending: %d planned, %d signed, %d sent, %d included but not finalized",
-			httpserver.Plural(p.Depositing, "deposit", "deposits"),
+			format.Plural(p.Depositing, "deposit"),
 			deposits[fsmpb.DepositState_DEPOSIT_STATE_PLANNED], deposits[fsmpb.DepositState_DEPOSIT_STATE_SIGNED],
 			deposits[fsmpb.DepositState_DEPOSIT_STATE_SENT], deposits[fsmpb.DepositState_DEPOSIT_STATE_MINED],
 		)
@@ -141,7 +142,7 @@ func otherUID(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return fmt.Sprintf("the keys of this pod's earlier UID %s are quarantined until %s", a.GetPod().GetUid(), RestsUntil(m, a))
 	}
-	return fmt.Sprintf("this pod's earlier UID %s still holds %s: release them first", a.GetPod().GetUid(), httpserver.Plural(len(a.GetKeys()), "key", "keys"))
+	return fmt.Sprintf("this pod's earlier UID %s still holds %s: release them first", a.GetPod().GetUid(), format.Plural(len(a.GetKeys()), "key"))
 }
 
 // retryAfter is longer if only a person or the chain can help.

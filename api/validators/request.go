@@ -23,25 +23,6 @@ type allocationBody struct {
 	Recipient *wire.Recipient `json:"recipient"`
 }
 
-// Member implements [jsonbody.Flat]. A recipient takes the general path: encryption costs far more.
-func (b *allocationBody) Member(name []byte) (into any, number uint) {
-	switch string(name) {
-	case "namespace":
-		return &b.Namespace, 0
-	case "pod":
-		return &b.Pod, 1
-	case "podUid":
-		return &b.PodUID, 2
-	case "keys":
-		return &b.Keys, 3
-	case "remoteSigner":
-		return &b.RemoteSigner, 4
-	case "slashingProtection":
-		return &b.SlashingProtection, 5
-	}
-	return nil, 0
-}
-
 func (b *allocationBody) pod() *fsmpb.Pod {
 	return &fsmpb.Pod{Namespace: b.Namespace, Name: b.Pod, Uid: b.PodUID}
 }

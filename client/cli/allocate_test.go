@@ -16,9 +16,9 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/keys"
-	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // files returns the content of every file below a folder.
@@ -49,7 +49,7 @@ func TestAllocate(t *testing.T) {
 			if layout == string(keystore.Prysm) {
 				n = 2
 			}
-			keys := kit.Plural(int(n), "key")
+			keys := format.Plural(int(n), "key")
 			cluster := clienttest.Start(t, 3)
 			cluster.Lead(2)
 			cluster.PendingFor = 2
@@ -57,7 +57,7 @@ func TestAllocate(t *testing.T) {
 			sh := at(cluster)
 			got := sh.run(t, allocateArgs(dir, "a", strconv.FormatUint(n, 10), layout)...)
 			require.Zero(t, got.code, got.err)
-			require.Equal(t, fmt.Sprintf("pod default/a holds %s, fence 1; %s written to %s for %s\n", keys, kit.Plural(int(n), "keystore"), dir, layout), got.out)
+			require.Equal(t, fmt.Sprintf("pod default/a holds %s, fence 1; %s written to %s for %s\n", keys, format.Plural(int(n), "keystore"), dir, layout), got.out)
 			require.Contains(t, got.err, " included but not finalized (depositing)\n")
 			require.Contains(t, got.err, fmt.Sprintf("keys ready: %d of %d\n", n-1, n))
 			require.Contains(t, got.err, fmt.Sprintf("keystores encrypted: %d of %d\n", n, n))

@@ -8,9 +8,9 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Headers that pass in each direction.
@@ -33,9 +33,7 @@ func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte) (*answer,
 		if err == nil {
 			return a, nil
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if sleep.For(ctx, pause) != nil {
 			return nil, err
 		}
 	}

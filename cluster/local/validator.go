@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // validatorKeys is the number of keys of an example validator.
@@ -152,10 +153,8 @@ func newValidatorPod(ctx context.Context, cluster ClusterFile, name string) (Val
 func (v *exampleValidator) run(ctx context.Context) error {
 	fmt.Fprintf(v.out, "%s has the keys %s\n", v.Name, strings.Join(v.Keys, ", "))
 	for slot := v.chain.Slot(time.Now()) + 1; ; slot++ {
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, time.Until(v.chain.Start(slot))) != nil {
 			return nil
-		case <-time.After(time.Until(v.chain.Start(slot))):
 		}
 		for i, key := range v.Keys {
 			if slot%v.chain.SlotsPerEpoch == int64(i)%v.chain.SlotsPerEpoch {

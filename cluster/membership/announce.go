@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -39,7 +38,7 @@ type announcedKey struct {
 }
 
 func (a announcement) proto() *fsmpb.Member {
-	m := &fsmpb.Member{NodeId: a.ID, Name: a.Name, RaftAddress: a.Raft, ApiUrl: a.API, Terms: a.Terms}
+	m := &fsmpb.Member{NodeId: a.ID, Name: a.Name, RaftAddress: a.Raft, ApiUrl: a.API, DepositSettings: a.Terms}
 	for _, k := range a.Keys {
 		m.Keys = append(m.Keys, &fsmpb.KeyEncryptionKey{Id: k.ID, Public: k.Public})
 	}
@@ -190,18 +189,8 @@ func (p *peers) announce(ctx context.Context, address string, a announcement) er
 	if err != nil {
 		return fmt.Errorf("announce: %w", err)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+announcePath, bytes.NewReader(body))
-	if err != nil {
+	if _, err := link.Post(ctx, p.http, address, announcePath, body, maxPeerBody); err != nil {
 		return fmt.Errorf("announce: %w", err)
-	}
-	resp, err := p.http.Do(req)
-	if err != nil {
-		return fmt.Errorf("announce: %w", err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		detail, _ := io.ReadAll(io.LimitReader(resp.Body, maxPeerBody))
-		return fmt.Errorf("announce: %s: %s", resp.Status, bytes.TrimSpace(detail))
 	}
 	return nil
 }

@@ -66,9 +66,6 @@ func New(cfg Config) *Cluster {
 	return &Cluster{cfg: cfg, peers: newPeers(cfg)}
 }
 
-// Run is [Cluster.Run] of a new Cluster.
-func Run(ctx context.Context, cfg Config) error { return New(cfg).Run(ctx) }
-
 // Run answers other members, bootstraps or joins the cluster, and manages the members while this
 // node leads, until the context ends.
 func (c *Cluster) Run(ctx context.Context) error {

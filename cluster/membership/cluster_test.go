@@ -69,7 +69,7 @@ func TestLowestOrdinalBootstrapsCluster(t *testing.T) {
 func terms(p *testNode) map[string]string {
 	m := make(map[string]string)
 	for member := range p.node.View().Members() {
-		m[member.GetName()] = member.GetTerms()
+		m[member.GetName()] = member.GetDepositSettings()
 	}
 	return m
 }
@@ -264,7 +264,7 @@ func TestRunRejectsInvalidURL(t *testing.T) {
 	p.open()
 	cfg := p.config()
 	cfg.API, cfg.Logger = "localhost:80", nil
-	require.ErrorIs(t, Run(t.Context(), cfg), errAnnouncement)
+	require.ErrorIs(t, New(cfg).Run(t.Context()), errAnnouncement)
 }
 
 func TestLagOfUnreachableMemberIsUnknown(t *testing.T) {

@@ -50,7 +50,7 @@ func (c *joinContext) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	case q.HasState && !q.Joining:
 		return answer(verdictRemoved, "%s is no longer a member of cluster %s", q.ID, c.clusterID)
 	case !c.canJoin(q):
-		return answer(verdictRefused, "%s at %s is not in --peers and does not continue their series: an operator must add it (keysteward cluster join %s)", q.Name, q.Raft, q.Raft)
+		return answer(verdictRefused, "%s at %s is not in --peers and does not match their pattern (name-N): an operator must add it (keysteward cluster join %s)", q.Name, q.Raft, q.Raft)
 	case !c.withinReplicas(q.Name):
 		return answer(verdictWait, "%s exceeds the configured number of replicas, %d", q.Name, c.replicaCount)
 	case q.ClusterID == "":

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -70,11 +71,10 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 // if an operator has named the address, and the node advertises it.
 func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (moved bool, problem string) {
 	old, err := p.identity(ctx, m.Address)
-	_, vacant := errors.AsType[connectError](err)
 	switch {
 	case ctx.Err() != nil:
 		return false, "the check of " + m.Address + " was interrupted"
-	case vacant, err == nil && old.ID != m.ID:
+	case errors.Is(err, link.ErrVacant), err == nil && old.ID != m.ID:
 	case err != nil:
 		return false, fmt.Sprintf("%s is at %s, but a program that may be the same member still listens at its old address %s: stop that one",
 			m.ID, address, m.Address)

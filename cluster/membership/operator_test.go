@@ -43,7 +43,7 @@ func TestOperatorAddsAndRemovesNodeOfAnyName(t *testing.T) {
 	join := func(l *testNode) error { return err2(l.cluster.Join(t.Context(), alice(), west.address)) }
 	requireKept(t, led(t, founders, join), node.CannotJoin, "does not answer")
 	west.up()
-	requireWaits(t, west, "not in --peers and does not continue their series")
+	requireWaits(t, west, "not in --peers and does not match their pattern (name-N)")
 	require.NoError(t, led(t, founders, join))
 	requireMembers(t, list...)
 	id := west.node.ID()

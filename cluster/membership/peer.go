@@ -82,28 +82,10 @@ func newPeers(cfg Config) *peers {
 	if p.report == nil {
 		p.report = new(Report)
 	}
-	p.http = &http.Client{
-		Timeout:       peerTimeout,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
-			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-				conn, err := cfg.Link.Dial(ctx, address)
-				if err != nil {
-					return nil, connectError{err}
-				}
-				return conn, nil
-			},
-			DisableKeepAlives: true,
-		},
-	}
+	p.http = cfg.Link.Client(0)
+	p.http.Timeout = peerTimeout
 	return p
 }
-
-// connectError says that nothing listens at an address, or with TLS nothing that has a member's certificate for it.
-type connectError struct{ error }
-
-// Unwrap returns the cause.
-func (e connectError) Unwrap() error { return e.error }
 
 // connKey is the key of the connection in a request's context.
 type connKey struct{}

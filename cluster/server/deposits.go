@@ -69,7 +69,7 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.StringVar(&o.contract, "deposit-contract", "", "deposit contract of a custom network, 0x…")
 	f.StringVar(&o.forkVersion, "fork-version", "", "genesis fork version of a custom network, 0x and 8 hex digits")
 	f.Uint64Var(&o.confirmations, "confirmations", 0, "blocks until a deposit is final, on a custom network (default: the finalized block)")
-	f.Uint64Var(&o.startBlock, "deposit-start-block", 0, "first block to search for deposits, such as the one that created the deposit contract; if the contract took deposits before it, none are made without --seed-unused-before-start-block")
+	f.Uint64Var(&o.startBlock, "deposit-start-block", 0, "first block to search for deposits, such as the one that created the deposit contract; if the contract has older deposits, also set --seed-unused-before-start-block")
 	f.BoolVar(&o.unusedBefore, "seed-unused-before-start-block", false, "confirm that keys of this seed have no deposits before --deposit-start-block; if they have, they are deposited twice")
 	f.BoolVar(&o.indexAll, "index-all-deposits", false, "read all earlier deposits from the execution client, even with --beacon-api; it must keep all logs")
 	f.UintSliceVar(&o.startIndexes, "seed-start-indexes", nil, "key indexes of the seed from which to search for existing deposits, besides 0 and round numbers; also after keysteward init")

@@ -95,7 +95,7 @@ func (o *listenOptions) founders(name string) ([]membership.Peer, error) {
 		}
 	}
 	if !o.invited && !membership.PatternOf(peers).Matches(self) {
-		return nil, fmt.Errorf("--peers does not include this node: %s at %s does not continue their series; add it to --peers, or set --invited and let an operator add it", self.Name, self.Raft)
+		return nil, fmt.Errorf("--peers does not include this node: %s at %s does not match their pattern (name-N); add it to --peers, or set --invited and let an operator add it", self.Name, self.Raft)
 	}
 	return peers, nil
 }

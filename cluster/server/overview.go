@@ -2,9 +2,7 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"maps"
-	"net"
 	"net/http"
 	"time"
 
@@ -18,10 +16,7 @@ import (
 
 // addOverview prepares the exchange of reports with the other members.
 func (o *options) addOverview(c *components, d deposits.Config) {
-	c.members = &http.Transport{
-		DialContext:     func(ctx context.Context, _, address string) (net.Conn, error) { return c.link.Dial(ctx, address) },
-		IdleConnTimeout: time.Minute, DisableCompression: true,
-	}
+	c.members = c.link.Client(time.Minute).Transport
 	c.overview = overview.Config{
 		Network: o.deposits.network,
 		Reports: overview.NewReports(func() overview.Report { return c.ownReport(o.version) }, c.members),

@@ -24,7 +24,7 @@ func (t *tlsOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&t.api.CA, "tls-client-ca", "", "CAs of client certificates (PEM); without it, callers can only use tokens")
 	f.StringVar(&t.raft.Cert, "raft-tls-cert", "", "certificate chain for connections between members (PEM); for server and client authentication, and for the host of --advertise-raft")
 	f.StringVar(&t.raft.Key, "raft-tls-key", "", "private key of --raft-tls-cert (PEM); must not be accessible to all users")
-	f.StringVar(&t.raft.CA, "raft-tls-ca", "", "CAs that issue certificates to members and to nobody else (PEM)")
+	f.StringVar(&t.raft.CA, "raft-tls-ca", "", "CAs that issue certificates to members and to no other party (PEM)")
 }
 
 func (t *tlsOptions) check(listen *listenOptions) error {

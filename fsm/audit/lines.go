@@ -57,14 +57,6 @@ func (l Line) Append(to []byte) ([]byte, error) {
 	return append(append(to, text...), '\n'), nil
 }
 
-// LastSeq is the sequence number that the file has reached with this line.
-func (l Line) LastSeq() uint64 {
-	if l.Gap != nil {
-		return l.Gap.Last
-	}
-	return l.Record.Seq
-}
-
 // ParseLine reads a line without its line break. Its JSON must be exactly what [Line.Encode]
 // writes, so that a line contains nothing that no hash covers.
 func ParseLine(text []byte) (Line, error) {

@@ -3063,9 +3063,9 @@ type UpdateKeyring struct {
 	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Version of the data key that encrypts from now on, and of the oldest one in the
 	// keyring.
-	CurrentTerm uint32               `protobuf:"varint,3,opt,name=current_term,json=currentTerm,proto3" json:"current_term,omitempty"`
-	OldestTerm  uint32               `protobuf:"varint,4,opt,name=oldest_term,json=oldestTerm,proto3" json:"oldest_term,omitempty"`
-	Change      UpdateKeyring_Change `protobuf:"varint,5,opt,name=change,proto3,enum=keysteward.fsm.v1.UpdateKeyring_Change" json:"change,omitempty"`
+	CurrentVersion uint32               `protobuf:"varint,3,opt,name=current_version,json=currentVersion,proto3" json:"current_version,omitempty"`
+	OldestVersion  uint32               `protobuf:"varint,4,opt,name=oldest_version,json=oldestVersion,proto3" json:"oldest_version,omitempty"`
+	Change         UpdateKeyring_Change `protobuf:"varint,5,opt,name=change,proto3,enum=keysteward.fsm.v1.UpdateKeyring_Change" json:"change,omitempty"`
 	// Key-encryption key that was added, removed or wrapped for.
 	Key           string `protobuf:"bytes,6,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3116,16 +3116,16 @@ func (x *UpdateKeyring) GetRevision() uint64 {
 	return 0
 }
 
-func (x *UpdateKeyring) GetCurrentTerm() uint32 {
+func (x *UpdateKeyring) GetCurrentVersion() uint32 {
 	if x != nil {
-		return x.CurrentTerm
+		return x.CurrentVersion
 	}
 	return 0
 }
 
-func (x *UpdateKeyring) GetOldestTerm() uint32 {
+func (x *UpdateKeyring) GetOldestVersion() uint32 {
 	if x != nil {
-		return x.OldestTerm
+		return x.OldestVersion
 	}
 	return 0
 }
@@ -6701,13 +6701,13 @@ type SealState struct {
 	// Grows with every change of the keyring; 0 without one.
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Version of the data key that encrypts, and of the oldest one in the keyring.
-	CurrentTerm uint32 `protobuf:"varint,2,opt,name=current_term,json=currentTerm,proto3" json:"current_term,omitempty"`
-	OldestTerm  uint32 `protobuf:"varint,3,opt,name=oldest_term,json=oldestTerm,proto3" json:"oldest_term,omitempty"`
+	CurrentVersion uint32 `protobuf:"varint,2,opt,name=current_version,json=currentVersion,proto3" json:"current_version,omitempty"`
+	OldestVersion  uint32 `protobuf:"varint,3,opt,name=oldest_version,json=oldestVersion,proto3" json:"oldest_version,omitempty"`
 	// When the current data key was first used, by cluster time and by wall clock.
 	SinceMs     uint64 `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	SinceWallMs int64  `protobuf:"varint,5,opt,name=since_wall_ms,json=sinceWallMs,proto3" json:"since_wall_ms,omitempty"`
 	// By version, ascending; unused ones may be absent.
-	Terms []*SealTerm `protobuf:"bytes,6,rep,name=terms,proto3" json:"terms,omitempty"`
+	Versions []*DataKeyUse `protobuf:"bytes,6,rep,name=versions,proto3" json:"versions,omitempty"`
 	// Ciphertexts of older data keys are refused: a removed key-encryption key can
 	// open them.
 	NewestRemoval uint32 `protobuf:"varint,7,opt,name=newest_removal,json=newestRemoval,proto3" json:"newest_removal,omitempty"`
@@ -6752,16 +6752,16 @@ func (x *SealState) GetRevision() uint64 {
 	return 0
 }
 
-func (x *SealState) GetCurrentTerm() uint32 {
+func (x *SealState) GetCurrentVersion() uint32 {
 	if x != nil {
-		return x.CurrentTerm
+		return x.CurrentVersion
 	}
 	return 0
 }
 
-func (x *SealState) GetOldestTerm() uint32 {
+func (x *SealState) GetOldestVersion() uint32 {
 	if x != nil {
-		return x.OldestTerm
+		return x.OldestVersion
 	}
 	return 0
 }
@@ -6780,9 +6780,9 @@ func (x *SealState) GetSinceWallMs() int64 {
 	return 0
 }
 
-func (x *SealState) GetTerms() []*SealTerm {
+func (x *SealState) GetVersions() []*DataKeyUse {
 	if x != nil {
-		return x.Terms
+		return x.Versions
 	}
 	return nil
 }
@@ -6794,10 +6794,10 @@ func (x *SealState) GetNewestRemoval() uint32 {
 	return 0
 }
 
-// SealTerm is the use of one data key.
-type SealTerm struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Term  uint32                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+// DataKeyUse is the use of one data key.
+type DataKeyUse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// Ciphertexts of the state under this data key.
 	Records uint64 `protobuf:"varint,2,opt,name=records,proto3" json:"records,omitempty"`
 	// How often it encrypted something.
@@ -6806,20 +6806,20 @@ type SealTerm struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SealTerm) Reset() {
-	*x = SealTerm{}
+func (x *DataKeyUse) Reset() {
+	*x = DataKeyUse{}
 	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SealTerm) String() string {
+func (x *DataKeyUse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SealTerm) ProtoMessage() {}
+func (*DataKeyUse) ProtoMessage() {}
 
-func (x *SealTerm) ProtoReflect() protoreflect.Message {
+func (x *DataKeyUse) ProtoReflect() protoreflect.Message {
 	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -6831,26 +6831,26 @@ func (x *SealTerm) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SealTerm.ProtoReflect.Descriptor instead.
-func (*SealTerm) Descriptor() ([]byte, []int) {
+// Deprecated: Use DataKeyUse.ProtoReflect.Descriptor instead.
+func (*DataKeyUse) Descriptor() ([]byte, []int) {
 	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{67}
 }
 
-func (x *SealTerm) GetTerm() uint32 {
+func (x *DataKeyUse) GetVersion() uint32 {
 	if x != nil {
-		return x.Term
+		return x.Version
 	}
 	return 0
 }
 
-func (x *SealTerm) GetRecords() uint64 {
+func (x *DataKeyUse) GetRecords() uint64 {
 	if x != nil {
 		return x.Records
 	}
 	return 0
 }
 
-func (x *SealTerm) GetUses() uint64 {
+func (x *DataKeyUse) GetUses() uint64 {
 	if x != nil {
 		return x.Uses
 	}
@@ -7111,7 +7111,7 @@ type Member struct {
 	ApiUrl      string                 `protobuf:"bytes,4,opt,name=api_url,json=apiUrl,proto3" json:"api_url,omitempty"`
 	// Deposit settings of its flags: network, amount and withdrawal. Empty if it
 	// makes no deposits.
-	Terms string `protobuf:"bytes,5,opt,name=terms,proto3" json:"terms,omitempty"`
+	DepositSettings string `protobuf:"bytes,5,opt,name=deposit_settings,json=depositSettings,proto3" json:"deposit_settings,omitempty"`
 	// Key-encryption keys of the node.
 	Keys          []*KeyEncryptionKey `protobuf:"bytes,10,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -7176,9 +7176,9 @@ func (x *Member) GetApiUrl() string {
 	return ""
 }
 
-func (x *Member) GetTerms() string {
+func (x *Member) GetDepositSettings() string {
 	if x != nil {
-		return x.Terms
+		return x.DepositSettings
 	}
 	return ""
 }
@@ -13098,13 +13098,12 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\fRemoveMember\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"(\n" +
 	"\x0eInstallKeyring\x12\x16\n" +
-	"\x06sealed\x18\x01 \x01(\fR\x06sealed\"\xd7\x02\n" +
+	"\x06sealed\x18\x01 \x01(\fR\x06sealed\"\xe3\x02\n" +
 	"\rUpdateKeyring\x12\x16\n" +
 	"\x06sealed\x18\x01 \x01(\fR\x06sealed\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision\x12!\n" +
-	"\fcurrent_term\x18\x03 \x01(\rR\vcurrentTerm\x12\x1f\n" +
-	"\voldest_term\x18\x04 \x01(\rR\n" +
-	"oldestTerm\x12?\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12'\n" +
+	"\x0fcurrent_version\x18\x03 \x01(\rR\x0ecurrentVersion\x12%\n" +
+	"\x0eoldest_version\x18\x04 \x01(\rR\roldestVersion\x12?\n" +
 	"\x06change\x18\x05 \x01(\x0e2'.keysteward.fsm.v1.UpdateKeyring.ChangeR\x06change\x12\x10\n" +
 	"\x03key\x18\x06 \x01(\tR\x03key\"{\n" +
 	"\x06Change\x12\x16\n" +
@@ -13418,18 +13417,18 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\"8\n" +
 	"\x06Staged\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\rR\bsequence\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\x84\x02\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\x98\x02\n" +
 	"\tSealState\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\x12!\n" +
-	"\fcurrent_term\x18\x02 \x01(\rR\vcurrentTerm\x12\x1f\n" +
-	"\voldest_term\x18\x03 \x01(\rR\n" +
-	"oldestTerm\x12\x19\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12'\n" +
+	"\x0fcurrent_version\x18\x02 \x01(\rR\x0ecurrentVersion\x12%\n" +
+	"\x0eoldest_version\x18\x03 \x01(\rR\roldestVersion\x12\x19\n" +
 	"\bsince_ms\x18\x04 \x01(\x04R\asinceMs\x12\"\n" +
-	"\rsince_wall_ms\x18\x05 \x01(\x03R\vsinceWallMs\x121\n" +
-	"\x05terms\x18\x06 \x03(\v2\x1b.keysteward.fsm.v1.SealTermR\x05terms\x12%\n" +
-	"\x0enewest_removal\x18\a \x01(\rR\rnewestRemoval\"L\n" +
-	"\bSealTerm\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\rR\x04term\x12\x18\n" +
+	"\rsince_wall_ms\x18\x05 \x01(\x03R\vsinceWallMs\x129\n" +
+	"\bversions\x18\x06 \x03(\v2\x1d.keysteward.fsm.v1.DataKeyUseR\bversions\x12%\n" +
+	"\x0enewest_removal\x18\a \x01(\rR\rnewestRemoval\"T\n" +
+	"\n" +
+	"DataKeyUse\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\arecords\x18\x02 \x01(\x04R\arecords\x12\x12\n" +
 	"\x04uses\x18\x03 \x01(\x04R\x04uses\"\xf3\x01\n" +
 	"\n" +
@@ -13455,13 +13454,13 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\fblock_number\x18\x02 \x01(\x04R\vblockNumber\x12 \n" +
 	"\vcredentials\x18\x03 \x01(\fR\vcredentials\x12\x1f\n" +
 	"\vamount_gwei\x18\x04 \x01(\x04R\n" +
-	"amountGwei\"\xc0\x01\n" +
+	"amountGwei\"\xd5\x01\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
 	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\x12\x17\n" +
-	"\aapi_url\x18\x04 \x01(\tR\x06apiUrl\x12\x14\n" +
-	"\x05terms\x18\x05 \x01(\tR\x05terms\x127\n" +
+	"\aapi_url\x18\x04 \x01(\tR\x06apiUrl\x12)\n" +
+	"\x10deposit_settings\x18\x05 \x01(\tR\x0fdepositSettings\x127\n" +
 	"\x04keys\x18\n" +
 	" \x03(\v2#.keysteward.fsm.v1.KeyEncryptionKeyR\x04keys\":\n" +
 	"\x10KeyEncryptionKey\x12\x0e\n" +
@@ -14218,7 +14217,7 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*Staging)(nil),                  // 80: keysteward.fsm.v1.Staging
 	(*Staged)(nil),                   // 81: keysteward.fsm.v1.Staged
 	(*SealState)(nil),                // 82: keysteward.fsm.v1.SealState
-	(*SealTerm)(nil),                 // 83: keysteward.fsm.v1.SealTerm
+	(*DataKeyUse)(nil),               // 83: keysteward.fsm.v1.DataKeyUse
 	(*SeedSearch)(nil),               // 84: keysteward.fsm.v1.SeedSearch
 	(*FinalBlock)(nil),               // 85: keysteward.fsm.v1.FinalBlock
 	(*Stake)(nil),                    // 86: keysteward.fsm.v1.Stake
@@ -14416,7 +14415,7 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	25,  // 119: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
 	79,  // 120: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
 	80,  // 121: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	83,  // 122: keysteward.fsm.v1.SealState.terms:type_name -> keysteward.fsm.v1.SealTerm
+	83,  // 122: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
 	88,  // 123: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
 	0,   // 124: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
 	91,  // 125: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod

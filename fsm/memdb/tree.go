@@ -124,18 +124,6 @@ func (t *tree) Min() (entry, bool) {
 	return n.entries[0], true
 }
 
-// Max returns the last entry.
-func (t *tree) Max() (entry, bool) {
-	if t.size == 0 {
-		return entry{}, false
-	}
-	n := t.root
-	for len(n.children) > 0 {
-		n = n.children[len(n.children)-1]
-	}
-	return n.entries[len(n.entries)-1], true
-}
-
 // AscendGreaterOrEqual calls yield for the entries that are not less than from, in order, until it returns
 // false.
 func (t *tree) AscendGreaterOrEqual(from entry, yield func(entry) bool) {

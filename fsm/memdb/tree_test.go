@@ -151,3 +151,15 @@ func TestClonesKeepReplacedRows(t *testing.T) {
 		require.Equal(t, e.row, kept.row)
 	}
 }
+
+// Max returns the last entry.
+func (t *tree) Max() (entry, bool) {
+	if t.size == 0 {
+		return entry{}, false
+	}
+	n := t.root
+	for len(n.children) > 0 {
+		n = n.children[len(n.children)-1]
+	}
+	return n.entries[len(n.entries)-1], true
+}

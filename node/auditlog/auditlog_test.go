@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/sleep"
@@ -136,12 +135,12 @@ func TestGapsAreSaid(t *testing.T) {
 	gap := lines[3].Gap
 	require.NotNil(t, gap)
 	require.Equal(t, []uint64{4, 8}, []uint64{gap.First, gap.Last}, "%+v", gap)
-	require.Equal(t, s.machine.View().AuditAnchor().Hash, gap.Anchor)
+	require.Equal(t, s.Machine.View().AuditAnchor().Hash, gap.Anchor)
 	chain := audit.NewChain(audit.Head{Seq: gap.Last, Hash: gap.Anchor})
 	for _, l := range lines[4:] {
 		require.NoError(t, chain.Next(*l.Record))
 	}
-	require.Equal(t, s.machine.View().AuditHead(), chain.Head())
+	require.Equal(t, s.Machine.View().AuditHead(), chain.Head())
 }
 
 // TestFileNotesAnotherHistory: after a restore, the same numbers belong to other records. The file contains a note
@@ -151,9 +150,7 @@ func TestFileNotesAnotherHistory(t *testing.T) {
 	s := newStage(t)
 	s.change(5)
 	s.ship()
-	s.machine, s.index, s.spare = fsm.New(), 0, 100
-	other := newStage(t)
-	s.machine, s.index = other.machine, other.index
+	s.State, s.spare = newStage(t).State, 100
 	s.change(2)
 	s.ship()
 	require.Len(t, s.lines(s.path()), 6, "shorter than the file: nothing is known yet")
@@ -203,17 +200,17 @@ func TestRecoveryAfterAMissingFolder(t *testing.T) {
 func TestRecordsAfterARestoreAreWrittenOnce(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
-	s.apply(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	s.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
 	var data bytes.Buffer
-	view := s.machine.View()
+	view := s.Machine.View()
 	_, err := view.WriteTo(&data)
 	require.NoError(t, err)
 	s.change(50)
 	s.ship()
 	before := len(s.lines(s.path()))
 	sum := sha256.Sum256(data.Bytes())
-	s.apply(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data.Bytes()}}})
-	s.apply(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+	s.Must(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data.Bytes()}}})
+	s.Must(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
 		RestoreId: "r", Sha256: sum[:], Index: view.Meta().GetAppliedIndex(), ClusterId: "c",
 	}}})
 	s.ship()
@@ -222,7 +219,7 @@ func TestRecordsAfterARestoreAreWrittenOnce(t *testing.T) {
 	require.EqualValues(t, 1, lines[before+1].Record.Seq)
 	require.Equal(t, "restore.finish", lines[len(lines)-1].Record.Action)
 	s.open()
-	s.apply(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n"}}})
+	s.Must(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n"}}})
 	s.ship()
 	require.Len(t, s.lines(s.path()), len(lines)+1, "said once")
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/encoding/protodelim"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -24,8 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // stage is a state machine whose audit records are written to files in a folder.
 type stage struct {
 	*testing.T
-	machine *fsm.StateMachine
-	index   uint64
+	*fsmtest.State
 	spare   uint32
 	dir     string
 	shipper *Shipper
@@ -33,8 +32,7 @@ type stage struct {
 
 func newStage(t *testing.T) *stage {
 	t.Helper()
-	s := &stage{T: t, machine: fsm.New(), dir: t.TempDir()}
-	s.apply(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n", NewClusterId: "c"}}})
+	s := &stage{T: t, State: fsmtest.New("c"), dir: t.TempDir()}
 	s.open()
 	t.Cleanup(func() { require.NoError(t, s.shipper.Close()) })
 	return s
@@ -45,7 +43,7 @@ func (s *stage) path() string { return filepath.Join(s.dir, "audit.jsonl") }
 func (s *stage) config() Config {
 	return Config{
 		Path: s.path(), StateFile: filepath.Join(s.dir, "place"), Metrics: prometheus.NewRegistry(),
-		View: func() *fsm.View { return s.machine.View() },
+		View: func() *fsm.View { return s.Machine.View() },
 	}
 }
 
@@ -60,23 +58,12 @@ func (s *stage) open() {
 	require.NoError(s, err)
 }
 
-func (s *stage) apply(cmd *fsmpb.Command) {
-	s.Helper()
-	s.index++
-	cmd.Version, cmd.Session = fsm.CommandVersion, 1
-	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
-	require.NoError(s, err)
-	results, err := s.machine.Apply(s.index, 1, entry)
-	require.NoError(s, err)
-	require.NoError(s, results[0].Err())
-}
-
 // change creates n records.
 func (s *stage) change(n int) {
 	s.Helper()
 	for range n {
 		s.spare++
-		s.apply(&fsmpb.Command{
+		s.Must(&fsmpb.Command{
 			Caller: &fsmpb.Caller{Name: "a <b> & \u2028", Role: "admin"},
 			Body:   &fsmpb.Command_SetSpareKeys{SetSpareKeys: &fsmpb.SetSpareKeys{Keys: s.spare}},
 		})
@@ -88,7 +75,7 @@ func (s *stage) ship() {
 	s.Helper()
 	for more := true; more; {
 		var err error
-		more, err = s.shipper.ship(s.machine.View())
+		more, err = s.shipper.ship(s.Machine.View())
 		require.NoError(s, err)
 	}
 }
@@ -114,7 +101,7 @@ func (s *stage) requireAll(first uint64, paths ...string) {
 		got = append(got, s.lines(p)...)
 	}
 	var want []audit.Line
-	for a := range s.machine.View().Audit(first) {
+	for a := range s.Machine.View().Audit(first) {
 		r := fsm.AuditRecord(a)
 		want = append(want, audit.Line{Record: &r})
 	}
@@ -126,11 +113,11 @@ func (s *stage) restore(more int, kept uint64) {
 	s.Helper()
 	s.change(more)
 	var all bytes.Buffer
-	_, err := s.machine.View().WriteTo(&all)
+	_, err := s.Machine.View().WriteTo(&all)
 	require.NoError(s, err)
-	s.machine = fsm.New()
-	require.NoError(s, s.machine.Restore(forget(s.T, &all, kept)))
-	require.NoError(s, s.machine.View().Check())
+	s.Machine = fsm.New()
+	require.NoError(s, s.Machine.Restore(forget(s.T, &all, kept)))
+	require.NoError(s, s.Machine.View().Check())
 }
 
 // forget removes old records from a snapshot, as the state machine does.

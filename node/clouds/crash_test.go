@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 )
 
 // trap acts at one of the leader's steps, which are its requests to Kubernetes and its proposals.
@@ -65,8 +66,8 @@ func counts(r *http.Request) bool {
 }
 
 // before acts before a step, or instead of it.
-func (x *trap) before(in *session) func(*Config) {
-	in.before = func(*fsmpb.Command) bool { return x.step() }
+func (x *trap) before(in *fsmtest.Session) func(*Config) {
+	in.Before = func(*fsmpb.Command) bool { return x.step() }
 	return func(c *Config) {
 		c.wrap = func(next http.RoundTripper) http.RoundTripper {
 			return tripper(func(r *http.Request) (*http.Response, error) {
@@ -80,8 +81,8 @@ func (x *trap) before(in *session) func(*Config) {
 }
 
 // after acts after a step, before the leader receives its result.
-func (x *trap) after(in *session) func(*Config) {
-	in.after = func(*fsmpb.Command) bool { return x.step() }
+func (x *trap) after(in *fsmtest.Session) func(*Config) {
+	in.After = func(*fsmpb.Command) bool { return x.step() }
 	return func(c *Config) {
 		c.wrap = func(next http.RoundTripper) http.RoundTripper {
 			return tripper(func(r *http.Request) (*http.Response, error) {
@@ -192,7 +193,7 @@ func testLeaderDies(t *testing.T, s *scene) {
 	t.Helper()
 	walk(t, s, func(s *scene, step int, ask func(*scene)) bool {
 		ask(s)
-		in := s.begin()
+		in := s.Begin()
 		dead, die := context.WithCancel(t.Context())
 		defer die()
 		x := newTrap(step, func() bool { die(); return false })
@@ -209,7 +210,7 @@ func testAnswerLost(t *testing.T, s *scene) {
 	t.Helper()
 	walk(t, s, func(s *scene, step int, ask func(*scene)) bool {
 		ask(s)
-		in := s.begin()
+		in := s.Begin()
 		x := newTrap(step, func() bool { return false })
 		s.leadIn(in, x.after(in))
 		s.untilIdle(nil)
@@ -222,7 +223,7 @@ func testLeaderPaused(t *testing.T, s *scene) {
 	t.Helper()
 	walk(t, s, func(s *scene, step int, ask func(*scene)) bool {
 		ask(s)
-		in := s.begin()
+		in := s.Begin()
 		awake := make(chan struct{})
 		x := newTrap(step, func() bool { <-awake; return true })
 		_, stop := s.leadIn(in, x.before(in))

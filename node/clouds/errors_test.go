@@ -24,8 +24,8 @@ func testForeignRequest(t *testing.T, s *scene) {
 	s.cloud("c", []int{0})
 	s.instantiate("c")
 	name := ""
-	in := s.begin()
-	in.before = func(cmd *fsmpb.Command) bool {
+	in := s.Begin()
+	in.Before = func(cmd *fsmpb.Command) bool {
 		install := cmd.GetInstallCloudKey()
 		if install == nil || name != "" {
 			return true
@@ -63,8 +63,8 @@ func testForbidden(t *testing.T, s *scene) {
 	t.Helper()
 	user := s.id() + "-limited"
 	s.register("k0", s.kube[0].UserKubeconfig(user, requesting...), true)
-	in := s.begin()
-	in.before = func(cmd *fsmpb.Command) bool { // as if a report of the reason came after the certificate
+	in := s.Begin()
+	in.Before = func(cmd *fsmpb.Command) bool { // as if a report of the reason came after the certificate
 		for _, o := range cmd.GetObserveCertificates().GetObservations() {
 			if o.GetKind() == fsmpb.CertificateObservation_KIND_ISSUED {
 				o.Code = CodeForbidden

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -17,16 +16,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 	"github.com/keysteward/keysteward/node/seal"
 )
-
-var errOutcomeUnknown = errors.New("outcome unknown")
 
 const (
 	// patience is the longest wait for something that should take a moment.
@@ -41,8 +38,8 @@ const (
 // clusters registered as k0, k1, and so on. Scenes can share clusters, because each has its own
 // cluster ID.
 type scene struct {
-	t       testing.TB
-	machine *fsm.StateMachine
+	t testing.TB
+	*fsmtest.State
 	sealer  *seal.Sealer
 	secrets *Secrets
 	cfg     Config
@@ -50,19 +47,15 @@ type scene struct {
 	stops   []func() // of controllers
 
 	patience time.Duration
-
-	mu    sync.Mutex
-	index uint64
-	term  uint64
 }
 
 var sceneCount atomic.Int64
 
 func newScene(t testing.TB, kube ...*kubetest.Cluster) *scene {
 	t.Helper()
-	s := &scene{t: t, machine: fsm.New(), kube: kube, patience: patience}
-	s.begin(fmt.Sprintf("scene-%d", sceneCount.Add(1)))
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	s := &scene{t: t, State: fsmtest.New(fmt.Sprintf("scene-%d", sceneCount.Add(1))), kube: kube, patience: patience}
+	s.Caller, s.Clock = &fsmpb.Caller{Name: "operator", Role: "admin"}, func() int64 { return time.Now().UnixMilli() }
+	s.RaiseFeatureLevel()
 	path := filepath.Join(t.TempDir(), "kek")
 	require.NoError(t, os.WriteFile(path, []byte(hex.EncodeToString(bytes.Repeat([]byte{7}, seal.KeySize))), 0o600))
 	kek, err := seal.ParseKEK("file:" + path)
@@ -89,17 +82,6 @@ func named(name string) *fsmpb.Metadata { return &fsmpb.Metadata{Name: name} }
 
 func (s *scene) id() string { return s.View().Meta().GetClusterId() }
 
-// View implements Session for the operator.
-func (s *scene) View() *fsm.View { return s.machine.View() }
-
-// Propose implements Session for the operator.
-func (s *scene) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
-	s.mu.Lock()
-	in := &session{scene: s, term: s.term}
-	s.mu.Unlock()
-	return in.Propose(ctx, cmd)
-}
-
 func (s *scene) propose(cmd *fsmpb.Command) any {
 	s.t.Helper()
 	value, err := s.Propose(s.t.Context(), cmd)
@@ -107,69 +89,13 @@ func (s *scene) propose(cmd *fsmpb.Command) any {
 	return value
 }
 
-// begin starts a new leader's session and ends all earlier ones.
-func (s *scene) begin(newID ...string) *session {
-	s.t.Helper()
-	s.mu.Lock()
-	s.term++
-	in := &session{scene: s, term: s.term}
-	s.mu.Unlock()
-	begin := &fsmpb.BeginSession{NodeId: "n", NewClusterId: "none"}
-	if len(newID) > 0 {
-		begin.NewClusterId = newID[0]
-	}
-	_, err := in.Propose(s.t.Context(), &fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: begin}})
-	require.NoError(s.t, err)
-	return in
-}
-
-func (s *scene) apply(cmd *fsmpb.Command) fsm.Result {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
-	if err != nil {
-		panic(err)
-	}
-	s.index++
-	results, err := s.machine.Apply(s.index, s.term, entry)
-	if err != nil {
-		panic(err)
-	}
-	return results[0]
-}
-
-// session is a leadership session. Its hooks can fail a proposal before it is applied, or lose its
-// result.
-type session struct {
-	*scene
-	term   uint64
-	before func(*fsmpb.Command) bool
-	after  func(*fsmpb.Command) bool
-}
-
-// Propose implements Session.
-func (s *session) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
-	cmd.Version, cmd.Session, cmd.WallMs = fsm.CommandVersion, s.term, time.Now().UnixMilli()
-	if cmd.Caller == nil {
-		cmd.Caller = &fsmpb.Caller{Name: "operator", Role: "admin"}
-	}
-	if s.before != nil && !s.before(cmd) || ctx.Err() != nil {
-		return nil, errOutcomeUnknown
-	}
-	result := s.apply(cmd)
-	if s.after != nil && !s.after(cmd) {
-		return nil, errOutcomeUnknown
-	}
-	return result.Value, result.Err()
-}
-
 // lead runs a new controller in a new session until the test ends or stop is called.
 func (s *scene) lead(changes ...func(*Config)) (d *Controller, stop func()) {
 	s.t.Helper()
-	return s.leadIn(s.begin(), changes...)
+	return s.leadIn(s.Begin(), changes...)
 }
 
-func (s *scene) leadIn(in *session, changes ...func(*Config)) (d *Controller, stop func()) {
+func (s *scene) leadIn(in *fsmtest.Session, changes ...func(*Config)) (d *Controller, stop func()) {
 	s.t.Helper()
 	cfg := s.cfg
 	for _, change := range changes {

@@ -17,8 +17,8 @@ import (
 // before the task gets its response.
 func testResultIsLogged(t *testing.T, s *scene) {
 	t.Helper()
-	lines, in, leads := &logtest.Log{}, s.begin(), make(chan *Controller, 1)
-	in.after = func(cmd *fsmpb.Command) bool {
+	lines, in, leads := &logtest.Log{}, s.Begin(), make(chan *Controller, 1)
+	in.After = func(cmd *fsmpb.Command) bool {
 		if len(cmd.GetObserveCertificates().GetObservations()) > 0 {
 			d := <-leads
 			leads <- d

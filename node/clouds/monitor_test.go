@@ -137,7 +137,7 @@ func testMonitorLeaderDies(t *testing.T, s emco) {
 	s.describe()
 	for step, more := 1, true; more; step++ {
 		s.instantiate("c")
-		in, x := s.begin(), newTrap(step, func() bool { return false })
+		in, x := s.Begin(), newTrap(step, func() bool { return false })
 		_, stop := s.leadIn(in, x.before(in))
 		s.untilIdle(x.sprung)
 		stop()

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 )
 
 type fault int
@@ -25,7 +26,7 @@ const (
 )
 
 // atRsyncSteps sets a trap at proposals, writes to etcd and calls to rsync.
-func (x *trap) atRsyncSteps(in *session, after bool) func(*Config) {
+func (x *trap) atRsyncSteps(in *fsmtest.Session, after bool) func(*Config) {
 	if after {
 		x.after(in)
 	} else {
@@ -89,7 +90,7 @@ func rsyncFaults(kind fault) func(*testing.T, emco) {
 // leadWithFault runs a leader up to the fault, or to the end if it survives that.
 func (s *emco) leadWithFault(kind fault, step int) (sprung bool, resume func()) {
 	paused, wake := context.WithCancel(s.t.Context())
-	in, x := s.begin(), newTrap(step, func() bool {
+	in, x := s.Begin(), newTrap(step, func() bool {
 		if kind != responseLost {
 			<-paused.Done()
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -149,10 +151,8 @@ func (k *Link) accept() {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		select { // probably out of file descriptors
-		case <-k.ctx.Done():
+		if sleep.For(k.ctx, 50*time.Millisecond) != nil { // probably out of file descriptors
 			return
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

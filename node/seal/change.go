@@ -80,7 +80,7 @@ func (s *Sealer) changeOnce(ctx context.Context, p Proposer, requester Requester
 		Caller: requester.Caller, RequestId: requester.RequestID, KeyringRestore: RestoreOf(view),
 		Body: &fsmpb.Command_UpdateKeyring{UpdateKeyring: &fsmpb.UpdateKeyring{
 			Sealed: record, Revision: view.Meta().GetSeal().GetRevision(), Change: kind, Key: key,
-			CurrentTerm: r.current, OldestTerm: r.keys.versions()[0],
+			CurrentVersion: r.current, OldestVersion: r.keys.versions()[0],
 		}},
 	})
 	if err != nil {

@@ -7,36 +7,27 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node"
 )
 
 // solo is a leader that applies commands immediately.
 type solo struct {
-	t       *testing.T
-	machine *fsm.StateMachine
-	index   uint64
-	before  func() // called before the next command is applied
+	*fsmtest.State
+	t      *testing.T
+	before func() // called before the next command is applied
 }
-
-func (s *solo) View() *fsm.View { return s.machine.View() }
 
 func (s *solo) Propose(_ context.Context, cmd *fsmpb.Command) (any, error) {
 	if before := s.before; before != nil {
 		s.before = nil
 		before()
 	}
-	cmd.Version, cmd.Session = fsm.CommandVersion, 1
-	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
-	require.NoError(s.t, err)
-	s.index++
-	results, err := s.machine.Apply(s.index, 1, entry)
-	require.NoError(s.t, err)
-	require.NoError(s.t, s.View().Check())
-	return results[0].Value, results[0].Err()
+	defer func() { require.NoError(s.t, s.View().Check()) }()
+	return s.Apply(cmd)
 }
 
 func (s *solo) do(cmd *fsmpb.Command) {
@@ -49,8 +40,8 @@ func (s *solo) do(cmd *fsmpb.Command) {
 // logical cloud.
 func newSolo(t *testing.T, keks ...KEK) (*solo, *Sealer) {
 	t.Helper()
-	s := &solo{t: t, machine: fsm.New()}
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1-a", NewClusterId: testCluster}}})
+	s := &solo{t: t, State: &fsmtest.State{Machine: fsm.New()}}
+	s.BeginAs("n1-a", testCluster)
 	v := NewSealer(nil, keks...)
 	_, err := v.maintainOnce(t.Context(), s)
 	require.NoError(t, err)
@@ -133,8 +124,8 @@ func TestRotateDataKey(t *testing.T) {
 	intact(t, s.View(), NewSealer(nil, kek)) // as after a restart, before the re-encryption
 	settle(t, s, v)
 	seal := s.View().Meta().GetSeal()
-	require.EqualValues(t, 2, seal.GetOldestTerm())
-	require.EqualValues(t, 6, seal.GetTerms()[0].GetRecords())
+	require.EqualValues(t, 2, seal.GetOldestVersion())
+	require.EqualValues(t, 6, seal.GetVersions()[0].GetRecords())
 	intact(t, s.View(), v)
 	intact(t, s.View(), NewSealer(nil, kek))
 	_, err = old.Open(KindSeed, SeedID, s.View().Secret(fsm.SecretSeed).GetSealed())
@@ -154,7 +145,7 @@ func TestAutomaticRotation(t *testing.T) {
 	v.maxUses = 6
 	_, err := v.maintainOnce(t.Context(), s)
 	require.NoError(t, err)
-	require.EqualValues(t, 2, s.View().Meta().GetSeal().GetCurrentTerm(), "used up")
+	require.EqualValues(t, 2, s.View().Meta().GetSeal().GetCurrentVersion(), "used up")
 	v.maxUses = defaultMaxUses
 	settle(t, s, v)
 
@@ -163,7 +154,7 @@ func TestAutomaticRotation(t *testing.T) {
 	require.Equal(t, 1, settle(t, s, v))
 	s.do(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 1000}}})
 	settle(t, s, v)
-	require.EqualValues(t, 3, s.View().Meta().GetSeal().GetOldestTerm(), "too old")
+	require.EqualValues(t, 3, s.View().Meta().GetSeal().GetOldestVersion(), "too old")
 	intact(t, s.View(), v)
 }
 
@@ -268,7 +259,7 @@ func TestConcurrentChanges(t *testing.T) {
 	require.NoError(t, v.Rotate(t.Context(), s, Requester{}))
 	intact(t, s.View(), NewSealer(nil, b))
 	intact(t, s.View(), v)
-	require.EqualValues(t, 2, s.View().Meta().GetSeal().GetCurrentTerm())
+	require.EqualValues(t, 2, s.View().Meta().GetSeal().GetCurrentVersion())
 	require.EqualValues(t, 3, s.View().Meta().GetSeal().GetRevision())
 }
 
@@ -322,8 +313,8 @@ func TestVerify(t *testing.T) {
 func TestFirstVersionIsChanged(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))
-	s := &solo{t: t, machine: fsm.New()}
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1-a", NewClusterId: testCluster}}})
+	s := &solo{t: t, State: &fsmtest.State{Machine: fsm.New()}}
+	s.BeginAs("n1-a", testCluster)
 	s.do(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte(knownRecord)}}})
 	v := NewSealer(nil, kek)
 	require.NoError(t, v.Rotate(t.Context(), s, Requester{}))

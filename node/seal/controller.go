@@ -88,7 +88,7 @@ func (s *Sealer) maintainOnce(ctx context.Context, p Proposer) (more bool, err e
 		return true, s.Rotate(ctx, p, controllerRequester())
 	case s.hasOldVersions(view):
 		return true, s.reencrypt(ctx, p)
-	case status.GetOldestTerm() < status.GetCurrentTerm():
+	case status.GetOldestVersion() < status.GetCurrentVersion():
 		return true, s.prune(ctx, p)
 	}
 	return false, s.rewrap(ctx, p)
@@ -114,8 +114,8 @@ func (s *Sealer) createKeyring(ctx context.Context, p Proposer) error {
 // rotationDue reports whether the data key has reached its maximum use or age.
 func (s *Sealer) rotationDue(view *fsm.View) bool {
 	status := view.Meta().GetSeal()
-	for _, t := range status.GetTerms() {
-		if t.GetTerm() == status.GetCurrentTerm() && t.GetUses() >= s.maxUses {
+	for _, t := range status.GetVersions() {
+		if t.GetVersion() == status.GetCurrentVersion() && t.GetUses() >= s.maxUses {
 			return true
 		}
 	}
@@ -125,8 +125,8 @@ func (s *Sealer) rotationDue(view *fsm.View) bool {
 
 // hasOldVersions reports whether secrets are encrypted by an older data key.
 func (s *Sealer) hasOldVersions(view *fsm.View) bool {
-	for _, t := range view.Meta().GetSeal().GetTerms() {
-		if t.GetTerm() < view.Meta().GetSeal().GetCurrentTerm() && t.GetRecords() > 0 {
+	for _, t := range view.Meta().GetSeal().GetVersions() {
+		if t.GetVersion() < view.Meta().GetSeal().GetCurrentVersion() && t.GetRecords() > 0 {
 			return true
 		}
 	}
@@ -140,7 +140,7 @@ func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 	if err != nil {
 		return err
 	}
-	current := view.Meta().GetSeal().GetCurrentTerm()
+	current := view.Meta().GetSeal().GetCurrentVersion()
 	if ring.current != current {
 		return errOpening
 	}

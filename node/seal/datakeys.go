@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-const termBytes = 4 // before every ciphertext: the data key's version
+const versionBytes = 4 // before every ciphertext: the data key's version
 
 func newDataKey() *secretBytes {
 	key := make([]byte, KeySize)
@@ -18,21 +18,21 @@ func newDataKey() *secretBytes {
 // dataKeys by version.
 type dataKeys map[uint32]*secretBytes
 
-const dataKeyBytes = termBytes + KeySize
+const dataKeyBytes = versionBytes + KeySize
 
 // encode returns the current version, then each version with its key, ascending. A JSON
 // encoder would leave copies of the keys in memory.
 func (d dataKeys) encode(current uint32) ([]byte, error) {
-	b := make([]byte, 0, termBytes+len(d)*dataKeyBytes) // never grows, which would leave a copy
+	b := make([]byte, 0, versionBytes+len(d)*dataKeyBytes) // never grows, which would leave a copy
 	b = binary.BigEndian.AppendUint32(b, current)
-	for _, term := range d.versions() {
-		err := d[term].use(func(key []byte) error {
-			b = append(binary.BigEndian.AppendUint32(b, term), key...)
+	for _, version := range d.versions() {
+		err := d[version].use(func(key []byte) error {
+			b = append(binary.BigEndian.AppendUint32(b, version), key...)
 			return nil
 		})
 		if err != nil {
 			clear(b)
-			return nil, fmt.Errorf("data key version %d: %w", term, err)
+			return nil, fmt.Errorf("data key version %d: %w", version, err)
 		}
 	}
 	return b, nil
@@ -40,21 +40,21 @@ func (d dataKeys) encode(current uint32) ([]byte, error) {
 
 // versions returns all versions, ascending.
 func (d dataKeys) versions() []uint32 {
-	terms := make([]uint32, 0, len(d))
-	for term := range d {
-		terms = append(terms, term)
+	versions := make([]uint32, 0, len(d))
+	for version := range d {
+		versions = append(versions, version)
 	}
-	slices.Sort(terms)
-	return terms
+	slices.Sort(versions)
+	return versions
 }
 
 func decodeDataKeys(b []byte) (current uint32, keys dataKeys, err error) {
-	if len(b) < termBytes || (len(b)-termBytes)%dataKeyBytes != 0 {
+	if len(b) < versionBytes || (len(b)-versionBytes)%dataKeyBytes != 0 {
 		return 0, nil, fmt.Errorf("data keys of %d bytes: %w", len(b), ErrOpen)
 	}
 	current, keys = binary.BigEndian.Uint32(b), make(dataKeys)
-	for entry := range slices.Chunk(b[termBytes:], dataKeyBytes) {
-		keys[binary.BigEndian.Uint32(entry)] = takeSecret(slices.Clone(entry[termBytes:]))
+	for entry := range slices.Chunk(b[versionBytes:], dataKeyBytes) {
+		keys[binary.BigEndian.Uint32(entry)] = takeSecret(slices.Clone(entry[versionBytes:]))
 	}
 	if keys[current] == nil {
 		return 0, nil, fmt.Errorf("missing current data key, version %d: %w", current, ErrOpen)

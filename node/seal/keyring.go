@@ -35,17 +35,17 @@ func (k *Keyring) Seal(kind, id string, plaintext []byte) ([]byte, error) {
 // Open decrypts the result of Seal for the same kind and ID; otherwise the error wraps
 // [ErrOpen]. The caller clears the plaintext.
 func (k *Keyring) Open(kind, id string, sealed []byte) ([]byte, error) {
-	if len(sealed) < termBytes {
+	if len(sealed) < versionBytes {
 		return nil, fmt.Errorf("decrypt %s %s: %w", kind, id, ErrOpen)
 	}
-	term := binary.BigEndian.Uint32(sealed)
-	key, ok := k.keys[term]
+	version := binary.BigEndian.Uint32(sealed)
+	key, ok := k.keys[version]
 	if !ok {
-		return nil, fmt.Errorf("decrypt %s %s: no data key version %d: %w", kind, id, term, ErrOpen)
+		return nil, fmt.Errorf("decrypt %s %s: no data key version %d: %w", kind, id, version, ErrOpen)
 	}
 	var plaintext []byte
 	err := key.use(func(key []byte) (err error) {
-		plaintext, err = decrypt(key, sealed[termBytes:], additional("record", k.clusterID, kind, id))
+		plaintext, err = decrypt(key, sealed[versionBytes:], additional("record", k.clusterID, kind, id))
 		return err
 	})
 	if err != nil {
@@ -57,8 +57,8 @@ func (k *Keyring) Open(kind, id string, sealed []byte) ([]byte, error) {
 // opensAll reports whether the keyring has all data keys in use. It does not if it is an
 // old one, as on a node that applies its log again.
 func (k *Keyring) opensAll(state *fsmpb.SealState) bool {
-	for _, t := range state.GetTerms() {
-		if _, ok := k.keys[t.GetTerm()]; !ok && t.GetRecords() > 0 {
+	for _, t := range state.GetVersions() {
+		if _, ok := k.keys[t.GetVersion()]; !ok && t.GetRecords() > 0 {
 			return false
 		}
 	}

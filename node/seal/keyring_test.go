@@ -149,7 +149,7 @@ func TestTerms(t *testing.T) {
 	require.Equal(t, "x", string(plain))
 	sealed, err = ring.Seal("seed", "1", []byte("y"))
 	require.NoError(t, err)
-	require.Equal(t, []byte{0, 0, 0, 2}, sealed[:termBytes])
+	require.Equal(t, []byte{0, 0, 0, 2}, sealed[:versionBytes])
 	_, err = old.Open("seed", "1", sealed)
 	require.ErrorIs(t, err, ErrOpen)
 }
@@ -161,7 +161,7 @@ func TestDataKeyEncoding(t *testing.T) {
 	require.NoError(t, err)
 	newest, err := keys.encode(3)
 	require.NoError(t, err)
-	require.Len(t, b, termBytes+2*dataKeyBytes)
+	require.Len(t, b, versionBytes+2*dataKeyBytes)
 	current, decoded, err := decodeDataKeys(b)
 	require.NoError(t, err)
 	require.EqualValues(t, 2, current)
@@ -237,7 +237,7 @@ func FuzzOpenKeyring(f *testing.F) {
 		if (ring == nil) == (err == nil) {
 			t.Fatal("neither a keyring nor an error")
 		}
-		if _, _, err := decodeDataKeys(b); err == nil && len(b) < termBytes+dataKeyBytes {
+		if _, _, err := decodeDataKeys(b); err == nil && len(b) < versionBytes+dataKeyBytes {
 			t.Fatal("keys out of nothing")
 		}
 	})

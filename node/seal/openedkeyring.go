@@ -205,5 +205,5 @@ func (r *openedKeyring) rotateRootKey(ctx context.Context, keks []KEK) error {
 // prune deletes data keys older than this version.
 func (r *openedKeyring) prune(oldest uint32) {
 	r.keys = maps.Clone(r.keys)
-	maps.DeleteFunc(r.keys, func(term uint32, _ *secretBytes) bool { return term < oldest })
+	maps.DeleteFunc(r.keys, func(version uint32, _ *secretBytes) bool { return version < oldest })
 }

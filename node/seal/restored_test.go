@@ -90,7 +90,7 @@ func TestKeyringOfALostHistory(t *testing.T) {
 		s.bring(ring, 7) // encrypted by the restored history's data key
 	}
 	require.NoError(t, leader.Rotate(t.Context(), s, Requester{}))
-	require.Equal(t, uint32(3), s.View().Meta().GetSeal().GetCurrentTerm())
+	require.Equal(t, uint32(3), s.View().Meta().GetSeal().GetCurrentVersion())
 	require.NoError(t, leader.Open(t.Context(), s.View()))
 	ring, err := leader.Keyring(s.View())
 	require.NoError(t, err)

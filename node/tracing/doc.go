@@ -6,7 +6,4 @@
 // trace.Tracer of the OpenTelemetry API, which may be nil, and uses [Continue]. Spans
 // contain route templates, kinds of commands, names of pods and clouds, public keys and
 // request IDs, but never a body, token, query or secret.
-//
-// The exporter is our own: the official one depends on a gRPC gateway and a second version
-// of the OpenAPI libraries, for a single POST of a protobuf message.
 package tracing

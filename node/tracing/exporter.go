@@ -1,38 +1,30 @@
 package tracing
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// exporter sends spans by OTLP over HTTP, as protobuf. Spans that cannot be delivered are
-// dropped and counted; the log says when that begins and ends.
+// exporter counts the spans that the OTLP exporter delivered or dropped. The log says when losses begin and end.
 type exporter struct {
-	settings *settings
-	client   *http.Client
-	log      *slog.Logger
-	spans    *prometheus.CounterVec
-	failing  bool // ExportSpans is not called concurrently
+	sdktrace.SpanExporter
+	log     *slog.Logger
+	spans   *prometheus.CounterVec
+	failing bool // ExportSpans is not called concurrently
 }
 
-var _ sdktrace.SpanExporter = (*exporter)(nil)
-
-func newExporter(s *settings, log *slog.Logger) (*exporter, error) {
+func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter, error) {
 	transport, err := reload.NewTransport("OTEL_EXPORTER_OTLP_CERTIFICATE", log, func(files *reload.Files) (_ reload.Transport, err error) {
 		secure := &tls.Config{MinVersion: tls.VersionTLS13}
 		if files.Add(s.caFile); s.caFile != "" {
@@ -43,9 +35,19 @@ func newExporter(s *settings, log *slog.Logger) (*exporter, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_CERTIFICATE: %w", ErrConfig, err)
 	}
+	// A redirect would take the headers, which can hold an API key, to another server.
+	client := &http.Client{
+		Transport: transport, Timeout: s.timeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	otlp, err := otlptracehttp.New(ctx, otlptracehttp.WithHTTPClient(client), otlptracehttp.WithEndpointURL(s.url),
+		otlptracehttp.WithHeaders(s.headers), otlptracehttp.WithRetry(otlptracehttp.RetryConfig{
+			Enabled: true, InitialInterval: 500 * time.Millisecond, MaxInterval: 10 * time.Second, MaxElapsedTime: 30 * time.Second,
+		}))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
 	return &exporter{
-		settings: s, log: log,
-		client: &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
+		SpanExporter: otlp, log: log,
 		spans: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_trace_spans_total", Help: "Trace spans, by export result: sent, lost.",
 		}, []string{"result"}),
@@ -54,11 +56,7 @@ func newExporter(s *settings, log *slog.Logger) (*exporter, error) {
 
 // ExportSpans implements sdktrace.SpanExporter.
 func (e *exporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
-	body, err := proto.Marshal(traces(spans))
-	if err != nil {
-		return fmt.Errorf("encode spans: %w", err)
-	}
-	err = e.deliver(ctx, body)
+	err := e.SpanExporter.ExportSpans(ctx, spans)
 	result := "sent"
 	if err != nil {
 		result = "lost"
@@ -73,65 +71,4 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpa
 		}
 	}
 	return nil // logged above
-}
-
-const (
-	tries      = 4
-	firstPause = 500 * time.Millisecond
-	maxPause   = 10 * time.Second
-)
-
-// deliver posts a batch, and retries where the receiver allows it.
-func (e *exporter) deliver(ctx context.Context, body []byte) error {
-	pause := firstPause
-	for n := 1; ; n++ {
-		again, after, err := e.post(ctx, body)
-		if err == nil || !again || n == tries || ctx.Err() != nil {
-			return err
-		}
-		timer := time.NewTimer(min(max(pause, after), maxPause))
-		select {
-		case <-ctx.Done():
-			timer.Stop()
-			return err
-		case <-timer.C:
-		}
-		pause *= 2
-	}
-}
-
-// post reports whether to retry, and the minimum delay.
-func (e *exporter) post(ctx context.Context, body []byte) (again bool, after time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, e.settings.timeout)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, e.settings.url, bytes.NewReader(body))
-	if err != nil {
-		return false, 0, errors.New("invalid endpoint URL") // the URL may contain a password
-	}
-	request.Header.Set("Content-Type", "application/x-protobuf")
-	for name, value := range e.settings.headers {
-		request.Header.Set(name, value)
-	}
-	response, err := e.client.Do(request)
-	if err != nil {
-		return true, 0, fmt.Errorf("%s: %w", request.URL.Host, errors.Unwrap(err)) // without the URL
-	}
-	defer func() { _ = response.Body.Close() }()
-	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 64<<10))
-	switch response.StatusCode {
-	case http.StatusOK, http.StatusAccepted, http.StatusNoContent:
-		return false, 0, nil
-	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		again = true
-	}
-	if s, err := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16); err == nil {
-		after = time.Duration(s) * time.Second
-	}
-	return again, after, fmt.Errorf("%s answered %s", request.URL.Host, response.Status)
-}
-
-// Shutdown implements sdktrace.SpanExporter.
-func (e *exporter) Shutdown(context.Context) error {
-	e.client.CloseIdleConnections()
-	return nil
 }

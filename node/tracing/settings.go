@@ -1,8 +1,10 @@
 package tracing
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -48,7 +50,8 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 	default:
 		return nil, nil
 	}
-	if u, err := url.Parse(s.url); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	u, err := url.Parse(s.url)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, fmt.Errorf("%w: the endpoint must be an http or https URL with a host", ErrConfig) // the URL may contain a password
 	}
 	if p := of("PROTOCOL"); p != "" && p != "http/protobuf" {
@@ -61,9 +64,13 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 		}
 		s.timeout = time.Duration(ms) * time.Millisecond
 	}
-	var err error
-	s.headers, err = parseHeaders(of("HEADERS"))
-	return s, err
+	if s.headers, err = parseHeaders(of("HEADERS")); err != nil {
+		return nil, err
+	}
+	if password, _ := u.User.Password(); u.User != nil && s.headers["Authorization"] == "" { // the exporter drops them from the URL
+		s.headers["Authorization"] = "Basic " + base64.StdEncoding.EncodeToString([]byte(u.User.Username()+":"+password))
+	}
+	return s, nil
 }
 
 func joined(base string) string { return strings.TrimSuffix(base, "/") + tracesPath }
@@ -81,7 +88,7 @@ func parseHeaders(text string) (map[string]string, error) {
 		if name = strings.TrimSpace(name); !ok || name == "" || err != nil {
 			return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_HEADERS: expected NAME=VALUE,…", ErrConfig)
 		}
-		headers[name] = decoded
+		headers[http.CanonicalHeaderKey(name)] = decoded
 	}
 	return headers, nil
 }

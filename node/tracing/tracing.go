@@ -41,7 +41,7 @@ func New(ctx context.Context, cfg Config) (*Tracing, error) {
 	if s == nil || err != nil {
 		return &Tracing{}, err
 	}
-	e, err := newExporter(s, cfg.Logger)
+	e, err := newExporter(ctx, s, cfg.Logger)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -70,8 +69,11 @@ func TestSettings(t *testing.T) {
 	}
 	s, err := readSettings("http://r", env(map[string]string{"OTEL_EXPORTER_OTLP_HEADERS": "a=b%20c, x-key = 1=2,", "OTEL_EXPORTER_OTLP_TRACES_TIMEOUT": "250"}))
 	require.NoError(t, err)
-	require.Equal(t, map[string]string{"a": "b c", "x-key": "1=2"}, s.headers)
+	require.Equal(t, map[string]string{"A": "b c", "X-Key": "1=2"}, s.headers)
 	require.Equal(t, 250*time.Millisecond, s.timeout)
+	s, err = readSettings("http://user:geheim@r", env(nil))
+	require.NoError(t, err)
+	require.Equal(t, map[string]string{"Authorization": "Basic dXNlcjpnZWhlaW0="}, s.headers)
 }
 
 // receiver receives traces. answers has the statuses of its first responses; later ones are 200.
@@ -248,27 +250,6 @@ func TestContinueBeginsNone(t *testing.T) {
 	stop(t, made)
 	require.Len(t, r.got, 1)
 }
-
-func TestRetriesEnd(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		asked := 0
-		e, err := newExporter(&settings{url: "http://r/v1/traces", timeout: time.Second}, slog.New(slog.DiscardHandler))
-		require.NoError(t, err)
-		e.client.Transport = roundTrip(func(*http.Request) (*http.Response, error) {
-			asked++
-			return &http.Response{StatusCode: http.StatusServiceUnavailable, Status: "503", Header: http.Header{"Retry-After": {"3600"}}, Body: http.NoBody}, nil
-		})
-		began := time.Now()
-		require.Error(t, e.deliver(t.Context(), nil))
-		require.Equal(t, tries, asked)
-		require.Equal(t, 3*maxPause, time.Since(began), "a receiver does not say how long we wait")
-	})
-}
-
-type roundTrip func(*http.Request) (*http.Response, error)
-
-func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 func TestOrigins(t *testing.T) {
 	t.Parallel()

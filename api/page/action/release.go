@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func release(r Request) (*Dialog, error) {
@@ -18,10 +18,10 @@ func release(r Request) (*Dialog, error) {
 	if a == nil || !r.Caller.Sees(namespace, pod) {
 		return nil, problem.New(problem.NotFound, "pod %s has no keys", problem.Quote(r.Object))
 	}
-	keys := httpserver.Plural(len(a.GetKeys()), "key", "keys")
+	keys := format.Plural(len(a.GetKeys()), "key")
 	d := &Dialog{Title: "Release " + keys + " of " + r.Object, Seen: fmt.Sprint(a.GetPod().GetUid(), " ", a.GetFence())}
 	d.Danger = &Danger{
-		Title: "If this pod still runs, " + httpserver.Plural(len(a.GetKeys()), "validator", "validators") + " can be slashed",
+		Title: "If this pod still runs, " + format.Plural(len(a.GetKeys()), "validator") + " can be slashed",
 		Text:  "Another pod would sign with the same keys. Slashed validators lose part of their stake and have to exit. This cannot be undone.",
 		Name:  pod, Button: "Free " + keys,
 	}

@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func update(r Request) (*Dialog, error) {
@@ -24,7 +24,7 @@ func update(r Request) (*Dialog, error) {
 	}
 	if n := len(status.PendingChanges); n > 0 {
 		d.Danger = &Danger{
-			Title: "This also applies " + httpserver.Plural(n, "pending change", "pending changes"), Name: cloud, Button: d.Button,
+			Title: "This also applies " + format.Plural(n, "pending change"), Name: cloud, Button: d.Button,
 			Text: "Removing a cluster from a cloud deletes its namespace there, with all workloads. keysteward clouds status lists the changes.",
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/ethereum/go-ethereum/params"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -150,10 +151,8 @@ func sendAll(ctx context.Context, chain *ethclient.Client, payer common.Address,
 		if mined == len(signed) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, 5*time.Millisecond) != nil {
 			return errors.Join(errTimeout, ctx.Err())
-		case <-time.After(5 * time.Millisecond):
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // etcdComparison alternates loads between Keysteward and etcd, so that other work on the machine
@@ -82,7 +84,7 @@ func (e *etcdComparison) loads(ctx context.Context, rounds int) ([]figure, error
 	var all []figure
 	for _, turns := range kinds {
 		for _, clients := range comparisonClients {
-			logProgress("  " + plural(clients, "client"))
+			logProgress("  " + format.Plural(clients, "client"))
 			figures, err := inTurns(ctx, turns, clients, rounds)
 			all = append(all, figures...)
 			if err != nil {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // etcdConns limits the connections of etcd's load generator: with 256 clients and a connection
@@ -47,7 +49,7 @@ func (c *etcdCluster) run(ctx context.Context, name string, clients, total int, 
 		}
 	}
 	return figure{
-		Name: name + ", " + plural(clients, "client"), Unit: "ops/s", Value: numbers["rate"],
+		Name: name + ", " + format.Plural(clients, "client"), Unit: "ops/s", Value: numbers["rate"],
 		P50ms: 1000 * numbers["p50"], P99ms: 1000 * numbers["p99"], Runs: total,
 	}, nil
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"slices"
-	"strconv"
 	"time"
 )
 
@@ -37,11 +36,4 @@ func quantile(values []time.Duration, q float64) float64 {
 	}
 	sorted := slices.Sorted(slices.Values(values))
 	return float64(sorted[int(q*float64(len(sorted)-1))].Microseconds()) / 1000
-}
-
-func plural(n int, word string) string {
-	if n == 1 {
-		return "1 " + word
-	}
-	return strconv.Itoa(n) + " " + word + "s"
 }

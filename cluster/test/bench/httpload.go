@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // httpClients send requests to the API, one at a time on a persistent connection per client.
@@ -53,7 +55,7 @@ func (c *localCluster) load(ctx context.Context, name, kind string, clients int,
 		workers.Go(func() error { return l.work(conn, kind, fmt.Sprintf("http-%d", i)) })
 	}
 	err = workers.Wait()
-	return rate(name+", "+plural(clients, "client"), "ops/s", l.latencies, time.Since(begin)), err
+	return rate(name+", "+format.Plural(clients, "client"), "ops/s", l.latencies, time.Since(begin)), err
 }
 
 func (l *httpClients) work(conn net.Conn, kind, pod string) error {

@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"time"
+
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const (
@@ -85,7 +87,7 @@ func (c *nodeCluster) snapshotFigures(ctx context.Context) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.Figure.Name = "allocate, release in process with so many keys, a snapshot meanwhile, " + plural(largeClients, "client")
+	t.Figure.Name = "allocate, release in process with so many keys, a snapshot meanwhile, " + format.Plural(largeClients, "client")
 	return []figure{
 		t.Figure,
 		{Name: "snapshot of the leader under this load", Unit: "s", Value: t.SnapshotMs / 1000},

@@ -11,10 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/encoding/protodelim"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
@@ -25,39 +24,14 @@ const (
 	snapshotVersion = 1   // format version of the Raft library's snapshots
 )
 
-// standaloneState is a state machine without a cluster: it applies each proposed command
-// immediately as its own log entry.
-type standaloneState struct {
-	*fsm.StateMachine
-
-	index uint64
-}
-
-// Propose implements proposer.
-func (l *standaloneState) Propose(_ context.Context, c *fsmpb.Command) (any, error) {
-	c.Version, c.Session, c.WallMs = fsm.CommandVersion, stateTerm, 1_700_000_000_000
-	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{c}})
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errState, err)
-	}
-	l.index++
-	results, err := l.Apply(l.index, stateTerm, entry)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errState, err)
-	}
-	return results[0].Value, results[0].Err()
-}
-
 // largeState creates a state by applying the commands of a real cluster. Pods with keysPerPod keys
 // each hold nine tenths of the keys; one in quarantinedPart of these pods then ends without proof.
 // One in pendingPart of the keys has a pending deposit. The other keys are in the pool.
-func largeState(ctx context.Context, keys, keysPerPod int) (*standaloneState, error) {
-	l := &standaloneState{StateMachine: fsm.New()}
-	if err := errors.Join(
-		apply(ctx, l, &fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "standalone", NewClusterId: "6b1f6f0e-2f0a-4c3e-9d57-0f4c1f6f0a11"}}}),
-		apply(ctx, l, &fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}}),
-		initState(ctx, l),
-	); err != nil {
+func largeState(ctx context.Context, keys, keysPerPod int) (*fsmtest.State, error) {
+	l := fsmtest.New("6b1f6f0e-2f0a-4c3e-9d57-0f4c1f6f0a11")
+	l.Clock = func() int64 { return 1_700_000_000_000 }
+	l.RaiseFeatureLevel()
+	if err := initState(ctx, l); err != nil {
 		return nil, err
 	}
 	pending := keys / pendingPart
@@ -80,7 +54,7 @@ func largeState(ctx context.Context, keys, keysPerPod int) (*standaloneState, er
 }
 
 // releaseWithoutProof ends every part-th allocation without proof of termination.
-func releaseWithoutProof(ctx context.Context, l *standaloneState, part int) error {
+func releaseWithoutProof(ctx context.Context, l *fsmtest.State, part int) error {
 	var releases []*fsmpb.Command
 	n := 0
 	for a := range l.View().Allocations() {

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // nodeProcess is a node without its API in a separate process, controlled through its standard
@@ -160,6 +162,6 @@ func (c *nodeCluster) load(ctx context.Context, name, kind string, clients int, 
 	if err != nil {
 		return figure{}, err
 	}
-	t.Figure.Name = name + ", " + plural(clients, "client")
+	t.Figure.Name = name + ", " + format.Plural(clients, "client")
 	return t.Figure, nil
 }

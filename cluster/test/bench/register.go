@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Names of the objects that all clouds of the benchmark share.
@@ -133,10 +134,8 @@ func (c *localCluster) await(ctx context.Context, leader target, name string, ev
 		case code == http.StatusOK && len(status.Clusters) == 1 && reached(status.Clusters[0]):
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, every) != nil {
 			return fmt.Errorf("cloud %s: %w: %+v", name, errTimeout, status.Clusters)
-		case <-time.After(every):
 		}
 	}
 }

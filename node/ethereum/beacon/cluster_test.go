@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/logtest"
 )
@@ -23,27 +23,23 @@ var errOutcomeUnknown = errors.New("outcome unknown")
 
 // cluster is a replicated state with one replica, and its leadership session.
 type cluster struct {
-	t        *testing.T
-	machine  *fsm.StateMachine
+	t *testing.T
+	*fsmtest.State
 	mu       sync.Mutex
-	index    uint64
 	proposed []*fsmpb.Command
 	fail     func(*fsmpb.Command) error // instead of proposing
 }
 
-const term = 3
-
 // newCluster returns a cluster with n keys allocated to the pod "stock", and one without a deposit.
 func newCluster(t *testing.T, n int) (*cluster, [][]byte) {
 	t.Helper()
-	c := &cluster{t: t, machine: fsm.New()}
+	c := &cluster{t: t, State: fsmtest.New("c")}
 	account := bytes.Repeat([]byte{7}, 20)
 	var keys [][]byte
 	for i := range n + 1 {
 		sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(i)))
 		keys = append(keys, append(sum[:], sum[:fsm.PubkeyLength-len(sum)]...))
 	}
-	c.do(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n", NewClusterId: "c"}}})
 	c.do(&fsmpb.Command{Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{Sealed: []byte("s"), Fingerprint: "f"}}})
 	c.do(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{Account: &fsmpb.Account{
 		ChainId: 1337, GenesisHash: make([]byte, 32), Address: account,
@@ -72,7 +68,7 @@ func newCluster(t *testing.T, n int) (*cluster, [][]byte) {
 
 func (c *cluster) do(cmd *fsmpb.Command) any {
 	c.t.Helper()
-	value, err := c.apply(cmd)
+	value, err := c.Apply(cmd)
 	require.NoError(c.t, err)
 	return value
 }
@@ -87,24 +83,6 @@ func (c *cluster) ask(pod string, keys int) *fsmpb.Allocation {
 	return answer.Allocation
 }
 
-func (c *cluster) apply(cmd *fsmpb.Command) (any, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	cmd.Version, cmd.Session = fsm.CommandVersion, term
-	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
-	if err != nil {
-		return nil, err
-	}
-	c.index++
-	results, err := c.machine.Apply(c.index, term, entry)
-	if err != nil {
-		return nil, err
-	}
-	return results[0].Value, results[0].Err()
-}
-
-func (c *cluster) View() *fsm.View { return c.machine.View() }
-
 func (c *cluster) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -117,7 +95,7 @@ func (c *cluster) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) 
 			return nil, err
 		}
 	}
-	value, err := c.apply(cmd)
+	value, err := c.Apply(cmd)
 	require.NoError(c.t, c.View().Check())
 	return value, err
 }

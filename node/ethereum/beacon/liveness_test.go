@@ -9,32 +9,20 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 )
 
 // restoredState has a restored cluster with a key whose validator has the index 7. The remote
 // signer had used it or not. Validator 8 is imported, and not confirmed as stopped.
 func restoredState(t *testing.T, remote bool) *fsm.View {
 	t.Helper()
-	m, index := fsm.New(), uint64(0)
-	apply := func(c *fsmpb.Command) {
-		t.Helper()
-		index++
-		c.Version, c.Session, c.WallMs = fsm.CommandVersion, 1, 100_000
-		entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{c}})
-		require.NoError(t, err)
-		results, err := m.Apply(index, 1, entry)
-		require.NoError(t, err)
-		require.NoError(t, results[0].Err())
-	}
-	begin := func() {
-		apply(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n", NewClusterId: "c"}}})
-	}
+	m := fsmtest.New("c")
+	m.Clock = func() int64 { return 100_000 }
+	apply := m.Must
 	key, outside := make([]byte, 48), bytes.Repeat([]byte{8}, 48)
-	begin()
 	apply(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
 	apply(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("k")}}})
 	apply(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{

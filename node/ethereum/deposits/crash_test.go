@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
-	"github.com/keysteward/keysteward/node/ethereum/statetest"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
@@ -52,19 +52,19 @@ func (x *trap) isSprung() bool {
 }
 
 // before calls spring before the step.
-func (x *trap) before(f *chaintest.Front, in *statetest.Session) {
+func (x *trap) before(f *chaintest.Front, in *fsmtest.Session) {
 	f.Hook(func([]string) bool { return x.step() }, nil)
 	in.Before = func(*fsmpb.Command) bool { return x.step() }
 }
 
 // after calls spring after the step, before its response.
-func (x *trap) after(f *chaintest.Front, in *statetest.Session) {
+func (x *trap) after(f *chaintest.Front, in *fsmtest.Session) {
 	f.Hook(nil, func([]string) bool { return x.step() })
 	in.After = func(*fsmpb.Command) bool { return x.step() }
 }
 
 // run makes passes, with a block after each, until ctx ends or nothing changes.
-func (x *trap) run(ctx context.Context, s *scene, d *Controller, in *statetest.Session) {
+func (x *trap) run(ctx context.Context, s *scene, d *Controller, in *fsmtest.Session) {
 	for range 100 {
 		before := s.Machine.View().Meta().GetAppliedIndex()
 		err := d.pass(ctx, in)

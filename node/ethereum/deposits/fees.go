@@ -3,7 +3,6 @@ package deposits
 import (
 	"fmt"
 	"math/big"
-	"strings"
 
 	"github.com/ethereum/go-ethereum/common/hexutil"
 	"github.com/ethereum/go-ethereum/core/types"
@@ -13,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const (
@@ -39,7 +39,7 @@ func feesNow(w chainView, maxWei uint64) (fees, *waiting.Reason) {
 	limit, tip := new(big.Int).SetUint64(maxWei), maxBig(w.tip, big.NewInt(leastTip))
 	if need := new(big.Int).Add(tip, w.Head.BaseFee.ToInt()); need.Cmp(limit) > 0 {
 		return fees{}, waiting.For(waiting.FeeCapReached, "a deposit needs %s gwei per gas, more than --max-fee-gwei %s: wait for lower fees or raise the limit",
-			formatGwei(need), formatGwei(limit))
+			format.Gwei(need), format.Gwei(limit))
 	}
 	return feesOf(w, maxWei), nil
 }
@@ -64,7 +64,7 @@ func (p *pass) affordable(keys []*fsmpb.Key, f fees) ([]*fsmpb.Key, error) {
 		need := new(big.Int).Mul(one, big.NewInt(int64(len(keys))))
 		missing := new(big.Int).Sub(need.Add(need, reserved), p.chain.balance)
 		p.addReason(waiting.For(waiting.InsufficientFunds, "funding account %s has %s ETH, of which deposits in flight need %s ETH: add %s ETH for the next %d deposits",
-			p.cfg.Funding.Address(), formatETH(p.chain.balance), formatETH(reserved), formatETH(missing), len(keys)))
+			p.cfg.Funding.Address(), format.ETH(p.chain.balance), format.ETH(reserved), format.ETH(missing), len(keys)))
 	}
 	return keys[:n], nil
 }
@@ -109,17 +109,4 @@ func estimate(cfg Config, pay payment, result *quantity) rpc.BatchElem {
 		"from": cfg.Funding.Address(), "to": pay.to,
 		"value": (*hexutil.Big)(pay.wei), "input": hexutil.Bytes(pay.input),
 	}}}
-}
-
-// formatETH writes wei as ETH without trailing zeros.
-func formatETH(wei *big.Int) string {
-	whole, rest := new(big.Int).QuoRem(new(big.Int).Abs(wei), big.NewInt(params.Ether), new(big.Int))
-	text := whole.String()
-	if fraction := strings.TrimRight(fmt.Sprintf("%018s", rest), "0"); fraction != "" {
-		text += "." + fraction
-	}
-	if wei.Sign() < 0 {
-		return "-" + text
-	}
-	return text
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func TestFormatETH(t *testing.T) {
@@ -26,7 +27,7 @@ func TestFormatETH(t *testing.T) {
 	} {
 		n, ok := new(big.Int).SetString(wei, 10)
 		require.True(t, ok)
-		require.Equal(t, want, formatETH(n))
+		require.Equal(t, want, format.ETH(n))
 	}
 }
 
@@ -40,7 +41,7 @@ func TestFormatETHIsExact(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		wei := bigs("wei").Draw(t, "wei")
-		back, ok := new(big.Rat).SetString(formatETH(wei))
+		back, ok := new(big.Rat).SetString(format.ETH(wei))
 		require.True(t, ok)
 		back.Mul(back, new(big.Rat).SetInt64(params.Ether))
 		require.Zero(t, back.Cmp(new(big.Rat).SetInt(wei)), "%s is %s", wei, back)

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
-	"github.com/keysteward/keysteward/node/ethereum/statetest"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
@@ -25,14 +25,14 @@ func (s *scene) reset(blocks int) {
 // chains, and by nodes with and without an index of the old chain.
 func TestNothingIsSentOrLostAfterAChainReset(t *testing.T) {
 	t.Parallel()
-	stages := map[string]func(s *scene, d *Controller, in *statetest.Session){
-		"sent": func(s *scene, d *Controller, in *statetest.Session) { require.NoError(s.t, d.pass(s.t.Context(), in)) },
-		"mined": func(s *scene, d *Controller, in *statetest.Session) {
+	stages := map[string]func(s *scene, d *Controller, in *fsmtest.Session){
+		"sent": func(s *scene, d *Controller, in *fsmtest.Session) { require.NoError(s.t, d.pass(s.t.Context(), in)) },
+		"mined": func(s *scene, d *Controller, in *fsmtest.Session) {
 			require.NoError(s.t, d.pass(s.t.Context(), in))
 			s.Backend.Commit()
 			require.NoError(s.t, d.pass(s.t.Context(), in))
 		},
-		"final": func(s *scene, d *Controller, in *statetest.Session) { s.confirm(d, in) },
+		"final": func(s *scene, d *Controller, in *fsmtest.Session) { s.confirm(d, in) },
 	}
 	for name, stage := range stages {
 		for length, blocks := range map[string]int{"shorter": 1, "longer": 40} {

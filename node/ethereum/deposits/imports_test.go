@@ -16,7 +16,7 @@ func (s *scene) importKeys(one, other uint64) [][]byte {
 	t := s.t
 	s.raiseLevel()
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{
-		Member: &fsmpb.Member{NodeId: "n", RaftAddress: "r", ApiUrl: "u", Terms: s.cfg.DepositSettings()},
+		Member: &fsmpb.Member{NodeId: "n", RaftAddress: "r", ApiUrl: "u", DepositSettings: s.cfg.DepositSettings()},
 	}}})
 	keys, err := publicKeys(t.Context(), mustSeed(t, s), []uint64{one, other})
 	require.NoError(t, err)

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
-	"github.com/keysteward/keysteward/node/ethereum/statetest"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
@@ -28,7 +28,7 @@ func (s *scene) passes(d *Controller, in Session, until waiting.Code) {
 }
 
 // logged returns a scene whose first deposit is logged but not sent.
-func logged(t *testing.T, keys uint32) (*scene, *Controller, *statetest.Session) {
+func logged(t *testing.T, keys uint32) (*scene, *Controller, *fsmtest.Session) {
 	t.Helper()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 3; cfg.InFlight = 1 })
 	s.Ask("a", keys)

@@ -9,11 +9,11 @@ import (
 	"slices"
 
 	"github.com/ethereum/go-ethereum/core/types"
-	"github.com/ethereum/go-ethereum/params"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // replaceStuck signs and logs a replacement, with the same nonce and higher fees, for every
@@ -35,7 +35,7 @@ func (p *pass) replaceStuck(ctx context.Context) error {
 		more.Mul(more, new(big.Int).SetUint64(gasLimitOf(d)))
 		if more.Add(more, reserved).Cmp(p.chain.balance) > 0 {
 			p.addReason(waiting.For(waiting.InsufficientFunds, "funding account %s has %s ETH: with higher fees for %s, the deposits in flight need %s ETH: add ETH",
-				p.cfg.Funding.Address(), formatETH(p.chain.balance), describe(d), formatETH(more)))
+				p.cfg.Funding.Address(), format.ETH(p.chain.balance), describe(d), format.ETH(more)))
 			continue
 		}
 		reserved = more
@@ -83,7 +83,7 @@ func (p *pass) bump(d transaction) (fees, *waiting.Reason) {
 	}
 	if capWei.Cmp(leastCap) < 0 || tip.Cmp(leastTip) < 0 {
 		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) is pending since block %d with a fee of %s gwei per gas: a replacement would exceed --max-fee-gwei %s: wait for lower fees or raise the limit",
-			describe(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(), formatGwei(new(big.Int).SetUint64(last.GetFeeCapWei())), formatGwei(limit))
+			describe(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(), format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())), format.Gwei(limit))
 	}
 	return fees{capWei: capWei, tipWei: tip}, nil
 }
@@ -116,7 +116,7 @@ func (p *pass) replaceOne(ctx context.Context, d transaction, f fees) error {
 	}
 	failpoint.Reach(PointReplacementLogged)
 	p.log.Info("transaction replaced with higher fees", "of", describe(d), "nonce", tx.Nonce(),
-		"fee_cap_gwei", formatGwei(f.capWei), "tip_gwei", formatGwei(f.tipWei), "attempts", len(d.GetAttempts())+1)
+		"fee_cap_gwei", format.Gwei(f.capWei), "tip_gwei", format.Gwei(f.tipWei), "attempts", len(d.GetAttempts())+1)
 	return nil
 }
 
@@ -134,9 +134,4 @@ func minBig(a, b *big.Int) *big.Int {
 		return a
 	}
 	return b
-}
-
-// formatGwei writes wei as gwei without trailing zeros.
-func formatGwei(wei *big.Int) string {
-	return formatETH(new(big.Int).Mul(wei, big.NewInt(params.GWei)))
 }

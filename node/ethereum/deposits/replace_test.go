@@ -11,16 +11,16 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/funding"
-	"github.com/keysteward/keysteward/node/ethereum/statetest"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
 func isSending(call chaintest.Call) bool { return call.Method == "eth_sendRawTransaction" }
 
 // stuckScene returns a scene with a deposit that the client rejects.
-func stuckScene(t *testing.T, changes ...func(*Config)) (s *scene, d *Controller, leader *statetest.Session) {
+func stuckScene(t *testing.T, changes ...func(*Config)) (s *scene, d *Controller, leader *fsmtest.Session) {
 	t.Helper()
 	s = newScene(t, chaintest.NewChain(t), 1, append(changes, func(cfg *Config) { cfg.ReplaceAfter = 2 })...)
 	s.Ask("a", 1)

@@ -102,7 +102,8 @@ func (p *pass) recoverNonce(ctx context.Context, n *nonces) error {
 // reportUnconfirmed adds the reason to wait if only the operator's confirmation is missing.
 func (p *pass) reportUnconfirmed(context.Context) error {
 	if view := p.session.View(); view.RestoreOpen() && len(view.RestoreMissing()) == 0 {
-		p.addReason(waiting.For(waiting.RestoreUnconfirmed, "a restored backup needs confirmation: stop only validators that run outside the pods that keysteward assignments lists, or with other keys than listed there; then see keysteward restore status"))
+		p.addReason(waiting.For(waiting.RestoreUnconfirmed, "the restore of a backup is not confirmed: compare the running validators with "+
+			"keysteward assignments, stop those that differ, then run keysteward restore status"))
 	}
 	return nil
 }

@@ -77,11 +77,10 @@ func TestRestoreOfABackup(t *testing.T) {
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, string(waiting.RestoreUnsettled), s.Status(), s.Detail())
 	require.Contains(t, s.Detail(), "are pending")
-	require.ErrorIs(t, s.Apply(&fsmpb.Command{
-		Version: fsm.CommandVersion, Session: s.Term, Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
-			Number: 1, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
-		}},
-	}).Err(), fsm.Refused(fsm.RestoreIncomplete))
+	_, refusal := s.Apply(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
+		Number: 1, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
+	}}})
+	require.ErrorIs(t, refusal, fsm.Refused(fsm.RestoreIncomplete))
 	s.runUntilStable(d, leader)
 	require.Equal(t, string(waiting.RestoreUnconfirmed), s.Status(), s.Detail())
 	require.Empty(t, s.Machine.View().RestoreMissing())

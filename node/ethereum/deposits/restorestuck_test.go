@@ -9,14 +9,14 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
-	"github.com/keysteward/keysteward/node/ethereum/statetest"
 )
 
 // stuckRestore restores a backup that was created while a deposit was stuck because of its fee.
 // It also returns the replacements in the lost history. The client rejects the first
 // transaction.
-func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *statetest.Session, lost []*types.Transaction) {
+func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *fsmtest.Session, lost []*types.Transaction) {
 	t.Helper()
 	s = freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.ReplaceAfter = 2 })
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})

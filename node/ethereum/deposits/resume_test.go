@@ -7,15 +7,16 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
-	"github.com/keysteward/keysteward/node/ethereum/statetest"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
 // used returns a scene whose funding account made one deposit, and then transactions of another
 // program.
-func used(t *testing.T, transactions int, changes ...func(*Config)) (*scene, *Controller, *statetest.Session) {
+func used(t *testing.T, transactions int, changes ...func(*Config)) (*scene, *Controller, *fsmtest.Session) {
 	t.Helper()
 	s := newScene(t, chaintest.NewChain(t), 1, changes...)
 	s.Ask("a", 1)
@@ -91,7 +92,9 @@ func TestStopOfAnEarlierSession(t *testing.T) {
 	require.Len(t, late, 1)
 	require.NotNil(t, late[0].GetAdvanceNonce())
 	s.confirm(s.controller(), s.Begin())
-	require.NotNil(t, s.Apply(late[0]).Refusal)
+	leader.Before = nil
+	_, err := leader.Propose(t.Context(), late[0])
+	require.ErrorIs(t, err, fsm.Refused(fsm.StaleSession))
 	require.Equal(t, s.existing+3, s.Count())
 	require.EqualValues(t, 4, s.record().GetNextNonce())
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
-	"github.com/keysteward/keysteward/node/ethereum/statetest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
@@ -291,7 +291,7 @@ func TestNextLeaderContinuesTheSearch(t *testing.T) {
 	s.deposited(10, 25, 40, 55, 70, 85)
 	leader := s.Begin()
 	leader.After = func(cmd *fsmpb.Command) bool { return cmd.GetAdoptKeys() == nil }
-	require.ErrorIs(t, s.controller().pass(t.Context(), leader), statetest.ErrOutcomeUnknown)
+	require.ErrorIs(t, s.controller().pass(t.Context(), leader), fsmtest.ErrOutcomeUnknown)
 	to := s.Machine.View().Meta().GetSeedSearch().GetNextIndex()
 	require.NotZero(t, to)
 	s.Ask("a", 1)

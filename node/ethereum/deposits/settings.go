@@ -49,10 +49,10 @@ func (p *pass) compareSettings(view *fsm.View) *waiting.Reason {
 	var others []string
 	for m := range view.Members() {
 		// This node's record can still be from before its restart.
-		if m.GetNodeId() == self || m.GetTerms() == "" || m.GetTerms() == ours {
+		if m.GetNodeId() == self || m.GetDepositSettings() == "" || m.GetDepositSettings() == ours {
 			continue
 		}
-		theirs, here := difference(m.GetTerms(), ours)
+		theirs, here := difference(m.GetDepositSettings(), ours)
 		others = append(others, fmt.Sprintf("%s has %q, the leader has %q", m.GetNodeId(), theirs, here))
 	}
 	if len(others) == 0 {

@@ -42,7 +42,7 @@ func TestDepositSettings(t *testing.T) {
 func (s *scene) announce(node, settings string) {
 	s.t.Helper()
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{
-		Member: &fsmpb.Member{NodeId: node, RaftAddress: "r", Terms: settings},
+		Member: &fsmpb.Member{NodeId: node, RaftAddress: "r", DepositSettings: settings},
 	}}})
 }
 

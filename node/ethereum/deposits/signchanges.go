@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // plannedForMS is the cluster time for which a stake change can wait for its signature. Later the
@@ -102,7 +103,7 @@ func (p *pass) attemptChange(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.
 	}
 	need.Add(need, call.Wei).Add(need, new(big.Int).Mul(fees.capWei, big.NewInt(stake.GasLimit)))
 	if need.Cmp(p.chain.balance) > 0 {
-		return nil, fmt.Errorf("funding account %s has %s ETH and needs %s ETH: add ETH", p.cfg.Funding.Address(), formatETH(p.chain.balance), formatETH(need))
+		return nil, fmt.Errorf("funding account %s has %s ETH and needs %s ETH: add ETH", p.cfg.Funding.Address(), format.ETH(p.chain.balance), format.ETH(need))
 	}
 	pay := payment{name: describe(s), to: call.To, gas: stake.GasLimit, input: call.Input, wei: call.Wei}
 	var gas quantity
@@ -131,7 +132,7 @@ func (p *pass) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
 		return errors.New("deposits are disabled on the leader (--deposits off)")
 	}
 	if left, _ := p.dailyLimit(view); p.cfg.MaxPerDay > 0 && p.inDeposits(s) > left {
-		return fmt.Errorf("it counts as %s, and --max-deposits-per-day %d leaves %d: top up less, or later", plural(p.inDeposits(s), "deposit"), p.cfg.MaxPerDay, left)
+		return fmt.Errorf("it counts as %s, and --max-deposits-per-day %d leaves %d: top up less, or later", format.Plural(p.inDeposits(s), "deposit"), p.cfg.MaxPerDay, left)
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/ethereum/go-ethereum/common"
@@ -17,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const (
@@ -270,15 +270,8 @@ func (p *pass) reportThirdParty() {
 	for _, code := range []waiting.Code{waiting.SeedUsedElsewhere, waiting.PaidByOthers} {
 		if f := first[code]; f != nil {
 			p.addReason(waiting.For(code, "third-party deposits for %s of this cluster, the first for %s in transaction %s of block %d: %s; deposits for other keys continue",
-				plural(len(use[code]), "key"), f.key, f.TxHash, f.BlockNumber, f.meaning()))
+				format.Plural(len(use[code]), "key"), f.key, f.TxHash, f.BlockNumber, f.meaning()))
 		}
 	}
 	p.metrics.setThirdParty(len(all[waiting.SeedUsedElsewhere]), len(all[waiting.PaidByOthers]))
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

@@ -10,10 +10,10 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
-	"github.com/keysteward/keysteward/node/ethereum/statetest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
@@ -140,7 +140,7 @@ func TestSameSeedInTwoClusters(t *testing.T) {
 	first, second := newScene(t, c, 1), newScene(t, c, 2)
 	second.seeds = first.seeds
 	scenes := []*scene{first, second}
-	controllers, leaders := make([]*Controller, 2), make([]*statetest.Session, 2)
+	controllers, leaders := make([]*Controller, 2), make([]*fsmtest.Session, 2)
 	for i, s := range scenes {
 		s.Ask("a", 1)
 		controllers[i], leaders[i] = s.controller(), s.Begin()

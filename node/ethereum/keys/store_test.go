@@ -2,7 +2,6 @@ package keys
 
 import (
 	"bytes"
-	"context"
 	"encoding/base64"
 	"encoding/hex"
 	"os"
@@ -10,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/seal"
@@ -21,33 +20,16 @@ import (
 
 // soloCluster applies commands immediately, and keeps the bytes of its log.
 type soloCluster struct {
-	t       *testing.T
-	machine *fsm.StateMachine
-	index   uint64
-	log     bytes.Buffer
+	*fsmtest.State
+	t   *testing.T
+	log bytes.Buffer
 }
 
 func newSoloCluster(t *testing.T) *soloCluster {
 	t.Helper()
-	c := &soloCluster{t: t, machine: fsm.New()}
-	_, err := c.Propose(t.Context(), &fsmpb.Command{Body: &fsmpb.Command_BeginSession{
-		BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "cluster"},
-	}})
-	require.NoError(t, err)
+	c := &soloCluster{t: t, State: fsmtest.New("cluster")}
+	c.Applied = func(entry []byte) { c.log.Write(entry) }
 	return c
-}
-
-func (c *soloCluster) View() *fsm.View { return c.machine.View() }
-
-func (c *soloCluster) Propose(_ context.Context, cmd *fsmpb.Command) (any, error) {
-	cmd.Version, cmd.Session = fsm.CommandVersion, 1
-	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
-	require.NoError(c.t, err)
-	c.log.Write(entry)
-	c.index++
-	results, err := c.machine.Apply(c.index, 1, entry)
-	require.NoError(c.t, err)
-	return results[0].Value, results[0].Err()
 }
 
 // kekFile writes a key-encryption key that repeats one byte.

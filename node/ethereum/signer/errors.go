@@ -22,11 +22,11 @@ var (
 
 // refusal is an error for a decision of the state machine.
 func refusal(no *fsm.Refusal) error {
-	return fmt.Errorf("%w: %w", ErrRefused, inWords{no})
+	return fmt.Errorf("%w: %w", ErrRefused, refusalError{no})
 }
 
-type inWords struct{ *fsm.Refusal }
+type refusalError struct{ *fsm.Refusal }
 
-func (r inWords) Error() string { return refusaltext.Of(r.Detail) }
+func (r refusalError) Error() string { return refusaltext.Of(r.Detail) }
 
-func (r inWords) Unwrap() error { return r.Refusal }
+func (r refusalError) Unwrap() error { return r.Refusal }

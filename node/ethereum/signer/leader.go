@@ -1,13 +1,11 @@
 package signer
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"time"
 
@@ -19,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/link"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Paths of the protocol between members.
@@ -41,16 +40,6 @@ type leader struct {
 	node  *node.Node
 	chain Chain
 	http  *http.Client
-}
-
-func newLeader(n *node.Node, link *link.Link, chain Chain) *leader {
-	return &leader{node: n, chain: chain, http: &http.Client{
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
-			DialContext:         func(ctx context.Context, _, address string) (net.Conn, error) { return link.Dial(ctx, address) },
-			MaxIdleConnsPerHost: maxInFlight, IdleConnTimeout: idleTimeout, DisableCompression: true,
-		},
-	}}
 }
 
 // refused is a decision in an answer between members.
@@ -184,10 +173,8 @@ func (l *leader) update(ctx context.Context) error {
 		if applied >= got.Index {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, updatePause) != nil {
 			return fmt.Errorf("this node has applied log entry %d of %d: %w", applied, got.Index, ctx.Err())
-		case <-time.After(updatePause):
 		}
 	}
 }
@@ -228,23 +215,11 @@ func (l *leader) ask(ctx context.Context, path string, question proto.Message, g
 	if err != nil {
 		return fmt.Errorf("encode a question: %w", err)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+path, bytes.NewReader(body))
+	data, err := link.Post(ctx, l.http, address, path, body, maxAnswer)
+	if err == nil {
+		err = json.Unmarshal(data, got)
+	}
 	if err != nil {
-		return fmt.Errorf("ask the leader: %w", err)
-	}
-	resp, err := l.http.Do(req)
-	if err != nil {
-		return fmt.Errorf("ask the leader: %w", err)
-	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	switch {
-	case err != nil:
-		return fmt.Errorf("ask the leader at %s: %w", address, err)
-	case resp.StatusCode != http.StatusOK:
-		return fmt.Errorf("ask the leader at %s: %s: %s", address, resp.Status, bytes.TrimSpace(data))
-	}
-	if err := json.Unmarshal(data, got); err != nil {
 		return fmt.Errorf("ask the leader at %s: %w", address, err)
 	}
 	return nil

@@ -27,7 +27,7 @@ func TestNodeThatMissedRestoreAllowsOthersNothing(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, n.Close()) })
 	require.NoError(t, n.RecordRestore("n2", 1))
 
-	s := &Signer{leader: newLeader(n, link, Chain{SecondsPerSlot: 12, SlotsPerEpoch: 32})}
+	s := &Signer{leader: &leader{node: n, http: link.Client(0), chain: Chain{SecondsPerSlot: 12, SlotsPerEpoch: 32}}}
 	for path, handler := range s.Handlers() {
 		answer := httptest.NewRecorder()
 		handler.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, path, http.NoBody))

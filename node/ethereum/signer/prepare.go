@@ -6,6 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // prepareEvery is the shortest time between two searches for new keys.
@@ -22,10 +23,8 @@ func (s *Signer) prepare(ctx context.Context) {
 		if !view.WatchSigner().Wait(ctx.Done()) {
 			return
 		}
-		select { // so that many changes cost little
-		case <-ctx.Done():
+		if sleep.For(ctx, prepareEvery) != nil { // so that many changes cost little
 			return
-		case <-time.After(prepareEvery):
 		}
 	}
 }

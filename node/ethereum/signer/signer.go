@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/link"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Config has what [New] needs.
@@ -53,8 +54,9 @@ type Signer struct {
 // New needs an open node. Decisions need [Signer.Run].
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
-		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), leader: newLeader(cfg.Node, cfg.Link, cfg.Chain),
-		turns: newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys),
+		leader: &leader{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout)},
+		turns:  newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
 	s.duties.byPod = s.metrics.byPod
 	if s.timeout == 0 {
@@ -183,10 +185,8 @@ func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) err
 		if err == nil || errors.Is(err, ErrRefused) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, retryPause) != nil {
 			return fmt.Errorf("%w: no decision by the leader within %v: %w", ErrUnavailable, s.timeout, err)
-		case <-time.After(retryPause):
 		}
 	}
 }

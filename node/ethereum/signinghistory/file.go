@@ -8,7 +8,6 @@ import (
 	"fmt"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // version is the only interchange_format_version in use.
@@ -72,10 +71,4 @@ func (f *File) Encode() ([]byte, error) {
 		return nil, fmt.Errorf("encode slashing protection: %w", err)
 	}
 	return append(lines.Bytes(), '\n'), nil
-}
-
-// IsFile reports whether the text is meant to be a slashing protection file. It can still be invalid.
-func IsFile(raw []byte) bool {
-	data, err := textfile.Decode(raw)
-	return err == nil && bytes.Contains(data, []byte(`"interchange_format_version"`))
 }

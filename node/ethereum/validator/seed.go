@@ -98,9 +98,6 @@ func (s *Seed) Fingerprint() string {
 // SigningPath is the EIP-2334 path of a signing key: m/12381/3600/index/0/0.
 func SigningPath(index uint64) string { return fmt.Sprintf("m/12381/3600/%d/0/0", index) }
 
-// WithdrawalPath is the EIP-2334 path of a withdrawal key: m/12381/3600/index/0.
-func WithdrawalPath(index uint64) string { return fmt.Sprintf("m/12381/3600/%d/0", index) }
-
 func (s *Seed) child(index uint64, rest ...uint32) (*SecretKey, error) {
 	if index > math.MaxUint32 {
 		return nil, fmt.Errorf("%w: %d, expected less than 2^32", ErrIndex, index)

@@ -1,6 +1,7 @@
 package validator
 
 import (
+	"fmt"
 	"math/big"
 	"sync"
 	"testing"
@@ -167,3 +168,6 @@ func testSeed(t testing.TB) *Seed {
 	t.Helper()
 	return testMnemonic(t).Seed("")
 }
+
+// WithdrawalPath is the EIP-2334 path of a withdrawal key: m/12381/3600/index/0.
+func WithdrawalPath(index uint64) string { return fmt.Sprintf("m/12381/3600/%d/0", index) }

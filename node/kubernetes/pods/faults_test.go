@@ -299,7 +299,7 @@ func testLeaders(t *testing.T, cluster *kubetest.Cluster) {
 
 	in := s.begin()
 	lost := atomic.Bool{}
-	in.lose = func(*fsmpb.Command) bool { return !lost.Swap(true) } // the first response is lost
+	in.After = func(*fsmpb.Command) bool { return lost.Swap(true) } // the first response is lost
 	s.leadIn(two, in)
 	s.awaitProof(ended, terminated)
 	s.awaitQuarantine(t, forced, podproof.CodeForceDeleted)

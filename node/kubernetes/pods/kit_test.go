@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,6 +23,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 )
 
@@ -33,23 +32,17 @@ const (
 	pollInterval = 5 * time.Millisecond
 )
 
-var errOutcomeUnknown = errors.New("outcome unknown")
-
 // state is a replicated state with one replica, which applies commands immediately.
 type state struct {
-	t       testing.TB
-	machine *fsm.StateMachine
-
-	mu    sync.Mutex
-	index uint64
-	term  uint64
+	*fsmtest.State
+	t     testing.TB
 	stock int
 }
 
 func newState(t testing.TB, keys int) *state {
 	t.Helper()
-	s := &state{t: t, machine: fsm.New()}
-	s.begin()
+	s := &state{t: t, State: fsmtest.New("c")}
+	s.Caller, s.Clock = &fsmpb.Caller{Name: "tester", Role: "admin"}, func() int64 { return time.Now().UnixMilli() }
 	s.do(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
 	s.add(keys)
 	return s
@@ -79,45 +72,17 @@ func (s *state) imports(n int) (keys [][]byte) {
 	return keys
 }
 
-func (s *state) View() *fsm.View { return s.machine.View() }
-
-func (s *state) apply(cmd *fsmpb.Command, term uint64) fsm.Result {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	cmd.Version, cmd.Session, cmd.WallMs = fsm.CommandVersion, term, time.Now().UnixMilli()
-	if cmd.Caller == nil {
-		cmd.Caller = &fsmpb.Caller{Name: "tester", Role: "admin"}
-	}
-	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
-	if err != nil {
-		panic(err)
-	}
-	s.index++
-	results, err := s.machine.Apply(s.index, s.term, entry)
-	if err != nil {
-		panic(err)
-	}
-	return results[0]
-}
-
 func (s *state) do(cmd *fsmpb.Command) any {
 	s.t.Helper()
-	s.mu.Lock()
-	term := s.term
-	s.mu.Unlock()
-	res := s.apply(cmd, term)
-	require.NoError(s.t, res.Err())
-	return res.Value
+	value, err := s.Apply(cmd)
+	require.NoError(s.t, err)
+	return value
 }
 
 // begin starts a new leader's session and ends all earlier ones.
 func (s *state) begin() *session {
-	s.t.Helper()
-	s.mu.Lock()
-	s.term++
-	in := &session{state: s, term: s.term}
-	s.mu.Unlock()
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n", NewClusterId: "c"}}})
+	in := &session{Session: s.Begin()}
+	in.Before = func(*fsmpb.Command) bool { return in.count.Add(1) > 0 }
 	return in
 }
 
@@ -140,25 +105,10 @@ func (s *state) allocation(pod *core.Pod) *fsmpb.Allocation {
 	return nil
 }
 
-// session is a leadership session; lose selects commands that are applied but whose result is lost.
+// session is a leadership session that counts its proposals.
 type session struct {
-	*state
-	term  uint64
-	lose  func(*fsmpb.Command) bool
-	count atomic.Int64 // of proposals
-}
-
-// Propose implements Session.
-func (s *session) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
-	s.count.Add(1)
-	if ctx.Err() != nil {
-		return nil, errOutcomeUnknown
-	}
-	res := s.apply(cmd, s.term)
-	if s.lose != nil && s.lose(cmd) {
-		return nil, errOutcomeUnknown
-	}
-	return res.Value, res.Err()
+	*fsmtest.Session
+	count atomic.Int64
 }
 
 func (s *state) watch(kube *rest.Config, changes ...func(*Config)) *Watcher {

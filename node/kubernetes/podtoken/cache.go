@@ -232,10 +232,3 @@ func (c *Cache) review(ctx context.Context, token string) (Pod, error) {
 	}
 	return pod, nil
 }
-
-// size is the number of cached and pending results.
-func (c *Cache) size() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.order)
-}

@@ -236,3 +236,10 @@ func BenchmarkAcceptedToken(b *testing.B) {
 		require.NoError(b, err)
 	}
 }
+
+// size is the number of cached and pending results.
+func (c *Cache) size() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.order)
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type auditListFlags struct {
@@ -78,7 +79,7 @@ func auditTable(g *kit.Grid, all AuditListing) {
 	for _, r := range all.Records {
 		g.Row(r.Seq, time.UnixMilli(r.WallMs).UTC().Format("2006-01-02 15:04:05Z"), callerText(r.Caller), r.Caller["remote"], r.Action, r.Object, r.Outcome, detailText(r))
 	}
-	g.Note("%s; the cluster keeps %d to %d", kit.Plural(len(all.Records), "record"), all.Anchor.Seq+1, all.Head.Seq)
+	g.Note("%s; the cluster keeps %d to %d", format.Plural(len(all.Records), "record"), all.Anchor.Seq+1, all.Head.Seq)
 }
 
 // detailText is a record's detail. Records of refusals have a code with arguments.

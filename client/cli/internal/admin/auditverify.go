@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client/auditverify"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type auditVerifyFlags struct {
@@ -63,7 +64,7 @@ verified only with these files.
 	cmd.Flags().StringArrayVar(&f.files, "file", nil, "audit file of a node; repeat for several, the oldest first")
 	cmd.Flags().StringSliceVar(&f.heads, "head", nil, "SEQ:HASH from an earlier verification")
 	cmd.Flags().BoolVar(&f.allowGaps, "allow-gaps", false, "accept files without their first records or with recorded gaps")
-	cmd.Flags().Uint64Var(&f.maxLag, "max-lag", 0, "accept files without this many of the newest records, such as periodic copies")
+	cmd.Flags().Uint64Var(&f.maxLag, "max-lag", 0, "allow the files to be this many records behind the cluster, as periodic copies are")
 	_ = cmd.MarkFlagFilename("file")
 	return cmd
 }
@@ -128,10 +129,10 @@ func auditVerifyTable(g *kit.Grid, r *auditverify.Report, good bool) {
 		g.Note("note: %s", note)
 	}
 	if r.Records >= 0 {
-		g.Note("%s of the cluster verified, from %d to %d", kit.Plural(r.Records, "record"), r.Anchor.Seq+1, r.Head.Seq)
+		g.Note("%s of the cluster verified, from %d to %d", format.Plural(r.Records, "record"), r.Anchor.Seq+1, r.Head.Seq)
 	}
 	if r.FileRecords > 0 {
-		text := fmt.Sprintf("%s of files verified, from %d to %d", kit.Plural(r.FileRecords, "record"), r.FileFirst, r.FileLast)
+		text := fmt.Sprintf("%s of files verified, from %d to %d", format.Plural(r.FileRecords, "record"), r.FileFirst, r.FileLast)
 		if r.Records >= 0 {
 			text += fmt.Sprintf("; the cluster's newest is %d", r.Head.Seq)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // laggingEntries is more than a busy cluster commits between two reports of a healthy member.
@@ -131,7 +132,7 @@ func (s clusterState) summary(g *kit.Grid) {
 	case !fromLeader:
 		g.Note("%s, term %d, as known to a follower: this command cannot reach the leader", name, s.Term)
 	default:
-		g.Note("%s, term %d; tolerates the loss of %s", name, s.Term, kit.Plural(s.FailureTolerance, "voter"))
+		g.Note("%s, term %d; tolerates the loss of %s", name, s.Term, format.Plural(s.FailureTolerance, "voter"))
 		if s.FailureTolerance == 0 && voters > 1 {
 			g.Note("WARNING: the cluster stops if one more of its %d voters is lost", voters)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type memberFlags struct {
@@ -81,7 +82,7 @@ func (f *memberFlags) awaitVote(ctx context.Context, cmd *cobra.Command, a *kit.
 			}
 			if n.Voter {
 				line.End()
-				f.done(cmd, "%s is a member and votes; the cluster tolerates the loss of %s", id, kit.Plural(cluster.FailureTolerance, "voter"))
+				f.done(cmd, "%s is a member and votes; the cluster tolerates the loss of %s", id, format.Plural(cluster.FailureTolerance, "voter"))
 				return nil
 			}
 			why = cmp.Or(n.Waiting, "catching up")

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func RestoreCommand(a *kit.App) *cobra.Command {
@@ -46,13 +47,13 @@ func restoreNotes(g *kit.Grid, r wire.Restore) {
 		for _, m := range r.Missing {
 			g.Note("missing: %s", m.Detail)
 		}
-		g.Note("%s in quarantine without an allocation", kit.Plural(r.RestingKeys, "key"))
+		g.Note("%s in quarantine without an allocation", format.Plural(r.RestingKeys, "key"))
 	}
 	if r.AdoptedKeys > 0 {
-		g.Note("%s found on chain with deposits that the backup lacks: stop their validators, then run keysteward keys confirm-stopped --all-adopted", kit.Plural(r.AdoptedKeys, "key"))
+		g.Note("%s found on chain with deposits that the backup lacks: stop their validators, then run keysteward keys confirm-stopped --all-adopted", format.Plural(r.AdoptedKeys, "key"))
 	}
 	if r.SuspendedTokens > 0 {
-		g.Note("%s suspended until keysteward tokens confirm: they may have been revoked after the backup", kit.Plural(r.SuspendedTokens, "token"))
+		g.Note("%s suspended until keysteward tokens confirm: they may have been revoked after the backup", format.Plural(r.SuspendedTokens, "token"))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func SealCommand(a *kit.App) *cobra.Command {
@@ -118,7 +119,7 @@ func sealTable(g *kit.Grid, state SealState) {
 		if t.Term == state.CurrentTerm {
 			now = "current since " + state.Since.Format(time.RFC3339)
 		}
-		what := kit.Plural(int(t.ImportedKeys), "imported key")
+		what := format.Plural(int(t.ImportedKeys), "imported key")
 		if t.Seed {
 			what = "the seed, " + what
 		}

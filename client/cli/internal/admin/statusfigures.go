@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const (
@@ -38,7 +39,7 @@ func (v *statusView) members() {
 	case c.FailureTolerance == 0:
 		v.figure("Members", "the cluster stops if it loses a voter")
 	default:
-		v.figure("Members", "the cluster can lose "+kit.Plural(c.FailureTolerance, "voter"))
+		v.figure("Members", "the cluster can lose "+format.Plural(c.FailureTolerance, "voter"))
 	}
 	width := 0
 	for _, m := range c.Members {
@@ -84,10 +85,10 @@ func (v *statusView) keys() {
 	k, held := v.Keys, string(wire.KeyStateHeld)
 	assigned, waiting := "none assigned", ""
 	if k.Counts[held] > 0 {
-		assigned = fmt.Sprintf("%d held by %s", k.Counts[held], kit.Plural(k.Pods, "pod"))
+		assigned = fmt.Sprintf("%d held by %s", k.Counts[held], format.Plural(k.Pods, "pod"))
 	}
 	if k.WaitingPods > 0 {
-		waiting = kit.Plural(k.WaitingPods, "pod") + " waiting"
+		waiting = format.Plural(k.WaitingPods, "pod") + " waiting"
 	}
 	v.figure("Keys", assigned, inStates(k.Counts, slices.DeleteFunc(slices.Clone(kit.KeyStates), func(s string) bool { return s == held })), waiting)
 	namespaces := kit.Each(k.Namespaces, func(n wire.NamespaceFigures) string { return fmt.Sprintf("%d in %s", n.Keys, n.Name) })
@@ -119,7 +120,7 @@ func (v *statusView) money() {
 	whole, fraction, _ := strings.Cut(kit.InETH(v.Money.LeftWei), ".")
 	enough := "too little for another key"
 	if v.Money.KeysLeft > 0 {
-		enough = "enough for " + kit.Plural(int(v.Money.KeysLeft), "more key")
+		enough = "enough for " + format.Plural(int(v.Money.KeysLeft), "more key")
 	}
 	v.figure("Money", fmt.Sprintf("%s.%.2s ETH left, %s", whole, fraction+"00", enough))
 }
@@ -135,7 +136,7 @@ func (v *statusView) duties() {
 			break
 		}
 		who := cmp.Or(joined("/", r.Namespace, r.Pod), r.PodUID, "unknown callers")
-		v.figure(label, fmt.Sprintf("%s of %s, last at %s: %s", kit.Plural(int(r.Count), "request"), who, r.Last.Local().Format(time.TimeOnly), r.Reason))
+		v.figure(label, fmt.Sprintf("%s of %s, last at %s: %s", format.Plural(int(r.Count), "request"), who, r.Last.Local().Format(time.TimeOnly), r.Reason))
 		label = ""
 	}
 }
@@ -143,7 +144,7 @@ func (v *statusView) duties() {
 func (v *statusView) clouds() {
 	c, ready := v.Clouds, ""
 	if c.Kubeconfigs > 0 {
-		ready = fmt.Sprintf("%d of %s ready", c.Ready, kit.Plural(c.Kubeconfigs, "kubeconfig"))
+		ready = fmt.Sprintf("%d of %s ready", c.Ready, format.Plural(c.Kubeconfigs, "kubeconfig"))
 	}
 	v.figure("Clouds", inStates(c.Counts, slices.Sorted(maps.Keys(c.Counts))), ready)
 }

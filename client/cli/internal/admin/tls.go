@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/pki"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func TLSCommand() *cobra.Command {
@@ -182,7 +183,7 @@ func tlsShowCommand() *cobra.Command {
 				for _, c := range list {
 					state := c.State
 					if days := int(c.NotAfter.Sub(now).Hours() / 24); state == "valid" {
-						state = "valid, " + kit.Plural(days, "day")
+						state = "valid, " + format.Plural(days, "day")
 					}
 					g.Row(c.File, c.Subject, strings.Join(c.Hosts, " "), strings.Join(c.Uses, " "), c.Issuer, c.NotAfter.Format(time.DateTime), state)
 				}

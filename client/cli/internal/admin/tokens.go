@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 var tokenRoles = []string{
@@ -190,7 +191,7 @@ func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client
 		for _, t := range list {
 			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiry(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy)
 		}
-		g.Note("%s, without those of the servers' --token-hashes", kit.Plural(len(list), "token"))
+		g.Note("%s, without those of the servers' --token-hashes", format.Plural(len(list), "token"))
 	})
 }
 
@@ -221,7 +222,7 @@ func expiry(t wire.Token) string {
 func limitsOf(t wire.Token) string {
 	switch {
 	case t.Pod != "":
-		return ", limited to pod " + namespacesOf(t) + " with at most " + kit.Plural(t.MaxKeys, "key")
+		return ", limited to pod " + namespacesOf(t) + " with at most " + format.Plural(t.MaxKeys, "key")
 	case t.Cloud != "":
 		return ", limited to " + projectsOf(t)
 	case t.Role == wire.TokenRoleUser:

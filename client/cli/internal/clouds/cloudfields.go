@@ -28,7 +28,7 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&f.namespace, "namespace", "n", "", "namespace in each cluster (required to create)")
 	flags.Var(repeatedText{&f.users}, "user", "user name; repeat the flag to name all users, the default one first (required to create)")
-	flags.StringArrayVar(&f.groups, "group", nil, "group that the clusters authenticate themselves; repeat the flag to name all groups")
+	flags.StringArrayVar(&f.groups, "group", nil, "Kubernetes group from the clusters' own authentication, such as OIDC; repeat the flag to name all groups")
 	flags.StringSliceVar(&f.roles, "cluster-role", nil, "existing ClusterRoles that all users and groups get in the namespace, such as view or edit")
 	flags.StringToStringVar(&f.labels, "label", nil, "namespace labels, such as team=web; repeat the flag or separate them by commas")
 	flags.StringSliceVar(&f.requests, "default-requests", nil, "requests of containers that state none, such as cpu=100m; '': none")

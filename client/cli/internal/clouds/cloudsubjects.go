@@ -27,7 +27,7 @@ func subjectCommands(a *kit.App) []*cobra.Command {
 		if at := grantIndex(s, name); at < 0 {
 			s.ClusterRoles = append(s.ClusterRoles, grant)
 		} else if old := grantText(s.ClusterRoles[at]); old != grantText(grant) {
-			return fmt.Errorf("already granted as %s: delete it, then add it for all who need it", old)
+			return fmt.Errorf("already granted as %s: to change who has the role, delete it and add it again with all users and groups", old)
 		}
 		return nil
 	})

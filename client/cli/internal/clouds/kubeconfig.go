@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
@@ -179,7 +180,7 @@ func (f *kubeconfigFlags) get(ctx context.Context, cmd *cobra.Command, a *kit.Ap
 func pendingLine(p wire.PendingKubeconfig) string {
 	line := "waiting for cluster " + p.Reference
 	if n := len(p.Waiting) - 1; n > 0 {
-		line += " and " + kit.Plural(n, "other")
+		line += " and " + format.Plural(n, "other")
 	}
 	line += ": " + string(p.Step) + ": " + p.Message
 	if p.Reason != "" && p.Reason != string(p.Step) {

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func kubernetesClustersCommand(a *kit.App) *cobra.Command {
@@ -77,7 +78,7 @@ func checkClusterCommand(a *kit.App) *cobra.Command {
 				}
 			})
 			if err == nil && !result.Usable {
-				err = fmt.Errorf("logical clouds cannot use Kubernetes cluster %s/%s: %s", args[0], args[1], kit.Plural(len(result.Problems), "problem"))
+				err = fmt.Errorf("logical clouds cannot use Kubernetes cluster %s/%s: %s", args[0], args[1], format.Plural(len(result.Problems), "problem"))
 			}
 			return err
 		})

@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/client/interchange"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type allocateFlags struct {
@@ -349,7 +350,7 @@ func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p plan, podUID st
 }
 
 func (f *allocateFlags) heldText(a wire.Allocation) string {
-	held := fmt.Sprintf("pod %s/%s holds %s, fence %d", a.Namespace, a.Pod, kit.Plural(len(a.Keys), "key"), a.Fence)
+	held := fmt.Sprintf("pod %s/%s holds %s, fence %d", a.Namespace, a.Pod, format.Plural(len(a.Keys), "key"), a.Fence)
 	if int64(len(a.Keys)) > f.keys {
 		held += fmt.Sprintf(" (%d requested: a pod gets all keys that it holds)", f.keys)
 	}
@@ -362,17 +363,17 @@ func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.R
 			"otherwise it ignores the file or can disable keys\n", filepath.Join(f.out, keystore.PrysmData))
 	}
 	if result.Ended > 0 {
-		fmt.Fprintf(w, "%s of exited validators kept in %s\n", kit.Plural(result.Ended, "key"), f.out)
+		fmt.Fprintf(w, "%s of exited validators kept in %s\n", format.Plural(result.Ended, "key"), f.out)
 	}
 	if result.Revoked > 0 {
-		fmt.Fprintf(w, "%s retired and removed from %s: restart the validator if it uses them\n", kit.Plural(result.Revoked, "key"), f.out)
+		fmt.Fprintf(w, "%s retired and removed from %s: restart the validator if it uses them\n", format.Plural(result.Revoked, "key"), f.out)
 	}
 	held := f.heldText(a)
 	if result.Written+result.Revoked == 0 {
 		fmt.Fprintf(w, "%s; %s is up to date\n", held, f.out)
 		return
 	}
-	fmt.Fprintf(w, "%s; %s written to %s for %s", held, kit.Plural(result.Written, "keystore"), f.out, f.layout)
+	fmt.Fprintf(w, "%s; %s written to %s for %s", held, format.Plural(result.Written, "keystore"), f.out, f.layout)
 	if result.Kept > 0 {
 		fmt.Fprintf(w, ", %d kept", result.Kept)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func KeyCandidates(ctx context.Context, c *client.Client, l kit.CommandLine) (kit.Candidates, error) {
@@ -29,7 +30,7 @@ func PodCandidates(pick func(wire.Allocation, kit.CommandLine) (name string, ok 
 		for _, a := range list.Assignments {
 			if name, ok := pick(a, l); ok {
 				keys[name] += len(a.Keys)
-				found[name] = kit.Plural(keys[name], "key")
+				found[name] = format.Plural(keys[name], "key")
 			}
 		}
 		return found, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type checkFlags struct {
@@ -62,7 +63,7 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 	for _, key := range first {
 		fmt.Fprintln(cmd.OutOrStdout(), key)
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s in %s can be opened\n", kit.Plural(len(first), "keystore"), dir)
+	fmt.Fprintf(cmd.OutOrStdout(), "%s in %s can be opened\n", format.Plural(len(first), "keystore"), dir)
 	for f.every > 0 {
 		select {
 		case <-cmd.Context().Done():
@@ -77,7 +78,7 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 			return err
 		}
 		if !slices.Equal(first, now) {
-			return fmt.Errorf("the keys in %s changed: %s before, now %s", dir, kit.Plural(len(first), "key"), kit.Plural(len(now), "key"))
+			return fmt.Errorf("the keys in %s changed: %s before, now %s", dir, format.Plural(len(first), "key"), format.Plural(len(now), "key"))
 		}
 	}
 	return nil
@@ -106,7 +107,7 @@ func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) (
 	case len(keys) == 0:
 		return nil, errNoKeystore(dir)
 	case f.keys > 0 && len(keys) != f.keys:
-		return nil, fmt.Errorf("%s in %s, expected %d", kit.Plural(len(keys), "key"), dir, f.keys)
+		return nil, fmt.Errorf("%s in %s, expected %d", format.Plural(len(keys), "key"), dir, f.keys)
 	}
 	return keys, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type confirmStoppedFlags struct {
@@ -72,14 +73,14 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	done, err := f.confirmAll(ctx, c, keys, func(done int) { m.Show("keys confirmed", done, len(keys)) })
 	m.Close()
 	if err != nil {
-		return fmt.Errorf("confirmed %d of %s: %w", done, kit.Plural(len(keys), "key"), err)
+		return fmt.Errorf("confirmed %d of %s: %w", done, format.Plural(len(keys), "key"), err)
 	}
 	if !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s confirmed; free after the usual wait\n", kit.Plural(len(keys), "key"))
+		fmt.Fprintf(cmd.OutOrStdout(), "%s confirmed; free after the usual wait\n", format.Plural(len(keys), "key"))
 	}
 	if waiting := slices.DeleteFunc(keys, func(k wire.Key) bool { return !k.NoDeposit }); len(waiting) > 0 && !f.withoutDeposit {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no deposit found for %s, such as %s: not allocated until it is found, or you repeat this with --without-deposit\n",
-			kit.Plural(len(waiting), "key"), waiting[0].Pubkey)
+			format.Plural(len(waiting), "key"), waiting[0].Pubkey)
 	}
 	return nil
 }

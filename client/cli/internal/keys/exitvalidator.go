@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type exitFlags struct {
@@ -81,7 +82,7 @@ func (f *exitFlags) run(cmd *cobra.Command, c *client.Client, args []string) err
 	}
 	if !f.yes {
 		const warning = "An exit cannot be undone. Keep the validator running until it takes effect."
-		if err := kit.ConfirmByWord(cmd, warning, "exit", kit.Plural(len(keys), "validator")); err != nil {
+		if err := kit.ConfirmByWord(cmd, warning, "exit", format.Plural(len(keys), "validator")); err != nil {
 			return fmt.Errorf("%w: nothing was signed", err)
 		}
 	}
@@ -132,10 +133,10 @@ func (f *exitFlags) preview(cmd *cobra.Command, c *client.Client, keys []validat
 	}
 	_ = g.Flush()
 	if locked > 0 {
-		g.Note("%s with BLS withdrawal credentials (0x00): the stake is not paid out until they are changed to an address", kit.Plural(locked, "validator"))
+		g.Note("%s with BLS withdrawal credentials (0x00): the stake is not paid out until they are changed to an address", format.Plural(locked, "validator"))
 	}
 	if obstacles > 0 {
-		return fmt.Errorf("%d of %s cannot exit now: nothing was signed", obstacles, kit.Plural(len(keys), "validator"))
+		return fmt.Errorf("%d of %s cannot exit now: nothing was signed", obstacles, format.Plural(len(keys), "validator"))
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // sentStates are those of deposits whose transaction was certainly sent.
@@ -84,7 +85,7 @@ func (f *exportFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		return fmt.Errorf("deposit data for %s: %w", network.Name, err)
 	}
 	if signed > 0 && !f.Quiet {
-		fmt.Fprintf(cmd.ErrOrStderr(), "omitted: %s, signed but possibly not sent\n", kit.Plural(signed, "deposit"))
+		fmt.Fprintf(cmd.ErrOrStderr(), "omitted: %s, signed but possibly not sent\n", format.Plural(signed, "deposit"))
 	}
 	return writeDepositData(cmd, f.outputFile, file.Bytes())
 }

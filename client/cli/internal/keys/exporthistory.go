@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func historyCommand(a *kit.App) *cobra.Command {
@@ -74,7 +75,7 @@ func (f *exportHistoryFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 		return fmt.Errorf("write slashing protection: %w", err)
 	}
 	if !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "slashing protection of %s written to %s\n", kit.Plural(len(keys), "key"), f.out)
+		fmt.Fprintf(cmd.OutOrStdout(), "slashing protection of %s written to %s\n", format.Plural(len(keys), "key"), f.out)
 	}
 	return nil
 }

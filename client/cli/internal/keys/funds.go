@@ -5,6 +5,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // funds prints the balance and needs of the funding account.
@@ -13,7 +14,7 @@ func funds(g *kit.Grid, f wire.Funds) {
 		return
 	}
 	g.Note("funding account %s: %s ETH (block %d, %s); gas price %s gwei",
-		f.Account, kit.InETH(f.BalanceWei), f.Block, f.At.Format(time.RFC3339), kit.Decimal(f.GasPriceWei, kit.GweiDigits))
+		f.Account, kit.InETH(f.BalanceWei), f.Block, f.At.Format(time.RFC3339), kit.Decimal(f.GasPriceWei, format.GweiDigits))
 	g.Note("pending deposits need up to %s ETH, waiting ones (%d) up to %s ETH", kit.InETH(f.InFlightWei), f.Waiting, kit.InETH(f.WaitingWei))
 	if kit.InETH(f.MissingWei) != "0" {
 		g.Note("missing: %s ETH on account %s", kit.InETH(f.MissingWei), f.Account)

@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type importHistoryFlags struct {
@@ -129,5 +130,5 @@ func notImported(results []wire.ImportedHistory) error {
 	if n == 0 {
 		return nil
 	}
-	return fmt.Errorf("slashing protection of %d of %s not imported", n, kit.Plural(len(results), "key"))
+	return fmt.Errorf("slashing protection of %d of %s not imported", n, format.Plural(len(results), "key"))
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // Results in addition to those of the API. They are part of the JSON output.
@@ -75,7 +76,7 @@ func (r ImportReport) table(g *kit.Grid) {
 		}
 	}
 	if hidden > 0 {
-		g.Note("%s skipped for the same reasons: --output json lists all", kit.Plural(hidden, "more file"))
+		g.Note("%s skipped for the same reasons: --output json lists all", format.Plural(hidden, "more file"))
 	}
 	g.Note("total: %s", kit.Counts(inAll, []string{
 		string(wire.ImportResultImported), resultWould, string(wire.ImportResultKnown), resultOwn, resultRetired, resultDuplicate, ResultRefused, resultSkipped, resultUnknown,
@@ -94,7 +95,7 @@ func (r ImportReport) warnings(g *kit.Grid) {
 			}
 		}
 		if n > 0 {
-			g.Note("%s %s", kit.Plural(n, "key"), text)
+			g.Note("%s %s", format.Plural(n, "key"), text)
 		}
 		return n
 	}
@@ -129,7 +130,7 @@ func (p ImportedProtection) notes(g *kit.Grid) {
 			g.Note("slashing protection of key %s %s: %s", key.Pubkey, key.Result, key.Reason)
 		}
 	}
-	g.Note("slashing protection of %s %s from %s", kit.Plural(done, "key"), how, p.File)
+	g.Note("slashing protection of %s %s from %s", format.Plural(done, "key"), how, p.File)
 	if p.Error != "" {
 		g.Note("slashing protection not imported completely: %s", p.Error)
 	}

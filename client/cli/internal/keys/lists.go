@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func AssignmentsCommand(a *kit.App) *cobra.Command {
@@ -56,7 +57,7 @@ func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 		}
 		keys += len(a.Keys)
 	}
-	g.Note("%s of %s, at index %d, %d ms old", kit.Plural(keys, "key"), kit.Plural(len(list.Assignments), "pod"), list.AppliedIndex, list.AgeMs)
+	g.Note("%s of %s, at index %d, %d ms old", format.Plural(keys, "key"), format.Plural(len(list.Assignments), "pod"), list.AppliedIndex, list.AgeMs)
 }
 
 type listing struct{ kit.Listing }
@@ -85,7 +86,7 @@ func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client
 		for _, key := range all.Keys {
 			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, holder(key), key.ValidatorStatus)
 		}
-		g.Note("%s; total: %s", kit.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates))
+		g.Note("%s; total: %s", format.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates))
 	})
 }
 
@@ -190,7 +191,7 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		for _, d := range all.Deposits {
 			g.Row(d.Pubkey, d.State, number(d.AmountGwei), nonce(d), number(d.BlockNumber), d.TxHash)
 		}
-		g.Note("%s; total: %s", kit.Plural(len(all.Deposits), "deposit"), kit.Counts(all.Counts, kit.DepositStates))
+		g.Note("%s; total: %s", format.Plural(len(all.Deposits), "deposit"), kit.Counts(all.Counts, kit.DepositStates))
 		if all.Waiting.Code != "" {
 			g.Note("waiting: %s (%s)", all.Waiting.Detail, all.Waiting.Code)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type releaseFlags struct {
@@ -123,7 +124,7 @@ func (f *releaseFlags) outcome(ctx context.Context, c *client.Client, o client.R
 	if o.Fence == 0 {
 		return pod + " no longer waits for keys"
 	}
-	keys := kit.Plural(len(before.Allocation.Keys), "key")
+	keys := format.Plural(len(before.Allocation.Keys), "key")
 	after, err := c.Allocation(ctx, o.Namespace, o.Pod)
 	switch {
 	case client.IsType(err, client.TypeNotFound), err == nil && after.Allocation.PodUID != o.PodUID:

@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const ownerHelp = `
@@ -122,11 +123,11 @@ var ethAmount = regexp.MustCompile(`^([0-9]{1,4})(?:\.([0-9]{1,9}))?$`)
 // parseETH returns the value of --amount-eth in gwei.
 func parseETH(text string) (int64, error) {
 	if m := ethAmount.FindStringSubmatch(text); m != nil {
-		if gwei, err := strconv.ParseInt(m[1]+m[2]+strings.Repeat("0", kit.GweiDigits-len(m[2])), 10, 64); err == nil && gwei > 0 {
+		if gwei, err := strconv.ParseInt(m[1]+m[2]+strings.Repeat("0", format.GweiDigits-len(m[2])), 10, 64); err == nil && gwei > 0 {
 			return gwei, nil
 		}
 	}
 	return 0, kit.Usagef("--amount-eth %q: expected ETH above 0 and below 10000, with at most 9 digits after a decimal point, such as 8 or 1.5", text)
 }
 
-func gweiAsETH(gwei int64) string { return kit.Decimal(strconv.FormatInt(gwei, 10), kit.GweiDigits) }
+func gweiAsETH(gwei int64) string { return kit.Decimal(strconv.FormatInt(gwei, 10), format.GweiDigits) }

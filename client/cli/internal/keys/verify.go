@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/verify"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 var errDifferent = errors.New("chain and cluster differ")
@@ -111,7 +112,7 @@ func (f *verifyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	cfg.Rechecking = func(differences int) {
 		found := "DepositEvents are missing"
 		if differences > 0 {
-			found = kit.Plural(differences, "difference") + " found"
+			found = format.Plural(differences, "difference") + " found"
 		}
 		m.Say(fmt.Sprintf("%s: rechecking for up to %s, because pending deposits can differ briefly; "+
 			"--settle 0 reports at once", found, f.settle))
@@ -131,7 +132,7 @@ func (f *verifyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 		return err
 	}
 	if n := len(report.Differences); n > 0 {
-		return fmt.Errorf("%w: %s", errDifferent, kit.Plural(n, "difference"))
+		return fmt.Errorf("%w: %s", errDifferent, format.Plural(n, "difference"))
 	}
 	return nil
 }
@@ -151,8 +152,8 @@ func verifyTable(g *kit.Grid, r *verify.Report) {
 	for state, n := range r.Deposits {
 		byState[string(state)] = int64(n)
 	}
-	g.Note("chain %d up to block %d: %s for the cluster's keys, %d gwei paid by its accounts", r.ChainID, r.Head, kit.Plural(r.Events, "DepositEvent"), r.PaidGwei)
-	g.Note("cluster: %s; deposits: %s; %s accounted for", kit.Plural(r.Keys, "key"), kit.Counts(byState, kit.DepositStates), kit.Plural(int(r.Nonces), "nonce"))
+	g.Note("chain %d up to block %d: %s for the cluster's keys, %d gwei paid by its accounts", r.ChainID, r.Head, format.Plural(r.Events, "DepositEvent"), r.PaidGwei)
+	g.Note("cluster: %s; deposits: %s; %s accounted for", format.Plural(r.Keys, "key"), kit.Counts(byState, kit.DepositStates), format.Plural(int(r.Nonces), "nonce"))
 	for _, note := range r.Notes {
 		g.Note("note: %s", note)
 	}

@@ -116,12 +116,6 @@ func Counts(byName map[string]int64, order []string) string {
 }
 
 // Plural returns a text such as "2 keys".
-func Plural(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
-}
 
 // Complete sets the values for shell completion of a flag.
 func Complete(cmd *cobra.Command, flag string, values ...string) {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/rivo/uniseg"
 	"golang.org/x/term"
+
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // The size of a terminal that reports none.
@@ -77,7 +79,7 @@ func (s *screen) draw(footer string) {
 	room, end := height-2, 0 // for the footer and the cursor
 	for line := range strings.Lines(s.text) {
 		if room -= 1 + (uniseg.StringWidth(colorSequence.ReplaceAllString(line, ""))-1)/max(width, 2); room < 0 {
-			footer = fmt.Sprintf("(%s) %s", Plural(strings.Count(s.text[end:], "\n"), "more line"), footer)
+			footer = fmt.Sprintf("(%s) %s", format.Plural(strings.Count(s.text[end:], "\n"), "more line"), footer)
 			break
 		}
 		end += len(line)

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func YesNo(yes bool) string {
@@ -26,28 +28,15 @@ func OneLine(text string) string {
 	}, strings.Join(lines, "; "))
 }
 
-// Decimal places when wei are shown in other units.
-const ethDigits, GweiDigits = 18, 9
+func InETH(wei string) string { return Decimal(wei, format.ETHDigits) }
 
-func InETH(wei string) string { return Decimal(wei, ethDigits) }
-
-// Decimal converts wei to a unit with this many decimal places, without trailing zeros. It returns
-// an invalid number unchanged.
+// Decimal is [format.Decimal] for a number in an answer. It returns an invalid number unchanged.
 func Decimal(wei string, places int) string {
 	n, ok := new(big.Int).SetString(wei, 10)
 	if !ok {
 		return wei
 	}
-	digits := new(big.Int).Abs(n).String()
-	digits = strings.Repeat("0", max(0, places+1-len(digits))) + digits
-	whole, rest := digits[:len(digits)-places], strings.TrimRight(digits[len(digits)-places:], "0")
-	if rest != "" {
-		whole += "." + rest
-	}
-	if n.Sign() < 0 {
-		return "-" + whole
-	}
-	return whole
+	return format.Decimal(n, places)
 }
 
 // TimeText returns an empty text for the zero time.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/cluster/test/devnet"
+	"github.com/keysteward/keysteward/node/sleep"
 	"github.com/keysteward/keysteward/scripts/programs"
 )
 
@@ -64,10 +65,8 @@ func run(ctx context.Context) (err error) {
 	fmt.Fprintf(os.Stdout, summary, n.APIs()[0], n.AdminToken(), d.BeaconAPI, d.ExecutionRPC, n.PID(0), n.PID(1), n.PID(2),
 		quote(d.Path("env")), d.Dir)
 	for d.Broken() == nil {
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, time.Second) != nil {
 			return nil
-		case <-time.After(time.Second):
 		}
 	}
 	return d.Broken()

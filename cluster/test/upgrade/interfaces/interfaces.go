@@ -2,8 +2,7 @@
 // chart values, the HTTP API, and the exported Go API of client and api/wire. Each has a file here that
 // lists it. Tests fail if the present code lacks a line.
 //
-// `make fix` adds new lines. Released lines are never removed; lines that were added since the last
-// release can be removed manually.
+// `make freeze` adds the lines of a commit that is being released; until then an interface may change. No line is ever removed.
 package interfaces
 
 import (
@@ -21,7 +20,7 @@ import (
 //go:embed *.txt
 var lists embed.FS
 
-// Record is the environment variable with which `make fix` makes the tests add new lines. Its value
+// Record is the environment variable with which `make freeze` makes the tests add new lines. Its value
 // is the path of this folder.
 const Record = "KEYSTEWARD_RECORD_INTERFACES"
 

@@ -1,0 +1,131 @@
+// Package fsmtest runs the state machine without Raft, for tests and benchmarks of other packages.
+package fsmtest
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// ErrOutcomeUnknown is the error of a proposal that a hook of its [Session] has interrupted.
+var ErrOutcomeUnknown = errors.New("outcome unknown")
+
+// State applies each command at once, as a log entry of its own. Its fields may be set before others use it.
+type State struct {
+	Machine *fsm.StateMachine
+	// Index of the last entry, and the Raft term of the newest session.
+	Index, Term uint64
+	// Clock returns the wall clock of commands in Unix milliseconds. Without it they keep their own.
+	Clock func() int64
+	// Caller is that of commands without one.
+	Caller *fsmpb.Caller
+	// Applied gets each log entry after it was applied.
+	Applied func(entry []byte)
+
+	mu sync.Mutex
+}
+
+// New returns the state of a new cluster, in its first session.
+func New(clusterID string) *State {
+	s := &State{Machine: fsm.New()}
+	s.BeginAs("n", clusterID)
+	return s
+}
+
+// Begin starts the leadership session of a new leader, which ends all earlier ones.
+func (s *State) Begin() *Session { return s.BeginAs("n", "c") }
+
+// BeginAs is [State.Begin] with the leader's ID, and the ID for a cluster that has none.
+func (s *State) BeginAs(nodeID, clusterID string) *Session {
+	s.mu.Lock()
+	s.Term++
+	s.mu.Unlock()
+	s.Must(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: nodeID, NewClusterId: clusterID}}})
+	return s.Session()
+}
+
+// Session returns the newest session, without hooks.
+func (s *State) Session() *Session {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return &Session{state: s, term: s.Term}
+}
+
+// View returns the state after the last command.
+func (s *State) View() *fsm.View { return s.Machine.View() }
+
+// Propose applies a command in the newest session, and returns its value or its refusal.
+func (s *State) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
+	return s.Session().Propose(ctx, cmd)
+}
+
+// Apply is [State.Propose] without a context.
+func (s *State) Apply(cmd *fsmpb.Command) (any, error) { return s.apply(cmd, s.Session().term) }
+
+// Must applies a command that is not refused, and returns its value.
+func (s *State) Must(cmd *fsmpb.Command) any {
+	value, err := s.Apply(cmd)
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// RaiseFeatureLevel allows all commands.
+func (s *State) RaiseFeatureLevel() {
+	s.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+}
+
+func (s *State) apply(cmd *fsmpb.Command, session uint64) (any, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	cmd = proto.CloneOf(cmd)
+	cmd.Version, cmd.Session = fsm.CommandVersion, session
+	if s.Clock != nil {
+		cmd.WallMs = s.Clock()
+	}
+	if cmd.GetCaller() == nil {
+		cmd.Caller = s.Caller
+	}
+	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
+	if err != nil {
+		return nil, err
+	}
+	s.Index++
+	results, err := s.Machine.Apply(s.Index, s.Term, entry)
+	if err != nil {
+		return nil, err
+	}
+	if s.Applied != nil {
+		s.Applied(entry)
+	}
+	return results[0].Value, results[0].Err()
+}
+
+// Session is a leadership session. If Before returns false, the command is not applied; if After does, its result is lost.
+type Session struct {
+	Before, After func(*fsmpb.Command) bool
+
+	state *State
+	term  uint64
+}
+
+// View returns the state after the last command of any session.
+func (s *Session) View() *fsm.View { return s.state.View() }
+
+// Propose applies a command, which is refused once another session has begun.
+func (s *Session) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
+	if s.Before != nil && !s.Before(cmd) || ctx.Err() != nil {
+		return nil, errors.Join(ErrOutcomeUnknown, ctx.Err())
+	}
+	value, err := s.state.apply(cmd, s.term)
+	if s.After != nil && !s.After(cmd) {
+		return nil, ErrOutcomeUnknown
+	}
+	return value, err
+}
