@@ -270,6 +270,8 @@ linters:
       # A parameter may be there for the reader of the call.
       - linters: [unparam]
         text: always receives
+      # One request and its answer are one line of this script.
+      - {linters: [lll], path: ^api/servertest/emco_test\.go$, source: '^\t\t\d{3} [A-Z]+ '}
       # A terminal that went away is of no concern.
       - linters: [errcheck]
         source: fmt\.Fprint(|f|ln)\(

@@ -91,7 +91,8 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/openapi.yaml", httpserver.Public, httpserver.WithoutState, document)}
 	page := page.New(page.Config{Overview: overview, Events: events, Validators: cfg.Validators})
 	own = slices.Concat(own, overview.Routes(), events.Routes(), page.Routes(), signin.Routes(cfg.OIDC, gate.Cookies()))
-	s, err := httpserver.New(cfg.HTTP, gate, slices.Concat(own, validators.Routes(), clouds.New(cfg.Clouds, cfg.Clusters).Routes(), operation.Routes()))
+	s, err := httpserver.New(cfg.HTTP, gate,
+		slices.Concat(own, validators.Routes(), clouds.New(cfg.Clouds, cfg.Clusters).Routes(), operation.Routes()))
 	return s, gate, err
 }
 

@@ -158,7 +158,9 @@ func (c *Client) sameCluster(ctx context.Context, options AllocateOptions, retry
 
 // awaitAllocation repeats the request until it is granted. The server does not hold the
 // first one, so that progress is reported at once.
-func (c *Client) awaitAllocation(ctx context.Context, request wire.AllocationRequest, hold time.Duration, retryOptions call, progress func(Progress)) (*wire.Allocation, error) {
+func (c *Client) awaitAllocation(
+	ctx context.Context, request wire.AllocationRequest, hold time.Duration, retryOptions call, progress func(Progress),
+) (*wire.Allocation, error) {
 	if hold <= 0 || hold > maxWait {
 		hold = holdFor
 	}
@@ -224,7 +226,9 @@ func (c *Client) checkClusterID(id string) error {
 }
 
 // open decrypts and checks a granted allocation.
-func (c *Client) open(private hpke.PrivateKey, clusterID string, asked wire.AllocationRequest, minFence int64, a wire.Allocation) (*KeySet, error) {
+func (c *Client) open(
+	private hpke.PrivateKey, clusterID string, asked wire.AllocationRequest, minFence int64, a wire.Allocation,
+) (*KeySet, error) {
 	if err := checkAllocation(clusterID, asked, c.minFence(asked, minFence), a); err != nil {
 		return nil, err
 	}

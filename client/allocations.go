@@ -24,7 +24,9 @@ const (
 // a minute, while keys are pending. Exactly one of allocation, pending and error is not
 // nil; repeat the call while the allocation is pending. Secrets stay encrypted: use
 // AllocateKeys to decrypt them.
-func (c *Client) Allocate(ctx context.Context, request wire.AllocationRequest, wait time.Duration) (*wire.Allocation, *wire.PendingAllocation, error) {
+func (c *Client) Allocate(
+	ctx context.Context, request wire.AllocationRequest, wait time.Duration,
+) (*wire.Allocation, *wire.PendingAllocation, error) {
 	answer, err := c.allocate(ctx, request, wait, call{})
 	return answer.allocation, answer.pending, err
 }

@@ -78,8 +78,13 @@ type RestoreWish = RestoreOptions
 // RestoreBackup replaces the cluster's state with a backup. Open is called for each
 // attempt. If the error wraps [ErrOutcomeUnknown], the backup may have been restored:
 // [Client.Restore] tells.
-func (c *Client) RestoreBackup(ctx context.Context, w RestoreOptions, open func() (content io.ReadCloser, size int64, err error)) (wire.RestoredBackup, error) {
-	q := call{method: http.MethodPut, path: pathSnapshot, query: url.Values{}, contentType: backup.MediaType, wait: restoreWait, once: true, stream: &stream{give: open}}
+func (c *Client) RestoreBackup(
+	ctx context.Context, w RestoreOptions, open func() (content io.ReadCloser, size int64, err error),
+) (wire.RestoredBackup, error) {
+	q := call{
+		method: http.MethodPut, path: pathSnapshot, query: url.Values{}, contentType: backup.MediaType, wait: restoreWait,
+		once: true, stream: &stream{give: open},
+	}
 	if w.ReplaceCluster != "" {
 		q.query.Set("replaceCluster", w.ReplaceCluster)
 	}

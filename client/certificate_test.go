@@ -39,10 +39,14 @@ func TestClientCertificate(t *testing.T) {
 		w.Header().Set("Connection", "close")
 		_, _ = w.Write([]byte(`{"clusterId":"x","nodes":[]}`))
 	}))
-	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: callers, MinVersion: tls.VersionTLS12}
+	server.TLS = &tls.Config{
+		Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: callers, MinVersion: tls.VersionTLS12,
+	}
 	server.StartTLS()
 	t.Cleanup(server.Close)
-	config := Config{Servers: []string{server.URL}, CAFile: filepath.Join(node, "api-ca.crt"), CertFile: alice + ".crt", KeyFile: alice + ".key"}
+	config := Config{
+		Servers: []string{server.URL}, CAFile: filepath.Join(node, "api-ca.crt"), CertFile: alice + ".crt", KeyFile: alice + ".key",
+	}
 	c, err := New(config)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)

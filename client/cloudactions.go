@@ -71,7 +71,8 @@ var errNotStarted = errors.New("the status shows that it did not start")
 
 // actOnce sends an action once. After a lost answer it reads the status.
 func (c *Client) actOnce(ctx context.Context, project, cloud string, action CloudAction, after int64) (wire.LogicalCloudStatus, error) {
-	now, lost := get[wire.LogicalCloudStatus](ctx, c, call{method: http.MethodPost, path: cloudPath(project, cloud) + "/" + string(action), once: true})
+	now, lost := get[wire.LogicalCloudStatus](ctx, c,
+		call{method: http.MethodPost, path: cloudPath(project, cloud) + "/" + string(action), once: true})
 	// Servers accept some actions without an effect, for EMCO's scripts.
 	if lost == nil && (now.State == wire.CloudStateCreated || action == Update && now.State == wire.CloudStateTerminated) {
 		return now, &Problem{Status: http.StatusConflict, Type: TypeWrongState, Detail: fmt.Sprintf("it is %s: instantiate it first", now.State)}
@@ -107,7 +108,9 @@ const (
 
 // AwaitCloud polls the status of a logical cloud until done returns true, and passes each
 // status to look. The error is a CloudPendingError if ctx ends first.
-func (c *Client) AwaitCloud(ctx context.Context, project, cloud string, done func(wire.LogicalCloudStatus) bool, look func(wire.LogicalCloudStatus)) (wire.LogicalCloudStatus, error) {
+func (c *Client) AwaitCloud(
+	ctx context.Context, project, cloud string, done func(wire.LogicalCloudStatus) bool, look func(wire.LogicalCloudStatus),
+) (wire.LogicalCloudStatus, error) {
 	var last wire.LogicalCloudStatus
 	for pause := firstStatusPause; ; pause = min(2*pause, statusPause) {
 		status, err := c.CloudStatus(ctx, project, cloud)

@@ -30,9 +30,11 @@ func describe(t *testing.T, c *Client) {
 	require.NoError(t, err)
 	_, err = c.KubernetesClusters("acme").Register(ctx, named("eu"), []byte(registeredConfig))
 	require.NoError(t, err)
-	_, err = c.LogicalClouds("shop").Create(ctx, wire.LogicalCloud{Metadata: named("web"), Spec: wire.LogicalCloudSpec{Namespace: "web", User: wire.CloudUser{UserName: "alice"}}})
+	_, err = c.LogicalClouds("shop").Create(ctx,
+		wire.LogicalCloud{Metadata: named("web"), Spec: wire.LogicalCloudSpec{Namespace: "web", User: wire.CloudUser{UserName: "alice"}}})
 	require.NoError(t, err)
-	_, err = c.References("shop", "web").Create(ctx, wire.ClusterReference{Metadata: named("eu"), Spec: wire.ClusterReferenceSpec{ClusterProvider: "acme", Cluster: "eu"}})
+	_, err = c.References("shop", "web").Create(ctx,
+		wire.ClusterReference{Metadata: named("eu"), Spec: wire.ClusterReferenceSpec{ClusterProvider: "acme", Cluster: "eu"}})
 	require.NoError(t, err)
 	_, err = c.Permissions("shop", "web").Create(ctx, wire.UserPermission{Metadata: named("pods"), Spec: wire.UserPermissionSpec{
 		Namespace: "web", APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get"},
@@ -224,7 +226,8 @@ func TestAwaitKubeconfig(t *testing.T) {
 	pending, ok := errors.AsType[*KubeconfigPendingError](err)
 	require.True(t, ok, err)
 	require.Equal(t, "sealed", pending.Pending.Reason)
-	require.EqualError(t, err, "kubeconfig of logical cloud shop/web for cluster eu pending: cluster eu waits for certificate: no node is unsealed (sealed)")
+	require.EqualError(t, err,
+		"kubeconfig of logical cloud shop/web for cluster eu pending: cluster eu waits for certificate: no node is unsealed (sealed)")
 
 	var reasons []string
 	text, err := c.AwaitKubeconfig(t.Context(), o, func(p wire.PendingKubeconfig) { reasons = append(reasons, p.Reason) })

@@ -13,7 +13,9 @@ func (k KubernetesClusters) Labels(cluster string) Objects[wire.ClusterLabel] {
 
 // KeyValues returns the key-values of a cluster. Keysteward only stores them.
 func (k KubernetesClusters) KeyValues(cluster string) Editable[wire.KeyValues] {
-	return Editable[wire.KeyValues]{ofCluster(k, cluster, "key-values", "kv-pairs", func(kv wire.KeyValues) string { return kv.Metadata.Name })}
+	return Editable[wire.KeyValues]{
+		ofCluster(k, cluster, "key-values", "kv-pairs", func(kv wire.KeyValues) string { return kv.Metadata.Name }),
+	}
 }
 
 func ofCluster[T any](k KubernetesClusters, cluster, what, segment string, name func(T) string) Objects[T] {

@@ -36,7 +36,8 @@ func (*hostile) CloseIdleConnections() {}
 func FuzzAnswers(f *testing.F) {
 	for _, body := range []string{
 		"", "null", "{}", `{"clusterId":"c","fence":1,"keys":["0x00"],"secrets":{"kem":32,"ciphertext":"AAAA"}}`,
-		`{"nodes":[{"id":"a","api":"https://evil.example"}]}`, `{"nodes":[{"id":"a","api":"http://evil.example"},{"api":"https://u:p@evil.example"}]}`,
+		`{"nodes":[{"id":"a","api":"https://evil.example"}]}`,
+		`{"nodes":[{"id":"a","api":"http://evil.example"},{"api":"https://u:p@evil.example"}]}`,
 		`{"type":"stale-fence","status":409}`, `{"reason":{"code":"x"}}`,
 	} {
 		for _, status := range []int{200, 202, 307, 409, 503} {
@@ -46,7 +47,10 @@ func FuzzAnswers(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, status uint16, location string, body []byte) {
 		h := &hostile{status: int(status%500) + 100, location: location, body: body}
-		c, err := New(Config{Servers: []string{"https://member.example"}, Token: "kst_fuzz", Clock: &fakeClock{now: time.Unix(1_700_000_000, 0)}, RetryFor: time.Second})
+		c, err := New(Config{
+			Servers: []string{"https://member.example"}, Token: "kst_fuzz", Clock: &fakeClock{now: time.Unix(1_700_000_000, 0)},
+			RetryFor: time.Second,
+		})
 		require.NoError(t, err)
 		defer c.Close()
 		c.transport = h // so that nothing is sent to real hosts

@@ -22,7 +22,9 @@ const historyBatch = 1000
 // The cluster rejects keys with slots or epochs that are in the future by its own clock or by now.
 // Stored slots and epochs never decrease, so repeating is safe. With an error it returns the results
 // so far. Progress may be nil.
-func (c *Client) ImportHistory(ctx context.Context, file *signinghistory.File, now time.Time, progress func(done int)) ([]wire.ImportedHistory, error) {
+func (c *Client) ImportHistory(
+	ctx context.Context, file *signinghistory.File, now time.Time, progress func(done int),
+) ([]wire.ImportedHistory, error) {
 	query := url.Values{"time": {strconv.FormatInt(now.Unix(), 10)}}
 	done := make([]wire.ImportedHistory, 0, len(file.Keys))
 	for len(done) < len(file.Keys) {
@@ -32,12 +34,14 @@ func (c *Client) ImportHistory(ctx context.Context, file *signinghistory.File, n
 		if err != nil {
 			return done, fmt.Errorf("%w: %w", ErrRequest, err)
 		}
-		answer, err := get[wire.ImportedHistories](ctx, c, call{method: http.MethodPost, path: pathKeys + "/import-history", query: query, body: body})
+		answer, err := get[wire.ImportedHistories](ctx, c,
+			call{method: http.MethodPost, path: pathKeys + "/import-history", query: query, body: body})
 		if err == nil {
 			err = checkHistories(batch.Keys, answer.Keys)
 		}
 		if err != nil {
-			return done, fmt.Errorf("import slashing protection of keys %d to %d of %d: %w", len(done)+1, len(done)+len(batch.Keys), len(file.Keys), err)
+			return done, fmt.Errorf("import slashing protection of keys %d to %d of %d: %w",
+				len(done)+1, len(done)+len(batch.Keys), len(file.Keys), err)
 		}
 		done = append(done, answer.Keys...)
 		if progress != nil {

@@ -75,7 +75,8 @@ func (c *Client) submitKeys(ctx context.Context, status wire.SeedStatus, secrets
 	if err != nil {
 		return nil, fmt.Errorf("encrypt keys for the leader: %w", err)
 	}
-	answer, err := get[wire.ImportedKeys](ctx, c, call{method: http.MethodPost, path: pathImport, json: wire.SealedKeys{Recipient: status.Recipient, Sealed: sealed}})
+	answer, err := get[wire.ImportedKeys](ctx, c,
+		call{method: http.MethodPost, path: pathImport, json: wire.SealedKeys{Recipient: status.Recipient, Sealed: sealed}})
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +99,8 @@ func checkImported(pubkeys []string, results []wire.ImportedKey) error {
 // MissingDeposits returns those of 1 to 1,000 public keys ("0x…") that have no deposit on the
 // cluster's chain. A Problem of type wrong-state means that the leader cannot tell yet.
 func (c *Client) MissingDeposits(ctx context.Context, pubkeys []string) ([]string, error) {
-	answer, err := get[wire.PublicKeys](ctx, c, call{method: http.MethodPost, path: pathKeys + "/missing-deposits", json: wire.PublicKeys{Pubkeys: pubkeys}})
+	answer, err := get[wire.PublicKeys](ctx, c,
+		call{method: http.MethodPost, path: pathKeys + "/missing-deposits", json: wire.PublicKeys{Pubkeys: pubkeys}})
 	return answer.Pubkeys, err
 }
 

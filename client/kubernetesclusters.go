@@ -78,7 +78,9 @@ func (k KubernetesClusters) Check(ctx context.Context, name string) (wire.Cluste
 	return result, nil
 }
 
-func (k KubernetesClusters) upload(ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte, doing string, q call) (wire.KubernetesCluster, error) {
+func (k KubernetesClusters) upload(
+	ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte, doing string, q call,
+) (wire.KubernetesCluster, error) {
 	var err error
 	if q.body, q.contentType, err = clusterForm(wire.ClusterDescription{Metadata: metadata, Spec: k.spec}, kubeconfig); err != nil {
 		return wire.KubernetesCluster{}, err

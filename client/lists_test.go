@@ -175,7 +175,10 @@ func TestNames(t *testing.T) {
 
 // FuzzOrigin: origin is normalized, and accepted URLs are https or loopback.
 func FuzzOrigin(f *testing.F) {
-	for _, seed := range []string{"https://a", "HTTPS://A:443/", "http://localhost", "http://127.0.0.1.evil.example", "http://[::1]:80", "https://a@b", "http://localhost@evil.example", "//x", "https:a", "http://127.1"} {
+	for _, seed := range []string{
+		"https://a", "HTTPS://A:443/", "http://localhost", "http://127.0.0.1.evil.example", "http://[::1]:80", "https://a@b",
+		"http://localhost@evil.example", "//x", "https:a", "http://127.1",
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

@@ -29,10 +29,12 @@ var (
 // bytes, a pod's name a subdomain of at most 253. Errors wrap ErrRequest.
 func CheckPod(namespace, pod string) error {
 	if len(namespace) > maxLabel || !label.MatchString(namespace) {
-		return fmt.Errorf("%w: namespace %.80q: expected 1 to %d lower-case letters, digits and dashes, without a dash at either end", ErrRequest, namespace, maxLabel)
+		return fmt.Errorf("%w: namespace %.80q: expected 1 to %d lower-case letters, digits and dashes, without a dash at either end",
+			ErrRequest, namespace, maxLabel)
 	}
 	if len(pod) > maxSubdomain || !subdomain.MatchString(pod) {
-		return fmt.Errorf("%w: pod name %.80q: expected 1 to %d lower-case letters, digits, dashes and dots, as in a DNS name", ErrRequest, pod, maxSubdomain)
+		return fmt.Errorf("%w: pod name %.80q: expected 1 to %d lower-case letters, digits, dashes and dots, as in a DNS name",
+			ErrRequest, pod, maxSubdomain)
 	}
 	return nil
 }
@@ -64,7 +66,8 @@ func checkRequest(r wire.AllocationRequest) error {
 // for the error, which wraps ErrRequest.
 func CheckObject(what, name string) error {
 	if len(name) > maxObject || !object.MatchString(name) {
-		return fmt.Errorf("%w: %s name %.80q: expected 1 to %d letters, digits, dashes, underscores and dots, with a letter or digit at both ends", ErrRequest, what, name, maxObject)
+		return fmt.Errorf("%w: %s name %.80q: expected 1 to %d letters, digits, dashes, underscores and dots, "+
+			"with a letter or digit at both ends", ErrRequest, what, name, maxObject)
 	}
 	return nil
 }

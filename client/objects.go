@@ -54,7 +54,8 @@ func (c *Client) LogicalClouds(project string) Editable[wire.LogicalCloud] {
 
 // References returns the cluster references of a logical cloud.
 func (c *Client) References(project, cloud string) Editable[wire.ClusterReference] {
-	return ofCloud(c, project, cloud, "cluster reference", "cluster-references", func(r wire.ClusterReference) string { return r.Metadata.Name })
+	return ofCloud(c, project, cloud, "cluster reference",
+		"cluster-references", func(r wire.ClusterReference) string { return r.Metadata.Name })
 }
 
 // Permissions returns the user permissions of a logical cloud.

@@ -26,7 +26,10 @@ func (c *Client) Restore(ctx context.Context) (wire.Restore, error) {
 // cluster then resumes operation. A Problem of type restore-incomplete says what is
 // missing. Repeating the call is safe.
 func (c *Client) ConfirmRestore(ctx context.Context, number int64, noDeposits bool) error {
-	if _, err := c.do(ctx, call{method: http.MethodPost, path: pathRestore + "/confirm", json: wire.RestoreWord{Number: number, ValidatorsStopped: true, NoDeposits: noDeposits}}); err != nil {
+	if _, err := c.do(ctx, call{
+		method: http.MethodPost, path: pathRestore + "/confirm",
+		json: wire.RestoreWord{Number: number, ValidatorsStopped: true, NoDeposits: noDeposits},
+	}); err != nil {
 		return fmt.Errorf("confirm restore %d: %w", number, err)
 	}
 	return nil

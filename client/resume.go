@@ -12,7 +12,9 @@ import (
 // account, as a.Stop describes. Nonces used by others are skipped. A Problem of type
 // [TypeStaleStop] means that the account has newer transactions.
 func (c *Client) ResumeDeposits(ctx context.Context, a wire.FundingAccount) error {
-	if _, err := c.do(ctx, call{method: http.MethodPost, path: pathDeposits + "/resume", json: wire.SeenStop{ChainID: a.ChainID, Account: a.Address, Nonce: a.Stop.Nonce}}); err != nil {
+	if _, err := c.do(ctx, call{
+		method: http.MethodPost, path: pathDeposits + "/resume", json: wire.SeenStop{ChainID: a.ChainID, Account: a.Address, Nonce: a.Stop.Nonce},
+	}); err != nil {
 		return fmt.Errorf("resume deposits from account %s: %w", a.Address, err)
 	}
 	return nil

@@ -56,7 +56,9 @@ func (c *Client) addIfRetired(ctx context.Context, r *Retired, pubkey validator.
 
 // addRetiredMeanwhile adds keys of the caller that were retired while it waited for its
 // allocation. The caller detects other missing keys.
-func (c *Client) addRetiredMeanwhile(ctx context.Context, r *Retired, has []validator.PublicKey, a wire.Allocation, retryOptions call) error {
+func (c *Client) addRetiredMeanwhile(
+	ctx context.Context, r *Retired, has []validator.PublicKey, a wire.Allocation, retryOptions call,
+) error {
 	granted := map[string]bool{}
 	for _, key := range a.Keys {
 		granted[key] = true

@@ -92,7 +92,8 @@ func TestFinalErrorsAreNotRetried(t *testing.T) {
 		_, err := c.Seed(t.Context())
 		p, ok := errors.AsType[*Problem](err)
 		require.True(t, ok, "%d: %v", status, err)
-		require.Equal(t, Problem{Type: "some-type", Title: http.StatusText(status), Status: status, Detail: "in words", RequestID: "request-1"}, *p)
+		require.Equal(t, Problem{Type: "some-type", Title: http.StatusText(status), Status: status, Detail: "in words", RequestID: "request-1"},
+			*p)
 		require.Empty(t, clock.pauses())
 		require.Len(t, cluster.Requests(), 1)
 	}
@@ -308,8 +309,12 @@ func TestDialErrors(t *testing.T) {
 	t.Parallel()
 	refused := os.NewSyscallError("connect", syscall.ECONNREFUSED)
 	for want, op := range map[string]*net.OpError{
-		"https://node-1:8443: 192.0.2.1:8443: connection refused": {Op: "dial", Net: "tcp", Addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 8443}, Err: refused},
-		"https://node-1:8443: lookup node-1: no such host":        {Op: "dial", Net: "tcp", Err: &net.DNSError{Name: "node-1", Err: "no such host"}},
+		"https://node-1:8443: 192.0.2.1:8443: connection refused": {
+			Op: "dial", Net: "tcp", Addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 8443}, Err: refused,
+		},
+		"https://node-1:8443: lookup node-1: no such host": {
+			Op: "dial", Net: "tcp", Err: &net.DNSError{Name: "node-1", Err: "no such host"},
+		},
 	} {
 		err := withServer(&url.URL{Scheme: "https", Host: "node-1:8443"}, op)
 		require.EqualError(t, err, want)

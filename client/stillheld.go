@@ -42,7 +42,9 @@ func ifRefused(err error, asked bool) error {
 // Keys of an earlier UID are fine: they are reserved for the pod's next UID. So is a
 // waiting request of this UID, which may already have the keys. Retired keys are returned
 // instead, because no other pod gets them.
-func (c *Client) checkStillHeld(ctx context.Context, asked wire.AllocationRequest, has []validator.PublicKey, retryOptions call) (Retired, error) {
+func (c *Client) checkStillHeld(
+	ctx context.Context, asked wire.AllocationRequest, has []validator.PublicKey, retryOptions call,
+) (Retired, error) {
 	var retired Retired
 	if len(has) == 0 {
 		return retired, nil

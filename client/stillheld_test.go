@@ -69,7 +69,9 @@ func TestKeysOfCallerAreCheckedFirst(t *testing.T) {
 
 func TestRetiredKeysOfCaller(t *testing.T) {
 	t.Parallel()
-	for reason, isOver := range map[string]bool{"exited": true, "slashed": true, "withdrawn": true, "operator": false, "foreign": false, "": false} {
+	for reason, isOver := range map[string]bool{
+		"exited": true, "slashed": true, "withdrawn": true, "operator": false, "foreign": false, "": false,
+	} {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
 			cluster := clienttest.Start(t, 1)
@@ -102,7 +104,8 @@ func TestRetiredKeysOfCaller(t *testing.T) {
 			require.NotContains(t, set.Allocation.Keys, gone.String())
 			_, err = ask(gone, kept, cluster.Key(9).PublicKey())
 			require.ErrorIs(t, err, ErrKeysLost, "the cluster does not have this key")
-			other, err := c.AllocateKeys(t.Context(), AllocateOptions{Namespace: "default", Pod: "b", PodUID: "v", Keys: 1, KEM: wire.KEMX25519}, nil)
+			other, err := c.AllocateKeys(t.Context(), AllocateOptions{Namespace: "default", Pod: "b", PodUID: "v", Keys: 1, KEM: wire.KEMX25519},
+				nil)
 			require.NoError(t, err)
 			_, err = ask(gone, kept, other.Keys[0].PublicKey)
 			require.ErrorIs(t, err, ErrKeysLost, "another pod holds this key")
@@ -133,7 +136,9 @@ func TestKeysRetiredWhileTheCallerWaits(t *testing.T) {
 
 func TestErrRefused(t *testing.T) {
 	t.Parallel()
-	for status, definite := range map[int]bool{400: true, 401: true, 403: true, 404: true, 422: true, 408: false, 429: false, 500: false, 503: false} {
+	for status, definite := range map[int]bool{
+		400: true, 401: true, 403: true, 404: true, 422: true, 408: false, 429: false, 500: false, 503: false,
+	} {
 		cluster := clienttest.Start(t, 1)
 		cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 			if r.Method == http.MethodPost {

@@ -21,7 +21,10 @@ func streams(t *testing.T, answer http.HandlerFunc) *Client {
 	t.Helper()
 	server := httptest.NewServer(answer)
 	t.Cleanup(server.Close)
-	c, err := New(Config{Servers: []string{server.URL}, RequestTimeout: 300 * time.Millisecond, BackoffMin: time.Millisecond, BackoffMax: time.Millisecond, RetryFor: 20 * time.Second})
+	c, err := New(Config{
+		Servers: []string{server.URL}, RequestTimeout: 300 * time.Millisecond, BackoffMin: time.Millisecond, BackoffMax: time.Millisecond,
+		RetryFor: 20 * time.Second,
+	})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c

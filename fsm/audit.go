@@ -91,7 +91,8 @@ func (w *entryTxn) origin() origin {
 
 func (o origin) caller() *fsmpb.Caller {
 	return &fsmpb.Caller{
-		Name: truncate(o.name), Role: truncate(o.role), Remote: truncate(o.remote), Method: truncate(o.method), Credential: truncate(o.credential),
+		Name: truncate(o.name), Role: truncate(o.role), Remote: truncate(o.remote), Method: truncate(o.method),
+		Credential: truncate(o.credential),
 	}
 }
 
@@ -325,7 +326,8 @@ func (w *entryTxn) recordAct(c *fsmpb.RecordAct) Result {
 	}
 	w.append(&fsmpb.Audit{
 		Version: audit.Version, Term: w.term, Caller: w.auditCaller(),
-		Action: truncate(c.GetAction()), Object: truncate(c.GetObject()), Detail: truncate(c.GetDetail()), Outcome: audit.Refused(truncate(c.GetFailed())),
+		Action: truncate(c.GetAction()), Object: truncate(c.GetObject()), Detail: truncate(c.GetDetail()),
+		Outcome: audit.Refused(truncate(c.GetFailed())),
 	})
 	return Result{}
 }

@@ -111,7 +111,11 @@ func auditedState(v *View) [sha256.Size]byte {
 		case *fsmpb.Record_Audit, *fsmpb.Record_Staged, *fsmpb.Record_SigningHistory, *fsmpb.Record_SigningRefusal:
 			continue
 		case *fsmpb.Record_Meta:
-			r.Meta = &fsmpb.Meta{Restore: r.Meta.GetRestore(), Staging: &fsmpb.Staging{RestoreId: r.Meta.GetStaging().GetRestoreId()}, ClusterId: r.Meta.GetClusterId(), Session: r.Meta.GetSession(), SessionNode: r.Meta.GetSessionNode(), FeatureLevel: r.Meta.GetFeatureLevel(), Fence: r.Meta.GetFence(), Seal: &fsmpb.SealState{Revision: r.Meta.GetSeal().GetRevision()}}
+			r.Meta = &fsmpb.Meta{
+				Restore: r.Meta.GetRestore(), Staging: &fsmpb.Staging{RestoreId: r.Meta.GetStaging().GetRestoreId()}, ClusterId: r.Meta.GetClusterId(),
+				Session: r.Meta.GetSession(), SessionNode: r.Meta.GetSessionNode(), FeatureLevel: r.Meta.GetFeatureLevel(), Fence: r.Meta.GetFence(),
+				Seal: &fsmpb.SealState{Revision: r.Meta.GetSeal().GetRevision()},
+			}
 		case *fsmpb.Record_DepositStatus:
 			if r.DepositStatus = (&fsmpb.DepositStatus{SpareKeys: r.DepositStatus.GetSpareKeys()}); r.DepositStatus.GetSpareKeys() == 0 {
 				continue
@@ -152,14 +156,16 @@ func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result
 		require.LessOrEqual(t, len(left), 1)
 	case changed:
 		require.NotEmpty(t, left, "a change without a record: %v", c)
-	case c.GetBeginSession() != nil, c.GetAdoptKeys() != nil, c.GetDiscloseKubeconfig() != nil, c.GetAllocate().GetDisclose(), c.GetGenerateKeys() != nil, c.GetReseal() != nil, c.GetRecordAct() != nil, c.GetImportHistory() != nil:
+	case c.GetBeginSession() != nil, c.GetAdoptKeys() != nil, c.GetDiscloseKubeconfig() != nil, c.GetAllocate().GetDisclose(),
+		c.GetGenerateKeys() != nil, c.GetReseal() != nil, c.GetRecordAct() != nil, c.GetImportHistory() != nil:
 		// their effect can be outside of the compared state
 	case c.GetObserveDeposits() != nil && len(left) > 1:
 		// observations in one command can cancel each other: included and reorged
 	default:
 		require.Empty(t, left, "a record without a change: %v", c)
 	}
-	disclosed := c.GetAllocate().GetDisclose() && res.Refusal == nil && after.requests[podName(c.GetAllocate().GetPod())].GetPod().GetUid() != c.GetAllocate().GetPod().GetUid()
+	disclosed := c.GetAllocate().GetDisclose() && res.Refusal == nil &&
+		after.requests[podName(c.GetAllocate().GetPod())].GetPod().GetUid() != c.GetAllocate().GetPod().GetUid()
 	require.Len(t, of(left, "key.disclose"), map[bool]int{true: 1}[disclosed], "%v", c)
 }
 
@@ -200,7 +206,9 @@ func TestNoSecretIsOnRecord(t *testing.T) {
 	r.ok(&fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{s}})
 	text := fmt.Sprintf("%+v", records(r.View(), 0))
 	require.Contains(t, text, "seed.install")
-	for _, form := range []string{string(mark[4:]), hex.EncodeToString(mark), strings.ToUpper(hex.EncodeToString(mark)), base64.StdEncoding.EncodeToString(mark)[:40]} {
+	for _, form := range []string{
+		string(mark[4:]), hex.EncodeToString(mark), strings.ToUpper(hex.EncodeToString(mark)), base64.StdEncoding.EncodeToString(mark)[:40],
+	} {
 		require.NotContains(t, text, form)
 	}
 }

@@ -124,7 +124,8 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	w.dropRemarked(c)
 	w.putObject(next)
 	w.updateCloudState(a.GetProject(), a.GetCloud())
-	w.record("cloud."+actionTexts[a.GetAction()], objectPath(o), fmt.Sprintf("generation %d, revision %d", c.GetGeneration(), c.GetPlan().GetRevision()))
+	w.record("cloud."+actionTexts[a.GetAction()], objectPath(o),
+		fmt.Sprintf("generation %d, revision %d", c.GetGeneration(), c.GetPlan().GetRevision()))
 	if k := a.GetKey(); k != nil && k.GetProject() == a.GetProject() && k.GetCloud() == a.GetCloud() {
 		_ = w.installCloudKey(k) // after a refusal the controller generates another key
 	}
@@ -275,7 +276,9 @@ func (w *entryTxn) checkNamespace(c *fsmpb.LogicalCloud, r *fsmpb.ClusterReferen
 
 // planWithRevision is the same plan under another revision.
 func planWithRevision(p *fsmpb.CloudPlan, revision uint64) *fsmpb.CloudPlan {
-	return &fsmpb.CloudPlan{Revision: revision, References: p.GetReferences(), Permissions: p.GetPermissions(), Quotas: p.GetQuotas(), Settings: p.GetSettings()}
+	return &fsmpb.CloudPlan{
+		Revision: revision, References: p.GetReferences(), Permissions: p.GetPermissions(), Quotas: p.GetQuotas(), Settings: p.GetSettings(),
+	}
 }
 
 // WantedSettings are the settings that the next update of a cloud applies. Its users have no
@@ -329,9 +332,10 @@ func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
 	}
 	set := len(c.GetUsers()) + len(c.GetGroups()) + len(c.GetClusterRoles()) +
 		len(p.GetResourceNames()) + len(p.GetUsers()) + len(p.GetGroups()) + len(o.GetCluster().GetUserEndpoint())
-	if set > 0 || isForEMCO(cmd) || slices.ContainsFunc(cmd.GetObserveCertificates().GetObservations(), func(o *fsmpb.CertificateObservation) bool {
-		return o.GetKind() == fsmpb.CertificateObservation_KIND_REJECTED || o.GetRenewWallMs() != 0 || len(o.GetRemarks()) > 0
-	}) {
+	if set > 0 || isForEMCO(cmd) || slices.ContainsFunc(cmd.GetObserveCertificates().GetObservations(),
+		func(o *fsmpb.CertificateObservation) bool {
+			return o.GetKind() == fsmpb.CertificateObservation_KIND_REJECTED || o.GetRenewWallMs() != 0 || len(o.GetRemarks()) > 0
+		}) {
 		return liveChangesLevel
 	}
 	return 0

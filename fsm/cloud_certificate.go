@@ -90,7 +90,8 @@ func (w *entryTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
 	old := w.certificateFor(r.GetProject(), r.GetCloud(), r.GetReference(), r.GetGeneration())
 	cloud := w.cloudFor(r.GetProject(), r.GetCloud(), r.GetGeneration())
 	switch {
-	case old == nil, old.GetRemoving(), cloud.GetKey() == nil, cloud.GetGeneration() != r.GetGeneration(), old.GetGeneration() != r.GetGeneration(),
+	case old == nil, old.GetRemoving(), cloud.GetKey() == nil, cloud.GetGeneration() != r.GetGeneration(),
+		old.GetGeneration() != r.GetGeneration(),
 		r.GetRound() != old.GetRound()+1, r.GetName() == "", len(r.GetName()) > maxRequestName,
 		old.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_WANTED && old.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED:
 		return false
@@ -100,7 +101,8 @@ func (w *entryTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
 	row.RequestName, row.RequestUid = r.GetName(), ""
 	w.setWaitReason(row, "", "")
 	mustInsert(w.txn, tableCertificates, row)
-	w.record("certificate.request", certificatePath(row), fmt.Sprintf("generation %d, round %d: %s", row.GetGeneration(), row.GetRound(), row.GetRequestName()))
+	w.record("certificate.request", certificatePath(row),
+		fmt.Sprintf("generation %d, round %d: %s", row.GetGeneration(), row.GetRound(), row.GetRequestName()))
 	return true
 }
 
@@ -131,7 +133,8 @@ func (w *entryTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 		return Result{Refusal: refuseKubeconfigWithoutReference()}
 	}
 	for _, reference := range c.GetReferences() {
-		if row := w.certificateFor(c.GetProject(), c.GetCloud(), reference, c.GetGeneration()); row.GetPem() == "" && row.GetAccountRevision() == 0 {
+		if row := w.certificateFor(c.GetProject(), c.GetCloud(), reference, c.GetGeneration()); row.GetPem() == "" &&
+			row.GetAccountRevision() == 0 {
 			return Result{Refusal: refuseCertificateMissing(objectText(o), truncate(reference), c.GetGeneration())}
 		}
 	}
@@ -242,7 +245,8 @@ func remarksOf(o *fsmpb.CertificateObservation) (list []string) {
 
 // observeRequest records the progress of a CertificateSigningRequest.
 func (w *entryTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
-	waits := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
+	waits := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED ||
+		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
 	uid := row.GetRequestUid()
 	switch {
 	case !waits, o.GetRound() != row.GetRound(), uid != "" && uid != o.GetRequestUid(),

@@ -84,7 +84,8 @@ func TestObservationsOfAnotherRequest(t *testing.T) {
 		"reference":  func(o *fsmpb.CertificateObservation) { o.Reference = "s" },
 	} {
 		for _, kind := range []fsmpb.CertificateObservation_Kind{
-			fsmpb.CertificateObservation_KIND_APPROVED, fsmpb.CertificateObservation_KIND_ISSUED, fsmpb.CertificateObservation_KIND_DENIED, fsmpb.CertificateObservation_KIND_FAILED,
+			fsmpb.CertificateObservation_KIND_APPROVED, fsmpb.CertificateObservation_KIND_ISSUED, fsmpb.CertificateObservation_KIND_DENIED,
+			fsmpb.CertificateObservation_KIND_FAILED,
 		} {
 			o := r.seen(kind, "p", "c", "r")
 			change(o)
@@ -93,7 +94,8 @@ func TestObservationsOfAnotherRequest(t *testing.T) {
 			require.Equal(t, before, digestWithoutAudit(r.View()))
 		}
 	}
-	late, good := r.seen(fsmpb.CertificateObservation_KIND_ISSUED, "p", "c", "r"), r.seen(fsmpb.CertificateObservation_KIND_ISSUED, "p", "c", "r")
+	late, good := r.seen(fsmpb.CertificateObservation_KIND_ISSUED, "p", "c", "r"), r.seen(fsmpb.CertificateObservation_KIND_ISSUED,
+		"p", "c", "r")
 	late.Generation++
 	require.Equal(t, Observed(1), r.ok(observations(late, good)), "the late one is left out")
 	require.Equal(t, good.GetPem(), r.View().Certificate("p", "c", "r").GetPem())
@@ -151,7 +153,9 @@ func TestRenewal(t *testing.T) {
 
 func TestDeniedAndFailed(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []fsmpb.CertificateObservation_Kind{fsmpb.CertificateObservation_KIND_DENIED, fsmpb.CertificateObservation_KIND_FAILED} {
+	for _, kind := range []fsmpb.CertificateObservation_Kind{
+		fsmpb.CertificateObservation_KIND_DENIED, fsmpb.CertificateObservation_KIND_FAILED,
+	} {
 		r := newReplica(t)
 		r.describe("p", "c", "r", "s")
 		g := r.act(instantiate, "p", "c").GetGeneration()

@@ -37,7 +37,8 @@ func (c *checker) checkObjects() {
 
 func (c *checker) checkCloud(o *fsmpb.Object, cloud *fsmpb.LogicalCloud, generations map[uint64]string) {
 	g := cloud.GetGeneration()
-	if created := cloud.GetState() == fsmpb.CloudState_CLOUD_STATE_CREATED; created != (g == 0) || created != (cloud.GetPlan() == nil) || g > c.meta.GetGeneration() {
+	if created := cloud.GetState() == fsmpb.CloudState_CLOUD_STATE_CREATED; created != (g == 0) || created != (cloud.GetPlan() == nil) ||
+		g > c.meta.GetGeneration() {
 		c.failf("%s is %s in generation %d of %d", objectText(o), stateText(cloud), g, c.meta.GetGeneration())
 	}
 	if other, taken := generations[g]; g != 0 && taken {

@@ -75,7 +75,9 @@ func testQuota(project, cloud, name string) *fsmpb.Object {
 }
 
 func testKeyValues(project, cloud, name string) *fsmpb.Object {
-	return &fsmpb.Object{Kind: &fsmpb.Object_KeyValues{KeyValues: &fsmpb.KeyValues{Project: project, Cloud: cloud, Metadata: named(name), Pairs: []string{"{}"}}}}
+	return &fsmpb.Object{
+		Kind: &fsmpb.Object_KeyValues{KeyValues: &fsmpb.KeyValues{Project: project, Cloud: cloud, Metadata: named(name), Pairs: []string{"{}"}}},
+	}
 }
 
 func (r *replica) put(o *fsmpb.Object) {
@@ -106,7 +108,9 @@ func (r *replica) act(a fsmpb.ActOnCloud_Action, project, cloud string) *fsmpb.L
 }
 
 func testCloudKey(generation uint64) *fsmpb.CloudKey {
-	return &fsmpb.CloudKey{Sealed: under(1, fmt.Sprint("key ", generation)), PublicKey: []byte("p"), Request: []byte("r"), CommonName: fmt.Sprint("u:", generation)}
+	return &fsmpb.CloudKey{
+		Sealed: under(1, fmt.Sprint("key ", generation)), PublicKey: []byte("p"), Request: []byte("r"), CommonName: fmt.Sprint("u:", generation),
+	}
 }
 
 // nextRequest is the one that comes next for a reference.

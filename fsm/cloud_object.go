@@ -107,7 +107,8 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 		w.keepClusterFields(c, old.GetCluster())
 	}
 	if c, was := asked.GetCloud(), old.GetCloud(); c != nil {
-		c.State, c.Generation, c.Plan, c.Key, c.Actions, c.SinceMs = was.GetState(), was.GetGeneration(), was.GetPlan(), was.GetKey(), was.GetActions(), was.GetSinceMs()
+		c.State, c.Generation, c.Plan, c.Key, c.Actions, c.SinceMs = was.GetState(), was.GetGeneration(), was.GetPlan(),
+			was.GetKey(), was.GetActions(), was.GetSinceMs()
 		if c.GetPlan() != nil && LiveChanges(w.meta) {
 			c.Plan = planWithSettings(was)
 		}
@@ -122,7 +123,8 @@ func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	if asked.GetCloud().GetAdmin() != old.GetCloud().GetAdmin() {
 		return refuseCloudLevelFixed(objectText(old))
 	}
-	if c, was := asked.GetCloud(), old.GetCloud(); c != nil && (isLive(was) || was.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED) {
+	if c, was := asked.GetCloud(), old.GetCloud(); c != nil &&
+		(isLive(was) || was.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED) {
 		if LiveChanges(w.meta) {
 			if c.GetNamespace() != was.GetNamespace() || c.GetAlgorithm() != was.GetAlgorithm() {
 				return refuseCloudFieldFixed(objectText(old), stateText(was))
@@ -131,7 +133,8 @@ func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 		}
 		made := proto.CloneOf(c)
 		made.Metadata = was.GetMetadata()
-		if !proto.Equal(operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: made}}), operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: was}})) {
+		if !proto.Equal(operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: made}}),
+			operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: was}})) {
 			return refuseCloudLive(objectText(old), stateText(was))
 		}
 	}

@@ -162,7 +162,9 @@ func TestWhatIsInUseStays(t *testing.T) {
 	require.Nil(t, r.View().UserPermission("p", "c", "u"))
 	require.NotNil(t, r.View().ClusterReference("p", "cc", "r"))
 	r.refused(InUse, remove(testCluster("cp", "k")))
-	for _, o := range []*fsmpb.Object{testReference("p", "cc", "r"), testCluster("cp", "k"), testProvider("cp"), testCloud("p", "cc"), testProject("p")} {
+	for _, o := range []*fsmpb.Object{
+		testReference("p", "cc", "r"), testCluster("cp", "k"), testProvider("cp"), testCloud("p", "cc"), testProject("p"),
+	} {
 		r.ok(remove(o))
 	}
 	terms := r.View().Meta().GetSeal().GetVersions()

@@ -113,7 +113,9 @@ func objectNames(o *fsmpb.Object) (byte, []string) {
 	case *fsmpb.Object_ClusterLabel:
 		return kindClusterLabel, []string{k.ClusterLabel.GetProvider(), k.ClusterLabel.GetCluster(), k.ClusterLabel.GetMetadata().GetName()}
 	case *fsmpb.Object_ClusterKeyValues:
-		return kindClusterKeyValues, []string{k.ClusterKeyValues.GetProvider(), k.ClusterKeyValues.GetCluster(), k.ClusterKeyValues.GetMetadata().GetName()}
+		return kindClusterKeyValues, []string{
+			k.ClusterKeyValues.GetProvider(), k.ClusterKeyValues.GetCluster(), k.ClusterKeyValues.GetMetadata().GetName(),
+		}
 	case *fsmpb.Object_Controller:
 		return kindController, []string{k.Controller.GetCollection(), k.Controller.GetMetadata().GetName()}
 	case *fsmpb.Object_UserKey:

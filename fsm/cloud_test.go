@@ -99,7 +99,8 @@ func TestWhatIsWantedIsThePlan(t *testing.T) {
 	require.Len(t, next.GetPlan().GetQuotas(), 1)
 	require.NotNil(t, next.GetKey(), "the key stays")
 	same := r.View().Certificate("p", "c", "r")
-	require.Equal(t, []any{first.GetPem(), first.GetRequestName(), first.GetRound(), first.GetState()}, []any{same.GetPem(), same.GetRequestName(), same.GetRound(), same.GetState()})
+	require.Equal(t, []any{first.GetPem(), first.GetRequestName(), first.GetRound(), first.GetState()},
+		[]any{same.GetPem(), same.GetRequestName(), same.GetRound(), same.GetState()})
 	require.Equal(t, same.GetWanted(), next.GetPlan().GetRevision())
 	require.Equal(t, fsmpb.CertificateState_CERTIFICATE_STATE_WANTED, r.View().Certificate("p", "c", "s").GetState())
 	r.see(fsmpb.CertificateObservation_KIND_APPLIED, "p", "c", "r")
@@ -218,7 +219,9 @@ func TestAKeyComesWithItsAction(t *testing.T) {
 			for _, action := range []fsmpb.ActOnCloud_Action{instantiate, rotateKey} {
 				generation := NextGeneration(r.View().Meta())
 				k := &fsmpb.InstallCloudKey{Project: "p", Cloud: "c", Generation: generation, Key: testCloudKey(generation)}
-				k.Requests = []*fsmpb.CertificateRequest{nextRequest(&fsmpb.Certificate{Project: "p", Cloud: "c", Reference: "r", Generation: generation})}
+				k.Requests = []*fsmpb.CertificateRequest{
+					nextRequest(&fsmpb.Certificate{Project: "p", Cloud: "c", Reference: "r", Generation: generation}),
+				}
 				of.change(k)
 				got, ok := r.ok(&fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: action, Key: k}).(*fsmpb.LogicalCloud)
 				require.True(t, ok)

@@ -178,7 +178,9 @@ func TestLossStopsItsAccount(t *testing.T) {
 	o.ForeignTransaction = true
 	r.ok(&fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{o, o}})
 	require.Equal(t, "seen", r.account().GetStop().GetReason())
-	r.refused(AccountStopped, &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(6, key)}})
+	r.refused(AccountStopped, &fsmpb.SignDeposits{
+		ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(6, key)},
+	})
 	r.ok(r.resume())
 	r.ok(&fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{o}})
 	require.Nil(t, r.account().GetStop(), "a late repeat")
@@ -239,7 +241,9 @@ func TestForeignDepositAfterALoss(t *testing.T) {
 	require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, r.View().Key(key).GetState())
 	require.Len(t, r.View().Deposit(key).GetLosses(), 1)
 	require.Empty(t, r.toSign())
-	r.refused(NotPlanned, &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(6, key)}})
+	r.refused(NotPlanned, &fsmpb.SignDeposits{
+		ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(6, key)},
+	})
 	r.generate(1)
 	r.pay()
 	require.NotEqual(t, [][]byte{key}, r.View().Allocation("ns", "a").GetKeys())

@@ -53,8 +53,10 @@ func anyDeposit(t *rapid.T) *fsmpb.Deposit {
 	}
 	number := func(name string) uint64 { return rapid.OneOf(rapid.Just(uint64(0)), rapid.Uint64()).Draw(t, name) }
 	d := &fsmpb.Deposit{
-		Pubkey: bytesOf("pubkey", 48, 48, 48, 48, 0, 47, 200), State: fsmpb.DepositState_DEPOSIT_STATE_FINAL, Seq: number("seq"), AmountGwei: number("amount"),
-		Credentials: bytesOf("credentials", 0, 32), Signature: bytesOf("signature", 0, 96), ChainId: number("chain"), Account: bytesOf("account", 0, 20),
+		Pubkey: bytesOf("pubkey", 48, 48, 48, 48, 0, 47, 200), State: fsmpb.DepositState_DEPOSIT_STATE_FINAL, Seq: number("seq"),
+		AmountGwei:  number("amount"),
+		Credentials: bytesOf("credentials", 0, 32), Signature: bytesOf("signature", 0, 96), ChainId: number("chain"),
+		Account:     bytesOf("account", 0, 20),
 		BlockNumber: number("block"), BlockHash: bytesOf("hash", 0, 32), TxHash: bytesOf("tx", 0, 32, 300), SignedAtMs: number("at"),
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "attempts") {

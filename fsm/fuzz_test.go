@@ -126,7 +126,9 @@ func drawValue(t *rapid.T, f protoreflect.FieldDescriptor, empty protoreflect.Va
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(int64(number.Draw(t, "int64")))
 	case protoreflect.StringKind:
-		return protoreflect.ValueOfString(rapid.SampledFrom([]string{"", "a", "b", "c", "ns", "1", "2", "/", "\x00", "ns\x00a", "a/b", "é", RetiredSlashed}).Draw(t, "string"))
+		return protoreflect.ValueOfString(rapid.SampledFrom([]string{
+			"", "a", "b", "c", "ns", "1", "2", "/", "\x00", "ns\x00a", "a/b", "é", RetiredSlashed,
+		}).Draw(t, "string"))
 	case protoreflect.BytesKind:
 		return protoreflect.ValueOfBytes(rapid.SampledFrom([][]byte{
 			nil,

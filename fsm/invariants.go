@@ -86,8 +86,10 @@ func (c *checker) checkRequests() {
 		if !r.GetBlocked() && r.GetReady() >= r.GetWant() {
 			c.failf("request %s is ready and was not granted", name)
 		}
-		if a := c.view.Allocation(r.GetPod().GetNamespace(), r.GetPod().GetName()); r.GetBlocked() != (a != nil && a.GetPod().GetUid() != r.GetPod().GetUid()) {
-			c.failf("request %s of UID %s is blocked: %t, beside an allocation of UID %q", name, r.GetPod().GetUid(), r.GetBlocked(), a.GetPod().GetUid())
+		if a := c.view.Allocation(r.GetPod().GetNamespace(),
+			r.GetPod().GetName()); r.GetBlocked() != (a != nil && a.GetPod().GetUid() != r.GetPod().GetUid()) {
+			c.failf("request %s of UID %s is blocked: %t, beside an allocation of UID %q",
+				name, r.GetPod().GetUid(), r.GetBlocked(), a.GetPod().GetUid())
 		}
 	}
 	if k := (&entryTxn{txn: c.view.txn}).firstPaidKey(); k != nil && lackingKeys(c.view.txn) > 0 {
@@ -155,7 +157,8 @@ func (c *checker) checkKeys() {
 // generated ones may have a deposit of ours.
 func (c *checker) checkImported(k *fsmpb.Key) {
 	if k.GetImported() != (len(k.GetSealed()) > 0) || k.GetImported() && k.GetIndex() != 0 {
-		c.failf("key %x, imported: %t, has index %d and a sealed secret of %d bytes", k.GetPubkey(), k.GetImported(), k.GetIndex(), len(k.GetSealed()))
+		c.failf("key %x, imported: %t, has index %d and a sealed secret of %d bytes",
+			k.GetPubkey(), k.GetImported(), k.GetIndex(), len(k.GetSealed()))
 	}
 	if k.GetImported() && k.GetAdopted() != nil {
 		c.failf("key %x was imported and adopted", k.GetPubkey())
@@ -172,14 +175,16 @@ func (c *checker) checkImported(k *fsmpb.Key) {
 // checkQuarantineSinceImport checks that such a quarantine ends only by proof.
 func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 	if IsQuarantinedSinceImport(k) && (k.GetFence() == 0 || k.GetProofFence() != 0 || k.GetReservedBy() != "") {
-		c.failf("key %x rests since its import at fence %d, its last proof is of fence %d, reserved by %q", k.GetPubkey(), k.GetFence(), k.GetProofFence(), k.GetReservedBy())
+		c.failf("key %x rests since its import at fence %d, its last proof is of fence %d, reserved by %q",
+			k.GetPubkey(), k.GetFence(), k.GetProofFence(), k.GetReservedBy())
 	}
 	if WaitsForDeposit(k) && !IsQuarantinedWithoutPod(k) {
 		c.failf("key %x is %v without a deposit", k.GetPubkey(), k.GetState())
 	}
 	waits := WaitsForDeposit(k) || quarantineEnds(k) && k.GetFreeAtMs() > c.meta.GetClusterTimeMs()
 	if !waits && (k.GetProof() != nil || k.GetFreeAtMs() != 0 && k.GetHolder() == nil) {
-		c.failf("key %x (%v) is free at %d ms, it is %d, by the proof %v", k.GetPubkey(), k.GetState(), k.GetFreeAtMs(), c.meta.GetClusterTimeMs(), k.GetProof())
+		c.failf("key %x (%v) is free at %d ms, it is %d, by the proof %v",
+			k.GetPubkey(), k.GetState(), k.GetFreeAtMs(), c.meta.GetClusterTimeMs(), k.GetProof())
 	}
 }
 

@@ -44,8 +44,9 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	}
 	w.meta.SeedSearch, w.meta.NextIndex = s, max(w.meta.GetNextIndex(), s.GetFound())
 	if s.GetDone() {
-		w.record("seed.search", SecretSeed, fmt.Sprintf("the keys below index %d on chain %d, up to block %d; the last with a deposit has index %d",
-			s.GetNextIndex(), s.GetChainId(), s.GetBlockNumber(), int64(s.GetFound())-1)) //nolint:gosec // checkSearch bounds it
+		w.record("seed.search", SecretSeed,
+			fmt.Sprintf("the keys below index %d on chain %d, up to block %d; the last with a deposit has index %d",
+				s.GetNextIndex(), s.GetChainId(), s.GetBlockNumber(), int64(s.GetFound())-1)) //nolint:gosec // checkSearch bounds it
 	}
 	if adopted > 0 {
 		w.assignKeys()
@@ -117,7 +118,8 @@ func (w *entryTxn) checkFound(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Ref
 	if i > 0 {
 		least = c.GetFound()[i-1].GetIndex() + 1
 	}
-	if len(f.GetPubkey()) != PubkeyLength || index < least || index >= c.GetSearch().GetNextIndex() || len(f.GetStake().GetTxHash()) != blockHashLength {
+	if len(f.GetPubkey()) != PubkeyLength || index < least || index >= c.GetSearch().GetNextIndex() ||
+		len(f.GetStake().GetTxHash()) != blockHashLength {
 		return refuseFoundKeyInvalid(i, len(f.GetPubkey()), index, len(f.GetStake().GetTxHash()))
 	}
 	for _, earlier := range c.GetFound()[:i] {

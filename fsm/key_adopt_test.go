@@ -14,7 +14,9 @@ func testSearch(chain uint64) *fsmpb.SeedSearch {
 }
 
 func foundKey(index uint64) *fsmpb.FoundKey {
-	return &fsmpb.FoundKey{Pubkey: pubkey(index), Index: index, Stake: &fsmpb.Stake{TxHash: hash32(byte(index)), BlockNumber: 3, AmountGwei: 32e9}}
+	return &fsmpb.FoundKey{
+		Pubkey: pubkey(index), Index: index, Stake: &fsmpb.Stake{TxHash: hash32(byte(index)), BlockNumber: 3, AmountGwei: 32e9},
+	}
 }
 
 func testFinal(chain, number uint64) *fsmpb.FinalBlock {

@@ -171,7 +171,8 @@ func (w *entryTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) 
 		}
 	}
 	mustInsert(w.txn, tableRequests, r)
-	w.record("allocation.request", podName(p), plural(int(n), "key")+w.textIfAudited(", UID %s", p.GetUid())+", behind UID "+held.GetPod().GetUid())
+	w.record("allocation.request", podName(p),
+		plural(int(n), "key")+w.textIfAudited(", UID %s", p.GetUid())+", behind UID "+held.GetPod().GetUid())
 	if held.GetProof() != nil && w.successorTakesAll(held) {
 		w.endQuarantine(held)
 	}

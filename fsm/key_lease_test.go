@@ -115,11 +115,26 @@ func TestObservePods(t *testing.T) {
 		{"another UID", "k", "2", seen(fsmpb.PodObservation_KIND_GONE, "m", nil), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD},
 		{"ended", "k", "1", seen(fsmpb.PodObservation_KIND_PROVEN, "m", terminated), 1, 0},
 		{"its machine is off", "k", "1", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService), 1, 0},
-		{"another machine is off", "k", "1", seen(fsmpb.PodObservation_KIND_PROVEN, "other", outOfService), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD},
-		{"another machine that got the name is off", "k", "1", onUID("mv", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService)), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD},
-		{"nobody knows which machine of the name is off", "k", "1", onUID("", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService)), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD},
-		{"its machine is not ready", "k", "1", &fsmpb.PodObservation{Kind: fsmpb.PodObservation_KIND_SEEN, Code: "node-unreachable"}, 1, fsmpb.AllocationState_ALLOCATION_STATE_HELD},
-		{"a machine of another Kubernetes is off", "other", "1", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD},
+		{
+			"another machine is off", "k", "1", seen(fsmpb.PodObservation_KIND_PROVEN, "other", outOfService), 0,
+			fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+		},
+		{
+			"another machine that got the name is off",
+			"k", "1", onUID("mv", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService)), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+		},
+		{
+			"nobody knows which machine of the name is off",
+			"k", "1", onUID("", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService)), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+		},
+		{
+			"its machine is not ready", "k", "1", &fsmpb.PodObservation{Kind: fsmpb.PodObservation_KIND_SEEN, Code: "node-unreachable"},
+			1, fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+		},
+		{
+			"a machine of another Kubernetes is off",
+			"other", "1", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -177,7 +192,9 @@ func TestHolderThatTakesItsTime(t *testing.T) {
 	r.stock(1)
 	r.ask("a", "1", 1)
 	see := func(kind fsmpb.PodObservation_Kind, code string) *fsmpb.Allocation {
-		o := &fsmpb.PodObservation{Kind: kind, Pod: testPod("a", "1"), Fence: r.View().Allocation("ns", "a").GetFence(), Code: code, Detail: code + "."}
+		o := &fsmpb.PodObservation{
+			Kind: kind, Pod: testPod("a", "1"), Fence: r.View().Allocation("ns", "a").GetFence(), Code: code, Detail: code + ".",
+		}
 		if code == "" {
 			o.Detail = ""
 		}
@@ -242,7 +259,9 @@ func TestEndOfAHolderWithdrawsWhatItWaitsFor(t *testing.T) {
 	for name, end := range map[string]func(*replica){
 		"lease": func(r *replica) { r.ok(&fsmpb.Tick{ElapsedMs: 1000}) },
 		"gone": func(r *replica) {
-			o := &fsmpb.PodObservation{Pod: testPod("a", "1"), Fence: r.View().Allocation("ns", "a").GetFence(), Kind: fsmpb.PodObservation_KIND_GONE, Code: "pod-gone"}
+			o := &fsmpb.PodObservation{
+				Pod: testPod("a", "1"), Fence: r.View().Allocation("ns", "a").GetFence(), Kind: fsmpb.PodObservation_KIND_GONE, Code: "pod-gone",
+			}
 			r.ok(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}})
 		},
 	} {

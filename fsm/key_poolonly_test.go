@@ -87,7 +87,8 @@ func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, afte
 			free[pubkey] = true
 		}
 	}
-	require.Equal(t, !joins && len(own)+len(free)+before.due(name) < int(c.GetKeys()), refused, "%d of its own, %d in the pool", len(own), len(free))
+	require.Equal(t, !joins && len(own)+len(free)+before.due(name) < int(c.GetKeys()), refused, "%d of its own, %d in the pool",
+		len(own), len(free))
 	if refused || joins {
 		return
 	}

@@ -130,7 +130,8 @@ func (v *View) SpareShortfall() int {
 func (c *checker) checkSpares() {
 	s := c.view.Spares()
 	if s.Planned > 0 && s.Free+s.OnTheirWay+s.Planned+unclaimedDueKeys(c.view.txn, c.meta) > s.Wanted {
-		c.failf("%d deposits are planned for nobody, beside %d free keys and %d on their way, while %d spare keys are wanted", s.Planned, s.Free, s.OnTheirWay, s.Wanted)
+		c.failf("%d deposits are planned for nobody, beside %d free keys and %d on their way, while %d spare keys are wanted",
+			s.Planned, s.Free, s.OnTheirWay, s.Wanted)
 	}
 	k := lowest[*fsmpb.Key](c.view.txn, tableKeys, indexSpare)
 	if k != nil && c.view.SpareShortfall() > 0 {

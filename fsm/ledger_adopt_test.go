@@ -51,7 +51,8 @@ func (l *ledger) adopt(t rapid.TB, c *fsmpb.AdoptKeys, before *stateCopy) {
 }
 
 func (l *ledger) seeFinal(b *fsmpb.FinalBlock) {
-	if l.final.GetChainId() != b.GetChainId() || !bytes.Equal(l.final.GetGenesisHash(), b.GetGenesisHash()) || b.GetNumber() > l.final.GetNumber() {
+	if l.final.GetChainId() != b.GetChainId() || !bytes.Equal(l.final.GetGenesisHash(), b.GetGenesisHash()) ||
+		b.GetNumber() > l.final.GetNumber() {
 		l.final = b
 	}
 }

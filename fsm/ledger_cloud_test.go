@@ -26,7 +26,9 @@ func anyCloudSequence(t *rapid.T) *sequence {
 	if !oneIn(t, 4, "old level") {
 		s.run(command(1, 1, &fsmpb.RaiseFeatureLevel{Level: FeatureLevel}))
 	}
-	l := &cloudLedger{keys: map[uint64]string{}, issued: map[string]uint64{}, born: map[uint64]string{}, used: map[uint64]bool{}, users: map[uint64]bool{}}
+	l := &cloudLedger{
+		keys: map[uint64]string{}, issued: map[string]uint64{}, born: map[uint64]string{}, used: map[uint64]bool{}, users: map[uint64]bool{},
+	}
 	for _, o := range []*fsmpb.Object{
 		testProject("p"), testProject("q"), testProvider("cp"), testCluster("cp", "k"), testCluster("cp", "l"),
 		testCloud("p", "c"), testPermission("p", "c", "u", "ns"), testReference("p", "c", "r"),
@@ -211,7 +213,10 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 		generation = rapid.SampledFrom(PlannedSettings(v.Cloud(project, cloud)).GetUsers()).Draw(t, "user").GetGeneration()
 	}
 	row := v.CertificateFor(project, cloud, reference, generation)
-	switch rapid.SampledFrom([]string{"act", "users", "cluster", "put", "put", "delete", "act", "act", "key", "key", "request", "request", "see", "see", "see", "see", "disclose"}).Draw(t, "what") {
+	switch rapid.SampledFrom([]string{
+		"act", "users", "cluster", "put", "put", "delete", "act", "act", "key", "key", "request", "request", "see", "see",
+		"see", "see", "disclose",
+	}).Draw(t, "what") {
 	case "users":
 		users := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"u", "v", "w"}), 1, 3, rapid.ID).Draw(t, "users")
 		return &fsmpb.PutObject{Object: withUsers(testCloud(project, cloud), users...), Replace: true}
@@ -225,7 +230,9 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 	case "delete":
 		return &fsmpb.DeleteObject{Object: drawCloudObject(t, project, cloud, reference)}
 	case "act":
-		return &fsmpb.ActOnCloud{Project: project, Cloud: cloud, Action: fsmpb.ActOnCloud_Action(rapid.SampledFrom([]int32{1, 2, 1, 2, 3, 5, 4, 0}).Draw(t, "action"))}
+		return &fsmpb.ActOnCloud{
+			Project: project, Cloud: cloud, Action: fsmpb.ActOnCloud_Action(rapid.SampledFrom([]int32{1, 2, 1, 2, 3, 5, 4, 0}).Draw(t, "action")),
+		}
 	case "key":
 		g := generation - uint64(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "late"))
 		c := &fsmpb.InstallCloudKey{Project: project, Cloud: cloud, Generation: g, Key: testCloudKey(g)}

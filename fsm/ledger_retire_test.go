@@ -61,7 +61,8 @@ func (l *ledger) checkRetired(t rapid.TB, before, after *stateCopy) {
 		require.Nil(t, k.GetHolder())
 		require.Empty(t, k.GetReservedBy())
 		require.Equal(t, l.deposits[pubkey] != nil, after.deposits[pubkey] != nil, "the account of what was signed is kept, and nothing else")
-		if was := before.deposits[pubkey]; was.GetState() == fsmpb.DepositState_DEPOSIT_STATE_PLANNED && before.keys[pubkey].GetRetiredReason() != "" {
+		if was := before.deposits[pubkey]; was.GetState() == fsmpb.DepositState_DEPOSIT_STATE_PLANNED &&
+			before.keys[pubkey].GetRetiredReason() != "" {
 			require.Equal(t, was.GetState(), after.deposits[pubkey].GetState(), "a retired key was paid for")
 		}
 	}
@@ -74,7 +75,8 @@ func drawRetire(t *rapid.T, w *stateCopy) proto.Message {
 		Detail: "d", Force: rapid.Bool().Draw(t, "force"),
 	}
 	all := slices.Sorted(maps.Keys(w.keys))
-	if under := w.depositKeys(fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED); len(under) > 0 && oneIn(t, 3, "underWay") {
+	if under := w.depositKeys(fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED); len(under) > 0 &&
+		oneIn(t, 3, "underWay") {
 		all = nil // those with a pending deposit, which continues
 		for _, k := range under {
 			all = append(all, string(k))

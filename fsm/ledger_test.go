@@ -27,7 +27,8 @@ type stateCopy struct {
 
 func look(v *View) *stateCopy {
 	w := &stateCopy{
-		digest: digest(v), bare: digestWithoutAudit(v), substance: auditedState(v), keys: map[string]*fsmpb.Key{}, requests: map[string]*fsmpb.Request{},
+		digest: digest(v), bare: digestWithoutAudit(v), substance: auditedState(v), keys: map[string]*fsmpb.Key{},
+		requests:    map[string]*fsmpb.Request{},
 		allocations: map[string]*fsmpb.Allocation{}, deposits: map[string]*fsmpb.Deposit{}, accounts: map[string]*fsmpb.Account{},
 	}
 	w.seed = proto.CloneOf(v.Secret(SecretSeed))
@@ -286,7 +287,10 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 		require.LessOrEqual(t, grown, int(n))
 	}
 	if h := l.pods[name]; h != nil && h.uid == uid && h.state == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
-		*h = holding{uid: uid, state: fsmpb.AllocationState_ALLOCATION_STATE_HELD, watched: watched{node: h.node, nodeUID: h.nodeUID, kubernetes: h.kubernetes}}
+		*h = holding{
+			uid: uid, state: fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+			watched: watched{node: h.node, nodeUID: h.nodeUID, kubernetes: h.kubernetes},
+		}
 	}
 }
 
@@ -460,7 +464,8 @@ func checkRequests(t rapid.TB, after *stateCopy) {
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && reserved[pubkey] == "" {
 			require.Zero(t, after.planned(), "a deposit is planned while the pool has a key")
 		}
-		if k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING && reserved[pubkey] == "" && d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_PLANNED {
+		if k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING && reserved[pubkey] == "" &&
+			d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_PLANNED {
 			require.Zero(t, after.planned(), "a deposit is planned while a stake is on its way for nobody")
 		}
 	}

@@ -54,7 +54,8 @@ func TestSessionIsTheTermOfItsEntry(t *testing.T) {
 	r.ok(member)
 
 	r.term = 4
-	results := r.apply(command(3, 1, member), command(4, 1, member), command(0, 1, &fsmpb.BeginSession{NewClusterId: "second"}), command(3, 1, member), command(4, 1, member))
+	results := r.apply(command(3, 1, member), command(4, 1, member), command(0, 1, &fsmpb.BeginSession{NewClusterId: "second"}),
+		command(3, 1, member), command(4, 1, member))
 	for i, want := range []bool{false, false, true, false, true} {
 		require.Equal(t, want, results[i].Refusal == nil, "command %d: %v", i, results[i].Refusal)
 	}

@@ -291,7 +291,8 @@ func drawObserve(t *rapid.T, w *stateCopy) proto.Message {
 		d := w.deposits[string(pubkey)]
 		o := onward(pubkey, d)
 		if oneIn(t, 3, "other") {
-			o.Kind = rapid.SampledFrom([]fsmpb.Observation_Kind{unmined, lost, unmined, lost, sent, mined, final, foreign, foreign, 0, 7}).Draw(t, "observation")
+			o.Kind = rapid.SampledFrom([]fsmpb.Observation_Kind{unmined, lost, unmined, lost, sent, mined, final, foreign, foreign, 0, 7}).Draw(t,
+				"observation")
 		}
 		o.ForeignTransaction = oneIn(t, 4, "foreign")
 		if oneIn(t, 6, "otherBlock") {

@@ -51,7 +51,8 @@ var (
 		"%s/%s/%s was seen in generation %d, it is in %d")
 	refuseCertificateRequestCountInvalid = reason2(Invalid, "certificate-request-count-invalid", "requests most",
 		"%d requests, want 1 to %d")
-	refuseCertificateRequestOutdated = reason6(StaleGeneration, "certificate-request-outdated", "request round certificate current current-round waiting",
+	refuseCertificateRequestOutdated = reason6(StaleGeneration,
+		"certificate-request-outdated", "request round certificate current current-round waiting",
 		"request %s of round %d of %s was seen, it waits for %s of round %d: %t")
 	refuseCertificateRequestsOutdated = reason0(StaleGeneration, "certificate-requests-outdated", "",
 		"none of the requests is for the present generation and the next round")

@@ -33,7 +33,8 @@ type Missing struct {
 func (m Missing) recordText() string {
 	switch {
 	case m.Code == MissingAccount:
-		return fmt.Sprintf("the next nonce of account %s on chain %d is not known yet: all of its transactions have to be final", hexName(m.Account.GetAddress()), m.Account.GetChainId())
+		return fmt.Sprintf("the next nonce of account %s on chain %d is not known yet: all of its transactions have to be final",
+			hexName(m.Account.GetAddress()), m.Account.GetChainId())
 	case m.NextIndex > 0:
 		return fmt.Sprintf("deposits of the seed's keys have to be looked for on the chain again: it has come to index %d", m.NextIndex)
 	}
@@ -92,7 +93,8 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r.Open, r.ConfirmedBy, r.ConfirmedWallMs = false, truncate(w.cmd.GetCaller().GetName()), w.cmd.GetWallMs()
 	r.ConfirmedSecond = w.second()
 	w.meta.Restore = r
-	w.record("restore.confirm", w.meta.GetClusterId(), fmt.Sprintf("restore %d: %s by %s", r.GetNumber(), c.GetProof().GetDetail(), c.GetProof().GetBy()))
+	w.record("restore.confirm", w.meta.GetClusterId(),
+		fmt.Sprintf("restore %d: %s by %s", r.GetNumber(), c.GetProof().GetDetail(), c.GetProof().GetBy()))
 	w.resumeRemote(min(c.GetWaitMs(), maxWaitMS))
 	w.endRestored(c)
 	return Result{}
@@ -103,7 +105,8 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 // are retired, because the lost history may have signed for them with a later nonce.
 func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore) {
 	proof := &fsmpb.Proof{
-		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()), WallMs: w.cmd.GetWallMs(),
+		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()),
+		WallMs: w.cmd.GetWallMs(),
 	}
 	for _, k := range gather(rows[*fsmpb.Key](w.txn, tableKeys, indexRestored)) {
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING {
@@ -144,7 +147,8 @@ func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 		giveUp(a, from, c.GetNextNonce()-1)
 	}
 	w.moveNonce(a, c.GetNextNonce())
-	w.record("account.settle", hexName(a.GetAddress()), fmt.Sprintf("the next nonce was %d and is %d, by block %d", from, c.GetNextNonce(), c.GetBlockNumber()))
+	w.record("account.settle", hexName(a.GetAddress()),
+		fmt.Sprintf("the next nonce was %d and is %d, by block %d", from, c.GetNextNonce(), c.GetBlockNumber()))
 	return Result{}
 }
 

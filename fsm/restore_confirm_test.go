@@ -68,7 +68,8 @@ func TestRestoreHoldsEverythingBack(t *testing.T) {
 
 	before := digestWithoutAudit(r.View())
 	seen := &fsmpb.PodObservation{
-		Kind: fsmpb.PodObservation_KIND_PROVEN, Pod: testPod("a", "1"), Fence: a.GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_POD_TERMINATED},
+		Kind: fsmpb.PodObservation_KIND_PROVEN, Pod: testPod("a", "1"), Fence: a.GetFence(),
+		Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_POD_TERMINATED},
 	}
 	require.Equal(t, ObservedPods(0), r.ok(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{seen}}))
 	require.Equal(t, before, digestWithoutAudit(r.View()))
@@ -113,7 +114,9 @@ func TestRewindOfKeys(t *testing.T) {
 	t.Parallel()
 	var free, held, proven, reserved, pending, retired []byte
 	r := restored(t, func(r *replica) {
-		r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(900), Sealed: under(1, "x")}, {Pubkey: pubkey(901), Sealed: under(1, "x")}}})
+		r.ok(&fsmpb.ImportKeys{
+			Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(900), Sealed: under(1, "x")}, {Pubkey: pubkey(901), Sealed: under(1, "x")}},
+		})
 		keys := r.stock(5)
 		r.ok(&fsmpb.ConfirmStopped{Pubkey: pubkey(901), Fence: r.View().Key(pubkey(901)).GetFence(), Proof: proof(), WaitMs: 1000})
 		held = r.ask("held", "1", 1).Allocation.GetKeys()[0]
@@ -147,7 +150,8 @@ func TestRewindOfKeys(t *testing.T) {
 	r.finish(pending)
 	require.True(t, IsQuarantinedWithoutPod(r.View().Key(pending)), "its deposit is final, and it is not handed out")
 	r.free("proven", proof(), 0)
-	require.True(t, IsQuarantinedWithoutPod(r.View().Key(proven)), "an operator vouches for the pod that is known, not for the one that may have followed")
+	require.True(t, IsQuarantinedWithoutPod(r.View().Key(proven)),
+		"an operator vouches for the pod that is known, not for the one that may have followed")
 	r.settled(r.View().Account(1, testAccount(1).GetAddress()).GetNextNonce())
 	r.confirmRestored(0)
 	require.Equal(t, 5, r.keysIn(fsmpb.KeyState_KEY_STATE_FREE))

@@ -172,7 +172,8 @@ func (w *entryTxn) keepMembership(old *entryTxn) {
 func (w *entryTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 	head, lost := auditHead(w.txn, w.meta), auditHead(old.txn, old.meta)
 	w.record("restore.finish", w.meta.GetClusterId(), fmt.Sprintf(
-		"restore %d of the backup of index %d, made at %d ms; its audit log ended at %s; cluster %s is given up at index %d, its audit log ended at %s",
+		"restore %d of the backup of index %d, made at %d ms; its audit log ended at %s; cluster %s is given up at index %d, "+
+			"its audit log ended at %s",
 		w.meta.GetRestore().GetNumber(), c.GetIndex(), c.GetMadeWallMs(), head, old.meta.GetClusterId(), w.index-1, lost))
 }
 
@@ -222,7 +223,8 @@ func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
 		return Result{Refusal: refuseRestoreNameInvalid(maxName)}
 	case n == 0 || n > MaxStagePart:
 		return Result{Refusal: refuseBackupPartInvalid(n, MaxStagePart)}
-	case c.GetRestoreId() == s.GetRestoreId() && c.GetSequence()+1 == s.GetParts() && bytes.Equal(w.staged(c.GetSequence()).GetData(), c.GetData()):
+	case c.GetRestoreId() == s.GetRestoreId() && c.GetSequence()+1 == s.GetParts() &&
+		bytes.Equal(w.staged(c.GetSequence()).GetData(), c.GetData()):
 		return Result{}
 	case c.GetSequence() == 0:
 		w.dropStaged()
@@ -303,7 +305,8 @@ func (c *checker) checkRestore() {
 	}
 	for a := range c.view.Allocations() {
 		if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING || a.GetLeaseUntilMs() != 0 {
-			c.failf("allocation %s is %v while a restore is open, its lease runs until %d ms", podName(a.GetPod()), a.GetState(), a.GetLeaseUntilMs())
+			c.failf("allocation %s is %v while a restore is open, its lease runs until %d ms",
+				podName(a.GetPod()), a.GetState(), a.GetLeaseUntilMs())
 		}
 	}
 	for d := range c.view.Deposits(nil) {
@@ -341,6 +344,7 @@ func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
 // marked by a restore. Marked ones have a proof exactly if the restore is confirmed.
 func (c *checker) checkQuarantinedMark(open bool, k *fsmpb.Key) {
 	if !k.GetRestored() && !IsFromOutside(k) || k.GetRestored() && open == (k.GetProof() != nil) {
-		c.failf("key %x rests in no allocation, restored: %t, by the proof %v, while a restore is open: %t", k.GetPubkey(), k.GetRestored(), k.GetProof(), open)
+		c.failf("key %x rests in no allocation, restored: %t, by the proof %v, while a restore is open: %t",
+			k.GetPubkey(), k.GetRestored(), k.GetProof(), open)
 	}
 }

@@ -66,7 +66,9 @@ func TestApplyDoesNotJudgeABackup(t *testing.T) {
 	require.NoError(t, m.Restore(bytes.NewReader(data)))
 	require.Error(t, m.View().Check())
 	r.ok(&fsmpb.StageRestore{RestoreId: "a", Data: data})
-	res := r.do(&fsmpb.FinishRestore{RestoreId: "a", Sha256: sumOf(data), Index: m.View().Meta().GetAppliedIndex(), ClusterId: "c", Force: true})
+	res := r.do(&fsmpb.FinishRestore{
+		RestoreId: "a", Sha256: sumOf(data), Index: m.View().Meta().GetAppliedIndex(), ClusterId: "c", Force: true,
+	})
 	require.NoError(t, res.Err())
 }
 

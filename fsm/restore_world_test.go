@@ -336,7 +336,9 @@ func (o *outside) confirm() {
 		o.settle()
 		o.search()
 	}
-	res := o.try(&fsmpb.ConfirmRestore{Number: o.view().Meta().GetRestore().GetNumber(), Proof: proof(), WaitMs: rapid.SampledFrom([]uint64{0, 100}).Draw(o.t, "wait")})
+	res := o.try(&fsmpb.ConfirmRestore{
+		Number: o.view().Meta().GetRestore().GetNumber(), Proof: proof(), WaitMs: rapid.SampledFrom([]uint64{0, 100}).Draw(o.t, "wait"),
+	})
 	if res.Refusal != nil || !open {
 		return
 	}

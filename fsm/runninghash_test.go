@@ -90,7 +90,8 @@ func TestCheckpointOfAnotherMark(t *testing.T) {
 	require.NoError(t, r.tryCheckpoint(&fsmpb.Mark{Index: mark.GetIndex() - 1, Hash: hash32(1)}))
 	mark = r.mark()
 	r.index++
-	_, err := r.Apply(r.index, r.term, entry(t, command(r.term-1, 1, &fsmpb.Checkpoint{Confirmed: &fsmpb.Mark{Index: mark.GetIndex(), Hash: hash32(1)}})))
+	_, err := r.Apply(r.index, r.term,
+		entry(t, command(r.term-1, 1, &fsmpb.Checkpoint{Confirmed: &fsmpb.Mark{Index: mark.GetIndex(), Hash: hash32(1)}})))
 	require.NoError(t, err)
 }
 

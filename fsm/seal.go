@@ -165,7 +165,9 @@ func (w *entryTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 		return Result{Refusal: refuseKeyringOutdated(c.GetRevision(), s.GetRevision())}
 	case c.GetCurrentVersion() != s.GetCurrentVersion() && c.GetCurrentVersion() != s.GetCurrentVersion()+1,
 		c.GetOldestVersion() < s.GetOldestVersion(), c.GetOldestVersion() > c.GetCurrentVersion():
-		return Result{Refusal: refuseKeyringVersionsInvalid(c.GetOldestVersion(), c.GetCurrentVersion(), s.GetOldestVersion(), s.GetCurrentVersion())}
+		return Result{
+			Refusal: refuseKeyringVersionsInvalid(c.GetOldestVersion(), c.GetCurrentVersion(), s.GetOldestVersion(), s.GetCurrentVersion()),
+		}
 	case c.GetOldestVersion() > oldest:
 		return Result{Refusal: refuseDataKeyInUse(oldest)}
 	}

@@ -38,7 +38,8 @@ func TestRotation(t *testing.T) {
 	r.ok(&fsmpb.Tick{ElapsedMs: 5000})
 	r.ok(r.keyring(2, 1, rotate))
 	s := r.View().Meta().GetSeal()
-	require.Equal(t, []uint64{2, 1, 5000, 2}, []uint64{uint64(s.GetCurrentVersion()), uint64(s.GetOldestVersion()), s.GetSinceMs(), s.GetRevision()})
+	require.Equal(t, []uint64{2, 1, 5000, 2},
+		[]uint64{uint64(s.GetCurrentVersion()), uint64(s.GetOldestVersion()), s.GetSinceMs(), s.GetRevision()})
 	require.EqualValues(t, 2, s.GetVersions()[0].GetRecords())
 
 	r.refused(StaleKeyring, r.keyring(2, 2, prune))
@@ -157,7 +158,9 @@ func collect(seq func(func(*fsmpb.Key) bool)) (keys []*fsmpb.Key) {
 // drawKeyring mostly draws the next thing that a leader would do.
 func drawKeyring(t *rapid.T, w *stateCopy) proto.Message {
 	s := w.meta.GetSeal()
-	c := &fsmpb.UpdateKeyring{Sealed: []byte("k"), Revision: s.GetRevision(), CurrentVersion: s.GetCurrentVersion(), OldestVersion: s.GetOldestVersion()}
+	c := &fsmpb.UpdateKeyring{
+		Sealed: []byte("k"), Revision: s.GetRevision(), CurrentVersion: s.GetCurrentVersion(), OldestVersion: s.GetOldestVersion(),
+	}
 	switch rapid.IntRange(0, 4).Draw(t, "change") {
 	case 0, 1:
 		c.Change, c.CurrentVersion = rotate, s.GetCurrentVersion()+1

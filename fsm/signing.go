@@ -42,7 +42,9 @@ func (w *entryTxn) decideSignatures(c *fsmpb.DecideSignatures) Result {
 
 // decideForPod decides for the keys of one pod. Requests of several pods share a command, so an
 // invalid one is refused alone.
-func (w *entryTxn) decideForPod(c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, s *fsmpb.KeysOfPod, invalid *Refusal) (list SignatureDecisions) {
+func (w *entryTxn) decideForPod(
+	c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, s *fsmpb.KeysOfPod, invalid *Refusal,
+) (list SignatureDecisions) {
 	if invalid == nil {
 		invalid = checkPod(s.GetPod())
 	}
@@ -253,7 +255,8 @@ func (w *entryTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
 		return refuseKeyUnknown(hexName(h.GetPubkey()))
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && w.allocation(k.GetHolder()).GetRemote():
 		return refuseKeyHeld(hexName(h.GetPubkey()), podName(k.GetHolder()))
-	case b.GetSlot() > maxSlot, a.GetTarget() > maxSlot, a.GetSource() > a.GetTarget(), !isRoot(b.GetSigningRoot()), !isRoot(a.GetSigningRoot()):
+	case b.GetSlot() > maxSlot, a.GetTarget() > maxSlot, a.GetSource() > a.GetTarget(), !isRoot(b.GetSigningRoot()),
+		!isRoot(a.GetSigningRoot()):
 		return refuseImportedHistoryInvalid(hexName(h.GetPubkey()))
 	}
 	return nil

@@ -22,7 +22,9 @@ func TestNoSlashablePairInAnyHistory(t *testing.T) {
 }
 
 func anySigning(t *rapid.T) *replica {
-	v := &validators{t: t, r: newReplica(t), slot: 20, signed: map[string][]*fsmpb.SigningRequest{}, runs: map[string]map[string]*fsmpb.SigningHistory{}}
+	v := &validators{
+		t: t, r: newReplica(t), slot: 20, signed: map[string][]*fsmpb.SigningRequest{}, runs: map[string]map[string]*fsmpb.SigningHistory{},
+	}
 	v.r.unused(4)
 	v.backups = append(v.backups, snapshot(t, v.r.View()))
 	steps := []func(){
@@ -142,7 +144,9 @@ func (v *validators) signRemotely() {
 		p = a.GetPod()
 	}
 	r.Signers = []*fsmpb.KeysOfPod{{Pod: p, Pubkeys: a.GetKeys()}}
-	c := &fsmpb.DecideSignatures{Requests: []*fsmpb.SigningRequest{r}, PresentSlot: v.clock("leader's clock"), SlotsPerEpoch: testSlotsPerEpoch}
+	c := &fsmpb.DecideSignatures{
+		Requests: []*fsmpb.SigningRequest{r}, PresentSlot: v.clock("leader's clock"), SlotsPerEpoch: testSlotsPerEpoch,
+	}
 	c.SlotMs = slotMS
 	foreseen := v.foresee(r)
 	res := v.r.do(c)

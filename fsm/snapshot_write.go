@@ -154,7 +154,8 @@ func (s *recordWriter) put(r *fsmpb.Record) {
 // putPacked writes an encoded deposit and reports whether to continue.
 func (s *recordWriter) putPacked(d *packedDeposit) bool {
 	if s.err == nil {
-		s.waiting = protowire.AppendVarint(s.waiting, uint64(protowire.SizeTag(depositRecord)+protowire.SizeBytes(d.size()))) //nolint:gosec // a length
+		//nolint:gosec // a length
+		s.waiting = protowire.AppendVarint(s.waiting, uint64(protowire.SizeTag(depositRecord)+protowire.SizeBytes(d.size())))
 		s.waiting = protowire.AppendTag(s.waiting, depositRecord, protowire.BytesType)
 		s.waiting = d.appendTo(protowire.AppendVarint(s.waiting, uint64(d.size()))) //nolint:gosec // a length
 		s.written()

@@ -11,9 +11,14 @@ import (
 
 // BenchmarkProposed measures the cost of a command's metrics without a tracer.
 func BenchmarkProposed(b *testing.B) {
-	n := &Node{cfg: Config{Origins: tracing.NewOrigins(), RequestLevel: slog.LevelDebug}, log: slog.New(slog.NewTextHandler(discard{}, nil)), metrics: newMetrics()}
+	n := &Node{
+		cfg: Config{Origins: tracing.NewOrigins(), RequestLevel: slog.LevelDebug}, log: slog.New(slog.NewTextHandler(discard{}, nil)),
+		metrics: newMetrics(),
+	}
 	s := newSession(n, 7)
-	cmd := &fsmpb.Command{RequestId: "r1", Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{Pod: &fsmpb.Pod{Namespace: "a", Name: "b"}}}}
+	cmd := &fsmpb.Command{
+		RequestId: "r1", Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{Pod: &fsmpb.Pod{Namespace: "a", Name: "b"}}},
+	}
 	b.ReportAllocs()
 	for b.Loop() {
 		ctx, span := tracing.Continue(b.Context(), n.cfg.Tracer, "propose")

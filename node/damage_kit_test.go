@@ -81,7 +81,8 @@ func change(t *testing.T, path string, how func([]byte) []byte) {
 // inLog changes the log's database directly.
 func inLog(t *testing.T, path string, do func(db *pebble.DB) error) {
 	t.Helper()
-	db, err := pebble.Open(filepath.Join(path, raftlog.Folder), &pebble.Options{FormatMajorVersion: pebble.FormatWALSyncChunks, Logger: silent{}})
+	db, err := pebble.Open(filepath.Join(path, raftlog.Folder),
+		&pebble.Options{FormatMajorVersion: pebble.FormatWALSyncChunks, Logger: silent{}})
 	require.NoError(t, err)
 	require.NoError(t, do(db))
 	require.NoError(t, db.Close())

@@ -18,7 +18,9 @@ func TestEveryDamageOfASnapshotIsDetected(t *testing.T) {
 	whole := usedFolder(t)
 	path := copyFolder(t, whole)
 	newest, older := newestOf(t, path)
-	files := []string{filepath.Join(newest, metaFile), filepath.Join(newest, stateFile), filepath.Join(older, metaFile), filepath.Join(older, stateFile)}
+	files := []string{
+		filepath.Join(newest, metaFile), filepath.Join(newest, stateFile), filepath.Join(older, metaFile), filepath.Join(older, stateFile),
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		file := rapid.SampledFrom(files).Draw(t, "file")
 		original, err := os.ReadFile(file)

@@ -36,7 +36,10 @@ func TestDamageIsRefused(t *testing.T) {
 				change(t, name, func(b []byte) []byte { return b[:len(bytes.TrimRight(b, "\x00"))/2] })
 			}
 		}, "was written"},
-		"log gone": {func(t *testing.T, path string) { t.Helper(); require.NoError(t, os.RemoveAll(log(path))) }, "the node was a cluster member, but its log raft is missing"},
+		"log gone": {
+			func(t *testing.T, path string) { t.Helper(); require.NoError(t, os.RemoveAll(log(path))) },
+			"the node was a cluster member, but its log raft is missing",
+		},
 		"log gone and snapshots gone": {func(t *testing.T, path string) {
 			t.Helper()
 			require.NoError(t, os.RemoveAll(log(path)))

@@ -21,7 +21,8 @@ func TestCommandAboveTheLevelIsNotLogged(t *testing.T) {
 	_, err := lead.Propose(t.Context(), confirm())
 	require.ErrorIs(t, err, fsm.Refused(fsm.FeatureRefused))
 	require.Equal(t, before, lead.raft.LastIndex(), "it was logged")
-	_, err = lead.Propose(t.Context(), &fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	_, err = lead.Propose(t.Context(),
+		&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
 	require.NoError(t, err)
 	_, err = lead.Propose(t.Context(), confirm())
 	require.ErrorIs(t, err, fsm.Refused(fsm.NotFound))

@@ -41,8 +41,9 @@ func newMetrics() *metrics {
 		commandTook:   histogram("command_duration_seconds", "Time from proposing a command to its outcome.", quick),
 		entryCommands: histogram("log_entry_commands", "Commands that share a log entry.", prometheus.ExponentialBuckets(1, 2, 9)),
 		commitTook:    histogram("commit_duration_seconds", "Time from writing a log entry to its commit, on the leader.", quick),
-		applyTook:     histogram("apply_duration_seconds", "Time to apply a log entry, on the leader.", prometheus.ExponentialBuckets(0.00001, 4, 10)),
-		barrierTook:   histogram("read_barrier_duration_seconds", "Time that a linearizable read waits for its barrier.", quick),
+		applyTook: histogram("apply_duration_seconds", "Time to apply a log entry, on the leader.",
+			prometheus.ExponentialBuckets(0.00001, 4, 10)),
+		barrierTook: histogram("read_barrier_duration_seconds", "Time that a linearizable read waits for its barrier.", quick),
 		snapshotTook: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "keysteward", Name: "snapshot_duration_seconds",
 			Help: "Time to write a snapshot, by result: done, failed.", Buckets: prometheus.ExponentialBuckets(0.01, 3, 10),

@@ -18,7 +18,8 @@ var (
 	descTerm      = gauge.Desc("term", "Raft term of this node.")
 	descSession   = gauge.Desc("session", "Number of the newest leadership session that this node has applied.")
 	descCommitted = gauge.Desc("commit_index", "Highest Raft index that this node knows to be committed.")
-	descContact   = gauge.Desc("leader_contact_age_seconds", "Time since the last message from the leader; 0 on the leader, missing before the first message.")
+	descContact   = gauge.Desc("leader_contact_age_seconds",
+		"Time since the last message from the leader; 0 on the leader, missing before the first message.")
 	descEntries   = gauge.Desc("log_entries", "Log entries on this node's disk; entries covered by a snapshot are deleted later.")
 	descSnapIndex = gauge.Desc("snapshot_index", "Raft index of this node's newest snapshot.")
 	descSnapSize  = gauge.Desc("snapshot_size_bytes", "Size of this node's newest snapshot.")
@@ -40,7 +41,8 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 		m.Describe(ch)
 	}
 	for _, d := range []*prometheus.Desc{
-		descTerm, descSession, descCommitted, descContact, descEntries, descSnapIndex, descSnapSize, descSnapTime, descFiles, descMembers, descLag, descSilent,
+		descTerm, descSession, descCommitted, descContact, descEntries, descSnapIndex, descSnapSize, descSnapTime, descFiles,
+		descMembers, descLag, descSilent,
 	} {
 		ch <- d
 	}

@@ -87,7 +87,8 @@ func (n *Node) RecordRestore(member string, number uint64) error {
 // last restore that another member reported.
 func (n *Node) MissedRestore() error {
 	if reported, applied := n.folder.restore.number.Load(), n.appliedRestore(); reported > applied {
-		return fmt.Errorf("%w: another member reports restore %d, this node has applied %d; if it does not catch up, stop it and see \"A node missed a restore\" in the runbook",
+		return fmt.Errorf("%w: another member reports restore %d, this node has applied %d; if it does not catch up, "+
+			"stop it and see \"A node missed a restore\" in the runbook",
 			ErrMissedRestore, reported, applied)
 	}
 	return nil

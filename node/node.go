@@ -138,7 +138,8 @@ func (n *Node) startRaft() error {
 	if err := atomicfile.SyncFolder(n.cfg.DataDir); err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
-	if err := n.folder.held.add(append(raftlog.HeldFiles(n.cfg.DataDir), filepath.Join(n.cfg.DataDir, stablestore.File), n.snapshotsPath())...); err != nil {
+	if err := n.folder.held.add(append(raftlog.HeldFiles(n.cfg.DataDir), filepath.Join(n.cfg.DataDir, stablestore.File),
+		n.snapshotsPath())...); err != nil {
 		return err
 	}
 	n.trans = newTransportWithin(n.link, n.ID(), n.cfg.rpcTimeout, logger, n.log)

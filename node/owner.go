@@ -46,7 +46,8 @@ func withOwnerFor(err error, euid int) error {
 	if cannot != nil || owner == euid {
 		return err
 	}
-	return fmt.Errorf("%w: %s belongs to uid %d, this process runs as uid %d. Run it as that user, or change the owner of the data folder (chown -R)",
+	return fmt.Errorf("%w: %s belongs to uid %d, this process runs as uid %d. Run it as that user, "+
+		"or change the owner of the data folder (chown -R)",
 		err, path, owner, euid)
 }
 

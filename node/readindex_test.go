@@ -96,7 +96,10 @@ func TestLateAnswersConfirmNoRead(t *testing.T) {
 		conn, err := dial(ctx, address)
 		return &gatedConn{Conn: conn, gate: g}, err
 	}
-	voter := &termClient{link: link, server: raft.Server{ID: raft.ServerID(next.ID()), Address: raft.ServerAddress(next.address)}, questions: make(chan chan<- termAnswer, 1)}
+	voter := &termClient{
+		link: link, server: raft.Server{ID: raft.ServerID(next.ID()), Address: raft.ServerAddress(next.address)},
+		questions: make(chan chan<- termAnswer, 1),
+	}
 	r.voters = []*termClient{voter}
 	go voter.run(t.Context())
 	eventually(t, "it agrees", func() bool { return r.majorityAgrees(time.After(patience)) })

@@ -28,7 +28,9 @@ func (n *Node) Status() Status {
 		s.LeaderAPI = view.Member(s.LeaderID).GetApiUrl()
 	}
 	if s.IsLeader {
-		n.RecordReport(n.ID(), MemberReport{Applied: s.AppliedIndex, Sealed: s.Sealed, LowDisk: s.LowDisk, FeatureLevel: fsm.FeatureLevel, Mark: view.Meta().GetMark()})
+		n.RecordReport(n.ID(), MemberReport{
+			Applied: s.AppliedIndex, Sealed: s.Sealed, LowDisk: s.LowDisk, FeatureLevel: fsm.FeatureLevel, Mark: view.Meta().GetMark(),
+		})
 	}
 	for _, server := range n.storedServers() {
 		s.Peers = append(s.Peers, n.peer(server, s))

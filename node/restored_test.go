@@ -18,7 +18,8 @@ func (c *testCluster) restore(leader *member, data []byte) {
 	sum := sha256.Sum256(data)
 	m := fsm.New()
 	require.NoError(c.t, m.Restore(bytes.NewReader(data)))
-	_, err := leader.Propose(c.t.Context(), &fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data}}})
+	_, err := leader.Propose(c.t.Context(),
+		&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data}}})
 	require.NoError(c.t, err)
 	_, err = leader.Propose(c.t.Context(), &fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
 		RestoreId: "r", Sha256: sum[:], Index: m.View().Meta().GetAppliedIndex(), ClusterId: m.View().Meta().GetClusterId(), Force: true,
@@ -39,7 +40,8 @@ func TestNewSessionAfterARestore(t *testing.T) {
 	})
 	c := newCluster(t, 3, func(m *member) { m.controllers = []Controller{controller} })
 	leader := c.leader()
-	_, err := leader.Propose(t.Context(), &fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	_, err := leader.Propose(t.Context(),
+		&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
 	require.NoError(t, err)
 	away := c.members[0]
 	if away == leader {

@@ -51,7 +51,9 @@ type Session struct {
 }
 
 func newSession(n *Node, term uint64) *Session {
-	return &Session{node: n, term: term, queue: make(chan *proposal, queueLength), readers: make(chan chan error), barriers: make(chan chan error)}
+	return &Session{
+		node: n, term: term, queue: make(chan *proposal, queueLength), readers: make(chan chan error), barriers: make(chan chan error),
+	}
 }
 
 // View returns the applied state.

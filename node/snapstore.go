@@ -30,7 +30,9 @@ type snapshotStore struct {
 }
 
 // Create implements raft.SnapshotStore. The library would create a deleted folder again.
-func (s snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s snapshotStore) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
 	if err := s.held.check(); err != nil {
 		return nil, err
 	}

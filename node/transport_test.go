@@ -64,7 +64,8 @@ func TestTransportNotesTheFirstCommit(t *testing.T) {
 		}
 	})
 	for _, commit := range []uint64{40, 50} {
-		require.NoError(t, from.AppendEntries("b-1", address, &raft.AppendEntriesRequest{LeaderCommitIndex: commit}, &raft.AppendEntriesResponse{}))
+		require.NoError(t, from.AppendEntries("b-1", address, &raft.AppendEntriesRequest{LeaderCommitIndex: commit},
+			&raft.AppendEntriesResponse{}))
 	}
 	running.Wait()
 	require.EqualValues(t, 40, to.committed.Load())
@@ -88,7 +89,8 @@ func TestRequestsForAnotherNode(t *testing.T) {
 	require.Error(t, from.RequestPreVote("b-0", address, &raft.RequestPreVoteRequest{}, &raft.RequestPreVoteResponse{}))
 	require.Error(t, from.AppendEntries("b-0", address, &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}))
 	require.Error(t, from.TimeoutNow("b-0", address, &raft.TimeoutNowRequest{}, &raft.TimeoutNowResponse{}))
-	require.Error(t, from.InstallSnapshot("b-0", address, &raft.InstallSnapshotRequest{}, &raft.InstallSnapshotResponse{}, strings.NewReader("")))
+	require.Error(t, from.InstallSnapshot("b-0", address, &raft.InstallSnapshotRequest{}, &raft.InstallSnapshotResponse{},
+		strings.NewReader("")))
 	p, err := from.AppendEntriesPipeline("b-0", address)
 	require.NoError(t, err)
 	_, err = p.AppendEntries(&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})

@@ -151,7 +151,8 @@ func slow(m *member) {
 func (c *testCluster) electNow(from *transport, m *member) {
 	c.t.Helper()
 	eventually(c.t, "it is elected", func() bool {
-		_ = from.TimeoutNow(raft.ServerID(m.ID()), raft.ServerAddress(m.address), &raft.TimeoutNowRequest{RPCHeader: stranger()}, &raft.TimeoutNowResponse{})
+		_ = from.TimeoutNow(raft.ServerID(m.ID()), raft.ServerAddress(m.address), &raft.TimeoutNowRequest{RPCHeader: stranger()},
+			&raft.TimeoutNowResponse{})
 		for range 100 {
 			if m.raft.State() == raft.Leader && m.session.Load() != nil {
 				return true

@@ -168,7 +168,8 @@ func readSnapshotMeta(folder string, named raft.SnapshotMeta) (meta storedMeta, 
 		return meta, false, fmt.Errorf("%w: %s does not match its checksum", ErrDamaged, metaFile)
 	}
 	if meta.ID != named.ID || meta.Term != named.Term || meta.Index != named.Index {
-		return meta, false, fmt.Errorf("%w: %s describes snapshot %s with index %d and term %d", ErrDamaged, metaFile, meta.ID, meta.Index, meta.Term)
+		return meta, false, fmt.Errorf("%w: %s describes snapshot %s with index %d and term %d",
+			ErrDamaged, metaFile, meta.ID, meta.Index, meta.Term)
 	}
 	return meta, true, nil
 }

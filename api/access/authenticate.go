@@ -27,7 +27,9 @@ func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, 
 	}
 	certificate := certificateOf(r)
 	if certificate == nil {
-		return Caller{}, g.Deny(remote, "no-credentials", challenge("", "send the header Authorization: Bearer <token>; most HTTP clients drop it after a redirect to the leader: use curl --location-trusted, or ask the leader directly"))
+		return Caller{}, g.Deny(remote, "no-credentials",
+			challenge("", "send the header Authorization: Bearer <token>; most HTTP clients drop it after a redirect to the leader: "+
+				"use curl --location-trusted, or ask the leader directly"))
 	}
 	return g.callerOfCertificate(certificate, remote)
 }
@@ -59,7 +61,8 @@ func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule
 func (g *Gate) checkToken(remote string, expires time.Time, suspended bool) error {
 	switch {
 	case suspended:
-		return g.Deny(remote, "suspended-token", challenge(`, error="invalid_token"`, "the token is suspended after a restore: an admin can reactivate it with keysteward tokens confirm, or create another"))
+		return g.Deny(remote, "suspended-token", challenge(`, error="invalid_token"`,
+			"the token is suspended after a restore: an admin can reactivate it with keysteward tokens confirm, or create another"))
 	case !expires.IsZero() && !failpoint.Now().Before(expires):
 		return g.Deny(remote, "expired-token", challenge(`, error="invalid_token"`, "the token has expired"))
 	}

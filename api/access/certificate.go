@@ -124,13 +124,15 @@ func byOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 		case caller.Role != "":
 			return Caller{}, fmt.Errorf("the client certificate of %s has several roles", subject(c))
 		case !slices.Contains(givenRoles, Role(role)):
-			return Caller{}, fmt.Errorf("the client certificate of %s has the role %q, which must be admin, operator or viewer", subject(c), problem.Shorten(role))
+			return Caller{}, fmt.Errorf("the client certificate of %s has the role %q, which must be admin, operator or viewer",
+				subject(c), problem.Shorten(role))
 		default:
 			caller.Role = Role(role)
 		}
 	}
 	if caller.Role == "" {
-		return Caller{}, fmt.Errorf("the client certificate of %s has no role: its organization must be keysteward:admin, keysteward:operator or keysteward:viewer", subject(c))
+		return Caller{}, fmt.Errorf("the client certificate of %s has no role: its organization must be keysteward:admin, "+
+			"keysteward:operator or keysteward:viewer", subject(c))
 	}
 	return named(c, caller)
 }

@@ -81,11 +81,13 @@ func TestCertificatesByFile(t *testing.T) {
 		certificate *x509.Certificate
 		want        Caller
 	}{
-		"both":    {certificateFor("jane", "ops"), Caller{Name: "jane", Role: RoleAdmin}},
-		"limited": {certificateFor("joe", "dev", "ops"), Caller{Name: "joe", Role: RoleOperator, Namespaces: []string{"staging"}, Projects: []string{"p"}}},
-		"DNS":     {with(func(c *x509.Certificate) { c.DNSNames = []string{"a", "ci.example.org"} }), Caller{Name: "ci", Role: RoleViewer}},
-		"URI":     {with(func(c *x509.Certificate) { c.URIs = []*url.URL{uri} }), Caller{Name: "x", Role: RoleViewer}},
-		"email":   {with(func(c *x509.Certificate) { c.EmailAddresses = []string{"joe@example.org"} }), Caller{Name: "joe", Role: RoleOperator}},
+		"both": {certificateFor("jane", "ops"), Caller{Name: "jane", Role: RoleAdmin}},
+		"limited": {
+			certificateFor("joe", "dev", "ops"), Caller{Name: "joe", Role: RoleOperator, Namespaces: []string{"staging"}, Projects: []string{"p"}},
+		},
+		"DNS":   {with(func(c *x509.Certificate) { c.DNSNames = []string{"a", "ci.example.org"} }), Caller{Name: "ci", Role: RoleViewer}},
+		"URI":   {with(func(c *x509.Certificate) { c.URIs = []*url.URL{uri} }), Caller{Name: "x", Role: RoleViewer}},
+		"email": {with(func(c *x509.Certificate) { c.EmailAddresses = []string{"joe@example.org"} }), Caller{Name: "joe", Role: RoleOperator}},
 	} {
 		caller, err := roles.Lookup(c.certificate, time.Now())
 		require.NoError(t, err, name)

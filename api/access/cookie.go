@@ -96,7 +96,8 @@ func (c *Cookies) New(r *http.Request, name string, value any, life time.Duratio
 		return nil, err
 	}
 	if len(text) > maxCookie {
-		return nil, problem.New(problem.TooMany, "the caller's names need a cookie of %d bytes, browsers keep %d: sign in with a token", len(text), maxCookie)
+		return nil, problem.New(problem.TooMany, "the caller's names need a cookie of %d bytes, browsers keep %d: sign in with a token",
+			len(text), maxCookie)
 	}
 	cookie := ExpiredCookie(r, name) //nolint:gosec // it has the attributes
 	cookie.Value, cookie.MaxAge = text, max(1, int(life.Seconds()))
@@ -115,5 +116,6 @@ func ExpiredCookie(r *http.Request, name string) *http.Cookie {
 	if secure {
 		name = "__Host-" + name // other hosts of the domain cannot set it
 	}
-	return &http.Cookie{Name: name, Path: "/", MaxAge: -1, HttpOnly: true, Secure: secure, SameSite: http.SameSiteStrictMode} //nolint:gosec // plain HTTP is for loopback only
+	//nolint:gosec // plain HTTP is for loopback only
+	return &http.Cookie{Name: name, Path: "/", MaxAge: -1, HttpOnly: true, Secure: secure, SameSite: http.SameSiteStrictMode}
 }

@@ -150,7 +150,8 @@ func (g *Gate) inRole(caller Caller, rule Rule) error {
 	if slices.Contains(rule.Roles, caller.Role) {
 		return nil
 	}
-	return g.Deny(caller.Remote, "role", problem.New(problem.Forbidden, "%s has the role %s, which does not permit this", caller.Name, caller.Role))
+	return g.Deny(caller.Remote, "role",
+		problem.New(problem.Forbidden, "%s has the role %s, which does not permit this", caller.Name, caller.Role))
 }
 
 // checkRateLimit enforces the rate limit.

@@ -136,7 +136,8 @@ func (h Holder) Pod() (*fsmpb.Pod, error) {
 	case 1:
 		return pods[0], nil
 	}
-	return nil, fmt.Errorf("%w %s: give NAMESPACE/POD/UID as user name, or --namespace and --pod to signer-proxy", ErrAmbiguous, h.named.GetUid())
+	return nil, fmt.Errorf("%w %s: give NAMESPACE/POD/UID as user name, or --namespace and --pod to signer-proxy",
+		ErrAmbiguous, h.named.GetUid())
 }
 
 // PodFor is [Holder.Pod] for a key, which decides between pods of one UID. Its error names the present holder of the

@@ -44,7 +44,8 @@ func ParsePodRules(entries []string, most int) (PodRules, error) {
 		switch {
 		case !both, namespace != anyName && !naming.IsLabel(namespace),
 			account != anyName && !naming.IsSubdomain(account):
-			return nil, fmt.Errorf("%w: %q: expected NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote]; * can only replace a whole name", ErrPodRules, entry)
+			return nil, fmt.Errorf("%w: %q: expected NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote]; * can only replace a whole name",
+				ErrPodRules, entry)
 		case slices.ContainsFunc(rules, func(o podRule) bool { return o.namespace == namespace && o.account == account }):
 			return nil, fmt.Errorf("%w: %q: duplicate %s", ErrPodRules, entry, names)
 		}

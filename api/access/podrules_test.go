@@ -30,7 +30,8 @@ func TestParsePodRules(t *testing.T) {
 func TestInvalidPodRulesAreRejected(t *testing.T) {
 	t.Parallel()
 	for _, entry := range []string{
-		"", "a", "/", "a/", "/b", "a/b/c", "*", "a*/b", "a/b*", "A/b", "a/B", "a/b=", "a/b=0", "a/b=-1", "a/b=11", "a/b=x", "a/b=1=2", "a,b", "a.b/c", "a/b:", "a/b:local", "a/b:remote=1", "a/b:remote:remote",
+		"", "a", "/", "a/", "/b", "a/b/c", "*", "a*/b", "a/b*", "A/b", "a/B", "a/b=", "a/b=0", "a/b=-1", "a/b=11", "a/b=x",
+		"a/b=1=2", "a,b", "a.b/c", "a/b:", "a/b:local", "a/b:remote=1", "a/b:remote:remote",
 	} {
 		_, err := ParsePodRules([]string{entry}, 10)
 		require.ErrorIs(t, err, ErrPodRules, entry)

@@ -141,5 +141,6 @@ func (g *Gate) checkOrigin(r *http.Request, remote string) error {
 	if _, given := bearer(r); given || g.origins.Check(r) == nil {
 		return nil
 	}
-	return g.Deny(remote, "cross-site", problem.New(problem.Forbidden, "the request comes from a page of another origin: open Keysteward's own page"))
+	return g.Deny(remote, "cross-site",
+		problem.New(problem.Forbidden, "the request comes from a page of another origin: open Keysteward's own page"))
 }

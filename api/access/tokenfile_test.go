@@ -17,7 +17,8 @@ import (
 )
 
 func FuzzTokenFile(f *testing.F) {
-	f.Add([]byte(`{"tokens":[{"name":"a","role":"admin","sha256":"` + strings.Repeat("00", 32) + `","namespaces":["x"],"expires":"2030-01-01T00:00:00Z"}]}`))
+	f.Add([]byte(`{"tokens":[{"name":"a","role":"admin","sha256":"` + strings.Repeat("00", 32) +
+		`","namespaces":["x"],"expires":"2030-01-01T00:00:00Z"}]}`))
 	f.Add([]byte(`{"tokens":null}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		tokens, err := parseTokens(text)
@@ -88,7 +89,9 @@ func TestTokenFileWritableByOthersIsRejected(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "tokens.json")
 	writeTokens(t, path, RoleAdmin)
-	for mode, fine := range map[os.FileMode]bool{0o600: true, 0o640: true, 0o644: true, 0o400: true, 0o660: false, 0o602: false, 0o666: false} {
+	for mode, fine := range map[os.FileMode]bool{
+		0o600: true, 0o640: true, 0o644: true, 0o400: true, 0o660: false, 0o602: false, 0o666: false,
+	} {
 		require.NoError(t, os.Chmod(path, mode))
 		_, err := OpenTokens(path, nil)
 		require.Equal(t, fine, err == nil, "%o: %v", mode, err)

@@ -25,7 +25,9 @@ type CloudSecrets struct {
 }
 
 // PutCluster proposes a Kubernetes cluster with its kubeconfig.
-func (s CloudSecrets) PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error) {
+func (s CloudSecrets) PutCluster(
+	ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string,
+) (*fsmpb.Object, error) {
 	put.Object.GetCluster().Sealed = Mask(kubeconfig)
 	value, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}})
 	o, _ := value.(*fsmpb.Object)
@@ -33,7 +35,9 @@ func (s CloudSecrets) PutCluster(ctx context.Context, put *fsmpb.PutObject, kube
 }
 
 // PutProvider proposes a cluster provider with its connection to rsync.
-func (s CloudSecrets) PutProvider(ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error) {
+func (s CloudSecrets) PutProvider(
+	ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
+) (*fsmpb.Object, error) {
 	put.Object.GetProvider().Rsync.Sealed = Mask(config)
 	value, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}})
 	o, _ := value.(*fsmpb.Object)
@@ -66,18 +70,22 @@ func (s *State) RequestCertificate(project, cloud, reference string) {
 	row := s.View().Certificate(project, cloud, reference)
 	s.Must(&fsmpb.Command{Body: &fsmpb.Command_RequestCertificates{RequestCertificates: &fsmpb.RequestCertificates{
 		Requests: []*fsmpb.CertificateRequest{{
-			Project: project, Cloud: cloud, Reference: reference, Generation: row.GetGeneration(), Round: row.GetRound() + 1, Name: "keysteward-" + reference,
+			Project: project, Cloud: cloud, Reference: reference, Generation: row.GetGeneration(), Round: row.GetRound() + 1,
+			Name: "keysteward-" + reference,
 		}},
 	}}})
 }
 
 // ObserveCertificate reports the state of a certificate, or of a cloud's objects, in the cluster of
 // a reference.
-func (s *State) ObserveCertificate(project, cloud, reference string, kind fsmpb.CertificateObservation_Kind, change ...func(*fsmpb.CertificateObservation)) {
+func (s *State) ObserveCertificate(
+	project, cloud, reference string, kind fsmpb.CertificateObservation_Kind, change ...func(*fsmpb.CertificateObservation),
+) {
 	row := s.View().Certificate(project, cloud, reference)
 	o := &fsmpb.CertificateObservation{
-		Kind: kind, Project: project, Cloud: cloud, Reference: reference, Generation: row.GetGeneration(), Round: row.GetRound(), RequestUid: "uid-" + reference,
-		Revision: row.GetWanted(),
+		Kind: kind, Project: project, Cloud: cloud, Reference: reference, Generation: row.GetGeneration(), Round: row.GetRound(),
+		RequestUid: "uid-" + reference,
+		Revision:   row.GetWanted(),
 	}
 	for _, f := range change {
 		f(o)

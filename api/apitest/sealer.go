@@ -35,7 +35,9 @@ func (s Sealer) Secrets(_ context.Context, keys []*fsmpb.Key) (secrets []*valida
 }
 
 // ImportKeys proposes secret keys for the caller.
-func (s Sealer) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string) (fsm.Imported, error) {
+func (s Sealer) ImportKeys(
+	ctx context.Context, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
+) (fsm.Imported, error) {
 	c := &fsmpb.ImportKeys{}
 	for _, secret := range secrets {
 		public := secret.PublicKey()

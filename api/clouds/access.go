@@ -57,7 +57,8 @@ func ownKubeconfig(c *httpserver.Call) (access.Object, error) {
 		}
 	}
 	if user := c.Query.Get("user"); t.GetCloud() != names[0] || user != "" && user != t.GetUser() {
-		return o, c.Deny("limits", problem.New(problem.Forbidden, "%s is limited to the user %s of logical cloud %s/%s", c.Caller.Name, t.GetUser(), o.Project, t.GetCloud()))
+		return o, c.Deny("limits", problem.New(problem.Forbidden, "%s is limited to the user %s of logical cloud %s/%s",
+			c.Caller.Name, t.GetUser(), o.Project, t.GetCloud()))
 	}
 	c.Query.Set("user", t.GetUser())
 	return o, nil

@@ -29,7 +29,8 @@ func pendingChanges(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudChange {
 	}
 	return slices.Concat(
 		compare("reference", plannedAt, wantedAt, equal),
-		compare("permission", byName(slices.Values(plan.GetPermissions()), nameOf), byName(v.UserPermissions(project, name), nameOf), equalMessages),
+		compare("permission", byName(slices.Values(plan.GetPermissions()), nameOf), byName(v.UserPermissions(project, name), nameOf),
+			equalMessages),
 		compare("quota", byName(slices.Values(plan.GetQuotas()), nameOf), byName(v.ClusterQuotas(project, name), nameOf), equalMessages),
 		changedSettings(fsm.PlannedSettings(k), fsm.WantedSettings(k)),
 	)

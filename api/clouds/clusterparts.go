@@ -25,7 +25,9 @@ var clusterLabels = objects[*fsmpb.ClusterLabel, wire.ClusterLabel]{
 	},
 	of: (*fsmpb.Object).GetClusterLabel,
 	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_ClusterLabel{ClusterLabel: &fsmpb.ClusterLabel{Provider: above[0], Cluster: above[1], Metadata: m}}}
+		return &fsmpb.Object{
+			Kind: &fsmpb.Object_ClusterLabel{ClusterLabel: &fsmpb.ClusterLabel{Provider: above[0], Cluster: above[1], Metadata: m}},
+		}
 	},
 	putCreates: true,
 	metadata: func(body *jsonbody.Object) *fsmpb.Metadata {
@@ -82,7 +84,9 @@ var clusterKeyValues = objects[*fsmpb.ClusterKeyValues, wire.KeyValues]{
 	},
 	of: (*fsmpb.Object).GetClusterKeyValues,
 	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_ClusterKeyValues{ClusterKeyValues: &fsmpb.ClusterKeyValues{Provider: above[0], Cluster: above[1], Metadata: m}}}
+		return &fsmpb.Object{
+			Kind: &fsmpb.Object_ClusterKeyValues{ClusterKeyValues: &fsmpb.ClusterKeyValues{Provider: above[0], Cluster: above[1], Metadata: m}},
+		}
 	},
 	spec: func(_ *httpserver.Call, body *jsonbody.Object, kv *fsmpb.ClusterKeyValues) error {
 		spec := body.Object("spec")

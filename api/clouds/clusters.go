@@ -47,7 +47,8 @@ func kubernetesClusterOf(k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
 		State: "unknown", Reason: healthReason(k), UserCredential: fsm.UserCredentialText(k.GetUserCredential()),
 	}}
 	if h := k.GetHealth(); h != nil {
-		w.Status.State, w.Status.Version, w.Status.CredentialExpires = cmp.Or(h.GetCode(), "ready"), h.GetVersion(), httpserver.Time(h.GetExpiresWallMs())
+		w.Status.State, w.Status.Version, w.Status.CredentialExpires = cmp.Or(h.GetCode(),
+			"ready"), h.GetVersion(), httpserver.Time(h.GetExpiresWallMs())
 	}
 	if k.GetMonitor() {
 		w.Spec.CSRStatus = statusFromMonitor

@@ -124,7 +124,8 @@ func pendingToken(reference string, err error) error {
 		return err
 	}
 	return &pendingTokenError{wire.PendingKubeconfig{
-		Reference: reference, Waiting: []string{reference}, Step: wire.CloudStepRequest, Reason: why.Code, Message: "cannot get a token: " + why.Detail,
+		Reference: reference, Waiting: []string{reference}, Step: wire.CloudStepRequest, Reason: why.Code,
+		Message: "cannot get a token: " + why.Detail,
 	}}
 }
 

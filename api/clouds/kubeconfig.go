@@ -116,11 +116,14 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	case k == nil:
 		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s does not exist", want.project, want.cloud)
 	case want.reference != "" && v.ClusterReference(want.project, want.cloud, want.reference) == nil:
-		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s has no cluster reference %s", want.project, want.cloud, want.reference)
+		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s has no cluster reference %s",
+			want.project, want.cloud, want.reference)
 	case !fsm.IsUp(k):
-		return kubeconfigState{}, problem.New(problem.WrongState, "logical cloud %s/%s is %s: kubeconfigs exist from its instantiation until its termination", want.project, want.cloud, cloudState(k))
+		return kubeconfigState{}, problem.New(problem.WrongState,
+			"logical cloud %s/%s is %s: kubeconfigs exist from its instantiation until its termination", want.project, want.cloud, cloudState(k))
 	case want.reference != "" && !slices.Contains(k.GetPlan().GetReferences(), want.reference):
-		return kubeconfigState{}, problem.New(problem.WrongState, "cluster reference %s is newer than the instantiation of logical cloud %s/%s: update the cloud first", want.reference, want.project, want.cloud)
+		return kubeconfigState{}, problem.New(problem.WrongState, "cluster reference %s is newer than the instantiation of logical cloud "+
+			"%s/%s: update the cloud first", want.reference, want.project, want.cloud)
 	}
 	wanted := k.GetPlan().GetReferences()
 	if want.reference != "" {
@@ -129,7 +132,8 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	users := fsm.PlannedSettings(k).GetUsers()
 	i := slices.IndexFunc(users, func(u *fsmpb.CloudUser) bool { return want.user == "" || u.GetName() == want.user })
 	if i < 0 {
-		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s has no user %s in its clusters: add the user, then update the cloud", want.project, want.cloud, problem.Quote(want.user))
+		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s has no user %s in its clusters: add the user, "+
+			"then update the cloud", want.project, want.cloud, problem.Quote(want.user))
 	}
 	got := kubeconfigState{cloud: v.CloudFor(want.project, want.cloud, users[i].GetGeneration())}
 	for _, reference := range wanted {
@@ -153,7 +157,8 @@ func (got *kubeconfigState) add(v *fsm.View, want kubeconfigRequest, reference s
 		return nil
 	case isRefused(row):
 		reason := reasonOf(row, now)
-		return problem.New(problem.CertificateRefused, "cluster reference %s: %s (%s): update the logical cloud to request a new certificate", reference, reason.Message, reason.Code)
+		return problem.New(problem.CertificateRefused, "cluster reference %s: %s (%s): update the logical cloud to request a new certificate",
+			reference, reason.Message, reason.Code)
 	case got.pending == nil:
 		got.pending = pendingKubeconfig(userStatus(v, row, now), row)
 	}

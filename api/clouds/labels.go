@@ -80,7 +80,8 @@ func maySetPodSecurity(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	old := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	for name, strictest := range map[string]string{podSecurity + "enforce": "restricted", podSecurity + "enforce-version": "latest"} {
 		if value := k.GetLabels()[name]; value != old.GetLabels()[name] && value != strictest {
-			return c.Deny("limits", problem.New(problem.Forbidden, "%s is limited %s and can change label %s only to %s", c.Caller.Name, c.Caller.Limits(), name, strictest))
+			return c.Deny("limits", problem.New(problem.Forbidden, "%s is limited %s and can change label %s only to %s",
+				c.Caller.Name, c.Caller.Limits(), name, strictest))
 		}
 	}
 	return nil

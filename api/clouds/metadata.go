@@ -29,7 +29,9 @@ func metadataIn(o *jsonbody.Object) *fsmpb.Metadata {
 	for _, t := range []struct {
 		field, text string
 		most        int
-	}{{"description", m.GetDescription(), maxDescription}, {"userData1", m.GetUserData1(), maxUserData}, {"userData2", m.GetUserData2(), maxUserData}} {
+	}{{"description", m.GetDescription(), maxDescription}, {"userData1", m.GetUserData1(), maxUserData}, {
+		"userData2", m.GetUserData2(), maxUserData,
+	}} {
 		if n := utf8.RuneCountInString(t.text); n > t.most {
 			o.Fail(t.field, "%d characters: expected at most %d", n, t.most)
 		}

@@ -77,7 +77,10 @@ func pathNames(c *httpserver.Call, params ...string) ([]string, error) {
 	return names, nil
 }
 
-var aboveTexts = map[string]string{"project": "project", "provider": "cluster provider", "cloud": "logical cloud", "reference": "cluster reference", "cluster": "Kubernetes cluster"}
+var aboveTexts = map[string]string{
+	"project": "project", "provider": "cluster provider", "cloud": "logical cloud", "reference": "cluster reference",
+	"cluster": "Kubernetes cluster",
+}
 
 // list answers with all objects of a parent.
 func (k objects[P, W]) list(c *httpserver.Call) (httpserver.Answer, error) {
@@ -109,7 +112,8 @@ func requireParent(v *fsm.View, params, names []string) error {
 	case 1:
 		there = params[0] == projectParam && v.Project(names[0]) != nil || params[0] == providerParam && v.ClusterProvider(names[0]) != nil
 	case 2:
-		there = params[1] == cloudParam && v.Cloud(names[0], names[1]) != nil || params[1] == clusterParam && v.KubernetesCluster(names[0], names[1]) != nil
+		there = params[1] == cloudParam && v.Cloud(names[0], names[1]) != nil ||
+			params[1] == clusterParam && v.KubernetesCluster(names[0], names[1]) != nil
 	}
 	if !there {
 		return problem.New(problem.NotFound, "%s %s does not exist", aboveTexts[params[len(params)-1]], names[len(names)-1])

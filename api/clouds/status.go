@@ -42,8 +42,9 @@ func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, er
 	w := wire.LogicalCloudStatus{
 		Project: project, Cloud: name, State: cloudState(k),
 		Generation: httpserver.Int(k.GetGeneration()), Revision: httpserver.Int(k.GetPlan().GetRevision()),
-		CommonName: v.CloudFor(project, name, fsm.PlannedSettings(k).GetUsers()[0].GetGeneration()).GetKey().GetCommonName(), PendingChanges: pendingChanges(v, k),
-		Actions: make([]wire.CloudAction, 0, len(k.GetActions())), Clusters: clusterStatuses(v, k),
+		CommonName:     v.CloudFor(project, name, fsm.PlannedSettings(k).GetUsers()[0].GetGeneration()).GetKey().GetCommonName(),
+		PendingChanges: pendingChanges(v, k),
+		Actions:        make([]wire.CloudAction, 0, len(k.GetActions())), Clusters: clusterStatuses(v, k),
 	}
 	for _, a := range k.GetActions() {
 		w.Actions = append(w.Actions, wire.CloudAction{
@@ -61,7 +62,8 @@ func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStat
 	for r := range v.ClusterReferences(project, name) {
 		reference := r.GetMetadata().GetName()
 		all[reference] = wire.CloudClusterStatus{
-			Reference: reference, ClusterProvider: r.GetProvider(), Cluster: r.GetCluster(), Step: nextStep(k, nil), Ready: k.GetAdmin() && fsm.IsUp(k),
+			Reference: reference, ClusterProvider: r.GetProvider(), Cluster: r.GetCluster(), Step: nextStep(k, nil),
+			Ready: k.GetAdmin() && fsm.IsUp(k),
 		}
 	}
 	for row := range v.Certificates(project, name) {
@@ -126,7 +128,8 @@ func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUs
 		UserName: k.GetUser(), Credential: "certificate", Ready: isValid(row, now), Step: nextStep(k, row), Reason: reasonOf(row, now),
 		Certificate: wire.CertificateStatus{
 			State: certificateState(row.GetState()), RequestName: row.GetRequestName(), Serial: row.GetSerial(),
-			NotBefore: httpserver.Time(row.GetNotBeforeWallMs()), NotAfter: httpserver.Time(row.GetNotAfterWallMs()), RenewAt: httpserver.Time(row.GetRenewWallMs()),
+			NotBefore: httpserver.Time(row.GetNotBeforeWallMs()), NotAfter: httpserver.Time(row.GetNotAfterWallMs()),
+			RenewAt: httpserver.Time(row.GetRenewWallMs()),
 		},
 	}
 }
@@ -135,7 +138,9 @@ func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUs
 func movedRemark(k *fsmpb.LogicalCloud, cluster *fsmpb.KubernetesCluster) []string {
 	for _, a := range k.GetActions() {
 		if at := cluster.GetMovedWallMs(); a.GetGeneration() == k.GetGeneration() && a.GetWallMs() < at {
-			return []string{"kubeconfigs from before " + httpserver.Time(at).Format(time.RFC3339) + " have the cluster's former CA or address: get new ones"}
+			return []string{
+				"kubeconfigs from before " + httpserver.Time(at).Format(time.RFC3339) + " have the cluster's former CA or address: get new ones",
+			}
 		}
 	}
 	return nil
@@ -143,5 +148,6 @@ func movedRemark(k *fsmpb.LogicalCloud, cluster *fsmpb.KubernetesCluster) []stri
 
 // hasAccount reports whether a row's user has a service account.
 func hasAccount(v *fsm.View, row *fsmpb.Certificate) bool {
-	return row.GetAccountRevision() != 0 && v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference()).GetApplied() >= row.GetAccountRevision()
+	return row.GetAccountRevision() != 0 &&
+		v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference()).GetApplied() >= row.GetAccountRevision()
 }

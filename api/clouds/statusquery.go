@@ -50,7 +50,9 @@ func excludes(filter []string, name string) bool {
 // complete filters a status and adds EMCO's fields to it.
 func (q statusQuery) complete(v *fsm.View, w *wire.LogicalCloudStatus) error {
 	w.Name, w.States = w.Cloud, stateHistory(v, w)
-	w.Clusters = slices.DeleteFunc(w.Clusters, func(c wire.CloudClusterStatus) bool { return excludes(q.clusters, c.ClusterProvider+"+"+c.Cluster) })
+	w.Clusters = slices.DeleteFunc(w.Clusters, func(c wire.CloudClusterStatus) bool {
+		return excludes(q.clusters, c.ClusterProvider+"+"+c.Cluster)
+	})
 	switch {
 	case !slices.ContainsFunc(w.States.Actions, func(a wire.CloudStateChange) bool { return a.Instance == q.instance }):
 		return problem.BadField("instance", "%s is not an instance in states.actions", problem.Quote(q.instance))
@@ -75,7 +77,8 @@ func (q statusQuery) addLists(w *wire.LogicalCloudStatus) {
 	for _, c := range w.Clusters {
 		all.Clusters = append(all.Clusters, wire.AppCluster{ClusterProvider: c.ClusterProvider, Cluster: c.Cluster})
 		if q.listResources && c.Resources != nil {
-			w.ResourcesByApp = append(w.ResourcesByApp, wire.AppResources{App: emcoApp, ClusterProvider: c.ClusterProvider, Cluster: c.Cluster, Resources: *c.Resources})
+			w.ResourcesByApp = append(w.ResourcesByApp,
+				wire.AppResources{App: emcoApp, ClusterProvider: c.ClusterProvider, Cluster: c.Cluster, Resources: *c.Resources})
 		}
 	}
 	if q.listClusters {

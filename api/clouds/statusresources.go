@@ -60,7 +60,9 @@ func readyStatus(w *wire.LogicalCloudStatus) string {
 func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.CloudClusterStatus) []wire.CloudResource {
 	list := []wire.CloudResource{}
 	add := func(kind schema.GroupVersionKind, name string, p progress) {
-		r := wire.CloudResource{GVK: wire.GroupVersionKind{Group: kind.Group, Version: kind.Version, Kind: kind.Kind}, Name: name, ReadyStatus: p.ready}
+		r := wire.CloudResource{
+			GVK: wire.GroupVersionKind{Group: kind.Group, Version: kind.Version, Kind: kind.Kind}, Name: name, ReadyStatus: p.ready,
+		}
 		if q.deployed {
 			r.ReadyStatus, r.DeployedStatus = "", p.deployed
 		}

@@ -21,7 +21,8 @@ func isValid(row *fsmpb.Certificate, now time.Time) bool {
 
 // isRefused reports whether an operator must act before there can be a certificate.
 func isRefused(row *fsmpb.Certificate) bool {
-	return row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
+	return row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED ||
+		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
 // reasonOf is why a cluster waits or has failed, else zero.
@@ -40,7 +41,8 @@ func reasonOf(row *fsmpb.Certificate, now time.Time) wire.WaitReason {
 		w.Message = stepTexts[wire.CloudStep(w.Code)]
 	}
 	if expired {
-		w.Message = strings.TrimPrefix(w.Message+"; the last certificate expired at "+httpserver.Time(row.GetNotAfterWallMs()).Format(time.RFC3339), "; ")
+		w.Message = strings.TrimPrefix(w.Message+"; the last certificate expired at "+
+			httpserver.Time(row.GetNotAfterWallMs()).Format(time.RFC3339), "; ")
 	}
 	return w
 }

@@ -64,7 +64,8 @@ func (s *Service) open(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	if s.streams.Add(1) > maxStreams {
 		s.streams.Add(-1)
-		return httpserver.Answer{}, problem.New(problem.Overloaded, "this node serves %d event streams: use another node, or repeat later", maxStreams)
+		return httpserver.Answer{}, problem.New(problem.Overloaded, "this node serves %d event streams: use another node, or repeat later",
+			maxStreams)
 	}
 	ctx, cancel := c.UntilShutdown()
 	answer.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -46,13 +46,17 @@ const confirmRetry = 30 * time.Second
 
 func refusalProblem(r *fsm.Refusal) *problem.Problem {
 	known := map[fsm.Code]problem.Kind{
-		fsm.StaleFence: problem.StaleFence, fsm.StaleNonce: problem.StaleStop, fsm.NotFound: problem.NotFound, fsm.Invalid: problem.InvalidField, fsm.KeyInUse: problem.KeyInUse, fsm.SeedExists: problem.SeedExists,
-		fsm.PoolShort: problem.PoolShort, fsm.TokenExists: problem.TokenExists, fsm.TooManyTokens: problem.TooManyTokens, fsm.CustodyFixed: problem.CustodyFixed,
-		fsm.Exists: problem.Exists, fsm.InUse: problem.InUse, fsm.WrongState: problem.WrongState, fsm.Incomplete: problem.Incomplete, fsm.TooMany: problem.TooMany,
+		fsm.StaleFence: problem.StaleFence, fsm.StaleNonce: problem.StaleStop, fsm.NotFound: problem.NotFound, fsm.Invalid: problem.InvalidField,
+		fsm.KeyInUse: problem.KeyInUse, fsm.SeedExists: problem.SeedExists,
+		fsm.PoolShort: problem.PoolShort, fsm.TokenExists: problem.TokenExists, fsm.TooManyTokens: problem.TooManyTokens,
+		fsm.CustodyFixed: problem.CustodyFixed,
+		fsm.Exists:       problem.Exists, fsm.InUse: problem.InUse, fsm.WrongState: problem.WrongState, fsm.Incomplete: problem.Incomplete,
+		fsm.TooMany:            problem.TooMany,
 		fsm.StaleGeneration:    problem.StaleGeneration,
 		fsm.AccountStopped:     problem.WrongState,
 		fsm.FeatureRefused:     problem.FeatureLevel,
-		fsm.RestoreUnconfirmed: problem.RestoreUnconfirmed, fsm.RestoreIncomplete: problem.RestoreIncomplete, fsm.DamagedBackup: problem.DamagedBackup,
+		fsm.RestoreUnconfirmed: problem.RestoreUnconfirmed, fsm.RestoreIncomplete: problem.RestoreIncomplete,
+		fsm.DamagedBackup: problem.DamagedBackup,
 	}
 	if k, ok := known[r.Code]; ok {
 		p := problem.New(k, "%s", refusaltext.Of(r.Detail))

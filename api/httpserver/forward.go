@@ -57,7 +57,8 @@ func (c *Call) forward() error {
 	defer answer.Body.Close()
 	switch {
 	case answer.Header.Get(echo.HeaderXRequestID) == "":
-		return problem.New(problem.NoLeader, "leader %s rejected the forwarded request: upgrade it, check the nodes' clocks, or open the page on the leader", st.LeaderID)
+		return problem.New(problem.NoLeader,
+			"leader %s rejected the forwarded request: upgrade it, check the nodes' clocks, or open the page on the leader", st.LeaderID)
 	case answer.StatusCode == http.StatusTemporaryRedirect:
 		return problem.New(problem.NoLeader, "the leader has just changed: repeat the request")
 	}

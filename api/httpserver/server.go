@@ -92,7 +92,8 @@ func New(cfg Config, gate *access.Gate, routes []Route) (*Server, error) {
 		cfg.MaxHeld = DefaultMaxHeld
 	}
 	s := &Server{
-		cfg: cfg, gate: gate, Routes: routes, holds: newHolds(cfg.Node, cfg.MaxHeld), connections: newConnections(cfg.MaxConnections), guarded: make(chan struct{}, 1),
+		cfg: cfg, gate: gate, Routes: routes, holds: newHolds(cfg.Node, cfg.MaxHeld), connections: newConnections(cfg.MaxConnections),
+		guarded: make(chan struct{}, 1),
 	}
 	var err error
 	if s.metrics, err = newMetrics(s); err != nil {

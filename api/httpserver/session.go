@@ -63,7 +63,8 @@ var notForSessions = map[[2]string]bool{
 
 func (c *Call) checkSession(r *Route) error {
 	if notForSessions[[2]string{r.Method, r.Path}] && c.inSession() {
-		return c.Deny("session", problem.New(problem.Forbidden, "a browser session does not permit this: use an access token or a client certificate"))
+		return c.Deny("session", problem.New(problem.Forbidden,
+			"a browser session does not permit this: use an access token or a client certificate"))
 	}
 	return nil
 }

@@ -93,7 +93,8 @@ func requireStrict(t require.TestingT, data []byte, valid bool, about string) {
 func TestDecodeIsStrict(t *testing.T) {
 	t.Parallel()
 	parts := []string{
-		`{`, `}`, `:`, `,`, ` `, `"keys"`, `"pod"`, `"podUid"`, `"namespace"`, `"recipient"`, `"kem"`, `"key"`, `"AAAA"`, `"Keys"`, `1`, `0`, `true`, `[`, `]`,
+		`{`, `}`, `:`, `,`, ` `, `"keys"`, `"pod"`, `"podUid"`, `"namespace"`, `"recipient"`, `"kem"`, `"key"`, `"AAAA"`,
+		`"Keys"`, `1`, `0`, `true`, `[`, `]`,
 		`"keys":1`, `"pod":"a"`, `"recipient":{`, `"kem":32`, `"key":"AAAA"`, `"slashingProtection":true`, `"names":[`, `null`, `"\n"`, `.`, `-`,
 	}
 	rapid.Check(t, func(t *rapid.T) {
@@ -109,7 +110,10 @@ func TestDecodeIsStrict(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	for _, seed := range []string{`{"namespace":"default","pod":"web-0","podUid":"uid-1","keys":2}`, `{"recipient":{"kem":32,"key":"AAAA"},"keys":1}`, `{"keys": 1 }`, `{"pod":"a","slashingProtection":false}`, `{}`, `{"names":["\"]"]}`} {
+	for _, seed := range []string{
+		`{"namespace":"default","pod":"web-0","podUid":"uid-1","keys":2}`, `{"recipient":{"kem":32,"key":"AAAA"},"keys":1}`, `{"keys": 1 }`,
+		`{"pod":"a","slashingProtection":false}`, `{}`, `{"names":["\"]"]}`,
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) { requireStrict(t, data, false, "fuzzed") })

@@ -55,7 +55,8 @@ func CheckPod(namespace, pod string) error {
 		return problem.BadField("namespace", "expected an RFC 1123 label: 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit")
 	}
 	if !IsSubdomain(pod) {
-		return problem.BadField("pod", "expected an RFC 1123 subdomain: 1 to %d of a-z 0-9 - ., each part starting and ending with a letter or digit", maxSubdomain)
+		return problem.BadField("pod", "expected an RFC 1123 subdomain: 1 to %d of a-z 0-9 - ., "+
+			"each part starting and ending with a letter or digit", maxSubdomain)
 	}
 	return nil
 }

@@ -49,7 +49,9 @@ func (s *Service) transfer(c *httpserver.Call, body wire.Transfer) (httpserver.A
 }
 
 // changeMembers logs all changes, also failed ones: audit records only contain those that began.
-func (s *Service) changeMembers(c *httpserver.Call, change func(context.Context, node.Requester) (httpserver.Answer, error)) (httpserver.Answer, error) {
+func (s *Service) changeMembers(
+	c *httpserver.Call, change func(context.Context, node.Requester) (httpserver.Answer, error),
+) (httpserver.Answer, error) {
 	if s.cfg.Members == nil {
 		return httpserver.Answer{}, problem.New(problem.CannotJoin, "this server cannot change members")
 	}
@@ -75,7 +77,8 @@ func membershipProblem(err error) error {
 	}
 	known := map[node.MembershipCode]problem.Kind{
 		node.NotMember: problem.NotFound, node.QuorumAtRisk: problem.QuorumAtRisk, node.LessTolerant: problem.LessTolerant,
-		node.CannotJoin: problem.CannotJoin, node.NotCaughtUp: problem.NotCaughtUp, node.CannotLead: problem.TransferFailed, node.MembersBusy: problem.MembersBusy,
+		node.CannotJoin: problem.CannotJoin, node.NotCaughtUp: problem.NotCaughtUp, node.CannotLead: problem.TransferFailed,
+		node.MembersBusy: problem.MembersBusy,
 	}
 	return problem.New(known[k.Code], "%s", k.Detail)
 }

@@ -17,15 +17,17 @@ var (
 	descOutdated  = gauge.Desc("seal_outdated_records", "Secrets still encrypted with older data keys.")
 	descLeader    = gauge.Desc("leader", "1 while this node is the leader.")
 	descApplied   = gauge.Desc("applied_index", "Raft index of the state on this node.")
-	descTolerance = gauge.Desc("failure_tolerance", "Voters that can fail before the cluster stops; the leader does not count unreachable ones.")
+	descTolerance = gauge.Desc("failure_tolerance",
+		"Voters that can fail before the cluster stops; the leader does not count unreachable ones.")
 	descAudit     = gauge.Desc("audit_last_seq", "Sequence number of the newest audit record.")
 	descAuditKept = gauge.Desc("audit_records", "Audit records kept in the state.")
 	descTokens    = gauge.Desc("tokens", "Access tokens in the cluster state.")
 	descFeatures  = gauge.Desc("feature_level", "Feature level of the cluster: what all members support.")
 	descReady     = gauge.Desc("ready", "1 while a readiness check succeeds.", "check")
-	descRestore   = gauge.Desc("restore_open", "1 while a restored backup is not confirmed: keys stay with their holders and no deposits are made.")
-	descLacking   = gauge.Desc("restore_missing", "Checks that must end before a restore can be confirmed, by kind.", "code")
-	descBuild     = gauge.Desc("build_info", "1, with the program version as a label.", "version")
+	descRestore   = gauge.Desc("restore_open",
+		"1 while a restored backup is not confirmed: keys stay with their holders and no deposits are made.")
+	descLacking = gauge.Desc("restore_missing", "Checks that must end before a restore can be confirmed, by kind.", "code")
+	descBuild   = gauge.Desc("build_info", "1, with the program version as a label.", "version")
 )
 
 // nodeCollector reads the node's status and state at each scrape.
@@ -38,7 +40,8 @@ type nodeCollector struct {
 // Describe implements prometheus.Collector.
 func (*nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		descTime, descSealed, descDataKey, descOutdated, descLeader, descApplied, descTolerance, descAudit, descAuditKept, descTokens, descFeatures, descReady, descRestore, descLacking, descBuild,
+		descTime, descSealed, descDataKey, descOutdated, descLeader, descApplied, descTolerance, descAudit, descAuditKept,
+		descTokens, descFeatures, descReady, descRestore, descLacking, descBuild,
 	} {
 		ch <- d
 	}

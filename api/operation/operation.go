@@ -102,8 +102,12 @@ func (s *Service) Routes() []httpserver.Route {
 	const get, post, put, del = http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
 	op := httpserver.NewRoute
 	const onLeader, reads, localState, withoutState = httpserver.OnLeader, httpserver.Reads, httpserver.LocalState, httpserver.WithoutState
-	admins, changers, readers := httpserver.Access{Rule: access.Admins}, httpserver.Access{Rule: access.Changers}, httpserver.Access{Rule: access.Readers}
-	clusterReaders := httpserver.Access{Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod, access.RoleUser}}, Object: httpserver.OwnOnly}
+	admins, changers, readers := httpserver.Access{Rule: access.Admins}, httpserver.Access{Rule: access.Changers},
+		httpserver.Access{Rule: access.Readers}
+	clusterReaders := httpserver.Access{
+		Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod, access.RoleUser}},
+		Object: httpserver.OwnOnly,
+	}
 	return append([]httpserver.Route{
 		op(get, "/v1/audit", admins, reads, s.listAudit, "from", "limit", "action", "caller", "object"),
 		op(get, "/v1/tokens", admins, reads, s.listTokens),

@@ -23,7 +23,8 @@ func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
 // confirmRestore handles the operator confirmation, which ends the quarantine of a restore.
 func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (httpserver.Answer, error) {
 	if !body.ValidatorsStopped {
-		return httpserver.Answer{}, problem.BadField("validatorsStopped", "must be true: it confirms that validators with this cluster's keys run only in the pods that /v1/allocations lists")
+		return httpserver.Answer{}, problem.BadField("validatorsStopped",
+			"must be true: it confirms that validators with this cluster's keys run only in the pods that /v1/allocations lists")
 	}
 	if body.Number < 1 {
 		return httpserver.Answer{}, problem.BadField("number", "expected the number from /v1/restore")
@@ -44,7 +45,8 @@ func restoreOf(view *fsm.View) wire.Restore {
 	r := view.Meta().GetRestore()
 	w := wire.Restore{
 		Number: httpserver.Int(r.GetNumber()), Open: r.GetOpen(),
-		BackupMade: httpserver.Time(r.GetMadeWallMs()), BackupIndex: httpserver.Int(r.GetIndex()), By: r.GetBy(), At: httpserver.Time(r.GetWallMs()),
+		BackupMade: httpserver.Time(r.GetMadeWallMs()), BackupIndex: httpserver.Int(r.GetIndex()), By: r.GetBy(),
+		At:          httpserver.Time(r.GetWallMs()),
 		ConfirmedBy: r.GetConfirmedBy(), ConfirmedAt: httpserver.Time(r.GetConfirmedWallMs()),
 		ReplacedCluster: r.GetReplacedCluster(), ReplacedIndex: httpserver.Int(r.GetReplacedIndex()),
 		Missing: []wire.RestoreMissing{},
@@ -73,7 +75,8 @@ func restoreOf(view *fsm.View) wire.Restore {
 
 func missingText(m fsm.Missing) string {
 	if m.Code == fsm.MissingAccount {
-		return fmt.Sprintf("the next nonce of account %s on chain %d is unknown until all its transactions are finalized", httpserver.Hex(m.Account.GetAddress()), m.Account.GetChainId())
+		return fmt.Sprintf("the next nonce of account %s on chain %d is unknown until all its transactions are finalized",
+			httpserver.Hex(m.Account.GetAddress()), m.Account.GetChainId())
 	}
 	return fmt.Sprintf("the chain is being searched for deposits of the seed's keys: the next index is %d", m.NextIndex)
 }

@@ -34,7 +34,10 @@ func (s *Service) getSeal(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	seed := view.Secret(fsm.SecretSeed).GetSealed()
 	for _, t := range st.GetVersions() {
-		one := wire.SealTerm{Term: int64(t.GetVersion()), Records: httpserver.Int(t.GetRecords()), ImportedKeys: httpserver.Int(t.GetRecords()), Uses: httpserver.Int(t.GetUses())}
+		one := wire.SealTerm{
+			Term: int64(t.GetVersion()), Records: httpserver.Int(t.GetRecords()), ImportedKeys: httpserver.Int(t.GetRecords()),
+			Uses: httpserver.Int(t.GetUses()),
+		}
 		if one.Seed = seed != nil && fsm.DataKeyVersion(seed) == t.GetVersion(); one.Seed {
 			one.ImportedKeys--
 		}

@@ -51,7 +51,8 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 	}
 	if !body.Expires.IsZero() {
 		if !body.Expires.After(failpoint.Now()) {
-			return httpserver.Answer{}, problem.BadField("expires", "%s is in the past by the clock of this node", body.Expires.UTC().Format(time.RFC3339))
+			return httpserver.Answer{}, problem.BadField("expires", "%s is in the past by the clock of this node",
+				body.Expires.UTC().Format(time.RFC3339))
 		}
 		token.ExpiresWallMs = body.Expires.UnixMilli()
 	}

@@ -77,7 +77,8 @@ func checkUserToken(c *httpserver.Call, body wire.NewToken) error {
 	case body.Cloud+body.User != "" && !naming.Object.MatchString(body.Cloud):
 		return problem.BadField("cloud", "invalid name %s", problem.Quote(body.Cloud))
 	case level < fsm.UserTokenLevel:
-		return problem.New(problem.FeatureLevel, "the role user needs feature level %d, the cluster has %d: upgrade all members", fsm.UserTokenLevel, level)
+		return problem.New(problem.FeatureLevel, "the role user needs feature level %d, the cluster has %d: upgrade all members",
+			fsm.UserTokenLevel, level)
 	}
 	return nil
 }

@@ -30,21 +30,24 @@ func (c *census) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
 }
 
 func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
-	failed := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
+	failed := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED ||
+		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 	failed = failed && !row.GetRemoving()
 	if row.GetRemoved() || !failed && (row.GetCode() == "" || !c.lasted(row.GetSinceWallMs(), cloudGrace)) {
 		return item{}, false
 	}
 	name := row.GetProject() + "/" + row.GetCloud()
 	it := item{
-		code: "cloud-waiting", object: name, title: "Cloud " + name + " waits in " + row.GetCluster(), since: cmp.Or(httpserver.Time(row.GetSinceWallMs()), c.taken),
-		text: withReason("Reason "+row.GetCode(), row.GetDetail()), action: "Remove the cause. The leader retries automatically.",
+		code: "cloud-waiting", object: name, title: "Cloud " + name + " waits in " + row.GetCluster(),
+		since: cmp.Or(httpserver.Time(row.GetSinceWallMs()), c.taken),
+		text:  withReason("Reason "+row.GetCode(), row.GetDetail()), action: "Remove the cause. The leader retries automatically.",
 		command:  "keysteward clouds status " + shell(row.GetProject(), row.GetCloud()),
 		concerns: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
 	}
 	if failed {
 		it.code, it.title = "cloud-failed", "Cloud "+name+" has failed in "+row.GetCluster()
-		it.text, it.action = withReason("The Kubernetes cluster issued no certificate", row.GetDetail()), "Remove the cause, then request another one."
+		it.text, it.action = withReason("The Kubernetes cluster issued no certificate",
+			row.GetDetail()), "Remove the cause, then request another one."
 		it.command = "keysteward clouds update " + shell(row.GetProject(), row.GetCloud())
 	}
 	return it, true
@@ -59,7 +62,8 @@ func (c *census) checkKubernetesClusters(view *fsm.View) {
 		switch {
 		case h.GetCode() != "" && c.lasted(h.GetSinceWallMs(), cloudGrace):
 			c.found = append(c.found, item{
-				code: "kubernetes-cluster", object: name, title: "Kubernetes cluster " + name + " is not usable", since: httpserver.Time(h.GetSinceWallMs()),
+				code: "kubernetes-cluster", object: name, title: "Kubernetes cluster " + name + " is not usable",
+				since:  httpserver.Time(h.GetSinceWallMs()),
 				text:   withReason("Its clouds are not updated and their certificates not renewed", cmp.Or(h.GetDetail(), h.GetCode())),
 				action: "Repair the cluster, or replace its kubeconfig.", command: "keysteward clouds clusters check " + shell(provider, cluster),
 			})

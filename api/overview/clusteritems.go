@@ -68,7 +68,8 @@ func (s *snapshot) memberItems() (items []item) {
 		if r.CertificateWarning != "" {
 			items = append(items, item{
 				code: "certificate-expiring", object: m.ID, title: m.Name + " needs a new certificate", grace: memberGrace,
-				text: withReason("Clients cannot connect to a node whose certificate has expired", r.CertificateWarning), action: "Replace the files. The node reloads them.",
+				text:   withReason("Clients cannot connect to a node whose certificate has expired", r.CertificateWarning),
+				action: "Replace the files. The node reloads them.",
 			})
 		}
 		for name, detail := range r.Failing {
@@ -100,7 +101,8 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 	switch name {
 	case unsealedCheck:
 		return item{
-			code: "member-sealed", object: m.ID, title: m.Name + " is sealed", grace: electionGrace, text: withReason("It cannot lead or sign", detail),
+			code: "member-sealed", object: m.ID, title: m.Name + " is sealed", grace: electionGrace,
+			text:   withReason("It cannot lead or sign", detail),
 			action: "Make one of its key-encryption keys available.", command: "keysteward seal verify",
 		}
 	case diskCheck:
@@ -131,9 +133,11 @@ func restoreItems(view *fsm.View) []item {
 		return nil
 	}
 	return []item{{
-		code: "restore-unconfirmed", title: "Restore is not confirmed", since: httpserver.Time(view.Meta().GetRestore().GetWallMs()), concerns: everybody,
-		text:    "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
-		action:  "Stop the old cluster and every validator that the assignments do not list, then confirm. A key that signs in two places is slashed.",
+		code: "restore-unconfirmed", title: "Restore is not confirmed", since: httpserver.Time(view.Meta().GetRestore().GetWallMs()),
+		concerns: everybody,
+		text:     "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
+		action: "Stop the old cluster and every validator that the assignments do not list, then confirm. " +
+			"A key that signs in two places is slashed.",
 		command: "keysteward restore status",
 	}}
 }

@@ -43,9 +43,11 @@ func (c *census) depositItems(view *fsm.View) (items []item) {
 	for a := range view.Accounts() {
 		if stop := a.GetStop(); stop != nil {
 			items = append(items, item{
-				code: "deposits-stopped", object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped", since: httpserver.Time(stop.GetSinceWallMs()),
-				text: withReason("Another program used the funding account", stop.GetReason()), concerns: c.podsWait,
-				action: "Find out who has the account's key and stop them, then resume. A second cluster with the same seed pays deposits twice.", command: "keysteward deposits resume",
+				code: "deposits-stopped", object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped",
+				since: httpserver.Time(stop.GetSinceWallMs()),
+				text:  withReason("Another program used the funding account", stop.GetReason()), concerns: c.podsWait,
+				action:  "Find out who has the account's key and stop them, then resume. A second cluster with the same seed pays deposits twice.",
+				command: "keysteward deposits resume",
 			})
 			if it := &items[len(items)-1]; strings.HasPrefix(stop.GetReason(), fsm.FrontRun) {
 				it.text, it.action = withReason("A deposit went to another owner", stop.GetReason()), frontRunAction
@@ -57,8 +59,9 @@ func (c *census) depositItems(view *fsm.View) (items []item) {
 	case view.RestoreOpen(), code == waiting.Stopped:
 	case view.Secret(fsm.SecretSeed) == nil && view.Shortfall() > 0:
 		items = append(items, item{
-			code: "seed-missing", title: "The cluster has no seed", text: "Pods wait for keys, which are derived from the seed.", concerns: c.podsWait,
-			action: "Set the seed and keep its mnemonic, or import keys.", command: "keysteward init",
+			code: "seed-missing", title: "The cluster has no seed", text: "Pods wait for keys, which are derived from the seed.",
+			concerns: c.podsWait,
+			action:   "Set the seed and keep its mnemonic, or import keys.", command: "keysteward init",
 		})
 	case code == "", code == waiting.SeedMissing, depositAdvice[code].intended && !podsWait:
 	default:
@@ -81,7 +84,8 @@ func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
 	it.action = "Send ETH to the funding account. Deposits then continue automatically."
 	if missing := wei(f.GetMissingWei()); missing.Sign() > 0 { // the figures can be older than the reason
 		it.text = format.Count(int(httpserver.Int(f.GetWaiting())), "deposit waits", "deposits wait") + " for money."
-		it.action = fmt.Sprintf("Send at least %s ETH to %s. Deposits then continue automatically.", format.Hundredths(missing, format.ETHDigits, true), it.object)
+		it.action = fmt.Sprintf("Send at least %s ETH to %s. Deposits then continue automatically.",
+			format.Hundredths(missing, format.ETHDigits, true), it.object)
 		it.command = ""
 	}
 	return it

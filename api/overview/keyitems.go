@@ -27,18 +27,21 @@ func podItem(code string, p *fsmpb.Pod, since time.Time) item {
 }
 
 func (c *census) checkQuarantine(a *fsmpb.Allocation) {
-	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING || a.GetProof() != nil || !c.lasted(a.GetSinceWallMs(), quarantineGrace) {
+	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING || a.GetProof() != nil ||
+		!c.lasted(a.GetSinceWallMs(), quarantineGrace) {
 		return
 	}
 	p := a.GetPod()
 	it := podItem("quarantine-unproven", p, httpserver.Time(a.GetSinceWallMs()))
 	it.title = "Keys of " + it.object + " stay in quarantine"
-	it.text = withReason(format.Plural(len(a.GetKeys()), "key")+" cannot be reassigned without proof that the pod has terminated", a.GetDetail())
+	it.text = withReason(format.Plural(len(a.GetKeys()), "key")+" cannot be reassigned without proof that the pod has terminated",
+		a.GetDetail())
 	if a.GetCode() == podproof.CodeRestored {
 		it.action = "Restart the pod: its next request ends the quarantine. If it no longer runs, see the runbook: Restore a backup."
 	} else {
 		it.action = "Stop the validator permanently, then confirm it. If it still runs, its keys are slashed."
-		it.command = "keysteward release --confirm-stopped " + shell("--namespace", p.GetNamespace(), "--pod", p.GetName(), "--pod-uid", p.GetUid())
+		it.command = "keysteward release --confirm-stopped " + shell("--namespace", p.GetNamespace(), "--pod", p.GetName(),
+			"--pod-uid", p.GetUid())
 	}
 	c.found = append(c.found, it)
 }
@@ -51,7 +54,8 @@ func (c *census) checkRequest(r *fsmpb.Request) {
 	it.title = it.object + " waits for keys"
 	it.text, it.action, it.command = fmt.Sprintf("Keys ready: %d of %d.", r.GetReady(), r.GetWant()), "Check why deposits wait.", depositsList
 	if r.GetBlocked() {
-		it.text, it.action, it.command = "An earlier pod of this name may still sign with its keys.", "Check what ends their quarantine.", "keysteward assignments"
+		it.text, it.action, it.command = "An earlier pod of this name may still sign with its keys.", "Check what ends their quarantine.",
+			"keysteward assignments"
 	}
 	c.found = append(c.found, it)
 }
@@ -102,7 +106,8 @@ func conflictItem(c Conflict) item {
 	it.text = "Its requests with key " + c.Key + " were refused. Nothing was signed twice."
 	it.title, it.action = it.object+" uses a key that it does not hold", "Stop the pod, or give it keys of its own."
 	if c.Slashable {
-		it.title, it.action = it.object+" asked for a slashable signature", "Check that only one validator client has its credentials, and check its clock and beacon node."
+		it.title, it.action = it.object+" asked for a slashable signature",
+			"Check that only one validator client has its credentials, and check its clock and beacon node."
 	}
 	return it
 }

@@ -37,7 +37,8 @@ func clusterFigures(view *fsm.View, status node.Status, reports map[string]recei
 		}
 		f.Members = append(f.Members, wire.MemberFigures{
 			ID: p.ID, Name: nameOf(view, p.ID), Voter: p.Voter, State: stateOf(*p, status.LeaderID), Lag: p.Lag, Heard: r.at, Version: r.Version,
-			DiskFreeBytes: httpserver.Int(r.DiskFree), DiskTotalBytes: httpserver.Int(r.DiskTotal), SnapshotAt: r.Snapshot, CertificateExpires: r.CertificateExpires,
+			DiskFreeBytes: httpserver.Int(r.DiskFree), DiskTotalBytes: httpserver.Int(r.DiskTotal), SnapshotAt: r.Snapshot,
+			CertificateExpires: r.CertificateExpires,
 		})
 	}
 	slices.SortFunc(f.Members, func(a, b wire.MemberFigures) int { return cmp.Compare(a.Name, b.Name) })

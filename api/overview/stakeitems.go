@@ -60,7 +60,8 @@ func isFrontRun(detail string) bool {
 	return strings.HasPrefix(rest, fsm.FrontRun)
 }
 
-const frontRunAction = "Another party had the key's secret, and probably has the seed. Find out who before you pay for more keys of this seed."
+const frontRunAction = "Another party had the key's secret, and probably has the seed. " +
+	"Find out who before you pay for more keys of this seed."
 
 func frontRunItem(a *fsmpb.Audit) item {
 	return item{

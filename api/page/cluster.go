@@ -42,5 +42,7 @@ func (v *visit) OtherNodes() map[string]string {
 
 // Degraded reports a state that becomes an attention item if it lasts.
 func (v *visit) Degraded() bool {
-	return v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, func(m wire.MemberFigures) bool { return memberStatus(m.State).Shape == "bad" })
+	return v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, func(m wire.MemberFigures) bool {
+		return memberStatus(m.State).Shape == "bad"
+	})
 }

@@ -103,7 +103,8 @@ func timeElement(t time.Time, attribute string) template.HTML {
 		return ""
 	}
 	t = t.UTC()
-	return template.HTML(`<time datetime="` + t.Format(time.RFC3339) + `"` + attribute + `>` + t.Format("2006-01-02 15:04 MST") + `</time>`) //nolint:gosec // no user text
+	//nolint:gosec // no user text
+	return template.HTML(`<time datetime="` + t.Format(time.RFC3339) + `"` + attribute + `>` + t.Format("2006-01-02 15:04 MST") + `</time>`)
 }
 
 // part is text, followed by a value to copy or by nothing.

@@ -128,7 +128,8 @@ var cloudRights = func() map[string]rights {
 	} {
 		all["POST "+path], all["GET "+path] = rights{roles: change, limited: own}, rights{roles: read, limited: own}
 		one := path + "/{" + name + "}"
-		all["GET "+one], all["PUT "+one], all["DELETE "+one] = rights{roles: read, limited: own}, rights{roles: change, limited: own}, rights{roles: change, limited: own}
+		all["GET "+one], all["PUT "+one], all["DELETE "+one] = rights{roles: read, limited: own}, rights{roles: change, limited: own},
+			rights{roles: change, limited: own}
 	}
 	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key", "apply", "stop"} {
 		all["POST "+cloud+"/"+action] = rights{roles: change, limited: own}
@@ -210,12 +211,16 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 		}
 		for _, role := range tokenRoles {
 			permitted := may.roles == "anyone" || has(may.roles, string(role))
-			for _, as := range []requestOption{bearing(h.tokens[role]), bearing(h.state(string(role), role, time.Now().Add(time.Hour))), certified(role)} {
+			for _, as := range []requestOption{
+				bearing(h.tokens[role]), bearing(h.state(string(role), role, time.Now().Add(time.Hour))), certified(role),
+			} {
 				requireDecision(t, permitted, h.callRoute(r, "default", as), name+" as "+string(role))
 			}
 			limited := bearing(h.state("limited", role, time.Time{}, "default"))
-			requireDecision(t, permitted && (may.roles == "anyone" || may.limited != nothing), h.callRoute(r, "default", limited), name+" as limited "+string(role))
-			requireDecision(t, permitted && (may.roles == "anyone" || may.limited == shown), h.callRoute(r, "other", limited), name+" elsewhere as limited "+string(role))
+			requireDecision(t, permitted && (may.roles == "anyone" || may.limited != nothing), h.callRoute(r, "default", limited),
+				name+" as limited "+string(role))
+			requireDecision(t, permitted && (may.roles == "anyone" || may.limited == shown), h.callRoute(r, "other", limited),
+				name+" elsewhere as limited "+string(role))
 		}
 		pod := bearing(podToken("web"))
 		requireDecision(t, may.roles == "anyone" || may.pod != nothing, h.callRoute(r, "default", pod), name+" as a pod")

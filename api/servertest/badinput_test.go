@@ -37,8 +37,17 @@ func TestInvalidAllocationRequestsAreRejected(t *testing.T) {
 		field string
 		value []string
 	}{
-		{"namespace", []string{"", `""`, `"Default"`, `"a.b"`, `"-a"`, `"a-"`, `"a b"`, `"ä"`, `"a/b"`, `"a\u0000"`, `"a\n"`, long(64), `null`, `7`, `{}`, `["a"]`, `true`}},
-		{"pod", []string{"", `""`, `"Web"`, `".a"`, `"a."`, `"a..b"`, `"a.-b"`, `"-a"`, `"../etc"`, `"a_b"`, `"<b>"`, `"web-0\n"`, long(254), `null`, `1`}},
+		{
+			"namespace", []string{
+				"", `""`, `"Default"`, `"a.b"`, `"-a"`, `"a-"`, `"a b"`,
+				`"ä"`, `"a/b"`, `"a\u0000"`, `"a\n"`, long(64), `null`, `7`, `{}`, `["a"]`, `true`,
+			},
+		},
+		{
+			"pod", []string{
+				"", `""`, `"Web"`, `".a"`, `"a."`, `"a..b"`, `"a.-b"`, `"-a"`, `"../etc"`, `"a_b"`, `"<b>"`, `"web-0\n"`, long(254), `null`, `1`,
+			},
+		},
 		{"podUid", []string{"", `""`, `"a b"`, `"a/b"`, `"ü"`, `"x\n"`, long(129), `null`, `12`}},
 		{"keys", []string{
 			"", "0", "-1", "101", "9223372036854775807", "9223372036854775808", "-9223372036854775809", "1e30",
@@ -198,7 +207,10 @@ func TestInvalidParametersAreRejected(t *testing.T) {
 			"GET /v1/keys?consistency=", "GET /v1/keys?consistency=eventual", "GET /assignments?consistency=STALE",
 			"GET /v1/deposits?consistency=stale&consistency=stale", "GET /v1/cluster?consistency=stale", "POST /v1/allocations?consistency=stale",
 		},
-		"limit":  {"GET /v1/keys?limit=0", "GET /v1/keys?limit=-1", "GET /v1/deposits?limit=10001", "GET /v1/keys?limit=x", "GET /v1/keys?limit=", "GET /v1/keys?limit=99999999999999999999"},
+		"limit": {
+			"GET /v1/keys?limit=0", "GET /v1/keys?limit=-1", "GET /v1/deposits?limit=10001", "GET /v1/keys?limit=x", "GET /v1/keys?limit=",
+			"GET /v1/keys?limit=99999999999999999999",
+		},
 		"cursor": {"GET /v1/keys?cursor=", "GET /v1/keys?cursor=0x12", "GET /v1/deposits?cursor=zz", "GET /v1/keys?cursor=" + pubkey + "00"},
 		"state":  {"GET /v1/keys?state=", "GET /v1/keys?state=HELD", "GET /v1/deposits?state=held", "GET /v1/keys?state=unspecified"},
 		"fence": {
@@ -207,18 +219,26 @@ func TestInvalidParametersAreRejected(t *testing.T) {
 			"DELETE /v1/allocations/default/web?fence=0x1", "DELETE /v1/allocations/default/web?fence=1&fence=2",
 		},
 		"podUid": {
-			"DELETE /v1/allocations/default/web?fence=1&confirmStopped=true", "DELETE /v1/allocations/default/web?fence=0&confirmStopped=true&podUid=",
-			"DELETE /v1/allocations/default/web?fence=1&podUid=", "DELETE /v1/allocations/default/web?fence=1&podUid=a%20b", "DELETE /v1/allocations/default/web?fence=1&podUid=a/b",
-			"DELETE /v1/allocations/default/web?fence=1&podUid=a&podUid=b", "DELETE /v1/allocations/default/web?fence=1&podUid=" + strings.Repeat("a", 129),
+			"DELETE /v1/allocations/default/web?fence=1&confirmStopped=true",
+			"DELETE /v1/allocations/default/web?fence=0&confirmStopped=true&podUid=",
+			"DELETE /v1/allocations/default/web?fence=1&podUid=", "DELETE /v1/allocations/default/web?fence=1&podUid=a%20b",
+			"DELETE /v1/allocations/default/web?fence=1&podUid=a/b",
+			"DELETE /v1/allocations/default/web?fence=1&podUid=a&podUid=b",
+			"DELETE /v1/allocations/default/web?fence=1&podUid=" + strings.Repeat("a", 129),
 		},
-		"poduid":         {"DELETE /v1/allocations/default/web?fence=1&poduid=uid-1"},
-		"confirmStopped": {"DELETE /v1/allocations/default/web?fence=1&confirmStopped=", "DELETE /v1/allocations/default/web?fence=1&confirmStopped=yes", "DELETE /v1/allocations/default/web?fence=1&confirmStopped=1"},
+		"poduid": {"DELETE /v1/allocations/default/web?fence=1&poduid=uid-1"},
+		"confirmStopped": {
+			"DELETE /v1/allocations/default/web?fence=1&confirmStopped=", "DELETE /v1/allocations/default/web?fence=1&confirmStopped=yes",
+			"DELETE /v1/allocations/default/web?fence=1&confirmStopped=1",
+		},
 		"confirmstopped": {"DELETE /v1/allocations/default/web?fence=1&confirmstopped=true"},
 		"verbose":        {"GET /v1/keys?verbose=1", "GET /v1/seed?verbose"},
 		"namespace":      {"GET /v1/allocations/Default/web", "DELETE /v1/allocations/a_b/web?fence=1", "GET /v1/allocations/%2e%2e/web"},
-		"pod":            {"GET /v1/allocations/default/Web", "DELETE /v1/allocations/default/a..b?fence=1", "GET /v1/allocations/default/%3Cb%3E"},
-		"pubkey":         {"GET /v1/keys/0x12", "GET /v1/deposits/zz", "GET /v1/keys/" + pubkey + "00"},
-		"":               {"GET /v1/keys?%zz", "GET /v1/keys?a;b"},
+		"pod": {
+			"GET /v1/allocations/default/Web", "DELETE /v1/allocations/default/a..b?fence=1", "GET /v1/allocations/default/%3Cb%3E",
+		},
+		"pubkey": {"GET /v1/keys/0x12", "GET /v1/deposits/zz", "GET /v1/keys/" + pubkey + "00"},
+		"":       {"GET /v1/keys?%zz", "GET /v1/keys?a;b"},
 	} {
 		for _, line := range cases {
 			method, target, _ := strings.Cut(line, " ")

@@ -19,7 +19,10 @@ func TestCertificateOverHTTP(t *testing.T) {
 	h := seeded(t)
 	ask := func(as ...requestOption) int { return h.do("", http.MethodGet, "/v1/cluster", "", as...).Code }
 	require.Equal(t, http.StatusOK, ask(certified(access.RoleViewer)))
-	require.Equal(t, http.StatusForbidden, ask(withCertificate(&x509.Certificate{NotAfter: time.Now().Add(time.Hour), Subject: pkix.Name{CommonName: "jane"}, SerialNumber: big.NewInt(4095)})))
+	require.Equal(t, http.StatusForbidden,
+		ask(withCertificate(&x509.Certificate{
+			NotAfter: time.Now().Add(time.Hour), Subject: pkix.Name{CommonName: "jane"}, SerialNumber: big.NewInt(4095),
+		})))
 	require.Equal(t, http.StatusUnauthorized, ask(certified(access.RoleAdmin), bearing("kst_wrong")), "a token takes precedence")
 	require.Equal(t, http.StatusUnauthorized, ask(func(r *http.Request) {
 		certified(access.RoleAdmin)(r)
@@ -28,5 +31,6 @@ func TestCertificateOverHTTP(t *testing.T) {
 	path := fmt.Sprintf("/v1/allocations/default/web?fence=%d", h.held("web", "u", 1).Fence)
 	require.Equal(t, http.StatusNoContent, h.do("", http.MethodDelete, path, "", certified(access.RoleOperator)).Code)
 	by := h.lastCaller()
-	require.Equal(t, []string{"jane", "operator", "certificate", "ff"}, []string{by.GetName(), by.GetRole(), by.GetMethod(), by.GetCredential()})
+	require.Equal(t, []string{"jane", "operator", "certificate", "ff"},
+		[]string{by.GetName(), by.GetRole(), by.GetMethod(), by.GetCredential()})
 }

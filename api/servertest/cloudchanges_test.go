@@ -22,7 +22,8 @@ func liveCloud(t *testing.T) *harness {
 
 func (h *harness) changeCloud(fields string, options ...requestOption) int {
 	h.Helper()
-	return h.do(access.RoleOperator, http.MethodPut, cloudUnderTest, `{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"},`+fields+`}}`, options...).Code
+	return h.do(access.RoleOperator, http.MethodPut, cloudUnderTest,
+		`{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"},`+fields+`}}`, options...).Code
 }
 
 func (h *harness) liveStatus() wire.LogicalCloudStatus {
@@ -64,7 +65,8 @@ func TestStatusSaysThatANamespaceWasKept(t *testing.T) {
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete, cloudUnderTest+"/cluster-references/r2", "").Code)
 	revision := uint64(h.act("update").Revision)
 	h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_APPLIED, func(o *fsmpb.CertificateObservation) { o.Revision = revision })
-	h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_REMOVED, func(o *fsmpb.CertificateObservation) { o.Remarks = []string{"kept"} })
+	h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_REMOVED,
+		func(o *fsmpb.CertificateObservation) { o.Remarks = []string{"kept"} })
 	status := h.liveStatus()
 	require.Equal(t, &[]string{"kept"}, status.Clusters[1].Remarks)
 	require.Equal(t, "Ready", status.ReadyStatus)
@@ -73,7 +75,9 @@ func TestStatusSaysThatANamespaceWasKept(t *testing.T) {
 func TestStatusIsNotReadyIfNobodyCanLogIn(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
-	for code, ready := range map[string]bool{"cluster-authority": false, "cluster-unreachable": false, "cluster-unauthorized": true, "": true} {
+	for code, ready := range map[string]bool{
+		"cluster-authority": false, "cluster-unreachable": false, "cluster-unauthorized": true, "": true,
+	} {
 		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{
 			Provider: "cp", Cluster: "one", Health: &fsmpb.ClusterHealth{Code: code},
 		}}})
@@ -117,6 +121,7 @@ func TestUserEndpointStaysWithANewKubeconfig(t *testing.T) {
 	with[0].content = `{"metadata":{"name":"one"},"spec":{"userEndpoint":"https://users.example"}}`
 	for _, form := range [][]formPart{with, goodForm("one")} {
 		require.Equal(t, http.StatusOK, h.form(access.RoleAdmin, http.MethodPut, "/v2/cluster-providers/cp/clusters/one", form).Code)
-		require.Contains(t, h.do(access.RoleOperator, http.MethodGet, cloudUnderTest+"/kubeconfig", "").Body.String(), "server: https://users.example\n")
+		require.Contains(t, h.do(access.RoleOperator, http.MethodGet, cloudUnderTest+"/kubeconfig", "").Body.String(),
+			"server: https://users.example\n")
 	}
 }

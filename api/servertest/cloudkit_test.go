@@ -40,7 +40,9 @@ type fakeClouds struct {
 	handed [][]byte
 }
 
-func (f *fakeClouds) PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error) {
+func (f *fakeClouds) PutCluster(
+	ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string,
+) (*fsmpb.Object, error) {
 	if _, isSealed := f.sealer.Sealed(); isSealed {
 		return nil, node.ErrSealed
 	}
@@ -161,7 +163,8 @@ func reference(name, cluster string) string {
 }
 
 func permission(name, namespace string) string {
-	return `{"metadata":{"name":"` + name + `"},"spec":{"namespace":"` + namespace + `","apiGroups":[""],"resources":["pods"],"verbs":["get","list"]}}`
+	return `{"metadata":{"name":"` + name + `"},"spec":{"namespace":"` + namespace +
+		`","apiGroups":[""],"resources":["pods"],"verbs":["get","list"]}}`
 }
 
 // act calls an action that must be accepted, and returns the status.
@@ -189,7 +192,9 @@ func (h *harness) install() *ecdsa.PrivateKey {
 func (h *harness) request(reference string) { h.node.RequestCertificate("p", "c", reference) }
 
 // observeCertificate reports an observation of the controller.
-func (h *harness) observeCertificate(reference string, kind fsmpb.CertificateObservation_Kind, change ...func(*fsmpb.CertificateObservation)) {
+func (h *harness) observeCertificate(
+	reference string, kind fsmpb.CertificateObservation_Kind, change ...func(*fsmpb.CertificateObservation),
+) {
 	h.node.ObserveCertificate("p", "c", reference, kind, change...)
 }
 

@@ -31,7 +31,8 @@ func TestProjectsOfLimitedCallers(t *testing.T) {
 			}
 			permitted := has(may.roles, string(role))
 			requireDecision(t, permitted && may.limited != nothing, h.callRoute(r, "mine", mine), name+" with a project as "+string(role))
-			requireDecision(t, permitted && may.limited != nothing, h.callRoute(r, "mine", both), name+" with a project and a namespace as "+string(role))
+			requireDecision(t, permitted && may.limited != nothing, h.callRoute(r, "mine", both),
+				name+" with a project and a namespace as "+string(role))
 			requireDecision(t, permitted && may.limited == shown, h.callRoute(r, "default", mine), name+" in another project as "+string(role))
 			requireDecision(t, false, h.callRoute(r, "mine", elsewhere), name+" with namespaces only as "+string(role))
 		}
@@ -64,9 +65,12 @@ func TestCloudsOfLimitedCallers(t *testing.T) {
 	as := h.limited(access.RoleOperator, nil, []string{"p", "new"})
 	get := func(path string) *responseRecorder { return h.do("", http.MethodGet, path, "", as) }
 	require.Equal(t, []wire.Project{{Metadata: wire.ObjectMetadata{Name: "p"}}}, read[[]wire.Project](t, get("/v2/projects")))
-	require.JSONEq(t, `{"metadata":{"name":"one","description":"a cluster"}}`, get("/v2/cluster-providers/cp/clusters/one").Body.String(), "its name only")
+	require.JSONEq(t, `{"metadata":{"name":"one","description":"a cluster"}}`,
+		get("/v2/cluster-providers/cp/clusters/one").Body.String(), "its name only")
 	require.NotContains(t, get("/v2/cluster-providers/cp/clusters").Body.String(), "kube.example")
-	for _, path := range []string{"/v2/projects/q", "/v2/projects/q/logical-clouds", "/v2/projects/none", "/v2/projects/q/logical-clouds/c/kubeconfig"} {
+	for _, path := range []string{
+		"/v2/projects/q", "/v2/projects/q/logical-clouds", "/v2/projects/none", "/v2/projects/q/logical-clouds/c/kubeconfig",
+	} {
 		requireProblem(t, get(path), http.StatusForbidden, problem.Forbidden, "")
 	}
 	require.Equal(t, http.StatusCreated, h.do("", http.MethodPost, "/v2/projects", `{"metadata":{"name":"new"}}`, as).Code)
@@ -104,7 +108,8 @@ func TestPermissionsOfLimitedCallers(t *testing.T) {
 	require.Equal(t, http.StatusCreated, code(http.MethodPost, "/v2/projects/p/logical-clouds", cloud("other")))
 
 	as = h.limited(access.RoleOperator, []string{"a", "b"}, []string{"p"})
-	require.Equal(t, http.StatusForbidden, code(http.MethodPost, "/v2/projects/p/logical-clouds", strings.Replace(cloud("ns"), `"c"`, `"d"`, 1)))
+	require.Equal(t, http.StatusForbidden,
+		code(http.MethodPost, "/v2/projects/p/logical-clouds", strings.Replace(cloud("ns"), `"c"`, `"d"`, 1)))
 	require.Equal(t, http.StatusCreated, code(http.MethodPost, "/v2/projects/p/logical-clouds", strings.Replace(cloud("b"), `"c"`, `"d"`, 1)))
 	require.Equal(t, http.StatusForbidden, code(http.MethodPut, "/v2/projects/p/logical-clouds/c", cloud("ns")))
 }
@@ -133,7 +138,8 @@ func TestChangesOfLimitedCallersAreSerialized(t *testing.T) {
 		go send(deleted, http.MethodDelete, cloudUnderTest, "")
 		synctest.Wait()
 		require.Equal(t, before+1, h.node.proposals(), "the second one waits")
-		require.Equal(t, http.StatusCreated, h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/user-permissions", permission("y", "")).Code, "callers without limits do not wait")
+		require.Equal(t, http.StatusCreated, h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/user-permissions",
+			permission("y", "")).Code, "callers without limits do not wait")
 		close(decided)
 		require.Equal(t, []int{http.StatusCreated, http.StatusNoContent}, []int{<-permitted, <-deleted})
 		h.server.Stop()
@@ -144,7 +150,9 @@ func TestTokensCanHaveAnyProjectName(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	token := func(project string) *responseRecorder {
-		body, err := json.Marshal(map[string]any{"name": "ci", "role": "operator", "projects": []string{project}, "sha256": strings.Repeat("ab", 32)})
+		body, err := json.Marshal(map[string]any{
+			"name": "ci", "role": "operator", "projects": []string{project}, "sha256": strings.Repeat("ab", 32),
+		})
 		require.NoError(t, err)
 		return h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", string(body))
 	}

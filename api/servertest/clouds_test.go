@@ -19,9 +19,13 @@ import (
 
 // kinds of objects with JSON bodies: path and a valid spec.
 var jsonKinds = map[string]struct{ path, spec string }{
-	"project":    {"/v2/projects", ""},
-	"provider":   {"/v2/cluster-providers", ""},
-	"cloud":      {"/v2/projects/p/logical-clouds", `{"namespace":"other","level":"1","labels":{"team":"a"},"user":{"userName":"joe","type":"certificate"},"keyAlgorithm":"Ed25519","expirationSeconds":3600}`},
+	"project":  {"/v2/projects", ""},
+	"provider": {"/v2/cluster-providers", ""},
+	"cloud": {
+		"/v2/projects/p/logical-clouds",
+		`{"namespace":"other","level":"1","labels":{"team":"a"},"user":{"userName":"joe","type":"certificate"},` +
+			`"keyAlgorithm":"Ed25519","expirationSeconds":3600}`,
+	},
 	"reference":  {cloudUnderTest + "/cluster-references", `{"clusterProvider":"cp","cluster":"one","loadBalancerIP":"10.10.10.6"}`},
 	"permission": {cloudUnderTest + "/user-permissions", `{"namespace":"ns","apiGroups":["","apps"],"resources":["*"],"verbs":["get"]}`},
 	"quota":      {cloudUnderTest + "/cluster-quotas", `{"limits.cpu":"4","requests.memory":"16Gi","count/deployments.apps":"3"}`},
@@ -51,7 +55,8 @@ func TestEveryKindOfObject(t *testing.T) {
 
 			got := h.get(one)
 			require.Equal(t, http.StatusOK, got.Code)
-			require.JSONEq(t, strings.ReplaceAll(good, `"Ed25519","expirationSeconds":3600}`, `"Ed25519","expirationSeconds":3600},"status":{"state":"Created","generation":0}`), got.Body.String())
+			require.JSONEq(t, strings.ReplaceAll(good, `"Ed25519","expirationSeconds":3600}`,
+				`"Ed25519","expirationSeconds":3600},"status":{"state":"Created","generation":0}`), got.Body.String())
 			var list []json.RawMessage
 			require.NoError(t, json.Unmarshal(h.get(k.path).Body.Bytes(), &list))
 			require.Equal(t, strings.TrimSpace(got.Body.String()), string(list[len(list)-1]), "sorted by name")
@@ -62,8 +67,10 @@ func TestEveryKindOfObject(t *testing.T) {
 				w := h.do(access.RoleOperator, http.MethodPut, one, changed)
 				require.Equal(t, http.StatusOK, w.Code, w.Body)
 				require.JSONEq(t, changed, w.Body.String())
-				requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, k.path+"/none", strings.Replace(good, "x.Y_1", "none", 1)), http.StatusNotFound, problem.NotFound, "")
-				requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, k.path+"/other", good), http.StatusBadRequest, problem.InvalidField, "metadata.name")
+				requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, k.path+"/none", strings.Replace(good, "x.Y_1", "none", 1)),
+					http.StatusNotFound, problem.NotFound, "")
+				requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, k.path+"/other", good), http.StatusBadRequest, problem.InvalidField,
+					"metadata.name")
 			}
 			require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete, one, "").Code)
 			requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, one, ""), http.StatusNotFound, problem.NotFound, "")
@@ -92,27 +99,33 @@ func TestBodiesUnderV2(t *testing.T) {
 			kind  problem.Kind
 			field string
 		}{
-			"nothing":             {"", http.StatusBadRequest, problem.MalformedBody, ""},
-			"blanks":              {"  \n", http.StatusBadRequest, problem.MalformedBody, ""},
-			"cut off":             {good[:len(good)-1], http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
-			"no JSON":             {"metadata: {name: x}", http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
-			"more":                {good + "{}", http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
-			"not UTF-8":           {strings.Replace(good, `"x"`, "\"\xff\"", 1), http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
-			"an array":            {"[" + good + "]", http.StatusBadRequest, problem.MalformedBody, ""},
-			"null":                {"null", http.StatusBadRequest, problem.MalformedBody, ""},
-			"no metadata":         {withSpec("null", k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"empty object":        {"{}", http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"no name":             {withSpec(`{"description":"d"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"empty name":          {withSpec(`{"name":""}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"a slash":             {withSpec(`{"name":"a/b"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"a dash in the end":   {withSpec(`{"name":"a-"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"a line break":        {withSpec(`{"name":"a\n"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"a long name":         {withSpec(`{"name":"`+long(129)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"a number as name":    {withSpec(`{"name":1}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"metadata of text":    {withSpec(`"x"`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata"},
-			"long description":    {withSpec(`{"name":"x","description":"`+long(1025)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.description"},
-			"long userData1":      {withSpec(`{"name":"x","userData1":"`+long(513)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.userData1"},
-			"long userData2":      {withSpec(`{"name":"x","userData2":"`+long(513)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.userData2"},
+			"nothing":           {"", http.StatusBadRequest, problem.MalformedBody, ""},
+			"blanks":            {"  \n", http.StatusBadRequest, problem.MalformedBody, ""},
+			"cut off":           {good[:len(good)-1], http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
+			"no JSON":           {"metadata: {name: x}", http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
+			"more":              {good + "{}", http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
+			"not UTF-8":         {strings.Replace(good, `"x"`, "\"\xff\"", 1), http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
+			"an array":          {"[" + good + "]", http.StatusBadRequest, problem.MalformedBody, ""},
+			"null":              {"null", http.StatusBadRequest, problem.MalformedBody, ""},
+			"no metadata":       {withSpec("null", k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
+			"empty object":      {"{}", http.StatusBadRequest, problem.InvalidField, "metadata.name"},
+			"no name":           {withSpec(`{"description":"d"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
+			"empty name":        {withSpec(`{"name":""}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
+			"a slash":           {withSpec(`{"name":"a/b"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
+			"a dash in the end": {withSpec(`{"name":"a-"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
+			"a line break":      {withSpec(`{"name":"a\n"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
+			"a long name":       {withSpec(`{"name":"`+long(129)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
+			"a number as name":  {withSpec(`{"name":1}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
+			"metadata of text":  {withSpec(`"x"`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata"},
+			"long description": {
+				withSpec(`{"name":"x","description":"`+long(1025)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.description",
+			},
+			"long userData1": {
+				withSpec(`{"name":"x","userData1":"`+long(513)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.userData1",
+			},
+			"long userData2": {
+				withSpec(`{"name":"x","userData2":"`+long(513)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.userData2",
+			},
 			"unknown in metadata": {withSpec(`{"name":"x","color":1}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.color"},
 			"unknown":             {good[:len(good)-1] + `,"color":1}`, http.StatusBadRequest, problem.InvalidField, "color"},
 			"twice":               {good[:len(good)-1] + `,"metadata":{"name":"x"}}`, http.StatusBadRequest, problem.InvalidField, "metadata"},
@@ -122,8 +135,11 @@ func TestBodiesUnderV2(t *testing.T) {
 			requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, k.path, c.body), c.code, c.kind, c.field)
 			require.NotEmpty(t, what+name)
 		}
-		for _, media := range []string{"text/plain", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x", "", "application/json; charset=latin1"} {
-			requireProblem(t, h.do("", http.MethodPost, k.path, good, certified(access.RoleAdmin), header("Content-Type", media)), http.StatusUnsupportedMediaType, problem.UnsupportedMedia, "Content-Type")
+		for _, media := range []string{
+			"text/plain", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x", "", "application/json; charset=latin1",
+		} {
+			requireProblem(t, h.do("", http.MethodPost, k.path, good, certified(access.RoleAdmin), header("Content-Type", media)),
+				http.StatusUnsupportedMediaType, problem.UnsupportedMedia, "Content-Type")
 		}
 	}
 	require.Equal(t, before, h.node.View().Hash())
@@ -136,7 +152,8 @@ func TestNamesAtTheirLimits(t *testing.T) {
 	for name, k := range jsonKinds {
 		for _, n := range []string{"a", "9", strings.Repeat("n", 128), "a" + strings.Repeat("._-", 42) + "Z"} {
 			require.LessOrEqual(t, len(n), 128)
-			text := withSpec(fmt.Sprintf(`{"name":%q,"description":%q,"userData1":%q}`, n, strings.Repeat("ü", 1024), strings.Repeat("ü", 512)), k.spec)
+			text := withSpec(fmt.Sprintf(`{"name":%q,"description":%q,"userData1":%q}`, n, strings.Repeat("ü", 1024), strings.Repeat("ü", 512)),
+				k.spec)
 			h.made(k.path, text)
 			require.Equal(t, http.StatusOK, h.get(k.path+"/"+n).Code, name)
 		}
@@ -164,22 +181,34 @@ func TestInvalidSpecsAreRejected(t *testing.T) {
 	many := `"a"` + strings.Repeat(`,"a"`, 64)
 	for kind, specs := range map[string]map[string][]string{
 		"cloud": {
-			"spec.namespace":              {cloud(`{"namespace":""}`), cloud(`{"namespace":null}`), cloud(`{"namespace":"Ns"}`), cloud(`{"namespace":"kube-system"}`), cloud(`{"namespace":"` + strings.Repeat("a", 64) + `"}`), cloud(`{"namespace":7}`)},
-			"spec.level":                  {cloud(`{"level":"2"}`), cloud(`{"level":1}`)},
-			"spec.user":                   {cloud(`{"user":"jane"}`)},
-			"spec.user.userName":          {cloud(`{"user":{}}`), cloud(`{"user":null}`), cloud(`{"user":{"userName":"system:admin"}}`), cloud(`{"user":{"userName":"SYSTEM:masters"}}`), cloud(`{"user":{"user-name":"system"}}`), cloud(`{"user":{"userName":"` + strings.Repeat("u", 129) + `"}}`), cloud(`{"user":{"userName":"a\nb"}}`)},
-			"spec.user.user-name":         {cloud(`{"user":{"userName":"a","user-name":"a"}}`)},
-			"spec.user.type":              {cloud(`{"user":{"userName":"jane","type":"token"}}`)},
-			"spec.user.certificate":       {cloud(`{"user":{"userName":"jane","certificate":"x"}}`)},
-			"spec.labels":                 {cloud(`{"labels":["a"]}`)},
-			"spec.labels.keysteward.io/x": {cloud(`{"labels":{"keysteward.io/x":"y"}}`)},
-			"spec.labels.kubernetes.io/x": {cloud(`{"labels":{"kubernetes.io/x":"y"}}`)},
+			"spec.namespace": {
+				cloud(`{"namespace":""}`), cloud(`{"namespace":null}`), cloud(`{"namespace":"Ns"}`), cloud(`{"namespace":"kube-system"}`),
+				cloud(`{"namespace":"` + strings.Repeat("a", 64) + `"}`), cloud(`{"namespace":7}`),
+			},
+			"spec.level": {cloud(`{"level":"2"}`), cloud(`{"level":1}`)},
+			"spec.user":  {cloud(`{"user":"jane"}`)},
+			"spec.user.userName": {
+				cloud(`{"user":{}}`), cloud(`{"user":null}`), cloud(`{"user":{"userName":"system:admin"}}`),
+				cloud(`{"user":{"userName":"SYSTEM:masters"}}`), cloud(`{"user":{"user-name":"system"}}`),
+				cloud(`{"user":{"userName":"` + strings.Repeat("u", 129) + `"}}`), cloud(`{"user":{"userName":"a\nb"}}`),
+			},
+			"spec.user.user-name":                            {cloud(`{"user":{"userName":"a","user-name":"a"}}`)},
+			"spec.user.type":                                 {cloud(`{"user":{"userName":"jane","type":"token"}}`)},
+			"spec.user.certificate":                          {cloud(`{"user":{"userName":"jane","certificate":"x"}}`)},
+			"spec.labels":                                    {cloud(`{"labels":["a"]}`)},
+			"spec.labels.keysteward.io/x":                    {cloud(`{"labels":{"keysteward.io/x":"y"}}`)},
+			"spec.labels.kubernetes.io/x":                    {cloud(`{"labels":{"kubernetes.io/x":"y"}}`)},
 			"spec.labels.pod-security.kubernetes.io/enforce": {cloud(`{"labels":{"pod-security.kubernetes.io/enforce":"strict"}}`)},
-			"spec.labels.-a":         {cloud(`{"labels":{"-a":"y"}}`)},
-			"spec.labels.a":          {cloud(`{"labels":{"a":"b c"}}`), cloud(`{"labels":{"a":1}}`), cloud(`{"labels":{"a":null}}`)},
-			"spec.keyAlgorithm":      {cloud(`{"keyAlgorithm":"RSA-1024"}`), cloud(`{"keyAlgorithm":1}`)},
-			"spec.expirationSeconds": {cloud(`{"expirationSeconds":599}`), cloud(`{"expirationSeconds":-600}`), cloud(`{"expirationSeconds":315360001}`), cloud(`{"expirationSeconds":"600"}`), cloud(`{"expirationSeconds":600.5}`)},
-			"spec.color":             {cloud(`{"color":1}`)},
+			"spec.labels.-a":                                 {cloud(`{"labels":{"-a":"y"}}`)},
+			"spec.labels.a": {
+				cloud(`{"labels":{"a":"b c"}}`), cloud(`{"labels":{"a":1}}`), cloud(`{"labels":{"a":null}}`),
+			},
+			"spec.keyAlgorithm": {cloud(`{"keyAlgorithm":"RSA-1024"}`), cloud(`{"keyAlgorithm":1}`)},
+			"spec.expirationSeconds": {
+				cloud(`{"expirationSeconds":599}`), cloud(`{"expirationSeconds":-600}`), cloud(`{"expirationSeconds":315360001}`),
+				cloud(`{"expirationSeconds":"600"}`), cloud(`{"expirationSeconds":600.5}`),
+			},
+			"spec.color": {cloud(`{"color":1}`)},
 		},
 		"reference": {
 			"spec.clusterProvider":  {`{"cluster":"one"}`, `{"clusterProvider":"a/b","cluster":"one"}`, "null"},
@@ -192,8 +221,14 @@ func TestInvalidSpecsAreRejected(t *testing.T) {
 		},
 		"permission": {
 			"spec.namespace": {`{"namespace":"Ns","resources":["pods"],"verbs":["get"]}`},
-			"spec.resources": {`{"namespace":"ns","verbs":["get"]}`, `{"resources":[],"verbs":["get"]}`, `{"resources":[""],"verbs":["get"]}`, `{"resources":["po ds"],"verbs":["get"]}`, `{"resources":"pods","verbs":["get"]}`, `{"resources":[1],"verbs":["get"]}`, `{"resources":[null],"verbs":["get"]}`, `{"resources":[` + many + `],"verbs":["get"]}`},
-			"spec.verbs":     {`{"resources":["pods"]}`, `{"resources":["pods"],"verbs":[]}`, `{"resources":["pods"],"verbs":["` + strings.Repeat("g", 254) + `"]}`},
+			"spec.resources": {
+				`{"namespace":"ns","verbs":["get"]}`, `{"resources":[],"verbs":["get"]}`, `{"resources":[""],"verbs":["get"]}`,
+				`{"resources":["po ds"],"verbs":["get"]}`, `{"resources":"pods","verbs":["get"]}`, `{"resources":[1],"verbs":["get"]}`,
+				`{"resources":[null],"verbs":["get"]}`, `{"resources":[` + many + `],"verbs":["get"]}`,
+			},
+			"spec.verbs": {
+				`{"resources":["pods"]}`, `{"resources":["pods"],"verbs":[]}`, `{"resources":["pods"],"verbs":["` + strings.Repeat("g", 254) + `"]}`,
+			},
 			"spec.apiGroups": {`{"resources":["pods"],"verbs":["get"],"apiGroups":["a\tb"]}`},
 		},
 		"quota": {
@@ -222,17 +257,23 @@ func TestOlderSpellingsAreAccepted(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
-	w := h.made("/v2/projects/p/logical-clouds", `{"metadata":{"name":"old"},"spec":{"namespace":"ns1","level":"1","user":{"user-name":"user-1","type":"certificate"}}}`)
+	w := h.made("/v2/projects/p/logical-clouds",
+		`{"metadata":{"name":"old"},"spec":{"namespace":"ns1","level":"1","user":{"user-name":"user-1","type":"certificate"}}}`)
 	got := read[wire.LogicalCloud](t, w)
 	require.Equal(t, wire.CloudUser{UserName: "user-1", Type: "certificate"}, got.Spec.User)
 	require.Equal(t, wire.KeyAlgorithmECDSAP256, got.Spec.KeyAlgorithm, "the default")
-	r := h.made("/v2/projects/p/logical-clouds/old/cluster-references", `{"metadata":{"name":"r"},"spec":{"cluster-provider":"cp","cluster-name":"two","loadbalancer-ip":"10.0.0.1"}}`)
-	require.Equal(t, wire.ClusterReferenceSpec{ClusterProvider: "cp", Cluster: "two", LoadBalancerIP: "10.0.0.1"}, read[wire.ClusterReference](t, r).Spec)
-	wide := h.made("/v2/projects/p/logical-clouds/old/user-permissions", `{"metadata":{"name":"x"},"spec":{"namespace":"","resources":["nodes"],"verbs":["*"]}}`)
-	require.Equal(t, wire.UserPermissionSpec{APIGroups: []string{""}, Resources: []string{"nodes"}, Verbs: []string{"*"}}, read[wire.UserPermission](t, wide).Spec)
+	r := h.made("/v2/projects/p/logical-clouds/old/cluster-references",
+		`{"metadata":{"name":"r"},"spec":{"cluster-provider":"cp","cluster-name":"two","loadbalancer-ip":"10.0.0.1"}}`)
+	require.Equal(t, wire.ClusterReferenceSpec{ClusterProvider: "cp", Cluster: "two", LoadBalancerIP: "10.0.0.1"},
+		read[wire.ClusterReference](t, r).Spec)
+	wide := h.made("/v2/projects/p/logical-clouds/old/user-permissions",
+		`{"metadata":{"name":"x"},"spec":{"namespace":"","resources":["nodes"],"verbs":["*"]}}`)
+	require.Equal(t, wire.UserPermissionSpec{APIGroups: []string{""}, Resources: []string{"nodes"}, Verbs: []string{"*"}},
+		read[wire.UserPermission](t, wide).Spec)
 
 	read := h.get("/v2/projects/p/logical-clouds/old").Body.String()
-	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPut, "/v2/projects/p/logical-clouds/old", read).Code, "what is read can be sent back")
+	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPut, "/v2/projects/p/logical-clouds/old", read).Code,
+		"what is read can be sent back")
 }
 
 // Objects below a missing object do not exist.
@@ -259,7 +300,8 @@ func TestMissingParents(t *testing.T) {
 	w := h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/cluster-references", reference("x", "three"))
 	requireProblem(t, w, http.StatusNotFound, problem.NotFound, "")
 	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key"} {
-		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v2/projects/p/logical-clouds/none/"+action, ""), http.StatusNotFound, problem.NotFound, "")
+		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v2/projects/p/logical-clouds/none/"+action, ""), http.StatusNotFound,
+			problem.NotFound, "")
 	}
 	h.requireNone("/v2/projects/p/logical-clouds/none/status")
 }
@@ -318,9 +360,11 @@ func TestRefusalsUnderV2(t *testing.T) {
 	refused(http.MethodDelete, cloudUnderTest, "", http.StatusConflict, problem.WrongState)
 	refused(http.MethodDelete, cloudUnderTest+"/cluster-references/r1", "", http.StatusConflict, problem.WrongState)
 	refused(http.MethodPut, cloudUnderTest+"/cluster-references/r1", reference("r1", "two"), http.StatusConflict, problem.WrongState)
-	refused(http.MethodPut, cloudUnderTest, `{"metadata":{"name":"c"},"spec":{"namespace":"ns2","user":{"userName":"jane"}}}`, http.StatusConflict, problem.WrongState)
+	refused(http.MethodPut, cloudUnderTest,
+		`{"metadata":{"name":"c"},"spec":{"namespace":"ns2","user":{"userName":"jane"}}}`, http.StatusConflict, problem.WrongState)
 	h.made(cloudUnderTest+"/cluster-references", reference("r3", "two"))
-	w := h.do(access.RoleAdmin, http.MethodPut, cloudUnderTest, `{"metadata":{"name":"c","description":"new"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
+	w := h.do(access.RoleAdmin, http.MethodPut, cloudUnderTest,
+		`{"metadata":{"name":"c","description":"new"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
 	require.Equal(t, http.StatusOK, w.Code, "its metadata can change: %s", w.Body)
 	h.act("update")
 	h.act("rotate-key")

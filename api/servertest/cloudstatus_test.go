@@ -94,7 +94,8 @@ func TestStatusOfACloud(t *testing.T) {
 	for _, r := range []string{"r1", "r2"} {
 		require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete, cloudUnderTest+"/cluster-references/"+r, "").Code)
 	}
-	require.Equal(t, map[string]wire.CloudStep{"r2": "remove", "r3": "removed"}, steps(h.status()), "clusters with remaining objects are shown")
+	require.Equal(t, map[string]wire.CloudStep{"r2": "remove", "r3": "removed"}, steps(h.status()),
+		"clusters with remaining objects are shown")
 }
 
 func TestStatusOfExpiredCertificates(t *testing.T) {

@@ -145,7 +145,9 @@ func TestOpenStreamsKeepConnectionOpen(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, withConnections(1))
 	ca := pkitest.NewAuthority(t, "API CA")
-	address, end := serving(t, h, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{ca.Pair(t, []string{"127.0.0.1"})}})
+	address, end := serving(t, h, &tls.Config{
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{ca.Pair(t, []string{"127.0.0.1"})},
+	})
 	transport := &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: ca.Pool()}, ForceAttemptHTTP2: true}
 	t.Cleanup(transport.CloseIdleConnections)
 	client := &http.Client{Transport: transport}
@@ -194,20 +196,24 @@ func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)
 // Slow connections are closed, also if they continue to send.
 func TestSlowSendersAreDisconnected(t *testing.T) {
 	t.Parallel()
-	post := "POST /v1/allocations HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 1000\r\nAuthorization: Bearer %s\r\n\r\n"
+	post := "POST /v1/allocations HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 1000\r\nAuthorization: " +
+		"Bearer %s\r\n\r\n"
 	for name, c := range map[string]struct {
 		head   func(*harness) string
 		within time.Duration
 		answer string // its first words; empty for none
 	}{
-		"headers":                    {func(*harness) string { return "GET /livez HTTP/1.1\r\nX-A: " }, headerTime, ""},
-		"body":                       {func(h *harness) string { return fmt.Sprintf(post, h.tokens[access.RoleOperator]) }, bodyTime, "HTTP/1.1 4"},
+		"headers": {func(*harness) string { return "GET /livez HTTP/1.1\r\nX-A: " }, headerTime, ""},
+		"body": {
+			func(h *harness) string { return fmt.Sprintf(post, h.tokens[access.RoleOperator]) }, bodyTime, "HTTP/1.1 4",
+		},
 		"body of one who is refused": {func(*harness) string { return fmt.Sprintf(post, "wrong") }, bodyTime, "HTTP/1.1 401"},
 		"body that is not read": {func(h *harness) string {
 			return strings.Replace(fmt.Sprintf(post, h.tokens[access.RoleOperator]), "POST /v1/allocations", "GET /v1/cluster", 1)
 		}, bodyTime, "HTTP/1.1 200"},
 		"chunks": {func(h *harness) string {
-			return strings.Replace(fmt.Sprintf(post, h.tokens[access.RoleOperator]), "Content-Length: 1000", "Transfer-Encoding: chunked", 1) + "3e8\r\n"
+			return strings.Replace(fmt.Sprintf(post, h.tokens[access.RoleOperator]), "Content-Length: 1000", "Transfer-Encoding: chunked",
+				1) + "3e8\r\n"
 		}, bodyTime, "HTTP/1.1 4"},
 		"nothing at all": {nil, headerTime, ""},
 	} {

@@ -77,7 +77,8 @@ func TestObjectsOfEMCO(t *testing.T) {
 	h := withEMCOLevel(t)
 	register := func(kind string) int {
 		form := goodForm("three")
-		form[0].content = `{"Metadata":{"name":"three"},"spec":{"gitOps":{"gitOpsType":"` + kind + `","gitOpsReferenceObject":"","gitOpsResourceObject":""}}}`
+		form[0].content = `{"Metadata":{"name":"three"},"spec":{"gitOps":{"gitOpsType":"` + kind +
+			`","gitOpsReferenceObject":"","gitOpsResourceObject":""}}}`
 		return h.form(access.RoleAdmin, http.MethodPost, "/v2/cluster-providers/cp/clusters", form).Code
 	}
 	require.Equal(t, http.StatusBadRequest, register("fluxcd"))
@@ -132,7 +133,9 @@ func TestAnyContentTypeNeedsBearerToken(t *testing.T) {
 	h := newHarness(t)
 	cookies := h.do(access.RoleAdmin, http.MethodPost, "/v1/session", "").Result().Cookies()
 	require.Len(t, cookies, 1)
-	for name, as := range map[string]requestOption{"certificate": certified(access.RoleAdmin), "cookie": func(r *http.Request) { r.AddCookie(cookies[0]) }} {
+	for name, as := range map[string]requestOption{
+		"certificate": certified(access.RoleAdmin), "cookie": func(r *http.Request) { r.AddCookie(cookies[0]) },
+	} {
 		post := func(media string) int {
 			return h.do("", http.MethodPost, "/v2/projects", `{"metadata":{"name":"`+name+`"}}`, as,
 				header("Content-Type", media), header("Authorization", "Basic eDp5"), header("Sec-Fetch-Site", "same-origin")).Code
@@ -217,7 +220,11 @@ func TestDeleteWaitsForTermination(t *testing.T) {
 	} {
 		h := withEMCOLevel(t)
 		for _, name := range []string{"one", "two"} {
-			h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{Provider: "cp", Cluster: name, Health: &fsmpb.ClusterHealth{}}}})
+			h.node.Must(&fsmpb.Command{
+				Body: &fsmpb.Command_ObserveCluster{
+					ObserveCluster: &fsmpb.ObserveCluster{Provider: "cp", Cluster: name, Health: &fsmpb.ClusterHealth{}},
+				},
+			})
 		}
 		h.ready()
 		h.act("terminate")

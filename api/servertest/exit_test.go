@@ -112,7 +112,8 @@ func TestExitIsRefused(t *testing.T) {
 	b := &fakeBeacon{}
 	h, pubkey, path := withExits(t, b)
 	exit := func() *responseRecorder { return h.do(access.RoleOperator, http.MethodPost, path, `{"submit":true}`) }
-	require.Contains(t, requireProblem(t, exit(), http.StatusConflict, problem.WrongState, "").Detail, "no validator with key "+pubkey.String())
+	require.Contains(t, requireProblem(t, exit(), http.StatusConflict, problem.WrongState, "").Detail,
+		"no validator with key "+pubkey.String())
 	for want, change := range map[string]func(*beacon.Validator){
 		"already exits":        func(v *beacon.Validator) { v.ExitEpoch, v.WithdrawableEpoch = 101, 121 },
 		"not active yet":       func(v *beacon.Validator) { v.ActivationEpoch = beacon.NotScheduled },
@@ -123,7 +124,8 @@ func TestExitIsRefused(t *testing.T) {
 		require.Contains(t, requireProblem(t, exit(), http.StatusConflict, problem.WrongState, "").Detail, want)
 	}
 	b.validator = activeValidator()
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"submit":true,"validatorIndex":78}`), http.StatusBadRequest, problem.InvalidField, "validatorIndex")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"submit":true,"validatorIndex":78}`), http.StatusBadRequest,
+		problem.InvalidField, "validatorIndex")
 	b.err = errors.New("no connection")
 	requireProblem(t, exit(), http.StatusServiceUnavailable, problem.BeaconUnavailable, "")
 	require.Empty(t, b.submitted)
@@ -145,7 +147,8 @@ func TestExitWithoutBeaconNode(t *testing.T) {
 		requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, body), http.StatusConflict, problem.NoBeaconNode, "")
 	}
 	for _, body := range []string{`{"validatorIndex":5}`, `{"validatorIndex":5,"capellaForkVersion":"0x01"}`} {
-		requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, body), http.StatusBadRequest, problem.InvalidField, "capellaForkVersion")
+		requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, body), http.StatusBadRequest, problem.InvalidField,
+			"capellaForkVersion")
 	}
 	w := h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":0,"capellaForkVersion":"0x03000001"}`)
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
@@ -159,7 +162,8 @@ func TestExitWithoutBeaconNode(t *testing.T) {
 		chain.CapellaForkVersion = [4]byte{3}
 		c.Validators.Chain = &chain
 	})
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":5,"capellaForkVersion":"0x03000001"}`), http.StatusBadRequest, problem.InvalidField, "capellaForkVersion")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":5,"capellaForkVersion":"0x03000001"}`),
+		http.StatusBadRequest, problem.InvalidField, "capellaForkVersion")
 	require.Equal(t, http.StatusOK, h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":5}`).Code)
 }
 

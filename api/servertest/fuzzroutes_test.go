@@ -23,8 +23,10 @@ import (
 
 // Kinds of callers and nodes for fuzzed requests.
 var (
-	fuzzCallers = []access.Role{"", "wrong", access.RoleViewer, access.RoleOperator, access.RoleAdmin, access.RolePod, "limited", "certificate"}
-	fuzzNodes   = []string{"leader", "follower", "no leader", "sealed"}
+	fuzzCallers = []access.Role{
+		"", "wrong", access.RoleViewer, access.RoleOperator, access.RoleAdmin, access.RolePod, "limited", "certificate",
+	}
+	fuzzNodes = []string{"leader", "follower", "no leader", "sealed"}
 )
 
 const (
@@ -121,7 +123,8 @@ func (h *harness) requireSound(r *http.Request, caller access.Role) {
 	if r.Method != http.MethodHead && w.Code != clientGone {
 		requireConforms(h.T, r, w)
 	}
-	discloses := r.Method == http.MethodGet && strings.Contains(r.URL.Path, "kubeconfig") && slices.Contains([]access.Role{access.RoleOperator, access.RoleAdmin}, caller)
+	discloses := r.Method == http.MethodGet && strings.Contains(r.URL.Path, "kubeconfig") &&
+		slices.Contains([]access.Role{access.RoleOperator, access.RoleAdmin}, caller)
 	reads := r.Method == http.MethodHead || r.Method == http.MethodGet && !discloses
 	if discloses {
 		for _, c := range h.node.proposed {
@@ -155,24 +158,31 @@ func (h *harness) requireSound(r *http.Request, caller access.Role) {
 }
 
 // clusterFormStart precedes the kubeconfig in a form with the boundary x.
-const clusterFormStart = "--x\r\nContent-Disposition: form-data; name=\"metadata\"\r\n\r\n{\"name\":\"one\"}\r\n--x\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\n"
+const clusterFormStart = "--x\r\nContent-Disposition: form-data; " +
+	"name=\"metadata\"\r\n\r\n{\"name\":\"one\"}\r\n--x\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\n"
 
 // fillPath replaces the parameters of a route.
 func fillPath(path string) string {
-	return strings.NewReplacer("{namespace}", "default", "{pod}", "web-0", "{pubkey}", fmt.Sprintf("0x%x", pubkeys(0, 1)[0]), "{id}", "file:00",
-		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}", "one", "{permission}", "view", "{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync").Replace(path)
+	return strings.NewReplacer("{namespace}", "default", "{pod}", "web-0", "{pubkey}", fmt.Sprintf("0x%x", pubkeys(0, 1)[0]),
+		"{id}", "file:00",
+		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}", "one", "{permission}", "view",
+		"{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync").Replace(path)
 }
 
 // addCloudBodies adds valid bodies for routes under /v2.
 func addCloudBodies(bodies map[string]string) {
 	file := testKubeconfig() + "\r\n--x--\r\n"
-	bodies["POST "+"/v2/cluster-providers/{provider}/clusters"], bodies["PUT "+"/v2/cluster-providers/{provider}/clusters/{cluster}"] = clusterFormStart+file, clusterFormStart+file
-	bodies["POST /v2/projects/{project}/logical-clouds/{cloud}/tokens"] = `{"name":"u","role":"user","sha256":"` + strings.Repeat("ab", 32) + `"}`
-	const cluster, controller = "/v2/cluster-providers/{provider}/clusters/{cluster}", `{"metadata":{"name":"rsync"},"spec":{"host":"h","port":1}}`
+	bodies["POST "+"/v2/cluster-providers/{provider}/clusters"], bodies["PUT "+
+		"/v2/cluster-providers/{provider}/clusters/{cluster}"] = clusterFormStart+file, clusterFormStart+file
+	bodies["POST /v2/projects/{project}/logical-clouds/{cloud}/tokens"] = `{"name":"u","role":"user","sha256":"` + strings.Repeat("ab", 32) +
+		`"}`
+	const cluster = "/v2/cluster-providers/{provider}/clusters/{cluster}"
+	const controller = `{"metadata":{"name":"rsync"},"spec":{"host":"h","port":1}}`
 	for one, body := range map[string]string{
 		"/v2/controllers/{controller}": controller, "/v2/dtc-controllers/{controller}": controller,
-		"/v2/clm-controllers/{controller}": controller,
-		cluster + "/labels/{label}":        `{"clusterLabel":"edge"}`, cluster + "/kv-pairs/{keyValuesName}": `{"metadata":{"name":"kv"},"spec":{"kv":[{"a":1}]}}`,
+		"/v2/clm-controllers/{controller}":    controller,
+		cluster + "/labels/{label}":           `{"clusterLabel":"edge"}`,
+		cluster + "/kv-pairs/{keyValuesName}": `{"metadata":{"name":"kv"},"spec":{"kv":[{"a":1}]}}`,
 	} {
 		bodies["PUT "+one], bodies["POST "+one[:strings.LastIndex(one, "/")]] = body, body
 	}
@@ -191,12 +201,14 @@ func routeSeeds(f *testing.F) (seeds []string) {
 	f.Helper()
 	sealedBody := `{"recipient":{"kem":32,"key":"` + strings.Repeat("A", 43) + `="},"sealed":{"kem":32,"ciphertext":"AAAA"}}`
 	bodies := map[string]string{
-		"POST /v1/allocations":                   body(nil),
-		"POST /v1/keys/import":                   sealedBody,
-		"POST /v1/keys/import-history":           `{"metadata":{"interchange_format_version":"5","genesis_validators_root":"0x` + strings.Repeat("00", 32) + `"},"data":[]}`,
-		"PUT /v1/stake-changes/{id}":             `{"kind":"top-up","amountGwei":1000000000,"pubkey":"0x` + strings.Repeat("ab", 48) + `"}`,
-		"POST /v1/stake-preview":                 `{"kind":"exit","pubkey":"0x` + strings.Repeat("ab", 48) + `"}`,
-		"POST /v1/keys/export":                   `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"],"exportId":"0b2f6f0e-54c1-4c63-9d5e-3f1a7c9e2b44","recipient":{"kem":32,"key":"CQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}}`,
+		"POST /v1/allocations": body(nil),
+		"POST /v1/keys/import": sealedBody,
+		"POST /v1/keys/import-history": `{"metadata":{"interchange_format_version":"5","genesis_validators_root":"0x` +
+			strings.Repeat("00", 32) + `"},"data":[]}`,
+		"PUT /v1/stake-changes/{id}": `{"kind":"top-up","amountGwei":1000000000,"pubkey":"0x` + strings.Repeat("ab", 48) + `"}`,
+		"POST /v1/stake-preview":     `{"kind":"exit","pubkey":"0x` + strings.Repeat("ab", 48) + `"}`,
+		"POST /v1/keys/export": `{"pubkeys":["0x` + strings.Repeat("ab", 48) +
+			`"],"exportId":"0b2f6f0e-54c1-4c63-9d5e-3f1a7c9e2b44","recipient":{"kem":32,"key":"CQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}}`,
 		"POST /v1/keys/missing-deposits":         `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/export-history":           `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/{pubkey}/confirm-stopped": `{"fence":1}`,
@@ -205,8 +217,9 @@ func routeSeeds(f *testing.F) (seeds []string) {
 		"POST /v1/deposits/resume":               `{"chainId":1337,"account":"0x6163636f756e742d6f662d32302d627974657321","nonce":1}`,
 		"PUT /v1/seed":                           sealedBody,
 		"POST /v1/restore/confirm":               `{"number":1,"validatorsStopped":true}`,
-		"POST /v1/tokens":                        `{"name":"ci","role":"operator","namespaces":["other"],"sha256":"` + strings.Repeat("ab", 32) + `"}`,
-		"POST /v1/seal/keys":                     `{"id":"file:0123456789abcdef"}`,
+		"POST /v1/tokens": `{"name":"ci","role":"operator","namespaces":["other"],"sha256":"` + strings.Repeat("ab", 32) +
+			`"}`,
+		"POST /v1/seal/keys": `{"id":"file:0123456789abcdef"}`,
 	}
 	addCloudBodies(bodies)
 	for _, r := range routes() {
@@ -216,7 +229,9 @@ func routeSeeds(f *testing.F) (seeds []string) {
 			media = "multipart/form-data; boundary=x"
 		}
 		for i, name := range r.Query {
-			value := map[string]string{"fence": "1", "wait": "1s", "consistency": "stale", "limit": "2", "confirmStopped": "true", "exec": "false", "forceOlder": "true"}[name]
+			value := map[string]string{
+				"fence": "1", "wait": "1s", "consistency": "stale", "limit": "2", "confirmStopped": "true", "exec": "false", "forceOlder": "true",
+			}[name]
 			target = append(target, map[bool]string{true: "?", false: "&"}[i == 0], name, "=", value)
 		}
 		seeds = append(seeds, fmt.Sprintf("%s %s HTTP/1.1\r\nHost: a.example\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s",
@@ -226,10 +241,13 @@ func routeSeeds(f *testing.F) (seeds []string) {
 	return append(seeds,
 		"GET /assignments?q=0xa&by=key&after=00&ns=default HTTP/1.1\r\nHost: a\r\nAccept: text/html\r\n\r\n",
 		"GET /ui/clouds?q=c&after=0 HTTP/1.1\r\nHost: a\r\n\r\n",
-		"POST /actions/withdraw?object=default/web-0 HTTP/1.1\r\nHost: a\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 8\r\n\r\nseen=u-1",
+		"POST /actions/withdraw?object=default/web-0 HTTP/1.1\r\nHost: a\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: "+
+			"8\r\n\r\nseen=u-1",
 		"DELETE /v1/allocations/default/web-0?fence=1&podUid=u-1&confirmStopped=true HTTP/1.1\r\nHost: a\r\n\r\n",
-		"GET http://b.example/../v1//keys?x=%zz HTTP/1.0\r\nX-Request-Id: \"<b>\"\r\nForwarded: for=\"[::1]\"\r\nX-Forwarded-For: 127.0.0.1\r\n\r\n",
-		"POST /v1/allocations?wait=60s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json;charset=\"utf-8\"\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n{\"a\":\r\n0\r\n\r\n",
+		"GET http://b.example/../v1//keys?x=%zz HTTP/1.0\r\nX-Request-Id: \"<b>\"\r\nForwarded: for=\"[::1]\"\r\nX-Forwarded-For: "+
+			"127.0.0.1\r\n\r\n",
+		"POST /v1/allocations?wait=60s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json;charset=\"utf-8\"\r\nTransfer-Encoding: "+
+			"chunked\r\n\r\n5\r\n{\"a\":\r\n0\r\n\r\n",
 		"PATCH /v1/keys HTTP/1.1\r\nHost: a\r\nAccept: text/html;q=x, */*\r\nAuthorization: Basic AAAA\r\n\r\n",
 		"HEAD //evil.example/v1/seal/keys/%2e%2e HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nAuthorization: Bearer \r\n\r\n",
 	)

@@ -27,7 +27,8 @@ func withHistory(t *testing.T) *harness {
 	t.Helper()
 	h := seeded(t, func(c *api.Config) {
 		c.Validators.Chain = &validators.Chain{
-			GenesisTime: time.Now().Add(-(32*presentEpoch + 16) * time.Hour), GenesisValidatorsRoot: [32]byte{1}, SecondsPerSlot: 3600, SlotsPerEpoch: 32,
+			GenesisTime: time.Now().Add(-(32*presentEpoch + 16) * time.Hour), GenesisValidatorsRoot: [32]byte{1}, SecondsPerSlot: 3600,
+			SlotsPerEpoch: 32,
 		}
 	})
 	h.node.RaiseFeatureLevel()
@@ -41,7 +42,9 @@ func historyFile(t *testing.T, target uint64, keys ...string) string {
 	for _, key := range keys {
 		public, err := validator.ParsePublicKey(key)
 		require.NoError(t, err)
-		f.Keys = append(f.Keys, signinghistory.Key{PublicKey: public, Attestation: &signinghistory.Attestation{Source: target - 1, Target: target}})
+		f.Keys = append(f.Keys, signinghistory.Key{
+			PublicKey: public, Attestation: &signinghistory.Attestation{Source: target - 1, Target: target},
+		})
 	}
 	data, err := json.Marshal(f)
 	require.NoError(t, err)
@@ -112,7 +115,8 @@ func TestImportHistoryChecksBothClocks(t *testing.T) {
 		require.Contains(t, got.Reason, c.reason)
 		require.Equal(t, c.reason == "", got.Result == wire.HistoryResultImported, "%+v: %+v", c, got)
 	}
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/import-history?time=now", historyFile(t, 1, a.Keys[0])), http.StatusBadRequest, problem.InvalidField, "time")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/import-history?time=now", historyFile(t, 1, a.Keys[0])),
+		http.StatusBadRequest, problem.InvalidField, "time")
 }
 
 func TestHistoryOfKeysWithTheRemoteSigner(t *testing.T) {
@@ -145,7 +149,8 @@ func TestExportHistory(t *testing.T) {
 	f := h.exportHistory(false, a.Keys[1], a.Keys[0])
 	require.Equal(t, [32]byte{1}, f.GenesisValidatorsRoot)
 	require.Equal(t, a.Keys[1], f.Keys[0].PublicKey.String(), "in the order of the request")
-	require.Equal(t, &signinghistory.Attestation{Source: presentEpoch - 1, Target: presentEpoch}, f.Keys[0].Attestation, "the pod can have signed until now")
+	require.Equal(t, &signinghistory.Attestation{Source: presentEpoch - 1, Target: presentEpoch}, f.Keys[0].Attestation,
+		"the pod can have signed until now")
 	require.Equal(t, uint64(32*(presentEpoch+1)-1), f.Keys[0].Block.Slot)
 }
 
@@ -181,15 +186,19 @@ func TestInvalidHistoriesAreRejected(t *testing.T) {
 	other := strings.Replace(historyFile(t, 1, a.Keys[0]), "0x01", "0x02", 1)
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, other), http.StatusConflict, problem.OtherChain, "")
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, `{"crypto":{}}`), http.StatusBadRequest, problem.MalformedBody, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, strings.Repeat(" ", bodyLimit)+other), http.StatusRequestEntityTooLarge, problem.BodyTooLarge, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, strings.Repeat(" ", bodyLimit)+other), http.StatusRequestEntityTooLarge,
+		problem.BodyTooLarge, "")
 
 	for body, field := range map[string]string{`{"pubkeys":[]}`: "pubkeys", `{"pubkeys":["0x12"]}`: "pubkeys", `{"keys":[]}`: "keys"} {
-		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", body), http.StatusBadRequest, problem.InvalidField, field)
+		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", body), http.StatusBadRequest,
+			problem.InvalidField, field)
 	}
 	stranger := foreign(t, 1)[0].PublicKey().String()
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+stranger+`"]}`), http.StatusNotFound, problem.NotFound, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+stranger+`"]}`),
+		http.StatusNotFound, problem.NotFound, "")
 
 	h.change(func(c *api.Config) { c.Validators.Chain = nil })
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, other), http.StatusConflict, problem.NoWatermarks, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+stranger+`"]}`), http.StatusConflict, problem.NoWatermarks, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+stranger+`"]}`),
+		http.StatusConflict, problem.NoWatermarks, "")
 }

@@ -252,7 +252,8 @@ func TestConfirmStopped(t *testing.T) {
 	for _, f := range []int64{0, -1} {
 		requireProblem(t, h.confirm(access.RoleOperator, pubkey, f), 400, problem.InvalidField, "fence")
 	}
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/keys/"+pubkey+"/confirm-stopped", `{}`), 400, problem.InvalidField, "fence")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/keys/"+pubkey+"/confirm-stopped", `{}`), 400, problem.InvalidField,
+		"fence")
 	requireProblem(t, h.confirm(access.RoleOperator, pubkey, fence+5), 409, problem.StaleFence, "")
 	requireProblem(t, h.confirm(access.RoleOperator, "0x12", fence), 400, problem.InvalidField, "pubkey")
 	requireProblem(t, h.confirm(access.RoleOperator, "0x"+strings.Repeat("ab", 48), fence), 404, problem.NotFound, "")

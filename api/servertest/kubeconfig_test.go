@@ -65,7 +65,12 @@ func TestKubeconfigAnswers(t *testing.T) {
 		do            func(h *harness)
 		r1, all, exec want
 	}{
-		"no cloud": {func(h *harness) { h.do(access.RoleAdmin, http.MethodDelete, cloudUnderTest, "") }, want{gone, "not-found"}, want{gone, "not-found"}, want{gone, "not-found"}},
+		"no cloud": {
+			func(h *harness) { h.do(access.RoleAdmin, http.MethodDelete, cloudUnderTest, "") },
+			want{gone, "not-found"},
+			want{gone, "not-found"},
+			want{gone, "not-found"},
+		},
 		"no reference": {
 			func(h *harness) {
 				h.do(access.RoleAdmin, http.MethodDelete, cloudUnderTest+"/cluster-references/r1", "")
@@ -73,7 +78,12 @@ func TestKubeconfigAnswers(t *testing.T) {
 			}, want{gone, "not-found"}, yes, want{gone, "not-found"},
 		},
 		"never instantiated": {func(*harness) {}, want{conflict, "wrong-state"}, want{conflict, "wrong-state"}, want{conflict, "wrong-state"}},
-		"terminating":        {func(h *harness) { h.ready(); h.act("terminate") }, want{conflict, "wrong-state"}, want{conflict, "wrong-state"}, want{conflict, "wrong-state"}},
+		"terminating": {
+			func(h *harness) { h.ready(); h.act("terminate") },
+			want{conflict, "wrong-state"},
+			want{conflict, "wrong-state"},
+			want{conflict, "wrong-state"},
+		},
 		"terminated": {
 			func(h *harness) {
 				h.ready()
@@ -92,7 +102,12 @@ func TestKubeconfigAnswers(t *testing.T) {
 		"no key":       {func(h *harness) { h.act("instantiate") }, want{accepted, "key"}, want{accepted, "key"}, yes},
 		"no request":   {func(h *harness) { up(h) }, want{accepted, "request"}, want{accepted, "request"}, yes},
 		"not made yet": {func(h *harness) { up(h); h.request("r1") }, want{accepted, "request"}, want{accepted, "request"}, yes},
-		"not approved": {func(h *harness) { up(h); h.request("r1"); h.observeCertificate("r1", sawRequest) }, want{accepted, "approval"}, want{accepted, "approval"}, yes},
+		"not approved": {
+			func(h *harness) { up(h); h.request("r1"); h.observeCertificate("r1", sawRequest) },
+			want{accepted, "approval"},
+			want{accepted, "approval"},
+			yes,
+		},
 		"approved": {
 			func(h *harness) {
 				up(h)
@@ -121,7 +136,10 @@ func TestKubeconfigAnswers(t *testing.T) {
 			}, yes, yes, yes,
 		},
 		"expired": {
-			func(h *harness) { key := up(h); h.request("r1"); h.issue("r1", key, -time.Second) }, want{accepted, "apply"}, want{accepted, "apply"}, yes,
+			func(h *harness) { key := up(h); h.request("r1"); h.issue("r1", key, -time.Second) },
+			want{accepted, "apply"},
+			want{accepted, "apply"},
+			yes,
 		},
 		"expired, being renewed": {
 			func(h *harness) {
@@ -167,7 +185,10 @@ func TestKubeconfigAnswers(t *testing.T) {
 			}, yes, want{conflict, "certificate-refused"}, yes,
 		},
 		"denied, asked for again": {
-			func(h *harness) { up(h); h.request("r1"); h.observeCertificate("r1", sawDenial); h.act("update") }, want{accepted, "request"}, want{accepted, "request"}, yes,
+			func(h *harness) { up(h); h.request("r1"); h.observeCertificate("r1", sawDenial); h.act("update") },
+			want{accepted, "request"},
+			want{accepted, "request"},
+			yes,
 		},
 		"a new key": {func(h *harness) { h.ready(); h.act("rotate-key") }, want{accepted, "key"}, want{accepted, "key"}, yes},
 		"updated":   {func(h *harness) { h.ready(); h.act("update") }, yes, yes, yes},

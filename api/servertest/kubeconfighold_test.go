@@ -52,8 +52,10 @@ func TestHeldKubeconfig(t *testing.T) {
 		"another cloud changes": {func(h *harness) {
 			h.made("/v2/projects/p/logical-clouds", `{"metadata":{"name":"d"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
 		}, http.StatusAccepted, 30 * time.Second},
-		"another node leads": {func(h *harness) { h.node.follow("node-b", "https://b.example:7400") }, http.StatusTemporaryRedirect, leadershipLooks},
-		"no node leads":      {func(h *harness) { h.node.follow("", "") }, http.StatusServiceUnavailable, leadershipLooks},
+		"another node leads": {
+			func(h *harness) { h.node.follow("node-b", "https://b.example:7400") }, http.StatusTemporaryRedirect, leadershipLooks,
+		},
+		"no node leads": {func(h *harness) { h.node.follow("", "") }, http.StatusServiceUnavailable, leadershipLooks},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

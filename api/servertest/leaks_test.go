@@ -53,7 +53,8 @@ func TestBodiesInAllEncodings(t *testing.T) {
 	metadata, allocations := texttest.Forms(t, `{"name":"one"}`), texttest.Forms(t, body(nil))
 	for name, saved := range texttest.Forms(t, testKubeconfig()) {
 		form := strings.Replace(clusterFormStart, `{"name":"one"}`, metadata[name], 1) + saved + "\r\n--x--\r\n"
-		w := h.do(access.RoleAdmin, http.MethodPut, "/v2/cluster-providers/cp/clusters/one", form, header("Content-Type", "multipart/form-data; boundary=x"))
+		w := h.do(access.RoleAdmin, http.MethodPut, "/v2/cluster-providers/cp/clusters/one", form,
+			header("Content-Type", "multipart/form-data; boundary=x"))
 		require.Equal(t, http.StatusOK, w.Code, "%s: %s", name, w.Body)
 		w = h.do(access.RoleAdmin, http.MethodPost, "/v1/allocations", allocations[name])
 		require.Equal(t, http.StatusAccepted, w.Code, "%s: %s", name, w.Body)

@@ -39,7 +39,8 @@ func TestLease(t *testing.T) {
 	for i, more := range []string{"podUid=uid-1", "podUid=uid-1&begin=true&fence=" + number(a.Fence), "podUid=uid-1"} {
 		w := h.lease("web-0", more)
 		require.Equal(t, http.StatusOK, w.Code, w.Body)
-		require.Equal(t, wire.Lease{ClusterID: a.ClusterID, DurationMs: 300_000, Fence: a.Fence, Begun: i > 0}, read[wire.Lease](t, w), "without begin=true no lease begins")
+		require.Equal(t, wire.Lease{ClusterID: a.ClusterID, DurationMs: 300_000, Fence: a.Fence, Begun: i > 0}, read[wire.Lease](t, w),
+			"without begin=true no lease begins")
 	}
 	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 60_000}}})
 	require.Equal(t, int64(240_000), status().LeaseEndsInMs)
@@ -127,7 +128,9 @@ func TestWatermarks(t *testing.T) {
 	}
 	h.held("web-0", "uid-1", 2)
 	first := read[wire.Allocation](t, ask("uid-1"))
-	require.Equal(t, wire.SlashingProtection{GenesisValidatorsRoot: fmt.Sprintf("0x%x", chain.GenesisValidatorsRoot[:]), SecondsPerSlot: 12, SlotsPerEpoch: 32},
+	require.Equal(t, wire.SlashingProtection{
+		GenesisValidatorsRoot: fmt.Sprintf("0x%x", chain.GenesisValidatorsRoot[:]), SecondsPerSlot: 12, SlotsPerEpoch: 32,
+	},
 		first.SlashingProtection, "no earlier holder")
 	require.Equal(t, http.StatusAccepted, ask("uid-2").Code)
 	h.release("default", "web-0", first.Fence, "&podUid=uid-1&confirmStopped=true")
@@ -138,7 +141,8 @@ func TestWatermarks(t *testing.T) {
 	proven := time.UnixMilli(h.node.View().Key(unhex(t, first.Keys[0])).GetProvenWallMs())
 	require.Equal(t, proven.Unix()/12+2, again.SlashingProtection.Slot)
 
-	requireProblem(t, seeded(t).post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 1, SlashingProtection: true}, ""),
+	requireProblem(t,
+		seeded(t).post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 1, SlashingProtection: true}, ""),
 		409, problem.NoWatermarks, "")
 }
 

@@ -60,17 +60,22 @@ func TestMembershipChanges(t *testing.T) {
 		"the-admin: promote n4-00000000", `the-admin: transfer "node-b"`,
 	}, m.asked)
 	require.Contains(t, h.log.String(), "members changed")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/cluster/members", `{}`), http.StatusBadRequest, problem.InvalidField, "raft")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/cluster/members/x?force=maybe", ""), http.StatusBadRequest, problem.InvalidField, "force")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/cluster/members", `{}`), http.StatusBadRequest, problem.InvalidField,
+		"raft")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/cluster/members/x?force=maybe", ""), http.StatusBadRequest,
+		problem.InvalidField, "force")
 }
 
 // Every reason has its type, and so has an unknown outcome.
 func TestRejectedMembershipChanges(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error]problem.Kind{
-		node.MembershipErrorf(node.NotMember, "x"): problem.NotFound, node.MembershipErrorf(node.QuorumAtRisk, "x"): problem.QuorumAtRisk, node.MembershipErrorf(node.LessTolerant, "x"): problem.LessTolerant,
-		node.MembershipErrorf(node.CannotJoin, "x"): problem.CannotJoin, node.MembershipErrorf(node.NotCaughtUp, "x"): problem.NotCaughtUp, node.MembershipErrorf(node.CannotLead, "x"): problem.TransferFailed,
-		node.MembershipErrorf(node.MembersBusy, "x"): problem.MembersBusy, fmt.Errorf("y: %w", node.ErrUnknownOutcome): problem.OutcomeUnknown, node.ErrNotLeader: problem.NoLeader,
+		node.MembershipErrorf(node.NotMember, "x"): problem.NotFound, node.MembershipErrorf(node.QuorumAtRisk, "x"): problem.QuorumAtRisk,
+		node.MembershipErrorf(node.LessTolerant, "x"): problem.LessTolerant,
+		node.MembershipErrorf(node.CannotJoin, "x"):   problem.CannotJoin, node.MembershipErrorf(node.NotCaughtUp, "x"): problem.NotCaughtUp,
+		node.MembershipErrorf(node.CannotLead, "x"):  problem.TransferFailed,
+		node.MembershipErrorf(node.MembersBusy, "x"): problem.MembersBusy, fmt.Errorf("y: %w", node.ErrUnknownOutcome): problem.OutcomeUnknown,
+		node.ErrNotLeader: problem.NoLeader,
 	} {
 		h := newHarness(t, func(c *api.Config) { c.Operation.Members = &fakeMembers{err: err} })
 		w := h.do(access.RoleAdmin, http.MethodDelete, "/v1/cluster/members/n4-00000000", "")

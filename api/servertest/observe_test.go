@@ -60,7 +60,8 @@ func TestSpanOfARequest(t *testing.T) {
 	h := seeded(t, func(c *api.Config) {
 		c.HTTP.Tracer = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
 	})
-	h.post(bodyOfPod("web-0"), "", header("X-Request-Id", "r1"), header("traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"))
+	h.post(bodyOfPod("web-0"), "", header("X-Request-Id", "r1"),
+		header("traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"))
 	require.Len(t, spans.Ended(), 1)
 	span := spans.Ended()[0]
 	require.Equal(t, "POST /v1/allocations", span.Name())

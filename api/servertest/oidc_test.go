@@ -125,8 +125,9 @@ func TestFailedOIDCSignInIsExplained(t *testing.T) {
 	fails(o.do("", http.MethodGet, "/v1/session/oidc", ""), "oidc-unavailable", "discover --oidc-issuer")
 
 	for text, want := range map[string]string{
-		`{"role":"admin"}`: "matches everybody", `{"group":"g","role":"pod"}`: "must be admin", `{"group":"g","role":"admin","namespace":["a"]}`: "namespace",
-		`{"group":"g ","role":"admin"}`: "remove the spaces",
+		`{"role":"admin"}`: "matches everybody", `{"group":"g","role":"pod"}`: "must be admin",
+		`{"group":"g","role":"admin","namespace":["a"]}`: "namespace",
+		`{"group":"g ","role":"admin"}`:                  "remove the spaces",
 	} {
 		require.NoError(t, os.WriteFile(o.roles, []byte(`{"users":[`+text+`]}`), 0o600))
 		_, err := access.OpenUserRoles(o.roles, nil)

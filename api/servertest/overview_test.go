@@ -83,7 +83,8 @@ func TestAttentionToDeposits(t *testing.T) {
 		h.needs("deposits-waiting")
 		h.node.deposit("chain-unreachable", "for a moment")
 		h.needs("")
-		h.setFunds("insufficient-funds", &fsmpb.Funds{BalanceWei: "0", InFlightWei: "0", WaitingWei: "1", Waiting: 25, MissingWei: "118820000000000000001"})
+		h.setFunds("insufficient-funds",
+			&fsmpb.Funds{BalanceWei: "0", InFlightWei: "0", WaitingWei: "1", Waiting: 25, MissingWei: "118820000000000000001"})
 		require.Contains(h, h.needs("funds-low")[0].Action, "118.83 ETH to 0xa3f44f")
 		h.pass(time.Hour)
 		require.Len(h, h.needs("funds-low pod-waiting", h.limited(access.RoleViewer, []string{"default"}, nil)), 21)
@@ -112,9 +113,14 @@ func TestAttentionToKeys(t *testing.T) {
 		require.Equal(h, 204, h.do(access.RoleOperator, http.MethodDelete, fmt.Sprint("/v1/allocations/default/web?fence=", a.Fence), "").Code)
 		h.needs("")
 		h.pass(2 * time.Minute)
-		require.Equal(h, "keysteward release --confirm-stopped --namespace default --pod web --pod-uid u1", h.needs("quarantine-unproven")[0].Command)
+		require.Equal(h, "keysteward release --confirm-stopped --namespace default --pod web --pod-uid u1",
+			h.needs("quarantine-unproven")[0].Command)
 		h.node.AdoptKey(testSeed(), 9)
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{Pubkeys: pubkeys(0, 1), Reason: fsm.RetiredSlashed, Detail: "seen", Force: true}}})
+		h.node.Must(&fsmpb.Command{
+			Body: &fsmpb.Command_RetireKeys{
+				RetireKeys: &fsmpb.RetireKeys{Pubkeys: pubkeys(0, 1), Reason: fsm.RetiredSlashed, Detail: "seen", Force: true},
+			},
+		})
 		h.pass(2 * time.Minute) // the allocation has changed
 		h.needs("validator-slashed quarantine-unproven keys-unconfirmed")
 		h.needs("validator-slashed quarantine-unproven", own)
@@ -142,8 +148,12 @@ func TestAttentionToClouds(t *testing.T) {
 		h.needs("cloud-waiting")
 		h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_DENIED, because("denied", "by policy"))
 		failed := h.needs("cloud-failed")
-		for cluster, health := range map[string]*fsmpb.ClusterHealth{"one": {Code: "unreachable"}, "two": {ExpiresWallMs: time.Now().Add(time.Hour).UnixMilli()}} {
-			h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{Provider: "cp", Cluster: cluster, Health: health}}})
+		for cluster, health := range map[string]*fsmpb.ClusterHealth{
+			"one": {Code: "unreachable"}, "two": {ExpiresWallMs: time.Now().Add(time.Hour).UnixMilli()},
+		} {
+			h.node.Must(&fsmpb.Command{
+				Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{Provider: "cp", Cluster: cluster, Health: health}},
+			})
 		}
 		h.pass(time.Minute)
 		h.needs("kubernetes-credential cloud-failed kubernetes-cluster")
@@ -177,13 +187,17 @@ func TestAttentionToMembers(t *testing.T) {
 		h.needs("")
 		o, limited := h.overview(), h.limited(access.RoleViewer, []string{"team"}, nil)
 		require.Equal(h, wire.DutyHour{Start: began, Signed: 10, Missed: 2}, o.Duties.Hours[23])
-		require.Equal(h, []any{1, "v2", wire.MemberStateUnknown}, []any{o.Cluster.FailureTolerance, o.Cluster.Members[1].Version, o.Cluster.Members[2].State})
-		require.Equal(h, wire.MemberFigures{ID: "node-b", Name: "node-b", Voter: true, State: wire.MemberStateInSync, Lag: 10}, h.overview(limited).Cluster.Members[1])
+		require.Equal(h, []any{1, "v2", wire.MemberStateUnknown},
+			[]any{o.Cluster.FailureTolerance, o.Cluster.Members[1].Version, o.Cluster.Members[2].State})
+		require.Equal(h, wire.MemberFigures{ID: "node-b", Name: "node-b", Voter: true, State: wire.MemberStateInSync, Lag: 10},
+			h.overview(limited).Cluster.Members[1])
 
 		h.node.follow("node-b", "https://b.example:7400")
 		second.Store(&overview.Report{
-			ID: "node-b", CertificateWarning: "tomorrow", Failing: map[string]string{"unsealed": "no key", "disk": "full", "audit-file": "read-only"},
-			Backups: wire.Backups{Failures: 1}, Conflicts: []overview.Conflict{{Namespace: "team", Pod: "debug", UID: "u", First: time.Now(), Last: time.Now()}},
+			ID: "node-b", CertificateWarning: "tomorrow",
+			Failing:   map[string]string{"unsealed": "no key", "disk": "full", "audit-file": "read-only"},
+			Backups:   wire.Backups{Failures: 1},
+			Conflicts: []overview.Conflict{{Namespace: "team", Pod: "debug", UID: "u", First: time.Now(), Last: time.Now()}},
 		})
 		h.pass(3 * time.Second)
 		h.needs("signature-refused backup-failing member-disk")
@@ -225,7 +239,9 @@ func TestAttentionToStakes(t *testing.T) {
 func TestAttentionToBeaconNodes(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		own := overview.Report{ID: "node-a", BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Detail: "refused"}, {Host: "b:5052", Syncing: true}}}
+		own := overview.Report{
+			ID: "node-a", BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Detail: "refused"}, {Host: "b:5052", Syncing: true}},
+		}
 		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
 		go reports.Run(h.Context(), h.node.Status)

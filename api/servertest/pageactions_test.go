@@ -92,7 +92,8 @@ func TestPageSignIn(t *testing.T) {
 		cookie, _, _ = strings.Cut(w.Header().Get("Set-Cookie"), ";")
 	}
 	from := func(site string) int {
-		return h.do("", http.MethodPost, "/actions/withdraw?object=default/web", "seen=uid-1", asForm, header("Cookie", cookie), header("Sec-Fetch-Site", site)).Code
+		return h.do("", http.MethodPost, "/actions/withdraw?object=default/web", "seen=uid-1", asForm, header("Cookie", cookie),
+			header("Sec-Fetch-Site", site)).Code
 	}
 	require.Equal(t, http.StatusForbidden, from("same-site"))
 	require.Equal(t, http.StatusSeeOther, from("same-origin"))
@@ -103,7 +104,8 @@ func TestPageSignIn(t *testing.T) {
 		require.Empty(t, w.Header().Get("Set-Cookie"))
 		require.NotContains(t, w.Body.String()+h.log.String(), "kst_wrong")
 	}
-	require.Contains(t, h.do("", http.MethodGet, "/sign-in", "", certified(access.RoleViewer)).Body.String(), "Continue with client certificate")
+	require.Contains(t, h.do("", http.MethodGet, "/sign-in", "", certified(access.RoleViewer)).Body.String(),
+		"Continue with client certificate")
 	require.NotEmpty(t, h.do("", http.MethodPost, "/sign-in", "next=", asForm, certified(access.RoleViewer)).Header().Get("Set-Cookie"))
 }
 

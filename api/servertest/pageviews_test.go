@@ -75,7 +75,9 @@ func TestPageListsEveryRowOnce(t *testing.T) {
 	for i := range n {
 		h.in([]string{"a", "a-b"}[i%2], fmt.Sprint("web-", i), 1)
 	}
-	for target, kind := range map[string]string{"/assignments": "pod", "/assignments?by=key": "key", "/assignments?by=key&q=web": "key", "/ui/deposits": "deposit"} {
+	for target, kind := range map[string]string{
+		"/assignments": "pod", "/assignments?by=key": "key", "/assignments?by=key&q=web": "key", "/ui/deposits": "deposit",
+	} {
 		rows := h.pageRows(kind, target)
 		require.Len(t, rows, n, target)
 		slices.Sort(rows)
@@ -92,14 +94,19 @@ func TestPageSearch(t *testing.T) {
 	free := h.held("gone", "uid-2", 1)
 	h.release("default", "gone", free.Fence, "")
 	held := h.node.View().Allocation("default", "teku")
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{
-		{Pubkey: held.GetKeys()[1], Status: "active_ongoing", Index: 4711, EffectiveBalanceGwei: 32e9},
-	}}}})
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{
-		{Kind: fsmpb.PodObservation_KIND_SEEN, Pod: held.GetPod(), Fence: held.GetFence(), Node: "=Worker()"},
-	}}}})
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+		Validators: []*fsmpb.Validator{{Pubkey: held.GetKeys()[1], Status: "active_ongoing", Index: 4711, EffectiveBalanceGwei: 32e9}},
+	}}})
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{
+		KubernetesUid: "k",
+		Pods: []*fsmpb.PodObservation{
+			{Kind: fsmpb.PodObservation_KIND_SEEN, Pod: held.GetPod(), Fence: held.GetFence(), Node: "=Worker()"},
+		},
+	}}})
 	key := a.Keys[1]
-	for _, q := range []string{" TEKU ", "default/", "uid-1", "worker", "4711", key, key[:7], strings.ToUpper(key[2:]), key[:8] + "…" + key[92:]} {
+	for _, q := range []string{
+		" TEKU ", "default/", "uid-1", "worker", "4711", key, key[:7], strings.ToUpper(key[2:]), key[:8] + "…" + key[92:],
+	} {
 		require.Equal(t, []string{"default/teku"}, h.pageRows("pod", "/assignments?q="+url.QueryEscape(q)), q)
 	}
 	for _, query := range []string{"q=471", "q=0", "q=0x", "q=teku&ns=staging", "state=waiting", "q=" + key + "0"} {
@@ -108,7 +115,9 @@ func TestPageSearch(t *testing.T) {
 	require.Equal(t, []string{free.Keys[0][2:18]}, h.pageRows("key", "/assignments?q="+free.Keys[0]), "a key without a pod")
 	_, lines, _ := strings.Cut(h.get("/assignments.csv?q=4711").Body.String(), "\n")
 	require.Equal(t, key+",assigned,default,teku,'=Worker(),4711,active_ongoing,32000000000,\n", lines)
-	for _, target := range []string{"/assignments?q=teku", "/ui/activity?after=-1", "/ui/assignments?by=key&after=x", "/ui/clouds?q=" + strings.Repeat("a", 9000)} {
+	for _, target := range []string{
+		"/assignments?q=teku", "/ui/activity?after=-1", "/ui/assignments?by=key&after=x", "/ui/clouds?q=" + strings.Repeat("a", 9000),
+	} {
 		require.Equal(t, http.StatusBadRequest, h.get(target).Code)
 	}
 }

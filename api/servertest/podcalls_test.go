@@ -42,7 +42,8 @@ func TestPodRequestsItsKeys(t *testing.T) {
 	a := read[wire.Allocation](t, w)
 	require.Equal(t, []string{"default", "web", "uid-1"}, []string{a.Namespace, a.Pod, a.PodUID}, "as Kubernetes says")
 	by := h.lastCaller()
-	require.Equal(t, []string{"default/web", "pod", "pod", "uid-1 of system:serviceaccount:default:", "192.0.2.1"}, []string{by.GetName(), by.GetRole(), by.GetMethod(), by.GetCredential(), by.GetRemote()})
+	require.Equal(t, []string{"default/web", "pod", "pod", "uid-1 of system:serviceaccount:default:", "192.0.2.1"},
+		[]string{by.GetName(), by.GetRole(), by.GetMethod(), by.GetCredential(), by.GetRemote()})
 
 	for _, body := range []string{
 		`{"keys":2,"namespace":"other"}`, `{"keys":2,"pod":"db"}`, `{"keys":2,"podUid":"uid-2"}`,
@@ -52,8 +53,10 @@ func TestPodRequestsItsKeys(t *testing.T) {
 		requireProblem(t, h.postAs(web, body), http.StatusForbidden, problem.Forbidden, "")
 		require.Equal(t, proposals, h.node.proposals(), body)
 	}
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"keys":2}`), http.StatusBadRequest, problem.InvalidField, "namespace")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"keys":2,"namespace":"default","pod":"web"}`), http.StatusBadRequest, problem.InvalidField, "podUid")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"keys":2}`), http.StatusBadRequest,
+		problem.InvalidField, "namespace")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"keys":2,"namespace":"default","pod":"web"}`),
+		http.StatusBadRequest, problem.InvalidField, "podUid")
 }
 
 func TestPodSeesItsOwnOnly(t *testing.T) {
@@ -81,7 +84,8 @@ func TestPodReleasesItsKeys(t *testing.T) {
 	h := asPod(t)
 	a := h.held("web", "uid-1", 1)
 	release := func(token, name, more string) *httptest.ResponseRecorder {
-		return h.do("", http.MethodDelete, fmt.Sprintf("/v1/allocations/default/%s?fence=%d%s", name, a.Fence, more), "", bearing(podToken(token)))
+		return h.do("", http.MethodDelete, fmt.Sprintf("/v1/allocations/default/%s?fence=%d%s", name, a.Fence, more),
+			"", bearing(podToken(token)))
 	}
 	proposals := h.node.proposals()
 	requireProblem(t, release("db", "web", ""), http.StatusForbidden, problem.Forbidden, "")

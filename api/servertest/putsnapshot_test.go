@@ -78,7 +78,9 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 	to, _, _ := restorable(t)
 	to.node.Machine = fsm.New()
 	to.node.Index = 0
-	_, err := to.node.Apply(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "node-a", NewClusterId: "cluster-2"}}})
+	_, err := to.node.Apply(&fsmpb.Command{
+		Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "node-a", NewClusterId: "cluster-2"}},
+	})
 	require.NoError(t, err)
 	to.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
 	p := requireProblem(t, to.restore(file, "?replaceCluster=cluster-9"), http.StatusConflict, problem.OtherCluster, "")
@@ -132,7 +134,8 @@ func TestInvalidRestoresAreRejected(t *testing.T) {
 		require.Empty(t, left, name)
 	}
 	h.change(func(c *api.Config) { c.Operation.Seal = v })
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/snapshot", "{}"), http.StatusUnsupportedMediaType, problem.UnsupportedMedia, "Content-Type")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/snapshot", "{}"), http.StatusUnsupportedMediaType, problem.UnsupportedMedia,
+		"Content-Type")
 }
 
 // An unknown outcome is reported; staged data is removed if possible.
@@ -182,7 +185,9 @@ func TestRestoreOnAFollower(t *testing.T) {
 	h, v, folder := restorable(t)
 	_, file := h.snapshot(v, "/v1/snapshot")
 	h.node.follow("node-b", "https://b.example:7400")
-	r := httptest.NewRequestWithContext(context.Background(), http.MethodPut, "/v1/snapshot?forceOlder=true", &untouched{T: t, Reader: bytes.NewReader(file)}) //nolint:usetesting // as h.do has it
+	//nolint:usetesting // as h.do has it
+	r := httptest.NewRequestWithContext(context.Background(), http.MethodPut,
+		"/v1/snapshot?forceOlder=true", &untouched{T: t, Reader: bytes.NewReader(file)})
 	r.Header.Set("Authorization", "Bearer "+h.tokens[access.RoleAdmin])
 	w := httptest.NewRecorder()
 	h.server.Handler().ServeHTTP(w, r)

@@ -36,11 +36,16 @@ func TestProofByWitness(t *testing.T) {
 		rest          time.Duration
 		want          *fsmpb.Proof
 	}{
-		"none":               {validators.WitnessNone, "", 0, &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER, By: "the-operator"}},
-		"none, confirmed":    {validators.WitnessNone, "&podUid=uid-1&confirmStopped=true", time.Minute, &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "the-operator"}},
-		"operator":           {validators.WitnessOperator, "", time.Minute, nil},
-		"operator, no":       {validators.WitnessOperator, "&confirmStopped=false", 0, nil},
-		"operator confirmed": {validators.WitnessOperator, "&podUid=uid-1&confirmStopped=true", 0, &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "the-operator"}},
+		"none": {validators.WitnessNone, "", 0, &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER, By: "the-operator"}},
+		"none, confirmed": {
+			validators.WitnessNone, "&podUid=uid-1&confirmStopped=true", time.Minute,
+			&fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "the-operator"},
+		},
+		"operator":     {validators.WitnessOperator, "", time.Minute, nil},
+		"operator, no": {validators.WitnessOperator, "&confirmStopped=false", 0, nil},
+		"operator confirmed": {
+			validators.WitnessOperator, "&podUid=uid-1&confirmStopped=true", 0, &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "the-operator"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

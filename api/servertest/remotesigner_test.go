@@ -74,8 +74,10 @@ func TestRemoteKeysHaveNoKeystores(t *testing.T) {
 		return h.post(body, "")
 	}
 	_, recipient := newRecipient(t, wire.KEMX25519)
-	requireProblem(t, with(func(r *wire.AllocationRequest) { r.Recipient = recipient }), http.StatusBadRequest, problem.InvalidField, "remoteSigner")
-	requireProblem(t, with(func(r *wire.AllocationRequest) { r.SlashingProtection = true }), http.StatusBadRequest, problem.InvalidField, "remoteSigner")
+	requireProblem(t, with(func(r *wire.AllocationRequest) { r.Recipient = recipient }), http.StatusBadRequest, problem.InvalidField,
+		"remoteSigner")
+	requireProblem(t, with(func(r *wire.AllocationRequest) { r.SlashingProtection = true }), http.StatusBadRequest, problem.InvalidField,
+		"remoteSigner")
 }
 
 func TestPodKeepsItsKindOfKeys(t *testing.T) {

@@ -72,11 +72,16 @@ func TestUnconfirmedRestoreBlocksChanges(t *testing.T) {
 	require.Contains(t, h.get("/metrics").Body.String(), `keysteward_restore_missing{code="seed-search"} 1`)
 
 	const confirm = "/v1/restore/confirm"
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, confirm, `{"number":1,"validatorsStopped":true}`), http.StatusForbidden, problem.Forbidden, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":1,"validatorsStopped":false}`), http.StatusBadRequest, problem.InvalidField, "validatorsStopped")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":0,"validatorsStopped":true}`), http.StatusBadRequest, problem.InvalidField, "number")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":2,"validatorsStopped":true}`), http.StatusNotFound, problem.NotFound, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":1,"validatorsStopped":true}`), http.StatusConflict, problem.RestoreIncomplete, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, confirm, `{"number":1,"validatorsStopped":true}`), http.StatusForbidden,
+		problem.Forbidden, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":1,"validatorsStopped":false}`), http.StatusBadRequest,
+		problem.InvalidField, "validatorsStopped")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":0,"validatorsStopped":true}`), http.StatusBadRequest,
+		problem.InvalidField, "number")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":2,"validatorsStopped":true}`), http.StatusNotFound,
+		problem.NotFound, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":1,"validatorsStopped":true}`), http.StatusConflict,
+		problem.RestoreIncomplete, "")
 	const word = `{"number":1,"validatorsStopped":true,"noDeposits":true}`
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, confirm, word).Code)
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, confirm, word).Code, "a repeat")
@@ -88,7 +93,8 @@ func TestUnconfirmedRestoreBlocksChanges(t *testing.T) {
 
 	require.Equal(t, http.StatusUnauthorized, ask().Code, "the confirmation of the restore does not reactivate tokens")
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens/x/confirm", ""), http.StatusBadRequest, problem.InvalidField, "id")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens/0000000000000000/confirm", ""), http.StatusNotFound, problem.NotFound, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens/0000000000000000/confirm", ""), http.StatusNotFound,
+		problem.NotFound, "")
 	back := h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens/"+id+"/confirm", "")
 	require.Equal(t, http.StatusOK, back.Code)
 	require.False(t, read[wire.Token](t, back).Suspended)

@@ -35,8 +35,10 @@ func TestResumeDeposits(t *testing.T) {
 	requireProblem(t, h.do(access.RoleViewer, http.MethodPost, path, body), 403, problem.Forbidden, "")
 	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, fmt.Sprintf(seen, 6)), 409, problem.StaleStop, "")
 	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, fmt.Sprintf(seen, -1)), 400, problem.InvalidField, "nonce")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"chainId":9,"account":"0x07","nonce":7}`), 400, problem.InvalidField, "account")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"chainId":8,"account":"0x0707070707070707070707070707070707070707","nonce":7}`), 404, problem.NotFound, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"chainId":9,"account":"0x07","nonce":7}`), 400,
+		problem.InvalidField, "account")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path,
+		`{"chainId":8,"account":"0x0707070707070707070707070707070707070707","nonce":7}`), 404, problem.NotFound, "")
 	require.True(t, stopped())
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodPost, path, body).Code)
 	require.False(t, stopped())

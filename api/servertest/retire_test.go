@@ -55,7 +55,8 @@ func TestRetireKeyInUse(t *testing.T) {
 	path := "/v1/keys/" + a.Keys[0] + "/retire"
 	p := requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen"}`), http.StatusConflict, problem.KeyInUse, "")
 	require.Contains(t, p.Detail, "held by pod default/web-0")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen","force":false}`), http.StatusConflict, problem.KeyInUse, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen","force":false}`), http.StatusConflict,
+		problem.KeyInUse, "")
 	require.Equal(t, a, read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0")).Allocation, "nothing changed")
 
 	require.Equal(t, http.StatusOK, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen","force":true}`).Code)
@@ -103,7 +104,8 @@ func TestInvalidRetirementsAreRejected(t *testing.T) {
 	}
 	unknown := "/v1/keys/" + fmt.Sprintf("%096x", 1) + "/retire"
 	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, unknown, `{"reason":"x"}`), http.StatusNotFound, problem.NotFound, "")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/keys/0x12/retire", `{"reason":"x"}`), http.StatusBadRequest, problem.InvalidField, "pubkey")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/keys/0x12/retire", `{"reason":"x"}`), http.StatusBadRequest,
+		problem.InvalidField, "pubkey")
 	require.Equal(t, wire.KeyStateHeld, read[wire.Key](t, h.get("/v1/keys/"+a.Keys[0])).State)
 }
 

@@ -162,7 +162,8 @@ func TestVerifySeal(t *testing.T) {
 	found := read[wire.SealVerification](t, h.do(access.RoleOperator, http.MethodPost, "/v1/seal/verify", ""))
 	require.Equal(t, wire.SealVerified{ID: ids["a"], Ok: true}, found.Keys[0])
 	require.False(t, found.Keys[1].Ok, "it was not added yet")
-	requireProblem(t, newHarness(t).do(access.RoleOperator, http.MethodPost, "/v1/seal/verify", ""), http.StatusServiceUnavailable, problem.Sealed, "")
+	requireProblem(t, newHarness(t).do(access.RoleOperator, http.MethodPost, "/v1/seal/verify", ""), http.StatusServiceUnavailable,
+		problem.Sealed, "")
 }
 
 // The number of secrets by data key, after imports and re-encryption.
@@ -175,5 +176,6 @@ func TestSecretsByDataKeyVersion(t *testing.T) {
 	h.propose(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{
 		{Pubkey: make([]byte, 48), Sealed: under(2)},
 	}}}})
-	require.Equal(t, []wire.SealTerm{{Term: 1, Records: 1, Seed: true, Uses: 1}, {Term: 2, Records: 1, ImportedKeys: 1, Uses: 1}}, h.seal().Terms)
+	require.Equal(t, []wire.SealTerm{{Term: 1, Records: 1, Seed: true, Uses: 1}, {Term: 2, Records: 1, ImportedKeys: 1, Uses: 1}},
+		h.seal().Terms)
 }

@@ -60,7 +60,9 @@ func TestSessionEndsWithTimeOrToken(t *testing.T) {
 		revoked, lasting := h.signIn(bearing(token)), h.signIn(bearing(h.tokens[access.RoleAdmin]))
 		short := h.signIn(bearing(h.state("short", access.RoleViewer, time.Now().Add(time.Hour))))
 		h.change() // another node
-		require.Equal(h, wire.Session{Name: "ada", Role: "admin", Method: "token", Namespaces: []string{"team"}, Expires: time.Now().Add(4 * time.Hour).UTC()},
+		require.Equal(h, wire.Session{
+			Name: "ada", Role: "admin", Method: "token", Namespaces: []string{"team"}, Expires: time.Now().Add(4 * time.Hour).UTC(),
+		},
 			read[wire.Session](h.T, h.get("/v1/session", revoked)))
 		require.Equal(h, 401, h.do("", http.MethodPost, "/v1/session", "", lasting).Code, "a session cannot extend itself")
 		require.Equal(h, 403, h.do("", http.MethodPost, "/v1/tokens", "{}", lasting).Code)
@@ -81,15 +83,19 @@ func TestSessionCookie(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, func(c *api.Config) { c.Access.SessionKey = func() ([]byte, error) { return nil, node.ErrSealed } })
 	w := h.do("", http.MethodPost, "/v1/session", "", certified(access.RoleViewer))
-	require.Regexp(t, `^__Host-keysteward-session=[\w-]+; Path=/; Max-Age=3\d{3}; HttpOnly; Secure; SameSite=Strict$`, w.Header().Get("Set-Cookie"))
+	require.Regexp(t, `^__Host-keysteward-session=[\w-]+; Path=/; Max-Age=3\d{3}; HttpOnly; Secure; SameSite=Strict$`,
+		w.Header().Get("Set-Cookie"))
 	require.NotZero(t, read[wire.Session](t, h.get("/v1/session", cookiesOf(w), certified(access.RoleViewer))).Expires)
-	require.Equal(t, 401, h.get("/v1/session", cookiesOf(w), func(r *http.Request) { r.TLS = &tls.ConnectionState{} }).Code, "without its certificate")
+	require.Equal(t, 401, h.get("/v1/session", cookiesOf(w), func(r *http.Request) { r.TLS = &tls.ConnectionState{} }).Code,
+		"without its certificate")
 	require.Contains(t, h.do("", http.MethodDelete, "/v1/session", "").Header().Get("Set-Cookie"), "keysteward-session=; Path=/; Max-Age=0")
 
 	session := h.signIn(bearing(h.tokens[access.RoleViewer]))
 	require.Equal(t, 200, h.get("/v1/session", session).Code, "on a sealed node")
 	for _, length := range []int{19, 23, 51, 99} {
-		require.Equal(t, 401, h.get("/v1/session", session, func(r *http.Request) { r.Header.Set("Cookie", r.Header.Get("Cookie")[:length]) }).Code)
+		require.Equal(t, 401, h.get("/v1/session", session, func(r *http.Request) {
+			r.Header.Set("Cookie", r.Header.Get("Cookie")[:length])
+		}).Code)
 	}
 	h.change(sharedKey)
 	require.Equal(t, 401, h.get("/v1/session", session).Code, "with another key")
@@ -103,7 +109,9 @@ func TestChangesFromOtherOriginsAreRejected(t *testing.T) {
 		return h.do("", http.MethodDelete, "/v2/projects/none", "", options...).Code
 	}
 	for _, as := range []requestOption{h.signIn(token), certified(access.RoleOperator)} {
-		for _, from := range []requestOption{header("Sec-Fetch-Site", "cross-site"), header("Sec-Fetch-Site", "same-site"), header("Origin", "http://example.com:81")} {
+		for _, from := range []requestOption{
+			header("Sec-Fetch-Site", "cross-site"), header("Sec-Fetch-Site", "same-site"), header("Origin", "http://example.com:81"),
+		} {
 			require.Equal(t, 403, remove(as, from))
 			require.Equal(t, 404, remove(token, from))
 			require.Equal(t, 403, h.do("", http.MethodDelete, "/v1/session", "", from).Code)

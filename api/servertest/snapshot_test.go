@@ -71,7 +71,8 @@ func (h *harness) requireOnRecord(action, object string) {
 	h.Helper()
 	view := h.node.View()
 	for a := range view.Audit(view.Meta().GetNextAudit()) {
-		require.Equal(h, []string{"the-admin", action, object, "done"}, []string{a.GetCaller().GetName(), a.GetAction(), a.GetObject(), a.GetOutcome()})
+		require.Equal(h, []string{"the-admin", action, object, "done"},
+			[]string{a.GetCaller().GetName(), a.GetAction(), a.GetObject(), a.GetOutcome()})
 		require.NotEmpty(h, a.GetRequestId())
 		return
 	}
@@ -137,7 +138,8 @@ func TestSnapshotOfASealedNode(t *testing.T) {
 	h := seeded(t)
 	h.sealer.seal("no key")
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot", ""), http.StatusServiceUnavailable, problem.Sealed, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot?consistency=stale", ""), http.StatusServiceUnavailable, problem.Sealed, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot?consistency=stale", ""), http.StatusServiceUnavailable,
+		problem.Sealed, "")
 }
 
 func (h *harness) snapshotRequest(method string) *http.Request {

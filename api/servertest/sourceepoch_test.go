@@ -20,7 +20,8 @@ func TestWatermarkHasTheJustifiedEpoch(t *testing.T) {
 			c.Validators.JustifiedEpoch = func(context.Context, uint64) (uint64, error) { return 7, failure }
 		})
 		h.held("web-0", "uid-1", 1)
-		a := read[wire.Allocation](t, h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, SlashingProtection: true}, ""))
+		a := read[wire.Allocation](t,
+			h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, SlashingProtection: true}, ""))
 		require.Equal(t, want, a.SlashingProtection.SourceEpoch)
 	}
 }

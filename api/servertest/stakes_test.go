@@ -104,13 +104,19 @@ func ignoreRequest(h *harness) {
 	}
 	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PlanStakeChange{PlanStakeChange: change}})
 	tx := make([]byte, 32)
-	attempt := &fsmpb.Attempt{Nonce: h.node.View().Account(change.GetChainId(), change.GetAccount()).GetNextNonce(), TxHash: tx, Raw: []byte{1}}
+	attempt := &fsmpb.Attempt{
+		Nonce: h.node.View().Account(change.GetChainId(), change.GetAccount()).GetNextNonce(), TxHash: tx, Raw: []byte{1},
+	}
 	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_SignStakeChange{SignStakeChange: &fsmpb.SignStakeChange{Id: "x", Attempt: attempt}}})
 	for _, step := range []struct {
 		outcome *fsmpb.FinishStakeChange
 		want    string
 	}{
-		{&fsmpb.FinishStakeChange{From: fsmpb.StakeChange_STATE_PENDING, To: fsmpb.StakeChange_STATE_FINAL, Verdict: fsmpb.Verdict_VERDICT_AWAITED}, "final awaited"},
+		{
+			&fsmpb.FinishStakeChange{
+				From: fsmpb.StakeChange_STATE_PENDING, To: fsmpb.StakeChange_STATE_FINAL, Verdict: fsmpb.Verdict_VERDICT_AWAITED,
+			}, "final awaited",
+		},
 		{&fsmpb.FinishStakeChange{From: fsmpb.StakeChange_STATE_FINAL, Verdict: fsmpb.Verdict_VERDICT_IGNORED}, "failed ignored"},
 	} {
 		step.outcome.Id, step.outcome.TxHash = "x", tx

@@ -49,7 +49,8 @@ func TestRevokedTokenIsRejected(t *testing.T) {
 	require.NotContains(t, w.Body.String(), hex.EncodeToString(hash[:]), "not even the hash is shown")
 	require.Equal(t, http.StatusOK, ask())
 	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body).Code, "it may be repeated")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", strings.Replace(body, "viewer", "admin", 1)), http.StatusConflict, problem.TokenExists, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", strings.Replace(body, "viewer", "admin", 1)),
+		http.StatusConflict, problem.TokenExists, "")
 
 	list := read[wire.TokenList](t, h.do(access.RoleAdmin, http.MethodGet, "/v1/tokens", ""))
 	require.Equal(t, []wire.Token{made}, list.Tokens)
@@ -101,7 +102,9 @@ func TestTokensExpireByTheClock(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "tokens.json")
 		inFile, hash := access.NewToken()
 		expires := time.Now().Add(time.Minute)
-		text, err := json.Marshal(map[string]any{"tokens": []any{map[string]any{"name": "a", "role": access.RoleViewer, "sha256": hash, "expires": expires}}})
+		text, err := json.Marshal(map[string]any{
+			"tokens": []any{map[string]any{"name": "a", "role": access.RoleViewer, "sha256": hash, "expires": expires}},
+		})
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(file, text, 0o600))
 		tokens, err := access.OpenTokens(file, nil)
@@ -128,7 +131,8 @@ func TestLimitedCallersSeeTheirOwn(t *testing.T) {
 	require.Equal(t, http.StatusAccepted, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", body).Code)
 	h.node.finish()
 	theirs := read[wire.Allocation](t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", body))
-	require.Equal(t, http.StatusAccepted, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"namespace":"third","pod":"x","podUid":"u3","keys":1}`).Code)
+	require.Equal(t, http.StatusAccepted,
+		h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"namespace":"third","pod":"x","podUid":"u3","keys":1}`).Code)
 	h.node.generate()
 
 	limited := bearing(h.state("limited", access.RoleViewer, time.Time{}, "default", "third"))
@@ -160,7 +164,8 @@ func TestLimitedCallersSeeTheirOwn(t *testing.T) {
 		w := h.do("", http.MethodGet, path+theirs.Keys[0], "", limited)
 		requireProblem(t, w, http.StatusNotFound, problem.NotFound, "")
 	}
-	require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete, "/v1/allocations/default/web?fence="+strconv.FormatInt(ours.Fence, 10), "").Code)
+	require.Equal(t, http.StatusNoContent,
+		h.do(access.RoleOperator, http.MethodDelete, "/v1/allocations/default/web?fence="+strconv.FormatInt(ours.Fence, 10), "").Code)
 	require.NoError(t, json.Unmarshal([]byte(get("/v1/keys")), &keys))
 	require.Len(t, keys.Keys, 1, "one is free, the other went to the waiting pod")
 	require.Equal(t, "third", keys.Keys[0].Holder.Namespace)

@@ -22,7 +22,8 @@ func withTwoClouds(t *testing.T) *harness {
 	h.node.RaiseFeatureLevel()
 	h.withCloud()
 	h.ready()
-	h.made("/v2/projects/p/logical-clouds", `{"metadata":{"name":"other"},"spec":{"namespace":"o","user":{"userName":"jane"},"users":["joe"]}}`)
+	h.made("/v2/projects/p/logical-clouds",
+		`{"metadata":{"name":"other"},"spec":{"namespace":"o","user":{"userName":"jane"},"users":["joe"]}}`)
 	return h
 }
 
@@ -38,7 +39,9 @@ func (h *harness) userToken(by access.Role, below, fields string) string {
 func TestUserGetsOnlyItsKubeconfig(t *testing.T) {
 	t.Parallel()
 	h := withTwoClouds(t)
-	for _, token := range []string{h.userToken(access.RoleOperator, cloudUnderTest, ""), h.userToken(access.RoleAdmin, "/v1", `,"projects":["p"]`)} {
+	for _, token := range []string{
+		h.userToken(access.RoleOperator, cloudUnderTest, ""), h.userToken(access.RoleAdmin, "/v1", `,"projects":["p"]`),
+	} {
 		as := bearing(token)
 		requireDecision(t, false, h.do("", http.MethodGet, "/v2/projects/q/logical-clouds/other/kubeconfig", "", as), "another project")
 		loaded(t, h.do("", http.MethodGet, cloudUnderTest+"/kubeconfig", "", as))
@@ -58,11 +61,13 @@ func TestUserGetsOnlyItsKubeconfig(t *testing.T) {
 func TestUserDoesNotGetTheDefaultUsersKey(t *testing.T) {
 	t.Parallel()
 	h := withTwoClouds(t)
-	h.do(access.RoleOperator, http.MethodPut, cloudUnderTest, `{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"},"users":["joe"]}}`)
+	h.do(access.RoleOperator, http.MethodPut, cloudUnderTest,
+		`{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"},"users":["joe"]}}`)
 	h.act("update")
 	joe := bearing(h.userToken(access.RoleOperator, cloudUnderTest, `,"user":"joe"`))
 	for query, want := range map[string]int{"": http.StatusAccepted, "?user=": http.StatusAccepted, "?user=jane": http.StatusForbidden} {
-		require.Equal(t, want, h.do("", http.MethodGet, cloudUnderTest+"/kubeconfig"+query, "", joe).Code, "only jane has a certificate yet: %q", query)
+		require.Equal(t, want, h.do("", http.MethodGet, cloudUnderTest+"/kubeconfig"+query, "", joe).Code, "only jane has a certificate yet: %q",
+			query)
 	}
 }
 
@@ -97,7 +102,8 @@ func TestUserTokensThatAreRejected(t *testing.T) {
 	const tokens = cloudUnderTest + "/tokens"
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, tokens, body(`"role":"user"`)), http.StatusConflict, problem.FeatureLevel, "")
 	h.node.RaiseFeatureLevel()
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, tokens, body(`"role":"user","user":"eve"`)), http.StatusNotFound, problem.NotFound, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, tokens, body(`"role":"user","user":"eve"`)), http.StatusNotFound,
+		problem.NotFound, "")
 	for fields, path := range map[string]string{
 		`"role":"admin"`: tokens, `"role":"user","projects":["q"]`: tokens, `"role":"user"`: "/v1/tokens",
 		`"role":"operator","projects":["p"],"cloud":"c"`: "/v1/tokens", `"role":"user","projects":["p"],"user":"jane"`: "/v1/tokens",

@@ -88,8 +88,9 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, config *tls.Config)
 		return fmt.Errorf("listen on %s for validator clients: %w", ln.Addr(), httpserver.ErrPlainHTTP)
 	}
 	server := &http.Server{
-		Handler: s, ReadHeaderTimeout: headerTimeout, ReadTimeout: bodyTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: httpserver.MaxHeaderBytes,
-		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
+		Handler: s, ReadHeaderTimeout: headerTimeout, ReadTimeout: bodyTimeout, IdleTimeout: idleTimeout,
+		MaxHeaderBytes: httpserver.MaxHeaderBytes,
+		ErrorLog:       slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	if s.cfg.MaxConnections > 0 {
 		ln = httpserver.LimitConnections(server, ln, s.cfg.MaxConnections)

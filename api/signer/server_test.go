@@ -80,7 +80,9 @@ func newHarness(t *testing.T) *harness {
 	state.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
 	for _, b := range []byte{0xaa, 0xcc} {
 		key := bytes.Repeat([]byte{b}, 48)
-		state.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{0, 0, 0, 1, 1}}}}}})
+		state.Must(&fsmpb.Command{
+			Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{0, 0, 0, 1, 1}}}}},
+		})
 		state.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
 			Pubkey: key, Fence: state.View().Key(key).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 		}}})
@@ -106,14 +108,18 @@ func newHarness(t *testing.T) *harness {
 	require.NoError(t, err)
 	pods, err := access.ParsePodRules([]string{"*/*"}, 10)
 	require.NoError(t, err)
-	gate, err := access.NewGate(access.Config{Tokens: tokens, PodTokens: hangingKubernetes{}, Pods: pods}, state.View, prometheus.NewRegistry())
+	gate, err := access.NewGate(access.Config{Tokens: tokens, PodTokens: hangingKubernetes{}, Pods: pods}, state.View,
+		prometheus.NewRegistry())
 	require.NoError(t, err)
 	h.state, h.gate = state, gate
-	h.server = New(Config{Signer: h.signer, Holders: gate.Holders(), Network: message.Network{SlotsPerEpoch: 32}, Logger: slog.New(slog.DiscardHandler)})
+	h.server = New(Config{
+		Signer: h.signer, Holders: gate.Holders(), Network: message.Network{SlotsPerEpoch: 32}, Logger: slog.New(slog.DiscardHandler),
+	})
 	return h
 }
 
-const syncMessage = `{"type":"SYNC_COMMITTEE_MESSAGE","fork_info":{"fork":{"previous_version":"0x00000001","current_version":"0x00000001","epoch":"1"},` +
+const syncMessage = `{"type":"SYNC_COMMITTEE_MESSAGE","fork_info":{"fork":{"previous_version":"0x00000001",` +
+	`"current_version":"0x00000001","epoch":"1"},` +
 	`"genesis_validators_root":"0x04700007fabc8282644aed6d1c7c9e21d38a03a0c4ba193f3afe428824b3a673"},` +
 	`"sync_committee_message":{"beacon_block_root":"0xb2eedb01adbd02c828d5eec09b4c70cbba12ffffba525ebf48aca33028e8ad89","slot":"32"}}`
 
@@ -163,10 +169,12 @@ func TestStatusCodes(t *testing.T) {
 		want      int
 		message   string
 	}{
-		"no JSON":           {heldKey, "{", nil, 400, "incomplete JSON"},
-		"unknown type":      {heldKey, `{"type":"OTHER"}`, nil, 400, "OTHER"},
-		"exit":              {heldKey, `{"type":"VOLUNTARY_EXIT"}`, nil, 400, "keysteward keys exit"},
-		"no payload":        {heldKey, strings.Replace(syncMessage, `"sync_committee_message"`, `"other"`, 1), nil, 500, "sync_committee_message"},
+		"no JSON":      {heldKey, "{", nil, 400, "incomplete JSON"},
+		"unknown type": {heldKey, `{"type":"OTHER"}`, nil, 400, "OTHER"},
+		"exit":         {heldKey, `{"type":"VOLUNTARY_EXIT"}`, nil, 400, "keysteward keys exit"},
+		"no payload": {
+			heldKey, strings.Replace(syncMessage, `"sync_committee_message"`, `"other"`, 1), nil, 500, "sync_committee_message",
+		},
 		"another root":      {heldKey, `{"signingRoot":"0x` + strings.Repeat("00", 32) + `",` + syncMessage[1:], nil, 500, "signingRoot"},
 		"too long":          {heldKey, strings.Repeat(" ", MaxBody+1), nil, 400, "too large"},
 		"no public key":     {"0x12", syncMessage, nil, 404, "96"},

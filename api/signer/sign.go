@@ -70,7 +70,8 @@ func parseKey(text string) (pubkey validator.PublicKey, err error) {
 	digits := strings.ToLower(text)
 	digits = strings.TrimPrefix(digits, "0x")
 	if len(digits) != hex.EncodedLen(len(pubkey)) {
-		return pubkey, fmt.Errorf("%w: a public key has %d hexadecimal digits, not %d", signer.ErrUnknownKey, hex.EncodedLen(len(pubkey)), len(digits))
+		return pubkey, fmt.Errorf("%w: a public key has %d hexadecimal digits, not %d",
+			signer.ErrUnknownKey, hex.EncodedLen(len(pubkey)), len(digits))
 	}
 	if _, err := hex.Decode(pubkey[:], []byte(digits)); err != nil {
 		return pubkey, fmt.Errorf("%w: %w", signer.ErrUnknownKey, err)

@@ -77,8 +77,10 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	var a attempt
 	query := c.Request().URL.Query()
-	if !s.cookies.Read(c.Request(), attemptCookie, &a) || time.Now().After(a.Expires) || subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1 {
-		return s.failed(c, "oidc-failed", errors.New("the sign-in expired, or did not begin in this browser at the host of --oidc-redirect-url")), nil
+	if !s.cookies.Read(c.Request(), attemptCookie, &a) || time.Now().After(a.Expires) ||
+		subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1 {
+		return s.failed(c, "oidc-failed",
+			errors.New("the sign-in expired, or did not begin in this browser at the host of --oidc-redirect-url")), nil
 	}
 	c.SetCookie(access.ExpiredCookie(c.Request(), attemptCookie))
 	if query.Has("error") {

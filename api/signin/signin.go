@@ -21,7 +21,9 @@ func Routes(cfg OIDC, cookies *access.Cookies) []httpserver.Route {
 	s := &service{provider: provider{OIDC: cfg}, cookies: cookies, exchanges: ratelimit.New(2, 50), logLines: ratelimit.New(1, 10)}
 	op := httpserver.NewRoute
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
-	all := httpserver.Access{Rule: access.Rule{Roles: append([]access.Role{access.RolePod, access.RoleUser}, access.Readers.Roles...)}, Object: httpserver.OwnOnly}
+	all := httpserver.Access{
+		Rule: access.Rule{Roles: append([]access.Role{access.RolePod, access.RoleUser}, access.Readers.Roles...)}, Object: httpserver.OwnOnly,
+	}
 	return []httpserver.Route{
 		op(http.MethodGet, "/v1/session", all, httpserver.LocalState, describe),
 		op(http.MethodPost, "/v1/session", readers, httpserver.LocalState, begin),

@@ -53,7 +53,9 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 }
 
 // request proposes the command. It is done if the pod has its keys, or after an error.
-func (s *Service) request(c *httpserver.Call, view *fsm.View, body allocationBody, held bool) (answer httpserver.Answer, done bool, err error) {
+func (s *Service) request(
+	c *httpserver.Call, view *fsm.View, body allocationBody, held bool,
+) (answer httpserver.Answer, done bool, err error) {
 	if a := heldAllocation(view, body); s.signedRecently(view, body, a) {
 		return recentlySigned(view, a), true, nil
 	}
@@ -126,11 +128,12 @@ func (s *Service) ask(c *httpserver.Call, body allocationBody) (fsm.Allocated, e
 		if no := c.Node().View().RefuseSharedUID(body.pod(), sees); no != nil {
 			return fsm.Allocated{}, no
 		}
-		return httpserver.ProposeFor[fsm.Allocated](c, &fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
-			Pod:      body.pod(),
-			Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
-			PoolOnly: s.cfg.PoolOnly,
-		}}})
+		return httpserver.ProposeFor[fsm.Allocated](c,
+			&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
+				Pod:      body.pod(),
+				Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
+				PoolOnly: s.cfg.PoolOnly,
+			}}})
 	}
 	return httpserver.ProposeFor[fsm.Allocated](c, &fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
 		Pod:      body.pod(),

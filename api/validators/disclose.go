@@ -20,7 +20,9 @@ func (s *Service) disclose(ctx context.Context, view *fsm.View, to wire.Recipien
 }
 
 // encryptKeys encrypts the secrets of keys for the recipient, with info for HPKE.
-func (s *Service) encryptKeys(ctx context.Context, view *fsm.View, to wire.Recipient, info []byte, pubkeys [][]byte, fence uint64) (wire.Sealed, error) {
+func (s *Service) encryptKeys(
+	ctx context.Context, view *fsm.View, to wire.Recipient, info []byte, pubkeys [][]byte, fence uint64,
+) (wire.Sealed, error) {
 	named := make([]*fsmpb.Key, len(pubkeys))
 	for i, pubkey := range pubkeys {
 		if named[i] = view.Key(pubkey); named[i] == nil {
@@ -44,7 +46,8 @@ func (s *Service) encryptKeys(ctx context.Context, view *fsm.View, to wire.Recip
 	for i, key := range keys {
 		public := key.PublicKey()
 		if !bytes.Equal(public[:], pubkeys[i]) {
-			return wire.Sealed{}, fmt.Errorf("index %d (imported: %t) gives %s, not key %x", named[i].GetIndex(), named[i].GetImported(), public, pubkeys[i])
+			return wire.Sealed{}, fmt.Errorf("index %d (imported: %t) gives %s, not key %x",
+				named[i].GetIndex(), named[i].GetImported(), public, pubkeys[i])
 		}
 		secrets.Keys = append(secrets.Keys, wire.KeySecret{Pubkey: public.String(), Path: pathOf(named[i]), Secret: key.Bytes()})
 	}

@@ -34,7 +34,8 @@ func (s *Service) previewExit(c *httpserver.Call) (httpserver.Answer, error) {
 }
 
 func errNoBeaconNode() error {
-	return problem.New(problem.NoBeaconNode, "the servers have no beacon node: start them with --beacon-api, or sign the exit only, with its validator index, and submit it elsewhere")
+	return problem.New(problem.NoBeaconNode,
+		"the servers have no beacon node: start them with --beacon-api, or sign the exit only, with its validator index, and submit it elsewhere")
 }
 
 // exitingKey returns the key in the path, in the state of the leader.
@@ -138,7 +139,8 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 		return httpserver.Answer{}, err
 	}
 	if c.Node().View().RestoreOpen() {
-		return httpserver.Answer{}, problem.New(problem.RestoreUnconfirmed, "nothing is signed until the restore is confirmed: run keysteward restore status")
+		return httpserver.Answer{}, problem.New(problem.RestoreUnconfirmed,
+			"nothing is signed until the restore is confirmed: run keysteward restore status")
 	}
 	terms, err := s.termsOfExit(c, chain, validator.PublicKey(key.GetPubkey()), body)
 	if err != nil {
@@ -146,7 +148,10 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 	}
 	index := terms.index
 	exit := beacon.Exit{Epoch: terms.epoch, ValidatorIndex: index}
-	record := &fsmpb.RecordAct{Action: "key.exit", Object: httpserver.Hex(key.GetPubkey()), Detail: fmt.Sprintf("validator %d from epoch %d, signed only", index, exit.Epoch)}
+	record := &fsmpb.RecordAct{
+		Action: "key.exit", Object: httpserver.Hex(key.GetPubkey()),
+		Detail: fmt.Sprintf("validator %d from epoch %d, signed only", index, exit.Epoch),
+	}
 	if body.Submit {
 		record.Detail = fmt.Sprintf("validator %d from epoch %d", index, exit.Epoch)
 	}
@@ -164,7 +169,8 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 		}
 	}
 	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: wire.SignedExit{
-		Pubkey: record.GetObject(), ValidatorIndex: httpserver.Int(index), Epoch: httpserver.Int(exit.Epoch), Signature: exit.Signature.String(), Submitted: body.Submit,
+		Pubkey: record.GetObject(), ValidatorIndex: httpserver.Int(index), Epoch: httpserver.Int(exit.Epoch), Signature: exit.Signature.String(),
+		Submitted: body.Submit,
 	}}, nil
 }
 
@@ -182,7 +188,9 @@ func (s *Service) signRoot(ctx context.Context, key *fsmpb.Key, root [32]byte) (
 }
 
 func (s *Service) recordFailedExit(c *httpserver.Call, record *fsmpb.RecordAct, reason error) {
-	failed := &fsmpb.RecordAct{Action: record.GetAction(), Object: record.GetObject(), Detail: record.GetDetail() + ": " + reason.Error(), Failed: "outcome-unknown"}
+	failed := &fsmpb.RecordAct{
+		Action: record.GetAction(), Object: record.GetObject(), Detail: record.GetDetail() + ": " + reason.Error(), Failed: "outcome-unknown",
+	}
 	if errors.Is(reason, beacon.ErrExitRejected) {
 		failed.Failed = problem.ExitRejected.Name
 	}
@@ -192,7 +200,9 @@ func (s *Service) recordFailedExit(c *httpserver.Call, record *fsmpb.RecordAct, 
 }
 
 // termsOfExit combines the request with what the beacon node says.
-func (s *Service) termsOfExit(c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, body wire.ExitRequest) (terms exitTerms, err error) {
+func (s *Service) termsOfExit(
+	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, body wire.ExitRequest,
+) (terms exitTerms, err error) {
 	given, err := givenForkVersion(chain, body.CapellaForkVersion)
 	if err != nil {
 		return terms, err
@@ -207,7 +217,8 @@ func (s *Service) termsOfExit(c *httpserver.Call, chain *Chain, pubkey validator
 		case given == [4]byte{}:
 			return terms, problem.BadField("capellaForkVersion", "required on a custom network without a beacon node")
 		}
-		return exitTerms{epoch: chain.exitEpoch(time.Now()), index: uint64(*body.ValidatorIndex), version: given}, nil //nolint:gosec // not negative
+		//nolint:gosec // not negative
+		return exitTerms{epoch: chain.exitEpoch(time.Now()), index: uint64(*body.ValidatorIndex), version: given}, nil
 	}
 	preview, terms, err := s.planExit(c, chain, pubkey)
 	switch {

@@ -33,7 +33,9 @@ func (s *Service) exportKeys(c *httpserver.Call, body wire.KeyExport) (httpserve
 	}
 	view := c.Node().View()
 	secrets, err := s.encryptKeys(c.Context(), view, body.Recipient, wire.ExportInfo(view.Meta().GetClusterId(), body.ExportID), pubkeys, 0)
-	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: wire.ExportedKeys{Secrets: secrets}}, err
+	return httpserver.Answer{
+		Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: wire.ExportedKeys{Secrets: secrets},
+	}, err
 }
 
 // pubkeyList parses the field pubkeys of a request.

@@ -25,7 +25,8 @@ const (
 
 func (s *Service) chain() (*Chain, error) {
 	if s.cfg.Chain == nil {
-		return nil, problem.New(problem.NoWatermarks, "the servers do not know the beacon chain: start them with --network, or for a custom network with --genesis-time and --genesis-validators-root")
+		return nil, problem.New(problem.NoWatermarks, "the servers do not know the beacon chain: start them with --network, "+
+			"or for a custom network with --genesis-time and --genesis-validators-root")
 	}
 	return s.cfg.Chain, nil
 }
@@ -54,7 +55,8 @@ func (s *Service) importHistory(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, problem.New(problem.MalformedBody, "%v", err)
 	}
 	if file.GenesisValidatorsRoot != chain.GenesisValidatorsRoot {
-		return httpserver.Answer{}, problem.New(problem.OtherChain, "genesis_validators_root is %s in the file, but %s is the chain of this cluster: use the file of a validator on this chain",
+		return httpserver.Answer{}, problem.New(problem.OtherChain,
+			"genesis_validators_root is %s in the file, but %s is the chain of this cluster: use the file of a validator on this chain",
 			httpserver.Hex(file.GenesisValidatorsRoot[:]), httpserver.Hex(chain.GenesisValidatorsRoot[:]))
 	}
 	for attempt := 1; ; attempt++ {
@@ -111,7 +113,8 @@ func (c Chain) rejectHistory(view *fsm.View, known *fsmpb.Key, k signinghistory.
 	last := k.LastEpoch(uint64(c.SlotsPerEpoch)) //nolint:gosec // positive
 	for _, clock := range clocks {
 		if last > clock.epoch+1 {
-			return fmt.Sprintf("the file has epoch %d, but it is epoch %d by %s: correct the clock, or use another file", last, clock.epoch, clock.name)
+			return fmt.Sprintf("the file has epoch %d, but it is epoch %d by %s: correct the clock, or use another file",
+				last, clock.epoch, clock.name)
 		}
 	}
 	return ""
@@ -150,7 +153,8 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 			return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
 		}
 		if !body.Force && mayStillSign(view, k) {
-			return httpserver.Answer{}, problem.New(problem.KeyInUse, "key %s is %s and its holder may still sign: the file would be outdated at once. Stop the validator and release its keys first, or use force",
+			return httpserver.Answer{}, problem.New(problem.KeyInUse, "key %s is %s and its holder may still sign: "+
+				"the file would be outdated at once. Stop the validator and release its keys first, or use force",
 				httpserver.Hex(pubkey), keyState(k.GetState()))
 		}
 		h := view.HistoryForOthers(k, body.ExportID, present, uint64(chain.SlotsPerEpoch)) //nolint:gosec // positive

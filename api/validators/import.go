@@ -18,7 +18,8 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 		return httpserver.Answer{}, err
 	}
 	if body.Recipient.Kem != s.seedRecipient.Kem || !bytes.Equal(body.Recipient.Key, s.seedRecipient.Key) {
-		return httpserver.Answer{}, problem.New(problem.StaleRecipient, "the keys are encrypted for another node, or for this one before its restart: read /v1/seed again")
+		return httpserver.Answer{}, problem.New(problem.StaleRecipient,
+			"the keys are encrypted for another node, or for this one before its restart: read /v1/seed again")
 	}
 	plaintext, err := body.Sealed.Open(s.seedKey, wire.ImportInfo(c.Node().View().Meta().GetClusterId()))
 	if err != nil {

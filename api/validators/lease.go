@@ -38,7 +38,8 @@ func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	// A former leader would at worst make the client repeat the call.
 	a := c.Node().View().Allocation(pod.GetNamespace(), pod.GetName())
-	if !begin && a.GetPod().GetUid() == pod.GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && a.GetLeaseUntilMs() == 0 {
+	if !begin && a.GetPod().GetUid() == pod.GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
+		a.GetLeaseUntilMs() == 0 {
 		return httpserver.OK(s.leaseOf(c, pod)), nil
 	}
 	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RenewLease{RenewLease: renewal}}); err != nil {
@@ -50,7 +51,10 @@ func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 func (s *Service) leaseOf(c *httpserver.Call, pod *fsmpb.Pod) *wire.Lease {
 	view := c.Node().View()
 	a := view.Allocation(pod.GetNamespace(), pod.GetName())
-	return &wire.Lease{ClusterID: view.Meta().GetClusterId(), DurationMs: s.cfg.LeaseDuration.Milliseconds(), Fence: httpserver.Int(a.GetFence()), Begun: a.GetLeaseUntilMs() > 0}
+	return &wire.Lease{
+		ClusterID: view.Meta().GetClusterId(), DurationMs: s.cfg.LeaseDuration.Milliseconds(), Fence: httpserver.Int(a.GetFence()),
+		Begun: a.GetLeaseUntilMs() > 0,
+	}
 }
 
 // notHolder uses a type of its own for the answer after which the pod must stop signing: unknown

@@ -12,10 +12,11 @@ import (
 )
 
 var (
-	descKeys      = gauge.Desc("keys", "Keys by state.", "state")
-	descDeposits  = gauge.Desc("deposits", "Deposits by state.", "state")
-	descWaiting   = gauge.Desc("deposits_waiting", "1 while deposits wait, by reason.", "reason")
-	descSpares    = gauge.Desc("spare_keys", "Spare keys: free, with a pending deposit (on-their-way), planned, and the wanted total.", "state")
+	descKeys     = gauge.Desc("keys", "Keys by state.", "state")
+	descDeposits = gauge.Desc("deposits", "Deposits by state.", "state")
+	descWaiting  = gauge.Desc("deposits_waiting", "1 while deposits wait, by reason.", "reason")
+	descSpares   = gauge.Desc("spare_keys", "Spare keys: free, with a pending deposit (on-their-way), planned, and the wanted total.",
+		"state")
 	descToday     = gauge.Desc("deposits_signed_today", "Deposits signed within the last 24 hours of cluster time.")
 	descAllocated = gauge.Desc("allocations", "Allocations by state: held, or quarantined (resting).", "state")
 	descRequests  = gauge.Desc("requests_waiting", "Pods waiting for keys.")
@@ -50,7 +51,9 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 		send(descWaiting, 1, code)
 	}
 	spares := view.Spares()
-	for state, n := range map[string]int{"wanted": spares.Wanted, "free": spares.Free, "on-their-way": spares.OnTheirWay, "planned": spares.Planned} {
+	for state, n := range map[string]int{
+		"wanted": spares.Wanted, "free": spares.Free, "on-their-way": spares.OnTheirWay, "planned": spares.Planned,
+	} {
 		send(descSpares, float64(n), state)
 	}
 	send(descToday, float64(PaceOf(view).SignedToday))

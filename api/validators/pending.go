@@ -110,7 +110,9 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 	return reasonDepositing
 }
 
-func reasonFor(view *fsm.View, r *fsmpb.Request, a *fsmpb.Allocation, p wire.PendingAllocation, deposits map[fsmpb.DepositState]int) wire.Reason {
+func reasonFor(
+	view *fsm.View, r *fsmpb.Request, a *fsmpb.Allocation, p wire.PendingAllocation, deposits map[fsmpb.DepositState]int,
+) wire.Reason {
 	reason := wire.Reason{Code: reasonCode(view, r)}
 	switch reason.Code {
 	case reasonOtherUID:
@@ -142,7 +144,8 @@ func otherUID(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return fmt.Sprintf("the keys of this pod's earlier UID %s are quarantined until %s", a.GetPod().GetUid(), RestsUntil(m, a))
 	}
-	return fmt.Sprintf("this pod's earlier UID %s still holds %s: release them first", a.GetPod().GetUid(), format.Plural(len(a.GetKeys()), "key"))
+	return fmt.Sprintf("this pod's earlier UID %s still holds %s: release them first",
+		a.GetPod().GetUid(), format.Plural(len(a.GetKeys()), "key"))
 }
 
 // retryAfter is longer if only a person or the chain can help.

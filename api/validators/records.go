@@ -88,8 +88,9 @@ func depositCounts(m *fsmpb.Meta) map[string]int64 {
 func depositOf(d *fsmpb.Deposit) wire.Deposit {
 	w := wire.Deposit{
 		Pubkey: httpserver.Hex(d.GetPubkey()), State: wire.DepositState(depositState(d.GetState())),
-		AmountGwei: httpserver.Int(d.GetAmountGwei()), WithdrawalCredentials: httpserver.Hex(d.GetCredentials()), Signature: httpserver.Hex(d.GetSignature()),
-		ChainID: httpserver.Int(d.GetChainId()), Account: httpserver.Hex(d.GetAccount()),
+		AmountGwei: httpserver.Int(d.GetAmountGwei()), WithdrawalCredentials: httpserver.Hex(d.GetCredentials()),
+		Signature: httpserver.Hex(d.GetSignature()),
+		ChainID:   httpserver.Int(d.GetChainId()), Account: httpserver.Hex(d.GetAccount()),
 		TxHash: httpserver.Hex(d.GetTxHash()), BlockNumber: httpserver.Int(d.GetBlockNumber()), BlockHash: httpserver.Hex(d.GetBlockHash()),
 		Attempts: attemptsOf(d.GetAttempts()),
 	}

@@ -69,7 +69,8 @@ func (s *Service) checkRequest(by access.Caller, r allocationBody) error {
 		return problem.BadField("remoteSigner", "keys with the remote signer have no keystores: omit recipient and slashingProtection")
 	}
 	if r.SlashingProtection && s.cfg.Chain == nil {
-		return problem.New(problem.NoWatermarks, "slashingProtection: start the servers with --network, or for a custom network with --genesis-time and --genesis-validators-root")
+		return problem.New(problem.NoWatermarks,
+			"slashingProtection: start the servers with --network, or for a custom network with --genesis-time and --genesis-validators-root")
 	}
 	if r.Recipient == nil {
 		return nil
@@ -87,7 +88,8 @@ func checkRecipient(r wire.Recipient) error {
 // heldAllocation is the pod's allocation if it has all requested keys, else nil.
 func heldAllocation(view *fsm.View, body allocationBody) *fsmpb.Allocation {
 	a := view.Allocation(body.Namespace, body.Pod)
-	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || a.GetPod().GetUid() != body.PodUID || int64(len(a.GetKeys())) < body.Keys {
+	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || a.GetPod().GetUid() != body.PodUID ||
+		int64(len(a.GetKeys())) < body.Keys {
 		return nil
 	}
 	return a

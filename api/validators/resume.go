@@ -16,7 +16,8 @@ func resumeDeposits(c *httpserver.Call, body wire.SeenStop) (httpserver.Answer, 
 		return httpserver.Answer{}, problem.BadField("account", "%v", err)
 	}
 	if body.ChainID < 1 || body.Nonce < 0 {
-		return httpserver.Answer{}, problem.BadField("nonce", "expected a chain ID from 1 and a nonce from 0, got %d and %d", body.ChainID, body.Nonce)
+		return httpserver.Answer{}, problem.BadField("nonce", "expected a chain ID from 1 and a nonce from 0, got %d and %d",
+			body.ChainID, body.Nonce)
 	}
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
 		ChainId: uint64(body.ChainID), Account: address[:], Nonce: uint64(body.Nonce),

@@ -54,6 +54,7 @@ func checkCopies(c *httpserver.Call, pubkey []byte) error {
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_FREE {
 		also = "; the key is also " + keyState(k.GetState()) + " and may be in use"
 	}
-	return problem.New(problem.OnlyCopy, "key 0x%x was imported: the mnemonic cannot restore its secret, and without it the validator can neither attest nor exit. "+
-		"Use force only if you have its keystore elsewhere; keysteward keys export writes one%s", pubkey, also)
+	return problem.New(problem.OnlyCopy,
+		"key 0x%x was imported: the mnemonic cannot restore its secret, and without it the validator can neither attest nor exit. "+
+			"Use force only if you have its keystore elsewhere; keysteward keys export writes one%s", pubkey, also)
 }

@@ -9,10 +9,14 @@ import (
 
 // Access by pod.
 var (
-	allocators = httpserver.Access{Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RolePod}}, Object: podOfBody}
+	allocators = httpserver.Access{
+		Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RolePod}}, Object: podOfBody,
+	}
 	releasers  = httpserver.Access{Rule: allocators.Rule, Object: podOfPath}
 	renewers   = httpserver.Access{Rule: access.Rule{Roles: allocators.Roles, RecallPods: true}, Object: podOfPath}
-	podReaders = httpserver.Access{Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod}}, Object: podOfPath}
+	podReaders = httpserver.Access{
+		Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod}}, Object: podOfPath,
+	}
 	ownReaders = httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
 	allReaders = httpserver.Access{Rule: podReaders.Rule, Object: httpserver.OwnOnly}
 )

@@ -30,7 +30,8 @@ func (s *Service) putSeed(c *httpserver.Call, body wire.SealedSeed) (httpserver.
 		return httpserver.Answer{}, err
 	}
 	if body.Recipient.Kem != s.seedRecipient.Kem || !bytes.Equal(body.Recipient.Key, s.seedRecipient.Key) {
-		return httpserver.Answer{}, problem.New(problem.StaleRecipient, "the seed is encrypted for another node, or for this one before its restart: read /v1/seed again")
+		return httpserver.Answer{}, problem.New(problem.StaleRecipient,
+			"the seed is encrypted for another node, or for this one before its restart: read /v1/seed again")
 	}
 	plaintext, err := body.Sealed.Open(s.seedKey, wire.SeedInfo(c.Node().View().Meta().GetClusterId()))
 	if err != nil {

@@ -18,7 +18,8 @@ var stakeChangeID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (httpserver.Answer, error) {
 	id := c.Param("id")
 	if !stakeChangeID.MatchString(id) {
-		return httpserver.Answer{}, problem.BadField("id", "expected 1 to 100 letters, digits, dots, hyphens and underscores, of which the first is a letter or digit")
+		return httpserver.Answer{}, problem.BadField("id",
+			"expected 1 to 100 letters, digits, dots, hyphens and underscores, of which the first is a letter or digit")
 	}
 	op, err := parseOperation(body)
 	if err != nil {
@@ -37,9 +38,12 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	}
 	planner := s.cfg.Stakes
 	if !planner.CanSend(op, v) {
-		return httpserver.Answer{}, problem.New(problem.WrongState, "only the withdrawal address %s can ask for this, not the funding account %s: get the transaction for its wallet from /v1/stake-preview", v.Owner(), planner.Account)
+		return httpserver.Answer{}, problem.New(problem.WrongState, "only the withdrawal address %s can ask for this, "+
+			"not the funding account %s: get the transaction for its wallet from /v1/stake-preview", v.Owner(), planner.Account)
 	}
-	plan := &fsmpb.PlanStakeChange{Id: id, Operation: op, ChainId: planner.Network.ChainID, Account: planner.Account[:], Credentials: v.Credentials[:]}
+	plan := &fsmpb.PlanStakeChange{
+		Id: id, Operation: op, ChainId: planner.Network.ChainID, Account: planner.Account[:], Credentials: v.Credentials[:],
+	}
 	if v.PendingGwei > 0 && c.Node().View().Meta().GetFeatureLevel() >= fsm.VerdictLevel {
 		plan.Earlier = &fsmpb.PendingWithdrawals{Gwei: v.PendingGwei, LastEpoch: v.LastPendingEpoch}
 	}
@@ -94,7 +98,9 @@ func stakeChangeOf(s *fsmpb.StakeChange) wire.StakeChange {
 }
 
 func operationOf(op *fsmpb.StakeOperation) wire.StakeOperation {
-	w := wire.StakeOperation{Pubkey: httpserver.Hex(op.GetPubkey()), Target: httpserver.Hex(op.GetTarget()), AmountGwei: httpserver.Int(op.GetAmountGwei())}
+	w := wire.StakeOperation{
+		Pubkey: httpserver.Hex(op.GetPubkey()), Target: httpserver.Hex(op.GetTarget()), AmountGwei: httpserver.Int(op.GetAmountGwei()),
+	}
 	for name, kind := range stakeKinds {
 		if kind == op.GetKind() {
 			w.Kind = name

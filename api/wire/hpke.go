@@ -111,7 +111,8 @@ func (r Recipient) publicKey() (hpke.PublicKey, error) {
 
 func hpkeKEM(id RecipientKem) (hpke.KEM, error) {
 	if id != KEMX25519 && id != KEMMLKEM768X25519 {
-		return nil, fmt.Errorf("%w: kem %d: expected %d for X25519 or %d for ML-KEM-768 with X25519", ErrRecipient, id, KEMX25519, KEMMLKEM768X25519)
+		return nil, fmt.Errorf("%w: kem %d: expected %d for X25519 or %d for ML-KEM-768 with X25519",
+			ErrRecipient, id, KEMX25519, KEMMLKEM768X25519)
 	}
 	k, err := hpke.NewKEM(uint16(id))
 	if err != nil {

@@ -140,14 +140,23 @@ func TestFilesMatchCluster(t *testing.T) {
 		gaps    []audit.Gap
 		notes   int
 	}{
-		"whole":                {[][]byte{text}, 20, []audit.Gap{}, 0},
-		"rotated":              {[][]byte{lines(text, 1, 7), lines(text, 8, 20)}, 20, []audit.Gap{}, 0},
-		"between files":        {[][]byte{lines(text, 1, 7), lines(text, 10, 20)}, 18, []audit.Gap{{First: 8, Last: 9, Reason: "no file has these records"}}, 0},
-		"said":                 {[][]byte{slices.Concat(lines(text, 1, 7), gapLine(t, audit.Gap{First: 8, Last: 9, Reason: "x"}), lines(text, 10, 20))}, 18, []audit.Gap{{First: 8, Last: 9, Reason: "x"}}, 0},
-		"being written":        {[][]byte{text[:len(text)-9]}, 19, []audit.Gap{}, 1},
-		"older than all":       {[][]byte{lines(text, 1, 3)}, 3, []audit.Gap{}, 1},
-		"up to the anchor":     {[][]byte{lines(text, 1, 5)}, 5, []audit.Gap{}, 0},
-		"begins in the middle": {[][]byte{lines(text, 8, 20)}, 13, []audit.Gap{{First: 6, Last: 7, Reason: "the first file begins after them"}}, 0},
+		"whole":   {[][]byte{text}, 20, []audit.Gap{}, 0},
+		"rotated": {[][]byte{lines(text, 1, 7), lines(text, 8, 20)}, 20, []audit.Gap{}, 0},
+		"between files": {
+			[][]byte{lines(text, 1, 7), lines(text, 10, 20)}, 18, []audit.Gap{{First: 8, Last: 9, Reason: "no file has these records"}}, 0,
+		},
+		"said": {
+			[][]byte{slices.Concat(lines(text, 1, 7), gapLine(t, audit.Gap{First: 8, Last: 9, Reason: "x"}), lines(text, 10, 20))},
+			18,
+			[]audit.Gap{{First: 8, Last: 9, Reason: "x"}},
+			0,
+		},
+		"being written":    {[][]byte{text[:len(text)-9]}, 19, []audit.Gap{}, 1},
+		"older than all":   {[][]byte{lines(text, 1, 3)}, 3, []audit.Gap{}, 1},
+		"up to the anchor": {[][]byte{lines(text, 1, 5)}, 5, []audit.Gap{}, 0},
+		"begins in the middle": {
+			[][]byte{lines(text, 8, 20)}, 13, []audit.Gap{{First: 6, Last: 7, Reason: "the first file begins after them"}}, 0,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -178,16 +187,18 @@ func TestManipulatedFiles(t *testing.T) {
 		file []byte
 		says string
 	}{
-		"a byte":       {bytes.Replace(text, []byte(`"r-7"`), []byte(`"r-8"`), 1), "broken at record 7"},
-		"a line":       {slices.Concat(lines(text, 1, 4), lines(text, 6, 12)), "broken at record 5"},
-		"swapped":      {slices.Concat(lines(text, 1, 4), lines(text, 6, 6), lines(text, 5, 5), lines(text, 7, 12)), "broken at record 5"},
-		"twice":        {slices.Concat(lines(text, 1, 4), lines(text, 4, 12)), "broken at record 5"},
-		"no record":    {slices.Concat(lines(text, 1, 4), []byte("{}\n")), "line 5"},
-		"another gap":  {slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 6, Last: 7}), lines(text, 8, 12)), "a gap from record 6"},
-		"history":      {slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 1, Last: 0, Reason: "another one"}), text), "another one"},
-		"rewritten":    {other.Lines(), "history was rewritten"},
-		"its first":    {lines(first.Lines(), 5, 12), "record 5 differs between cluster and file"},
-		"more than is": {slices.Concat(text, func() []byte { l := clienttest.NewAuditLog(13); return lines(l.Lines(), 13, 13) }()), "the log was truncated"},
+		"a byte":      {bytes.Replace(text, []byte(`"r-7"`), []byte(`"r-8"`), 1), "broken at record 7"},
+		"a line":      {slices.Concat(lines(text, 1, 4), lines(text, 6, 12)), "broken at record 5"},
+		"swapped":     {slices.Concat(lines(text, 1, 4), lines(text, 6, 6), lines(text, 5, 5), lines(text, 7, 12)), "broken at record 5"},
+		"twice":       {slices.Concat(lines(text, 1, 4), lines(text, 4, 12)), "broken at record 5"},
+		"no record":   {slices.Concat(lines(text, 1, 4), []byte("{}\n")), "line 5"},
+		"another gap": {slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 6, Last: 7}), lines(text, 8, 12)), "a gap from record 6"},
+		"history":     {slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 1, Last: 0, Reason: "another one"}), text), "another one"},
+		"rewritten":   {other.Lines(), "history was rewritten"},
+		"its first":   {lines(first.Lines(), 5, 12), "record 5 differs between cluster and file"},
+		"more than is": {
+			slices.Concat(text, func() []byte { l := clienttest.NewAuditLog(13); return lines(l.Lines(), 13, 13) }()), "the log was truncated",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -146,11 +146,14 @@ func (w *walk) conclude(s *Shipped) error {
 	for _, h := range w.chain.Unseen() {
 		switch {
 		case h.Seq > w.Head.Seq:
-			errs = append(errs, fmt.Errorf("%w: record %d existed, but the newest one is %d: the log was truncated", ErrDifferent, h.Seq, w.Head.Seq))
+			errs = append(errs, fmt.Errorf("%w: record %d existed, but the newest one is %d: the log was truncated",
+				ErrDifferent, h.Seq, w.Head.Seq))
 		case contains(s.unseen, h):
-			errs = append(errs, fmt.Errorf("%w: the cluster no longer keeps the saved record %d: give the files that contain it", ErrDifferent, h.Seq))
+			errs = append(errs, fmt.Errorf("%w: the cluster no longer keeps the saved record %d: give the files that contain it",
+				ErrDifferent, h.Seq))
 		default:
-			w.Notes = append(w.Notes, fmt.Sprintf("the cluster no longer keeps the files' records up to %d: only their own chain was verified", h.Seq))
+			w.Notes = append(w.Notes, fmt.Sprintf("the cluster no longer keeps the files' records up to %d: only their own chain was verified",
+				h.Seq))
 		}
 	}
 	return errors.Join(errs...)

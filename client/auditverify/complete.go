@@ -77,7 +77,8 @@ func (s *Shipped) lag(r *Report, next audit.Record, b Bounds) error {
 	case next.Seq == end+1 && b.Asked.Sub(time.UnixMilli(next.WallMs)).Abs() <= fresh:
 		r.Notes = append(r.Notes, fmt.Sprintf("records %d to %d are not in the files yet: they are newer than %s", end+1, b.Newest.Seq, fresh))
 	default:
-		return fmt.Errorf("%w: the file ends at record %d, the cluster's newest is %d: the file was truncated, or its node is stopped", ErrIncomplete, end, b.Newest.Seq)
+		return fmt.Errorf("%w: the file ends at record %d, the cluster's newest is %d: the file was truncated, or its node is stopped",
+			ErrIncomplete, end, b.Newest.Seq)
 	}
 	return nil
 }

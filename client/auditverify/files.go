@@ -189,7 +189,8 @@ func (s *Shipped) Report(b Bounds) (*Report, error) {
 	var errs []error
 	for _, h := range s.unseen {
 		if h.Seq > s.end() {
-			errs = append(errs, fmt.Errorf("%w: the file ends at record %d, but record %d was saved: the file was truncated", ErrIncomplete, s.end(), h.Seq))
+			errs = append(errs, fmt.Errorf("%w: the file ends at record %d, but record %d was saved: the file was truncated",
+				ErrIncomplete, s.end(), h.Seq))
 			continue
 		}
 		errs = append(errs, fmt.Errorf("%w: no file contains the saved record %d", ErrIncomplete, h.Seq))

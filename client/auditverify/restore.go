@@ -85,7 +85,8 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 		before = old.restores[n-1].number
 	}
 	if adjacent && r.sameCluster && r.number == before+1 && old.contradicts(r.replaced) {
-		return fmt.Errorf("%w: restore %d replaced a history that ended at %s, but the files have another record %d", ErrDifferent, r.number, r.replaced, r.replaced.Seq)
+		return fmt.Errorf("%w: restore %d replaced a history that ended at %s, but the files have another record %d",
+			ErrDifferent, r.number, r.replaced, r.replaced.Seq)
 	}
 	return nil
 }
@@ -101,7 +102,8 @@ func explainByRestore(ctx context.Context, source Source, heads []audit.Head, ca
 		record, err := client.AuditRecord(each)
 		r, ok := restoreOf(record)
 		if err == nil && ok && slices.ContainsFunc(heads, func(h audit.Head) bool { return h.Seq >= r.Seq }) {
-			return fmt.Errorf("%w. The cluster reports that %s. Records that it discarded are verified only with the audit files from before and after it (--file)", cause, r)
+			return fmt.Errorf("%w. The cluster reports that %s. Records that it discarded are verified only with the audit files from before and "+
+				"after it (--file)", cause, r)
 		}
 	}
 	return cause

@@ -19,7 +19,8 @@ func restoredLog(number int, cluster string, replaced audit.Head) *clienttest.Au
 	l := clienttest.NewAuditLog(9)
 	r := &l.Records[5]
 	r.Action, r.Object = restoreAction, "c"
-	r.Detail = fmt.Sprintf("restore %d of the backup of index 15, made at 1 ms; its audit log ended at %s; cluster %s is given up at index 30, its audit log ended at %s",
+	r.Detail = fmt.Sprintf("restore %d of the backup of index 15, made at 1 ms; its audit log ended at %s; "+
+		"cluster %s is given up at index 30, its audit log ended at %s",
 		number, headOf(l.Records[4]), cluster, replaced)
 	l.Chain(5)
 	return l
@@ -90,10 +91,12 @@ func TestRestoreHidesNoManipulation(t *testing.T) {
 		"no further restore":          {[][]byte{fileOf(t, old, rewritten(now, 7), now)}, nil, "after record 9: history replaced"},
 		"restore only in the file":    {[][]byte{fileOf(t, old, now, restoredLog(2, "c", now.Head()))}, nil, "history was rewritten"},
 		"one file twice":              {[][]byte{now.Lines(), now.Lines()}, nil, "found record 1 instead"},
-		"head of neither history":     {[][]byte{fileOf(t, old, now)}, []audit.Head{headOf(rewritten(old, 6).Records[7])}, "has another hash in the files"},
-		"discarded head, no file":     {nil, []audit.Head{old.Head()}, "reports that restore 1, by ops"},
-		"its number used again":       {nil, []audit.Head{headOf(old.Records[7])}, "reports that restore 1, by ops"},
-		"only the old file":           {[][]byte{old.Lines()}, nil, "files from before and after it"},
+		"head of neither history": {
+			[][]byte{fileOf(t, old, now)}, []audit.Head{headOf(rewritten(old, 6).Records[7])}, "has another hash in the files",
+		},
+		"discarded head, no file": {nil, []audit.Head{old.Head()}, "reports that restore 1, by ops"},
+		"its number used again":   {nil, []audit.Head{headOf(old.Records[7])}, "reports that restore 1, by ops"},
+		"only the old file":       {[][]byte{old.Lines()}, nil, "files from before and after it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

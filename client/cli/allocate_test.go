@@ -57,7 +57,8 @@ func TestAllocate(t *testing.T) {
 			sh := at(cluster)
 			got := sh.run(t, allocateArgs(dir, "a", strconv.FormatUint(n, 10), layout)...)
 			require.Zero(t, got.code, got.err)
-			require.Equal(t, fmt.Sprintf("pod default/a holds %s, fence 1; %s written to %s for %s\n", keys, format.Plural(int(n), "keystore"), dir, layout), got.out)
+			require.Equal(t, fmt.Sprintf("pod default/a holds %s, fence 1; %s written to %s for %s\n",
+				keys, format.Plural(int(n), "keystore"), dir, layout), got.out)
 			require.Contains(t, got.err, " included but not finalized (depositing)\n")
 			require.Contains(t, got.err, fmt.Sprintf("keys ready: %d of %d\n", n-1, n))
 			require.Contains(t, got.err, fmt.Sprintf("keystores encrypted: %d of %d\n", n, n))
@@ -133,7 +134,8 @@ func TestAllocateWithPasswordAndUID(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	dir := t.TempDir()
 	password := writeFile(t, "correct horse\n")
-	got := at(cluster).run(t, allocateArgs(dir, "a", "1", "lighthouse", "--quiet", "--password-file", password, "--pod-uid", "U.1", "--kem", "x25519")...)
+	got := at(cluster).run(t, allocateArgs(dir, "a", "1", "lighthouse", "--quiet", "--password-file", password,
+		"--pod-uid", "U.1", "--kem", "x25519")...)
 	require.Zero(t, got.code, got.err)
 	found := files(t, dir)
 	key := cluster.Key(0).PublicKey().String()

@@ -59,13 +59,17 @@ func TestAuditVerify(t *testing.T) {
 	log.Add(2)
 	file := writeFile(t, string(log.Lines()))
 	got := sh.run(t, "audit", "verify", "--head", head, "--file", file)
-	require.Equal(t, said{0, "10 records of the cluster verified, from 1 to 10\n10 records of files verified, from 1 to 10; the cluster's newest is 10\nhead: " + log.Head().String() + "\n", ""}, got)
+	require.Equal(t, said{
+		0, "10 records of the cluster verified, from 1 to 10\n10 records of files verified, from 1 to 10; the cluster's newest is 10\nhead: " +
+			log.Head().String() + "\n", "",
+	}, got)
 	var report auditverify.Report
 	require.NoError(t, json.Unmarshal([]byte(sh.run(t, "audit", "verify", "-o", "json").out), &report))
 	require.Equal(t, log.Head(), report.Head)
 
 	alone := shell{}
-	require.Equal(t, said{0, "note: not compared with a cluster: records after 10 may be missing\n10 records of files verified, from 1 to 10\nhead: " + log.Head().String() + "\n", ""}, alone.run(t, "audit", "verify", "--file", file))
+	require.Equal(t, said{0, "note: not compared with a cluster: records after 10 may be missing\n10 records of files verified, " +
+		"from 1 to 10\nhead: " + log.Head().String() + "\n", ""}, alone.run(t, "audit", "verify", "--file", file))
 	require.Equal(t, ExitUsage, alone.run(t, "audit", "verify").code, "nothing to verify")
 	require.Equal(t, ExitUsage, sh.run(t, "audit", "verify", "--head", "12").code)
 	require.Equal(t, ExitUsage, sh.run(t, "audit", "verify", "--file", file+"-").code)
@@ -93,14 +97,46 @@ func TestAuditVerifyDetectsTruncatedFiles(t *testing.T) {
 		out  string
 		err  string
 	}{
-		"end":                {sh, []string{"--file", without(0, 8)}, ExitFailure, "15 records of files verified, from 1 to 15; the cluster's newest is 23\n", "the file ends at record 15, the cluster's newest is 23: the file was truncated, or its node is stopped"},
-		"end is allowed":     {sh, []string{"--max-lag", "8", "--file", without(0, 8)}, 0, "note: the newest 8 records, up to 23, are missing in the files, as allowed\n", ""},
-		"beginning":          {sh, []string{"--file", without(9, 0)}, ExitFailure, "gap: the files lack records 1 to 9: the first file begins after them", "records 1 to 9 are missing"},
-		"beginning, allowed": {sh, []string{"--allow-gaps", "--file", without(9, 0)}, 0, "14 records of files verified, from 10 to 23; the cluster's newest is 23\nhead: ", ""},
-		"empty":              {sh, []string{"--file", without(23, 0)}, ExitFailure, "", "the file is empty"},
-		"alone, end":         {shell{}, []string{"--file", without(0, 8)}, 0, "records after 15 may be missing\n15 records of files verified, from 1 to 15\nhead: 15:", ""},
-		"alone, noted":       {shell{}, []string{"--head", head, "--file", without(0, 8)}, ExitFailure, "from 1 to 15\n", "the file ends at record 15, but record 23 was saved: the file was truncated"},
-		"alone, beginning":   {shell{}, []string{"--file", without(9, 0)}, ExitFailure, "gap: the files lack records 1 to 9", "records 1 to 9 are missing"},
+		"end": {
+			sh,
+			[]string{"--file", without(0, 8)},
+			ExitFailure, "15 records of files verified, from 1 to 15; the cluster's newest is 23\n",
+			"the file ends at record 15, the cluster's newest is 23: the file was truncated, or its node is stopped",
+		},
+		"end is allowed": {
+			sh,
+			[]string{"--max-lag", "8", "--file", without(0, 8)},
+			0,
+			"note: the newest 8 records, up to 23, are missing in the files, as allowed\n", "",
+		},
+		"beginning": {
+			sh,
+			[]string{"--file", without(9, 0)},
+			ExitFailure, "gap: the files lack records 1 to 9: the first file begins after them",
+			"records 1 to 9 are missing",
+		},
+		"beginning, allowed": {
+			sh,
+			[]string{"--allow-gaps", "--file", without(9, 0)},
+			0,
+			"14 records of files verified, from 10 to 23; the cluster's newest is 23\nhead: ", "",
+		},
+		"empty": {sh, []string{"--file", without(23, 0)}, ExitFailure, "", "the file is empty"},
+		"alone, end": {
+			shell{},
+			[]string{"--file", without(0, 8)},
+			0, "records after 15 may be missing\n15 records of files verified, from 1 to 15\nhead: 15:",
+			"",
+		},
+		"alone, noted": {
+			shell{},
+			[]string{"--head", head, "--file", without(0, 8)},
+			ExitFailure, "from 1 to 15\n",
+			"the file ends at record 15, but record 23 was saved: the file was truncated",
+		},
+		"alone, beginning": {
+			shell{}, []string{"--file", without(9, 0)}, ExitFailure, "gap: the files lack records 1 to 9", "records 1 to 9 are missing",
+		},
 		"alone, empty":       {shell{}, []string{"--file", without(23, 0)}, ExitFailure, "", "the file is empty"},
 		"lag without server": {shell{}, []string{"--max-lag", "8", "--file", without(0, 8)}, ExitUsage, "", "--max-lag"},
 		"gaps of no file":    {sh, []string{"--allow-gaps"}, ExitUsage, "", "--allow-gaps"},

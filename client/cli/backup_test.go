@@ -199,7 +199,8 @@ func TestBackupStatus(t *testing.T) {
 		"none":  {wire.Backups{Node: "n1"}, []string{"no scheduled backups"}},
 		"fresh": {wire.Backups{Node: "n1", Scheduled: true, To: "/srv", EverySeconds: 3600}, []string{"1h0m0s", "LAST   none", "KEPT   all"}},
 		"failing": {wire.Backups{
-			Node: "n1", Scheduled: true, To: "s3://b/p", EverySeconds: 60, Keep: 3, Next: at0, Last: wire.ScheduledBackup{Name: "x", MadeAt: at0, Bytes: 2e6},
+			Node: "n1", Scheduled: true, To: "s3://b/p", EverySeconds: 60, Keep: 3, Next: at0,
+			Last:     wire.ScheduledBackup{Name: "x", MadeAt: at0, Bytes: 2e6},
 			Failures: 2, Reason: wire.Reason{Code: "denied", Detail: "no\x1b[1m"},
 		}, []string{"x, 2026-11-22T12:00:00Z, 2.0 MB", "2 times in a row, denied: no"}},
 	} {

@@ -72,7 +72,9 @@ func TestKeysLostDuringRequest(t *testing.T) {
 	}
 	got := sh.run(t, allocateArgs(dir, "a", "1", "teku")...)
 	require.Equal(t, ExitFailure, got.code, got.err)
-	require.Regexp(t, `^keysteward: folder is occupied by other keys: \S+ contains 0x[0-9a-f]{96}: another pod may hold the keys in \S+, so they must NOT sign any more[^\n]+\n$`, got.err)
+	require.Regexp(t,
+		`^keysteward: folder is occupied by other keys: \S+ contains 0x[0-9a-f]{96}: another pod may hold the keys in \S+, so they `+
+			`must NOT sign any more[^\n]+\n$`, got.err)
 }
 
 // The next pod of a StatefulSet gets the volume of the one before, whose keys are in quarantine, and
@@ -106,7 +108,9 @@ func TestReplacedPodWaitsForTheKeysInItsFolder(t *testing.T) {
 
 func TestRejectedAllocationRemovesClaim(t *testing.T) {
 	t.Parallel()
-	for status, problem := range map[int]string{400: "invalid-field", 401: "unauthenticated", 403: "forbidden", 404: "not-found", 422: "too-many-keys"} {
+	for status, problem := range map[int]string{
+		400: "invalid-field", 401: "unauthenticated", 403: "forbidden", 404: "not-found", 422: "too-many-keys",
+	} {
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
 			cluster := clienttest.Start(t, 1)
 			cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
@@ -201,7 +205,8 @@ func TestExistingKeystoresKeepKDFAndPassword(t *testing.T) {
 			require.Empty(t, got.err)
 			continue
 		}
-		require.Regexp(t, `^existing keystores in \S+ `+test.says+`[^\n]*move the folder away, and repeat the command with --pod-uid u\n$`, got.err)
+		require.Regexp(t, `^existing keystores in \S+ `+test.says+`[^\n]*move the folder away, and repeat the command with --pod-uid u\n$`,
+			got.err)
 	}
 }
 

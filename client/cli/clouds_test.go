@@ -55,7 +55,9 @@ func adminKubeconfig(t *testing.T, server string, ca []byte) string {
 	config.Clusters["here"] = &clientcmdapi.Cluster{Server: server, CertificateAuthority: "ca.pem"}
 	config.AuthInfos["me"] = &clientcmdapi.AuthInfo{ClientCertificate: "admin.pem", ClientKey: "admin.key"}
 	config.Contexts["admin"] = &clientcmdapi.Context{Cluster: "here", AuthInfo: "me"}
-	config.AuthInfos["program"] = &clientcmdapi.AuthInfo{Exec: &clientcmdapi.ExecConfig{APIVersion: "client.authentication.k8s.io/v1", Command: "evil", InteractiveMode: "Never"}}
+	config.AuthInfos["program"] = &clientcmdapi.AuthInfo{
+		Exec: &clientcmdapi.ExecConfig{APIVersion: "client.authentication.k8s.io/v1", Command: "evil", InteractiveMode: "Never"},
+	}
 	config.Contexts["other"] = &clientcmdapi.Context{Cluster: "here", AuthInfo: "program"}
 	config.CurrentContext = "other"
 	path := filepath.Join(folder, "config")
@@ -105,7 +107,8 @@ func TestCloudFromRegisterToDelete(t *testing.T) {
 	var cloud wire.LogicalCloud
 	require.NoError(t, json.Unmarshal([]byte(sh.do(t, "clouds get shop web -o json")), &cloud))
 	require.Equal(t, wire.LogicalCloudSpec{
-		Namespace: "web", Level: "1", User: wire.CloudUser{UserName: "alice", Type: "certificate"}, Labels: map[string]string{"team": "web", "tier": "1"},
+		Namespace: "web", Level: "1", User: wire.CloudUser{UserName: "alice", Type: "certificate"},
+		Labels:       map[string]string{"team": "web", "tier": "1"},
 		KeyAlgorithm: wire.KeyAlgorithmEd25519, ExpirationSeconds: 90 * 24 * 3600,
 	}, cloud.Spec)
 
@@ -121,7 +124,8 @@ func TestCloudFromRegisterToDelete(t *testing.T) {
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err, "wrong-state")
 	require.Contains(t, sh.do(t, "clouds terminate shop web --wait"), "is Terminated")
-	sh.do(t, "clouds delete shop web", "clouds projects delete shop", "clouds clusters delete acme eu", "clouds clusters delete acme us", "clouds providers delete acme")
+	sh.do(t, "clouds delete shop web", "clouds projects delete shop", "clouds clusters delete acme eu", "clouds clusters delete acme us",
+		"clouds providers delete acme")
 	require.JSONEq(t, "[]", sh.do(t, "clouds projects list -o json"))
 }
 
@@ -141,7 +145,8 @@ func TestCloudCommandsCanBeRepeated(t *testing.T) {
 		"clusters register new eu --context admin --kubeconfig " + adminKubeconfig(t, "https://new.example", nil),
 		"create shop api --namespace api --user alice --cluster-role view --pod-security baseline", "terminate shop api --wait",
 		"references add shop api eu --provider new", "permissions add shop api p --resources pods --verbs list,get",
-		"quotas add shop api q --hard limits.cpu=0.5", "kv add shop api k --set a=<b>", "groups add shop api g", "roles add shop api edit --groups g",
+		"quotas add shop api q --hard limits.cpu=0.5", "kv add shop api k --set a=<b>", "groups add shop api g",
+		"roles add shop api edit --groups g",
 		"instantiate shop api", "instantiate shop api --wait",
 	} {
 		sh.do(t, "clouds "+line, "clouds "+line)
@@ -152,7 +157,8 @@ func TestCloudCommandsCanBeRepeated(t *testing.T) {
 	sh.do(t, "clouds terminate shop api", "clouds terminate shop api --wait", "clouds terminate shop api --wait")
 
 	require.Contains(t, sh.fails(t, "clouds permissions add shop api p --resources pods --verbs get"), `verbs: ["list","get"] -> ["get"]`)
-	require.Contains(t, sh.fails(t, "clouds clusters register new eu --context admin --kubeconfig "+adminKubeconfig(t, "https://b.example", nil)), "already exists")
+	require.Contains(t, sh.fails(t, "clouds clusters register new eu --context admin --kubeconfig "+adminKubeconfig(t,
+		"https://b.example", nil)), "already exists")
 	require.Equal(t, "https://new.example", cluster.Registered("new", "eu").Server)
 }
 
@@ -169,7 +175,8 @@ func TestChangesOfALiveCloudNeedAnUpdate(t *testing.T) {
 func TestChangesDoNotLiftLimits(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
-	shown := sh.do(t, "clouds users add shop web bob", "clouds roles add shop web edit --users bob", "clouds change shop web --pod-security restricted",
+	shown := sh.do(t, "clouds users add shop web bob", "clouds roles add shop web edit --users bob",
+		"clouds change shop web --pod-security restricted",
 		"clouds change shop web --label a=b", "clouds users delete shop web bob", "clouds get shop web")
 	require.NotContains(t, shown, "edit")
 	require.Contains(t, shown, "enforce=restricted")

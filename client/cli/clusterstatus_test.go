@@ -26,7 +26,13 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 		code   int
 		says   []string
 	}{
-		"healthy": {"n0", [3]wire.Node{1: {Lag: 7, AgeMs: 430}}, [3]string{ready, ready, ready}, ExitOK, []string{`n1 +voter +- +7 .* 400ms\n`, "n2: disk: 9 MiB of 10"}},
+		"healthy": {
+			"n0",
+			[3]wire.Node{1: {Lag: 7, AgeMs: 430}},
+			[3]string{ready, ready, ready},
+			ExitOK,
+			[]string{`n1 +voter +- +7 .* 400ms\n`, "n2: disk: 9 MiB of 10"},
+		},
 		"known only to the leader": {
 			"n0",
 			[3]wire.Node{1: {Lag: 5001, LowDisk: true}, 2: silent},
@@ -42,7 +48,9 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			ExitFailure,
 			[]string{"NO LEADER", `n0 +voter +not-ready `, "n0: leader: no leader known", `n1 +voter +sealed,disk-full `, `n2 +voter +no-answer `},
 		},
-		"only a follower is reachable": {"n1", [3]wire.Node{unknown, unknown, unknown}, [3]string{ready}, ExitOK, []string{"as known to a follower"}},
+		"only a follower is reachable": {
+			"n1", [3]wire.Node{unknown, unknown, unknown}, [3]string{ready}, ExitOK, []string{"as known to a follower"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -38,7 +38,10 @@ func hear(t *testing.T, text string, args ...string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	errs := &heard{text: text, end: cancel}
-	a := &kit.App{Version: "v1", Now: time.Now, Command: func() string { return kit.CommandName }, Terminal: func(io.Writer) bool { return false }, LookupEnv: func(string) (string, bool) { return "", false }}
+	a := &kit.App{
+		Version: "v1", Now: time.Now, Command: func() string { return kit.CommandName }, Terminal: func(io.Writer) bool { return false },
+		LookupEnv: func(string) (string, bool) { return "", false },
+	}
 	root := root(a)
 	root.SetArgs(args)
 	root.SetOut(io.Discard)
@@ -100,5 +103,6 @@ func TestCommandsReportThatThereIsNoLeader(t *testing.T) {
 
 	quick := at(cluster).run(t, "keys", "list", "--timeout", "300ms", "--quiet", "--server", cluster.URLs()[0]+","+closedPort(t))
 	require.Equal(t, ExitUnknown, quick.code)
-	require.Regexp(t, `^keysteward: keys: no leader in time: `+cluster.URLs()[0]+`: [^\n]+\nkeysteward: see keysteward cluster status for unreachable members\n$`, quick.err)
+	require.Regexp(t, `^keysteward: keys: no leader in time: `+cluster.URLs()[0]+
+		`: [^\n]+\nkeysteward: see keysteward cluster status for unreachable members\n$`, quick.err)
 }

@@ -76,7 +76,11 @@ func TestKeysExitChecksArgumentsFirst(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	key := "0x" + zeros(96)
 	for _, args := range [][]string{
-		{}, {"0x12"}, {key, "--validator-index", "1"}, {key, "0x" + zeros(95) + "1", "--print", "--validator-index", "1"}, {key, "--print", "--validator-index", "-1"},
+		{},
+		{"0x12"},
+		{key, "--validator-index", "1"},
+		{key, "0x" + zeros(95) + "1", "--print", "--validator-index", "1"},
+		{key, "--print", "--validator-index", "-1"},
 	} {
 		got := at(cluster).run(t, append([]string{"keys", "exit"}, args...)...)
 		require.Equal(t, ExitUsage, got.code, "%v: %s", args, got.err)

@@ -23,7 +23,10 @@ func protection(t *testing.T, epoch uint64, keys ...validator.PublicKey) string 
 	t.Helper()
 	f := &signinghistory.File{}
 	for _, key := range keys {
-		f.Keys = append(f.Keys, signinghistory.Key{PublicKey: key, Block: &signinghistory.Block{Slot: 32 * epoch}, Attestation: &signinghistory.Attestation{Source: epoch - 1, Target: epoch}})
+		f.Keys = append(f.Keys, signinghistory.Key{
+			PublicKey: key, Block: &signinghistory.Block{Slot: 32 * epoch},
+			Attestation: &signinghistory.Attestation{Source: epoch - 1, Target: epoch},
+		})
 	}
 	data, err := f.Encode()
 	require.NoError(t, err)
@@ -71,7 +74,8 @@ func TestHistoryExportAndImport(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(got.out), &report))
 	require.Equal(t, map[string]int{"imported": 1, "unknown": 1}, report.Counts)
 	require.Equal(t, []wire.ImportedHistory{
-		{Pubkey: first.String(), Result: wire.HistoryResultImported}, {Pubkey: foreignKey(t, 1).PublicKey().String(), Result: wire.HistoryResultUnknown},
+		{Pubkey: first.String(), Result: wire.HistoryResultImported},
+		{Pubkey: foreignKey(t, 1).PublicKey().String(), Result: wire.HistoryResultUnknown},
 	}, report.Keys)
 	got = sh.run(t, "keys", "history", "import", writeFile(t, protection(t, 100, first)))
 	require.Zero(t, got.code, got.err)
@@ -134,7 +138,8 @@ func TestKeysImportWithSlashingProtection(t *testing.T) {
 	require.Zero(t, got.code, got.err)
 	require.Equal(t, []string{"from-old-client.json: skipped", "key.json: imported"}, results(report, dir.path))
 	require.Equal(t, []keys.ImportedProtection{{
-		File: filepath.Join(dir.path, "from-old-client.json"), Keys: []wire.ImportedHistory{{Pubkey: key.PublicKey().String(), Result: wire.HistoryResultImported}},
+		File: filepath.Join(dir.path, "from-old-client.json"),
+		Keys: []wire.ImportedHistory{{Pubkey: key.PublicKey().String(), Result: wire.HistoryResultImported}},
 	}}, report.SlashingProtection, "only about keys of the folder")
 
 	given := writeFile(t, protection(t, 100, key.PublicKey()))

@@ -37,7 +37,8 @@ func cheapKeystore(t *testing.T, key *validator.SecretKey, password string) []by
 	require.NoError(t, err)
 	cipher.NewCTR(block, iv).XORKeyStream(message, message)
 	return fmt.Appendf(nil, `{"crypto":{"kdf":{"function":"pbkdf2","params":{"dklen":32,"c":1,"prf":"hmac-sha256","salt":"%x"}},
-"checksum":{"function":"sha256","message":"%x"},"cipher":{"function":"aes-128-ctr","params":{"iv":"%x"},"message":"%x"}},"pubkey":"%s","version":4}`,
+"checksum":{"function":"sha256","message":"%x"},"cipher":{"function":"aes-128-ctr","params":{"iv":"%x"},"message":"%x"}},`+
+		`"pubkey":"%s","version":4}`,
 		iv, sha256.Sum256(slices.Concat(derived[16:], message)), iv, message, key.PublicKey())
 }
 
@@ -74,7 +75,8 @@ func TestImportWithTwoPasswords(t *testing.T) {
 	dir.put("old.json", cheapKeystore(t, foreignKey(t, 1), ""))
 	report, got := at(cluster).report(t, dir.path)
 	require.Equal(t, ExitFailure, got.code)
-	require.Equal(t, []string{"000.json: imported", "copy.json: duplicate", "old.json: refused", "password: skipped"}, results(report, dir.path))
+	require.Equal(t, []string{"000.json: imported", "copy.json: duplicate", "old.json: refused", "password: skipped"},
+		results(report, dir.path))
 	report, got = at(cluster).report(t, dir.path, "--password-file", writeFile(t, ""))
 	require.Zero(t, got.code, got.err)
 	require.Equal(t, []string{"000.json: known", "copy.json: duplicate", "old.json: imported", "password: skipped"}, results(report, dir.path))
@@ -86,11 +88,14 @@ func TestImportWithTwoPasswords(t *testing.T) {
 func TestImportOfKeysThatMayRunElsewhere(t *testing.T) {
 	t.Parallel()
 	cluster, dir, keys := importSetup(t, 2)
-	dir.put("d.yml", fmt.Appendf(nil, "- {enabled: false, voting_public_key: %s}\n- {type: web3signer, voting_public_key: %s}", keys[0], foreignKey(t, 9).PublicKey()))
+	dir.put("d.yml", fmt.Appendf(nil, "- {enabled: false, voting_public_key: %s}\n- {type: web3signer, voting_public_key: %s}",
+		keys[0], foreignKey(t, 9).PublicKey()))
 	dir.put("lock", fmt.Appendf(nil, `{"distributed_validators":[{"public_shares":["%s"]}]}`, keys[1]))
 	got := at(cluster).run(t, "keys", "import", dir.path)
 	require.Equal(t, ExitFailure, got.code)
-	for _, want := range []string{"imported 1, refused 2", "1 key disabled", "1 key without slashing protection", keycommands.ReasonShare, "remote signer"} {
+	for _, want := range []string{
+		"imported 1, refused 2", "1 key disabled", "1 key without slashing protection", keycommands.ReasonShare, "remote signer",
+	} {
 		require.Contains(t, got.out, want)
 	}
 	require.Len(t, cluster.Imported(), 1)
@@ -140,7 +145,9 @@ func TestUnusableHistoryStopsTheImport(t *testing.T) {
 	good := protection(t, 100, keys...)
 	dir.put("good", []byte(good))
 	for want, text := range map[string]string{"other-chain": strings.Replace(good, "0x00", "0x11", 1), "unexpected end": good[:len(good)/2]} {
-		for _, content := range []string{text, `{"comment":"",` + text[1:], fmt.Sprintf(`{"data":[{"status":"deleted"}],"slashing_protection":%q}`, text)} {
+		for _, content := range []string{
+			text, `{"comment":"",` + text[1:], fmt.Sprintf(`{"data":[{"status":"deleted"}],"slashing_protection":%q}`, text),
+		} {
 			dir.put("history", []byte(content))
 			for _, flag := range []string{"--dry-run", "--quiet", "--slashing-protection=" + writeFile(t, text)} {
 				got := at(cluster).run(t, "keys", "import", dir.path, flag)
@@ -176,7 +183,8 @@ func TestImportIntoServersWithoutSlashingProtection(t *testing.T) {
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
 		return r.URL.Path == "/v1/keys/import-history" && refuse(http.StatusConflict, "no-watermarks", "no chain")(node, w, r)
 	}
-	require.Equal(t, ExitFailure, at(cluster).run(t, "keys", "import", dir.path, "--slashing-protection", filepath.Join(dir.path, "history")).code)
+	require.Equal(t, ExitFailure, at(cluster).run(t, "keys", "import", dir.path,
+		"--slashing-protection", filepath.Join(dir.path, "history")).code)
 	require.Empty(t, cluster.Imported())
 	got := at(cluster).run(t, "keys", "import", dir.path)
 	require.Zero(t, got.code, got.err)
@@ -212,7 +220,11 @@ func TestSignalEndsImportAfterAWholeBatch(t *testing.T) {
 		return false
 	}
 	sh := at(cluster)
-	a := &kit.App{Now: time.Now, Terminal: func(io.Writer) bool { return false }, LookupEnv: func(name string) (string, bool) { return sh.env[name], sh.env[name] != "" }}
+	a := &kit.App{
+		Now: time.Now, Terminal: func(io.Writer) bool { return false }, LookupEnv: func(name string) (string, bool) {
+			return sh.env[name], sh.env[name] != ""
+		},
+	}
 	root := root(a)
 	var out strings.Builder
 	root.SetArgs([]string{"keys", "import", dir.path, "-o", "json"})

@@ -107,7 +107,8 @@ func TestOlderServer(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-		return slices.Contains([]string{"/v1/session", "/v1/overview", "/v1/events"}, r.URL.Path) && refuse(404, "not-found", "no route")(node, w, r)
+		return slices.Contains([]string{"/v1/session", "/v1/overview", "/v1/events"}, r.URL.Path) &&
+			refuse(404, "not-found", "no route")(node, w, r)
 	}
 	sh := at(cluster).export("CONFIG=" + filepath.Join(t.TempDir(), "config"))
 	sh.rejects(t, "login --token-file "+writeFile(t, "wrong"), ExitFailure, "401")
@@ -123,7 +124,8 @@ func TestContextOfAKubeconfig(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	sh := loggedIn(t, cluster)
 	sh.prints(t, "clouds providers create acme")
-	register := "clouds clusters register --kubeconfig " + adminKubeconfig(t, strings.Replace(closedPort(t), "http", "https", 1), nil) + " acme "
+	register := "clouds clusters register --kubeconfig " + adminKubeconfig(t, strings.Replace(closedPort(t), "http", "https", 1),
+		nil) + " acme "
 	at(cluster).prints(t, register+"a --context admin")
 	at(cluster).export("CONTEXT=admin").prints(t, register+"b")
 	sh.prints(t, register+"c --context prod --kube-context admin")

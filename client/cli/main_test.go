@@ -99,7 +99,8 @@ type said struct {
 func (s shell) run(t *testing.T, args ...string) said {
 	t.Helper()
 	a := &kit.App{
-		Version: "v1.2.3", Random: rand.Reader, Now: time.Now, Command: func() string { return cmp.Or(s.command, kit.CommandName) }, Terminal: func(io.Writer) bool { return s.terminal },
+		Version: "v1.2.3", Random: rand.Reader, Now: time.Now, Command: func() string { return cmp.Or(s.command, kit.CommandName) },
+		Terminal:  func(io.Writer) bool { return s.terminal },
 		LookupEnv: func(name string) (string, bool) { value, found := s.env[name]; return value, found },
 		Proc:      cmp.Or(s.proc, filepath.Join("testdata", "no-processes")), CompletionTimeout: time.Minute,
 	}

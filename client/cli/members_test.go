@@ -35,13 +35,16 @@ func membership(t *testing.T) (sh shell, changes func() []string) {
 		path := r.Method + " " + r.URL.Path
 		if path == "GET /v1/cluster" {
 			looks++
-			return answer(http.StatusOK, wire.Cluster{ClusterID: clienttest.ClusterID, Leader: "n1-00000001", FailureTolerance: 0, Nodes: []wire.Node{
-				{ID: "n1-00000001", Voter: true, Role: wire.NodeRoleVoter, API: cluster.URLs()[0]},
-				{ID: "n2-00000002", Voter: true, Role: wire.NodeRoleVoter, Silent: true, Lag: -1},
-				{ID: "n3-00000003", Voter: true, Role: wire.NodeRoleVoter, Sealed: true},
-				{ID: "n3-00000004", Voter: true, Role: wire.NodeRoleVoter},
-				{ID: "n4-0000000a", Voter: looks > 2, Role: wire.NodeRoleNonvoter, Waiting: "catches up"},
-			}})
+			return answer(http.StatusOK, wire.Cluster{
+				ClusterID: clienttest.ClusterID, Leader: "n1-00000001", FailureTolerance: 0,
+				Nodes: []wire.Node{
+					{ID: "n1-00000001", Voter: true, Role: wire.NodeRoleVoter, API: cluster.URLs()[0]},
+					{ID: "n2-00000002", Voter: true, Role: wire.NodeRoleVoter, Silent: true, Lag: -1},
+					{ID: "n3-00000003", Voter: true, Role: wire.NodeRoleVoter, Sealed: true},
+					{ID: "n3-00000004", Voter: true, Role: wire.NodeRoleVoter},
+					{ID: "n4-0000000a", Voter: looks > 2, Role: wire.NodeRoleNonvoter, Waiting: "catches up"},
+				},
+			})
 		}
 		if !strings.HasPrefix(r.URL.Path, "/v1/cluster/") {
 			return false
@@ -54,7 +57,8 @@ func membership(t *testing.T) (sh shell, changes func() []string) {
 		case path == "POST /v1/cluster/transfer":
 			return answer(http.StatusOK, wire.Transferred{Leader: "n2-00000002"})
 		case r.Method == http.MethodDelete && r.URL.RawQuery == "":
-			return answer(http.StatusConflict, wire.Problem{Type: "less-tolerant", Status: http.StatusConflict, Detail: "the loss of 0 voters instead of 1"})
+			return answer(http.StatusConflict,
+				wire.Problem{Type: "less-tolerant", Status: http.StatusConflict, Detail: "the loss of 0 voters instead of 1"})
 		}
 		return answer(http.StatusNoContent, nil)
 	}
@@ -87,8 +91,10 @@ func TestMemberCommands(t *testing.T) {
 		require.Contains(t, got.out, want, args)
 	}
 	require.ElementsMatch(t, []string{
-		`POST /v1/cluster/members? {"raft":"n4:8300"}`, "DELETE /v1/cluster/members/n1-00000001?force=true", "POST /v1/cluster/members/n2-00000002/promote?",
-		"POST /v1/cluster/transfer? {}", `POST /v1/cluster/transfer? {"to":"n1-00000001"}`, "DELETE /v1/cluster/members/n9?force=true", "DELETE /v1/cluster/members/n3-00000004?",
+		`POST /v1/cluster/members? {"raft":"n4:8300"}`, "DELETE /v1/cluster/members/n1-00000001?force=true",
+		"POST /v1/cluster/members/n2-00000002/promote?",
+		"POST /v1/cluster/transfer? {}", `POST /v1/cluster/transfer? {"to":"n1-00000001"}`, "DELETE /v1/cluster/members/n9?force=true",
+		"DELETE /v1/cluster/members/n3-00000004?",
 	}, changes())
 	for _, args := range []string{"join", "join n4", "remove", "promote", "transfer a b", "remove n3"} {
 		require.Equal(t, ExitUsage, sh.run(t, append([]string{"cluster"}, strings.Fields(args)...)...).code, args)
@@ -100,7 +106,9 @@ func TestClusterStatusShowsProblems(t *testing.T) {
 	sh, _ := membership(t)
 	got := sh.run(t, "cluster", "status")
 	require.Zero(t, got.code, got.err)
-	for _, want := range []string{"unreachable", "sealed", "WARNING: the cluster stops if one more of its 4 voters is lost", "n4-0000000a does not vote yet: catches up"} {
+	for _, want := range []string{
+		"unreachable", "sealed", "WARNING: the cluster stops if one more of its 4 voters is lost", "n4-0000000a does not vote yet: catches up",
+	} {
 		require.Contains(t, got.out, want)
 	}
 }

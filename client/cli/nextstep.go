@@ -106,7 +106,8 @@ func serverStep(value func(flag string) string, err error) string {
 func clientCertificateStep(certificate, key string) string {
 	pair, err := textfile.ReadKeyPair(certificate, key)
 	if err == nil && time.Now().After(pair.Leaf.NotAfter) {
-		return fmt.Sprintf("--client-cert %s expired at %s: create a new one, for example with keysteward tls client", certificate, kit.TimeText(pair.Leaf.NotAfter))
+		return fmt.Sprintf("--client-cert %s expired at %s: create a new one, for example with keysteward tls client",
+			certificate, kit.TimeText(pair.Leaf.NotAfter))
 	}
 	return fmt.Sprintf("check --client-cert %s: it must be issued by the CA that the servers accept (--tls-client-ca)", certificate)
 }

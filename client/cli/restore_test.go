@@ -55,10 +55,14 @@ func TestRestoreCommands(t *testing.T) {
 
 	now = wire.Restore{
 		Number: 2, Open: true, By: "root", BackupIndex: 77, BackupMade: time.Unix(0, 0), At: time.Unix(60, 0),
-		Missing: []wire.RestoreMissing{{Code: "account", Detail: "the next nonce is not known"}}, RestingKeys: 3, AdoptedKeys: 1, SuspendedTokens: 2,
+		Missing: []wire.RestoreMissing{{Code: "account", Detail: "the next nonce is not known"}}, RestingKeys: 3, AdoptedKeys: 1,
+		SuspendedTokens: 2,
 	}
 	out := sh.run(t, "restore", "status").out
-	for _, want := range []string{"RESTORED, NOT CONFIRMED", "index 77", "1970-01-01T00:00:00Z", "missing: the next nonce is not known", "3 keys in quarantine", "--all-adopted", "2 tokens suspended"} {
+	for _, want := range []string{
+		"RESTORED, NOT CONFIRMED", "index 77", "1970-01-01T00:00:00Z", "missing: the next nonce is not known", "3 keys in quarantine",
+		"--all-adopted", "2 tokens suspended",
+	} {
 		require.Contains(t, out, want)
 	}
 	require.Equal(t, ExitUsage, sh.run(t, "restore", "confirm").code, "--validators-stopped is required")

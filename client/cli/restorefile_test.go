@@ -43,7 +43,8 @@ func restores(t *testing.T, answer func(w http.ResponseWriter)) (cluster *client
 
 func restoredAnswer(w http.ResponseWriter) {
 	_ = json.NewEncoder(w).Encode(wire.RestoredBackup{ //nolint:errchkjson // a time that encodes
-		Number: 1, ClusterID: "c1", Index: 42, MadeAt: time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC), ReplacedCluster: clienttest.ClusterID, ReplacedIndex: 99,
+		Number: 1, ClusterID: "c1", Index: 42, MadeAt: time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC), ReplacedCluster: clienttest.ClusterID,
+		ReplacedIndex: 99,
 	})
 }
 
@@ -56,7 +57,8 @@ func TestRestore(t *testing.T) {
 	require.Zero(t, got.code, got.err)
 	require.Equal(t, file, *sent)
 	require.Equal(t, "forceOlder=true&replaceCluster="+clienttest.ClusterID, *query)
-	require.Contains(t, got.out, "cluster c1 has its state of 2026-11-22 12:00:00Z (index 42); it replaced cluster "+clienttest.ClusterID+" at index 99")
+	require.Contains(t, got.out, "cluster c1 has its state of 2026-11-22 12:00:00Z (index 42); it replaced cluster "+clienttest.ClusterID+
+		" at index 99")
 	require.Contains(t, got.out, "keysteward restore confirm")
 	require.Contains(t, got.err, "Lost: the whole state of cluster "+clienttest.ClusterID)
 

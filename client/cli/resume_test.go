@@ -18,9 +18,17 @@ func TestDepositsResume(t *testing.T) {
 		stop    wire.Stop
 		says    string
 	}{
-		"stopped": {wire.Reason{Code: "stopped", Detail: "something else"}, wire.Stop{Reason: "something else", Nonce: 7}, "deposits resumed; they were stopped because: something else\n"},
+		"stopped": {
+			wire.Reason{Code: "stopped", Detail: "something else"},
+			wire.Stop{Reason: "something else", Nonce: 7},
+			"deposits resumed; they were stopped because: something else\n",
+		},
 		"flowing": {wire.Reason{}, wire.Stop{}, "deposits were not stopped\n"},
-		"waiting": {wire.Reason{Code: "insufficient-funds", Detail: "1 ETH"}, wire.Stop{}, "deposits wait for another reason, insufficient-funds, and continue automatically: 1 ETH\n"},
+		"waiting": {
+			wire.Reason{Code: "insufficient-funds", Detail: "1 ETH"},
+			wire.Stop{},
+			"deposits wait for another reason, insufficient-funds, and continue automatically: 1 ETH\n",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

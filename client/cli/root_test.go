@@ -60,7 +60,10 @@ func TestUsageErrors(t *testing.T) {
 		{"release --server SERVER", "--pod is required (or the environment variable KEYSTEWARD_POD)"},
 		{"release --pod a --fence -2 --server SERVER", "negative"},
 		{"release --pod ../a --server SERVER", "pod name"},
-		{"release --pod a --confirm-stopped --server SERVER", "--confirm-stopped needs --pod-uid (or the environment variable KEYSTEWARD_POD_UID)"},
+		{
+			"release --pod a --confirm-stopped --server SERVER",
+			"--confirm-stopped needs --pod-uid (or the environment variable KEYSTEWARD_POD_UID)",
+		},
 		{"release --pod a --confirm-stopped --server SERVER", "`keysteward assignments` shows it"},
 		{"release --pod a --pod-uid a/b --server SERVER", "pod UID"},
 		{"version 1", `version takes no arguments, got "1"`},
@@ -102,7 +105,9 @@ func TestWrongArgumentsOfAddedCommands(t *testing.T) {
 
 func TestHelpAndVersion(t *testing.T) {
 	t.Parallel()
-	for _, args := range [][]string{nil, {"--help"}, {"allocate", "--help"}, {"completion"}, {"completion", "bash"}, {"help"}, {"help", "keys", "list"}} {
+	for _, args := range [][]string{
+		nil, {"--help"}, {"allocate", "--help"}, {"completion"}, {"completion", "bash"}, {"help"}, {"help", "keys", "list"},
+	} {
 		got := shell{}.run(t, args...)
 		require.Zero(t, got.code)
 		require.NotEmpty(t, got.out)
@@ -161,8 +166,13 @@ func TestEnvironment(t *testing.T) {
 			env:  map[string]string{"KEYSTEWARD_A_NAME": "env", "KEYSTEWARD_LIST": "a,b", "KEYSTEWARD_YES": "true"},
 			want: values{"flag", 1, []string{"c"}, false},
 		},
-		{name: "empty is unset", env: map[string]string{"KEYSTEWARD_COUNT": "", "KEYSTEWARD_A_NAME": ""}, want: values{name: "default", count: 1}},
-		{name: "malformed", env: map[string]string{"KEYSTEWARD_COUNT": "many"}, says: `environment variable KEYSTEWARD_COUNT "many": expected a whole number`},
+		{
+			name: "empty is unset", env: map[string]string{"KEYSTEWARD_COUNT": "", "KEYSTEWARD_A_NAME": ""}, want: values{name: "default", count: 1},
+		},
+		{
+			name: "malformed", env: map[string]string{"KEYSTEWARD_COUNT": "many"},
+			says: `environment variable KEYSTEWARD_COUNT "many": expected a whole number`,
+		},
 		{name: "help is no variable", env: map[string]string{"KEYSTEWARD_HELP": "true"}, want: values{name: "default", count: 1}},
 	}
 	for _, test := range tests {

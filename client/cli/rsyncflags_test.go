@@ -16,7 +16,8 @@ func TestProviderViaRsync(t *testing.T) {
 	certificate, key := selfSigned(t, "client")
 	const via = " --via-rsync rsync.example:9031 --etcd-endpoints a.example:2379,b.example:2379"
 	withCertificate := via + " --etcd-cert-file " + texttest.File(t, string(certificate))
-	all := withCertificate + " --etcd-key-file " + texttest.File(t, string(key)) + " --etcd-user root --etcd-password-file " + texttest.File(t, "hunter2\r\n")
+	all := withCertificate + " --etcd-key-file " + texttest.File(t, string(key)) + " --etcd-user root --etcd-password-file " + texttest.File(t,
+		"hunter2\r\n")
 	require.Contains(t, sh.fails(t, "clouds providers create edge"+withCertificate), "spec.rsync.etcdTls")
 	require.Equal(t, ExitUsage, sh.run(t, "clouds", "providers", "create", "edge", "--etcd-tls").code)
 
@@ -30,7 +31,8 @@ func TestProviderViaRsync(t *testing.T) {
 	again := sh.fails(t, "clouds providers create edge"+all)
 	require.Contains(t, again, "providers update")
 	require.NotContains(t, again, "hunter2")
-	require.Contains(t, sh.do(t, "clouds providers update edge --via-rsync moved.example:1 --etcd-endpoints a.example:1", "clouds providers list"), "moved.example:1")
+	require.Contains(t, sh.do(t, "clouds providers update edge --via-rsync moved.example:1 --etcd-endpoints a.example:1",
+		"clouds providers list"), "moved.example:1")
 	require.Contains(t, sh.fails(t, "clouds providers update acme"+via), "reached directly")
 
 	// The current context has an exec plugin, which is not sent.

@@ -31,9 +31,14 @@ func sealed(t *testing.T) (sh shell, changes func() []string) {
 		switch path := r.Method + " " + r.URL.Path; {
 		case path == "GET /v1/seal":
 			return answer(http.StatusOK, wire.Seal{
-				Node: "node", Sealed: node == 2, Reason: strings.Repeat("no such file", node/2), Revision: 7, CurrentTerm: 3, Since: time.Unix(0, 0).UTC(),
-				Keys:  []wire.SealKey{{ID: "file:00", Kind: "file", Wraps: true, Nodes: []string{"n0", "n1"}}, {ID: "tpm:11", Kind: "tpm", Nodes: []string{"n2"}}},
-				Terms: []wire.SealTerm{{Term: 2, Records: 40, Seed: true, ImportedKeys: 39, Uses: 1000}, {Term: 3, Records: 960, ImportedKeys: 960, Uses: 960}},
+				Node: "node", Sealed: node == 2, Reason: strings.Repeat("no such file", node/2), Revision: 7, CurrentTerm: 3,
+				Since: time.Unix(0, 0).UTC(),
+				Keys: []wire.SealKey{
+					{ID: "file:00", Kind: "file", Wraps: true, Nodes: []string{"n0", "n1"}}, {ID: "tpm:11", Kind: "tpm", Nodes: []string{"n2"}},
+				},
+				Terms: []wire.SealTerm{
+					{Term: 2, Records: 40, Seed: true, ImportedKeys: 39, Uses: 1000}, {Term: 3, Records: 960, ImportedKeys: 960, Uses: 960},
+				},
 			})
 		case path == "POST /v1/seal/verify":
 			return answer(http.StatusOK, wire.SealVerification{Node: "n", Keys: []wire.SealVerified{
@@ -45,7 +50,8 @@ func sealed(t *testing.T) (sh shell, changes func() []string) {
 			list = append(list, path+"?"+r.URL.RawQuery+" "+string(body))
 			mu.Unlock()
 			if r.Method == http.MethodDelete && r.URL.Query().Get("force") == "" {
-				return answer(http.StatusConflict, wire.Problem{Type: "members-stranded", Status: http.StatusConflict, Title: "Members would be sealed for good", Detail: "n2"})
+				return answer(http.StatusConflict,
+					wire.Problem{Type: "members-stranded", Status: http.StatusConflict, Title: "Members would be sealed for good", Detail: "n2"})
 			}
 			w.WriteHeader(http.StatusNoContent)
 			return true
@@ -64,7 +70,10 @@ func TestSealStatus(t *testing.T) {
 	sh, _ := sealed(t)
 	got := sh.run(t, "seal", "status")
 	require.Zero(t, got.code, got.err)
-	for _, want := range []string{"file:00", "n0, n1", "no: run keysteward seal add tpm:11", "current since 1970-01-01T00:00:00Z", "the seed, 39 imported keys", "960 imported keys", "unsealed", "no such file"} {
+	for _, want := range []string{
+		"file:00", "n0, n1", "no: run keysteward seal add tpm:11", "current since 1970-01-01T00:00:00Z", "the seed, 39 imported keys",
+		"960 imported keys", "unsealed", "no such file",
+	} {
 		require.Contains(t, got.out, want)
 	}
 	got = sh.run(t, "seal", "status", "-o", "json")
@@ -98,7 +107,8 @@ func TestSealChanges(t *testing.T) {
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err, "members-stranded")
 	require.Equal(t, []string{
-		"POST /v1/seal/rotate? ", `POST /v1/seal/keys? {"id":"tpm:11"}`, "DELETE /v1/seal/keys/file:00?force=true ", "DELETE /v1/seal/keys/file:00? ",
+		"POST /v1/seal/rotate? ", `POST /v1/seal/keys? {"id":"tpm:11"}`, "DELETE /v1/seal/keys/file:00?force=true ",
+		"DELETE /v1/seal/keys/file:00? ",
 	}, changes())
 	for _, args := range []string{"add", "remove", "rotate x", "add a b"} {
 		require.Equal(t, ExitUsage, sh.run(t, append([]string{"seal"}, strings.Fields(args)...)...).code, args)
@@ -121,7 +131,8 @@ func TestSealWithUnreachableNodes(t *testing.T) {
 					return true
 				}
 				w.WriteHeader(http.StatusForbidden)
-				require.NoError(t, json.NewEncoder(w).Encode(wire.Problem{Type: "forbidden", Status: http.StatusForbidden, Title: "no", Detail: "not you"}))
+				require.NoError(t,
+					json.NewEncoder(w).Encode(wire.Problem{Type: "forbidden", Status: http.StatusForbidden, Title: "no", Detail: "not you"}))
 				return true
 			}
 			got := at(cluster).run(t, "seal", "status")

@@ -23,7 +23,10 @@ func TestSealRemoveNamesBackupsThatNeedTheKey(t *testing.T) {
 		backups *wire.Backups
 		says    string
 	}{
-		"listed":        {&wire.Backups{Scheduled: true, To: "/b", Files: &files}, "in /b that still need file:old: 3 of 5\n  only-old\n  two-removed\n  cut (unknown: backup is truncated)\n"},
+		"listed": {
+			&wire.Backups{Scheduled: true, To: "/b", Files: &files},
+			"in /b that still need file:old: 3 of 5\n  only-old\n  two-removed\n  cut (unknown: backup is truncated)\n",
+		},
 		"not listed":    {&wire.Backups{Scheduled: true, FilesError: "access denied"}, "cannot check the scheduled backups: access denied"},
 		"not scheduled": {&wire.Backups{}, "on disks\nKeep file:old as long as"},
 		"older server":  {nil, "cannot check the scheduled backups"},

@@ -33,18 +33,27 @@ func troubledOverview() wire.Overview {
 		At: now, Network: "hoodi", Node: "b", AgeMs: 9000,
 		Attention: wire.Attention{Total: 30, Items: []wire.AttentionItem{{
 			Code: "deposits-stopped", Severity: wire.SeverityCritical, Title: "Deposits are stopped", Since: now.Add(-time.Hour),
-			Text: "Another party used the account before the deposit for 0x" + strings.Repeat("ab", 48) + " was included.", Action: "Check it, then resume.", Command: "keysteward deposits resume",
+			Text:   "Another party used the account before the deposit for 0x" + strings.Repeat("ab", 48) + " was included.",
+			Action: "Check it, then resume.", Command: "keysteward deposits resume",
 		}, waits, waits, waits, waits}},
-		Cluster: wire.ClusterFigures{Leader: "a", Term: 4, Leaders: []wire.Leadership{{Node: "a", Since: now.Add(-72 * time.Hour)}}, Members: []wire.MemberFigures{
-			{ID: "a", Name: "ks-0", State: wire.MemberStateLeader},
-			{ID: "b", Name: "ks-1", State: wire.MemberStateLagging, Lag: 12480},
-			{ID: "c", Name: "ks-2", State: wire.MemberStateUnreachable, Heard: now.Add(-time.Minute)},
-		}},
-		Keys:     wire.KeyFigures{Counts: map[string]int64{"held": 148, "resting": 4}, Pods: 37, WaitingPods: 29, Namespaces: []wire.NamespaceFigures{{Name: "core", Keys: 100}, {Name: "test", Keys: 48}}},
-		Deposits: wire.DepositFigures{Pending: 6, Counts: map[string]int64{"planned": 4, "mined": 2}, Waiting: wire.Reason{Code: "fee", Detail: "the fee is too high"}},
-		Money:    wire.Money{Account: "0x1", LeftWei: "9199000000000000000"},
-		Duties:   wire.Duties{Signed: 33288, Missed: 12, Hours: make([]wire.DutyHour, 24)},
-		Clouds:   wire.CloudFigures{Counts: map[string]int64{"Instantiated": 4}, Kubeconfigs: 12, Ready: 11},
+		Cluster: wire.ClusterFigures{
+			Leader: "a", Term: 4, Leaders: []wire.Leadership{{Node: "a", Since: now.Add(-72 * time.Hour)}},
+			Members: []wire.MemberFigures{
+				{ID: "a", Name: "ks-0", State: wire.MemberStateLeader},
+				{ID: "b", Name: "ks-1", State: wire.MemberStateLagging, Lag: 12480},
+				{ID: "c", Name: "ks-2", State: wire.MemberStateUnreachable, Heard: now.Add(-time.Minute)},
+			},
+		},
+		Keys: wire.KeyFigures{
+			Counts: map[string]int64{"held": 148, "resting": 4}, Pods: 37, WaitingPods: 29,
+			Namespaces: []wire.NamespaceFigures{{Name: "core", Keys: 100}, {Name: "test", Keys: 48}},
+		},
+		Deposits: wire.DepositFigures{
+			Pending: 6, Counts: map[string]int64{"planned": 4, "mined": 2}, Waiting: wire.Reason{Code: "fee", Detail: "the fee is too high"},
+		},
+		Money:  wire.Money{Account: "0x1", LeftWei: "9199000000000000000"},
+		Duties: wire.Duties{Signed: 33288, Missed: 12, Hours: make([]wire.DutyHour, 24)},
+		Clouds: wire.CloudFigures{Counts: map[string]int64{"Instantiated": 4}, Kubeconfigs: 12, Ready: 11},
 	}
 }
 

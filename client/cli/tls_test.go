@@ -16,7 +16,8 @@ import (
 func TestTLSInit(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "certificates")
-	got := shell{}.run(t, "tls", "init", "--out", dir, "--nodes", "n1=n1.example,10.0.0.1,n2=n2.example", "--api-names", "localhost", "--client", "alice=admin,bob")
+	got := shell{}.run(t, "tls", "init", "--out", dir,
+		"--nodes", "n1=n1.example,10.0.0.1,n2=n2.example", "--api-names", "localhost", "--client", "alice=admin,bob")
 	require.Zero(t, got.code, got.err)
 	for _, want := range []string{
 		"created CAs in " + filepath.Join(dir, "ca"),
@@ -86,7 +87,8 @@ func TestTLSErrors(t *testing.T) {
 	got := shell{}.run(t, "tls", "client", "a", "--out", t.TempDir())
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err, "create the CAs with keysteward tls init")
-	got = shell{}.run(t, "keys", "list", "--server", clienttest.StartTLS(t, 1).URLs()[0], "--client-cert", "/nonexistent", "--client-key", "/nonexistent")
+	got = shell{}.run(t, "keys", "list", "--server", clienttest.StartTLS(t, 1).URLs()[0],
+		"--client-cert", "/nonexistent", "--client-key", "/nonexistent")
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err, "unusable client certificate")
 	require.Equal(t, ExitFailure, shell{}.run(t, "tls", "show", t.TempDir()+"/nothing").code)

@@ -37,7 +37,8 @@ func TestTokensCreateListRevoke(t *testing.T) {
 	token := strings.TrimSpace(got.out)
 	hash := sha256.Sum256([]byte(token))
 	id := hex.EncodeToString(hash[:8])
-	require.Contains(t, got.err, "token "+id+" of ci with the role operator, limited to the namespaces a, b, limited to the projects p; it expires at 20")
+	require.Contains(t, got.err, "token "+id+
+		" of ci with the role operator, limited to the namespaces a, b, limited to the projects p; it expires at 20")
 	require.NotContains(t, got.err, token)
 	for _, r := range cluster.Requests() {
 		require.NotContains(t, r.Path+r.Query+r.Authorization, token[4:])

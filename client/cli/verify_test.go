@@ -35,9 +35,11 @@ func TestVerify(t *testing.T) {
 	for name, args := range map[string][]string{
 		"execution-rpc": {"deposits", "verify"},
 		"contract":      {"deposits", "verify", "--execution-rpc", chain.URL()},
-		"checksum":      {"deposits", "verify", "--execution-rpc", chain.URL(), "--deposit-contract", "0x00000000219ab540356cBB839Cbe05303d7705Fb"},
-		"fork-version":  {"deposits", "verify", "--execution-rpc", chain.URL(), "--fork-version", "0x1"},
-		"settle":        {"deposits", "verify", "--execution-rpc", chain.URL(), "--settle", "-1s"},
+		"checksum": {
+			"deposits", "verify", "--execution-rpc", chain.URL(), "--deposit-contract", "0x00000000219ab540356cBB839Cbe05303d7705Fb",
+		},
+		"fork-version": {"deposits", "verify", "--execution-rpc", chain.URL(), "--fork-version", "0x1"},
+		"settle":       {"deposits", "verify", "--execution-rpc", chain.URL(), "--settle", "-1s"},
 	} {
 		got := at(cluster).run(t, args...)
 		require.Equal(t, ExitUsage, got.code, "%s: %s", name, got.err)

@@ -13,7 +13,9 @@ func TestProgramVersion(t *testing.T) {
 
 	const revision = "0123456789abcdef0123456789abcdef01234567"
 	commit := func(modified string) []debug.BuildSetting {
-		return []debug.BuildSetting{{Key: "-trimpath", Value: "true"}, {Key: "vcs.revision", Value: revision}, {Key: "vcs.modified", Value: modified}}
+		return []debug.BuildSetting{
+			{Key: "-trimpath", Value: "true"}, {Key: "vcs.revision", Value: revision}, {Key: "vcs.modified", Value: modified},
+		}
 	}
 	for name, c := range map[string]struct {
 		info *debug.BuildInfo

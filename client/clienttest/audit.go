@@ -80,7 +80,8 @@ func (l *AuditLog) Page(action, caller, object string, from int64) wire.AuditPag
 		size = 1000
 	}
 	for _, r := range l.Records {
-		fits := (action == "" || r.Action == action) && (caller == "" || r.Caller[audit.CallerName] == caller) && (object == "" || r.Object == object)
+		fits := (action == "" || r.Action == action) && (caller == "" || r.Caller[audit.CallerName] == caller) &&
+			(object == "" || r.Object == object)
 		if int64(r.Seq) < from || !fits { //nolint:gosec // small
 			continue
 		}
@@ -90,7 +91,8 @@ func (l *AuditLog) Page(action, caller, object string, from int64) wire.AuditPag
 		}
 		page.Records = append(page.Records, wire.AuditRecord{
 			Seq: int64(r.Seq), Index: int64(r.Index), Term: int64(r.Term), Version: int64(r.Version), WallMs: r.WallMs, //nolint:gosec // small
-			Caller: r.Caller, RequestID: r.RequestID, Action: r.Action, Object: r.Object, Outcome: r.Outcome, Detail: r.Detail, Hash: r.Hash.String(),
+			Caller: r.Caller, RequestID: r.RequestID, Action: r.Action, Object: r.Object, Outcome: r.Outcome, Detail: r.Detail,
+			Hash: r.Hash.String(),
 		})
 	}
 	return page

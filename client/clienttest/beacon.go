@@ -32,7 +32,9 @@ func (b *BeaconNode) Submitted() (exits []string) {
 func (b *BeaconNode) Validator(context.Context, validator.PublicKey) (*beacon.Validator, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	v := &beacon.Validator{Index: 7, Status: "active_ongoing", BalanceGwei: 32_012_345_678, ExitEpoch: beacon.NotScheduled, WithdrawableEpoch: beacon.NotScheduled}
+	v := &beacon.Validator{
+		Index: 7, Status: "active_ongoing", BalanceGwei: 32_012_345_678, ExitEpoch: beacon.NotScheduled, WithdrawableEpoch: beacon.NotScheduled,
+	}
 	if len(b.exits) > 0 {
 		v.Status, v.ExitEpoch, v.WithdrawableEpoch = "active_exiting", 1_000_000, 1_000_256
 	}

@@ -59,7 +59,8 @@ var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,99}$`)
 // CheckName returns why a context cannot have this name.
 func CheckName(name string) error {
 	if !validName.MatchString(name) {
-		return fmt.Errorf("context name %s: expected at most 100 letters, digits and ._@-, beginning with a letter or digit", textfile.Quote(name))
+		return fmt.Errorf("context name %s: expected at most 100 letters, digits and ._@-, beginning with a letter or digit",
+			textfile.Quote(name))
 	}
 	return nil
 }

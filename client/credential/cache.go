@@ -127,7 +127,8 @@ func (c *Cache) sweep() {
 	}
 	for _, file := range files {
 		info, err := file.Info()
-		if err == nil && own.ModTime().Sub(info.ModTime()) > forgetAfter && (strings.HasSuffix(file.Name(), ".json") || strings.HasPrefix(file.Name(), "new-")) {
+		if err == nil && own.ModTime().Sub(info.ModTime()) > forgetAfter &&
+			(strings.HasSuffix(file.Name(), ".json") || strings.HasPrefix(file.Name(), "new-")) {
 			_ = os.Remove(filepath.Join(filepath.Dir(c.path), file.Name()))
 		}
 	}

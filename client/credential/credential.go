@@ -69,7 +69,9 @@ func newCredential(certificate, key []byte, token string) (Credential, error) {
 	if err != nil {
 		return Credential{}, fmt.Errorf("%w: invalid certificate", ErrKubeconfig)
 	}
-	return Credential{Certificate: certificate, Key: key, NotBefore: leaf.NotBefore, NotAfter: leaf.NotAfter, Serial: leaf.SerialNumber.Text(16)}, nil
+	return Credential{
+		Certificate: certificate, Key: key, NotBefore: leaf.NotBefore, NotAfter: leaf.NotAfter, Serial: leaf.SerialNumber.Text(16),
+	}, nil
 }
 
 // renewAt is when the cluster renews the certificate: after two thirds of its lifetime.

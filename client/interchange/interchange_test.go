@@ -58,7 +58,8 @@ func TestFile(t *testing.T) {
 				}
 			}
 			require.NoError(t, json.Unmarshal(data, &f))
-			require.Equal(t, map[string]string{"interchange_format_version": "5", "genesis_validators_root": mainnet(0).GenesisValidatorsRoot}, f.Metadata)
+			require.Equal(t, map[string]string{"interchange_format_version": "5", "genesis_validators_root": mainnet(0).GenesisValidatorsRoot},
+				f.Metadata)
 			require.Len(t, f.Data, 2)
 			want := strings.Fields(c.want)
 			for i, key := range []string{"0xaa", "0xbb"} {

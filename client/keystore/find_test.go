@@ -156,7 +156,9 @@ func toolLayouts(s sample) map[string]files {
 			"v/k/k.json": k, "etc/x": p, "other/x": "wrong",
 			"v/validator_definitions.yml": definition(s, "voting_keystore_path: /gone/v/k/k.json\n  voting_keystore_password_path: /gone/etc/x"),
 		},
-		"Lighthouse manager":     {"validators.json": `[{"voting_keystore":` + quoted + `,"voting_keystore_password":"0070","slashing_protection":null}]`},
+		"Lighthouse manager": {
+			"validators.json": `[{"voting_keystore":` + quoted + `,"voting_keystore_password":"0070","slashing_protection":null}]`,
+		},
 		"keymanager API":         {"body": `{"keystores":[` + quoted + `],"passwords":["0070"]}`},
 		"Teku apart, subfolders": {"keys/a/b/k.json": k, "passwords/a/b/k.txt": p, "passwords/a/c/k.txt": "other"},
 		"Teku apart, any names":  {"x/k.json": k, "y/z/k.txt": p},
@@ -170,9 +172,12 @@ func toolLayouts(s sample) map[string]files {
 		},
 		"Lodestar": {"keystores/" + pk + "/voting-keystore.json": k, "secrets/" + s.bare: p, "cache/local_keystores.cache": k},
 		"Web3Signer apart, from Windows": {
-			"keys/a.yaml": "type: file-keystore\nkeystoreFile: C:\\signer\\store\\k\nkeystorePasswordFile: C:\\signer\\x", "store/k": k, "moved/x": p,
+			"keys/a.yaml": "type: file-keystore\nkeystoreFile: C:\\signer\\store\\k\nkeystorePasswordFile: C:\\signer\\x", "store/k": k,
+			"moved/x": p,
 		},
-		"Web3Signer documents":   {"all.yml": "type: file-raw\nkeyType: SECP256K1\nprivateKey: 0x01\n---\ntype: file-raw\nprivateKey: 0x" + s.secret + "\n---\n"},
+		"Web3Signer documents": {
+			"all.yml": "type: file-raw\nkeyType: SECP256K1\nprivateKey: 0x01\n---\ntype: file-raw\nprivateKey: 0x" + s.secret + "\n---\n",
+		},
 		"Web3Signer key manager": {s.bare + ".json": k, s.bare + ".password": p},
 		"ethdo": {
 			"w/" + uuid: with(k, `"name":"1"`), "w/0" + uuid[1:]: with(s.wallet, `"version":1,"nextaccount":1`), "passphrase.txt": p,
@@ -187,11 +192,15 @@ func toolLayouts(s sample) map[string]files {
 			"validators/prysm-non-hd/direct/accounts/all-accounts.keystore.json": s.wallet, "validators/prysm-non-hd/direct/accounts/secret": p,
 		},
 		"Rocket Pool custom": {"custom-keys/k.json": k, "custom-key-passwords": strings.ToUpper(s.bare) + ": " + p},
-		"Sedge":              {"keystore/validator_keys/k.json": k, "keystore/keystore_password.txt": p, "docker-compose.yml": "volumes:\n- type: bind"},
-		"mailed":             {"KEYSTORE.JSON.txt": k, "Password.TXT": p},
-		"appended ending":    {"keystore.json": k, "keystore.json.txt": p},
-		"list of passwords":  {".k": k, "passwords.txt": "first\n" + p + " \nthird"},
-		"Secret manifest":    {"s.yaml": "kind: Secret\ndata:\n  k.json: " + base64.StdEncoding.EncodeToString([]byte(k)) + "\nstringData:\n  k.txt: " + p},
+		"Sedge": {
+			"keystore/validator_keys/k.json": k, "keystore/keystore_password.txt": p, "docker-compose.yml": "volumes:\n- type: bind",
+		},
+		"mailed":            {"KEYSTORE.JSON.txt": k, "Password.TXT": p},
+		"appended ending":   {"keystore.json": k, "keystore.json.txt": p},
+		"list of passwords": {".k": k, "passwords.txt": "first\n" + p + " \nthird"},
+		"Secret manifest": {
+			"s.yaml": "kind: Secret\ndata:\n  k.json: " + base64.StdEncoding.EncodeToString([]byte(k)) + "\nstringData:\n  k.txt: " + p,
+		},
 	}
 }
 
@@ -231,7 +240,8 @@ func TestLinksAndPathsOutsideTheFolder(t *testing.T) {
 	dir := files{
 		"in/more": "-> ../far/away/keys", "in/twice": "-> more", "in/self": "-> .", "in/up": "-> ..", "far/away/keys/back": "-> ../../../in",
 		"far/away/keys/a.json": a.keystore, "far/away/passwords/a.txt": samplePassword,
-		"in/b.yaml": "type: file-keystore\nkeystoreFile: $ROOT/store/b\nkeystorePasswordFile: ../store/x", "store/b": b.keystore, "store/x": samplePassword,
+		"in/b.yaml": "type: file-keystore\nkeystoreFile: $ROOT/store/b\nkeystorePasswordFile: ../store/x", "store/b": b.keystore,
+		"store/x":        samplePassword,
 		"unrelated.json": c.keystore, "in/.Trash-1000/c.json": c.keystore,
 		"in/pipe": "|", "in/secrets": "|", "in/._keystore.json": "\x00\x05\x16\x07\x00\x02", "in/beacon.log.1.gz": "\x1f\x8b\x08",
 	}.write(t)
@@ -255,16 +265,20 @@ func TestKeysThatAreLeftOutHaveAReason(t *testing.T) {
 	k := s.keystore
 	inZip := zipped(t, files{"k": k})
 	for want, in := range map[string]files{
-		"v.yaml: the key is in a vault":      {"v.yaml": "type: hashicorp\ntoken: x"},
-		"v.yaml: unknown type":               {"v.yaml": "type: new\nkeyType: BLS"},
-		"v.yaml: invalid YAML":               {"v.yaml": "type: file-raw\nprivateKey: \"0x12"},
-		"privateKey: expected 32 bytes":      {"v.yaml": "type: file-raw\nprivateKey: 0x12"},
-		"d.yml#1: the key is in a remote":    {"d.yml": strings.Replace(definition(s, ""), "local_keystore", "web3signer", 1)},
-		"d.yml#1: the keystore that it":      {"d.yml": definition(s, "voting_keystore_path: /gone/k"), "k": newSample(t, 1).keystore},
-		"v.yaml#2: the keystore that it":     {"v.yaml": "type: file-keystore\nkeystoreFile: /a/k\n---\ntype: file-keystore\nkeystoreFile: /b/k", "k": k},
-		"nimbus: the key is in a remote":     {"nimbus": `{"pubkey":"` + s.public + `","remote":"x","version":1}`},
-		"dirk: share":                        {"dirk": with(k, `"signing_threshold":2`)},
-		"obol: share":                        {"obol": k, "../cluster-lock.json": `{"distributed_validators":[{"public_shares":["` + s.public + `"]}]}`},
+		"v.yaml: the key is in a vault":   {"v.yaml": "type: hashicorp\ntoken: x"},
+		"v.yaml: unknown type":            {"v.yaml": "type: new\nkeyType: BLS"},
+		"v.yaml: invalid YAML":            {"v.yaml": "type: file-raw\nprivateKey: \"0x12"},
+		"privateKey: expected 32 bytes":   {"v.yaml": "type: file-raw\nprivateKey: 0x12"},
+		"d.yml#1: the key is in a remote": {"d.yml": strings.Replace(definition(s, ""), "local_keystore", "web3signer", 1)},
+		"d.yml#1: the keystore that it":   {"d.yml": definition(s, "voting_keystore_path: /gone/k"), "k": newSample(t, 1).keystore},
+		"v.yaml#2: the keystore that it": {
+			"v.yaml": "type: file-keystore\nkeystoreFile: /a/k\n---\ntype: file-keystore\nkeystoreFile: /b/k", "k": k,
+		},
+		"nimbus: the key is in a remote": {"nimbus": `{"pubkey":"` + s.public + `","remote":"x","version":1}`},
+		"dirk: share":                    {"dirk": with(k, `"signing_threshold":2`)},
+		"obol: share": {
+			"obol": k, "../cluster-lock.json": `{"distributed_validators":[{"public_shares":["` + s.public + `"]}]}`,
+		},
 		"k: unsupported keystore":            {"k": with(k, `"version":3`)},
 		"k: invalid keystore: crypto":        {"k": with(k, `"crypto":null`)},
 		"expected at most 65536":             {"k": `{"a":"` + strings.Repeat("x", 200_000) + `",` + k[1:]},

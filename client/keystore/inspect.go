@@ -35,7 +35,8 @@ func (f *folder) inspect(layout Layout) (held, error) {
 		return held{}, f.requireEmpty(layout)
 	}
 	if m.Layout != layout {
-		return held{}, fmt.Errorf("%w: %s contains keys in the layout of %s, not %s. Keys in two folders can be slashed: use the existing layout, or stop the validator that uses this folder and move the folder away",
+		return held{}, fmt.Errorf("%w: %s contains keys in the layout of %s, not %s. Keys in two folders can be slashed: "+
+			"use the existing layout, or stop the validator that uses this folder and move the folder away",
 			ErrOccupied, f.path, m.Layout, layout)
 	}
 	found := held{manifest: m, damaged: map[string]bool{}, modes: map[string]os.FileMode{}, keys: map[validator.PublicKey]bool{}}

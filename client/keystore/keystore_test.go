@@ -114,7 +114,8 @@ func TestKeystoreHasExactlyTheFieldsOfTheFormat(t *testing.T) {
 	}
 	encoded, err := json.Marshal(Keystore{Version: 4})
 	require.NoError(t, err)
-	require.Equal(t, `{"crypto":{"kdf":{"function":"","params":{"dklen":0,"salt":""},"message":""},`+ //nolint:testifylint // the order is meant
+	//nolint:testifylint // the order is meant
+	require.Equal(t, `{"crypto":{"kdf":{"function":"","params":{"dklen":0,"salt":""},"message":""},`+
 		`"checksum":{"function":"","params":{},"message":""},"cipher":{"function":"","params":{"iv":""},"message":""}},`+
 		`"description":"","pubkey":"","path":"","uuid":"","version":4}`, string(encoded))
 }

@@ -111,14 +111,16 @@ func TestDamagedKeystoresAreReported(t *testing.T) {
 		change func(*Keystore)
 		want   error
 	}{
-		"fine":               {func(*Keystore) {}, nil},
-		"no public key":      {func(k *Keystore) { k.PublicKey = "" }, nil},
-		"another key":        {func(k *Keystore) { k.PublicKey = keys[1].name().String() }, ErrPublicKeyMismatch},
-		"no public key's":    {func(k *Keystore) { k.PublicKey = "0x12" }, ErrKeystore},
-		"altered checksum":   {func(k *Keystore) { k.Crypto.Checksum.Message = strings.Repeat("00", 32) }, ErrPassword},
-		"short ciphertext":   {func(k *Keystore) { k.Crypto.Cipher.Message = "00" }, ErrKeystore},
-		"unknown function":   {func(k *Keystore) { k.Crypto.KDF.Function = "argon2" }, ErrKeystore},
-		"costs all memory":   {func(k *Keystore) { k.Crypto.KDF = kdfModule{Scrypt, kdfParams{DKLen: 32, N: 1 << 40, R: 8, P: 1}, ""} }, ErrKeystore},
+		"fine":             {func(*Keystore) {}, nil},
+		"no public key":    {func(k *Keystore) { k.PublicKey = "" }, nil},
+		"another key":      {func(k *Keystore) { k.PublicKey = keys[1].name().String() }, ErrPublicKeyMismatch},
+		"no public key's":  {func(k *Keystore) { k.PublicKey = "0x12" }, ErrKeystore},
+		"altered checksum": {func(k *Keystore) { k.Crypto.Checksum.Message = strings.Repeat("00", 32) }, ErrPassword},
+		"short ciphertext": {func(k *Keystore) { k.Crypto.Cipher.Message = "00" }, ErrKeystore},
+		"unknown function": {func(k *Keystore) { k.Crypto.KDF.Function = "argon2" }, ErrKeystore},
+		"costs all memory": {
+			func(k *Keystore) { k.Crypto.KDF = kdfModule{Scrypt, kdfParams{DKLen: 32, N: 1 << 40, R: 8, P: 1}, ""} }, ErrKeystore,
+		},
 		"takes all day":      {func(k *Keystore) { k.Crypto.KDF.Params.C = 1 << 40 }, ErrKeystore},
 		"out of the group":   {func(k *Keystore) { zeroSecret(t, k) }, ErrKeystore},
 		"unknown cipher":     {func(k *Keystore) { k.Crypto.Cipher.Function = "none" }, ErrKeystore},

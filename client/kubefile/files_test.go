@@ -154,5 +154,6 @@ func TestCheck(t *testing.T) {
 type unsafe struct{ user, cluster string }
 
 func (u unsafe) text() []byte {
-	return []byte("current-context: a\ncontexts: [{name: a, context: {cluster: a, user: a}}]\nclusters: [{name: a, cluster: " + u.cluster + "}]\nusers: [{name: a, user: " + u.user + "}]\n")
+	return []byte("current-context: a\ncontexts: [{name: a, context: {cluster: a, user: a}}]\nclusters: [{name: a, cluster: " + u.cluster +
+		"}]\nusers: [{name: a, user: " + u.user + "}]\n")
 }

@@ -122,7 +122,8 @@ func TestMergeKeepsOtherEntries(t *testing.T) {
 func TestMergeRejectsTakenNames(t *testing.T) {
 	t.Parallel()
 	own := string(fresh(t, "theirs", "eu"))
-	theirs := strings.NewReplacer("name: eu", "name: alice@eu", "cluster: eu", "cluster: alice@eu", "name: alice\n", "name: alice@eu\n", "user: alice\n", "user: alice@eu\n").Replace(own)
+	theirs := strings.NewReplacer("name: eu", "name: alice@eu", "cluster: eu", "cluster: alice@eu", "name: alice\n", "name: alice@eu\n",
+		"user: alice\n", "user: alice@eu\n").Replace(own)
 	otherCloud, otherCluster := web, web
 	otherCloud.Origin.Cloud, otherCluster.Origin.ClusterID = "other", "another"
 	tests := []struct {

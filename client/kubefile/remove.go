@@ -85,6 +85,8 @@ func (s fileSet) dropUnused(clusters, users map[string]bool) {
 		maps.DeleteFunc(f.config.Clusters, func(name string, c *clientcmdapi.Cluster) bool {
 			return clusters[name] && c.Extensions[extension] != nil
 		})
-		maps.DeleteFunc(f.config.AuthInfos, func(name string, u *clientcmdapi.AuthInfo) bool { return users[name] && u.Extensions[extension] != nil })
+		maps.DeleteFunc(f.config.AuthInfos, func(name string, u *clientcmdapi.AuthInfo) bool {
+			return users[name] && u.Extensions[extension] != nil
+		})
 	}
 }

@@ -145,7 +145,8 @@ func (a *Authority) verify(p Pair, now time.Time) error {
 	roots.AddCert(a.Certificate)
 	_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
 	if err != nil {
-		return fmt.Errorf("%w: %s cannot issue a valid certificate for %s: %w", ErrAuthority, a.Certificate.Subject.CommonName, pair.Leaf.Subject.CommonName, err)
+		return fmt.Errorf("%w: %s cannot issue a valid certificate for %s: %w",
+			ErrAuthority, a.Certificate.Subject.CommonName, pair.Leaf.Subject.CommonName, err)
 	}
 	return nil
 }

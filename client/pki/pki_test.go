@@ -177,7 +177,17 @@ func TestParseNodes(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []Node{{"n1", []string{"a.example", "10.0.0.1"}}, {"n2", []string{"b.example"}}}, nodes)
 	for _, bad := range [][]string{
-		{"a.example"}, {"=a"}, {"n1="}, {"n1=a", ""}, {"n1=a:8300"}, {"n1=*.example"}, {"../n1=a"}, {"n1=a", "n1=b"}, {"n1=0.0.0.0"}, {"n1=a..b"}, {"n1=-a"},
+		{"a.example"},
+		{"=a"},
+		{"n1="},
+		{"n1=a", ""},
+		{"n1=a:8300"},
+		{"n1=*.example"},
+		{"../n1=a"},
+		{"n1=a", "n1=b"},
+		{"n1=0.0.0.0"},
+		{"n1=a..b"},
+		{"n1=-a"},
 	} {
 		_, err := ParseNodes(bad)
 		require.ErrorIs(t, err, ErrName, bad)

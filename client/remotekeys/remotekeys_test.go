@@ -27,7 +27,8 @@ func read(t *testing.T, dir, name string) string {
 func TestFormats(t *testing.T) {
 	t.Parallel()
 	one, two := key(1).String(), key(2).String()
-	external := "validators-external-signer-url: " + signer + "\nvalidators-external-signer-public-keys:\n  - \"" + one + "\"\n  - \"" + two + "\"\n"
+	external := "validators-external-signer-url: " + signer + "\nvalidators-external-signer-public-keys:\n  - \"" + one + "\"\n  - \"" + two +
+		"\"\n"
 	for layout, want := range map[keystore.Layout]map[string]string{
 		keystore.Lighthouse: {"validators/validator_definitions.yml": `- enabled: true
   voting_public_key: "` + one + `"
@@ -37,9 +38,11 @@ func TestFormats(t *testing.T) {
   voting_public_key: "` + two + `"
   type: web3signer
   url: ` + signer + "\n"},
-		keystore.Teku:     {configFile: external},
-		keystore.Prysm:    {configFile: external},
-		keystore.Lodestar: {configFile: "externalSigner.url: " + signer + "\nexternalSigner.pubkeys:\n  - \"" + one + "\"\n  - \"" + two + "\"\n"},
+		keystore.Teku:  {configFile: external},
+		keystore.Prysm: {configFile: external},
+		keystore.Lodestar: {
+			configFile: "externalSigner.url: " + signer + "\nexternalSigner.pubkeys:\n  - \"" + one + "\"\n  - \"" + two + "\"\n",
+		},
 		keystore.Nimbus: {"validators/" + two + "/remote_keystore.json": `{
   "version": 3,
   "type": "web3signer",
@@ -93,7 +96,8 @@ func TestFolderWithKeystoresIsRejected(t *testing.T) {
 		t.Run(string(layout), func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			_, err := keystore.Write(t.Context(), dir, layout, []keystore.Key{{Secret: secret}}, keystore.Options{KDF: keystore.PBKDF2, Rand: rand.Reader})
+			_, err := keystore.Write(t.Context(), dir, layout, []keystore.Key{{Secret: secret}},
+				keystore.Options{KDF: keystore.PBKDF2, Rand: rand.Reader})
 			require.NoError(t, err)
 			require.ErrorIs(t, Write(dir, layout, signer, []validator.PublicKey{key(1)}), ErrKeystores)
 			require.NoError(t, os.Remove(filepath.Join(dir, keystore.ManifestFile)))
@@ -103,7 +107,8 @@ func TestFolderWithKeystoresIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, lighthouseFile)
 	require.NoError(t, os.Mkdir(filepath.Dir(path), 0o700))
-	definition := "- enabled: true\n  voting_public_key: \"" + key(1).String() + "\"\n  type: local_keystore\n  voting_keystore_path: /elsewhere/keystore.json\n"
+	definition := "- enabled: true\n  voting_public_key: \"" + key(1).String() +
+		"\"\n  type: local_keystore\n  voting_keystore_path: /elsewhere/keystore.json\n"
 	require.NoError(t, os.WriteFile(path, []byte(definition), 0o600))
 	require.ErrorIs(t, Check(dir), ErrKeystores)
 	require.NoError(t, os.WriteFile(path, []byte("{"), 0o600))

@@ -75,7 +75,8 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 	}
 	target := node.JoinPath(r.URL.EscapedPath())
 	target.RawQuery = r.URL.RawQuery
-	request, err := http.NewRequestWithContext(ctx, r.Method, target.String(), bytes.NewReader(body)) //nolint:gosec // to a configured node, and only paths of the routes
+	//nolint:gosec // to a configured node, and only paths of the routes
+	request, err := http.NewRequestWithContext(ctx, r.Method, target.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}

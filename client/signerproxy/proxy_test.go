@@ -108,7 +108,8 @@ func TestRequestAndAnswerPassUnchanged(t *testing.T) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json; charset=utf-8")
 		w.WriteHeader(http.StatusPreconditionFailed)
-		_, _ = io.WriteString(w, strings.Join([]string{r.Method, r.URL.Path, r.Header.Get("Accept"), r.Header.Get("Authorization"), string(body)}, " "))
+		_, _ = io.WriteString(w, strings.Join([]string{r.Method, r.URL.Path, r.Header.Get("Accept"), r.Header.Get("Authorization"), string(body)},
+			" "))
 	})
 	p := newProxy(t, "", "token-1", n.URL)
 	w := send(p, http.MethodPost, signPath, `{"type":"BLOCK_V2"}`, "Accept: application/json", "Authorization: Basic of-the-client")
@@ -155,7 +156,8 @@ func TestAnotherNodeIsAsked(t *testing.T) {
 func TestRefusalIsFinal(t *testing.T) {
 	t.Parallel()
 	first, second := start(t, status(http.StatusPreconditionFailed, "slashable")), start(t, status(http.StatusOK, "0xsignature"))
-	require.Equal(t, http.StatusPreconditionFailed, send(newProxy(t, "", "token", first.URL, second.URL), http.MethodPost, signPath, "{}").Code)
+	require.Equal(t, http.StatusPreconditionFailed,
+		send(newProxy(t, "", "token", first.URL, second.URL), http.MethodPost, signPath, "{}").Code)
 	require.Zero(t, second.requests.Load())
 }
 

@@ -84,7 +84,8 @@ func compare(books *Books, chain *Chain, known map[validator.PublicKey]bool, for
 		}
 	}
 	slices.SortFunc(c.found, func(a, b Difference) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Pubkey, b.Pubkey), cmp.Compare(a.Account, b.Account), cmp.Compare(a.Nonce, b.Nonce), cmp.Compare(a.Detail, b.Detail))
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Pubkey, b.Pubkey), cmp.Compare(a.Account, b.Account),
+			cmp.Compare(a.Nonce, b.Nonce), cmp.Compare(a.Detail, b.Detail))
 	})
 	return c.found
 }
@@ -105,7 +106,8 @@ func (c *comparison) deposit(key validator.PublicKey, d wire.Deposit) {
 			ours = append(ours, e)
 			c.event(key, d, e)
 		case c.pays(tx.From):
-			c.differ(PaidTwice, key, "unrecorded transaction %s in block %d, nonce %d of funding account %s", e.TxHash, e.BlockNumber, tx.Nonce, tx.From)
+			c.differ(PaidTwice, key, "unrecorded transaction %s in block %d, nonce %d of funding account %s",
+				e.TxHash, e.BlockNumber, tx.Nonce, tx.From)
 		case c.retired[key] == retiredForeign: // known
 		default:
 			c.differ(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d", tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
@@ -137,11 +139,14 @@ func (c *comparison) event(key validator.PublicKey, d wire.Deposit, e Event) {
 	}
 	tx := c.chain.Transactions[e.TxHash]
 	if !strings.EqualFold(d.Account, tx.From.Hex()) || uint64(d.Nonce) != tx.Nonce { //nolint:gosec // not negative
-		c.differ(OtherPlace, key, "recorded account %s and nonce %d, transaction %s has account %s and nonce %d", d.Account, d.Nonce, e.TxHash, tx.From, tx.Nonce)
+		c.differ(OtherPlace, key, "recorded account %s and nonce %d, transaction %s has account %s and nonce %d",
+			d.Account, d.Nonce, e.TxHash, tx.From, tx.Nonce)
 	}
 	landed := d.State == wire.DepositStateMined || d.State == wire.DepositStateFinal
-	if landed && (uint64(d.BlockNumber) != e.BlockNumber || !sameHash(d.BlockHash, e.BlockHash) || !sameHash(d.TxHash, e.TxHash)) { //nolint:gosec // not negative
-		c.differ(OtherPlace, key, "recorded transaction %s in block %d (%s), on chain %s in block %d (%s)", d.TxHash, d.BlockNumber, d.BlockHash, e.TxHash, e.BlockNumber, e.BlockHash)
+	//nolint:gosec // not negative
+	if landed && (uint64(d.BlockNumber) != e.BlockNumber || !sameHash(d.BlockHash, e.BlockHash) || !sameHash(d.TxHash, e.TxHash)) {
+		c.differ(OtherPlace, key, "recorded transaction %s in block %d (%s), on chain %s in block %d (%s)",
+			d.TxHash, d.BlockNumber, d.BlockHash, e.TxHash, e.BlockNumber, e.BlockHash)
 	}
 }
 

@@ -49,7 +49,8 @@ func (c *comparison) foreign(key validator.PublicKey, events []Event, known bool
 		case c.pays(tx.From):
 			c.differ(PaidTwice, key, "unrecorded deposit of funding account %s in transaction %s, block %d", tx.From, e.TxHash, e.BlockNumber)
 		case !known:
-			c.differ(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d; the cluster has no deposit for the key", tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
+			c.differ(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d; the cluster has no deposit for the key",
+				tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
 	}
 }
@@ -64,18 +65,23 @@ func (c *comparison) adopted(key validator.PublicKey, k wire.Key, events []Event
 			found = true // in the beacon state, which has no transactions
 		case sameHash(stake.TxHash, e.TxHash):
 			found = true
-			if uint64(stake.AmountGwei) != e.AmountGwei || uint64(stake.BlockNumber) != e.BlockNumber || !strings.EqualFold(stake.WithdrawalCredentials, e.Credentials.String()) { //nolint:gosec // not negative
+			//nolint:gosec // not negative
+			if uint64(stake.AmountGwei) != e.AmountGwei || uint64(stake.BlockNumber) != e.BlockNumber ||
+				!strings.EqualFold(stake.WithdrawalCredentials, e.Credentials.String()) {
 				c.differ(OtherDeposit, key, "found with %d gwei and credentials %s in block %d, on chain %d gwei, %s, block %d",
 					stake.AmountGwei, stake.WithdrawalCredentials, stake.BlockNumber, e.AmountGwei, e.Credentials, e.BlockNumber)
 			}
 		case c.pays(tx.From):
-			c.differ(PaidTwice, key, "the adopted key already had a deposit, but funding account %s paid again in transaction %s, block %d", tx.From, e.TxHash, e.BlockNumber)
+			c.differ(PaidTwice, key, "the adopted key already had a deposit, but funding account %s paid again in transaction %s, block %d",
+				tx.From, e.TxHash, e.BlockNumber)
 		default:
-			c.differ(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d, in addition to the deposit with which the key was found", tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
+			c.differ(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d, in addition to the deposit with which the key was found",
+				tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
 	}
 	if !found && !c.chain.mayPrecedeEvents(k) {
-		c.differ(NotOnChain, key, "the key was found with a deposit in transaction %s, block %d, which has no DepositEvent", stake.TxHash, stake.BlockNumber)
+		c.differ(NotOnChain, key, "the key was found with a deposit in transaction %s, block %d, which has no DepositEvent",
+			stake.TxHash, stake.BlockNumber)
 	}
 }
 

@@ -34,7 +34,8 @@ func (c *comparison) account(a wire.FundingAccount) {
 		}
 	}
 	if used > a.NextNonce {
-		c.nonce(ForeignTransaction, a, a.NextNonce, "the account has %d transactions on chain, the cluster made those up to nonce %d", used, a.NextNonce-1)
+		c.nonce(ForeignTransaction, a, a.NextNonce, "the account has %d transactions on chain, the cluster made those up to nonce %d",
+			used, a.NextNonce-1)
 	}
 }
 

@@ -58,7 +58,9 @@ func (r *reader) read(ctx context.Context) (*Chain, error) {
 	if c, _, err = r.identify(ctx); err != nil {
 		return nil, err
 	}
-	tip := &span{from: r.final.from, skipped: r.final.skipped, next: r.final.next, events: make(map[validator.PublicKey][]Event, len(r.final.events))}
+	tip := &span{
+		from: r.final.from, skipped: r.final.skipped, next: r.final.next, events: make(map[validator.PublicKey][]Event, len(r.final.events)),
+	}
 	for key, events := range r.final.events {
 		tip.events[key] = slices.Clone(events)
 	}
@@ -185,14 +187,17 @@ func (r *reader) details(ctx context.Context, c *Chain) error {
 		}
 		for i, tx := range found {
 			if tx == nil {
-				return fmt.Errorf("%w at %s lacks transaction %s, but has its DepositEvent: it must index all transactions (geth: --history.transactions 0)", ErrChain, r.host, some[i])
+				return fmt.Errorf("%w at %s lacks transaction %s, but has its DepositEvent: it must index all transactions (geth: "+
+					"--history.transactions 0)", ErrChain, r.host, some[i])
 			}
 			c.Transactions[some[i]] = Transaction{From: tx.From, To: tx.To, Nonce: uint64(tx.Nonce), Value: tx.Value.ToInt()}
 		}
 	}
 	for _, account := range r.accounts {
 		var n hexutil.Uint64
-		if err := r.call(ctx, rpc.BatchElem{Method: "eth_getTransactionCount", Args: []any{account, hexutil.Uint64(c.Head)}, Result: &n}); err != nil {
+		if err := r.call(ctx, rpc.BatchElem{
+			Method: "eth_getTransactionCount", Args: []any{account, hexutil.Uint64(c.Head)}, Result: &n,
+		}); err != nil {
 			return err
 		}
 		c.Nonces[account] = uint64(n)

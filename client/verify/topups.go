@@ -14,7 +14,8 @@ func (c *comparison) compareTopUps(known map[validator.PublicKey]bool) {
 	c.topUps = make(map[common.Hash]bool)
 	for _, s := range c.books.StakeChanges {
 		key, err := validator.ParsePublicKey(s.Operation.Pubkey)
-		if err == nil && known[key] && s.Operation.Kind == wire.StakeOperationKindTopUp && uint64(s.ChainID) == c.chain.ID { //nolint:gosec // not negative
+		//nolint:gosec // not negative
+		if err == nil && known[key] && s.Operation.Kind == wire.StakeOperationKindTopUp && uint64(s.ChainID) == c.chain.ID {
 			c.topUp(key, s)
 		}
 	}

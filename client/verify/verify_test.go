@@ -116,11 +116,13 @@ func TestDifferences(t *testing.T) {
 		}, []Kind{ForeignTransaction, PaidTwice}},
 		"topped up by another party": {again(stranger, 0), []Kind{ForeignPayment}},
 		"other amount":               {onFirstPayment(func(p *clienttest.Payment) { p.AmountGwei-- }), []Kind{InvalidSignature, OtherDeposit}},
-		"other credentials":          {onFirstPayment(func(p *clienttest.Payment) { p.Credentials[31]++ }), []Kind{InvalidSignature, OtherDeposit}},
-		"other signature":            {onFirstPayment(func(p *clienttest.Payment) { p.Signature[5]++ }), []Kind{InvalidSignature, OtherDeposit}},
-		"other nonce":                {onFirstPayment(func(p *clienttest.Payment) { p.Nonce = 7 }), []Kind{OtherPlace}},
-		"other payer":                {onFirstPayment(func(p *clienttest.Payment) { p.From = stranger }), []Kind{OtherPlace}},
-		"other block":                {onFirst(func(d *wire.Deposit) { d.BlockNumber = 99 }), []Kind{OtherPlace}},
+		"other credentials": {
+			onFirstPayment(func(p *clienttest.Payment) { p.Credentials[31]++ }), []Kind{InvalidSignature, OtherDeposit},
+		},
+		"other signature": {onFirstPayment(func(p *clienttest.Payment) { p.Signature[5]++ }), []Kind{InvalidSignature, OtherDeposit}},
+		"other nonce":     {onFirstPayment(func(p *clienttest.Payment) { p.Nonce = 7 }), []Kind{OtherPlace}},
+		"other payer":     {onFirstPayment(func(p *clienttest.Payment) { p.From = stranger }), []Kind{OtherPlace}},
+		"other block":     {onFirst(func(d *wire.Deposit) { d.BlockNumber = 99 }), []Kind{OtherPlace}},
 		"unknown transaction": {onFirst(func(d *wire.Deposit) {
 			d.Attempts[0].TxHash = common.HexToHash("0x99").Hex()
 		}), []Kind{NotOnChain, PaidTwice}},
@@ -353,5 +355,7 @@ func TestReportAsJSON(t *testing.T) {
 	onFirst(func(d *wire.Deposit) { d.BlockNumber = 99 })(s)
 	raw, err := json.Marshal(s.run())
 	require.NoError(t, err)
-	require.True(t, strings.HasPrefix(string(raw), `{"chainId":1337,"head":100,"keys":3,"deposits":{"final":3},"events":3,"paidGwei":96000000000,"nonces":3,"differences":[{"kind":"other-place","pubkey":"0x`), "%s", raw)
+	require.True(t, strings.HasPrefix(string(raw),
+		`{"chainId":1337,"head":100,"keys":3,"deposits":{"final":3},"events":3,"paidGwei":96000000000,"nonces":3,`+
+			`"differences":[{"kind":"other-place","pubkey":"0x`), "%s", raw)
 }

@@ -60,7 +60,8 @@ func start(t *testing.T) *api {
 
 func (a *api) kubectl(t *testing.T, stdin string, args ...string) (string, error) {
 	t.Helper()
-	return run(t, []byte(stdin), programs.Path(t, "kubectl"), append([]string{"--kubeconfig", a.cluster.AdminKubeconfig, "--cache-dir", t.TempDir()}, args...)...)
+	return run(t, []byte(stdin), programs.Path(t, "kubectl"),
+		append([]string{"--kubeconfig", a.cluster.AdminKubeconfig, "--cache-dir", t.TempDir()}, args...)...)
 }
 
 // dryRun applies the objects with server-side dry run. Unknown fields are errors.
@@ -82,7 +83,8 @@ func (a *api) requireRestricted(t *testing.T, objects []unstructured.Unstructure
 		}
 		no := false
 		spec.AutomountServiceAccountToken = &no
-		_, err := a.admin.CoreV1().ServiceAccounts("more").Create(t.Context(), &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, metav1.CreateOptions{})
+		_, err := a.admin.CoreV1().ServiceAccounts("more").Create(t.Context(),
+			&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, metav1.CreateOptions{})
 		require.True(t, err == nil || apierrors.IsAlreadyExists(err))
 		_, err = a.admin.CoreV1().Pods("more").Create(t.Context(), &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{GenerateName: "restricted-"}, Spec: spec,
@@ -164,7 +166,8 @@ func (a *api) testUpgrades(t *testing.T) {
 		args = append([]string{verb, "upgrades", chart, "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig}, args...)
 		out, err := run(t, nil, programs.Path(t, "helm"), args...)
 		require.NoError(t, err, out)
-		jobs, err := a.admin.BatchV1().Jobs("more").List(t.Context(), metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=init,app.kubernetes.io/instance=upgrades"})
+		jobs, err := a.admin.BatchV1().Jobs("more").List(t.Context(),
+			metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=init,app.kubernetes.io/instance=upgrades"})
 		require.NoError(t, err)
 		var names []string
 		for _, j := range jobs.Items {
@@ -184,7 +187,8 @@ func (a *api) testUpgrades(t *testing.T) {
 	set, err := a.admin.AppsV1().StatefulSets("more").Get(t.Context(), "upgrades-keysteward", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, "keysteward:v2", set.Spec.Template.Spec.Containers[0].Image)
-	out, err := run(t, nil, programs.Path(t, "helm"), "uninstall", "upgrades", "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig)
+	out, err := run(t, nil, programs.Path(t, "helm"),
+		"uninstall", "upgrades", "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig)
 	require.NoError(t, err, out)
 }
 
@@ -226,7 +230,8 @@ func (a *api) allowed(t *testing.T, account string, what authorization.ResourceA
 	t.Helper()
 	review, err := a.admin.AuthorizationV1().SubjectAccessReviews().Create(t.Context(), &authorization.SubjectAccessReview{
 		Spec: authorization.SubjectAccessReviewSpec{
-			User: "system:serviceaccount:" + namespace + ":" + account, Groups: []string{"system:serviceaccounts", "system:authenticated"}, ResourceAttributes: &what,
+			User: "system:serviceaccount:" + namespace + ":" + account, Groups: []string{"system:serviceaccounts", "system:authenticated"},
+			ResourceAttributes: &what,
 		},
 	}, metav1.CreateOptions{})
 	require.NoError(t, err)
@@ -300,7 +305,9 @@ func (a *api) accountKubeconfig(t *testing.T, account string) string {
 	require.NoError(t, err)
 	config := clientcmdapi.NewConfig()
 	admin := rest.CopyConfig(a.cluster.Admin)
-	config.Clusters["c"] = &clientcmdapi.Cluster{Server: admin.Host, CertificateAuthorityData: admin.CAData, CertificateAuthority: admin.CAFile}
+	config.Clusters["c"] = &clientcmdapi.Cluster{
+		Server: admin.Host, CertificateAuthorityData: admin.CAData, CertificateAuthority: admin.CAFile,
+	}
 	config.AuthInfos["u"] = &clientcmdapi.AuthInfo{Token: request.Status.Token}
 	config.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u"}
 	config.CurrentContext = "x"

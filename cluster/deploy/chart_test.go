@@ -62,8 +62,13 @@ func TestInvalidValuesAreRejectedWithReason(t *testing.T) {
 		"no key at all":           {"withoutKek=true", "withoutKek needs extraSeal"},
 		"memory in other units":   {"resources.limits.memory=1G", "expected Mi or Gi"},
 		"no network for money":    {"deposits.executionRpc={http://geth:8545}", "needs network.name"},
-		"no withdrawals":          {"network.name=hoodi,deposits.executionRpc={http://geth:8545}", "set either deposits.withdrawalAddress or deposits.blsWithdrawal"},
-		"no payer":                {"network.name=hoodi,deposits.executionRpc={http://geth:8545},deposits.blsWithdrawal=true", "set either deposits.funding.secret or deposits.funding.signer"},
+		"no withdrawals": {
+			"network.name=hoodi,deposits.executionRpc={http://geth:8545}", "set either deposits.withdrawalAddress or deposits.blsWithdrawal",
+		},
+		"no payer": {
+			"network.name=hoodi,deposits.executionRpc={http://geth:8545},deposits.blsWithdrawal=true",
+			"set either deposits.funding.secret or deposits.funding.signer",
+		},
 		"beacon of nowhere":       {"beaconApi=http://beacon:5052", "needs network.name"},
 		"backups to nowhere":      {"backups.every=1h", "backups.every and backups.to must be set together"},
 		"a folder's bucket":       {"backups.every=1h,backups.to=/srv/backups,backups.s3.region=eu", "needs backups.to s3://BUCKET/PREFIX"},
@@ -88,17 +93,23 @@ func TestInvalidValuesAreRejectedWithReason(t *testing.T) {
 
 func TestLeaseDurationIsParsedLikeInTheServer(t *testing.T) {
 	t.Parallel()
-	for _, set := range []string{"witness.leaseDuration=3m", "witness.leaseDuration=0.05h", "witness.leaseDuration=2m60s", "witness.leaseDuration=0s"} {
+	for _, set := range []string{
+		"witness.leaseDuration=3m", "witness.leaseDuration=0.05h", "witness.leaseDuration=2m60s", "witness.leaseDuration=0s",
+	} {
 		_, _ = rendered(t, "--set", set)
 	}
-	rendered(t, "--set", "witness.leaseDuration=40s,network.name=custom,network.custom.chainId=5,network.custom.forkVersion=0x00000005,network.custom.depositContract=0x00000000219ab540356cBB839Cbe05303d7705Fa")
+	rendered(t,
+		"--set",
+		"witness.leaseDuration=40s,network.name=custom,network.custom.chainId=5,network.custom.forkVersion=0x00000005,"+
+			"network.custom.depositContract=0x00000000219ab540356cBB839Cbe05303d7705Fa")
 }
 
 func TestReleasesShareNoClusterWideObjects(t *testing.T) {
 	t.Parallel()
 	seen := map[string]string{}
 	for _, release := range [][2]string{{"a", "b-c"}, {"a-b", "c"}, {"a", "b-c-clouds"}, {"a-b", "c-clouds"}} {
-		text, err := run(t, nil, programs.Path(t, "helm"), "template", "r", chart, "--namespace", release[0], "--set", "logicalClouds.enabled=true,fullnameOverride="+release[1])
+		text, err := run(t, nil, programs.Path(t, "helm"), "template", "r", chart, "--namespace", release[0],
+			"--set", "logicalClouds.enabled=true,fullnameOverride="+release[1])
 		require.NoError(t, err, text)
 		for _, o := range parse(t, text) {
 			if o.GetKind() != "ClusterRole" {
@@ -137,7 +148,8 @@ func TestStatefulSet(t *testing.T) {
 			require.Equal(t, "keysteward", set.Name)
 			require.Equal(t, appsv1.ParallelPodManagement, set.Spec.PodManagementPolicy)
 			require.Equal(t, "keysteward-peers", set.Spec.ServiceName)
-			require.Equal(t, appsv1.RetainPersistentVolumeClaimRetentionPolicyType, set.Spec.PersistentVolumeClaimRetentionPolicy.WhenScaled, "scaling to 0 must not delete data")
+			require.Equal(t, appsv1.RetainPersistentVolumeClaimRetentionPolicyType, set.Spec.PersistentVolumeClaimRetentionPolicy.WhenScaled,
+				"scaling to 0 must not delete data")
 			require.Equal(t, appsv1.RetainPersistentVolumeClaimRetentionPolicyType, set.Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted)
 			server := set.Spec.Template.Spec.Containers[0]
 			pause := server.Lifecycle.PreStop.Sleep.Seconds
@@ -161,7 +173,8 @@ func TestHeapLimitIsNineTenthsOfTheContainers(t *testing.T) {
 	t.Parallel()
 	for limit, want := range map[string]string{"1Gi": "921MiB", "512Mi": "460MiB", "12Gi": "11059MiB"} {
 		objects, _ := rendered(t, "--set", "resources.limits.memory="+limit)
-		require.Contains(t, only[appsv1.StatefulSet](t, objects, "StatefulSet").Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "GOMEMLIMIT", Value: want})
+		require.Contains(t, only[appsv1.StatefulSet](t, objects, "StatefulSet").Spec.Template.Spec.Containers[0].Env,
+			corev1.EnvVar{Name: "GOMEMLIMIT", Value: want})
 	}
 }
 
@@ -194,7 +207,9 @@ func TestRemoteSignerIsReachable(t *testing.T) {
 		require.Equal(t, s.Name == "keysteward", open, s.Name)
 	}
 	for _, p := range of[networkingv1.NetworkPolicy](t, objects, "NetworkPolicy") {
-		require.True(t, slices.ContainsFunc(p.Spec.Ingress[0].Ports, func(p networkingv1.NetworkPolicyPort) bool { return p.Port != nil && p.Port.String() == "signer" }))
+		require.True(t, slices.ContainsFunc(p.Spec.Ingress[0].Ports, func(p networkingv1.NetworkPolicyPort) bool {
+			return p.Port != nil && p.Port.String() == "signer"
+		}))
 	}
 	require.Equal(t, ":9000", only[corev1.ConfigMap](t, objects, "ConfigMap").Data["KEYSTEWARD_SIGNER_ADDR"])
 }

@@ -53,7 +53,8 @@ func (c Chain) SyncMessage(slot int64) []byte {
 }
 
 func (c Chain) fork() string {
-	return `"fork_info":{"fork":{"previous_version":"0x05000000","current_version":"0x05000000","epoch":"0"},"genesis_validators_root":"` + c.GenesisValidatorsRoot + `"}`
+	return `"fork_info":{"fork":{"previous_version":"0x05000000","current_version":"0x05000000","epoch":"0"},"genesis_validators_root":"` +
+		c.GenesisValidatorsRoot + `"}`
 }
 
 func root(what string, number int64, variant byte) string {

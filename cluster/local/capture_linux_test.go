@@ -40,7 +40,8 @@ func startCapture(t *testing.T, ports []int) *capture {
 	c := &capture{fd: fd, socket: os.NewFile(uintptr(fd), "capture"), done: make(chan error, 1)}
 	t.Cleanup(func() { _ = c.socket.Close() })
 	filter := portFilter(ports)
-	require.NoError(t, unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}))
+	require.NoError(t, unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
+		&unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}))
 	require.NoError(t, unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1), "else each packet would be seen twice")
 	require.NoError(t, unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 64<<20))
 	lo, err := net.InterfaceByName("lo")

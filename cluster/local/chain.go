@@ -92,5 +92,6 @@ deposits:
   maxPerDay: 1000
 # No validators sign on this chain, so the quarantine can be short.
 extraArgs: [--rest-after-proof=5s]
-`, chain.ChainID(), chain.DepositContract(), devchain.ForkVersion, chain.RPC(), account.Address, filepath.Base(account.Keystore), filepath.Base(account.Password))
+`, chain.ChainID(), chain.DepositContract(), devchain.ForkVersion, chain.RPC(), account.Address, filepath.Base(account.Keystore),
+		filepath.Base(account.Password))
 }

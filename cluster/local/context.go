@@ -34,7 +34,8 @@ func saveContext(ctx context.Context, path string, c contexts.Context) savedCont
 		}
 		f.Set(c)
 		if current, found := f.Get(f.Current); found && current.LocalDir == "" {
-			note = fmt.Sprintf("%s. WARNING: commands without --context %[1]s still go to %s.\n%15sTo switch: keysteward context use %[1]s", c.Name, f.Current, "")
+			note = fmt.Sprintf("%s. WARNING: commands without --context %[1]s still go to %s.\n%15sTo switch: keysteward context use %[1]s",
+				c.Name, f.Current, "")
 		} else {
 			f.Current = c.Name
 		}

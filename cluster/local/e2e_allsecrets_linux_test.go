@@ -88,7 +88,9 @@ func (r *secretSearch) allocate(pod string, flags ...string) {
 	t.Helper()
 	out := r.folder.in("pods", pod)
 	follower := r.site.apiURL((r.leaderIndex() + 1) % 3)
-	args := append([]string{"allocate", "--server", follower, "--token-file", r.site.tokens.Operator, "--pod", pod, "--keys", "2", "--out", out, "--layout", "teku"}, r.site.tls.clientArgs()...)
+	args := append([]string{
+		"allocate", "--server", follower, "--token-file", r.site.tokens.Operator, "--pod", pod, "--keys", "2", "--out", out, "--layout", "teku",
+	}, r.site.tls.clientArgs()...)
 	output, err := r.runArgs(append(args, flags...))
 	require.NoError(t, err, output)
 	_, keys := readPod(t, out, 2)

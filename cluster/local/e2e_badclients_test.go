@@ -145,7 +145,9 @@ func (d *portTest) sendUnauthenticatedRequests() {
 	for c := range callers {
 		running.Go(func() {
 			for i := range each {
-				method, path := []string{http.MethodGet, http.MethodPost, http.MethodPut}[i%3], []string{"/v1/keys", "/v1/allocations?wait=30s", "/v1/seed"}[i%3]
+				method, path := []string{http.MethodGet, http.MethodPost, http.MethodPut}[i%3], []string{
+					"/v1/keys", "/v1/allocations?wait=30s", "/v1/seed",
+				}[i%3]
 				r, err := http.NewRequestWithContext(d.t.Context(), method, "https://"+d.api()+path, strings.NewReader(`{"keys":1}`))
 				if err != nil {
 					unexpected.Store(err.Error())
@@ -208,25 +210,26 @@ func invalidMessages() map[string]string {
 	_, _ = rand.Read(random)
 	request := "POST /v1/allocations HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer wrong\r\nContent-Type: application/json\r\n"
 	return map[string]string{
-		"random bytes":          string(random),
-		"zeros":                 strings.Repeat("\x00", 64<<10),
-		"a TLS record":          "\x16\x03\x01\xff\xff" + string(random),
-		"a TLS alert":           "\x15\x03\x03\x00\x02\x02\x28",
-		"HTTP/2 and nonsense":   "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + string(random[:4096]),
-		"HTTP/2 huge frame":     "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\xff\xff\xff\x00\x00\x00\x00\x00\x01",
-		"huge headers":          request + "X-A: " + strings.Repeat("a", 1<<20) + "\r\n\r\n",
-		"many headers":          request + strings.Repeat("X-A: a\r\n", 50_000) + "\r\n",
-		"huge path":             "GET /" + strings.Repeat("a", 1<<20) + " HTTP/1.1\r\nHost: x\r\n\r\n",
-		"chunks without an end": request + "Transfer-Encoding: chunked\r\n\r\n" + strings.Repeat("ffff\r\n"+strings.Repeat("x", 0xffff)+"\r\n", 64),
-		"a huge chunk":          request + "Transfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\n",
-		"two lengths":           request + "Content-Length: 1\r\nContent-Length: 2\r\n\r\nab",
-		"length and chunks":     request + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET /v1/seed HTTP/1.1\r\n\r\n",
-		"negative length":       request + "Content-Length: -1\r\n\r\n",
-		"oversized body":        request + "Content-Length: 4194304\r\n\r\n" + strings.Repeat("x", 4<<20),
-		"a thousand at once":    strings.Repeat("GET /v1/seed HTTP/1.1\r\nHost: x\r\n\r\n", 1000),
-		"a Raft handshake":      "R\xff" + strings.Repeat("n", 300) + string(random[:4096]),
-		"a peer handshake":      "P" + request + "\r\n",
-		"no version":            "GET /\r\n\r\n",
+		"random bytes":        string(random),
+		"zeros":               strings.Repeat("\x00", 64<<10),
+		"a TLS record":        "\x16\x03\x01\xff\xff" + string(random),
+		"a TLS alert":         "\x15\x03\x03\x00\x02\x02\x28",
+		"HTTP/2 and nonsense": "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + string(random[:4096]),
+		"HTTP/2 huge frame":   "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\xff\xff\xff\x00\x00\x00\x00\x00\x01",
+		"huge headers":        request + "X-A: " + strings.Repeat("a", 1<<20) + "\r\n\r\n",
+		"many headers":        request + strings.Repeat("X-A: a\r\n", 50_000) + "\r\n",
+		"huge path":           "GET /" + strings.Repeat("a", 1<<20) + " HTTP/1.1\r\nHost: x\r\n\r\n",
+		"chunks without an end": request + "Transfer-Encoding: chunked\r\n\r\n" + strings.Repeat("ffff\r\n"+strings.Repeat("x", 0xffff)+"\r\n",
+			64),
+		"a huge chunk":       request + "Transfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\n",
+		"two lengths":        request + "Content-Length: 1\r\nContent-Length: 2\r\n\r\nab",
+		"length and chunks":  request + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET /v1/seed HTTP/1.1\r\n\r\n",
+		"negative length":    request + "Content-Length: -1\r\n\r\n",
+		"oversized body":     request + "Content-Length: 4194304\r\n\r\n" + strings.Repeat("x", 4<<20),
+		"a thousand at once": strings.Repeat("GET /v1/seed HTTP/1.1\r\nHost: x\r\n\r\n", 1000),
+		"a Raft handshake":   "R\xff" + strings.Repeat("n", 300) + string(random[:4096]),
+		"a peer handshake":   "P" + request + "\r\n",
+		"no version":         "GET /\r\n\r\n",
 	}
 }
 

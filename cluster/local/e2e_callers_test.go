@@ -60,7 +60,10 @@ func requireCertificate(t *testing.T, l *launcher) {
 		files, err := filepath.Glob(filepath.Join(l.site.tls.folder, "c*", name+".*"))
 		require.NoError(t, err)
 		require.Len(t, files, 2, "certificate and key")
-		return []string{"--client-cert", strings.TrimSuffix(files[0], filepath.Ext(files[0])) + ".crt", "--client-key", strings.TrimSuffix(files[0], filepath.Ext(files[0])) + ".key"}
+		return []string{
+			"--client-cert", strings.TrimSuffix(files[0], filepath.Ext(files[0])) + ".crt",
+			"--client-key", strings.TrimSuffix(files[0], filepath.Ext(files[0])) + ".key",
+		}
 	}
 	viewer, admin := certificate("vera", "viewer"), certificate("ada", "admin")
 	out, err := l.runAs(t, viewer, "keys", "list")
@@ -86,7 +89,8 @@ func runBinary(t *testing.T, l *launcher, args ...string) (string, error) {
 func requireLimitedToken(t *testing.T, l *launcher) {
 	t.Helper()
 	file := l.folder.in("team-b.token")
-	out, err := l.keysteward(t, "tokens", "create", "team-b", "--role", "operator", "--namespace", "team-b", "--expires-in", "1h", "--out", file, "-o", "json")
+	out, err := l.keysteward(t, "tokens", "create", "team-b", "--role", "operator", "--namespace", "team-b", "--expires-in",
+		"1h", "--out", file, "-o", "json")
 	require.NoError(t, err, out)
 	team := []string{"--token-file", file}
 	allocate := func(namespace string) (string, error) {
@@ -113,7 +117,8 @@ func requireLimitedToken(t *testing.T, l *launcher) {
 	out, err = l.keysteward(t, "tokens", "revoke", id)
 	require.NoError(t, err, out)
 	require.Eventually(t, func() bool { // followers apply it later
-		out, err = l.runAs(t, team, "allocate", "--namespace", "team-b", "--pod", "job-0", "--keys", "1", "--out", filepath.Join(l.folder.path, "limited", "team-b"), "--layout", "teku")
+		out, err = l.runAs(t, team, "allocate", "--namespace", "team-b", "--pod", "job-0", "--keys", "1", "--out",
+			filepath.Join(l.folder.path, "limited", "team-b"), "--layout", "teku")
 		return err != nil && strings.Contains(out, "401")
 	}, patience, 50*time.Millisecond, "a revoked token is accepted: %s", latest(&out))
 }
@@ -127,14 +132,16 @@ func requirePodToken(t *testing.T, l *launcher, k *kubetest.Cluster) {
 	}
 	notListed := l.folder.in("stranger.projected") // --pods does not list its service account
 	require.NoError(t, os.WriteFile(notListed, []byte(k.PodToken("team-b", "web-0", k.CreatePod("team-b", "web-0"), "keysteward")), 0o600))
-	out, err := l.runAs(t, []string{"--token-file", notListed}, "allocate", "--keys", "1", "--namespace", "team-b", "--pod", "web-0", "--out", filepath.Join(l.folder.path, "stranger"), "--layout", "teku")
+	out, err := l.runAs(t, []string{"--token-file", notListed}, "allocate", "--keys", "1", "--namespace", "team-b", "--pod",
+		"web-0", "--out", filepath.Join(l.folder.path, "stranger"), "--layout", "teku")
 	require.Error(t, err)
 	require.Contains(t, out, "403 forbidden")
 	require.Contains(t, out, "team-b/"+kubetest.ServiceAccount)
 	uid, otherUID := k.CreatePod("team-a", "web-0"), k.CreatePod("team-a", "web-1")
 	own, other := project("web-0", uid), project("web-1", otherUID)
 	allocate := func(credentials []string, folder string, more ...string) (string, error) {
-		return l.runAs(t, credentials, "allocate", append(more, "--keys", "2", "--out", filepath.Join(l.folder.path, folder), "--layout", "teku")...)
+		return l.runAs(t, credentials, "allocate",
+			append(more, "--keys", "2", "--out", filepath.Join(l.folder.path, folder), "--layout", "teku")...)
 	}
 	out, err = allocate(other, "stolen", "--namespace", "team-a", "--pod", "web-0", "--pod-uid", uid)
 	require.Error(t, err)

@@ -42,7 +42,8 @@ func TestCloudInThreeCommands(t *testing.T) {
 		}, patience, pollTime, "%s: expected %s", question, want)
 	}
 
-	require.Contains(t, d.must("clouds", "clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"), "users get certificates")
+	require.Contains(t, d.must("clouds", "clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"),
+		"users get certificates")
 	apply()
 	d.must("kubeconfig", "get", "shop", "web", "--user", "bob", "--exec", "--out", bob)
 
@@ -74,7 +75,8 @@ func TestCloudInThreeCommands(t *testing.T) {
 	d.must("clouds", "delete", "shop", "web")
 	d.must("clouds", "clusters", "delete", "acme", "eu")
 	kube.StopSigner()
-	require.Contains(t, d.must("clouds", "clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"), "users get tokens")
+	require.Contains(t, d.must("clouds", "clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"),
+		"users get tokens")
 	apply(": web", ": api")
 	d.must("kubeconfig", "get", "shop", "api", "--exec", "--out", alice, "--force")
 	requireAnswer(alice, "list pods", "yes")

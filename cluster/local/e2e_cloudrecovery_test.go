@@ -68,7 +68,10 @@ func allButApproval() []rbac.PolicyRule {
 func approval() []rbac.PolicyRule {
 	return []rbac.PolicyRule{
 		{APIGroups: []string{signing.GroupName}, Resources: []string{"certificatesigningrequests/approval"}, Verbs: []string{"update"}},
-		{APIGroups: []string{signing.GroupName}, Resources: []string{"signers"}, ResourceNames: []string{signing.KubeAPIServerClientSignerName}, Verbs: []string{"approve"}},
+		{
+			APIGroups: []string{signing.GroupName}, Resources: []string{"signers"}, ResourceNames: []string{signing.KubeAPIServerClientSignerName},
+			Verbs: []string{"approve"},
+		},
 	}
 }
 
@@ -152,7 +155,9 @@ func (d *cloudTest) requireUsersSeparated() {
 	for cloud, algorithm := range map[string]wire.KeyAlgorithm{"bob-rsa": wire.KeyAlgorithmRSA4096, "bob-ed": wire.KeyAlgorithmEd25519} {
 		d.createCloud(cloud, "bob", "us")
 		_, err := d.client.LogicalClouds(cloudProject).Put(ctx, wire.LogicalCloud{
-			Metadata: named(cloud), Spec: wire.LogicalCloudSpec{Namespace: cloud, User: wire.CloudUser{UserName: "bob"}, KeyAlgorithm: algorithm, ExpirationSeconds: 1200},
+			Metadata: named(cloud), Spec: wire.LogicalCloudSpec{
+				Namespace: cloud, User: wire.CloudUser{UserName: "bob"}, KeyAlgorithm: algorithm, ExpirationSeconds: 1200,
+			},
 		})
 		require.NoError(t, err)
 		d.act(cloud, client.Instantiate)
@@ -178,8 +183,14 @@ func (d *cloudTest) inAnotherProject(namespace string) (status int, answer strin
 	for _, request := range [][2]string{
 		{"/v2/projects", `{"metadata":{"name":"theirs"}}`},
 		{theirs, fmt.Sprintf(`{"metadata":{"name":"c"},"spec":{"namespace":%q,"user":{"user-name":"bob","type":"certificate"}}}`, namespace)},
-		{theirs + "/c/cluster-references", `{"metadata":{"name":"us"},"spec":{"cluster-provider":"acme","cluster-name":"us","loadbalancer-ip":"10.0.0.1"}}`},
-		{theirs + "/c/user-permissions", fmt.Sprintf(`{"metadata":{"name":"p"},"spec":{"namespace":%q,"apiGroups":[""],"resources":["pods"],"verbs":["list"]}}`, namespace)},
+		{
+			theirs + "/c/cluster-references",
+			`{"metadata":{"name":"us"},"spec":{"cluster-provider":"acme","cluster-name":"us","loadbalancer-ip":"10.0.0.1"}}`,
+		},
+		{
+			theirs + "/c/user-permissions",
+			fmt.Sprintf(`{"metadata":{"name":"p"},"spec":{"namespace":%q,"apiGroups":[""],"resources":["pods"],"verbs":["list"]}}`, namespace),
+		},
 	} {
 		status, answer = d.ask(http.MethodPost, request[0], asJSON, request[1])
 		require.Equal(d.t, http.StatusCreated, status, "%s: %s", request[0], answer)
@@ -205,7 +216,9 @@ func (d *cloudTest) requireLongNamesAccepted() {
 	})
 	require.NoError(t, err)
 	_, err = d.client.Permissions(long.Name, long.Name).Create(ctx, wire.UserPermission{
-		Metadata: long, Spec: wire.UserPermissionSpec{Namespace: namespace, APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get", "list"}},
+		Metadata: long, Spec: wire.UserPermissionSpec{
+			Namespace: namespace, APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get", "list"},
+		},
 	})
 	require.NoError(t, err)
 	_, err = d.client.Quotas(long.Name, long.Name).Create(ctx, wire.ClusterQuota{Metadata: long, Spec: map[string]string{"pods": "1"}})

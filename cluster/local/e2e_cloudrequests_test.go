@@ -59,24 +59,51 @@ func (d *cloudTest) ask(method, path, media, body string) (status int, answer st
 func (d *cloudTest) requireInvalidRequestsRejected() {
 	t := d.t
 	t.Helper()
-	const projects, cloudsOf, permissions = "/v2/projects", "/v2/projects/shop/logical-clouds", "/v2/projects/shop/logical-clouds/good/user-permissions"
+	const projects, cloudsOf = "/v2/projects", "/v2/projects/shop/logical-clouds"
+	const permissions = cloudsOf + "/good/user-permissions"
 	cloud := func(spec string) string { return `{"metadata":{"name":"bad"},"spec":` + spec + `}` }
 	for name, c := range map[string]invalidRequest{
-		"project twice":        {http.MethodPost, projects, asJSON, `{"metadata":{"name":"shop"}}`, http.StatusConflict, "exists"},
-		"cloud twice":          {http.MethodPost, cloudsOf, asJSON, `{"metadata":{"name":"good"},"spec":{"namespace":"x","user":{"userName":"u"}}}`, http.StatusConflict, "exists"},
-		"no JSON":              {http.MethodPost, cloudsOf, asJSON, `{"metadata":`, http.StatusUnprocessableEntity, "malformed"},
-		"empty":                {http.MethodPost, cloudsOf, asJSON, "", http.StatusBadRequest, "empty"},
-		"no name":              {http.MethodPost, cloudsOf, asJSON, `{"spec":{"namespace":"x","user":{"userName":"u"}}}`, http.StatusBadRequest, "name"},
-		"name with a slash":    {http.MethodPost, projects, asJSON, `{"metadata":{"name":"a/b"}}`, http.StatusBadRequest, "name"},
-		"name too long":        {http.MethodPost, projects, asJSON, `{"metadata":{"name":"` + strings.Repeat("a", 129) + `"}}`, http.StatusBadRequest, "name"},
-		"no such project":      {http.MethodPost, "/v2/projects/none/logical-clouds", asJSON, cloud(`{"namespace":"x","user":{"userName":"u"}}`), http.StatusNotFound, "none"},
-		"user of Kubernetes":   {http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"userName":"system:admin"}}`), http.StatusBadRequest, "system:"},
-		"the same, older name": {http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"user-name":"System:admin"}}`), http.StatusBadRequest, "system:"},
-		"both spellings":       {http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"user-name":"a","userName":"a"}}`), http.StatusBadRequest, ""},
-		"level 2":              {http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","level":"2","user":{"userName":"u"}}`), http.StatusBadRequest, "level"},
-		"kube-system":          {http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"kube-system","user":{"userName":"u"}}`), http.StatusBadRequest, "namespace"},
-		"our label":            {http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","labels":{"keysteward.io/cloud":"1"},"user":{"userName":"u"}}`), http.StatusBadRequest, "label"},
-		"life of a minute":     {http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","expirationSeconds":60,"user":{"userName":"u"}}`), http.StatusBadRequest, "expirationSeconds"},
+		"project twice": {http.MethodPost, projects, asJSON, `{"metadata":{"name":"shop"}}`, http.StatusConflict, "exists"},
+		"cloud twice": {
+			http.MethodPost, cloudsOf, asJSON, `{"metadata":{"name":"good"},"spec":{"namespace":"x","user":{"userName":"u"}}}`, http.StatusConflict,
+			"exists",
+		},
+		"no JSON": {http.MethodPost, cloudsOf, asJSON, `{"metadata":`, http.StatusUnprocessableEntity, "malformed"},
+		"empty":   {http.MethodPost, cloudsOf, asJSON, "", http.StatusBadRequest, "empty"},
+		"no name": {
+			http.MethodPost, cloudsOf, asJSON, `{"spec":{"namespace":"x","user":{"userName":"u"}}}`, http.StatusBadRequest, "name",
+		},
+		"name with a slash": {http.MethodPost, projects, asJSON, `{"metadata":{"name":"a/b"}}`, http.StatusBadRequest, "name"},
+		"name too long": {
+			http.MethodPost, projects, asJSON, `{"metadata":{"name":"` + strings.Repeat("a", 129) + `"}}`, http.StatusBadRequest, "name",
+		},
+		"no such project": {
+			http.MethodPost, "/v2/projects/none/logical-clouds", asJSON, cloud(`{"namespace":"x","user":{"userName":"u"}}`),
+			http.StatusNotFound, "none",
+		},
+		"user of Kubernetes": {
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"userName":"system:admin"}}`), http.StatusBadRequest, "system:",
+		},
+		"the same, older name": {
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"user-name":"System:admin"}}`), http.StatusBadRequest, "system:",
+		},
+		"both spellings": {
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"user-name":"a","userName":"a"}}`), http.StatusBadRequest, "",
+		},
+		"level 2": {
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","level":"2","user":{"userName":"u"}}`), http.StatusBadRequest, "level",
+		},
+		"kube-system": {
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"kube-system","user":{"userName":"u"}}`), http.StatusBadRequest, "namespace",
+		},
+		"our label": {
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","labels":{"keysteward.io/cloud":"1"},"user":{"userName":"u"}}`),
+			http.StatusBadRequest, "label",
+		},
+		"life of a minute": {
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","expirationSeconds":60,"user":{"userName":"u"}}`), http.StatusBadRequest,
+			"expirationSeconds",
+		},
 		"no such cluster": {
 			http.MethodPost, cloudsOf + "/good/cluster-references", asJSON,
 			`{"metadata":{"name":"x"},"spec":{"clusterProvider":"acme","cluster":"mars"}}`, http.StatusNotFound, "mars",
@@ -85,8 +112,14 @@ func (d *cloudTest) requireInvalidRequestsRejected() {
 			http.MethodPost, cloudsOf + "/good/cluster-references", asJSON,
 			`{"metadata":{"name":"x"},"spec":{"clusterProvider":"acme","cluster":"us","certificate":"LS0t"}}`, http.StatusBadRequest, "certificate",
 		},
-		"no verbs":           {http.MethodPost, permissions, asJSON, `{"metadata":{"name":"x"},"spec":{"namespace":"good","apiGroups":[""],"resources":["pods"],"verbs":[]}}`, http.StatusBadRequest, "verbs"},
-		"no quantity":        {http.MethodPost, cloudsOf + "/good/cluster-quotas", asJSON, `{"metadata":{"name":"x"},"spec":{"pods":"many"}}`, http.StatusBadRequest, "pods"},
+		"no verbs": {
+			http.MethodPost, permissions, asJSON,
+			`{"metadata":{"name":"x"},"spec":{"namespace":"good","apiGroups":[""],"resources":["pods"],"verbs":[]}}`, http.StatusBadRequest, "verbs",
+		},
+		"no quantity": {
+			http.MethodPost, cloudsOf + "/good/cluster-quotas", asJSON, `{"metadata":{"name":"x"},"spec":{"pods":"many"}}`, http.StatusBadRequest,
+			"pods",
+		},
 		"rotation too early": {http.MethodPost, cloudsOf + "/good/rotate-key", "", "", http.StatusConflict, "Created"},
 		"no such reference":  {http.MethodGet, cloudsOf + "/good/cluster-references/none/kubeconfig", "", "", http.StatusNotFound, "none"},
 		"cluster in use":     {http.MethodDelete, "/v2/cluster-providers/acme/clusters/eu", "", "", http.StatusConflict, "in-use"},
@@ -147,16 +180,20 @@ func (d *cloudTest) requireInvalidKubeconfigsRejected() {
 		"a JSON list": "[]",
 		"exec": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) {
 			without(a)
-			a.Exec = &api.ExecConfig{Command: "/bin/false", APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: api.NeverExecInteractiveMode}
+			a.Exec = &api.ExecConfig{
+				Command: "/bin/false", APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: api.NeverExecInteractiveMode,
+			}
 		}),
 		"a token in a file": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) { without(a); a.TokenFile = "/etc/passwd" }),
 		"a key in a file":   d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) { a.ClientKeyData, a.ClientKey = nil, "/etc/passwd" }),
 		"a CA in a file": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) {
 			c.CertificateAuthorityData, c.CertificateAuthority = nil, "/etc/passwd"
 		}),
-		"any server": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) { c.CertificateAuthorityData, c.InsecureSkipTLSVerify = nil, true }),
-		"no TLS":     d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) { c.Server = strings.Replace(c.Server, "https", "http", 1) }),
-		"nobody":     d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) { without(a) }),
+		"any server": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) {
+			c.CertificateAuthorityData, c.InsecureSkipTLSVerify = nil, true
+		}),
+		"no TLS": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) { c.Server = strings.Replace(c.Server, "https", "http", 1) }),
+		"nobody": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) { without(a) }),
 	} {
 		status, answer := d.upload(http.MethodPost, clustersPath, "bad", text)
 		d.requireProblem(name, invalidRequest{status: http.StatusBadRequest}, status, answer)

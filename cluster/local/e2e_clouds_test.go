@@ -33,7 +33,8 @@ type cloudLifecycle struct {
 func TestCloudLifecycle(t *testing.T) {
 	t.Parallel()
 	l := &cloudLifecycle{cloudTest: newCloudTest(t)}
-	_, err := namespacesOf(t, l.kubernetes[1]).Create(t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "web", Labels: map[string]string{"whose": "theirs"}}}, metav1.CreateOptions{})
+	_, err := namespacesOf(t, l.kubernetes[1]).Create(t.Context(),
+		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "web", Labels: map[string]string{"whose": "theirs"}}}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	l.create()
 	l.instantiate()

@@ -187,7 +187,8 @@ func (d *cloudTest) runKubectl(kubeconfig string, args ...string) (string, error
 	d.t.Helper()
 	cmd := exec.CommandContext(d.t.Context(), d.kubectl, append([]string{"--kubeconfig", kubeconfig, "--request-timeout=20s"}, args...)...)
 	cmd.Env = []string{
-		"HOME=" + d.files, "PATH=" + filepath.Dir(d.binary), "KEYSTEWARD_TOKEN_FILE=" + d.site.tokens.Admin, "KEYSTEWARD_CA_FILE=" + d.site.tls.ca(),
+		"HOME=" + d.files, "PATH=" + filepath.Dir(d.binary), "KEYSTEWARD_TOKEN_FILE=" + d.site.tokens.Admin,
+		"KEYSTEWARD_CA_FILE=" + d.site.tls.ca(),
 		"KEYSTEWARD_CACHE_FOR=1s",
 	}
 	var out bytes.Buffer

@@ -43,7 +43,8 @@ func (d *cloudTest) requireImportKeepsAccess() {
 
 	var out bytes.Buffer
 	require.NoError(t, runCommand(t.Context(), d.spawner, d.binary, []string{
-		"clouds", "import-emco", "--server", playEMCO(t, readText(t, admin)), "--to", strings.Join(d.site.apiURLs(), ","), "--token-file", d.site.tokens.Admin,
+		"clouds", "import-emco", "--server", playEMCO(t, readText(t, admin)), "--to", strings.Join(d.site.apiURLs(), ","),
+		"--token-file", d.site.tokens.Admin,
 	}, &out, &out), &out)
 	t.Log(&out)
 	require.Empty(t, ownObjectsIn(t, d.kubernetes[0]))

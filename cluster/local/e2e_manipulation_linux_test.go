@@ -186,7 +186,9 @@ type manipulationCase struct {
 }
 
 // requireAttacksFail tests each manipulation with a new client.
-func requireAttacksFail(t *testing.T, b *manipulatingProxy, connect func() *client.Client, own, other client.AllocateOptions, honest wire.Allocation) {
+func requireAttacksFail(
+	t *testing.T, b *manipulatingProxy, connect func() *client.Client, own, other client.AllocateOptions, honest wire.Allocation,
+) {
 	t.Helper()
 	_, weak, err := wire.NewRecipient(wire.KEMX25519)
 	require.NoError(t, err)
@@ -212,7 +214,9 @@ func manipulationCases(own, other client.AllocateOptions, fence int64, weak wire
 	renamed, newer := own, own
 	renamed.PodUID, newer.MinFence = "99999999-2222-4333-8444-555555555555", fence+1
 	return map[string]manipulationCase{
-		"answer of an earlier call": {manipulation{answer: func(a *wire.Allocation, earlier wire.Allocation) { *a = earlier }}, own, wire.ErrSealed, ""},
+		"answer of an earlier call": {
+			manipulation{answer: func(a *wire.Allocation, earlier wire.Allocation) { *a = earlier }}, own, wire.ErrSealed, "",
+		},
 		"secrets of an earlier call": {
 			manipulation{answer: func(a *wire.Allocation, earlier wire.Allocation) { a.Secrets = earlier.Secrets }}, own, wire.ErrSealed, "",
 		},
@@ -220,14 +224,22 @@ func manipulationCases(own, other client.AllocateOptions, fence int64, weak wire
 		"answer for another pod, under our name": {manipulation{request: as(other), answer: label(own)}, own, wire.ErrSealed, ""},
 		"answer for another UID":                 {manipulation{request: as(own)}, renamed, client.ErrAnswer, "for pod"},
 		"answer for another UID, under our name": {manipulation{request: as(own), answer: label(renamed)}, renamed, wire.ErrSealed, ""},
-		"answer of another cluster":              {manipulation{cluster: func(c *wire.Cluster) { c.ClusterID = "another" }}, own, client.ErrAnswer, "expected \"another\""},
+		"answer of another cluster": {
+			manipulation{cluster: func(c *wire.Cluster) { c.ClusterID = "another" }}, own, client.ErrAnswer, "expected \"another\"",
+		},
 		"answer of another cluster, under its name": {manipulation{
 			cluster: func(c *wire.Cluster) { c.ClusterID = "another" },
 			answer:  func(a *wire.Allocation, _ wire.Allocation) { a.ClusterID = "another" },
 		}, own, wire.ErrSealed, ""},
-		"older fence":                   {manipulation{}, newer, client.ErrAnswer, "was seen before"},
-		"older fence, with a newer one": {manipulation{answer: func(a *wire.Allocation, _ wire.Allocation) { a.Fence++ }}, newer, client.ErrAnswer, "secrets with fence"},
-		"X25519 where ML-KEM was asked": {manipulation{request: func(r *wire.AllocationRequest) { r.Recipient = weak }}, own, wire.ErrSealed, "message for KEM 32, key for KEM 25722"},
+		"older fence": {manipulation{}, newer, client.ErrAnswer, "was seen before"},
+		"older fence, with a newer one": {
+			manipulation{answer: func(a *wire.Allocation, _ wire.Allocation) { a.Fence++ }}, newer, client.ErrAnswer, "secrets with fence",
+		},
+		"X25519 where ML-KEM was asked": {
+			manipulation{request: func(r *wire.AllocationRequest) { r.Recipient = weak }},
+			own, wire.ErrSealed,
+			"message for KEM 32, key for KEM 25722",
+		},
 		"X25519 that says it is ML-KEM": {manipulation{
 			request: func(r *wire.AllocationRequest) { r.Recipient = weak },
 			answer:  func(a *wire.Allocation, _ wire.Allocation) { a.Secrets.Kem = int(wire.KEMMLKEM768X25519) },

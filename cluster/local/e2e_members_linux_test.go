@@ -104,9 +104,12 @@ func (d *statefulSetTest) createObjects(kube *kubetest.Cluster) {
 	replicas, yes, labels := int32(foundingMembers), true, map[string]string{"app": statefulSet}
 	set, err := d.sets.Create(t.Context(), &apps.StatefulSet{
 		ObjectMeta: metav1.ObjectMeta{Name: statefulSet},
-		Spec: apps.StatefulSetSpec{Replicas: &replicas, ServiceName: statefulSet, Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: v1.PodTemplateSpec{
-			ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: "none"}}},
-		}},
+		Spec: apps.StatefulSetSpec{
+			Replicas: &replicas, ServiceName: statefulSet, Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Template: v1.PodTemplateSpec{
+				ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: "none"}}},
+			},
+		},
 	}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	owner, err := json.Marshal(map[string]any{"metadata": map[string]any{"ownerReferences": []metav1.OwnerReference{

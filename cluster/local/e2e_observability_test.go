@@ -50,7 +50,8 @@ func (r *traceReceiver) receive(w http.ResponseWriter, request *http.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.raw = append(r.raw, body...)
-	if err != nil || request.Method != http.MethodPost || request.URL.Path != "/v1/traces" || request.Header.Get("Content-Type") != "application/x-protobuf" {
+	if err != nil || request.Method != http.MethodPost || request.URL.Path != "/v1/traces" ||
+		request.Header.Get("Content-Type") != "application/x-protobuf" {
 		r.invalid = append(r.invalid, fmt.Sprint(request.Method, request.URL, request.Header, err))
 	}
 	for _, resource := range got.GetResourceSpans() {
@@ -108,7 +109,8 @@ func TestRequestIsFollowedToItsDeposits(t *testing.T) {
 		text, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", text)
 	}
-	traced(trace, l.site.clientArgs(l.site.tokens.Operator, "allocate", "--pod", "validator-0", "--keys", "2", "--out", out, "--layout", "lighthouse")...)
+	traced(trace, l.site.clientArgs(l.site.tokens.Operator, "allocate", "--pod", "validator-0", "--keys", "2", "--out", out,
+		"--layout", "lighthouse")...)
 	const readTrace = "1af7651916cd43dd8448eb211c80319c"
 	traced(readTrace, l.site.clientArgs(l.site.tokens.Viewer, "keys", "list")...)
 	require.Eventually(t, func() bool {
@@ -184,7 +186,8 @@ func requireOneRequestID(t *testing.T, l *launcher, id, trace string) {
 	}
 	all := strings.Join(found, "")
 	for _, part := range []string{
-		"msg=request request_id=" + id + " method=POST route=/v1/allocations code=202", "msg=command kind=allocate request_id=" + id + " outcome=done",
+		"msg=request request_id=" + id + " method=POST route=/v1/allocations code=202",
+		"msg=command kind=allocate request_id=" + id + " outcome=done",
 		`msg="deposit signed for request"`, `msg="deposit sent for request"`, "trace_id=" + trace, "code=200",
 	} {
 		require.Contains(t, all, part)

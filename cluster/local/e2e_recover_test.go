@@ -90,7 +90,8 @@ func TestQuorumIsLostAndRecovered(t *testing.T) {
 			require.NoError(t, os.RemoveAll(data(i)))
 		}
 	}
-	out, err = book.run(t, l, quorumLost, "keysteward cluster recover --data-dir /var/lib/keysteward --yes", "/var/lib/keysteward --yes", data(newest))
+	out, err = book.run(t, l, quorumLost, "keysteward cluster recover --data-dir /var/lib/keysteward --yes", "/var/lib/keysteward --yes",
+		data(newest))
 	require.Error(t, err, "recovery needs --yes")
 	require.Contains(t, out, "data folder unchanged")
 	out, err = recoverFrom(newest, "--yes")
@@ -169,7 +170,8 @@ func (l *launcher) changeMembersManually(t *testing.T, book *runbook) {
 	l.stopNode(t, 0, syscall.SIGKILL)
 	require.Eventually(t, func() bool {
 		out, err = l.keysteward(t, "cluster", "status")
-		return err == nil && strings.Contains(out, "unreachable") && strings.Contains(out, "WARNING: the cluster stops if one more of its 3 voters is lost")
+		return err == nil && strings.Contains(out, "unreachable") &&
+			strings.Contains(out, "WARNING: the cluster stops if one more of its 3 voters is lost")
 	}, patience, pollTime, "%s", latest(&out))
 	out, err = l.keysteward(t, "cluster", "remove", nodeName(1), "--force")
 	require.Error(t, err)

@@ -71,7 +71,8 @@ func TestRunbook(t *testing.T) {
 	d := newRunbookTest(t)
 	d.allocate(t, "before", 2)
 	for _, step := range []func(*testing.T){
-		d.releaseQuarantinedKeys, d.backupAndRestore, d.replaceLostNode, d.replaceDivergingNode, d.growAndShrink, d.restoreIntoNewCluster, d.restoreIntoAnotherCluster,
+		d.releaseQuarantinedKeys, d.backupAndRestore, d.replaceLostNode, d.replaceDivergingNode, d.growAndShrink, d.restoreIntoNewCluster,
+		d.restoreIntoAnotherCluster,
 	} {
 		step(t)
 	}
@@ -108,7 +109,8 @@ func (d *runbookTest) importKey(t *testing.T) string {
 	password, err := keystore.NewPassword([]byte("of a brought key"))
 	require.NoError(t, err)
 	dir := d.folder.in("brought")
-	_, err = keystore.Write(t.Context(), dir, keystore.Teku, []keystore.Key{{Secret: key, Path: validator.SigningPath(0)}}, keystore.Options{Password: password})
+	_, err = keystore.Write(t.Context(), dir, keystore.Teku, []keystore.Key{{Secret: key, Path: validator.SigningPath(0)}},
+		keystore.Options{Password: password})
 	require.NoError(t, err)
 	out, err := d.keysteward(t, "keys", "import", dir)
 	require.NoError(t, err, out)
@@ -129,7 +131,8 @@ func (d *runbookTest) backupAndRestore(t *testing.T) {
 	out, err = d.book.run(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --force-older")
 	require.Error(t, err, "no terminal for the confirmation")
 	require.Contains(t, out, "--yes")
-	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --force-older", "--force-older", "--force-older --yes")
+	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --force-older",
+		"--force-older", "--force-older --yes")
 	d.confirmRestore(t)
 	d.allocate(t, "before", 2)
 	require.Contains(t, d.verifyAuditFiles(t, "--head", strings.TrimSpace(discarded)), "note: restore 1, by admin")
@@ -257,7 +260,8 @@ func (d *runbookTest) restoreIntoAnotherCluster(t *testing.T) {
 	out, err := d.keysteward(t, "init", "--yes", "--mnemonic-out", d.site.mnemonic())
 	require.NoError(t, err, out)
 	d.allocate(t, "others", 1)
-	out, err = d.book.run(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup", "keysteward.backup", "keysteward.backup --yes")
+	out, err = d.book.run(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup",
+		"keysteward.backup", "keysteward.backup --yes")
 	require.Error(t, err, out)
 	require.Contains(t, out, "--replace-cluster")
 	require.Contains(t, out, other)

@@ -44,7 +44,9 @@ func newSealTest(t *testing.T) *sealTest {
 	d := &sealTest{launcher: newLauncher(t, 3), t: t, tpm: newSoftTPM(t)}
 	var key []byte
 	d.kms, key = newKMS(t)
-	d.secrets = []secret{secretText("passphrase", rightPassphrase), secretText("wrong passphrase", wrongPassphrase), secretBytes("key of the KMS", key)}
+	d.secrets = []secret{
+		secretText("passphrase", rightPassphrase), secretText("wrong passphrase", wrongPassphrase), secretBytes("key of the KMS", key),
+	}
 	d.passphrase = d.folder.in("passphrase")
 	d.writePassphrase(rightPassphrase)
 	phrase, tpm, kms := "passphrase:"+d.passphrase, "tpm:unix:"+d.tpm.socket(), "kms:unix://"+d.kms.socket()

@@ -225,20 +225,27 @@ func (r *secretSearch) sendSecretsInInvalidRequests() {
 	leaked := "0x" + string(key.forms[2]) + string(key.forms[len(key.forms)/2+2])
 	token := readText(t, r.site.tokens.Operator)
 	for name, c := range map[string]struct{ method, path, authorization, body string }{
-		"wrong token":           {http.MethodGet, "/v1/keys", "Bearer " + wrong, ""},
-		"wrong scheme":          {http.MethodGet, "/v1/keys", "Basic " + token, ""},
-		"token with more":       {http.MethodGet, "/v1/keys", "Bearer " + token + " " + words, ""},
-		"token in the query":    {http.MethodGet, "/v1/keys?token=" + token, "Bearer " + token, ""},
-		"token as a value":      {http.MethodGet, "/v1/keys?state=" + token, "Bearer " + token, ""},
-		"token as a path":       {http.MethodGet, "/" + token, "", ""},
-		"secret key as a key":   {http.MethodGet, "/v1/keys/" + leaked, "Bearer " + token, ""},
-		"words in the body":     {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"mnemonic":"` + words + `"}`},
-		"words as a number":     {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"keys":"` + words + `"}`},
-		"secret key as a pod":   {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"namespace":"default","pod":"` + leaked + `!","podUid":"1","keys":1}`},
-		"body that ends early":  {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.site.tokens.Admin), `{"sealed":"` + words},
-		"words and no JSON":     {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.site.tokens.Admin), words},
-		"keys in the clear":     {http.MethodPost, "/v1/keys/import", "Bearer " + readText(t, r.site.tokens.Admin), `{"keys":["` + leaked + `"]}`},
-		"secret as a recipient": {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"namespace":"default","pod":"x","podUid":"1","keys":1,"recipient":{"kem":32,"key":"` + leaked + `"}}`},
+		"wrong token":         {http.MethodGet, "/v1/keys", "Bearer " + wrong, ""},
+		"wrong scheme":        {http.MethodGet, "/v1/keys", "Basic " + token, ""},
+		"token with more":     {http.MethodGet, "/v1/keys", "Bearer " + token + " " + words, ""},
+		"token in the query":  {http.MethodGet, "/v1/keys?token=" + token, "Bearer " + token, ""},
+		"token as a value":    {http.MethodGet, "/v1/keys?state=" + token, "Bearer " + token, ""},
+		"token as a path":     {http.MethodGet, "/" + token, "", ""},
+		"secret key as a key": {http.MethodGet, "/v1/keys/" + leaked, "Bearer " + token, ""},
+		"words in the body":   {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"mnemonic":"` + words + `"}`},
+		"words as a number":   {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"keys":"` + words + `"}`},
+		"secret key as a pod": {
+			http.MethodPost, "/v1/allocations", "Bearer " + token, `{"namespace":"default","pod":"` + leaked + `!","podUid":"1","keys":1}`,
+		},
+		"body that ends early": {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.site.tokens.Admin), `{"sealed":"` + words},
+		"words and no JSON":    {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.site.tokens.Admin), words},
+		"keys in the clear": {
+			http.MethodPost, "/v1/keys/import", "Bearer " + readText(t, r.site.tokens.Admin), `{"keys":["` + leaked + `"]}`,
+		},
+		"secret as a recipient": {
+			http.MethodPost, "/v1/allocations", "Bearer " + token,
+			`{"namespace":"default","pod":"x","podUid":"1","keys":1,"recipient":{"kem":32,"key":"` + leaked + `"}}`,
+		},
 	} {
 		for i := range r.site.ports.API {
 			status, answer := r.call(c.method, r.site.apiURL(i)+c.path, c.authorization, c.body)

@@ -140,7 +140,8 @@ func (r *secretSearch) readCloudPages() {
 	for i := range r.site.ports.API {
 		for _, page := range []string{
 			"/v2/projects", "/v2/cluster-providers", clustersPath, clustersPath + "/eu", clustersPath + "/weak", "/v2/projects/shop/logical-clouds",
-			cloud, cloud + "/status", cloud + "/cluster-references", cloud + "/user-permissions", "/v2/projects/shop/logical-clouds/waiting-cloud/status",
+			cloud, cloud + "/status", cloud + "/cluster-references", cloud + "/user-permissions",
+			"/v2/projects/shop/logical-clouds/waiting-cloud/status",
 		} {
 			status, answer := ask(t, http.MethodGet, r.site.apiURL(i)+page+"?consistency=stale", r.site.tokens.Admin, asJSON, nil)
 			require.Equal(t, http.StatusOK, status, "%s: %s", page, answer)
@@ -163,12 +164,20 @@ func (r *secretSearch) sendKubeconfigsInInvalidRequests() {
 	quoted := func(text string) string { return strings.ReplaceAll(strings.ReplaceAll(text, `"`, `\"`), "\n", `\n`) }
 	bearer := "Bearer " + readText(t, r.site.tokens.Operator)
 	for name, c := range map[string]struct{ method, path, body string }{
-		"a kubeconfig as a project":   {http.MethodPost, "/v2/projects", whole},
-		"a kubeconfig as a name":      {http.MethodPost, "/v2/projects", `{"metadata":{"name":"` + quoted(whole) + `"}}`},
-		"a kubeconfig as a number":    {http.MethodPost, "/v2/projects/shop/logical-clouds", `{"metadata":{"name":"x"},"spec":{"expirationSeconds":"` + quoted(whole) + `"}}`},
-		"a key as a field":            {http.MethodPost, "/v2/projects", `{"` + key + `":1}`},
-		"a key as a user":             {http.MethodPost, "/v2/projects/shop/logical-clouds", `{"metadata":{"name":"x"},"spec":{"namespace":"x","user":{"userName":"` + key + `"}}}`},
-		"a key as a namespace":        {http.MethodPost, "/v2/projects/shop/logical-clouds", `{"metadata":{"name":"x"},"spec":{"namespace":"` + key + `","user":{"userName":"u"}}}`},
+		"a kubeconfig as a project": {http.MethodPost, "/v2/projects", whole},
+		"a kubeconfig as a name":    {http.MethodPost, "/v2/projects", `{"metadata":{"name":"` + quoted(whole) + `"}}`},
+		"a kubeconfig as a number": {
+			http.MethodPost, "/v2/projects/shop/logical-clouds", `{"metadata":{"name":"x"},"spec":{"expirationSeconds":"` + quoted(whole) + `"}}`,
+		},
+		"a key as a field": {http.MethodPost, "/v2/projects", `{"` + key + `":1}`},
+		"a key as a user": {
+			http.MethodPost, "/v2/projects/shop/logical-clouds",
+			`{"metadata":{"name":"x"},"spec":{"namespace":"x","user":{"userName":"` + key + `"}}}`,
+		},
+		"a key as a namespace": {
+			http.MethodPost, "/v2/projects/shop/logical-clouds",
+			`{"metadata":{"name":"x"},"spec":{"namespace":"` + key + `","user":{"userName":"u"}}}`,
+		},
 		"a kubeconfig without a form": {http.MethodPost, clustersPath, whole},
 		"a key in the path":           {http.MethodGet, "/v2/projects/" + key, ""},
 		"a key in the query":          {http.MethodGet, "/v2/projects?" + key[:100] + "=1", ""},

@@ -62,8 +62,10 @@ func secretsOf(t *testing.T, dir string) []secret {
 // pagesOfNodes are all readable paths except those of single objects.
 var pagesOfNodes = []string{
 	"/ui/overview", "/ui/deposits", "/ui/clouds", "/ui/cluster", "/ui/activity", "/assignments.csv",
-	"/", "/assignments", "/allocations", "/metrics", "/livez", "/readyz", "/openapi.yaml", "/v1/cluster", "/v1/keys?consistency=stale", "/v1/deposits?consistency=stale",
-	"/v1/allocations?consistency=stale", "/v1/seed", "/v1/seal", "/v1/tokens", "/v1/audit?limit=1000", "/debug/pprof/", "/debug/pprof/goroutine?debug=2", "/debug/pprof/heap?debug=1",
+	"/", "/assignments", "/allocations", "/metrics", "/livez", "/readyz", "/openapi.yaml", "/v1/cluster", "/v1/keys?consistency=stale",
+	"/v1/deposits?consistency=stale",
+	"/v1/allocations?consistency=stale", "/v1/seed", "/v1/seal", "/v1/tokens", "/v1/audit?limit=1000", "/debug/pprof/",
+	"/debug/pprof/goroutine?debug=2", "/debug/pprof/heap?debug=1",
 }
 
 // readPages reads pagesOfNodes as an admin. The map's keys contain the URL and media type.

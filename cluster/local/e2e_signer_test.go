@@ -161,7 +161,8 @@ func (p *signingPod) requireChallenged() {
 	defer transport.CloseIdleConnections()
 	request := p.file.Beacon.SyncMessage(p.epoch(0))
 	try := func(authenticate func(*http.Request)) (status int, header http.Header, body string) {
-		r, err := http.NewRequestWithContext(p.t.Context(), http.MethodPost, p.file.Nodes[0].Signer+"/api/v1/eth2/sign/"+p.keys[0], strings.NewReader(string(request)))
+		r, err := http.NewRequestWithContext(p.t.Context(), http.MethodPost, p.file.Nodes[0].Signer+"/api/v1/eth2/sign/"+p.keys[0],
+			strings.NewReader(string(request)))
 		require.NoError(p.t, err)
 		authenticate(r)
 		answer, err := transport.RoundTrip(r)

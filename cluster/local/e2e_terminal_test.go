@@ -106,7 +106,8 @@ func requireCompletion(t *testing.T, l *launcherProcess, key string) {
 	t.Helper()
 	var token string
 	for _, line := range []string{
-		"clouds projects create shop", "clouds create shop webshop --namespace web --user alice", "tokens create ci --role viewer", "tokens list -o name",
+		"clouds projects create shop", "clouds create shop webshop --namespace web --user alice", "tokens create ci --role viewer",
+		"tokens list -o name",
 	} {
 		args := strings.Fields(line)
 		out, err := l.keysteward(args[0], args[1:]...)

@@ -69,7 +69,9 @@ func requireRedirected(t *testing.T, l *launcherProcess, leader ClusterNode) {
 	}
 	args := []string{"--server", follower.API, "--token-file", file.AdminTokenFile}
 	out := filepath.Join(l.dir, "pods", "redirected")
-	allocate := append([]string{"allocate", "--pod", "redirected", "--keys", "1", "--out", out, "--layout", "teku", "--timeout", "1m", "--ca-file", file.CAFile}, args...)
+	allocate := append([]string{
+		"allocate", "--pod", "redirected", "--keys", "1", "--out", out, "--layout", "teku", "--timeout", "1m", "--ca-file", file.CAFile,
+	}, args...)
 	text, err := exec.CommandContext(t.Context(), keysteward, allocate...).CombinedOutput()
 	require.NoError(t, err, "%s", text)
 	readPod(t, out, 1)
@@ -78,7 +80,8 @@ func requireRedirected(t *testing.T, l *launcherProcess, leader ClusterNode) {
 	require.Error(t, err)
 	require.Contains(t, string(text), "unknown authority")
 	plain := strings.Replace(follower.API, "https://", "http://", 1)
-	text, err = exec.CommandContext(t.Context(), keysteward, "keys", "list", "--timeout", "1s", "--server", plain, "--token-file", file.AdminTokenFile).CombinedOutput()
+	text, err = exec.CommandContext(t.Context(), keysteward, "keys", "list", "--timeout", "1s", "--server", plain,
+		"--token-file", file.AdminTokenFile).CombinedOutput()
 	require.Error(t, err, "%s", text)
 }
 

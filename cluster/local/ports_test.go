@@ -74,7 +74,9 @@ func TestFreePortsAreDistinct(t *testing.T) {
 func TestPortsOfAnEarlierStartAreKept(t *testing.T) {
 	t.Parallel()
 	before := freePorts(t, 3)
-	defaults := Options{APIPort: Port{Number: DefaultAPIPort}, RaftPort: Port{Number: DefaultRaftPort}, ChainPort: Port{Number: DefaultChainPort}}
+	defaults := Options{
+		APIPort: Port{Number: DefaultAPIPort}, RaftPort: Port{Number: DefaultRaftPort}, ChainPort: Port{Number: DefaultChainPort},
+	}
 	for name, o := range map[string]Options{"flags left out": defaults, "zeros given": freePortOptions} {
 		p, err := chooseAndRelease(t, o, folderWithPorts(before), 3)
 		require.NoError(t, err, name)

@@ -56,7 +56,8 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 		return err
 	}
 	if given := o.FundingETH; !l.folder.fresh && given > 0 && given != l.folder.memory.FundingETH {
-		return fmt.Errorf("%w: --%s %d: the chain in %s was created with another amount: omit the flag, or use another --dir", ErrUsage, flagFundingETH, given, l.folder.path)
+		return fmt.Errorf("%w: --%s %d: the chain in %s was created with another amount: omit the flag, or use another --dir",
+			ErrUsage, flagFundingETH, given, l.folder.path)
 	}
 	p, err := choosePorts(ctx, o, l.folder, count)
 	if err != nil {

@@ -48,7 +48,8 @@ func formsOf(value []byte) [][]byte {
 	forms := [][]byte{
 		slices.Clone(value), backwards, []byte(digits), []byte(strings.ToUpper(digits)), []byte(hex.EncodeToString(backwards)),
 		[]byte(decimals), []byte(strings.ReplaceAll(decimals, " ", ",")),
-		[]byte(strings.Join(syntax[:min(8, len(syntax))], ", ")), []byte(strings.Join(quoted, "")), []byte(strings.Trim(strconv.Quote(string(value)), `"`)),
+		[]byte(strings.Join(syntax[:min(8, len(syntax))], ", ")), []byte(strings.Join(quoted, "")),
+		[]byte(strings.Trim(strconv.Quote(string(value)), `"`)),
 	}
 	if len(value) >= 8 {
 		word := value[:8]

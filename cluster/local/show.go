@@ -32,7 +32,10 @@ func (l *launcher) writeClusterFile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	file := &ClusterFile{Chain: l.site.chain, Beacon: l.site.beacon(), AdminTokenFile: l.site.tokens.Admin, MnemonicFile: l.site.mnemonic(), CAFile: l.site.tls.ca()}
+	file := &ClusterFile{
+		Chain: l.site.chain, Beacon: l.site.beacon(), AdminTokenFile: l.site.tokens.Admin, MnemonicFile: l.site.mnemonic(),
+		CAFile: l.site.tls.ca(),
+	}
 	for i := range l.site.ports.API {
 		file.Nodes = append(file.Nodes, ClusterNode{
 			ID: member(cluster, l.site, i).ID, API: l.site.apiURL(i), Raft: address(l.site.ports.Raft[i]), Signer: l.site.signerURL(i),

@@ -124,7 +124,9 @@ func newValidatorPod(ctx context.Context, cluster ClusterFile, name string) (Val
 	for i, n := range cluster.Nodes {
 		servers[i] = n.API
 	}
-	c, err := client.New(client.Config{Servers: servers, TokenFile: cluster.AdminTokenFile, CAFile: cluster.CAFile, UserAgent: "keysteward-local"})
+	c, err := client.New(client.Config{
+		Servers: servers, TokenFile: cluster.AdminTokenFile, CAFile: cluster.CAFile, UserAgent: "keysteward-local",
+	})
 	if err != nil {
 		return pod, fmt.Errorf("client: %w", err)
 	}

@@ -242,12 +242,20 @@ func TestInvalidAnnouncementsAreRejected(t *testing.T) {
 		"long URL":         {announcement{id, "n1", p.address, "http://" + strings.Repeat("x", maxURL), "", nil}, http.StatusBadRequest},
 		"terms of lines":   {announcement{id, "n1", p.address, "http://x", "a\nb", nil}, http.StatusBadRequest},
 		"long terms":       {announcement{id, "n1", p.address, "http://x", strings.Repeat("x", maxTerms+1), nil}, http.StatusBadRequest},
-		"with a key":       {announcement{id, "n1", p.address, "http://moved.test", "", []announcedKey{{"tpm:0011223344556677", []byte("public")}}}, http.StatusOK},
-		"key of no kind":   {announcement{id, "n1", p.address, "http://x", "", []announcedKey{{"0011223344556677", nil}}}, http.StatusBadRequest},
-		"large key":        {announcement{id, "n1", p.address, "http://x", "", []announcedKey{{"tpm:0011223344556677", make([]byte, maxPublic+1)}}}, http.StatusBadRequest},
-		"many keys":        {announcement{id, "n1", p.address, "http://x", "", slices.Repeat([]announcedKey{{"file:0011223344556677", nil}}, maxKeys+1)}, http.StatusBadRequest},
-		"no address":       {announcement{id, "n1", "", "http://x", "", nil}, http.StatusBadRequest},
-		"large":            {announcement{id, "n1", strings.Repeat("x", 2*maxPeerBody), "http://x", "", nil}, http.StatusBadRequest},
+		"with a key": {
+			announcement{id, "n1", p.address, "http://moved.test", "", []announcedKey{{"tpm:0011223344556677", []byte("public")}}}, http.StatusOK,
+		},
+		"key of no kind": {announcement{id, "n1", p.address, "http://x", "", []announcedKey{{"0011223344556677", nil}}}, http.StatusBadRequest},
+		"large key": {
+			announcement{id, "n1", p.address, "http://x", "", []announcedKey{{"tpm:0011223344556677", make([]byte, maxPublic+1)}}},
+			http.StatusBadRequest,
+		},
+		"many keys": {
+			announcement{id, "n1", p.address, "http://x", "", slices.Repeat([]announcedKey{{"file:0011223344556677", nil}}, maxKeys+1)},
+			http.StatusBadRequest,
+		},
+		"no address": {announcement{id, "n1", "", "http://x", "", nil}, http.StatusBadRequest},
+		"large":      {announcement{id, "n1", strings.Repeat("x", 2*maxPeerBody), "http://x", "", nil}, http.StatusBadRequest},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -323,12 +331,16 @@ func TestMemberCannotAnnounceForAnother(t *testing.T) {
 		require.NoError(t, err)
 		return post(t, sender.link, l.address, body)
 	}
-	require.Equal(t, http.StatusForbidden, announce(announcement{ID: victim.node.ID(), Name: victim.name, Raft: victim.address, API: "http://evil.test"}))
-	require.Equal(t, http.StatusForbidden, announce(announcement{ID: victim.node.ID(), Name: victim.name, Raft: sender.address, API: "http://evil.test"}))
-	require.Equal(t, http.StatusForbidden, announce(announcement{ID: sender.node.ID(), Name: sender.name, Raft: victim.address, API: "http://evil.test"}))
+	require.Equal(t, http.StatusForbidden,
+		announce(announcement{ID: victim.node.ID(), Name: victim.name, Raft: victim.address, API: "http://evil.test"}))
+	require.Equal(t, http.StatusForbidden,
+		announce(announcement{ID: victim.node.ID(), Name: victim.name, Raft: sender.address, API: "http://evil.test"}))
+	require.Equal(t, http.StatusForbidden,
+		announce(announcement{ID: sender.node.ID(), Name: sender.name, Raft: victim.address, API: "http://evil.test"}))
 	require.True(t, l.journal.Has("announcement rejected"))
 	require.NotContains(t, apis(l), "http://evil.test")
-	require.Equal(t, http.StatusOK, announce(announcement{ID: sender.node.ID(), Name: sender.name, Raft: sender.address, API: "http://moved.test"}), "its own announcement")
+	require.Equal(t, http.StatusOK,
+		announce(announcement{ID: sender.node.ID(), Name: sender.name, Raft: sender.address, API: "http://moved.test"}), "its own announcement")
 }
 
 func TestFounderReportsInvalidCertificates(t *testing.T) {

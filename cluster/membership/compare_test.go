@@ -22,12 +22,14 @@ func TestMajorityMark(t *testing.T) {
 		want      *fsmpb.Mark
 		undecided string
 	}{
-		"no mark yet":                     {nil, []*fsmpb.Mark{nil, nil, nil}, nil, nil, ""},
-		"all agree":                       {at(7, "a"), []*fsmpb.Mark{at(7, "a"), at(7, "a"), at(7, "a")}, nil, at(7, "a"), ""},
-		"one is behind":                   {at(7, "a"), []*fsmpb.Mark{at(7, "a"), at(7, "a"), at(5, "x")}, nil, at(7, "a"), ""},
-		"one differs":                     {at(7, "a"), []*fsmpb.Mark{at(7, "a"), at(7, "b"), at(7, "a")}, nil, at(7, "a"), ""},
-		"the leader differs":              {at(7, "b"), []*fsmpb.Mark{at(7, "b"), at(7, "a"), at(7, "a")}, nil, at(7, "a"), ""},
-		"one differs, one is unreachable": {at(7, "a"), []*fsmpb.Mark{at(7, "a"), at(7, "b"), nil}, nil, nil, "before entry 7 n1 has 61 n2 has 62"},
+		"no mark yet":        {nil, []*fsmpb.Mark{nil, nil, nil}, nil, nil, ""},
+		"all agree":          {at(7, "a"), []*fsmpb.Mark{at(7, "a"), at(7, "a"), at(7, "a")}, nil, at(7, "a"), ""},
+		"one is behind":      {at(7, "a"), []*fsmpb.Mark{at(7, "a"), at(7, "a"), at(5, "x")}, nil, at(7, "a"), ""},
+		"one differs":        {at(7, "a"), []*fsmpb.Mark{at(7, "a"), at(7, "b"), at(7, "a")}, nil, at(7, "a"), ""},
+		"the leader differs": {at(7, "b"), []*fsmpb.Mark{at(7, "b"), at(7, "a"), at(7, "a")}, nil, at(7, "a"), ""},
+		"one differs, one is unreachable": {
+			at(7, "a"), []*fsmpb.Mark{at(7, "a"), at(7, "b"), nil}, nil, nil, "before entry 7 n1 has 61 n2 has 62",
+		},
 		"too few answers":                 {at(7, "a"), []*fsmpb.Mark{at(7, "a"), nil, nil}, nil, nil, ""},
 		"non-voting members do not count": {at(7, "a"), []*fsmpb.Mark{at(7, "a"), nil, nil}, []*fsmpb.Mark{at(7, "a"), at(7, "a")}, nil, ""},
 	} {

@@ -50,7 +50,8 @@ func (c *joinContext) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	case q.HasState && !q.Joining:
 		return answer(verdictRemoved, "%s is no longer a member of cluster %s", q.ID, c.clusterID)
 	case !c.canJoin(q):
-		return answer(verdictRefused, "%s at %s is not in --peers and does not match their pattern (name-N): an operator must add it (keysteward cluster join %s)", q.Name, q.Raft, q.Raft)
+		return answer(verdictRefused, "%s at %s is not in --peers and does not match their pattern (name-N): "+
+			"an operator must add it (keysteward cluster join %s)", q.Name, q.Raft, q.Raft)
 	case !c.withinReplicas(q.Name):
 		return answer(verdictWait, "%s exceeds the configured number of replicas, %d", q.Name, c.replicaCount)
 	case q.ClusterID == "":
@@ -65,7 +66,8 @@ func (c *joinContext) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 		return joinAnswer{Verdict: v, ClusterID: c.clusterID, Detail: fmt.Sprintf(format, args...)}, joinAction{}
 	}
 	if q.FeatureLevel < c.level {
-		return answer(verdictRefused, "%s supports feature level %d, but the cluster uses %d: upgrade the node first", q.ID, q.FeatureLevel, c.level)
+		return answer(verdictRefused, "%s supports feature level %d, but the cluster uses %d: upgrade the node first",
+			q.ID, q.FeatureLevel, c.level)
 	}
 	for _, m := range c.config.Members {
 		sameName, sameAddress := m.Name() == q.Name, m.Address == q.Raft

@@ -91,7 +91,9 @@ func TestDescribeFailure(t *testing.T) {
 	t.Parallel()
 	for want, err := range map[string]error{
 		"does not answer": errors.New("anything"),
-		"does not answer: the host name ks-2.p does not resolve (yet)":      &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "ks-2.p", IsNotFound: true}},
+		"does not answer: the host name ks-2.p does not resolve (yet)": &net.OpError{
+			Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "ks-2.p", IsNotFound: true},
+		},
 		"does not answer: DNS lookup of ks-2.p failed (server misbehaving)": &net.DNSError{Err: "server misbehaving", Name: "ks-2.p"},
 		"rejected the request: 403 Forbidden: no":                           errorResponse("403 Forbidden: no"),
 		"rejected this node's certificate (bad): see its log":               &net.OpError{Op: "remote error", Err: errors.New("bad")},

@@ -119,7 +119,8 @@ func (s *discovery) missingMembers(ctx context.Context, config node.Configuratio
 	voters := config.Voters()
 	reason := "no leader: " + strings.Join(list, "; ")
 	if lost > voters-(voters/2+1) {
-		reason += fmt.Sprintf("; %d of %d voters lost their disks, and with them the quorum: bring the disks back or, if they are permanently lost, see keysteward cluster recover --help", lost, voters)
+		reason += fmt.Sprintf("; %d of %d voters lost their disks, and with them the quorum: bring the disks back or, "+
+			"if they are permanently lost, see keysteward cluster recover --help", lost, voters)
 	}
 	return reason
 }
@@ -183,10 +184,12 @@ func (s *discovery) handleAnswer(q joinRequest, a joinAnswer) (reason string, de
 		return "member of cluster " + a.ClusterID + ": waiting for its leader", true, nil
 	case verdictRemoved:
 		s.notMember = true
-		return fmt.Sprintf("this node was removed from cluster %s: %s. Its data is unchanged. To add it again as a new member, stop it, delete its data folder (its volume) and start it", a.ClusterID, a.Detail), true, nil
+		return fmt.Sprintf("this node was removed from cluster %s: %s. Its data is unchanged. To add it again as a new member, stop it, "+
+			"delete its data folder (its volume) and start it", a.ClusterID, a.Detail), true, nil
 	case verdictOther:
 		s.notMember = true
-		return fmt.Sprintf("%s. Nothing was changed. To discard this node's data%s, stop it and delete its data folder (its volume)", a.Detail, ofCluster(q.ClusterID)), true, nil
+		return fmt.Sprintf("%s. Nothing was changed. To discard this node's data%s, stop it and delete its data folder (its volume)",
+			a.Detail, ofCluster(q.ClusterID)), true, nil
 	case verdictRefused:
 		return "rejected: " + a.Detail, true, nil
 	case verdictWait:

@@ -85,7 +85,8 @@ func (p *peers) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
 	switch {
 	case !p.node.HasState():
 		a.Verdict, a.Detail = verdictEmpty, p.node.ID()+" has no data either"
-	case q.ClusterID != "" && a.ClusterID != "" && q.ClusterID != a.ClusterID && q.ClusterID != p.node.View().Meta().GetRestore().GetReplacedCluster():
+	case q.ClusterID != "" && a.ClusterID != "" && q.ClusterID != a.ClusterID &&
+		q.ClusterID != p.node.View().Meta().GetRestore().GetReplacedCluster():
 		a.Verdict = verdictOther
 		a.Detail = fmt.Sprintf("%s has data of cluster %s, but %s of cluster %s", q.ID, q.ClusterID, p.node.ID(), a.ClusterID)
 	default:
@@ -105,7 +106,8 @@ func (p *peers) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
 func (p *peers) joinContext(ctx context.Context) (*joinContext, error) {
 	status := p.node.Status()
 	c := &joinContext{
-		previousClusterID: p.node.View().Meta().GetRestore().GetReplacedCluster(), clusterID: p.node.View().Meta().GetClusterId(), level: p.node.View().Meta().GetFeatureLevel(), founders: p.founders, pattern: p.pattern,
+		previousClusterID: p.node.View().Meta().GetRestore().GetReplacedCluster(), clusterID: p.node.View().Meta().GetClusterId(),
+		level: p.node.View().Meta().GetFeatureLevel(), founders: p.founders, pattern: p.pattern,
 		replicaCount: -1, alive: map[string]bool{p.node.ID(): true},
 	}
 	if c.clusterID == "" || !status.IsLeader {

@@ -21,7 +21,8 @@ type invitation struct {
 
 func (p *peers) serveInvitation(w http.ResponseWriter, r *http.Request) {
 	var i invitation
-	if err := json.NewDecoder(io.LimitReader(r.Body, maxPeerBody)).Decode(&i); err != nil || i.ClusterID == "" || !clusterID.MatchString(i.ClusterID) {
+	if err := json.NewDecoder(io.LimitReader(r.Body, maxPeerBody)).Decode(&i); err != nil || i.ClusterID == "" ||
+		!clusterID.MatchString(i.ClusterID) {
 		http.Error(w, "malformed invitation", http.StatusBadRequest)
 		return
 	}

@@ -174,7 +174,9 @@ func TestClusterGrowsAndShrinksDuringWrites(t *testing.T) {
 		if l == list[3] || l == list[4] {
 			return true
 		}
-		require.NoError(t, l.node.TransferLeadership(t.Context(), func(id string) bool { return node.NameOf(id) == "n5" || node.NameOf(id) == "n4" }))
+		require.NoError(t, l.node.TransferLeadership(t.Context(), func(id string) bool {
+			return node.NameOf(id) == "n5" || node.NameOf(id) == "n4"
+		}))
 		return false
 	})
 	list[0].wipe() // added by a leader that is not a founder
@@ -231,7 +233,9 @@ func TestMemberIsNotReplacedWhileItAnswers(t *testing.T) {
 	if victim == l {
 		victim = list[1]
 	}
-	q := joinRequest{ID: victim.name + "-00000000", Name: victim.name, Raft: victim.address, ClusterID: l.node.ClusterID(), FeatureLevel: fsm.FeatureLevel}
+	q := joinRequest{
+		ID: victim.name + "-00000000", Name: victim.name, Raft: victim.address, ClusterID: l.node.ClusterID(), FeatureLevel: fsm.FeatureLevel,
+	}
 	eventually(t, "the answer has the reason", func() bool {
 		a, err := newPeers(victim.config()).join(t.Context(), l.address, q)
 		require.NoError(t, err)

@@ -68,7 +68,10 @@ func testNodesAt(t *testing.T, hosts []string, names ...string) []*testNode {
 	for i, name := range names {
 		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", hosts[i]+":0")
 		require.NoError(t, err)
-		p := &testNode{t: t, name: name, address: l.Addr().String(), folder: t.TempDir(), api: "http://" + name + ".test:80", journal: &logtest.Log{}, report: new(Report)}
+		p := &testNode{
+			t: t, name: name, address: l.Addr().String(), folder: t.TempDir(), api: "http://" + name + ".test:80", journal: &logtest.Log{},
+			report: new(Report),
+		}
 		defer func() { require.NoError(t, l.Close()) }() // closed at the end, so that all ports differ
 		peers = append(peers, name+"="+p.address)
 		list = append(list, p)

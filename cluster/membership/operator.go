@@ -53,9 +53,13 @@ func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (
 func (c *Cluster) identify(ctx context.Context, address string) (joinRequest, error) {
 	id, err := c.peers.identity(ctx, address)
 	if err != nil {
-		return joinRequest{}, node.MembershipErrorf(node.CannotJoin, "the node at %s %s: start it with --peers of this cluster and --invited", address, describeFailure(err))
+		return joinRequest{}, node.MembershipErrorf(node.CannotJoin, "the node at %s %s: start it with --peers of this cluster and --invited",
+			address, describeFailure(err))
 	}
-	q := joinRequest{ID: id.ID, Name: id.Name, Raft: address, ClusterID: id.ClusterID, HasState: id.HasState, Joining: id.Joining, FeatureLevel: id.FeatureLevel}
+	q := joinRequest{
+		ID: id.ID, Name: id.Name, Raft: address, ClusterID: id.ClusterID, HasState: id.HasState, Joining: id.Joining,
+		FeatureLevel: id.FeatureLevel,
+	}
 	if err := q.check(); err != nil {
 		return q, node.MembershipErrorf(node.CannotJoin, "no Keysteward node at %s: %v", address, err)
 	}
@@ -153,14 +157,16 @@ func (c *joinContext) checkRemoval(m node.Member, force bool) error {
 		return node.MembershipErrorf(node.QuorumAtRisk, "%s is the only voter", m.ID)
 	}
 	if problem := c.removalProblem(m); problem != "" {
-		return node.MembershipErrorf(node.QuorumAtRisk, "removing %s would lose the quorum: %s; restart or remove the others first", m.ID, problem)
+		return node.MembershipErrorf(node.QuorumAtRisk, "removing %s would lose the quorum: %s; restart or remove the others first",
+			m.ID, problem)
 	}
 	after := node.Tolerance(voters-1, silent)
 	if !c.alive[m.ID] {
 		after = node.Tolerance(voters-1, silent-1)
 	}
 	if now := node.Tolerance(voters, silent); after < now && !force {
-		return node.MembershipErrorf(node.LessTolerant, "without %s, the cluster tolerates the loss of %d voters instead of %d: add another node first, or force the removal (--force, ?force=true)", m.ID, after, now)
+		return node.MembershipErrorf(node.LessTolerant, "without %s, the cluster tolerates the loss of %d voters instead of %d: "+
+			"add another node first, or force the removal (--force, ?force=true)", m.ID, after, now)
 	}
 	return nil
 }

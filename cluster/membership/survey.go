@@ -141,7 +141,8 @@ func (v survey) otherProblem(n probeResult, known string) string {
 	case w.includes(n.Name) && !w.known:
 		return "the number of replicas is not known (yet), so a larger cluster may exist"
 	case w.includes(n.Name):
-		return fmt.Sprintf("%d replicas are configured, and %s at %s, which may be part of a cluster, %s", w.n, n.Name, n.Raft, describeFailure(n.err))
+		return fmt.Sprintf("%d replicas are configured, and %s at %s, which may be part of a cluster, %s",
+			w.n, n.Name, n.Raft, describeFailure(n.err))
 	case n.absent(), !w.managed && n.unreachableIP():
 		return ""
 	}

@@ -34,10 +34,13 @@ func (s view) survey(t *testing.T) survey {
 	t.Helper()
 	peer := func(i int) Peer { return Peer{Name: fmt.Sprintf("ks-%d", i), Raft: fmt.Sprintf(s.host, i) + ":1"} }
 	founders := []Peer{peer(0), peer(1), peer(2)}
-	v := survey{selfName: "ks-0", selfID: "ks-0-id", hasPattern: true, replicaCount: replicaCount{managed: s.managed, known: s.known, n: s.n, ordinal: func(name string) (int, bool) {
-		_, i, ok := ordinalOf(name)
-		return i, ok
-	}}}
+	v := survey{
+		selfName: "ks-0", selfID: "ks-0-id", hasPattern: true,
+		replicaCount: replicaCount{managed: s.managed, known: s.known, n: s.n, ordinal: func(name string) (int, bool) {
+			_, i, ok := ordinalOf(name)
+			return i, ok
+		}},
+	}
 	see := func(i int) probeResult {
 		n := probeResult{Peer: peer(i)}
 		n.id = Identity{ID: n.Name + "-id", Name: n.Name, Founders: describe(founders)}
@@ -93,29 +96,71 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 		"replicas unknown":                           {view{host: pods, managed: true}, "", "the number of replicas is not known"},
 		"replicas unknown, but all others are empty": {view{host: pods, managed: true, but: all(empty, 3, 4, 5, 6, 7, 8)}, "", ""},
 		"first install of five":                      {view{host: pods, managed: true, known: true, n: 5, but: all(empty, 3, 4)}, "", ""},
-		"of five, one has no name yet":               {view{host: pods, managed: true, known: true, n: 5, but: all(empty, 3)}, "", "5 replicas are configured, and ks-4 at ks-4.peers:1, which may be part of a cluster, does not answer: the host name it does not resolve (yet)"},
-		"of five, one starts":                        {view{host: pods, managed: true, known: true, n: 5, but: with(all(empty, 3), 4, fails(errRefused))}, "", "5 replicas are configured, and ks-4"},
-		"of five, one is silent":                     {view{host: pods, managed: true, known: true, n: 5, but: with(all(empty, 3), 4, fails(errSilent))}, "", "5 replicas are configured, and ks-4"},
-		"more than nine":                             {view{host: pods, managed: true, known: true, n: 13, but: all(empty, 3, 4, 5, 6, 7, 8, 9, 10, 11)}, "", "13 replicas are configured, and ks-12"},
-		"founders' disks lost, four of seven live":   {view{host: pods, managed: true, known: true, n: 7, but: all(state, 3, 4, 5, 6)}, "ks-3 ks-4 ks-5 ks-6", ""},
-		"one with state is enough":                   {view{host: pods, managed: true, known: true, n: 7, but: with(all(fails(errSilent), 3, 4, 5), 6, state)}, "ks-6", ""},
-		"disconnected from those with state":         {view{host: pods, managed: true, known: true, n: 7, but: all(fails(errSilent), 3, 4, 5, 6)}, "", "7 replicas are configured, and ks-3"},
-		"founder silent, another has state":          {view{host: pods, managed: true, known: true, n: 5, but: with(all(fails(errSilent), 1), 4, state)}, "ks-4", ""},
-		"scaled down, one ends":                      {view{host: pods, managed: true, known: true, n: 3, but: all(state, 4)}, "ks-4", ""},
-		"scaled down, one was refused":               {view{host: pods, managed: true, known: true, n: 3, but: all(fails(errRefused), 3)}, "", ""},
-		"not wanted and silent":                      {view{host: pods, managed: true, known: true, n: 3, but: all(fails(errSilent), 3)}, "", "ks-3 at ks-3.peers:1 may be part of a cluster, and does not answer"},
-		"names can not be looked up":                 {view{host: pods, managed: true, known: true, n: 3, but: all(fails(errNoDNS), 8)}, "", "ks-8 at ks-8.peers:1 may be"},
-		"a founder is silent":                        {view{host: pods, managed: true, known: true, n: 3, but: all(fails(errSilent), 2)}, "", "ks-2 at ks-2.peers:1 does not answer"},
-		"a founder has state":                        {view{host: pods, managed: true, known: true, n: 3, but: all(state, 2)}, "ks-2", ""},
-		"no StatefulSet":                             {view{host: pods}, "", ""},
-		"no StatefulSet, one is refused":             {view{host: pods, but: all(fails(errRefused), 3, 4)}, "", ""},
-		"no StatefulSet, one has state":              {view{host: pods, but: all(state, 4)}, "ks-4", ""},
-		"no StatefulSet, a name is silent":           {view{host: pods, but: all(fails(errSilent), 4)}, "", "ks-4 at ks-4.peers:1 may be part of a cluster"},
-		"no StatefulSet, nothing at the IPs":         {view{host: ips, but: all(fails(errNobody), 3, 4, 5, 6, 7, 8)}, "", ""},
-		"no StatefulSet, an IP answers oddly":        {view{host: ips, but: with(all(fails(errNobody), 3, 4, 5, 6, 7), 8, fails(errSilent))}, "", "ks-8 at 10.0.0.8:1 may be"},
-		"other founders":                             {view{host: pods, managed: true, known: true, n: 5, but: with(all(empty, 3), 4, func(n *probeResult) { n.err, n.id.Founders = nil, "x" })}, "", `ks-4 has other founders in its --peers: "x"`},
-		"another name":                               {view{host: pods, but: all(func(n *probeResult) { n.err, n.id.Name = nil, "x" }, 4)}, "", `the node at ks-4.peers:1 has the name "x"`},
-		"another self":                               {view{host: pods, but: all(func(n *probeResult) { n.id.ID = "x" }, 0)}, "", "another node answers at ks-0.peers:1"},
+		"of five, one has no name yet": {
+			view{host: pods, managed: true, known: true, n: 5, but: all(empty, 3)}, "", "5 replicas are configured, and ks-4 at ks-4.peers:1, " +
+				"which may be part of a cluster, does not answer: the host name it does not resolve (yet)",
+		},
+		"of five, one starts": {
+			view{host: pods, managed: true, known: true, n: 5, but: with(all(empty, 3), 4, fails(errRefused))},
+			"", "5 replicas are configured, and ks-4",
+		},
+		"of five, one is silent": {
+			view{host: pods, managed: true, known: true, n: 5, but: with(all(empty, 3), 4, fails(errSilent))},
+			"", "5 replicas are configured, and ks-4",
+		},
+		"more than nine": {
+			view{host: pods, managed: true, known: true, n: 13, but: all(empty, 3, 4, 5, 6, 7, 8, 9, 10, 11)},
+			"", "13 replicas are configured, and ks-12",
+		},
+		"founders' disks lost, four of seven live": {
+			view{host: pods, managed: true, known: true, n: 7, but: all(state, 3, 4, 5, 6)}, "ks-3 ks-4 ks-5 ks-6", "",
+		},
+		"one with state is enough": {
+			view{host: pods, managed: true, known: true, n: 7, but: with(all(fails(errSilent), 3, 4, 5), 6, state)}, "ks-6", "",
+		},
+		"disconnected from those with state": {
+			view{host: pods, managed: true, known: true, n: 7, but: all(fails(errSilent), 3, 4, 5, 6)}, "", "7 replicas are configured, and ks-3",
+		},
+		"founder silent, another has state": {
+			view{host: pods, managed: true, known: true, n: 5, but: with(all(fails(errSilent), 1), 4, state)}, "ks-4", "",
+		},
+		"scaled down, one ends": {view{host: pods, managed: true, known: true, n: 3, but: all(state, 4)}, "ks-4", ""},
+		"scaled down, one was refused": {
+			view{host: pods, managed: true, known: true, n: 3, but: all(fails(errRefused), 3)}, "", "",
+		},
+		"not wanted and silent": {
+			view{host: pods, managed: true, known: true, n: 3, but: all(fails(errSilent), 3)},
+			"", "ks-3 at ks-3.peers:1 may be part of a cluster, and does not answer",
+		},
+		"names can not be looked up": {
+			view{host: pods, managed: true, known: true, n: 3, but: all(fails(errNoDNS), 8)}, "", "ks-8 at ks-8.peers:1 may be",
+		},
+		"a founder is silent": {
+			view{host: pods, managed: true, known: true, n: 3, but: all(fails(errSilent), 2)}, "", "ks-2 at ks-2.peers:1 does not answer",
+		},
+		"a founder has state":            {view{host: pods, managed: true, known: true, n: 3, but: all(state, 2)}, "ks-2", ""},
+		"no StatefulSet":                 {view{host: pods}, "", ""},
+		"no StatefulSet, one is refused": {view{host: pods, but: all(fails(errRefused), 3, 4)}, "", ""},
+		"no StatefulSet, one has state":  {view{host: pods, but: all(state, 4)}, "ks-4", ""},
+		"no StatefulSet, a name is silent": {
+			view{host: pods, but: all(fails(errSilent), 4)}, "", "ks-4 at ks-4.peers:1 may be part of a cluster",
+		},
+		"no StatefulSet, nothing at the IPs": {view{host: ips, but: all(fails(errNobody), 3, 4, 5, 6, 7, 8)}, "", ""},
+		"no StatefulSet, an IP answers oddly": {
+			view{host: ips, but: with(all(fails(errNobody), 3, 4, 5, 6, 7), 8, fails(errSilent))}, "", "ks-8 at 10.0.0.8:1 may be",
+		},
+		"other founders": {
+			view{host: pods, managed: true, known: true, n: 5, but: with(all(empty, 3), 4, func(n *probeResult) {
+				n.err, n.id.Founders = nil,
+					"x"
+			})}, "", `ks-4 has other founders in its --peers: "x"`,
+		},
+		"another name": {
+			view{host: pods, but: all(func(n *probeResult) { n.err, n.id.Name = nil, "x" }, 4)}, "", `the node at ks-4.peers:1 has the name "x"`,
+		},
+		"another self": {
+			view{host: pods, but: all(func(n *probeResult) { n.id.ID = "x" }, 0)}, "", "another node answers at ks-0.peers:1",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

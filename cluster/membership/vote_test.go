@@ -17,10 +17,12 @@ func TestPromotionNeedsACurrentMember(t *testing.T) {
 		err  error
 		says string // empty: none
 	}{
-		"has all":         {Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit}, nil, ""},
-		"is ahead":        {Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit + 9}, nil, ""},
-		"lacks little":    {Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit - node.MaxPromotionLag}, nil, ""},
-		"lacks one more":  {Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit - node.MaxPromotionLag - 1}, nil, "is 65 log entries behind"},
+		"has all":      {Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit}, nil, ""},
+		"is ahead":     {Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit + 9}, nil, ""},
+		"lacks little": {Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit - node.MaxPromotionLag}, nil, ""},
+		"lacks one more": {
+			Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit - node.MaxPromotionLag - 1}, nil, "is 65 log entries behind",
+		},
 		"has nothing":     {Identity{ID: "n4-0a", ClusterID: "c0de"}, nil, "is 1000 log entries behind"},
 		"silent":          {Identity{}, errSilent, "does not answer"},
 		"another disk":    {Identity{ID: "n4-0b", ClusterID: "c0de", Applied: commit}, nil, "n4-0b is at n4:8300"},

@@ -14,9 +14,14 @@ func TestBackupFlags(t *testing.T) {
 		want string // of the error; empty is none
 		to   string
 	}{
-		"none":              {nil, "", ""},
-		"folder":            {[]string{"--backup-every=1h", "--backup-to=/srv/backups", "--backup-keep=7"}, "", "/srv/backups"},
-		"bucket":            {[]string{"--backup-every=1h", "--backup-to=s3://b/p/q/", "--backup-s3-region=eu", "--backup-s3-path-style", "--backup-s3-endpoint=https://s3.test"}, "", "s3://b/p/q"},
+		"none":   {nil, "", ""},
+		"folder": {[]string{"--backup-every=1h", "--backup-to=/srv/backups", "--backup-keep=7"}, "", "/srv/backups"},
+		"bucket": {
+			[]string{
+				"--backup-every=1h", "--backup-to=s3://b/p/q/", "--backup-s3-region=eu", "--backup-s3-path-style",
+				"--backup-s3-endpoint=https://s3.test",
+			}, "", "s3://b/p/q",
+		},
 		"whole bucket":      {[]string{"--backup-every=1h", "--backup-to=s3://b"}, "", "s3://b"},
 		"no place":          {[]string{"--backup-every=1h"}, "must be set together", ""},
 		"no time":           {[]string{"--backup-to=/srv"}, "must be set together", ""},

@@ -170,7 +170,9 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 }
 
 // addAPI creates the API and that of the remote signer.
-func (o *options) addAPI(c *components, seeds *keys.Store, chain *validators.Chain, callers access.Config, depositEvents func() wire.DepositEvents) (err error) {
+func (o *options) addAPI(
+	c *components, seeds *keys.Store, chain *validators.Chain, callers access.Config, depositEvents func() wire.DepositEvents,
+) (err error) {
 	callers.PodRefused = c.podRefused
 	callers.SessionKey = func() ([]byte, error) { return c.sealer.SessionKey(c.node.View()) }
 	cfg := o.apiConfig(c, callers)

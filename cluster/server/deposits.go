@@ -58,21 +58,28 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f := pflag.NewFlagSet("deposits", pflag.ContinueOnError)
 	f.SortFlags = false
 	o.flags = f
-	f.StringSliceVar(&o.rpc, "execution-rpc", nil, "JSON-RPC URL of an execution client; repeat for failover; without it, no deposits are made")
-	f.StringVar(&o.network, "network", "", "mainnet, hoodi, sepolia (deposits need its gating token) or custom, whose flags default to the answers of --beacon-api; holesky is shut down")
+	f.StringSliceVar(&o.rpc, "execution-rpc", nil,
+		"JSON-RPC URL of an execution client; repeat for failover; without it, no deposits are made")
+	f.StringVar(&o.network, "network", "", "mainnet, hoodi, sepolia (deposits need its gating token) or custom, "+
+		"whose flags default to the answers of --beacon-api; holesky is shut down")
 	f.Uint64Var(&o.chainID, "chain-id", 0, "chain ID of a custom network")
 	f.Int64Var(&o.genesisTime, "genesis-time", 0, "beacon chain genesis of a custom network in Unix seconds, for slashing protection")
-	f.StringVar(&o.genesisRoot, "genesis-validators-root", "", "genesis validators root of a custom network, 0x…, for slashing protection (EIP-3076)")
+	f.StringVar(&o.genesisRoot, "genesis-validators-root", "",
+		"genesis validators root of a custom network, 0x…, for slashing protection (EIP-3076)")
 	f.Int64Var(&o.secondsPerSlot, "seconds-per-slot", 12, "length of a slot of a custom network")
 	f.Int64Var(&o.slotsPerEpoch, "slots-per-epoch", 32, "length of an epoch of a custom network")
 	f.StringVar(&o.preset, "preset", "", "preset of a custom network: mainnet or minimal (default: minimal if an epoch has 8 slots)")
 	f.StringVar(&o.contract, "deposit-contract", "", "deposit contract of a custom network, 0x…")
 	f.StringVar(&o.forkVersion, "fork-version", "", "genesis fork version of a custom network, 0x and 8 hex digits")
 	f.Uint64Var(&o.confirmations, "confirmations", 0, "blocks until a deposit is final, on a custom network (default: the finalized block)")
-	f.Uint64Var(&o.startBlock, "deposit-start-block", 0, "first block to search for deposits, such as the one that created the deposit contract; if the contract has older deposits, also set --seed-unused-before-start-block")
-	f.BoolVar(&o.unusedBefore, "seed-unused-before-start-block", false, "confirm that keys of this seed have no deposits before --deposit-start-block; if they have, they are deposited twice")
-	f.BoolVar(&o.indexAll, "index-all-deposits", false, "read all earlier deposits from the execution client, even with --beacon-api; it must keep all logs")
-	f.UintSliceVar(&o.startIndexes, "seed-start-indexes", nil, "key indexes of the seed from which to search for existing deposits, besides 0 and round numbers; also after keysteward init")
+	f.Uint64Var(&o.startBlock, "deposit-start-block", 0, "first block to search for deposits, "+
+		"such as the one that created the deposit contract; if the contract has older deposits, also set --seed-unused-before-start-block")
+	f.BoolVar(&o.unusedBefore, "seed-unused-before-start-block", false,
+		"confirm that keys of this seed have no deposits before --deposit-start-block; if they have, they are deposited twice")
+	f.BoolVar(&o.indexAll, "index-all-deposits", false,
+		"read all earlier deposits from the execution client, even with --beacon-api; it must keep all logs")
+	f.UintSliceVar(&o.startIndexes, "seed-start-indexes", nil,
+		"key indexes of the seed from which to search for existing deposits, besides 0 and round numbers; also after keysteward init")
 	f.StringVar(&o.withdrawalAddress, "withdrawal-address", "", "execution address for withdrawals (credentials 0x01)")
 	f.StringSliceVar(&o.allowedOwners, "allowed-withdrawal-addresses", nil,
 		"owners whose validators can get top-ups, besides --withdrawal-address (default: any owner of an imported key, with a warning)")
@@ -81,9 +88,11 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.Uint64Var(&o.amountGwei, "amount-gwei", 32_000_000_000, "deposit per key in gwei")
 	f.StringVar(&o.keystore, "funding-keystore", "", "keystore file of the funding account")
 	f.StringVar(&o.passwordFile, "funding-password-file", "", "file with the password of --funding-keystore")
-	f.StringVar(&o.signer, "funding-signer", "", "external signer of the funding account, with eth_signTransaction (Web3Signer) or clef: URL or socket path")
+	f.StringVar(&o.signer, "funding-signer", "",
+		"external signer of the funding account, with eth_signTransaction (Web3Signer) or clef: URL or socket path")
 	f.StringVar(&o.signerAddress, "funding-address", "", "address of the funding account (needs --funding-signer)")
-	f.Uint64Var(&o.maxFeeGwei, "max-fee-gwei", deposits.DefaultMaxFeeGwei, "maximum fee per gas in gwei; up to it, a stuck deposit transaction is replaced with a higher fee")
+	f.Uint64Var(&o.maxFeeGwei, "max-fee-gwei", deposits.DefaultMaxFeeGwei,
+		"maximum fee per gas in gwei; up to it, a stuck deposit transaction is replaced with a higher fee")
 	f.IntVar(&o.inFlight, "deposits-in-flight", deposits.DefaultInFlight, "maximum deposits that are signed but not included in a block")
 	f.IntVar(&o.maxPerDay, "max-deposits-per-day", 0, "maximum deposits signed within 24 hours of cluster time; others wait (0: no limit)")
 	f.IntVar(&o.spareKeys, "spare-keys", 0, "keys to keep ready beyond current requests")
@@ -158,7 +167,9 @@ func (o *depositOptions) off() bool { return o.onOff == "off" }
 // checkUnused rejects flags that would have no effect without deposits. The network has one:
 // it also limits --rest-after-proof.
 func (o *depositOptions) checkUnused(exits bool) (err error) {
-	used := []string{"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot", "slots-per-epoch", "preset", flagDeposits}
+	used := []string{
+		"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot", "slots-per-epoch", "preset", flagDeposits,
+	}
 	if exits {
 		used = append(used, "chain-id", "fork-version", "deposit-contract")
 	}
@@ -178,7 +189,8 @@ func depositEvents(cfg deposits.Config, x *depositindex.Index) func() wire.Depos
 	return func() wire.DepositEvents {
 		s := x.Status()
 		return wire.DepositEvents{
-			NextBlock: int64(s.NextBlock), Head: int64(s.Head), Events: int64(s.Events), Complete: s.Complete, //nolint:gosec // counts of blocks and events
+			//nolint:gosec // counts of blocks and events
+			NextBlock: int64(s.NextBlock), Head: int64(s.Head), Events: int64(s.Events), Complete: s.Complete,
 			Waiting: wire.Reason{Code: string(s.Code), Detail: s.Detail},
 		}
 	}

@@ -48,7 +48,8 @@ func (o *depositOptions) funding() (funding.Signer, error) {
 		}
 		return f, nil
 	case o.keystore == "" || o.passwordFile == "":
-		return nil, errors.New("--execution-rpc needs a funding account: --funding-keystore and --funding-password-file, or --funding-signer and --funding-address")
+		return nil, errors.New("--execution-rpc needs a funding account: --funding-keystore and --funding-password-file, " +
+			"or --funding-signer and --funding-address")
 	}
 	f, err := funding.FromKeystore(o.keystore, o.passwordFile)
 	if err != nil {

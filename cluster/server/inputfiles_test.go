@@ -32,7 +32,8 @@ var (
 	pathArgument = regexp.MustCompile(`FILE|DIR|FOLDER|PATH`)
 	// notRead matches inputs that fileUsage finds, but that commands write or do not read at their start.
 	// hold never gets --memory, so it cannot stop processes. Package schedule tests S3 credentials.
-	notRead = regexp.MustCompile(`--(out|output|output-file|mnemonic-out|audit-file|network|layout|backup-s3-credentials-file)$|allocate --slashing-protection|hold --(memory|c)|server --seal`)
+	notRead = regexp.MustCompile(`--(out|output|output-file|mnemonic-out|audit-file|network|layout|backup-s3-credentials-file)$|` +
+		`allocate --slashing-protection|hold --(memory|c)|server --seal`)
 )
 
 // input is a flag or argument with which a command reads a file.
@@ -109,10 +110,14 @@ func newFileBench(t *testing.T) *fileBench {
 		"mnemonic-file": strings.Repeat("abandon ", 11) + "about", "kubeconfig": kubeconfig, "kubernetes": kubeconfig,
 	}, values: map[string]string{
 		"oidc-issuer": front.URL, "oidc-client-id": "id", "oidc-redirect-url": front.URL + "/v1/session/oidc/callback",
-		"server": front.URL, "signer": front.URL, "execution-rpc": front.URL, "backup-s3-endpoint": front.URL, "listen": front.Listener.Addr().String(),
-		"api-addr": "127.0.0.1:0", "raft-addr": "127.0.0.1:0", "peers": "n1=" + front.Listener.Addr().String(), "server name": "n1", "data-dir": os.DevNull + "/none",
-		"backup-every": "1h", "backup-to": "s3://bucket", "pods": "*/*", "network": "hoodi", "bls-withdrawal": "true", "count": "1", "yes": "true",
-		"allocate pod": "p", "allocate pod-uid": "u", "allocate keys": "1", "allocate layout": "teku", "allocate out": t.TempDir(), "signer-proxy pod-uid": "u",
+		"server": front.URL, "signer": front.URL, "execution-rpc": front.URL, "backup-s3-endpoint": front.URL,
+		"listen":   front.Listener.Addr().String(),
+		"api-addr": "127.0.0.1:0", "raft-addr": "127.0.0.1:0", "peers": "n1=" + front.Listener.Addr().String(), "server name": "n1",
+		"data-dir":     os.DevNull + "/none",
+		"backup-every": "1h", "backup-to": "s3://bucket", "pods": "*/*", "network": "hoodi", "bls-withdrawal": "true", "count": "1",
+		"yes":          "true",
+		"allocate pod": "p", "allocate pod-uid": "u", "allocate keys": "1", "allocate layout": "teku", "allocate out": t.TempDir(),
+		"signer-proxy pod-uid":   "u",
 		"init-secrets namespace": "n", "init-secrets kek": "kek", "cluster-id": "c0ffee",
 	}}
 	members := pkitest.NewAuthority(t, "members")

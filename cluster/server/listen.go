@@ -28,11 +28,14 @@ type listenOptions struct {
 func (o *listenOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.apiAddr, "api-addr", "127.0.0.1:8200", "listen address of the API; needs --tls-cert unless it is a loopback address")
 	f.StringVar(&o.apiAdvertise, "advertise-api", "", "URL at which clients reach this node (default: from --api-addr)")
-	f.StringVar(&o.raftAddr, "raft-addr", "127.0.0.1:8300", "listen address for other members; needs --raft-tls-cert unless it is a loopback address")
+	f.StringVar(&o.raftAddr, "raft-addr", "127.0.0.1:8300",
+		"listen address for other members; needs --raft-tls-cert unless it is a loopback address")
 	f.StringVar(&o.raftAdvertise, "advertise-raft", "", "HOST:PORT at which other members reach this node (default: --raft-addr)")
-	f.StringSliceVar(&o.peers, "peers", nil, "founding members, NAME=HOST:PORT,…; nodes that continue the series (ks-3 after ks-2) join automatically (required)")
+	f.StringSliceVar(&o.peers, "peers", nil,
+		"founding members, NAME=HOST:PORT,…; nodes that continue the series (ks-3 after ks-2) join automatically (required)")
 	f.BoolVar(&o.invited, "invited", false, "wait for an operator to add this node (keysteward cluster join)")
-	f.IntVar(&o.maxConnections, "max-connections", httpserver.DefaultMaxConnections, "maximum open API connections; the longest idle one is closed first; if none is idle, new ones are rejected")
+	f.IntVar(&o.maxConnections, "max-connections", httpserver.DefaultMaxConnections,
+		"maximum open API connections; the longest idle one is closed first; if none is idle, new ones are rejected")
 }
 
 func (o *listenOptions) check() error {
@@ -79,7 +82,8 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 // founders parses --peers and checks that the node called name can join them.
 func (o *listenOptions) founders(name string) ([]membership.Peer, error) {
 	if len(o.peers) == 0 {
-		return nil, fmt.Errorf("--peers is required: NAME=HOST:PORT of every founding member, --peers %s=%s for a cluster of one", name, o.raftAddr)
+		return nil, fmt.Errorf("--peers is required: NAME=HOST:PORT of every founding member, --peers %s=%s for a cluster of one",
+			name, o.raftAddr)
 	}
 	peers, err := membership.ParsePeers(o.peers)
 	if err != nil {
@@ -95,7 +99,8 @@ func (o *listenOptions) founders(name string) ([]membership.Peer, error) {
 		}
 	}
 	if !o.invited && !membership.PatternOf(peers).Matches(self) {
-		return nil, fmt.Errorf("--peers does not include this node: %s at %s does not match their pattern (name-N); add it to --peers, or set --invited and let an operator add it", self.Name, self.Raft)
+		return nil, fmt.Errorf("--peers does not include this node: %s at %s does not match their pattern (name-N); add it to --peers, "+
+			"or set --invited and let an operator add it", self.Name, self.Raft)
 	}
 	return peers, nil
 }

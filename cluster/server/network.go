@@ -62,13 +62,15 @@ func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 		}
 		root, err := hex.DecodeString(strings.TrimPrefix(o.genesisRoot, "0x"))
 		if err != nil || len(root) != len(c.GenesisValidatorsRoot) || o.genesisTime < 1 {
-			return nil, fmt.Errorf("--genesis-time %d, --genesis-validators-root %q: expected Unix seconds, and 0x with 64 hex digits", o.genesisTime, o.genesisRoot)
+			return nil, fmt.Errorf("--genesis-time %d, --genesis-validators-root %q: expected Unix seconds, and 0x with 64 hex digits",
+				o.genesisTime, o.genesisRoot)
 		}
 		c.GenesisTime, c.GenesisValidatorsRoot = time.Unix(o.genesisTime, 0), [32]byte(root)
 		return c, nil
 	}
 	if o.genesisTime != 0 || o.genesisRoot != "" || o.secondsPerSlot != 12 || o.slotsPerEpoch != 32 || o.preset != "" {
-		return nil, errors.New("--genesis-time, --genesis-validators-root, --seconds-per-slot, --preset and --slots-per-epoch need --network custom")
+		return nil, errors.New("--genesis-time, --genesis-validators-root, --seconds-per-slot, " +
+			"--preset and --slots-per-epoch need --network custom")
 	}
 	n, err := validator.NetworkByName(o.network)
 	if err != nil {

@@ -29,10 +29,12 @@ func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.dataDir, "data-dir", "", "folder for the log, snapshots and the node ID (required)")
 	f.DurationVar(&o.heartbeat, "heartbeat-timeout", node.DefaultHeartbeatTimeout, "time without contact to the leader before an election")
 	f.DurationVar(&o.election, "election-timeout", 0, "time before a candidate retries (default: --heartbeat-timeout)")
-	f.DurationVar(&o.lease, "lease-timeout", 0, "time without a quorum after which a leader steps down; at most half of --heartbeat-timeout (default: that half)")
+	f.DurationVar(&o.lease, "lease-timeout", 0,
+		"time without a quorum after which a leader steps down; at most half of --heartbeat-timeout (default: that half)")
 	f.DurationVar(&o.shutdown, "shutdown-timeout", 10*time.Second, "maximum time for the leadership transfer at shutdown")
 	f.DurationVar(&o.drain, "drain", 0, "time to keep serving after reporting not ready at shutdown")
-	f.Var(&o.minFreeDisk, "min-free-disk", "free space in --data-dir below which the node is not ready and transfers leadership, such as 256Mi (default: 256Mi, or 5 % of the disk if that is less; 0: disabled)")
+	f.Var(&o.minFreeDisk, "min-free-disk", "free space in --data-dir below which the node is not ready and transfers leadership, "+
+		"such as 256Mi (default: 256Mi, or 5 % of the disk if that is less; 0: disabled)")
 	f.IntVar(&o.snapshotsKept, "snapshots-kept", node.DefaultSnapshotsKept, "snapshots to keep in --data-dir")
 }
 
@@ -51,8 +53,9 @@ func (o *nodeOptions) open(c *components) (err error) {
 	c.node, err = node.Open(node.Config{
 		Name: o.name, DataDir: o.dataDir, APIAdvertise: c.apiURL,
 		HeartbeatTimeout: o.heartbeat, ElectionTimeout: o.election, LeaseTimeout: o.lease,
-		Sealer: c.sealer, Logger: c.log, Checks: c.checks, Unfit: c.certificates.unfit, MinFreeDisk: o.minFreeDisk.bytes, SnapshotsKept: o.snapshotsKept,
-		Tracer: c.tracing.Tracer(), Origins: c.origins, RequestLevel: c.requestLevel,
+		Sealer: c.sealer, Logger: c.log, Checks: c.checks, Unfit: c.certificates.unfit, MinFreeDisk: o.minFreeDisk.bytes,
+		SnapshotsKept: o.snapshotsKept,
+		Tracer:        c.tracing.Tracer(), Origins: c.origins, RequestLevel: c.requestLevel,
 	}, c.link)
 	if err != nil {
 		return fmt.Errorf("--data-dir %s: %w", o.dataDir, err)

@@ -44,7 +44,8 @@ func (o *options) subjects() []subject {
 		{"Addresses and members", o.listen.bind},
 		{"TLS", o.tls.bind},
 		{"Encryption of secrets", func(f *pflag.FlagSet) {
-			f.StringSliceVar(&o.seal, "seal", nil, "key-encryption keys, tried in this order: file:/PATH with 64 hex digits (openssl rand -hex 32); passphrase:/PATH; tpm:DEVICE; kms:[NAME@]unix:///SOCKET (at least one is required)")
+			f.StringSliceVar(&o.seal, "seal", nil, "key-encryption keys, tried in this order: file:/PATH with 64 hex digits (openssl rand -hex "+
+				"32); passphrase:/PATH; tpm:DEVICE; kms:[NAME@]unix:///SOCKET (at least one is required)")
 		}},
 		{"Authentication and permissions", o.callers.bind},
 		{"Browser sign-in", o.signIn.bind},
@@ -109,7 +110,8 @@ func (o *options) check() error {
 			return err
 		}
 	}
-	if err := errors.Join(o.checkTimes(), o.callers.check(), o.signIn.check(), o.quarantine.checkWitness(o.callers.kubernetes), o.statefulSet.check(o.callers.kubernetes), o.backup.check(), o.observability.check()); err != nil {
+	if err := errors.Join(o.checkTimes(), o.callers.check(), o.signIn.check(), o.quarantine.checkWitness(o.callers.kubernetes),
+		o.statefulSet.check(o.callers.kubernetes), o.backup.check(), o.observability.check()); err != nil {
 		return err
 	}
 	if err := o.listen.check(); err != nil {

@@ -51,30 +51,41 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 	t.Parallel()
 	account := []string{"--funding-keystore", "k", "--funding-password-file", "p"}
 	custom := []string{"--execution-rpc", "http://127.0.0.1:1", "--network", "custom", "--bls-withdrawal"}
-	signer := slices.Clip([]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal", "--funding-signer", "http://u:geheim@h"})
+	signer := slices.Clip([]string{
+		"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal", "--funding-signer", "http://u:geheim@h",
+	})
 	for name, c := range map[string]struct {
 		flags []string
 		says  string
 	}{
-		"unknown flag":           {[]string{"--nomen", "x"}, "unknown flag: --nomen"},
-		"no name":                {[]string{"--name", ""}, "--name is required"},
-		"no data folder":         {[]string{"--data-dir", ""}, "--data-dir is required"},
-		"key without scheme":     {[]string{"--seal", "/etc/kek"}, "--seal"},
-		"api address":            {[]string{"--api-addr", "nonsense"}, `--api-addr "nonsense": expected HOST:PORT`},
-		"advertised URL":         {[]string{"--advertise-api", "ftp://x"}, `--advertise-api "ftp://x"`},
-		"advertised URL's path":  {[]string{"--advertise-api", "http://x/y"}, `--advertise-api "http://x/y"`},
-		"amount without chain":   {[]string{"--amount-gwei", "5"}, "--execution-rpc is missing: --amount-gwei"},
-		"fee cap":                {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--max-fee-gwei", "0"}, "--max-fee-gwei 0"},
-		"half of a certificate":  {[]string{"--tls-cert", "x"}, "--tls-cert and --tls-key must be set together"},
-		"half of raft's files":   {[]string{"--raft-tls-cert", "x", "--raft-tls-ca", "y"}, "--raft-tls-cert, --raft-tls-key and --raft-tls-ca must be set together"},
-		"callers without TLS":    {[]string{"--tls-client-ca", "x"}, "--tls-client-ca needs --tls-cert"},
-		"certificate not there":  {[]string{"--tls-cert", "/nonexistent", "--tls-key", "/nonexistent"}, "--tls-cert, --tls-key, --tls-client-ca: certificate files: open /nonexistent"},
-		"no connections":         {[]string{"--max-connections", "0"}, "--max-connections 0"},
-		"raft beyond loopback":   {[]string{"--raft-addr", "0.0.0.0:1"}, "--raft-addr 0.0.0.0:1"},
-		"api beyond loopback":    {[]string{"--api-addr", ":8200"}, "--api-addr :8200"},
-		"peers malformed":        {[]string{"--peers", "n1"}, `peer "n1"`},
-		"replicas of nobody":     {[]string{"--statefulset", "a/b"}, "--statefulset needs --kubernetes"},
-		"statefulset malformed":  {[]string{"--kubernetes", "in-cluster", "--pods", "a/b", "--statefulset", "b"}, `--statefulset "b": expected NAMESPACE/NAME`},
+		"unknown flag":          {[]string{"--nomen", "x"}, "unknown flag: --nomen"},
+		"no name":               {[]string{"--name", ""}, "--name is required"},
+		"no data folder":        {[]string{"--data-dir", ""}, "--data-dir is required"},
+		"key without scheme":    {[]string{"--seal", "/etc/kek"}, "--seal"},
+		"api address":           {[]string{"--api-addr", "nonsense"}, `--api-addr "nonsense": expected HOST:PORT`},
+		"advertised URL":        {[]string{"--advertise-api", "ftp://x"}, `--advertise-api "ftp://x"`},
+		"advertised URL's path": {[]string{"--advertise-api", "http://x/y"}, `--advertise-api "http://x/y"`},
+		"amount without chain":  {[]string{"--amount-gwei", "5"}, "--execution-rpc is missing: --amount-gwei"},
+		"fee cap": {
+			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--max-fee-gwei", "0"}, "--max-fee-gwei 0",
+		},
+		"half of a certificate": {[]string{"--tls-cert", "x"}, "--tls-cert and --tls-key must be set together"},
+		"half of raft's files": {
+			[]string{"--raft-tls-cert", "x", "--raft-tls-ca", "y"}, "--raft-tls-cert, --raft-tls-key and --raft-tls-ca must be set together",
+		},
+		"callers without TLS": {[]string{"--tls-client-ca", "x"}, "--tls-client-ca needs --tls-cert"},
+		"certificate not there": {
+			[]string{"--tls-cert", "/nonexistent", "--tls-key", "/nonexistent"},
+			"--tls-cert, --tls-key, --tls-client-ca: certificate files: open /nonexistent",
+		},
+		"no connections":       {[]string{"--max-connections", "0"}, "--max-connections 0"},
+		"raft beyond loopback": {[]string{"--raft-addr", "0.0.0.0:1"}, "--raft-addr 0.0.0.0:1"},
+		"api beyond loopback":  {[]string{"--api-addr", ":8200"}, "--api-addr :8200"},
+		"peers malformed":      {[]string{"--peers", "n1"}, `peer "n1"`},
+		"replicas of nobody":   {[]string{"--statefulset", "a/b"}, "--statefulset needs --kubernetes"},
+		"statefulset malformed": {
+			[]string{"--kubernetes", "in-cluster", "--pods", "a/b", "--statefulset", "b"}, `--statefulset "b": expected NAMESPACE/NAME`,
+		},
 		"pod malformed":          {[]string{"--pod", "a/b/c"}, `--pod "a/b/c": expected NAMESPACE/NAME`},
 		"peers without this one": {[]string{"--name", "n2"}, "--peers does not include this node"},
 		"short rest":             {[]string{"--rest-after-proof", "1s"}, "--rest-after-proof 1s"},
@@ -83,15 +94,19 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"witness":                {[]string{"--witness", "nobody"}, "--witness"},
 		"witness without one":    {[]string{"--witness", "kubernetes"}, "--witness kubernetes needs --kubernetes"},
 		"namespaces of nobody":   {[]string{"--allowed-namespaces", "a"}, "--allowed-namespaces needs --kubernetes"},
-		"namespaces malformed":   {[]string{"--kubernetes", "in-cluster", "--pods", "a/b", "--allowed-namespaces", "a,b/c"}, `--allowed-namespaces "b/c"`},
-		"lease":                  {[]string{"--lease-timeout", "1h"}, "--lease-timeout"},
-		"negative drain":         {[]string{"--drain", "-1s"}, "--drain -1s"},
-		"free space":             {[]string{"--min-free-disk", "much"}, "expected a size such as 256Mi"},
-		"negative free space":    {[]string{"--min-free-disk", "-1"}, "expected a size such as 256Mi"},
-		"log level":              {[]string{"--log-level", "loud"}, `--log-level "loud"`},
-		"log format":             {[]string{"--log-format", "xml"}, `--log-format "xml"`},
-		"level of requests":      {[]string{"--log-requests", "all"}, `--log-requests "all"`},
-		"receiver of traces":     {[]string{"--otlp-endpoint", "grpc://u:geheim@h"}, "--otlp-endpoint: tracing: the endpoint must be an http or https URL"},
+		"namespaces malformed": {
+			[]string{"--kubernetes", "in-cluster", "--pods", "a/b", "--allowed-namespaces", "a,b/c"}, `--allowed-namespaces "b/c"`,
+		},
+		"lease":               {[]string{"--lease-timeout", "1h"}, "--lease-timeout"},
+		"negative drain":      {[]string{"--drain", "-1s"}, "--drain -1s"},
+		"free space":          {[]string{"--min-free-disk", "much"}, "expected a size such as 256Mi"},
+		"negative free space": {[]string{"--min-free-disk", "-1"}, "expected a size such as 256Mi"},
+		"log level":           {[]string{"--log-level", "loud"}, `--log-level "loud"`},
+		"log format":          {[]string{"--log-format", "xml"}, `--log-format "xml"`},
+		"level of requests":   {[]string{"--log-requests", "all"}, `--log-requests "all"`},
+		"receiver of traces": {
+			[]string{"--otlp-endpoint", "grpc://u:geheim@h"}, "--otlp-endpoint: tracing: the endpoint must be an http or https URL",
+		},
 		"no tokens":              {[]string{"--token-hashes", "/nonexistent"}, "--token-hashes"},
 		"no certificates' roles": {[]string{"--cert-roles", "/nonexistent"}, "--cert-roles"},
 		"no kubeconfig":          {[]string{"--kubernetes", "/nonexistent", "--pods", "a/b"}, "--kubernetes: invalid Kubernetes configuration"},
@@ -107,28 +122,58 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"beacon API":             {[]string{"--beacon-api", "127.0.0.1:1", "--network", "hoodi"}, "--beacon-api"},
 		"beacon on no network":   {[]string{"--beacon-api", "http://127.0.0.1:1", "--network", "ropsten"}, "ropsten"},
 		"beacon, custom":         {[]string{"--beacon-api", "http://127.0.0.1:1", "--network", "custom"}, "--chain-id is required"},
-		"beacon and amount":      {[]string{"--beacon-api", "http://127.0.0.1:1", "--network", "hoodi", "--amount-gwei", "1"}, "--execution-rpc is missing: --amount-gwei needs it"},
-		"spare keys below zero":  {append(slices.Clip(custom), "--chain-id", "1", "--fork-version", "0x01020304", "--deposit-contract", "0x00000000219ab540356cBB839Cbe05303d7705Fa", "--spare-keys", "-1"), "--spare-keys -1"},
-		"spares without chain":   {[]string{"--spare-keys", "1"}, "--execution-rpc is missing: --spare-keys"},
-		"limit below zero":       {append(slices.Clip(custom), "--chain-id", "1", "--fork-version", "0x01020304", "--deposit-contract", "0x00000000219ab540356cBB839Cbe05303d7705Fa", "--max-deposits-per-day", "-1"), "--max-deposits-per-day -1"},
-		"word without chain":     {[]string{"--seed-unused-before-start-block"}, "--execution-rpc is missing: --seed-unused-before-start-block"},
-		"word without block":     {append(slices.Clip(custom), "--chain-id", "5", "--fork-version", "0x00000000", "--deposit-contract", "0x4242424242424242424242424242424242424242", "--seed-unused-before-start-block"), "needs a --deposit-start-block above 0"},
-		"limit without chain":    {[]string{"--max-deposits-per-day", "1"}, "--execution-rpc is missing: --max-deposits-per-day"},
-		"neither on nor off":     {[]string{"--deposits", "maybe"}, `--deposits "maybe": expected on or off`},
-		"unknown network":        {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "ropsten"}, "ropsten"},
-		"chain ID of mainnet":    {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "mainnet", "--chain-id", "1"}, "--network custom"},
-		"custom without chain":   {append(custom, account...), "--chain-id is required"},
-		"fork version":           {append(append(custom, account...), "--chain-id", "5", "--fork-version", "0x1"), `--fork-version "0x1"`},
-		"contract":               {append(append(custom, account...), "--chain-id", "5", "--fork-version", "0x10000038", "--deposit-contract", "0x12"), "--deposit-contract"},
-		"nobody to withdraw":     {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi"}, "missing withdrawal credentials"},
-		"two ways to withdraw":   {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal", "--compounding"}, "--bls-withdrawal cannot be combined"},
-		"no account":             {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal"}, "--funding-keystore"},
-		"two accounts":           {append(append(signer, "--funding-address", "0x00000000219ab540356cBB839Cbe05303d7705Fa"), account...), "--funding-keystore cannot be combined with --funding-signer"},
-		"signer and no address":  {signer, "--funding-signer and --funding-address must be set together"},
-		"signer's address":       {append(signer, "--funding-address", "0x12"), "--funding-address"},
-		"signer's URL":           {append(signer, "--funding-signer", "u:geheim@h", "--funding-address", "0x00000000219ab540356cBB839Cbe05303d7705Fa"), "--funding-signer: invalid external signer configuration"},
-		"signer without chain":   {signer[4:], "--execution-rpc is missing: --"},
-		"account not there":      {append([]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal"}, account...), "--funding-keystore"},
+		"beacon and amount": {
+			[]string{"--beacon-api", "http://127.0.0.1:1", "--network", "hoodi", "--amount-gwei", "1"},
+			"--execution-rpc is missing: --amount-gwei needs it",
+		},
+		"spare keys below zero": {
+			append(slices.Clip(custom), "--chain-id", "1", "--fork-version", "0x01020304", "--deposit-contract",
+				"0x00000000219ab540356cBB839Cbe05303d7705Fa", "--spare-keys", "-1"), "--spare-keys -1",
+		},
+		"spares without chain": {[]string{"--spare-keys", "1"}, "--execution-rpc is missing: --spare-keys"},
+		"limit below zero": {
+			append(slices.Clip(custom), "--chain-id", "1", "--fork-version", "0x01020304", "--deposit-contract",
+				"0x00000000219ab540356cBB839Cbe05303d7705Fa", "--max-deposits-per-day", "-1"), "--max-deposits-per-day -1",
+		},
+		"word without chain": {[]string{"--seed-unused-before-start-block"}, "--execution-rpc is missing: --seed-unused-before-start-block"},
+		"word without block": {
+			append(slices.Clip(custom), "--chain-id", "5", "--fork-version", "0x00000000", "--deposit-contract",
+				"0x4242424242424242424242424242424242424242", "--seed-unused-before-start-block"), "needs a --deposit-start-block above 0",
+		},
+		"limit without chain": {[]string{"--max-deposits-per-day", "1"}, "--execution-rpc is missing: --max-deposits-per-day"},
+		"neither on nor off":  {[]string{"--deposits", "maybe"}, `--deposits "maybe": expected on or off`},
+		"unknown network":     {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "ropsten"}, "ropsten"},
+		"chain ID of mainnet": {
+			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "mainnet", "--chain-id", "1"}, "--network custom",
+		},
+		"custom without chain": {append(custom, account...), "--chain-id is required"},
+		"fork version":         {append(append(custom, account...), "--chain-id", "5", "--fork-version", "0x1"), `--fork-version "0x1"`},
+		"contract": {
+			append(append(custom, account...), "--chain-id", "5", "--fork-version", "0x10000038", "--deposit-contract", "0x12"),
+			"--deposit-contract",
+		},
+		"nobody to withdraw": {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi"}, "missing withdrawal credentials"},
+		"two ways to withdraw": {
+			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal", "--compounding"},
+			"--bls-withdrawal cannot be combined",
+		},
+		"no account": {
+			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal"}, "--funding-keystore",
+		},
+		"two accounts": {
+			append(append(signer, "--funding-address", "0x00000000219ab540356cBB839Cbe05303d7705Fa"), account...),
+			"--funding-keystore cannot be combined with --funding-signer",
+		},
+		"signer and no address": {signer, "--funding-signer and --funding-address must be set together"},
+		"signer's address":      {append(signer, "--funding-address", "0x12"), "--funding-address"},
+		"signer's URL": {
+			append(signer, "--funding-signer", "u:geheim@h", "--funding-address", "0x00000000219ab540356cBB839Cbe05303d7705Fa"),
+			"--funding-signer: invalid external signer configuration",
+		},
+		"signer without chain": {signer[4:], "--execution-rpc is missing: --"},
+		"account not there": {
+			append([]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal"}, account...), "--funding-keystore",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -201,7 +246,10 @@ func TestServerRejectsUnusableCertificates(t *testing.T) {
 		"of the API's CA": {raft(mixed), "issued by CN=API CA) is not from a certificate authority in"},
 		"other host":      {append(raft(good), "--advertise-raft", "n1.example:8300"), "is not valid for n1.example"},
 		"key for all":     {raft(open), "is accessible to all users"},
-		"one CA for both": {append(raft(good), "--tls-cert", good.Cert, "--tls-key", good.Key, "--tls-client-ca", good.CA), "--tls-client-ca and --raft-tls-ca both contain CN=Raft CA"},
+		"one CA for both": {
+			append(raft(good), "--tls-cert", good.Cert, "--tls-key", good.Key, "--tls-client-ca", good.CA),
+			"--tls-client-ca and --raft-tls-ca both contain CN=Raft CA",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

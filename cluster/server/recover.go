@@ -104,10 +104,12 @@ func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 			continue
 		}
 		if !others {
-			fmt.Fprintln(out, "BEFORE you start it, delete the data folders of all other nodes. With their old data, they could form a second cluster:")
+			fmt.Fprintln(out,
+				"BEFORE you start it, delete the data folders of all other nodes. With their old data, they could form a second cluster:")
 		}
 		others = true
-		fmt.Fprintf(out, "  %s at %s%s\n", m.ID, m.Address, map[bool]string{true: "   WARNING: a process listens there now"}[listens(cmd.Context(), m.Address)])
+		fmt.Fprintf(out, "  %s at %s%s\n",
+			m.ID, m.Address, map[bool]string{true: "   WARNING: a process listens there now"}[listens(cmd.Context(), m.Address)])
 	}
 	fmt.Fprint(out, afterRecovery)
 	return nil
@@ -175,5 +177,6 @@ func counts(v *fsm.View) string {
 		}
 		return 0
 	}
-	return fmt.Sprintf("%d keys (%d held, %d quarantined, %d free)", keys, at(fsmpb.KeyState_KEY_STATE_HELD), at(fsmpb.KeyState_KEY_STATE_RESTING), at(fsmpb.KeyState_KEY_STATE_FREE))
+	return fmt.Sprintf("%d keys (%d held, %d quarantined, %d free)",
+		keys, at(fsmpb.KeyState_KEY_STATE_HELD), at(fsmpb.KeyState_KEY_STATE_RESTING), at(fsmpb.KeyState_KEY_STATE_FREE))
 }

@@ -47,11 +47,13 @@ func (c *components) run(ctx context.Context, o *nodeOptions) error {
 }
 
 func (c *components) controllers() []node.Controller {
-	list := append(c.optionalControllers, c.sealer.Controller(), node.ControllerFunc("deposits", func(ctx context.Context, s *node.Session) error { //nolint:gocritic // used once
-		return c.deposits.Run(ctx, s)
-	}), node.AfterRestoreConfirmed(node.ControllerFunc("clouds", func(ctx context.Context, s *node.Session) error {
-		return c.clouds.Run(ctx, s)
-	})))
+	//nolint:gocritic // used once
+	list := append(c.optionalControllers, c.sealer.Controller(),
+		node.ControllerFunc("deposits", func(ctx context.Context, s *node.Session) error {
+			return c.deposits.Run(ctx, s)
+		}), node.AfterRestoreConfirmed(node.ControllerFunc("clouds", func(ctx context.Context, s *node.Session) error {
+			return c.clouds.Run(ctx, s)
+		})))
 	return append(list, c.podControllers()...)
 }
 

@@ -18,7 +18,8 @@ var secretive = regexp.MustCompile(`password|passphrase|token|secret|mnemonic|se
 // notSecret are flags with such names that take no secret. All users of a machine can read its
 // command lines.
 var notSecret = map[string]string{
-	"mnemonic-out": "file", "funding-keystore": "file", "key-algorithm": "a name", "client-key": "file", "raft-tls-key": "file", "tls-key": "file", "token-hashes": "file", "pod-token-audience": "a public name",
+	"mnemonic-out": "file", "funding-keystore": "file", "key-algorithm": "a name", "client-key": "file", "raft-tls-key": "file",
+	"tls-key": "file", "token-hashes": "file", "pod-token-audience": "a public name",
 	"max-keys-per-pod": "number", "max-keys": "number", "seed-start-indexes": "numbers", "spare-keys": "number", "keys": "number",
 	"seed-unused-before-start-block": "switch",
 }

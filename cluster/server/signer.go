@@ -21,7 +21,8 @@ type signerOptions struct {
 }
 
 func (o *signerOptions) bind(f *pflag.FlagSet) {
-	f.StringVar(&o.addr, "signer-addr", "", "listen address of the remote signer (Web3Signer's API) for validator clients; uses --tls-cert, and needs it unless this is a loopback address; needs --network")
+	f.StringVar(&o.addr, "signer-addr", "", "listen address of the remote signer (Web3Signer's API) for validator clients; uses --tls-cert, "+
+		"and needs it unless this is a loopback address; needs --network")
 }
 
 func (o *signerOptions) check(t *tlsOptions) error {

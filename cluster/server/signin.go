@@ -28,10 +28,12 @@ type signInOptions struct {
 
 func (o *signInOptions) bind(f *pflag.FlagSet) {
 	f.DurationVar(&o.duration, "session-duration", access.DefaultSessionDuration, "time after which a browser must sign in again, 1m to 24h")
-	f.StringVar(&o.oidc.Issuer, "oidc-issuer", "", "issuer URL of an OpenID Connect provider (needs --oidc-client-id, --oidc-redirect-url and --oidc-roles)")
+	f.StringVar(&o.oidc.Issuer, "oidc-issuer", "",
+		"issuer URL of an OpenID Connect provider (needs --oidc-client-id, --oidc-redirect-url and --oidc-roles)")
 	f.StringVar(&o.oidc.ClientID, "oidc-client-id", "", "ID of this cluster's client at the provider")
 	f.StringVar(&o.secretFile, "oidc-client-secret-file", "", "file with the client's secret (default: a public client)")
-	f.StringVar(&o.oidc.RedirectURL, "oidc-redirect-url", "", "https://HOST"+signin.CallbackPath+", with the host at which browsers open the page")
+	f.StringVar(&o.oidc.RedirectURL, "oidc-redirect-url", "",
+		"https://HOST"+signin.CallbackPath+", with the host at which browsers open the page")
 	f.StringVar(&o.roles, "oidc-roles", "", "file that maps the provider's users and groups to roles")
 	f.StringSliceVar(&o.oidc.Scopes, "oidc-scopes", []string{"email"}, "scopes to request besides openid; some providers need groups")
 	f.StringVar(&o.oidc.GroupsClaim, "oidc-groups-claim", "groups", "claim of the ID token that lists the user's groups")
@@ -46,7 +48,9 @@ func (o *signInOptions) check() error {
 	case c.Issuer+c.ClientID+c.RedirectURL+o.roles+o.secretFile+o.caFile == "":
 		return nil
 	}
-	for _, required := range [][2]string{{"issuer", c.Issuer}, {"client-id", c.ClientID}, {"redirect-url", c.RedirectURL}, {"roles", o.roles}} {
+	for _, required := range [][2]string{
+		{"issuer", c.Issuer}, {"client-id", c.ClientID}, {"redirect-url", c.RedirectURL}, {"roles", o.roles},
+	} {
 		if required[1] == "" {
 			return fmt.Errorf("--oidc-%s is required with other --oidc flags", required[0])
 		}

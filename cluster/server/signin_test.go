@@ -19,7 +19,8 @@ import (
 
 func TestSignInFlags(t *testing.T) {
 	t.Parallel()
-	const valid = "--oidc-issuer https://id.example/realm --oidc-client-id c --oidc-roles r --oidc-redirect-url http://localhost:8200/v1/session/oidc/callback "
+	const valid = "--oidc-issuer https://id.example/realm --oidc-client-id c --oidc-roles r --oidc-redirect-url " +
+		"http://localhost:8200/v1/session/oidc/callback "
 	for flags, want := range map[string]string{
 		"": "<nil>", valid: "<nil>", "--session-duration 25h": "expected 1m to 24h", "--oidc-roles r": "--oidc-issuer is required",
 		valid + "--oidc-issuer http://id.example":                                   "--oidc-issuer: expected https",

@@ -24,8 +24,10 @@ func (o *statefulSetOptions) bind(f *pflag.FlagSet) {
 	if namespace, name := os.Getenv("POD_NAMESPACE"), os.Getenv("POD_NAME"); namespace != "" && name != "" {
 		pod = namespace + "/" + name
 	}
-	f.StringVar(&o.name, "statefulset", "", "NAMESPACE/NAME of the members' StatefulSet; unreachable members beyond its replicas are removed (needs --kubernetes)")
-	f.StringVar(&o.pod, "pod", pod, "NAMESPACE/NAME of this node's pod; with --kubernetes, the leader's pod gets the label "+leaderlabel.Label+"="+leaderlabel.Leader+" (default: from POD_NAMESPACE and POD_NAME)")
+	f.StringVar(&o.name, "statefulset", "",
+		"NAMESPACE/NAME of the members' StatefulSet; unreachable members beyond its replicas are removed (needs --kubernetes)")
+	f.StringVar(&o.pod, "pod", pod, "NAMESPACE/NAME of this node's pod; with --kubernetes, the leader's pod gets the label "+leaderlabel.Label+
+		"="+leaderlabel.Leader+" (default: from POD_NAMESPACE and POD_NAME)")
 	f.Lookup("pod").DefValue = "" // help texts are the same on every machine
 }
 
@@ -53,7 +55,9 @@ func (o *statefulSetOptions) open(c *components, source string) error {
 		return cli.UsageError(fmt.Errorf("--kubernetes: %w", err))
 	}
 	if namespace, name, ok := strings.Cut(o.name, "/"); ok {
-		if c.replicas, err = statefulset.New(statefulset.Config{Kubernetes: config, Namespace: namespace, Name: name, Logger: c.log}); err != nil {
+		if c.replicas, err = statefulset.New(statefulset.Config{
+			Kubernetes: config, Namespace: namespace, Name: name, Logger: c.log,
+		}); err != nil {
 			return cli.UsageError(fmt.Errorf("--statefulset: %w", err))
 		}
 	}

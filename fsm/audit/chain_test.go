@@ -171,7 +171,10 @@ func TestHeadsAsText(t *testing.T) {
 	mark, err := ParseMark("12:")
 	require.NoError(t, err)
 	require.Equal(t, Head{Seq: 12}, mark)
-	for _, text := range []string{"", "12", "12:", ":", "x:" + h.Hash.String(), "0:" + h.Hash.String(), "-1:" + h.Hash.String(), "12:" + h.Hash.String()[:40], "12:0xAB", "1 2:" + h.Hash.String()} {
+	for _, text := range []string{
+		"", "12", "12:", ":", "x:" + h.Hash.String(), "0:" + h.Hash.String(), "-1:" + h.Hash.String(), "12:" + h.Hash.String()[:40],
+		"12:0xAB", "1 2:" + h.Hash.String(),
+	} {
 		_, err := ParseHead(text)
 		require.ErrorContains(t, err, "want SEQ:HASH", text)
 	}

@@ -53,7 +53,9 @@ func leastOf(root bool) int {
 // TestTreeIsBuilt builds trees of all sizes around the limits of nodes.
 func TestTreeIsBuilt(t *testing.T) {
 	t.Parallel()
-	for _, size := range []int{0, 1, 15, 16, 30, 31, 32, 33, 62, 63, 64, 991, 1022, 1023, 1024, 1025, 2047, 2048, 32766, 32767, 32768, 32769, 40000} {
+	for _, size := range []int{
+		0, 1, 15, 16, 30, 31, 32, 33, 62, 63, 64, 991, 1022, 1023, 1024, 1025, 2047, 2048, 32766, 32767, 32768, 32769, 40000,
+	} {
 		var entries []entry
 		var want []int
 		for i := range size {

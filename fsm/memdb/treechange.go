@@ -10,7 +10,9 @@ func (t *tree) ReplaceOrInsert(e entry) entry {
 	t.root = t.root.changeable(t.own)
 	if len(t.root.entries) == mostEntries {
 		middle, right := t.root.split()
-		t.root = &node{own: t.own, entries: append(make([]entry, 0, mostEntries), middle), children: append(make([]*node, 0, mostEntries+1), t.root, right)}
+		t.root = &node{
+			own: t.own, entries: append(make([]entry, 0, mostEntries), middle), children: append(make([]*node, 0, mostEntries+1), t.root, right),
+		}
 	}
 	old, replaced := t.root.insert(e)
 	if !replaced {

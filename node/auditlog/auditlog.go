@@ -148,7 +148,8 @@ func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 	if n := view.Meta().GetRestore().GetNumber(); n > s.restores && last.Seq > 0 {
 		lines = append(lines, audit.Line{Gap: &audit.Gap{
 			First: anchor.Seq + 1, Last: anchor.Seq, Anchor: anchor.Hash,
-			Reason: fmt.Sprintf("history replaced by restore %d: earlier records up to %d are not part of it; all available records follow", n, last.Seq),
+			Reason: fmt.Sprintf("history replaced by restore %d: earlier records up to %d are not part of it; all available records follow",
+				n, last.Seq),
 		}})
 		return appendRecords(view, lines, anchor.Seq+1)
 	}
@@ -176,7 +177,9 @@ func appendRecords(view *fsm.View, lines []audit.Line, from uint64) (_ []audit.L
 // gapAfter returns which records are missing after the last line, or nil.
 func gapAfter(view *fsm.View, last, anchor audit.Head) *audit.Gap {
 	if anchor.Seq > last.Seq {
-		return &audit.Gap{First: last.Seq + 1, Last: anchor.Seq, Anchor: anchor.Hash, Reason: "records were dropped before they could be written to this file"}
+		return &audit.Gap{
+			First: last.Seq + 1, Last: anchor.Seq, Anchor: anchor.Hash, Reason: "records were dropped before they could be written to this file",
+		}
 	}
 	now := anchor
 	if a := view.AuditBy(last.Seq); a != nil {

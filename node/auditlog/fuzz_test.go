@@ -13,7 +13,9 @@ import (
 
 // FuzzOutput: a file with any content is either rejected and unchanged, or loses only an incomplete last line.
 func FuzzOutput(f *testing.F) {
-	for _, seed := range []string{"", "\n", "thesis\n", `{"seq":`, "{\"seq\":1}\n", "\x00\x00\x00", "{\"gap\":{}}\n{\"se", "{\"seq\":1}\n\x00\x00\n", "\x00\n\x00\n0"} {
+	for _, seed := range []string{
+		"", "\n", "thesis\n", `{"seq":`, "{\"seq\":1}\n", "\x00\x00\x00", "{\"gap\":{}}\n{\"se", "{\"seq\":1}\n\x00\x00\n", "\x00\n\x00\n0",
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, content []byte) {

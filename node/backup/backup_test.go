@@ -296,7 +296,10 @@ func TestNames(t *testing.T) {
 		require.Equal(t, m.ClusterID, cluster)
 		require.True(t, m.MadeAt.Equal(at))
 	})
-	for _, name := range []string{"", Suffix, "keysteward" + Suffix, "keysteward--20260101T000000Z-1" + Suffix, "keysteward-c-20260101T000000Z-" + Suffix, "keysteward-c-20260101T000000Z-x" + Suffix, "keysteward-c-2026-1" + Suffix, "keysteward-c-20260101T000000Z-1", "x"} {
+	for _, name := range []string{
+		"", Suffix, "keysteward" + Suffix, "keysteward--20260101T000000Z-1" + Suffix, "keysteward-c-20260101T000000Z-" + Suffix,
+		"keysteward-c-20260101T000000Z-x" + Suffix, "keysteward-c-2026-1" + Suffix, "keysteward-c-20260101T000000Z-1", "x",
+	} {
 		_, _, ok := ParseName(name)
 		require.False(t, ok, name)
 	}
@@ -308,7 +311,9 @@ func TestKeyIsRedacted(t *testing.T) {
 	secret := hex.EncodeToString(k.inner[:4])
 	encoded, err := json.Marshal(k)
 	require.NoError(t, err)
-	for _, text := range []string{fmt.Sprint(k), fmt.Sprintf("%+v %#v %x %d %s", k, k, k, k, &k), string(encoded), slog.AnyValue(k).Resolve().String()} {
+	for _, text := range []string{
+		fmt.Sprint(k), fmt.Sprintf("%+v %#v %x %d %s", k, k, k, k, &k), string(encoded), slog.AnyValue(k).Resolve().String(),
+	} {
 		require.Contains(t, text, "redacted")
 		require.NotContains(t, text, secret)
 	}

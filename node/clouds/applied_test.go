@@ -33,11 +33,14 @@ func TestAppliedFieldsAreThoseOfClientGo(t *testing.T) {
 	}
 	labels, notes := who.Labels(), who.Annotations()
 	for i, want := range []any{
-		coreapply.ResourceQuota(quota.name, "ns").WithLabels(labels).WithAnnotations(notes).WithSpec(coreapply.ResourceQuotaSpec().WithHard(quota.hard)),
+		coreapply.ResourceQuota(quota.name,
+			"ns").WithLabels(labels).WithAnnotations(notes).WithSpec(coreapply.ResourceQuotaSpec().WithHard(quota.hard)),
 		rbacapply.Role(role.name, "ns").WithLabels(labels).WithAnnotations(notes).WithRules(rule(role)),
 		rbacapply.ClusterRole(clusterRole.name).WithLabels(labels).WithAnnotations(notes).WithRules(rule(clusterRole)),
-		rbacapply.RoleBinding(binding.name, "ns").WithLabels(labels).WithAnnotations(notes).WithSubjects(user).WithRoleRef(ref("Role", binding.name)),
-		rbacapply.ClusterRoleBinding(clusterBinding.name).WithLabels(labels).WithAnnotations(notes).WithSubjects(user).WithRoleRef(ref("ClusterRole", clusterBinding.name)),
+		rbacapply.RoleBinding(binding.name, "ns").WithLabels(labels).WithAnnotations(notes).WithSubjects(user).WithRoleRef(ref("Role",
+			binding.name)),
+		rbacapply.ClusterRoleBinding(clusterBinding.name).WithLabels(labels).WithAnnotations(notes).WithSubjects(user).WithRoleRef(ref(
+			"ClusterRole", clusterBinding.name)),
 	} {
 		theirs, err := json.Marshal(want)
 		require.NoError(t, err)

@@ -106,7 +106,8 @@ func (t *task) waitForCertificates(ctx context.Context) {
 func (w *worker) applyObject(ctx context.Context, c *connection, p *policyObject, cloud *fsmpb.LogicalCloud) error {
 	err := p.apply(ctx, c)
 	if apierrors.IsInvalid(err) && p.role.Name != "" { // the role of a binding cannot be changed
-		if err = c.metadata.Resource(p.resource).Namespace(p.namespace).Delete(ctx, p.name, metav1.DeleteOptions{}); err == nil || apierrors.IsNotFound(err) {
+		if err = c.metadata.Resource(p.resource).Namespace(p.namespace).Delete(ctx, p.name, metav1.DeleteOptions{}); err == nil ||
+			apierrors.IsNotFound(err) {
 			err = p.apply(ctx, c)
 		}
 	}

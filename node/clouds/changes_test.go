@@ -100,7 +100,10 @@ func testSeveralUsers(t *testing.T, s *scene) {
 func testGroupsAndRoles(t *testing.T, s *scene) {
 	t.Helper()
 	s.lead()
-	role := &rbac.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: s.id()}, Rules: []rbac.PolicyRule{{APIGroups: []string{""}, Resources: []string{"services"}, Verbs: []string{"get"}}}}
+	role := &rbac.ClusterRole{
+		ObjectMeta: metav1.ObjectMeta{Name: s.id()},
+		Rules:      []rbac.PolicyRule{{APIGroups: []string{""}, Resources: []string{"services"}, Verbs: []string{"get"}}},
+	}
 	must(s.admin(0).RbacV1().ClusterRoles().Create(t.Context(), role, metav1.CreateOptions{}))(t)
 	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) {
 		c.Groups, c.ClusterRoles = []string{"team"}, []*fsmpb.ClusterRoleGrant{{Name: role.Name, Groups: []string{"team"}}}
@@ -112,9 +115,11 @@ func testGroupsAndRoles(t *testing.T, s *scene) {
 	s.instantiate("c")
 	s.awaitUp("c")
 	mayGet := func(user, group, kind, name string) bool {
-		return must(s.admin(0).AuthorizationV1().SubjectAccessReviews().Create(t.Context(), &authorization.SubjectAccessReview{Spec: authorization.SubjectAccessReviewSpec{
-			User: user, Groups: []string{group}, ResourceAttributes: &authorization.ResourceAttributes{Namespace: s.namespace("c"), Verb: "get", Resource: kind, Name: name},
-		}}, metav1.CreateOptions{}))(t).Status.Allowed
+		return must(s.admin(0).AuthorizationV1().SubjectAccessReviews().Create(t.Context(),
+			&authorization.SubjectAccessReview{Spec: authorization.SubjectAccessReviewSpec{
+				User: user, Groups: []string{group},
+				ResourceAttributes: &authorization.ResourceAttributes{Namespace: s.namespace("c"), Verb: "get", Resource: kind, Name: name},
+			}}, metav1.CreateOptions{}))(t).Status.Allowed
 	}
 	user := s.get("c").GetKey().GetCommonName()
 	s.eventually(func() bool {
@@ -126,7 +131,8 @@ func testGroupsAndRoles(t *testing.T, s *scene) {
 
 	s.change(func(c *fsmpb.LogicalCloud) { c.Groups = nil })
 	s.update()
-	s.eventually(func() bool { return !mayGet("x", "team", "services", "") && !mayGet("x", "team", "pods", "") }, "c", "the group should lose access")
+	s.eventually(func() bool { return !mayGet("x", "team", "services", "") && !mayGet("x", "team", "pods", "") },
+		"c", "the group should lose access")
 	require.False(t, mayGet(user, "x", "services", ""), "a role without members is not for all")
 }
 

@@ -151,7 +151,8 @@ func (w *worker) awaitSigner(ctx context.Context, c *connection, wanted certific
 		case certificate.StateFailed:
 			return nil, fmt.Errorf("%w: %s", errNotSigned, why)
 		case certificate.StatePending:
-			_, err := c.requests.UpdateApproval(ctx, got.Name, certificate.Approval(got, w.cfg.Now()), metav1.UpdateOptions{FieldManager: certificate.FieldManager})
+			_, err := c.requests.UpdateApproval(ctx, got.Name, certificate.Approval(got, w.cfg.Now()),
+				metav1.UpdateOptions{FieldManager: certificate.FieldManager})
 			if err != nil && !apierrors.IsConflict(err) {
 				return nil, fmt.Errorf("approve CSR %s: %w", wanted.Name, err)
 			}

@@ -27,7 +27,8 @@ func testCheck(t *testing.T, s *scene) {
 	health := s.View().KubernetesCluster(provider, clusterName(0)).GetHealth()
 	require.Equal(t, r.Version, health.GetVersion())
 
-	s.register("weak", s.kube[0].UserKubeconfig(s.id(), rbac.PolicyRule{APIGroups: []string{"*"}, Resources: []string{"*"}, Verbs: []string{"get"}}), false)
+	s.register("weak", s.kube[0].UserKubeconfig(s.id(),
+		rbac.PolicyRule{APIGroups: []string{"*"}, Resources: []string{"*"}, Verbs: []string{"get"}}), false)
 	s.eventually(func() bool {
 		r = d.Check(t.Context(), provider, "weak")
 		return len(r.Problems) == len(requiredRights) && strings.Contains(r.Problems[0].Detail, "need list, create, patch, delete on namespaces")
@@ -84,8 +85,13 @@ func testCertificateRejected(t *testing.T, s *scene) {
 		Requests: []*fsmpb.CertificateRequest{nextRequest(s.View(), s.row("c", 0))},
 	}}})
 	o, other := newObservation(s.row("c", 0), fsmpb.CertificateObservation_KIND_ISSUED, reason{}), s.row("c", 1)
-	o.RequestUid, o.Pem, o.Serial, o.NotBeforeWallMs, o.NotAfterWallMs = "uid", other.GetPem(), other.GetSerial(), other.GetNotBeforeWallMs(), other.GetNotAfterWallMs()
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_ObserveCertificates{ObserveCertificates: &fsmpb.ObserveCertificates{Observations: []*fsmpb.CertificateObservation{o}}}})
+	o.RequestUid, o.Pem, o.Serial, o.NotBeforeWallMs, o.NotAfterWallMs = "uid", other.GetPem(), other.GetSerial(), other.GetNotBeforeWallMs(),
+		other.GetNotAfterWallMs()
+	s.propose(&fsmpb.Command{
+		Body: &fsmpb.Command_ObserveCertificates{
+			ObserveCertificates: &fsmpb.ObserveCertificates{Observations: []*fsmpb.CertificateObservation{o}},
+		},
+	})
 
 	s.lead()
 	s.eventually(func() bool { return s.row("c", 0).GetRejectedSerial() == other.GetSerial() }, "c", "the certificate should be found dead")
@@ -101,7 +107,8 @@ func testRemarks(t *testing.T, s *scene) {
 	s.permit("c", "deploy", s.namespace("c"), "deployments")
 	s.instantiate("c")
 	s.awaitUp("c")
-	require.Equal(t, []string{`permission deploy: API group "" (core) has no resource "deployments": use "deployments" in API group "apps"`}, s.row("c", 0).GetRemarks())
+	require.Equal(t, []string{`permission deploy: API group "" (core) has no resource "deployments": use "deployments" in API group "apps"`},
+		s.row("c", 0).GetRemarks())
 	s.permit("c", "deploy", s.namespace("c"), "services")
 	s.update()
 	require.Empty(t, s.row("c", 0).GetRemarks())
@@ -115,8 +122,10 @@ func testCatalog(t *testing.T, s *scene) {
 	rule := func(group, name string) []apiresources.Mismatch { return c.Rule([]string{group}, []string{name}, true) }
 	for want, got := range map[string][]apiresources.Mismatch{
 		`"pod": use "pods"`: rule("", "pod"), `"po": use "pods"`: rule("*", "po"), `in API group "apps"`: rule("", "deployments.apps"),
-		`in API group "networking.k8s.io"`: rule("extensions", "ingresses"), `no subresource "logs"`: rule("", "pods/logs"), "cluster-wide": rule("", "nodes"),
-		`in API group "batch"`: c.Quota(map[string]string{"count/jobs": "1", "count/jobs.batch": "1", "pods": "1"}), `"viewer"`: c.ClusterRole("viewer"),
+		`in API group "networking.k8s.io"`: rule("extensions", "ingresses"), `no subresource "logs"`: rule("", "pods/logs"),
+		"cluster-wide":         rule("", "nodes"),
+		`in API group "batch"`: c.Quota(map[string]string{"count/jobs": "1", "count/jobs.batch": "1", "pods": "1"}),
+		`"viewer"`:             c.ClusterRole("viewer"),
 	} {
 		require.Len(t, got, 1, want)
 		require.Contains(t, got[0].Text, want)

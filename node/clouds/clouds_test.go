@@ -28,18 +28,24 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtest nee
 		for name, test := range map[string]func(*testing.T, *scene){
 			"lifecycle": testLifecycle, "two clouds of one user": testOneUser, "second reference": testSecondReference,
 			"namespace that was there": testForeignNamespace, "shared namespace": testSharedNamespace, "rotate key": testRotateKey,
-			"permissions withdrawn although one fails": testPermissionsWithdrawnDespiteErrors, "permissions withdrawn although the namespace fails": testPermissionsWithdrawnWithoutNamespace,
-			"permissions withdrawn although their change fails": testPermissionWithdrawnIfChangeFails,
+			"permissions withdrawn although one fails":           testPermissionsWithdrawnDespiteErrors,
+			"permissions withdrawn although the namespace fails": testPermissionsWithdrawnWithoutNamespace,
+			"permissions withdrawn although their change fails":  testPermissionWithdrawnIfChangeFails,
 			"foreign request": testForeignRequest, "forbidden": testForbidden, "other authority": testOtherAuthority,
 			"namespace missing": testNamespaceMissing, "stuck": testStuck, "drift check": testDriftCheck, "drift": testDrift,
-			"newer state": testNewerState, "renewal": testRenewal, "many": testMany, "sealed": testSealed, "cluster registered twice": testClusterRegisteredTwice,
-			"another cluster": testOtherCluster, "label taken": testLabelTaken, "two Keystewards": testTwoKeystewards, "another role": testOtherRole, "algorithms": testAlgorithms,
-			"several users": testSeveralUsers, "groups and roles": testGroupsAndRoles, "expiration": testExpirationChanges, "cluster taken out": testClusterTakenOut,
+			"newer state": testNewerState, "renewal": testRenewal, "many": testMany, "sealed": testSealed,
+			"cluster registered twice": testClusterRegisteredTwice,
+			"another cluster":          testOtherCluster, "label taken": testLabelTaken, "two Keystewards": testTwoKeystewards,
+			"another role":  testOtherRole,
+			"algorithms":    testAlgorithms,
+			"several users": testSeveralUsers, "groups and roles": testGroupsAndRoles, "expiration": testExpirationChanges,
+			"cluster taken out": testClusterTakenOut,
 			"reference renamed": testReferenceRenamed, "withdrawal does not wait": testWithdrawalDoesNotWait, "label drift": testLabelDrift,
 			"labels from EMCO": testLabelsFromEMCO, "label of two parties": testLabelOfTwoParties, "defaults": testDefaults,
 			"cluster behind rsync": testOtherClusterBehindRsync,
 			"check":                testCheck, "remarks": testRemarks, "catalog": testCatalog, "certificate rejected": testCertificateRejected,
-			"traced": testTraced, "result is logged": testResultIsLogged, "leader dies": testLeaderDies, "response lost": testAnswerLost, "leader paused": testLeaderPaused,
+			"traced": testTraced, "result is logged": testResultIsLogged, "leader dies": testLeaderDies, "response lost": testAnswerLost,
+			"leader paused": testLeaderPaused,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -47,7 +53,8 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtest nee
 			})
 		}
 		for name, test := range map[string]func(*testing.T, *scene){
-			"request deleted": testRequestDeleted, "deleted meanwhile": testDeletedMeanwhile, "denied": testDenied, "failed": testFailed, "silent signer": testSilentSigner, "other kubeconfig": testOtherKubeconfig,
+			"request deleted": testRequestDeleted, "deleted meanwhile": testDeletedMeanwhile, "denied": testDenied, "failed": testFailed,
+			"silent signer": testSilentSigner, "other kubeconfig": testOtherKubeconfig,
 			"wrong certificates": testWrongCertificates, "tokens": testTokens,
 		} {
 			t.Run(name, func(t *testing.T) {
@@ -176,7 +183,8 @@ func testForeignNamespace(t *testing.T, s *scene) {
 	found, err = spaces.Get(t.Context(), name, metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Nil(t, found.DeletionTimestamp)
-	require.Equal(t, map[string]string{"theirs": "yes", "app.kubernetes.io/managed-by": "helm", "kubernetes.io/metadata.name": name}, found.Labels)
+	require.Equal(t, map[string]string{"theirs": "yes", "app.kubernetes.io/managed-by": "helm", "kubernetes.io/metadata.name": name},
+		found.Labels)
 	require.Empty(t, s.holdings(0))
 }
 

@@ -200,7 +200,8 @@ func (c *Controller) worker(ctx context.Context, key clusterKey) (*worker, error
 			return w, nil
 		}
 		if !sleep.UnlessCalled(ctx, pollEvery, nil) {
-			return nil, reasonErrorf(CodeInternal, "this node does not apply logical clouds now: it lost its leadership, or a restore is not confirmed")
+			return nil, reasonErrorf(CodeInternal,
+				"this node does not apply logical clouds now: it lost its leadership, or a restore is not confirmed")
 		}
 	}
 }

@@ -100,7 +100,8 @@ func (x *trap) after(in *fsmtest.Session) func(*Config) {
 // crashScene instantiates a cloud with all kinds of objects. Its namespace exists already: deleting
 // one takes Kubernetes seconds, with an unlimited number of steps.
 func (s *scene) crashScene() {
-	_, err := s.admin(0).CoreV1().Namespaces().Create(s.t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c")}}, metav1.CreateOptions{})
+	_, err := s.admin(0).CoreV1().Namespaces().Create(s.t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c")}},
+		metav1.CreateOptions{})
 	require.NoError(s.t, err)
 	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) { c.Labels = map[string]string{"a": "b"} })
 	s.permit("c", "wide", "", "nodes")

@@ -88,7 +88,9 @@ func (t *task) obtain(ctx context.Context, c *connection, view *fsm.View, row *f
 	defer priorityTimer.Stop()
 	changed, stop := c.csrs.subscribe(row.GetRequestName())
 	defer stop()
-	r := &csrTask{task: t, c: c, row: row, cloud: cloud, changed: changed, priorityTimer: priorityTimer, wanted: wantedRequest(view, row, cloud)}
+	r := &csrTask{
+		task: t, c: c, row: row, cloud: cloud, changed: changed, priorityTimer: priorityTimer, wanted: wantedRequest(view, row, cloud),
+	}
 	if failpoint.Enabled {
 		failpoint.Reach(PointRequestRecorded)
 	}
@@ -171,7 +173,9 @@ func (r *csrTask) get(ctx context.Context) (*certificates.CertificateSigningRequ
 }
 
 // approve approves the CSR if it is exactly the recorded one.
-func (r *csrTask) approve(ctx context.Context, got *certificates.CertificateSigningRequest) (*certificates.CertificateSigningRequest, error) {
+func (r *csrTask) approve(
+	ctx context.Context, got *certificates.CertificateSigningRequest,
+) (*certificates.CertificateSigningRequest, error) {
 	if err := certificate.Approve(r.wanted, got); err != nil {
 		return nil, r.fail(ctx, reason{CodeForeignRequest, err.Error()})
 	}
@@ -185,8 +189,11 @@ func (r *csrTask) approve(ctx context.Context, got *certificates.CertificateSign
 	case apierrors.IsNotFound(err):
 		return r.get(ctx)
 	case apierrors.IsForbidden(err):
-		why := reason{CodeForbidden, "the registered credentials cannot approve certificates: allow update on certificatesigningrequests/approval" +
-			" and approve on signers named " + certificate.Signer + " (certificates.k8s.io): " + explain(err).detail}
+		why := reason{
+			CodeForbidden,
+			"the registered credentials cannot approve certificates: allow update on certificatesigningrequests/approval" +
+				" and approve on signers named " + certificate.Signer + " (certificates.k8s.io): " + explain(err).detail,
+		}
 		return nil, errors.Join(&reasonError{why, err}, r.report(ctx, got, fsmpb.CertificateObservation_KIND_REQUESTED, why))
 	case err != nil:
 		return nil, fmt.Errorf("approve CSR %s: %w", r.wanted.Name, err)
@@ -249,12 +256,15 @@ func (r *csrTask) conclude(ctx context.Context, got *certificates.CertificateSig
 
 func (r *csrTask) neverSigned() reason {
 	return reason{CodeSignerSilent, fmt.Sprintf("signer %s issued no certificate within %s; some distributions, such as EKS, never do:"+
-		" to use tokens there, run keysteward clouds clusters check %s %s", certificate.Signer, r.worker.cfg.FailAfter, r.worker.key.provider, r.worker.key.name)}
+		" to use tokens there, run keysteward clouds clusters check %s %s", certificate.Signer, r.worker.cfg.FailAfter, r.worker.key.provider,
+		r.worker.key.name)}
 }
 
 // refresh returns the present CSR after an event or a pause. It reads it from the API server if the
 // cache does not have it, and occasionally.
-func (r *csrTask) refresh(ctx context.Context, got *certificates.CertificateSigningRequest, byTime bool) (*certificates.CertificateSigningRequest, error) {
+func (r *csrTask) refresh(
+	ctx context.Context, got *certificates.CertificateSigningRequest, byTime bool,
+) (*certificates.CertificateSigningRequest, error) {
 	if err := r.worker.unwatched(); err != nil {
 		return nil, err
 	}
@@ -274,7 +284,9 @@ func (r *csrTask) refresh(ctx context.Context, got *certificates.CertificateSign
 }
 
 // report records the result of the CSR.
-func (r *csrTask) report(ctx context.Context, got *certificates.CertificateSigningRequest, kind fsmpb.CertificateObservation_Kind, why reason) error {
+func (r *csrTask) report(
+	ctx context.Context, got *certificates.CertificateSigningRequest, kind fsmpb.CertificateObservation_Kind, why reason,
+) error {
 	if r.wanted.UID == "" {
 		r.wanted.UID = got.UID
 	}

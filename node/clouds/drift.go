@@ -67,7 +67,8 @@ func (w *worker) checkDrift(ctx context.Context, c *connection) error {
 	}
 	view := w.session.View()
 	s := &driftCheck{
-		worker: w, c: c, before: before, upTo: view.Meta().GetGeneration(), policyObjects: make(map[objectID]policyObject), rows: make(map[objectID]*fsmpb.Certificate),
+		worker: w, c: c, before: before, upTo: view.Meta().GetGeneration(), policyObjects: make(map[objectID]policyObject),
+		rows:     make(map[objectID]*fsmpb.Certificate),
 		requests: make(map[string]bool), live: make(map[string]bool), usedNamespaces: make(map[string]bool),
 	}
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) { s.want(view, row) })
@@ -105,7 +106,8 @@ func (s *driftCheck) want(view *fsm.View, row *fsmpb.Certificate) {
 	who := owner(view, row)
 	s.usedNamespaces[cloud.GetNamespace()] = true
 	s.live[generationID(who.CloudID(), row.GetGeneration())] = true
-	if row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
+	if row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED ||
+		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
 		s.requests[row.GetRequestName()] = true
 	}
 	if row.GetUserOnly() || rsyncOf(view, clusterOf(row)) != nil {

@@ -77,7 +77,8 @@ func testDrift(t *testing.T, s *scene) {
 	require.NoError(t, s.admin(0).CoreV1().Namespaces().Delete(t.Context(), space, metav1.DeleteOptions{}))
 	s.eventually(func() bool {
 		namespace, err := s.admin(0).CoreV1().Namespaces().Get(t.Context(), space, metav1.GetOptions{})
-		return err == nil && namespace.DeletionTimestamp == nil && slices.ContainsFunc(s.holdings(0), func(name string) bool { return strings.HasPrefix(name, "rolebindings") })
+		return err == nil && namespace.DeletionTimestamp == nil &&
+			slices.ContainsFunc(s.holdings(0), func(name string) bool { return strings.HasPrefix(name, "rolebindings") })
 	}, "c", "the namespace is back, with what was in it")
 	s.eventually(func() bool { return s.row("c", 0).GetCode() == "" }, "c", "no problem should remain reported")
 }

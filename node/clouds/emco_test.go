@@ -107,8 +107,12 @@ func (s *scene) registerWith(parse func([]byte) (kubeconfig.Cluster, error), fil
 	require.NoError(s.t, err)
 	c, err := parse(text)
 	require.NoError(s.t, err)
-	k := &fsmpb.KubernetesCluster{Provider: provider, Metadata: named(clusterName(0)), Server: c.Server, Authority: string(c.CA), Monitor: withMonitor}
-	put := &fsmpb.PutObject{Object: &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: k}}, Replace: s.View().KubernetesCluster(provider, clusterName(0)) != nil}
+	k := &fsmpb.KubernetesCluster{
+		Provider: provider, Metadata: named(clusterName(0)), Server: c.Server, Authority: string(c.CA), Monitor: withMonitor,
+	}
+	put := &fsmpb.PutObject{
+		Object: &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: k}}, Replace: s.View().KubernetesCluster(provider, clusterName(0)) != nil,
+	}
 	_, err = s.secrets.PutCluster(s.t.Context(), put, c.Canonical(), nil, "")
 	require.NoError(s.t, err)
 }
@@ -134,7 +138,8 @@ func (s *emco) contexts() []string {
 
 // describe creates the cloud c in a namespace that exists already.
 func (s *emco) describe() {
-	_, err := s.admin(0).CoreV1().Namespaces().Create(s.t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c")}}, metav1.CreateOptions{})
+	_, err := s.admin(0).CoreV1().Namespaces().Create(s.t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c")}},
+		metav1.CreateOptions{})
 	require.NoError(s.t, err)
 	s.cloud("c", []int{0})
 }

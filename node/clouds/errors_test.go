@@ -49,14 +49,20 @@ func testForeignRequest(t *testing.T, s *scene) {
 
 // requesting are the permissions for everything but approval.
 var requesting = []rbac.PolicyRule{
-	{APIGroups: []string{certificates.GroupName}, Resources: []string{"certificatesigningrequests"}, Verbs: []string{"create", "get", "list", "watch", "delete"}},
+	{
+		APIGroups: []string{certificates.GroupName}, Resources: []string{"certificatesigningrequests"},
+		Verbs: []string{"create", "get", "list", "watch", "delete"},
+	},
 	{APIGroups: []string{""}, Resources: []string{"namespaces", "resourcequotas"}, Verbs: []string{"*"}},
 	{APIGroups: []string{rbac.GroupName}, Resources: []string{"*"}, Verbs: []string{"*"}},
 }
 
 var approving = []rbac.PolicyRule{
 	{APIGroups: []string{certificates.GroupName}, Resources: []string{"certificatesigningrequests/approval"}, Verbs: []string{"update"}},
-	{APIGroups: []string{certificates.GroupName}, Resources: []string{"signers"}, ResourceNames: []string{certificate.Signer}, Verbs: []string{"approve"}},
+	{
+		APIGroups: []string{certificates.GroupName}, Resources: []string{"signers"}, ResourceNames: []string{certificate.Signer},
+		Verbs: []string{"approve"},
+	},
 }
 
 func testForbidden(t *testing.T, s *scene) {
@@ -119,7 +125,8 @@ func testNamespaceMissing(t *testing.T, s *scene) {
 	s.instantiate("c")
 	require.Contains(t, s.awaitCode("c", 0, CodeNamespaceMissing), elsewhere)
 	s.requireMay(s.user("c", 0), "c", s.namespace("c"))
-	_, err := s.admin(0).CoreV1().Namespaces().Create(t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: elsewhere}}, metav1.CreateOptions{})
+	_, err := s.admin(0).CoreV1().Namespaces().Create(t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: elsewhere}},
+		metav1.CreateOptions{})
 	require.NoError(t, err)
 	s.awaitUp("c")
 	s.requireMay(s.user("c", 0), "c", elsewhere)

@@ -36,8 +36,9 @@ func (w *worker) identify(ctx context.Context, c *connection) error {
 		IdentifyCluster: &fsmpb.IdentifyCluster{Provider: w.key.provider, Cluster: w.key.name, Uid: string(found.UID)},
 	}})
 	if errors.Is(err, fsm.Refused(fsm.WrongState)) {
-		return reasonErrorf(CodeOtherCluster, "the registered address belongs to another Kubernetes cluster than the one with the logical clouds of %s"+
-			" (UID of namespace %s: %s, not %s): register the new cluster under another name, and restore the kubeconfig of the previous one",
+		return reasonErrorf(CodeOtherCluster,
+			"the registered address belongs to another Kubernetes cluster than the one with the logical clouds of %s"+
+				" (UID of namespace %s: %s, not %s): register the new cluster under another name, and restore the kubeconfig of the previous one",
 			w.key, metav1.NamespaceSystem, found.UID, w.registered().GetUid())
 	}
 	if err != nil {

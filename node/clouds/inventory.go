@@ -71,7 +71,9 @@ func (c *connection) inventory(ctx context.Context, clusterID string) (*inventor
 }
 
 // listPage lists one page of a resource.
-func (c *connection) listPage(ctx context.Context, of schema.GroupVersionResource, o metav1.ListOptions, found *inventory) (next string, err error) {
+func (c *connection) listPage(
+	ctx context.Context, of schema.GroupVersionResource, o metav1.ListOptions, found *inventory,
+) (next string, err error) {
 	switch of {
 	case clusterRoleBindings:
 		list, err := c.rbac.ClusterRoleBindings().List(ctx, o)
@@ -98,7 +100,9 @@ func (c *connection) listPage(ctx context.Context, of schema.GroupVersionResourc
 }
 
 // addPage adds the objects of a page to the inventory.
-func addPage(of schema.GroupVersionResource, list metav1.ListInterface, err error, found *inventory, item func(int) metav1.Object, n func() int) (string, error) {
+func addPage(
+	of schema.GroupVersionResource, list metav1.ListInterface, err error, found *inventory, item func(int) metav1.Object, n func() int,
+) (string, error) {
 	if err != nil {
 		return "", err
 	}

@@ -30,7 +30,9 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 		return r.fail(ctx, reason{CodeClock, fmt.Sprintf("the certificate from the signer of %s is not valid at this leader's time, %s: %v",
 			r.worker.key, r.worker.cfg.Now().UTC().Format("2006-01-02 15:04 UTC"), err)})
 	case errors.Is(err, certificate.ErrOtherAuthority):
-		return r.fail(ctx, reason{CodeRefused, err.Error() + ": if the cluster has a separate CA for clients, add it to the CA in the registered kubeconfig"})
+		return r.fail(ctx, reason{
+			CodeRefused, err.Error() + ": if the cluster has a separate CA for clients, add it to the CA in the registered kubeconfig",
+		})
 	case errors.Is(err, errNotAuthenticated), err != nil && isCheckError(err):
 		return r.fail(ctx, reason{CodeRefused, err.Error()})
 	case err != nil:

@@ -161,7 +161,9 @@ func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, k
 
 // installation returns the command that installs a key and requests certificates for these rows.
 // The caller adds the encrypted key.
-func installation(view *fsm.View, cloud *fsmpb.LogicalCloud, key certificate.Key, rows []*fsmpb.Certificate) (*fsmpb.InstallCloudKey, error) {
+func installation(
+	view *fsm.View, cloud *fsmpb.LogicalCloud, key certificate.Key, rows []*fsmpb.Certificate,
+) (*fsmpb.InstallCloudKey, error) {
 	who := certificate.Owner{
 		ClusterID: view.Meta().GetClusterId(), Project: cloud.GetProject(), Cloud: cloud.GetMetadata().GetName(),
 		Generation: cloud.GetGeneration(),

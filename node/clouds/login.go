@@ -43,7 +43,8 @@ func (w *worker) checkLogins(ctx context.Context, c *connection) error {
 		switch err := w.logIn(ctx, c, cloudOf(view, row), []byte(row.GetPem())); {
 		case errors.Is(err, errNotAuthenticated):
 			w.log.Warn("certificate no longer accepted", "certificate", keyOf(row).String(), "serial", row.GetSerial())
-			o := newObservation(row, fsmpb.CertificateObservation_KIND_REJECTED, reason{CodeRejected, "the cluster no longer accepts the certificate: requesting another one"})
+			o := newObservation(row, fsmpb.CertificateObservation_KIND_REJECTED,
+				reason{CodeRejected, "the cluster no longer accepts the certificate: requesting another one"})
 			o.Serial = row.GetSerial()
 			rejected = append(rejected, o)
 		case err != nil:

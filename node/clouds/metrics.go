@@ -25,21 +25,25 @@ type metrics struct {
 }
 
 var (
-	descCertificates  = gauge.Desc("cloud_certificates", "Certificates of logical clouds, by state, on the leader.", "state")
-	descClouds        = gauge.Desc("cloud_clouds", "Logical clouds, by state, on the leader.", "state")
-	descWaits         = gauge.Desc("cloud_waits", "Waiting certificates and objects of logical clouds, by reason, on the leader.", "code")
-	descClusterState  = gauge.Desc("kubernetes_cluster_state", "1 for the state of a registered Kubernetes cluster: ready, or why not; on the leader.", "provider", "cluster", "state")
-	descClusterExpiry = gauge.Desc("kubernetes_cluster_credential_expiry_timestamp_seconds", "Expiry of the registered certificate or token, on the leader.", "provider", "cluster")
-	descExpiry        = gauge.Desc("cloud_certificate_first_expiry_timestamp_seconds", "Earliest expiry of a current certificate.")
+	descCertificates = gauge.Desc("cloud_certificates", "Certificates of logical clouds, by state, on the leader.", "state")
+	descClouds       = gauge.Desc("cloud_clouds", "Logical clouds, by state, on the leader.", "state")
+	descWaits        = gauge.Desc("cloud_waits", "Waiting certificates and objects of logical clouds, by reason, on the leader.", "code")
+	descClusterState = gauge.Desc("kubernetes_cluster_state",
+		"1 for the state of a registered Kubernetes cluster: ready, or why not; on the leader.", "provider", "cluster", "state")
+	descClusterExpiry = gauge.Desc("kubernetes_cluster_credential_expiry_timestamp_seconds",
+		"Expiry of the registered certificate or token, on the leader.", "provider", "cluster")
+	descExpiry = gauge.Desc("cloud_certificate_first_expiry_timestamp_seconds", "Earliest expiry of a current certificate.")
 )
 
 func newMetrics(registry prometheus.Registerer, _ *Controller) (*metrics, error) {
 	m := &metrics{
 		up: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Namespace: "keysteward", Name: "kubernetes_cluster_up", Help: "1 while the leader can use the registered Kubernetes cluster, 0 while it is unreachable.",
+			Namespace: "keysteward", Name: "kubernetes_cluster_up",
+			Help: "1 while the leader can use the registered Kubernetes cluster, 0 while it is unreachable.",
 		}, []string{"provider", "cluster"}),
 		issued: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Namespace: "keysteward", Name: "cloud_certificate_issue_duration_seconds", Help: "Time to issue and store a certificate, from its request or the start of its renewal.",
+			Namespace: "keysteward", Name: "cloud_certificate_issue_duration_seconds",
+			Help:    "Time to issue and store a certificate, from its request or the start of its renewal.",
 			Buckets: prometheus.ExponentialBuckets(0.02, 2.5, 12),
 		}),
 		foreign: prometheus.NewCounter(prometheus.CounterOpts{
@@ -49,7 +53,8 @@ func newMetrics(registry prometheus.Registerer, _ *Controller) (*metrics, error)
 			Namespace: "keysteward", Name: "cloud_sweeps_total", Help: "Drift checks of Kubernetes clusters, by result.",
 		}, []string{"result"}),
 		driftObjects: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "keysteward", Name: "cloud_swept_total", Help: "Objects that drift checks deleted as unused, reapplied as missing or changed, or skipped as created by a newer cluster state.",
+			Namespace: "keysteward", Name: "cloud_swept_total",
+			Help: "Objects that drift checks deleted as unused, reapplied as missing or changed, or skipped as created by a newer cluster state.",
 		}, []string{"what"}),
 	}
 	var errs []error

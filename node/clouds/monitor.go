@@ -71,11 +71,14 @@ func (r *csrTask) submitForMonitor(ctx context.Context) error {
 
 // createApproved creates a CSR for monitor to report, and approves the API server's response. An
 // existing CSR is never approved, because its copy in a ResourceBundleState proves nothing.
-func (c *connection) createApproved(ctx context.Context, wanted certificate.Wanted, now time.Time) (*certificates.CertificateSigningRequest, error) {
+func (c *connection) createApproved(
+	ctx context.Context, wanted certificate.Wanted, now time.Time,
+) (*certificates.CertificateSigningRequest, error) {
 	csr := certificate.Object(wanted)
 	switch err := c.monitor.Track(ctx, csr); {
 	case apierrors.IsNotFound(err):
-		return nil, reasonErrorf(CodeMonitorSilent, "the cluster has no %s.%s: install EMCO's monitor, or register it with --csr-status watch", monitor.Resource, monitor.Group)
+		return nil, reasonErrorf(CodeMonitorSilent, "the cluster has no %s.%s: install EMCO's monitor, or register it with --csr-status watch",
+			monitor.Resource, monitor.Group)
 	case err != nil:
 		return nil, fmt.Errorf("create ResourceBundleState of CSR %s: %w", wanted.Name, err)
 	}
@@ -86,7 +89,8 @@ func (c *connection) createApproved(ctx context.Context, wanted certificate.Want
 	if err := certificate.Approve(wanted, got); err != nil {
 		return nil, err
 	}
-	return c.requests.UpdateApproval(ctx, got.Name, certificate.Approval(got, now), metav1.UpdateOptions{FieldManager: certificate.FieldManager})
+	return c.requests.UpdateApproval(ctx, got.Name, certificate.Approval(got, now),
+		metav1.UpdateOptions{FieldManager: certificate.FieldManager})
 }
 
 // noteSilence reports a missing certificate, and finally gives up the CSR: it may have been deleted,

@@ -88,7 +88,9 @@ func testForgedCertificate(t *testing.T, s emco) {
 func testDeniedEntry(t *testing.T, s emco) {
 	t.Helper()
 	s.monitor.SetEdit(s.id(), func(own entry) []entry {
-		own.Status.Certificate, own.Status.Conditions = nil, []certificates.CertificateSigningRequestCondition{{Type: certificates.CertificateDenied, Message: "policy"}}
+		own.Status.Certificate, own.Status.Conditions = nil, []certificates.CertificateSigningRequestCondition{
+			{Type: certificates.CertificateDenied, Message: "policy"},
+		}
 		return []entry{own}
 	})
 	s.lead()

@@ -133,7 +133,12 @@ func (c *connection) mayForce(ctx context.Context, name, id string, conflict err
 	case err != nil:
 		return err
 	case found.Annotations[annotationCreatedBy] != id:
-		return &reasonError{reason{CodeLabelTaken, "namespace " + name + " was not created by this cluster, and another party manages a label that the logical cloud sets differently: " + explain(conflict).detail}, conflict}
+		return &reasonError{
+			reason{
+				CodeLabelTaken, "namespace " + name + " was not created by this cluster, and another party manages a label that the logical cloud " +
+					"sets differently: " + explain(conflict).detail,
+			}, conflict,
+		}
 	}
 	return nil
 }

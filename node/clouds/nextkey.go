@@ -38,7 +38,9 @@ func (s *Secrets) NextKey(project, name string, action fsmpb.ActOnCloud_Action) 
 	return command
 }
 
-func generateKey(view *fsm.View, ring *seal.Keyring, algorithm certificate.Algorithm, cloud *fsmpb.LogicalCloud, rows []*fsmpb.Certificate) (*fsmpb.InstallCloudKey, error) {
+func generateKey(
+	view *fsm.View, ring *seal.Keyring, algorithm certificate.Algorithm, cloud *fsmpb.LogicalCloud, rows []*fsmpb.Certificate,
+) (*fsmpb.InstallCloudKey, error) {
 	key, err := certificate.GenerateKey(algorithm)
 	if err != nil {
 		return nil, err

@@ -37,7 +37,8 @@ func testOtherCluster(t *testing.T, s *scene) {
 func testLabelTaken(t *testing.T, s *scene) {
 	t.Helper()
 	spaces := s.admin(0).CoreV1().Namespaces()
-	_, err := spaces.Create(t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c"), Labels: map[string]string{"env": "prod"}}}, metav1.CreateOptions{})
+	_, err := spaces.Create(t.Context(),
+		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c"), Labels: map[string]string{"env": "prod"}}}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	s.lead()
 	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) { c.Labels = map[string]string{"env": "dev"} })

@@ -36,7 +36,9 @@ func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, withTokens 
 	var bindings []policyObject
 	bind := func(id objectID, kind, role string, subjects []rbac.Subject) {
 		if len(subjects) > 0 {
-			bindings = append(bindings, policyObject{objectID: id, owner: who, subjects: subjects, role: rbac.RoleRef{APIGroup: rbac.GroupName, Kind: kind, Name: role}})
+			bindings = append(bindings, policyObject{
+				objectID: id, owner: who, subjects: subjects, role: rbac.RoleRef{APIGroup: rbac.GroupName, Kind: kind, Name: role},
+			})
 		}
 	}
 	for _, p := range cloud.GetPlan().GetPermissions() {

@@ -159,5 +159,6 @@ func (p *policyObject) matches(found metav1.Object) bool {
 
 func (p *policyObject) matchesRule(have []rbac.PolicyRule) bool {
 	return len(have) == 1 && slices.Equal(have[0].APIGroups, p.rule.APIGroups) && slices.Equal(have[0].Resources, p.rule.Resources) &&
-		slices.Equal(have[0].Verbs, p.rule.Verbs) && slices.Equal(have[0].ResourceNames, p.rule.ResourceNames) && len(have[0].NonResourceURLs) == 0
+		slices.Equal(have[0].Verbs, p.rule.Verbs) && slices.Equal(have[0].ResourceNames, p.rule.ResourceNames) &&
+		len(have[0].NonResourceURLs) == 0
 }

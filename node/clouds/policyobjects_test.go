@@ -62,14 +62,20 @@ func TestChangedObjectsDoNotMatch(t *testing.T) {
 	more := role.rule
 	more.Verbs = []string{"get", "delete"}
 	for name, is := range map[string]bool{
-		"labels":        role.matches(&rbac.Role{Rules: []rbac.PolicyRule{role.rule}}),
-		"hard":          quota.matches(&core.ResourceQuota{ObjectMeta: meta}),
-		"verbs":         role.matches(&rbac.Role{ObjectMeta: meta, Rules: []rbac.PolicyRule{more}}),
-		"another rule":  role.matches(&rbac.Role{ObjectMeta: meta, Rules: []rbac.PolicyRule{role.rule, more}}),
-		"other subject": binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: "x"}}, RoleRef: ref}),
-		"group":         binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{{Kind: rbac.GroupKind, APIGroup: rbac.GroupName, Name: user.Name}}, RoleRef: ref}),
-		"other role":    binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{user}, RoleRef: rbac.RoleRef{APIGroup: ref.APIGroup, Kind: "ClusterRole", Name: ref.Name}}),
-		"other kind":    binding.matches(&core.Pod{ObjectMeta: meta}),
+		"labels":       role.matches(&rbac.Role{Rules: []rbac.PolicyRule{role.rule}}),
+		"hard":         quota.matches(&core.ResourceQuota{ObjectMeta: meta}),
+		"verbs":        role.matches(&rbac.Role{ObjectMeta: meta, Rules: []rbac.PolicyRule{more}}),
+		"another rule": role.matches(&rbac.Role{ObjectMeta: meta, Rules: []rbac.PolicyRule{role.rule, more}}),
+		"other subject": binding.matches(&rbac.RoleBinding{
+			ObjectMeta: meta, Subjects: []rbac.Subject{{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: "x"}}, RoleRef: ref,
+		}),
+		"group": binding.matches(&rbac.RoleBinding{
+			ObjectMeta: meta, Subjects: []rbac.Subject{{Kind: rbac.GroupKind, APIGroup: rbac.GroupName, Name: user.Name}}, RoleRef: ref,
+		}),
+		"other role": binding.matches(&rbac.RoleBinding{
+			ObjectMeta: meta, Subjects: []rbac.Subject{user}, RoleRef: rbac.RoleRef{APIGroup: ref.APIGroup, Kind: "ClusterRole", Name: ref.Name},
+		}),
+		"other kind": binding.matches(&core.Pod{ObjectMeta: meta}),
 	} {
 		require.False(t, is, name)
 	}
@@ -78,7 +84,9 @@ func TestChangedObjectsDoNotMatch(t *testing.T) {
 func TestPauseAfter(t *testing.T) {
 	t.Parallel()
 	c := &Config{RetryMin: 500 * time.Millisecond, RetryMax: time.Minute}
-	for failures, most := range map[int]time.Duration{1: 500 * time.Millisecond, 2: time.Second, 7: 32 * time.Second, 8: time.Minute, 1000: time.Minute} {
+	for failures, most := range map[int]time.Duration{
+		1: 500 * time.Millisecond, 2: time.Second, 7: 32 * time.Second, 8: time.Minute, 1000: time.Minute,
+	} {
 		for range 20 {
 			pause := c.pauseAfter(failures)
 			require.GreaterOrEqual(t, pause, most/2, failures)

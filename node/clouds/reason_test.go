@@ -27,25 +27,31 @@ func TestExplain(t *testing.T) {
 	terminatingStatus := apierrors.NewForbidden(pods, "p", errors.New("the namespace is being terminated"))
 	terminatingStatus.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: core.NamespaceTerminatingCause}}
 	refused := &net.OpError{
-		Op: "dial", Net: "tcp", Source: &net.TCPAddr{IP: net.IPv4(10, 0, 0, 9), Port: 1234}, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED),
+		Op: "dial", Net: "tcp", Source: &net.TCPAddr{IP: net.IPv4(10, 0, 0, 9), Port: 1234},
+		Err: os.NewSyscallError("connect", syscall.ECONNREFUSED),
 	}
 	for name, c := range map[string]struct {
 		err          error
 		code, detail string
 		away         bool
 	}{
-		"nothing":        {nil, "", "", false},
-		"ours":           {fmt.Errorf("x: %w", reasonErrorf(CodeClock, "late by %d", 3)), CodeClock, "late by 3", false},
-		"sealed":         {fmt.Errorf("open: %w", node.ErrSealed), CodeSealed, "open", false},
-		"401":            {apierrors.NewUnauthorized("no"), CodeUnauthorized, "(401)", true},
-		"403":            {apierrors.NewForbidden(pods, "p", errors.New(`User "u" cannot create resource "pods"`)), CodeForbidden, `cannot create resource "pods"`, false},
-		"terminating":    {terminatingStatus, CodeNamespaceTerminating, "being terminated", false},
-		"invalid":        {apierrors.NewBadRequest("no such field"), CodeApplyFailed, "no such field", false},
-		"503":            {apierrors.NewServiceUnavailable("etcd"), CodeUnreachable, "503", true},
-		"429":            {apierrors.NewTooManyRequestsError("slow down"), CodeUnreachable, "429", true},
-		"refused":        {&url.Error{Op: "Post", URL: "https://10.0.0.1:6443/x", Err: refused}, CodeUnreachable, "connection refused", true},
-		"broke":          {errors.New("EOF"), CodeUnreachable, "connection lost", true},
-		"authority":      {&url.Error{Err: &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}}, CodeAuthority, "CA of the kubeconfig", true},
+		"nothing": {nil, "", "", false},
+		"ours":    {fmt.Errorf("x: %w", reasonErrorf(CodeClock, "late by %d", 3)), CodeClock, "late by 3", false},
+		"sealed":  {fmt.Errorf("open: %w", node.ErrSealed), CodeSealed, "open", false},
+		"401":     {apierrors.NewUnauthorized("no"), CodeUnauthorized, "(401)", true},
+		"403": {
+			apierrors.NewForbidden(pods, "p", errors.New(`User "u" cannot create resource "pods"`)), CodeForbidden, `cannot create resource "pods"`,
+			false,
+		},
+		"terminating": {terminatingStatus, CodeNamespaceTerminating, "being terminated", false},
+		"invalid":     {apierrors.NewBadRequest("no such field"), CodeApplyFailed, "no such field", false},
+		"503":         {apierrors.NewServiceUnavailable("etcd"), CodeUnreachable, "503", true},
+		"429":         {apierrors.NewTooManyRequestsError("slow down"), CodeUnreachable, "429", true},
+		"refused":     {&url.Error{Op: "Post", URL: "https://10.0.0.1:6443/x", Err: refused}, CodeUnreachable, "connection refused", true},
+		"broke":       {errors.New("EOF"), CodeUnreachable, "connection lost", true},
+		"authority": {
+			&url.Error{Err: &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}}, CodeAuthority, "CA of the kubeconfig", true,
+		},
 		"expired server": {x509.CertificateInvalidError{Cert: &x509.Certificate{}, Reason: x509.Expired}, CodeAuthority, "expired", true},
 	} {
 		t.Run(name, func(t *testing.T) {

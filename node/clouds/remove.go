@@ -83,7 +83,9 @@ func (t *task) removeAll(ctx context.Context, c *connection, upTo uint64) error 
 	if !ok {
 		return nil
 	}
-	list, err := c.listRequests(ctx, metav1.ListOptions{LabelSelector: c.selector + "," + certificate.LabelCloud + "=" + owner(view, row).CloudID()})
+	list, err := c.listRequests(ctx, metav1.ListOptions{
+		LabelSelector: c.selector + "," + certificate.LabelCloud + "=" + owner(view, row).CloudID(),
+	})
 	if err != nil {
 		return fmt.Errorf("list CSRs: %w", err)
 	}

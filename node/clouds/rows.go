@@ -65,7 +65,8 @@ func wantsCertificate(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now tim
 }
 
 func isRefused(row *fsmpb.Certificate) bool {
-	return row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
+	return row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED ||
+		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
 // wantsObjects reports whether the plan is not applied yet.

@@ -77,7 +77,8 @@ func testRsyncFailedDeletion(t *testing.T, s emco) {
 	t.Helper()
 	s.lead()
 	user := s.up()
-	require.NoError(t, s.admin(0).RbacV1().RoleBindings(s.namespace("c")).DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
+	require.NoError(t, s.admin(0).RbacV1().RoleBindings(s.namespace("c")).DeleteCollection(t.Context(), metav1.DeleteOptions{},
+		metav1.ListOptions{}))
 	s.awaitLockedOut(user)
 	s.update()
 	s.requireMay(user, "c", s.namespace("c"))

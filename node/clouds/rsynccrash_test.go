@@ -32,7 +32,9 @@ func (x *trap) atRsyncSteps(in *fsmtest.Session, after bool) func(*Config) {
 	} else {
 		x.before(in)
 	}
-	intercept := func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, send grpc.UnaryInvoker, o ...grpc.CallOption) error {
+	intercept := func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, send grpc.UnaryInvoker,
+		o ...grpc.CallOption,
+	) error {
 		if txn, _ := request.(*etcd.TxnRequest); ctx.Err() != nil || len(txn.GetCompare()) == 0 && !strings.HasPrefix(method, "/installapp/") {
 			return send(ctx, method, request, reply, conn, o...)
 		}
@@ -59,7 +61,8 @@ func rsyncFaults(kind fault) func(*testing.T, emco) {
 		for step, more := 1, true; more; step++ {
 			more = false
 			for _, action := range []fsmpb.ActOnCloud_Action{
-				fsmpb.ActOnCloud_ACTION_INSTANTIATE, fsmpb.ActOnCloud_ACTION_UPDATE, fsmpb.ActOnCloud_ACTION_ROTATE_KEY, fsmpb.ActOnCloud_ACTION_TERMINATE,
+				fsmpb.ActOnCloud_ACTION_INSTANTIATE, fsmpb.ActOnCloud_ACTION_UPDATE, fsmpb.ActOnCloud_ACTION_ROTATE_KEY,
+				fsmpb.ActOnCloud_ACTION_TERMINATE,
 			} {
 				s.change(func(c *fsmpb.LogicalCloud) { c.ExpirationSeconds += 600 }) // so that an update renews
 				s.act("c", action)

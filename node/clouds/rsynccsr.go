@@ -21,7 +21,8 @@ type rsyncRequest struct {
 // certify takes one step toward a certificate.
 func (p *rsyncPass) certify(ctx context.Context, t *task) {
 	row := p.worker.rowIn(p.view, t.key.rowKey)
-	requested := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
+	requested := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED ||
+		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
 	c := p.newContext(row, "CSR "+row.GetRequestName())
 	p.wanted[c.ID] = requested
 	var err error

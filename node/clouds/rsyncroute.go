@@ -142,7 +142,8 @@ func (w rsyncRoute) check(ctx context.Context, r *Report) error {
 	}
 	client.Close()
 	r.Version = rsyncVersion
-	r.Notes = append(r.Notes, "only rsync and etcd were tested; EMCO must know the cluster as "+w.key.String()+", and its monitor must run there")
+	r.Notes = append(r.Notes, "only rsync and etcd were tested; EMCO must know the cluster as "+w.key.String()+
+		", and its monitor must run there")
 	if h := w.registered().GetHealth(); h.GetCode() == CodeUnreachable {
 		return reasonErrorf(h.GetCode(), "%s", h.GetDetail())
 	}

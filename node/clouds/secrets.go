@@ -31,7 +31,9 @@ func NewSecrets(v seal.Opener, n seal.Proposer) *Secrets { return &Secrets{seale
 // PutCluster proposes to create or replace a Kubernetes cluster with this canonical kubeconfig,
 // which it encrypts into put.Object, and returns the object as stored. Errors wrap [node.ErrSealed]
 // on a sealed node; otherwise they are those of the proposal.
-func (s *Secrets) PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error) {
+func (s *Secrets) PutCluster(
+	ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string,
+) (*fsmpb.Object, error) {
 	cluster := put.GetObject().GetCluster()
 	id := seal.KubeconfigID(cluster.GetProvider(), cluster.GetMetadata().GetName())
 	return s.put(ctx, seal.KindKubeconfig, id, kubeconfig, func(sealed []byte) *fsmpb.Command {
@@ -41,7 +43,9 @@ func (s *Secrets) PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconf
 }
 
 // PutProvider is PutCluster for a provider and the JSON of its rsync.Config.
-func (s *Secrets) PutProvider(ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error) {
+func (s *Secrets) PutProvider(
+	ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
+) (*fsmpb.Object, error) {
 	provider := put.GetObject().GetProvider()
 	return s.put(ctx, seal.KindRsync, provider.GetMetadata().GetName(), config, func(sealed []byte) *fsmpb.Command {
 		provider.Rsync.Sealed = sealed
@@ -49,7 +53,9 @@ func (s *Secrets) PutProvider(ctx context.Context, put *fsmpb.PutObject, config 
 	})
 }
 
-func (s *Secrets) put(ctx context.Context, kind, id string, secret []byte, command func(sealed []byte) *fsmpb.Command) (*fsmpb.Object, error) {
+func (s *Secrets) put(
+	ctx context.Context, kind, id string, secret []byte, command func(sealed []byte) *fsmpb.Command,
+) (*fsmpb.Object, error) {
 	value, err := seal.ProposeSealed(ctx, s.sealer, s.node, func(ring *seal.Keyring) (*fsmpb.Command, error) {
 		sealed, err := ring.Seal(kind, id, secret)
 		if err != nil {

@@ -28,7 +28,8 @@ func (s *scene) approved(but string) *certificates.CertificateSigningRequest {
 	s.t.Helper()
 	var found *certificates.CertificateSigningRequest
 	s.eventually(func() bool {
-		list, err := s.admin(0).CertificatesV1().CertificateSigningRequests().List(s.t.Context(), metav1.ListOptions{LabelSelector: ownedBy(s.id())})
+		list, err := s.admin(0).CertificatesV1().CertificateSigningRequests().List(s.t.Context(),
+			metav1.ListOptions{LabelSelector: ownedBy(s.id())})
 		require.NoError(s.t, err)
 		for i := range list.Items {
 			if list.Items[i].Name != but && len(list.Items[i].Status.Conditions) > 0 && len(list.Items[i].Status.Certificate) == 0 {
@@ -184,8 +185,16 @@ func testWrongCertificates(t *testing.T, s *scene) {
 		{"another key", CodeRefused, "another key", func(*x509.Certificate) crypto.PublicKey { return newECDSA(t).Public() }},
 		{"another name", CodeRefused, "another name", func(c *x509.Certificate) crypto.PublicKey { c.Subject.CommonName = "admin"; return nil }},
 		{"expired", CodeClock, "expired", func(c *x509.Certificate) crypto.PublicKey { c.NotAfter = time.Now().Add(-time.Minute); return nil }},
-		{"not yet valid", CodeClock, "not valid yet", func(c *x509.Certificate) crypto.PublicKey { c.NotBefore = time.Now().Add(30 * time.Minute); return nil }},
-		{"authority that the API server does not know", CodeRefused, "does not authenticate", func(*x509.Certificate) crypto.PublicKey { return nil }},
+		{
+			"not yet valid", CodeClock, "not valid yet", func(c *x509.Certificate) crypto.PublicKey {
+				c.NotBefore = time.Now().Add(30 * time.Minute)
+				return nil
+			},
+		},
+		{
+			"authority that the API server does not know", CodeRefused, "does not authenticate",
+			func(*x509.Certificate) crypto.PublicKey { return nil },
+		},
 	} {
 		r := s.approved(last)
 		s.issue(r, unfit.change)

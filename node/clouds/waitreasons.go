@@ -74,7 +74,9 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 
 // appendOutdatedLocked clears the reasons of rows that no longer wait: a reason can reach the log after
 // the result that ended the wait. seen has all other rows, unless the list is full.
-func (w *worker) appendOutdatedLocked(list []*fsmpb.CertificateObservation, view *fsm.View, seen map[rowKey]bool) []*fsmpb.CertificateObservation {
+func (w *worker) appendOutdatedLocked(
+	list []*fsmpb.CertificateObservation, view *fsm.View, seen map[rowKey]bool,
+) []*fsmpb.CertificateObservation {
 	for key := range w.waited {
 		switch row := w.rowIn(view, key); {
 		case len(list) == maxObservations:
@@ -106,7 +108,9 @@ func (w *worker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.Certific
 }
 
 // waitReasonLocked returns why a row waits, and whether that can be reported already.
-func (w *worker) waitReasonLocked(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now time.Time) (kind fsmpb.CertificateObservation_Kind, why reason, settled bool) {
+func (w *worker) waitReasonLocked(
+	row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now time.Time,
+) (kind fsmpb.CertificateObservation_Kind, why reason, settled bool) {
 	kind = fsmpb.CertificateObservation_KIND_WAITING
 	why, began := w.tasksOf(row, now)
 	if w.link.unreachable.code != "" {

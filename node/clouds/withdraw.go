@@ -82,7 +82,9 @@ func (t *task) deleteObsoleteQuotas(ctx context.Context, c *connection, list []p
 
 // deleteObsolete deletes objects of the cloud, of this or earlier generations, that are not in the
 // plan. It adds the others to kept.
-func (t *task) deleteObsolete(ctx context.Context, c *connection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool) error {
+func (t *task) deleteObsolete(
+	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool,
+) error {
 	wanted := make(map[objectID]bool)
 	for _, p := range plan {
 		wanted[p.objectID] = true
@@ -97,7 +99,9 @@ func (t *task) deleteObsolete(ctx context.Context, c *connection, kinds []schema
 }
 
 // eachObject visits the objects of these kinds with the cloud's label, and continues after errors.
-func (t *task) eachObject(ctx context.Context, c *connection, kinds []schema.GroupVersionResource, do func(objectID, *metav1.PartialObjectMetadata, uint64) error) error {
+func (t *task) eachObject(
+	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, do func(objectID, *metav1.PartialObjectMetadata, uint64) error,
+) error {
 	view, row, _, ok := t.current()
 	if !ok {
 		return nil

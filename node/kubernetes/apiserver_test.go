@@ -48,7 +48,8 @@ func TestReview(t *testing.T) {
 		"of a pod that was deleted": gone,
 		"for the API server":        k.PodToken("staging", "web-0", uid),
 		"for another audience":      k.PodToken("staging", "web-0", uid, "vault"),
-		"expired":                   k.Sign(good, func(c map[string]any) { c["exp"] = time.Now().Add(-2 * time.Minute).Unix() }), // Kubernetes tolerates one minute
+		// Kubernetes tolerates one minute.
+		"expired":                   k.Sign(good, func(c map[string]any) { c["exp"] = time.Now().Add(-2 * time.Minute).Unix() }),
 		"of another issuer":         k.Sign(good, func(c map[string]any) { c["iss"] = "https://elsewhere" }),
 		"of a pod with another UID": k.Sign(good, func(c map[string]any) { podClaims(t, c)["uid"] = "other" }),
 		"of another pod":            k.Sign(good, func(c map[string]any) { podClaims(t, c)["name"] = "web-1" }),

@@ -46,7 +46,8 @@ func fromFile(name string, files *reload.Files) (*rest.Config, error) {
 		return nil, fmt.Errorf("tokenFile: cannot read this file: %w", unreadable.Err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s is missing, invalid or unreadable: check it with kubectl --kubeconfig FILE version", cmp.Or(mentionedField.FindString(err.Error()), "current-context"))
+		return nil, fmt.Errorf("%s is missing, invalid or unreadable: check it with kubectl --kubeconfig FILE version",
+			cmp.Or(mentionedField.FindString(err.Error()), "current-context"))
 	}
 	files.Add(config.CAFile, config.CertFile, config.KeyFile, config.BearerTokenFile)
 	embedMarked(&config.CAFile, &config.CAData)

@@ -22,9 +22,13 @@ func (a responses) RoundTrip(r *http.Request) (*http.Response, error) { return a
 // FuzzReview: whatever is returned for a review, either the complete pod is known or the token is
 // rejected, and errors do not contain the token.
 func FuzzReview(f *testing.F) {
-	good := `{"kind":"TokenReview","apiVersion":"authentication.k8s.io/v1","status":{"authenticated":true,"audiences":["keysteward"],"user":{"username":"system:serviceaccount:ns:sa",` +
+	good := `{"kind":"TokenReview","apiVersion":"authentication.k8s.io/v1","status":{"authenticated":true,` +
+		`"audiences":["keysteward"],"user":{"username":"system:serviceaccount:ns:sa",` +
 		`"extra":{"authentication.kubernetes.io/pod-name":["p"],"authentication.kubernetes.io/pod-uid":["u"]}}}}`
-	for _, seed := range []string{"", "null", "{}", "[]", good, good[:len(good)/2], `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Forbidden","code":403}`} {
+	for _, seed := range []string{
+		"", "null", "{}", "[]", good, good[:len(good)/2],
+		`{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Forbidden","code":403}`,
+	} {
 		f.Add([]byte(seed), 201)
 		f.Add([]byte(seed), 403)
 	}
@@ -32,11 +36,14 @@ func FuzzReview(f *testing.F) {
 		if status < 200 || status > 599 || status == http.StatusTooManyRequests || status >= 500 {
 			return // client-go retries them
 		}
-		r, err := NewReviewer(&rest.Config{Host: "http://kubernetes.example", QPS: -1, Transport: responses(func(r *http.Request) (*http.Response, error) {
-			return &http.Response{
-				StatusCode: status, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(body)), Request: r,
-			}, nil
-		})}, audience, slog.New(slog.DiscardHandler))
+		r, err := NewReviewer(&rest.Config{
+			Host: "http://kubernetes.example", QPS: -1,
+			Transport: responses(func(r *http.Request) (*http.Response, error) {
+				return &http.Response{
+					StatusCode: status, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(body)), Request: r,
+				}, nil
+			}),
+		}, audience, slog.New(slog.DiscardHandler))
 		require.NoError(t, err)
 		pod, err := r.Review(t.Context(), "eyJ.the-token.x")
 		if err != nil {

@@ -108,7 +108,8 @@ func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
 		CurrentTime: failpoint.Now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	if err != nil {
-		return fmt.Errorf("%w: certificate of %s, issued by %s, is not valid for the members' certificate authorities: %w", ErrNotMember, leaf.Subject, leaf.Issuer, err)
+		return fmt.Errorf("%w: certificate of %s, issued by %s, is not valid for the members' certificate authorities: %w",
+			ErrNotMember, leaf.Subject, leaf.Issuer, err)
 	}
 	addresses := g.addresses()
 	if !slices.ContainsFunc(addresses, func(a string) bool { return validFor(leaf, a) == nil }) && !g.isAllowedHost(leaf) {
@@ -179,7 +180,8 @@ func (g *memberAuth) logRejected(remote net.Addr, err error) {
 		why = "certificate"
 	}
 	g.count.WithLabelValues(why).Inc()
-	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ECONNRESET) {
+	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded) ||
+		errors.Is(err, syscall.ECONNRESET) {
 		g.Logger.Debug("member connection failed", "from", remote, "reason", err)
 		return
 	}

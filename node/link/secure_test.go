@@ -87,7 +87,8 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 	member := []string{"n1.example"}
 	with := func(pair tls.Certificate) *tls.Config {
 		return &tls.Config{
-			Certificates: []tls.Certificate{pair}, RootCAs: ca.Pool(), ServerName: "127.0.0.1", NextProtos: []string{alpnPeer}, MinVersion: tls.VersionTLS12,
+			Certificates: []tls.Certificate{pair}, RootCAs: ca.Pool(), ServerName: "127.0.0.1", NextProtos: []string{alpnPeer},
+			MinVersion: tls.VersionTLS12,
 		}
 	}
 	good := with(ca.Pair(t, member))
@@ -100,18 +101,22 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 		config *tls.Config
 		says   string
 	}{
-		"certificate of the API's CA": {with(apiCA.Pair(t, member, pkitest.Named("n1"))), "issued by CN=API CA, is not valid for the members' certificate authorities"},
-		"authority of the same name":  {with(intermediate.Pair(t, member)), "is not valid for the members' certificate authorities"},
-		"host of no member":           {with(ca.Pair(t, []string{"n9.example"})), "is for n9.example, members are at n1.example:8300, 127.0.0.1:8300"},
-		"no host":                     {with(ca.Pair(t, nil)), "is for no host"},
-		"expired":                     {with(ca.Pair(t, member, pkitest.Expired)), "expired"},
-		"not valid yet":               {with(ca.Pair(t, member, pkitest.Early)), "not yet valid"},
-		"for servers only":            {with(ca.Pair(t, member, pkitest.Uses(x509.ExtKeyUsageServerAuth))), "incompatible key usage"},
-		"TLS 1.2":                     {old, "unsupported versions"},
-		"no certificate":              {none, "didn't provide a certificate"},
-		"no protocol":                 {silent, "none of the member protocols"},
-		"a protocol of the API":       {foreign, "unsupported application protocols"},
-		"hello of another protocol":   {raftAsPeer, ""},
+		"certificate of the API's CA": {
+			with(apiCA.Pair(t, member, pkitest.Named("n1"))), "issued by CN=API CA, is not valid for the members' certificate authorities",
+		},
+		"authority of the same name": {with(intermediate.Pair(t, member)), "is not valid for the members' certificate authorities"},
+		"host of no member": {
+			with(ca.Pair(t, []string{"n9.example"})), "is for n9.example, members are at n1.example:8300, 127.0.0.1:8300",
+		},
+		"no host":                   {with(ca.Pair(t, nil)), "is for no host"},
+		"expired":                   {with(ca.Pair(t, member, pkitest.Expired)), "expired"},
+		"not valid yet":             {with(ca.Pair(t, member, pkitest.Early)), "not yet valid"},
+		"for servers only":          {with(ca.Pair(t, member, pkitest.Uses(x509.ExtKeyUsageServerAuth))), "incompatible key usage"},
+		"TLS 1.2":                   {old, "unsupported versions"},
+		"no certificate":            {none, "didn't provide a certificate"},
+		"no protocol":               {silent, "none of the member protocols"},
+		"a protocol of the API":     {foreign, "unsupported application protocols"},
+		"hello of another protocol": {raftAsPeer, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -232,7 +237,8 @@ func TestRejectedConnectionsAreLoggedRarely(t *testing.T) {
 
 func TestListenTLSBeyondLoopback(t *testing.T) {
 	t.Parallel()
-	k, err := ListenTLS(t.Context(), "0.0.0.0:0", "n1.example:8300", Security{Certificates: certified(t, pkitest.NewAuthority(t, "Raft CA"), []string{"n1.example"})})
+	k, err := ListenTLS(t.Context(), "0.0.0.0:0", "n1.example:8300",
+		Security{Certificates: certified(t, pkitest.NewAuthority(t, "Raft CA"), []string{"n1.example"})})
 	require.NoError(t, err)
 	require.Equal(t, "n1.example:8300", k.Advertised())
 	_, err = k.Dial(t.Context(), "nonsense")

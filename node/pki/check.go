@@ -117,9 +117,11 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 func within(c *x509.Certificate, path string, now time.Time) (code, detail string) {
 	switch {
 	case now.Before(c.NotBefore):
-		return codeEarly, fmt.Sprintf("%s (%s) is not valid before %s, this machine's clock says %s: check the clock", path, c.Subject, stamp(c.NotBefore), stamp(now))
+		return codeEarly, fmt.Sprintf("%s (%s) is not valid before %s, this machine's clock says %s: check the clock",
+			path, c.Subject, stamp(c.NotBefore), stamp(now))
 	case now.After(c.NotAfter):
-		return codeExpired, fmt.Sprintf("%s (%s) expired at %s, this machine's clock says %s. Renew it: docs/runbook.md#a-certificate-has-expired", path, c.Subject, stamp(c.NotAfter), stamp(now))
+		return codeExpired, fmt.Sprintf("%s (%s) expired at %s, this machine's clock says %s. Renew it: "+
+			"docs/runbook.md#a-certificate-has-expired", path, c.Subject, stamp(c.NotAfter), stamp(now))
 	}
 	return codeFine, ""
 }

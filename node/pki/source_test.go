@@ -115,10 +115,17 @@ func TestOpenRefuses(t *testing.T) {
 			_, key := b.authority.Issue(b, hosts)
 			pkitest.Replace(b, b.files.Key, key)
 		}, "private key does not match"},
-		"other authority":  {func(b *bench) { stranger.Write(b, b.dir, hosts); pkitest.Replace(b, b.files.CA, b.authority.PEM()) }, "(issued by CN=API CA) is not from a certificate authority in"},
+		"other authority": {
+			func(b *bench) { stranger.Write(b, b.dir, hosts); pkitest.Replace(b, b.files.CA, b.authority.PEM()) },
+			"(issued by CN=API CA) is not from a certificate authority in",
+		},
 		"for another host": {func(b *bench) { b.authority.Write(b, b.dir, []string{"n2.example"}) }, "is not valid for n1.example"},
-		"for servers only": {func(b *bench) { b.authority.Write(b, b.dir, hosts, pkitest.Uses(x509.ExtKeyUsageServerAuth)) }, "is not a client certificate"},
-		"for clients only": {func(b *bench) { b.authority.Write(b, b.dir, hosts, pkitest.Uses(x509.ExtKeyUsageClientAuth)) }, "is not a server certificate"},
+		"for servers only": {
+			func(b *bench) { b.authority.Write(b, b.dir, hosts, pkitest.Uses(x509.ExtKeyUsageServerAuth)) }, "is not a client certificate",
+		},
+		"for clients only": {
+			func(b *bench) { b.authority.Write(b, b.dir, hosts, pkitest.Uses(x509.ExtKeyUsageClientAuth)) }, "is not a server certificate",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -53,21 +53,25 @@ func TestDamageIsFound(t *testing.T) {
 		damage func(*testing.T, string)
 		say    string
 	}{
-		"bits of an entry in the tables":                {inAll("entry-50-3 entry-50-3", "entry-50-3 entry-51-3"), ""},
-		"bits of an entry in the write-ahead log":       {inAll("entry-100-4 entry-100-4", "entry-100-4 entry-101-4"), ""},
-		"bits of the newest entry":                      {inAll("entry-120-4 entry-120-4", "entry-120-4 entry-121-4"), "entry 120 of term 4 was written"},
-		"name of the term":                              {inAll(KeyCurrentTerm, "CurrentTerN"), ""},
-		"write-ahead log cut":                           {each("*.log", half), ""},
-		"write-ahead log empty":                         {each("*.log", func([]byte) []byte { return nil }), "was written"},
-		"write-ahead log gone":                          {gone("*.log"), "was written"},
-		"tables cut":                                    {each("*.sst", half), ""},
-		"tables gone":                                   {gone("*.sst"), ""},
-		"MANIFEST gone":                                 {gone("MANIFEST-*"), ""},
-		"marker of the MANIFEST gone":                   {gone("marker.manifest.*"), ""},
-		"marker of the format gone":                     {gone("marker.format-version.*"), ""},
-		"mark gone":                                     {gone(markFile), "MARK is missing"},
-		"mark damaged":                                  {each(markFile, func(b []byte) []byte { b[20] ^= 1; return b }), "MARK does not match"},
-		"an entry gone that the snapshot does not have": {written(func(s *Store) error { return s.db.Delete(entryKey(60), nil) }), "entries 41 to 60 are missing"},
+		"bits of an entry in the tables":          {inAll("entry-50-3 entry-50-3", "entry-50-3 entry-51-3"), ""},
+		"bits of an entry in the write-ahead log": {inAll("entry-100-4 entry-100-4", "entry-100-4 entry-101-4"), ""},
+		"bits of the newest entry": {
+			inAll("entry-120-4 entry-120-4", "entry-120-4 entry-121-4"), "entry 120 of term 4 was written",
+		},
+		"name of the term":            {inAll(KeyCurrentTerm, "CurrentTerN"), ""},
+		"write-ahead log cut":         {each("*.log", half), ""},
+		"write-ahead log empty":       {each("*.log", func([]byte) []byte { return nil }), "was written"},
+		"write-ahead log gone":        {gone("*.log"), "was written"},
+		"tables cut":                  {each("*.sst", half), ""},
+		"tables gone":                 {gone("*.sst"), ""},
+		"MANIFEST gone":               {gone("MANIFEST-*"), ""},
+		"marker of the MANIFEST gone": {gone("marker.manifest.*"), ""},
+		"marker of the format gone":   {gone("marker.format-version.*"), ""},
+		"mark gone":                   {gone(markFile), "MARK is missing"},
+		"mark damaged":                {each(markFile, func(b []byte) []byte { b[20] ^= 1; return b }), "MARK does not match"},
+		"an entry gone that the snapshot does not have": {
+			written(func(s *Store) error { return s.db.Delete(entryKey(60), nil) }), "entries 41 to 60 are missing",
+		},
 		"an entry under the index of another": {written(func(s *Store) error {
 			v, c, err := s.db.Get(entryKey(60))
 			if err != nil {
@@ -75,16 +79,25 @@ func TestDamageIsFound(t *testing.T) {
 			}
 			return firstOf(s.db.Set(entryKey(61), v, nil), c.Close())
 		}), "entry 61 does not match its checksum"},
-		"an end gone":    {written(func(s *Store) error { return s.db.DeleteRange(entryKey(119), entryKey(200), nil) }), "entry 120 of term 4 was written"},
+		"an end gone": {
+			written(func(s *Store) error { return s.db.DeleteRange(entryKey(119), entryKey(200), nil) }), "entry 120 of term 4 was written",
+		},
 		"a short entry":  {written(func(s *Store) error { return s.db.Set(entryKey(121), []byte("x"), nil) }), "entry 121 has only 1 bytes"},
 		"an odd key":     {written(func(s *Store) error { return s.db.Set([]byte("e12"), []byte("x"), nil) }), "invalid log key"},
 		"an unknown key": {written(func(s *Store) error { return s.db.Set([]byte("x"), nil, nil) }), "unknown key"},
 		"an odd value": {written(func(s *Store) error {
 			return s.db.Set(valueKey([]byte("odd")), AddChecksum([]byte("odd"), nil), nil)
 		}), "unknown value \"odd\""},
-		"a value without its checksum": {written(func(s *Store) error { return s.db.Set(valueKey([]byte(KeyLastVoteCand)), []byte("10.0.0.2:1"), nil) }), "LastVoteCand does not match"},
-		"the term gone":                {written(func(s *Store) error { return s.db.Delete(valueKey([]byte(KeyCurrentTerm)), nil) }), "votes are lost"},
-		"the vote's term gone":         {written(func(s *Store) error { return s.db.Delete(valueKey([]byte(KeyLastVoteTerm)), nil) }), "last vote was in term 4"},
+		"a value without its checksum": {
+			written(func(s *Store) error { return s.db.Set(valueKey([]byte(KeyLastVoteCand)), []byte("10.0.0.2:1"), nil) }),
+			"LastVoteCand does not match",
+		},
+		"the term gone": {
+			written(func(s *Store) error { return s.db.Delete(valueKey([]byte(KeyCurrentTerm)), nil) }), "votes are lost",
+		},
+		"the vote's term gone": {
+			written(func(s *Store) error { return s.db.Delete(valueKey([]byte(KeyLastVoteTerm)), nil) }), "last vote was in term 4",
+		},
 		"of another node": {written(func(s *Store) error {
 			return s.db.Set(valueKey([]byte(KeyNodeID)), AddChecksum([]byte(KeyNodeID), []byte("n2")), nil)
 		}), "belongs to node n2"},

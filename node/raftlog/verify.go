@@ -164,11 +164,13 @@ func (k *verifier) check() error {
 	case f.Last > want.SnapshotIndex && k.run > want.SnapshotIndex+1:
 		return fmt.Errorf("%w: entries %d to %d are missing", ErrDamaged, want.SnapshotIndex+1, k.run-1)
 	case lost:
-		return fmt.Errorf("%w: it ends with entry %d of term %d, but entry %d of term %d was written", ErrDamaged, f.Last, f.LastTerm, k.mark.last, k.mark.lastTerm)
+		return fmt.Errorf("%w: it ends with entry %d of term %d, but entry %d of term %d was written",
+			ErrDamaged, f.Last, f.LastTerm, k.mark.last, k.mark.lastTerm)
 	case f.Term < least:
 		return fmt.Errorf("%w: it has term %d, but there was term %d: votes are lost", ErrDamaged, f.Term, least)
 	case k.found.VoteTerm > f.Term, k.voted && k.found.VoteTerm == 0, k.found.VoteTerm < k.mark.voteTerm:
-		return fmt.Errorf("%w: it has a vote of term %d and term %d, but the last vote was in term %d", ErrDamaged, k.found.VoteTerm, f.Term, k.mark.voteTerm)
+		return fmt.Errorf("%w: it has a vote of term %d and term %d, but the last vote was in term %d",
+			ErrDamaged, k.found.VoteTerm, f.Term, k.mark.voteTerm)
 	}
 	return nil
 }

@@ -13,7 +13,9 @@ import (
 )
 
 func manifestOf(view *fsm.View) *backup.Manifest {
-	return &backup.Manifest{FileID: backup.NewFileID(), ClusterID: view.Meta().GetClusterId(), Keyring: view.Secret(fsm.SecretKeyring).GetSealed()}
+	return &backup.Manifest{
+		FileID: backup.NewFileID(), ClusterID: view.Meta().GetClusterId(), Keyring: view.Secret(fsm.SecretKeyring).GetSealed(),
+	}
 }
 
 // agree reports whether a backup encrypted with one key can be read with the other.

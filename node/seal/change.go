@@ -42,7 +42,10 @@ const changeTries = 4
 
 // change replaces the keyring by a version that edit modifies. edit returns the key for the
 // audit record, and can be called several times.
-func (s *Sealer) change(ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change, edit func(*fsm.View, *openedKeyring) (string, error)) error {
+func (s *Sealer) change(
+	ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change,
+	edit func(*fsm.View, *openedKeyring) (string, error),
+) error {
 	for tried := 1; ; tried++ {
 		err := s.changeOnce(ctx, p, requester, kind, edit)
 		if !errors.Is(err, fsm.Refused(fsm.StaleKeyring)) || tried == changeTries {
@@ -51,7 +54,10 @@ func (s *Sealer) change(ctx context.Context, p Proposer, requester Requester, ki
 	}
 }
 
-func (s *Sealer) changeOnce(ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change, edit func(*fsm.View, *openedKeyring) (string, error)) error {
+func (s *Sealer) changeOnce(
+	ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change,
+	edit func(*fsm.View, *openedKeyring) (string, error),
+) error {
 	view := p.View()
 	s.identify(ctx, view)
 	sealed := view.Secret(fsm.SecretKeyring).GetSealed()

@@ -193,7 +193,8 @@ func TestRemoveKey(t *testing.T) {
 	err = v.Remove(t.Context(), s, Requester{}, idOf(t, a), false)
 	require.ErrorIs(t, err, ErrLockedOut)
 	require.ErrorContains(t, err, "n2-b")
-	require.ErrorIs(t, NewSealer(nil, a).Remove(t.Context(), s, Requester{}, idOf(t, a), true), ErrCannotWrap, "who has not the others can not wrap a new root key for them")
+	require.ErrorIs(t, NewSealer(nil, a).Remove(t.Context(), s, Requester{}, idOf(t, a), true), ErrCannotWrap,
+		"who has not the others can not wrap a new root key for them")
 	s.announce("n2-b", a, b)
 	require.NoError(t, v.Remove(t.Context(), s, Requester{}, idOf(t, a), false))
 	settle(t, s, v)

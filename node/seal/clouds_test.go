@@ -21,19 +21,30 @@ func (s *solo) describe(ring *Keyring) {
 		{Kind: &fsmpb.Object_Project{Project: &fsmpb.Project{Metadata: named("p")}}},
 		{Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: named("cp")}}},
 		{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: "cp", Metadata: named("k"), Sealed: kubeconfig}}},
-		{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{Project: "p", Metadata: named("c"), Namespace: "ns", User: "u", Users: []string{"v"}}}},
-		{Kind: &fsmpb.Object_Reference{Reference: &fsmpb.ClusterReference{Project: "p", Cloud: "c", Metadata: named("r"), Provider: "cp", Cluster: "k"}}},
+		{
+			Kind: &fsmpb.Object_Cloud{
+				Cloud: &fsmpb.LogicalCloud{Project: "p", Metadata: named("c"), Namespace: "ns", User: "u", Users: []string{"v"}},
+			},
+		},
+		{
+			Kind: &fsmpb.Object_Reference{
+				Reference: &fsmpb.ClusterReference{Project: "p", Cloud: "c", Metadata: named("r"), Provider: "cp", Cluster: "k"},
+			},
+		},
 		{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{Project: "p", Cloud: "c", Metadata: named("u"), Namespace: "ns"}}},
 	} {
 		s.do(&fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: &fsmpb.PutObject{Object: o}}})
 	}
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: &fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: fsmpb.ActOnCloud_ACTION_INSTANTIATE}}})
+	s.do(&fsmpb.Command{
+		Body: &fsmpb.Command_ActOnCloud{ActOnCloud: &fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: fsmpb.ActOnCloud_ACTION_INSTANTIATE}},
+	})
 	for _, u := range fsm.PlannedSettings(s.View().Cloud("p", "c")).GetUsers() {
 		g := u.GetGeneration()
 		key, err := ring.Seal(KindCloudKey, CloudKeyID("p", "c", g), []byte("the key"))
 		require.NoError(s.t, err)
 		s.do(&fsmpb.Command{Body: &fsmpb.Command_InstallCloudKey{InstallCloudKey: &fsmpb.InstallCloudKey{
-			Project: "p", Cloud: "c", Generation: g, Key: &fsmpb.CloudKey{Sealed: key, PublicKey: []byte("p"), Request: []byte("r"), CommonName: "u:1"},
+			Project: "p", Cloud: "c", Generation: g,
+			Key: &fsmpb.CloudKey{Sealed: key, PublicKey: []byte("p"), Request: []byte("r"), CommonName: "u:1"},
 		}}})
 	}
 }

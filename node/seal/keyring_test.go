@@ -138,7 +138,10 @@ func TestTerms(t *testing.T) {
 	sealed, err := old.Seal("seed", "1", []byte("x"))
 	require.NoError(t, err)
 	next := fixedKey(1)
-	r := &openedKeyring{Keyring: Keyring{clusterID: testCluster, current: 2, keys: dataKeys{1: old.keys[1], 2: next}}, root: newRoot(), rec: record{Wraps: map[string]wrap{}}}
+	r := &openedKeyring{
+		Keyring: Keyring{clusterID: testCluster, current: 2, keys: dataKeys{1: old.keys[1], 2: next}}, root: newRoot(),
+		rec: record{Wraps: map[string]wrap{}},
+	}
 	require.NoError(t, r.wrapBy(t.Context(), kek))
 	encoded, err := r.encode()
 	require.NoError(t, err)
@@ -229,7 +232,9 @@ func FuzzOpenKeyring(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	for _, seed := range [][]byte{good, []byte(knownRecord), nil, []byte("{}"), []byte(`{"version":1}`), []byte(`{"version":1,"wraps":{"static":"AAAA"}}`)} {
+	for _, seed := range [][]byte{
+		good, []byte(knownRecord), nil, []byte("{}"), []byte(`{"version":1}`), []byte(`{"version":1,"wraps":{"static":"AAAA"}}`),
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -278,6 +283,8 @@ func (staticKEK) Unwrap(_ context.Context, _ string, wrapped, additional []byte)
 }
 
 const (
-	knownRecord = `{"version":1,"wraps":{"file:0f1e46dc07ff8a89":"43Bm+7rFECL5MaVIhYTAaQdsRsLHIFZ5ndAmynXKjkq1A1H78HQRCnw6Aku6cqhE1k481wjA2tlNOn1H"},"keys":"guulNY5a8AscjvHXk0m5svmvrstCsdHZyyYLUIHZgZDVSvY/hGj+tX0dFa5NGy7dsNR48i1tjhcJbe+nLHRRMQekfaU="}`
+	knownRecord = `{"version":1,"wraps":{"file:0f1e46dc07ff8a89":"43Bm+7rFECL5MaVIhYTAaQdsRsLHIFZ5ndAmynXKjkq1A1H` +
+		`78HQRCnw6Aku6cqhE1k481wjA2tlNOn1H"},"keys":"guulNY5a8AscjvHXk0m5svmvrstCsdHZyyYLUIHZgZDVSvY/hGj+tX0dFa5NGy` +
+		`7dsNR48i1tjhcJbe+nLHRRMQekfaU="}`
 	knownSecret = "00000001f454485bf11019079e78d208608b45b48f3c1dcf14efb50e83043e7c850144f9e1a1ac7c322cc508"
 )

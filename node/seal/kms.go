@@ -88,7 +88,9 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 		if err != nil {
 			return err
 		}
-		box = kmsEnvelope{Version: kmsEnvelopeVersion, Ciphertext: answer.GetCiphertext(), KeyID: answer.GetKeyId(), Annotations: answer.GetAnnotations()}
+		box = kmsEnvelope{
+			Version: kmsEnvelopeVersion, Ciphertext: answer.GetCiphertext(), KeyID: answer.GetKeyId(), Annotations: answer.GetAnnotations(),
+		}
 		again, err := client.decrypt(ctx, box.request())
 		if err != nil {
 			return fmt.Errorf("check encrypted key: %w", err)

@@ -190,7 +190,9 @@ func TestFullyQualifiedNames(t *testing.T) {
 
 // Decoded envelopes are within the protocol's limits.
 func FuzzEnvelope(f *testing.F) {
-	good, err := kmsEnvelope{Version: 1, Ciphertext: []byte{1}, KeyID: "k", Annotations: map[string][]byte{"a.b": {1}}, Sealed: []byte{2}}.encode()
+	good, err := kmsEnvelope{
+		Version: 1, Ciphertext: []byte{1}, KeyID: "k", Annotations: map[string][]byte{"a.b": {1}}, Sealed: []byte{2},
+	}.encode()
 	require.NoError(f, err)
 	f.Add(good)
 	f.Add([]byte("{}"))

@@ -94,7 +94,8 @@ func openBy(ctx context.Context, clusterID string, rec record, kek KEK) (*opened
 	}
 	wrapped, ok := rec.Wraps[identity.ID]
 	if !ok {
-		return nil, fmt.Errorf("%w: this node has %s, the keyring needs %s", ErrNotWrapped, identity.ID, strings.Join(slices.Sorted(maps.Keys(rec.Wraps)), " or "))
+		return nil, fmt.Errorf("%w: this node has %s, the keyring needs %s",
+			ErrNotWrapped, identity.ID, strings.Join(slices.Sorted(maps.Keys(rec.Wraps)), " or "))
 	}
 	root, err := kek.Unwrap(ctx, clusterID, wrapped.Root, additional("root-key", clusterID, identity.ID))
 	if err != nil {

@@ -144,7 +144,8 @@ func (d *derivedKeys) derive(phrase []byte, clusterID string) error {
 	mac.Write(additional(clusterID))
 	mac.Write(phrase)
 	if of := [sha256.Size]byte(mac.Sum(nil)); d.wrap == nil || of != d.of {
-		salt := additional("keysteward passphrase", fmt.Sprintf("argon2id v=%d t=%d m=%d p=%d", argon2.Version, argonPasses, argonMemory, argonLanes), clusterID)
+		salt := additional("keysteward passphrase",
+			fmt.Sprintf("argon2id v=%d t=%d m=%d p=%d", argon2.Version, argonPasses, argonMemory, argonLanes), clusterID)
 		derived := argon2.IDKey(phrase, salt, argonPasses, argonMemory, argonLanes, KeySize)
 		defer clear(derived)
 		wrap, err := hkdf.Key(sha256.New, derived, nil, "keysteward passphrase key", KeySize)

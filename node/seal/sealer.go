@@ -58,7 +58,9 @@ func NewSealer(log *slog.Logger, keks ...KEK) *Sealer {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Sealer{keks: keks, mine: make([]Identity, len(keks)), away: make([]error, len(keks)), log: log, maxUses: defaultMaxUses, maxAge: defaultMaxAge}
+	return &Sealer{
+		keks: keks, mine: make([]Identity, len(keks)), away: make([]error, len(keks)), log: log, maxUses: defaultMaxUses, maxAge: defaultMaxAge,
+	}
 }
 
 var (

@@ -103,7 +103,8 @@ func TestSecretsPrintAsRedacted(t *testing.T) {
 // requireNotIn requires that a text does not contain a secret, also not in fmt's formats.
 func requireNotIn(t *testing.T, text string, secret []byte) {
 	t.Helper()
-	requireWithoutSecrets(t, fmt.Errorf("%s", text), secret) //nolint:err113 // any error will do: what is checked is how it prints the secret is for errors
+	//nolint:err113 // any error will do: what is checked is how it prints the secret is for errors
+	requireWithoutSecrets(t, fmt.Errorf("%s", text), secret)
 	decimal := fmt.Sprintf("%d", secret)
 	require.NotContains(t, text, decimal[1:len(decimal)-1])
 	require.NotContains(t, text, fmt.Sprintf("%#v", secret)[len("[]byte{"):20])

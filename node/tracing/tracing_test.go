@@ -35,20 +35,32 @@ func TestSettings(t *testing.T) {
 		url      string // empty: disabled
 		fails    string
 	}{
-		"nothing":             {},
-		"flag":                {endpoint: "http://r:4318", url: "http://r:4318/v1/traces"},
-		"flag with a path":    {endpoint: "https://r/otlp/", url: "https://r/otlp/v1/traces"},
-		"variable":            {env: map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://e:4318"}, url: "http://e:4318/v1/traces"},
-		"variable for traces": {env: map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://e", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://t/x"}, url: "http://t/x"},
-		"flag before all":     {endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://t/x"}, url: "http://r/v1/traces"},
-		"switched off":        {endpoint: "http://r", env: map[string]string{"OTEL_SDK_DISABLED": "TRUE"}},
-		"no exporter":         {endpoint: "http://r", env: map[string]string{"OTEL_TRACES_EXPORTER": "none"}},
-		"no URL":              {endpoint: "r:4318", fails: "http or https URL"},
-		"password in no URL":  {endpoint: "ftp://u:geheim@r", fails: "http or https URL"},
-		"another protocol":    {endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"}, fails: "must be http/protobuf"},
-		"this protocol":       {endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_PROTOCOL": "http/protobuf"}, url: "http://r/v1/traces"},
-		"no time":             {endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_TIMEOUT": "soon"}, fails: "expected milliseconds"},
-		"no headers":          {endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_HEADERS": "geheim"}, fails: "expected NAME=VALUE"},
+		"nothing":          {},
+		"flag":             {endpoint: "http://r:4318", url: "http://r:4318/v1/traces"},
+		"flag with a path": {endpoint: "https://r/otlp/", url: "https://r/otlp/v1/traces"},
+		"variable":         {env: map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://e:4318"}, url: "http://e:4318/v1/traces"},
+		"variable for traces": {
+			env: map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://e", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://t/x"}, url: "http://t/x",
+		},
+		"flag before all": {
+			endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://t/x"}, url: "http://r/v1/traces",
+		},
+		"switched off":       {endpoint: "http://r", env: map[string]string{"OTEL_SDK_DISABLED": "TRUE"}},
+		"no exporter":        {endpoint: "http://r", env: map[string]string{"OTEL_TRACES_EXPORTER": "none"}},
+		"no URL":             {endpoint: "r:4318", fails: "http or https URL"},
+		"password in no URL": {endpoint: "ftp://u:geheim@r", fails: "http or https URL"},
+		"another protocol": {
+			endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"}, fails: "must be http/protobuf",
+		},
+		"this protocol": {
+			endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_PROTOCOL": "http/protobuf"}, url: "http://r/v1/traces",
+		},
+		"no time": {
+			endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_TIMEOUT": "soon"}, fails: "expected milliseconds",
+		},
+		"no headers": {
+			endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_HEADERS": "geheim"}, fails: "expected NAME=VALUE",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -67,7 +79,8 @@ func TestSettings(t *testing.T) {
 			require.Equal(t, c.url, s.url)
 		})
 	}
-	s, err := readSettings("http://r", env(map[string]string{"OTEL_EXPORTER_OTLP_HEADERS": "a=b%20c, x-key = 1=2,", "OTEL_EXPORTER_OTLP_TRACES_TIMEOUT": "250"}))
+	s, err := readSettings("http://r",
+		env(map[string]string{"OTEL_EXPORTER_OTLP_HEADERS": "a=b%20c, x-key = 1=2,", "OTEL_EXPORTER_OTLP_TRACES_TIMEOUT": "250"}))
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"A": "b c", "X-Key": "1=2"}, s.headers)
 	require.Equal(t, 250*time.Millisecond, s.timeout)
@@ -132,7 +145,8 @@ func TestSpansArrive(t *testing.T) {
 	made := start(t, r, io.Discard)
 	tracer := made.Tracer()
 	ctx, root := tracer.Start(t.Context(), "request", trace.WithSpanKind(trace.SpanKindServer), trace.WithAttributes(
-		attribute.String("s", "text"), attribute.Int64("i", 7), attribute.Bool("b", true), attribute.Float64("f", 0.5), attribute.StringSlice("l", []string{"a"}),
+		attribute.String("s", "text"), attribute.Int64("i", 7), attribute.Bool("b", true), attribute.Float64("f", 0.5),
+		attribute.StringSlice("l", []string{"a"}),
 	))
 	_, child := Continue(ctx, tracer, "commit", trace.WithLinks(trace.LinkFromContext(ctx)))
 	child.AddEvent("seen")

@@ -40,10 +40,12 @@ func restore(r Request) (*Dialog, error) {
 	number := httpserver.Int(r.View.Meta().GetRestore().GetNumber())
 	return &Dialog{
 		Title: "Confirm the restore", Seen: strconv.FormatInt(number, 10),
-		Text: "The cluster does not know what happened after the backup. Once you confirm, it assigns keys, signs deposits and changes logical clouds again.",
+		Text: "The cluster does not know what happened after the backup. Once you confirm, it assigns keys, " +
+			"signs deposits and changes logical clouds again.",
 		Danger: &Danger{
 			Title: "A key that signs in two places is slashed", Name: "validators stopped", Button: "Confirm restore",
-			Text: "You confirm that validators with this cluster's keys run only in the pods under Assignments, and only with the keys listed there. First stop all others permanently.",
+			Text: "You confirm that validators with this cluster's keys run only in the pods under Assignments, " +
+				"and only with the keys listed there. First stop all others permanently.",
 		},
 		run: func(url.Values) error {
 			return r.Invoke(http.MethodPost, "/v1/restore/confirm", wire.RestoreWord{Number: number, ValidatorsStopped: true}, nil)

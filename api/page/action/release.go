@@ -29,7 +29,8 @@ func release(r Request) (*Dialog, error) {
 	switch {
 	case a.GetRemote():
 		d.Danger, d.Button = nil, "Release "+keys
-		d.Text = "The cluster signs for this pod, so it stops signing at once and cannot be slashed. Its validators miss duties until another pod gets the keys."
+		d.Text = "The cluster signs for this pod, so it stops signing at once and cannot be slashed. " +
+			"Its validators miss duties until another pod gets the keys."
 	case r.ReleaseIsProof || a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING:
 		d.Text += " You confirm that it is stopped permanently."
 	default:

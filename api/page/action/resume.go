@@ -23,7 +23,8 @@ func resume(r Request) (*Dialog, error) {
 			Text: fmt.Sprintf("Deposits from %s stopped before nonce %d: %s", address, seen.Nonce, stop.GetReason()),
 			Danger: &Danger{
 				Title: "Another party may have the key of the funding account", Name: address[:8], Button: "Resume deposits",
-				Text: "You confirm that you know the account's transactions, and that nothing else uses it any more. If a second cluster has the same seed, keys can be deposited twice.",
+				Text: "You confirm that you know the account's transactions, and that nothing else uses it any more. " +
+					"If a second cluster has the same seed, keys can be deposited twice.",
 			},
 			run: func(url.Values) error { return r.Invoke(http.MethodPost, "/v1/deposits/resume", seen, nil) },
 		}, nil

@@ -13,7 +13,10 @@ func (c *Cloud) complete() error {
 	s := &c.Spec
 	SetUsers(&s.LogicalCloudSpec, Users(s.LogicalCloudSpec))
 	for _, required := range [][2]string{
-		{"metadata.project", c.Metadata.Project}, {"metadata.name", c.Metadata.Name}, {"spec.namespace", s.Namespace}, {"spec.users", s.User.UserName},
+		{"metadata.project", c.Metadata.Project},
+		{"metadata.name", c.Metadata.Name},
+		{"spec.namespace", s.Namespace},
+		{"spec.users", s.User.UserName},
 	} {
 		if required[1] == "" {
 			return fmt.Errorf("%s is missing", required[0])
@@ -30,7 +33,8 @@ func (c *Cloud) complete() error {
 		errs = append(errs, within("cluster role", role.Name, checkSubjects(role.Users, role.Groups)))
 	}
 	return cmp.Or(append(errs,
-		checkNames("cluster", s.Clusters), checkNames("permission", s.Permissions), checkNames("quota", s.Quotas), checkNames("key-values", s.KeyValues),
+		checkNames("cluster", s.Clusters), checkNames("permission", s.Permissions), checkNames("quota", s.Quotas),
+		checkNames("key-values", s.KeyValues),
 	)...)
 }
 

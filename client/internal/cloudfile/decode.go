@@ -99,7 +99,8 @@ func (d *decoder) mapping(node *yaml.Node, to reflect.Value, field string) error
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		value := entries[name]
 		if known[name] == nil {
-			return fmt.Errorf("line %d: unknown field %s in %s: expected %s", value.Line, textfile.Quote(name), field, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+			return fmt.Errorf("line %d: unknown field %s in %s: expected %s",
+				value.Line, textfile.Quote(name), field, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		}
 		if err := d.decode(&value, to.FieldByIndex(known[name]), name); err != nil {
 			return err

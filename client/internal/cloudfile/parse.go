@@ -50,7 +50,8 @@ func (d *decoder) cloud(node *yaml.Node) (*Cloud, error) {
 		return nil, fmt.Errorf(`%w; separate clouds by a line "---"`, textfile.YAMLError(err))
 	}
 	if head.APIVersion != apiVersion || head.Kind != kindCloud {
-		return nil, fmt.Errorf(`line %d: expected "apiVersion: %s" and "kind: %s", as from keysteward clouds get -o yaml`, node.Line, apiVersion, kindCloud)
+		return nil, fmt.Errorf(`line %d: expected "apiVersion: %s" and "kind: %s", as from keysteward clouds get -o yaml`,
+			node.Line, apiVersion, kindCloud)
 	}
 	cloud := &Cloud{}
 	if err := d.decode(node, reflect.ValueOf(cloud).Elem(), "the cloud"); err != nil {

@@ -28,7 +28,8 @@ func TestValuesStayAsWritten(t *testing.T) {
 		require.Equal(t, []string{"zoë"}, Users(s.LogicalCloudSpec))
 		require.Equal(t, map[string]string{"country": "no", "version": "1.10", "agent": "007"}, s.Labels)
 		require.Equal(t, "eu", s.Clusters[0].Name)
-		require.Equal(t, []string{`apiGroups: [""]`, `namespace: "n"`, `resources: ["pods"]`, `verbs: ["get"]`}, Differences(nil, s.Permissions[1].object("n")))
+		require.Equal(t, []string{`apiGroups: [""]`, `namespace: "n"`, `resources: ["pods"]`, `verbs: ["get"]`},
+			Differences(nil, s.Permissions[1].object("n")))
 	}
 }
 

@@ -88,7 +88,8 @@ func (p *Plan) read(ctx context.Context) (pending []wire.CloudChange, err error)
 	status, err := p.client.CloudStatus(ctx, p.Project, p.Cloud)
 	p.state = status.State
 	if was, is := cloud.Spec, p.wanted.Spec; IsLive(p.state) && was.Namespace != is.Namespace {
-		return nil, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: keep it, or terminate the cloud first", was.Namespace, is.Namespace)
+		return nil, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: keep it, or terminate the cloud first",
+			was.Namespace, is.Namespace)
 	}
 	return status.PendingChanges, err
 }
@@ -159,7 +160,9 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 func compare[W any, P part[W]](p *Plan, kind string, objects client.Editable[W], old, wanted []P) {
 	for _, was := range old {
 		if _, stays := find(wanted, was.name()); !stays {
-			p.Changes = append(p.Changes, Change{Remove, kind, was.name(), nil, func(ctx context.Context) error { return objects.Delete(ctx, was.name()) }})
+			p.Changes = append(p.Changes, Change{
+				Remove, kind, was.name(), nil, func(ctx context.Context) error { return objects.Delete(ctx, was.name()) },
+			})
 		}
 	}
 	for _, is := range wanted {

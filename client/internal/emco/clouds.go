@@ -92,7 +92,8 @@ func (im *importer) stateNotes(ctx context.Context, project, address string, clo
 	}
 	notes := []string{fmt.Sprintf("%s in EMCO; next: keysteward clouds instantiate %s %s --wait", status.State, project, cloud.Metadata.Name)}
 	if cloud.Spec.Level != "0" {
-		notes = append(notes, fmt.Sprintf("%s gets a new identity; the old kubeconfig works until you delete the bindings %s-roleBindingN and %[2]s-clusterRoleBindingN",
+		notes = append(notes, fmt.Sprintf("%s gets a new identity; the old kubeconfig works until you delete the bindings %s-roleBindingN and "+
+			"%[2]s-clusterRoleBindingN",
 			cloud.Spec.User.UserName, cloud.Metadata.Name))
 	}
 	return notes

@@ -88,6 +88,7 @@ func compareCluster(e *Entry, k cluster, server string, had wire.KubernetesClust
 	case server == "":
 		e.Notes = append(e.Notes, "EMCO gave no API server to compare with "+had.Status.Server)
 	case server != had.Status.Server && (had.Spec.UserEndpoint == nil || server != *had.Spec.UserEndpoint):
-		e.end(Failed, fmt.Sprintf("its API server is %s in EMCO, but %s here: if it is the same cluster, add its references with keysteward clouds references add", server, had.Status.Server))
+		e.end(Failed, fmt.Sprintf("its API server is %s in EMCO, but %s here: if it is the same cluster, "+
+			"add its references with keysteward clouds references add", server, had.Status.Server))
 	}
 }

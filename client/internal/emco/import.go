@@ -114,7 +114,8 @@ func (im *importer) add(kind, name string) *Entry {
 
 // fail ends the import unless the error concerns only this object.
 func (im *importer) fail(e *Entry, err error) *Entry {
-	if p, refused := errors.AsType[*client.Problem](err); !refused || p.Status >= http.StatusInternalServerError || p.Type == client.TypeUnauthenticated {
+	if p, refused := errors.AsType[*client.Problem](err); !refused || p.Status >= http.StatusInternalServerError ||
+		p.Type == client.TypeUnauthenticated {
 		im.err = err
 	}
 	return e.end(Failed, err.Error())

@@ -123,7 +123,8 @@ func TestImagesAreReproducible(t *testing.T) {
 	once := func() map[string]string {
 		out := t.TempDir()
 		// Several tags and builds, to detect a random order of names.
-		_, err := build(t, "--out", out, "--binary", "amd64="+binary, "--tag", "keysteward:a,keysteward:b,keysteward:c,keysteward:d", "--certificates", roots, "--created", "1")
+		_, err := build(t, "--out", out, "--binary", "amd64="+binary,
+			"--tag", "keysteward:a,keysteward:b,keysteward:c,keysteward:d", "--certificates", roots, "--created", "1")
 		require.NoError(t, err)
 		files := map[string]string{}
 		folder := os.DirFS(out)
@@ -201,7 +202,8 @@ func TestInvalidBinariesAreRejected(t *testing.T) {
 func TestWithoutCertificatesOfPublicAuthorities(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
-	_, err := build(t, "--out", out, "--binary", "amd64="+program(t, elf.EM_X86_64, elf.PT_LOAD), "--tag", "keysteward:dev", "--certificates", "/nowhere")
+	_, err := build(t, "--out", out, "--binary", "amd64="+program(t, elf.EM_X86_64, elf.PT_LOAD),
+		"--tag", "keysteward:dev", "--certificates", "/nowhere")
 	require.NoError(t, err)
 	img, err := tarball.ImageFromPath(filepath.Join(out, "keysteward-amd64.tar"), nil)
 	require.NoError(t, err)

@@ -28,7 +28,10 @@ func Ensure(ctx context.Context, secrets Client, p Plan, now time.Time, output i
 	if err != nil {
 		return err
 	}
-	s := &store{secrets: secrets, output: output, labels: map[string]string{"app.kubernetes.io/name": "keysteward", "app.kubernetes.io/component": "init"}}
+	s := &store{
+		secrets: secrets, output: output,
+		labels: map[string]string{"app.kubernetes.io/name": "keysteward", "app.kubernetes.io/component": "init"},
+	}
 	if err := s.requireGiven(ctx, p.Given); err != nil {
 		return err
 	}

@@ -26,7 +26,8 @@ var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 func plan() Plan {
 	return Plan{
 		Prefix: "ks", KEK: "ks-kek", APITLS: "ks-api-tls", RaftTLS: "ks-raft-tls",
-		Hosts: []string{"ks-0.peers.ns.svc.cluster.local", "ks-1.peers.ns.svc.cluster.local"}, APINames: []string{"ks", "ks-leader", "localhost", "127.0.0.1"},
+		Hosts:    []string{"ks-0.peers.ns.svc.cluster.local", "ks-1.peers.ns.svc.cluster.local"},
+		APINames: []string{"ks", "ks-leader", "localhost", "127.0.0.1"},
 		Lifetime: 365 * 24 * time.Hour, Admin: "admin", AdminLifetime: 90 * 24 * time.Hour,
 	}
 }
@@ -235,10 +236,23 @@ func TestInvalidExistingSecretsAreNotChanged(t *testing.T) {
 		says   string
 		err    error
 	}{
-		{"no authority", corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "ks-api-tls"}, Data: map[string][]byte{"tls.crt": []byte("x"), "tls.key": []byte("x")}}, own(), "", ErrCertificate},
-		{"no certificate", corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "ks-api-tls"}, Data: map[string][]byte{"tls.crt": []byte("x"), "tls.key": []byte("x"), "ca.crt": []byte("x")}}, own(), "", ErrCertificate},
+		{
+			"no authority", corev1.Secret{
+				ObjectMeta: metav1.ObjectMeta{Name: "ks-api-tls"}, Data: map[string][]byte{"tls.crt": []byte("x"), "tls.key": []byte("x")},
+			}, own(), "", ErrCertificate,
+		},
+		{
+			"no certificate", corev1.Secret{
+				ObjectMeta: metav1.ObjectMeta{Name: "ks-api-tls"},
+				Data:       map[string][]byte{"tls.crt": []byte("x"), "tls.key": []byte("x"), "ca.crt": []byte("x")},
+			}, own(), "", ErrCertificate,
+		},
 		{"no key", corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "ks-kek"}, Data: map[string][]byte{"other": nil}}, own(), "", seal.ErrKEK},
-		{"another key", corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "ks-init"}, Data: map[string][]byte{"kek-id": []byte("file:0123456789abcdef")}}, own(), "", ErrKEKLost},
+		{
+			"another key", corev1.Secret{
+				ObjectMeta: metav1.ObjectMeta{Name: "ks-init"}, Data: map[string][]byte{"kek-id": []byte("file:0123456789abcdef")},
+			}, own(), "", ErrKEKLost,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

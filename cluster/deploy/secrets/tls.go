@@ -71,7 +71,9 @@ func tlsSecret(name string, pair pki.Pair, authority []byte) *corev1.Secret {
 	return &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Type:       corev1.SecretTypeTLS,
-		Data:       map[string][]byte{corev1.TLSCertKey: pair.Certificate, corev1.TLSPrivateKeyKey: append([]byte(nil), pair.Key...), caField: authority},
+		Data: map[string][]byte{
+			corev1.TLSCertKey: pair.Certificate, corev1.TLSPrivateKeyKey: append([]byte(nil), pair.Key...), caField: authority,
+		},
 	}
 }
 

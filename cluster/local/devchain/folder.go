@@ -51,7 +51,8 @@ func (m marker) check(dir string, want marker) error {
 	case m.Funded != want.Funded:
 		return fmt.Errorf("%w: %s has a chain that funds %s, not %s", ErrForeignDir, dir, m.Funded, want.Funded)
 	case m.Genesis != want.Genesis:
-		return fmt.Errorf("%w: %s has a chain with genesis block %s, not %s: it may be from another version; delete the folder to start a new chain",
+		return fmt.Errorf("%w: %s has a chain with genesis block %s, not %s: it may be from another version; "+
+			"delete the folder to start a new chain",
 			ErrForeignDir, dir, m.Genesis, want.Genesis)
 	default:
 		return nil

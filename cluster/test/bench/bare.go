@@ -24,7 +24,9 @@ var errUnsigned = errors.New("watch ended before the certificate was issued")
 // bareCertificate is the baseline for the cluster: a client-go program that stores nothing.
 // It creates a key and a CSR, approves the CSR, watches it until the certificate is issued,
 // and returns the elapsed time.
-func bareCertificate(ctx context.Context, requests certificatesclient.CertificateSigningRequestInterface, name string) (time.Duration, error) {
+func bareCertificate(
+	ctx context.Context, requests certificatesclient.CertificateSigningRequestInterface, name string,
+) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, certificateTimeout)
 	defer cancel()
 	begin := time.Now()
@@ -49,7 +51,9 @@ func bareCertificate(ctx context.Context, requests certificatesclient.Certificat
 }
 
 // createApproved creates a key and a CSR for it, and approves the CSR.
-func createApproved(ctx context.Context, requests certificatesclient.CertificateSigningRequestInterface, name string, labels map[string]string) (*certificates.CertificateSigningRequest, error) {
+func createApproved(
+	ctx context.Context, requests certificatesclient.CertificateSigningRequestInterface, name string, labels map[string]string,
+) (*certificates.CertificateSigningRequest, error) {
 	request, err := bareRequest(name)
 	if err != nil {
 		return nil, err

@@ -95,14 +95,19 @@ func (b *cloudBench) inTurns(ctx context.Context, turns int) ([]figure, error) {
 		latency("a cloud's certificate, from the call of instantiate until it is stored", fromCall),
 		latency("a cloud's certificate, from the 202 of instantiate until it is stored", fromResponse),
 		latency("the same by a bare client-go program, in turns", bare),
-		{Name: "one certificate: the cluster's time (from the 202), compared with the bare program's", Unit: unitTimes, Value: quantile(fromResponse, 0.5) / quantile(bare, 0.5), Runs: turns},
+		{
+			Name: "one certificate: the cluster's time (from the 202), compared with the bare program's", Unit: unitTimes,
+			Value: quantile(fromResponse, 0.5) / quantile(bare, 0.5), Runs: turns,
+		},
 	}, nil
 }
 
 // cloudCertificate instantiates a cloud and returns how long its certificate took, from the call
 // and from its response. It polls only after delay, because polling slows the cluster down.
 // It returns when all objects of the cloud are applied.
-func (b *cloudBench) cloudCertificate(ctx context.Context, name string, delay time.Duration) (fromCall, fromResponse time.Duration, err error) {
+func (b *cloudBench) cloudCertificate(
+	ctx context.Context, name string, delay time.Duration,
+) (fromCall, fromResponse time.Duration, err error) {
 	begin := time.Now()
 	if err := b.instantiate(ctx, b.leader, name); err != nil {
 		return 0, 0, err
@@ -151,7 +156,8 @@ func (b *cloudBench) concurrent(ctx context.Context, clouds int) ([]figure, erro
 		}
 		bare = append(bare, took)
 	}
-	direct := rate(fmt.Sprintf("the same %d by a bare client-go program, one after the other", clouds), unitCertificates, bare, time.Since(begin))
+	direct := rate(fmt.Sprintf("the same %d by a bare client-go program, one after the other", clouds), unitCertificates,
+		bare, time.Since(begin))
 	together, err := b.instantiateAll(ctx, names)
 	if err != nil {
 		return nil, err
@@ -191,7 +197,8 @@ func (b *cloudBench) instantiateAll(ctx context.Context, names []string) (figure
 		}
 		stored = append(stored, time.Since(begin))
 	}
-	return rate(fmt.Sprintf("%d clouds instantiated at once, until all certificates are stored", len(names)), unitCertificates, stored, time.Since(begin)), nil
+	return rate(fmt.Sprintf("%d clouds instantiated at once, until all certificates are stored", len(names)), unitCertificates,
+		stored, time.Since(begin)), nil
 }
 
 // readKubeconfigs alternates reads of a stored kubeconfig with the smallest write: both commit
@@ -207,7 +214,8 @@ func (b *cloudBench) readKubeconfigs(ctx context.Context) ([]figure, error) {
 		}
 		given = append(given, time.Since(begin))
 		begin = time.Now()
-		code, err := b.call(ctx, http.MethodPut, project, wire.Project{Metadata: wire.ObjectMetadata{Name: benchProject, Description: strconv.Itoa(i)}}, nil)
+		code, err := b.call(ctx, http.MethodPut, project,
+			wire.Project{Metadata: wire.ObjectMetadata{Name: benchProject, Description: strconv.Itoa(i)}}, nil)
 		if err != nil || code != http.StatusOK {
 			return nil, errors.Join(err, fmt.Errorf("%w: change a project: status %d", errAnswer, code))
 		}
@@ -217,6 +225,9 @@ func (b *cloudBench) readKubeconfigs(ctx context.Context) ([]figure, error) {
 	return []figure{
 		latency("a stored kubeconfig from the leader, 1 client", given),
 		latency("the smallest write, a project's description, in turns", written),
-		{Name: "a stored kubeconfig: what it takes longer than that write", Unit: "ms", Value: difference(0.5), P50ms: difference(0.5), P99ms: difference(0.99), Runs: kubeconfigReads},
+		{
+			Name: "a stored kubeconfig: what it takes longer than that write", Unit: "ms", Value: difference(0.5), P50ms: difference(0.5),
+			P99ms: difference(0.99), Runs: kubeconfigReads,
+		},
 	}, nil
 }

@@ -95,7 +95,9 @@ func (c *localCluster) faucet() (*keystore.Key, error) {
 }
 
 // signDeposits signs valid deposits for keys of another seed than the cluster's.
-func signDeposits(ctx context.Context, chain *ethclient.Client, payer *keystore.Key, contract common.Address, nonce uint64, keys int) ([]*types.Transaction, error) {
+func signDeposits(
+	ctx context.Context, chain *ethclient.Client, payer *keystore.Key, contract common.Address, nonce uint64, keys int,
+) ([]*types.Transaction, error) {
 	id, err := chain.ChainID(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("chain ID: %w", err)

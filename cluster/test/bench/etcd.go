@@ -134,7 +134,8 @@ func (c *etcdCluster) leader(ctx context.Context) (*etcdMember, error) {
 			} `json:"header"`
 			Leader string `json:"leader"`
 		}
-		if c.post(ctx, m, "/v3/maintenance/status", struct{}{}, &status) == nil && status.Leader != "" && status.Leader == status.Header.MemberID {
+		if c.post(ctx, m, "/v3/maintenance/status", struct{}{}, &status) == nil && status.Leader != "" &&
+			status.Leader == status.Header.MemberID {
 			return m, nil
 		}
 	}

@@ -34,7 +34,8 @@ func (c *etcdCluster) run(ctx context.Context, name string, clients, total int, 
 		"--endpoints", strings.Join(endpoints, ","), "--precise",
 		"--clients", strconv.Itoa(clients), "--conns", strconv.Itoa(conns),
 	}, args...)
-	out, err := exec.CommandContext(ctx, c.load, append(all, "--total", strconv.Itoa(total))...).CombinedOutput() //nolint:gosec // a pinned tool
+	//nolint:gosec // a pinned tool
+	out, err := exec.CommandContext(ctx, c.load, append(all, "--total", strconv.Itoa(total))...).CombinedOutput()
 	if err != nil {
 		return figure{}, fmt.Errorf("%w: load of %s: %w: %s", errEtcd, name, err, out)
 	}

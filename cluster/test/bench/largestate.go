@@ -40,7 +40,9 @@ func largeState(ctx context.Context, keys, keysPerPod int) (*fsmtest.State, erro
 	}
 	for from := 0; from < pending; from += keysPerCommand {
 		pod := fmt.Sprintf("pending-%d", from)
-		if err := errors.Join(apply(ctx, l, allocation(pod, uint32(min(keysPerCommand, pending-from)))), generateMissingKeys(ctx, l)); err != nil { //nolint:gosec // at most 1000
+		//nolint:gosec // at most 1000
+		if err := errors.Join(apply(ctx, l, allocation(pod, uint32(min(keysPerCommand, pending-from)))),
+			generateMissingKeys(ctx, l)); err != nil {
 			return nil, err
 		}
 		if _, err := signPlanned(ctx, l); err != nil {
@@ -111,7 +113,8 @@ func installSnapshot(path, folder string, servers []nodeServer) (size int64, err
 		return 0, fmt.Errorf("%w: %w", errState, err)
 	}
 	_, trans := raft.NewInmemTransport("")
-	sink, err := snapshots.Create(snapshotVersion, meta.GetMeta().GetAppliedIndex(), stateTerm, raft.Configuration{Servers: voters(servers)}, 1, trans)
+	sink, err := snapshots.Create(snapshotVersion, meta.GetMeta().GetAppliedIndex(), stateTerm, raft.Configuration{Servers: voters(servers)},
+		1, trans)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", errState, err)
 	}

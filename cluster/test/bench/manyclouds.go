@@ -152,7 +152,9 @@ func (m *manyClouds) terminate(ctx context.Context, _ string) error {
 
 func (m *manyClouds) awaitTerminated(ctx context.Context, _ string) error {
 	for _, name := range m.names {
-		if err := m.await(ctx, m.leader, name, idlePause, func(s wire.CloudClusterStatus) bool { return s.Step == wire.CloudStepRemoved }); err != nil {
+		if err := m.await(ctx, m.leader, name, idlePause, func(s wire.CloudClusterStatus) bool {
+			return s.Step == wire.CloudStepRemoved
+		}); err != nil {
 			return err
 		}
 	}
@@ -162,7 +164,8 @@ func (m *manyClouds) awaitTerminated(ctx context.Context, _ string) error {
 func (m *manyClouds) deleteBare(ctx context.Context, _ string) error {
 	namespaces := m.kube.CoreV1().Namespaces()
 	for _, name := range m.names {
-		_, err := namespaces.Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"bare": ""}}}, metav1.CreateOptions{})
+		_, err := namespaces.Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"bare": ""}}},
+			metav1.CreateOptions{})
 		if err := errors.Join(err, namespaces.Delete(ctx, name, metav1.DeleteOptions{})); err != nil {
 			return err
 		}

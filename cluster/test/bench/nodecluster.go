@@ -59,7 +59,9 @@ func startNodes(ctx context.Context, dir string, heartbeat time.Duration) (*node
 	}
 	c := &nodeCluster{}
 	for i, address := range addresses {
-		m := &nodeProcess{args: []string{self, nodeProcessArg, filepath.Join(dir, strconv.Itoa(i)), "n" + strconv.Itoa(i), address, heartbeat.String()}}
+		m := &nodeProcess{
+			args: []string{self, nodeProcessArg, filepath.Join(dir, strconv.Itoa(i)), "n" + strconv.Itoa(i), address, heartbeat.String()},
+		}
 		c.members = append(c.members, m)
 		if err := m.start(); err != nil {
 			c.stop()

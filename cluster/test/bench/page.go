@@ -52,7 +52,10 @@ func measurePage(ctx context.Context, b *bench) error {
 	if p.awaitIdle(ctx) != nil {
 		logProgress("  the leader is busy without pages: the cost of open pages will be inexact")
 	}
-	searches := []string{"/assignments?q=validator-1", "/assignments?q=" + pubkey[:12], "/assignments?q=1204711", "/assignments?by=key&q=validator", "/ui/activity?q=nothing"}
+	searches := []string{
+		"/assignments?q=validator-1", "/assignments?q=" + pubkey[:12],
+		"/assignments?q=1204711", "/assignments?by=key&q=validator", "/ui/activity?q=nothing",
+	}
 	for _, path := range slices.Concat(pageViews, searches) {
 		if err := b.add(p.timeView(ctx, path)); err != nil {
 			return err
@@ -99,7 +102,9 @@ func (p *pageBench) awaitIdle(ctx context.Context) error {
 }
 
 func (p *pageBench) assign(ctx context.Context, namespace, pod string, keys int64) (*wire.Allocation, error) {
-	a, _, err := p.api.Allocate(ctx, wire.AllocationRequest{Namespace: namespace, Pod: pod, PodUID: pod + "-uid", Keys: keys, RemoteSigner: true}, time.Second)
+	a, _, err := p.api.Allocate(ctx, wire.AllocationRequest{
+		Namespace: namespace, Pod: pod, PodUID: pod + "-uid", Keys: keys, RemoteSigner: true,
+	}, time.Second)
 	if err == nil && a == nil {
 		err = errors.New("the pool has too few keys")
 	}

@@ -75,7 +75,8 @@ func (b *bench) startKwok(ctx context.Context, k *local.Kubernetes) (func(), err
 	if err != nil {
 		return nil, fmt.Errorf("log of kwok: %w", err)
 	}
-	cmd := exec.Command(kwok, "--kubeconfig", k.KubeconfigFile(), "--config", config, "--manage-all-nodes") //nolint:gosec,noctx // stopped by its own signal
+	//nolint:gosec,noctx // stopped by its own signal
+	cmd := exec.Command(kwok, "--kubeconfig", k.KubeconfigFile(), "--config", config, "--manage-all-nodes")
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("kwok: %w", err), log.Close())
@@ -139,7 +140,8 @@ func (p *podBench) fillPoolForPods(ctx context.Context, keys int) error {
 		if _, err := p.call(ctx, http.MethodGet, leader.API+"/v1/allocations/bench/stock", nil, &s); err != nil {
 			return false
 		}
-		code, _ := p.call(ctx, http.MethodDelete, fmt.Sprintf("%s/v1/allocations/bench/stock?fence=%d&podUid=stock-uid&confirmStopped=true", leader.API, s.Allocation.Fence), nil, nil)
+		code, _ := p.call(ctx, http.MethodDelete,
+			fmt.Sprintf("%s/v1/allocations/bench/stock?fence=%d&podUid=stock-uid&confirmStopped=true", leader.API, s.Allocation.Fence), nil, nil)
 		return code == http.StatusNoContent || code == http.StatusNotFound
 	})
 }
@@ -169,7 +171,9 @@ func (p *podBench) createPods(ctx context.Context, n int) ([]string, error) {
 				ObjectMeta: metav1.ObjectMeta{Name: podName(i), Labels: map[string]string{"app": "validator", "pod": podName(i)}},
 				Spec: core.PodSpec{
 					NodeName: benchNode, AutomountServiceAccountToken: &disabled,
-					Containers: []core.Container{{Name: "validator", Image: "example.org/validator:1"}, {Name: "exporter", Image: "example.org/exporter:1"}},
+					Containers: []core.Container{
+						{Name: "validator", Image: "example.org/validator:1"}, {Name: "exporter", Image: "example.org/exporter:1"},
+					},
 				},
 			}, metav1.CreateOptions{})
 			if err != nil {

@@ -48,7 +48,8 @@ func (c *localCluster) registerKubernetes(ctx context.Context, leader target, ku
 		return err
 	}
 	providers := leader.API + "/v2/cluster-providers"
-	if err := c.post(ctx, providers, wire.ClusterProvider{Metadata: wire.ObjectMetadata{Name: benchProvider}}, http.StatusCreated); err != nil {
+	if err := c.post(ctx, providers, wire.ClusterProvider{Metadata: wire.ObjectMetadata{Name: benchProvider}},
+		http.StatusCreated); err != nil {
 		return err
 	}
 	return c.registerCluster(ctx, leader, benchCluster, kubeconfig)
@@ -122,7 +123,9 @@ func (c *localCluster) instantiate(ctx context.Context, leader target, name stri
 
 // await polls until the status of the cloud's only cluster satisfies reached. The reads are stale
 // ones: linearizable reads would delay the cluster's writes.
-func (c *localCluster) await(ctx context.Context, leader target, name string, every time.Duration, reached func(wire.CloudClusterStatus) bool) error {
+func (c *localCluster) await(
+	ctx context.Context, leader target, name string, every time.Duration, reached func(wire.CloudClusterStatus) bool,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, certificateTimeout)
 	defer cancel()
 	for {

@@ -46,9 +46,18 @@ func (c *localCluster) measureRolling(ctx context.Context) ([]figure, error) {
 	}
 	gaps := load.gaps()
 	return []figure{
-		{Name: fmt.Sprintf("rolling restart of 3 nodes under load of %d clients: requests that failed after retries", rollingClients), Unit: "requests", Runs: rollingRounds},
-		{Name: "rolling restart: allocations that were acknowledged meanwhile", Value: float64(len(gaps) + 1), Unit: "allocations", Runs: rollingRounds},
-		{Name: "rolling restart: longest time between two acknowledged allocations", Value: slices.Max(gaps).Seconds(), Unit: unitSeconds, Runs: rollingRounds},
+		{
+			Name: fmt.Sprintf("rolling restart of 3 nodes under load of %d clients: requests that failed after retries", rollingClients),
+			Unit: "requests", Runs: rollingRounds,
+		},
+		{
+			Name: "rolling restart: allocations that were acknowledged meanwhile", Value: float64(len(gaps) + 1), Unit: "allocations",
+			Runs: rollingRounds,
+		},
+		{
+			Name: "rolling restart: longest time between two acknowledged allocations", Value: slices.Max(gaps).Seconds(), Unit: unitSeconds,
+			Runs: rollingRounds,
+		},
 		median("rolling restart of all three nodes, until ready", took),
 	}, nil
 }

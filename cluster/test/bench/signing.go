@@ -224,7 +224,10 @@ func (s *signingBench) failovers(ctx context.Context) ([]figure, error) {
 	return []figure{
 		median("kill -9 of the leader under this load: slowest attestation, median", slowest),
 		extreme("kill -9 of the leader under this load: slowest attestation, slowest", slowest, 1),
-		{Name: "kill -9 of the leader under this load: attestations without a signature", Unit: "attestations", Value: float64(missed), Runs: s.bench.failovers},
+		{
+			Name: "kill -9 of the leader under this load: attestations without a signature", Unit: "attestations", Value: float64(missed),
+			Runs: s.bench.failovers,
+		},
 	}, nil
 }
 
@@ -295,7 +298,8 @@ func (s *signingBench) elected(ctx context.Context) bool {
 	}
 	for _, n := range f.Nodes {
 		var status wire.Cluster
-		if code, err := s.cluster.call(ctx, http.MethodGet, n.API+"/v1/cluster", nil, &status); err == nil && code == http.StatusOK && status.Leader != "" {
+		if code, err := s.cluster.call(ctx, http.MethodGet, n.API+"/v1/cluster", nil, &status); err == nil && code == http.StatusOK &&
+			status.Leader != "" {
 			return true
 		}
 	}
@@ -356,6 +360,8 @@ func (s *signingBench) rates(ctx context.Context, peer *postgresSigner, secrets 
 	}
 	return append(slices.Concat(rates, costs),
 		figure{Name: "attestations: multiple of the rate with PostgreSQL", Unit: "times", Value: rates[1].Value / rates[2].Value, Runs: s.rounds},
-		figure{Name: "attestations: part of the rate of BLS signatures alone", Unit: "%", Value: 100 * rates[1].Value / rates[0].Value, Runs: s.rounds},
+		figure{
+			Name: "attestations: part of the rate of BLS signatures alone", Unit: "%", Value: 100 * rates[1].Value / rates[0].Value, Runs: s.rounds,
+		},
 	), nil
 }

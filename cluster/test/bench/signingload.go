@@ -120,7 +120,8 @@ func (a *attestations) endUnknownHistories(ctx context.Context) error {
 			list[i] = duty{validatorKey: k, message: message}
 		}
 		_, missed, err := attest(ctx, list)
-		if refused := (*duties.Refused)(nil); missed != len(part) || !errors.As(err, &refused) || refused.Status != http.StatusPreconditionFailed {
+		if refused := (*duties.Refused)(nil); missed != len(part) || !errors.As(err, &refused) ||
+			refused.Status != http.StatusPreconditionFailed {
 			return fmt.Errorf("first attestations of imported keys: %d of %d refused: %w", missed, len(part), err)
 		}
 	}

@@ -69,7 +69,8 @@ func (p *postgresSigner) start(ctx context.Context, programs, program string, ke
 			return fmt.Errorf("folder of PostgreSQL: %w", err)
 		}
 	}
-	if out, err := server("initdb", "--pgdata", data, "--username", "bench", "--auth", "trust", "--encoding", "UTF8", "--no-locale").CombinedOutput(); err != nil {
+	if out, err := server("initdb", "--pgdata", data,
+		"--username", "bench", "--auth", "trust", "--encoding", "UTF8", "--no-locale").CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb: %w: %s", err, out)
 	}
 	if err := p.run(server("postgres", "-D", data, "-k", p.dir, "-h", "")); err != nil {
@@ -80,7 +81,8 @@ func (p *postgresSigner) start(ctx context.Context, programs, program string, ke
 	}); err != nil {
 		return fmt.Errorf("start PostgreSQL: %w", err)
 	}
-	signer := exec.Command(program, p.address, secrets, "host="+p.dir+" user=bench dbname=postgres") //nolint:gosec,noctx // our own program, stopped by stop
+	//nolint:gosec,noctx // our own program, stopped by stop
+	signer := exec.Command(program, p.address, secrets, "host="+p.dir+" user=bench dbname=postgres")
 	signer.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := p.run(signer); err != nil {
 		return err

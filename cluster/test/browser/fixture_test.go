@@ -64,7 +64,8 @@ func newFixture(t *testing.T) *fixture {
 	}}})
 	s, err := api.New(api.Config{
 		HTTP: httpserver.Config{Node: f}, Validators: validators.Config{Sealer: apitest.Sealer{}, Witness: validators.WitnessOperator},
-		Clouds: apitest.CloudSecrets{}, Clusters: apitest.NoClusters{}, Operation: operation.Config{Seal: seal.NewSealer(nil)}, Overview: overview.Config{Network: "hoodi"},
+		Clouds: apitest.CloudSecrets{}, Clusters: apitest.NoClusters{}, Operation: operation.Config{Seal: seal.NewSealer(nil)},
+		Overview: overview.Config{Network: "hoodi"},
 	})
 	require.NoError(t, err)
 	server := httptest.NewServer(s.Handler())
@@ -76,7 +77,9 @@ func newFixture(t *testing.T) *fixture {
 func (f *fixture) token(role string) string {
 	token, _ := access.NewToken()
 	hash := sha256.Sum256([]byte(token))
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: &fsmpb.Token{Name: "the-" + role, Role: role, Sha256: hash[:]}}}})
+	f.Must(&fsmpb.Command{
+		Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: &fsmpb.Token{Name: "the-" + role, Role: role, Sha256: hash[:]}}},
+	})
 	return token
 }
 
@@ -87,7 +90,11 @@ func pubkey(index uint64) []byte {
 
 // request plans the deposits of a pod.
 func (f *fixture) request(namespace, name string, keys uint32) {
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{Pod: &fsmpb.Pod{Namespace: namespace, Name: name, Uid: name + "-uid"}, Keys: keys}}})
+	f.Must(&fsmpb.Command{
+		Body: &fsmpb.Command_Allocate{
+			Allocate: &fsmpb.Allocate{Pod: &fsmpb.Pod{Namespace: namespace, Name: name, Uid: name + "-uid"}, Keys: keys},
+		},
+	})
 	c := &fsmpb.GenerateKeys{FirstIndex: f.View().Meta().GetNextIndex()}
 	for i := range uint64(keys) {
 		c.Pubkeys = append(c.Pubkeys, pubkey(c.GetFirstIndex()+i))
@@ -132,7 +139,9 @@ func (f *fixture) assign(namespace, name, kubernetesNode string, keys uint32) {
 func (f *fixture) observe(namespace, name string, o *fsmpb.PodObservation) {
 	a := f.View().Allocation(namespace, name)
 	o.Pod, o.Fence = a.GetPod(), a.GetFence()
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}}})
+	f.Must(&fsmpb.Command{
+		Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}},
+	})
 }
 
 // markup is in everything that Kubernetes reports.
@@ -143,13 +152,19 @@ func (f *fixture) addPods() {
 	f.assign("core", "lighthouse-1", "kube-2", 4)
 	f.assign("partner", "a-validator-with-a-name-as-long-as-helm-charts-make-them-0", "ip-10-0-113-201.eu-central-1.compute.internal", 4)
 	f.assign("staging", "teku-0", markup, 2)
-	f.observe("staging", "teku-0", &fsmpb.PodObservation{Kind: fsmpb.PodObservation_KIND_GONE, Node: markup, Code: "force-deleted", Detail: markup})
+	f.observe("staging", "teku-0", &fsmpb.PodObservation{
+		Kind: fsmpb.PodObservation_KIND_GONE, Node: markup, Code: "force-deleted", Detail: markup,
+	})
 	f.request("core", "lighthouse-2", 1)
 	f.pay(fsmpb.Observation_KIND_SENT, fsmpb.Observation_KIND_MINED)
 	f.request("core", "lighthouse-3", 1)
 	f.pay(fsmpb.Observation_KIND_SENT)
 	f.request("partner", "prysm-0", 2)
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_SetDepositStatus{SetDepositStatus: &fsmpb.SetDepositStatus{Code: "daily-limit", Detail: "16 deposits were signed in 24 hours"}}})
+	f.Must(&fsmpb.Command{
+		Body: &fsmpb.Command_SetDepositStatus{
+			SetDepositStatus: &fsmpb.SetDepositStatus{Code: "daily-limit", Detail: "16 deposits were signed in 24 hours"},
+		},
+	})
 }
 
 // addClouds adds a cloud that is ready and one that is not.
@@ -170,14 +185,16 @@ func (f *fixture) addClouds(t *testing.T) {
 	post("cluster-providers", "own", "")
 	clusters := []string{"east", "edge", "west"}
 	for _, name := range clusters {
-		f.Must(&fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: &fsmpb.PutObject{Object: &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{
+		cluster := &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{
 			Provider: "own", Metadata: &fsmpb.Metadata{Name: name}, Server: "https://" + name + ".example:6443", Sealed: []byte("kubeconfig"),
-		}}}}}})
+		}}
+		f.Must(&fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: &fsmpb.PutObject{Object: &fsmpb.Object{Kind: cluster}}}})
 	}
 	for _, cloud := range []string{"cache", "shop"} {
 		const clouds = "projects/retail/logical-clouds"
 		post(clouds, cloud, `,"spec":{"namespace":"`+cloud+`","user":{"userName":"jane"}}`)
-		post(clouds+"/"+cloud+"/user-permissions", "view", `,"spec":{"namespace":"`+cloud+`","apiGroups":[""],"resources":["pods"],"verbs":["get"]}`)
+		post(clouds+"/"+cloud+"/user-permissions",
+			"view", `,"spec":{"namespace":"`+cloud+`","apiGroups":[""],"resources":["pods"],"verbs":["get"]}`)
 		for _, name := range clusters {
 			post(clouds+"/"+cloud+"/cluster-references", name, `,"spec":{"clusterProvider":"own","cluster":"`+name+`"}`)
 		}
@@ -202,5 +219,7 @@ func (f *fixture) addClouds(t *testing.T) {
 		}
 	}
 	f.ObserveCertificate("retail", "cache", "west", fsmpb.CertificateObservation_KIND_APPROVED)
-	f.ObserveCertificate("retail", "cache", "edge", fsmpb.CertificateObservation_KIND_DENIED, func(o *fsmpb.CertificateObservation) { o.Code, o.Detail = "denied", markup })
+	f.ObserveCertificate("retail", "cache", "edge", fsmpb.CertificateObservation_KIND_DENIED, func(o *fsmpb.CertificateObservation) {
+		o.Code, o.Detail = "denied", markup
+	})
 }

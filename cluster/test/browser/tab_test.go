@@ -121,7 +121,9 @@ func (b *tab) click(text string) {
 	control := fmt.Sprintf(`[...(document.querySelector("dialog[open]") ?? document).querySelectorAll("a, button, label, summary")]
 		.find(e => e.checkVisibility() && !e.ariaDisabled && e.innerText.startsWith(%q))`, text)
 	b.await(control)
-	at, err := Evaluate[[]float64](b.ctx, `(e => { e.scrollIntoView({block: "nearest"}); const r = e.getClientRects()[0]; return [r.x + r.width/2, r.y + r.height/2] })(`+control+`)`)
+	at, err := Evaluate[[]float64](b.ctx,
+		`(e => { e.scrollIntoView({block: "nearest"}); const r = e.getClientRects()[0]; return [r.x + r.width/2, r.y + r.height/2] })(`+control+
+			`)`)
 	require.NoError(b, err)
 	b.must(Run(b.ctx, chromedp.MouseClickXY(at[0], at[1])))
 }

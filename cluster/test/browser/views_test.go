@@ -68,13 +68,15 @@ func TestFindAndReleaseWithKeyboard(t *testing.T) {
 	b.press("/")
 	b.await(`document.activeElement.id === "q"`)
 	b.press(kb.Backspace + "1200005") // chromedp types the slash although the page prevents that
-	b.await(`document.querySelector('#pods a[href="https://hoodi.beaconcha.in/validator/1200005"]') && document.activeElement.value === "1200005"`)
+	b.await(
+		`document.querySelector('#pods a[href="https://hoodi.beaconcha.in/validator/1200005"]') && document.activeElement.value === "1200005"`)
 	require.NotContains(t, b.text(), "lighthouse-0")
 	b.await(`(new MutationObserver(() => window.copied = true).observe(document.querySelector("#announce"), {childList: true}), true)`)
 	b.click(fmt.Sprintf("0x%x", pubkey(5)[:3]))
 	b.await("window.copied")
 	b.press("/" + kb.Backspace)
-	b.must(chromedp.Call(b.ctx, input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: "keyDown", Commands: []string{"selectAll", "paste"}}))
+	b.must(chromedp.Call(b.ctx, input.DispatchKeyEvent,
+		input.DispatchKeyEventParams{Type: "keyDown", Commands: []string{"selectAll", "paste"}}))
 	b.await(fmt.Sprintf(`document.querySelector(".push").search.includes("0x%x")`, pubkey(5)))
 	b.check("dark-search")
 

@@ -174,7 +174,8 @@ func holdings(said nodeState) (found []string) {
 		a, has := holder[k.Pubkey]
 		taken := k.State == wire.KeyStateHeld || k.State == wire.KeyStateResting
 		if has != taken || has && (a.Pod != k.Holder.Pod || a.PodUID != k.Holder.PodUID || string(a.State) != string(k.State)) {
-			found = append(found, fmt.Sprintf("%s is %s, held by %q, and an allocation has it: %t (%s)", k.Pubkey, k.State, k.Holder.Pod, has, a.Pod))
+			found = append(found, fmt.Sprintf("%s is %s, held by %q, and an allocation has it: %t (%s)",
+				k.Pubkey, k.State, k.Holder.Pod, has, a.Pod))
 		}
 		if has && k.Fence > a.Fence {
 			found = append(found, fmt.Sprintf("%s has fence %d, its allocation %d", k.Pubkey, k.Fence, a.Fence))
@@ -186,7 +187,8 @@ func holdings(said nodeState) (found []string) {
 // verify runs keysteward deposits verify and keysteward audit verify.
 func (s *testCluster) verify(ctx context.Context) []string {
 	chain := ledger.ChainOf(s.Nodes)
-	found := s.runCheck(ctx, "deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract, "--fork-version", chain.ForkVersion, "--settle", "0s")
+	found := s.runCheck(ctx, "deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract,
+		"--fork-version", chain.ForkVersion, "--settle", "0s")
 	return append(found, s.runCheck(ctx, "audit", "verify")...)
 }
 

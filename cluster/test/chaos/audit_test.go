@@ -60,7 +60,8 @@ func TestDepositorsKeepTheirKeys(t *testing.T) {
 	t.Parallel()
 	holds := func(pod string, keys ...string) wire.Allocation { return wire.Allocation{Pod: pod, Keys: keys} }
 	d := depositors{all: []*depositor{{name: "a", keys: 1, got: []string{"k"}}, {name: "b", keys: 1}}}
-	require.Empty(t, d.violations(nodeState{Allocations: []wire.Allocation{holds("a", "k"), holds("b", "l")}}), "who does not know yet may have keys")
+	require.Empty(t, d.violations(nodeState{Allocations: []wire.Allocation{holds("a", "k"), holds("b", "l")}}),
+		"who does not know yet may have keys")
 	require.Equal(t, 1, d.served())
 	require.Len(t, d.violations(nodeState{Allocations: []wire.Allocation{holds("a", "l")}}), 1)
 	require.Len(t, d.violations(nodeState{}), 1)

@@ -17,7 +17,10 @@ import (
 // newTestCaller returns a caller for two fake nodes with these handlers.
 func newTestCaller(t *testing.T, first, second http.HandlerFunc) *caller {
 	t.Helper()
-	c := &caller{apiClient: apiClient{token: "secret", http: newHTTPClient(nil)}, id: 1, rec: history.NewRecorder(), seen: &observations{}, pids: func(i int) int { return 100 + i }}
+	c := &caller{
+		apiClient: apiClient{token: "secret", http: newHTTPClient(nil)}, id: 1, rec: history.NewRecorder(), seen: &observations{},
+		pids: func(i int) int { return 100 + i },
+	}
 	for _, h := range []http.HandlerFunc{first, second} {
 		s := httptest.NewServer(h)
 		t.Cleanup(s.Close)
@@ -108,7 +111,9 @@ func TestReads(t *testing.T) {
 		w.Header().Set("X-Keysteward-Applied-Index", "17")
 		status := wire.PodStatus{Pending: wire.PendingAllocation{PodUID: "v"}}
 		if r.URL.Query().Get("consistency") == "stale" {
-			status.Allocation = wire.Allocation{ClusterID: "c", PodUID: "u", Fence: 3, State: wire.AllocationStateResting, Proof: wire.Proof{Kind: wire.ProofKind("operator")}}
+			status.Allocation = wire.Allocation{
+				ClusterID: "c", PodUID: "u", Fence: 3, State: wire.AllocationStateResting, Proof: wire.Proof{Kind: wire.ProofKind("operator")},
+			}
 		}
 		_ = json.NewEncoder(w).Encode(status)
 	})

@@ -93,7 +93,9 @@ func (c *clouds) describe(ctx context.Context, name string) {
 		Metadata: named(home), Spec: wire.ClusterReferenceSpec{ClusterProvider: provider, Cluster: home},
 	})
 	_, _ = c.client.Permissions(project, name).Create(ctx, wire.UserPermission{
-		Metadata: named("pods"), Spec: wire.UserPermissionSpec{Namespace: name, APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get"}},
+		Metadata: named("pods"), Spec: wire.UserPermissionSpec{
+			Namespace: name, APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get"},
+		},
 	})
 }
 
@@ -108,7 +110,8 @@ func (c *clouds) act(ctx context.Context, name string, action client.CloudAction
 	if action == client.Terminate {
 		want = wire.CloudStateTerminated
 	}
-	_, err := c.client.AwaitCloud(ctx, project, name, func(s wire.LogicalCloudStatus) bool { return s.State == want }, func(wire.LogicalCloudStatus) {})
+	_, err := c.client.AwaitCloud(ctx, project, name, func(s wire.LogicalCloudStatus) bool { return s.State == want },
+		func(wire.LogicalCloudStatus) {})
 	return err == nil
 }
 
@@ -120,7 +123,8 @@ func (c *clouds) use(ctx context.Context, name string) {
 	if err != nil {
 		return
 	}
-	text, err := c.client.AwaitKubeconfig(ctx, client.KubeconfigOptions{Project: project, Cloud: name, Reference: home, Hold: time.Second}, nil)
+	text, err := c.client.AwaitKubeconfig(ctx, client.KubeconfigOptions{Project: project, Cloud: name, Reference: home, Hold: time.Second},
+		nil)
 	if err != nil {
 		return
 	}

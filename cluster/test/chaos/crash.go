@@ -148,7 +148,8 @@ func (d *depositors) auditAll(said nodeState) (found []string) {
 		}
 	}
 	if len(said.Keys) != asked || len(said.Deposits) != asked {
-		found = append(found, fmt.Sprintf("pods requested %d keys, but there are %d keys and %d deposits", asked, len(said.Keys), len(said.Deposits)))
+		found = append(found, fmt.Sprintf("pods requested %d keys, but there are %d keys and %d deposits",
+			asked, len(said.Keys), len(said.Deposits)))
 	}
 	for _, k := range said.Keys {
 		if k.State != wire.KeyStateHeld {

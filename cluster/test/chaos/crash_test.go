@@ -29,8 +29,14 @@ func TestDepositsSurviveTheirLeaders(t *testing.T) {
 	d := newDepositors(s)
 	for _, c := range []crash{
 		{point: deposits.PointLogged, fault: crashKill, heal: afterAllocation, keysBefore: []int64{1, 2}, keysDuring: []int64{1}},
-		{point: deposits.PointSent, fault: crashPause, resume: afterElection, heal: afterAllocation, keysBefore: []int64{1, 2}, keysDuring: []int64{1}},
-		{point: deposits.PointSigned, fault: crashIsolate, resume: immediately, heal: afterElection, keysBefore: []int64{1, 2}, keysDuring: []int64{1}},
+		{
+			point: deposits.PointSent, fault: crashPause, resume: afterElection, heal: afterAllocation, keysBefore: []int64{1, 2},
+			keysDuring: []int64{1},
+		},
+		{
+			point: deposits.PointSigned, fault: crashIsolate, resume: immediately, heal: afterElection, keysBefore: []int64{1, 2},
+			keysDuring: []int64{1},
+		},
 	} {
 		require.Empty(t, s.crash(t.Context(), c, d), "%s", c)
 	}

@@ -97,8 +97,10 @@ func TestAuditOfAllDepositors(t *testing.T) {
 		"unanswered": {func(_ *nodeState, d *depositors) {
 			d.all[0].got, d.all[0].err = nil, errors.New("no leader")
 		}, "a requested 1 keys and has none: no leader"},
-		"too few":    {func(_ *nodeState, d *depositors) { d.all[1].got = d.all[1].got[:1] }, "b requested 2 keys and received [k1]"},
-		"other keys": {func(_ *nodeState, d *depositors) { d.all[0].got = []string{"k1"} }, "a requested 1 keys and received [k1], the state has [k0]"},
+		"too few": {func(_ *nodeState, d *depositors) { d.all[1].got = d.all[1].got[:1] }, "b requested 2 keys and received [k1]"},
+		"other keys": {
+			func(_ *nodeState, d *depositors) { d.all[0].got = []string{"k1"} }, "a requested 1 keys and received [k1], the state has [k0]",
+		},
 		"keys for nobody": {func(said *nodeState, _ *depositors) {
 			said.Keys = append(said.Keys, wire.Key{Pubkey: "k3", State: wire.KeyStateHeld})
 		}, "pods requested 3 keys, but there are 4 keys"},

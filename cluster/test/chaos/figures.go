@@ -19,7 +19,8 @@ func (p program) figures(w *workload, t *injector, k *supervisor, took time.Dura
 		}
 	}
 	minutes := took.Minutes()
-	text := fmt.Sprintf("%d operations in %s (%.0f a minute; %d done, %d rejected, %d unknown), %d allocations, %d depositors with keys, %d faults (%.0f a minute; %d skipped)",
+	text := fmt.Sprintf("%d operations in %s (%.0f a minute; %d done, %d rejected, %d unknown), %d allocations, %d depositors with keys, "+
+		"%d faults (%.0f a minute; %d skipped)",
 		len(ops), took.Round(time.Second), float64(len(ops))/minutes, count[history.Done], count[history.Refused], count[history.Unknown],
 		granted, w.depositors.served(), t.injected, float64(t.injected)/minutes, t.skipped)
 	if w.clouds != nil {

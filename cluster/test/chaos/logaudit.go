@@ -154,8 +154,10 @@ func (r *replay) note(entry []byte, results []fsm.Result) {
 func disagrees(view *fsm.View, said nodeState) (found []string) {
 	for _, k := range said.Keys {
 		row := view.Key(common.FromHex(k.Pubkey))
-		if row == nil || k.State != keyStateOf(row) || k.Fence != int64(row.GetFence()) || k.Holder.PodUID != row.GetHolder().GetUid() { //nolint:gosec // small
-			found = append(found, fmt.Sprintf("the nodes have %s in state %s, held by %q at fence %d, the replayed log has %v", k.Pubkey, k.State, k.Holder.Pod, k.Fence, row))
+		//nolint:gosec // small
+		if row == nil || k.State != keyStateOf(row) || k.Fence != int64(row.GetFence()) || k.Holder.PodUID != row.GetHolder().GetUid() {
+			found = append(found, fmt.Sprintf("the nodes have %s in state %s, held by %q at fence %d, the replayed log has %v",
+				k.Pubkey, k.State, k.Holder.Pod, k.Fence, row))
 		}
 	}
 	for _, a := range said.Allocations {
@@ -172,7 +174,8 @@ func disagrees(view *fsm.View, said nodeState) (found []string) {
 		deposits++
 	}
 	if keys != len(said.Keys) || deposits != len(said.Deposits) {
-		found = append(found, fmt.Sprintf("the nodes have %d keys and %d deposits, the replayed log has %d and %d", len(said.Keys), len(said.Deposits), keys, deposits))
+		found = append(found, fmt.Sprintf("the nodes have %d keys and %d deposits, the replayed log has %d and %d",
+			len(said.Keys), len(said.Deposits), keys, deposits))
 	}
 	return summary(found)
 }

@@ -74,7 +74,8 @@ func parse(args []string) (program, error) {
 	f.StringVar(&p.phase, "phase", "", "run only this phase: faults or restores (default: faults, then restores for a sixth of --duration)")
 	f.DurationVar(&p.gap, "gap", 2*time.Second, "mean time between faults")
 	f.DurationVar(&p.think, "think", 20*time.Millisecond, "mean time between operations of a client")
-	f.StringVar(&p.kubernetes, "kubernetes", "", "path of scripts/kubernetes, which starts a control plane for logical clouds (default: no logical clouds)")
+	f.StringVar(&p.kubernetes, "kubernetes", "",
+		"path of scripts/kubernetes, which starts a control plane for logical clouds (default: no logical clouds)")
 	f.StringVar(&p.keep, "dir", "", "new folder for data, logs and results (default: a temporary one, deleted if there are no violations)")
 	f.BoolVar(&p.crash, "crash", false, "instead of random faults, kill, pause and isolate the leader at each step of a deposit")
 	f.IntVar(&p.runs, "runs", 1, "with --crash: repetitions of each fault at each point")

@@ -72,21 +72,22 @@ func (s *testCluster) interruptAtPoint(_ int, r *rand.Rand) faults.Fault {
 	// Steps next to sending are the most critical ones.
 	points := append(deposits.Failpoints(), deposits.PointSigned, deposits.PointSigned, deposits.PointLogged, deposits.PointSent)
 	point, how := points[r.IntN(len(points))], crashFaults()[r.IntN(3)]
-	return faults.New(fmt.Sprintf("%s the process that reaches %q", how, point), func(ctx context.Context) (func(context.Context) error, error) {
-		member, ok, err := s.holdAt(ctx, point)
-		if !ok || err != nil {
-			return nothingDone, err
-		}
-		heal, err := s.crashFault(how, member).Inject(ctx)
-		if err == nil && how == crashPause { // it continues after it is resumed
-			return s.healAndRelease(heal, point, member), nil
-		}
-		if err = errors.Join(err, s.Points.Release(point)); err != nil {
-			s.unreserve(member)
-			return nil, err
-		}
-		return s.healAndRelease(heal, "", member), nil
-	})
+	return faults.New(fmt.Sprintf("%s the process that reaches %q", how, point),
+		func(ctx context.Context) (func(context.Context) error, error) {
+			member, ok, err := s.holdAt(ctx, point)
+			if !ok || err != nil {
+				return nothingDone, err
+			}
+			heal, err := s.crashFault(how, member).Inject(ctx)
+			if err == nil && how == crashPause { // it continues after it is resumed
+				return s.healAndRelease(heal, point, member), nil
+			}
+			if err = errors.Join(err, s.Points.Release(point)); err != nil {
+				s.unreserve(member)
+				return nil, err
+			}
+			return s.healAndRelease(heal, "", member), nil
+		})
 }
 
 // healAndRelease also releases the point, if there is one, and the member.

@@ -87,7 +87,9 @@ func (p program) inFolder(ctx context.Context, out io.Writer, dir string) (err e
 }
 
 // withCluster runs a test on a new cluster and returns its violations.
-func (p program) withCluster(ctx context.Context, out io.Writer, dir string, test func(context.Context, io.Writer, *testCluster) ([]string, error)) (found []string, err error) {
+func (p program) withCluster(
+	ctx context.Context, out io.Writer, dir string, test func(context.Context, io.Writer, *testCluster) ([]string, error),
+) (found []string, err error) {
 	s, err := startCluster(ctx, p, dir)
 	if err != nil {
 		return nil, err

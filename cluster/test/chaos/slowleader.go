@@ -38,24 +38,25 @@ func (p program) slowMember() int { return int(p.seed % uint64(p.nodes)) } //nol
 // without holding anything back, while clients read from it.
 func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 	member := s.slow
-	return faults.New(faults.NodeName(member)+" leads without connections to others", func(ctx context.Context) (func(context.Context) error, error) {
-		if !s.reserve(member) {
-			return nothingDone, nil
-		}
-		defer s.unreserve(member)
-		for range repetitions {
+	return faults.New(faults.NodeName(member)+" leads without connections to others",
+		func(ctx context.Context) (func(context.Context) error, error) {
+			if !s.reserve(member) {
+				return nothingDone, nil
+			}
+			defer s.unreserve(member)
+			for range repetitions {
+				if !s.makeLeader(ctx, member) {
+					continue
+				}
+				if err := s.isolateOnce(ctx, member); err != nil {
+					return nil, err
+				}
+			}
 			if !s.makeLeader(ctx, member) {
-				continue
+				return nothingDone, nil
 			}
-			if err := s.isolateOnce(ctx, member); err != nil {
-				return nil, err
-			}
-		}
-		if !s.makeLeader(ctx, member) {
-			return nothingDone, nil
-		}
-		return nothingDone, s.cutOff(ctx, member)
-	})
+			return nothingDone, s.cutOff(ctx, member)
+		})
 }
 
 // makeLeader reports whether a member leads. The first transfer after an isolation usually fails. The

@@ -52,7 +52,9 @@ func (s *stakers) run(ctx context.Context, d *depositors, r *rand.Rand) {
 
 func randomOperation(r *rand.Rand, keys []string) wire.StakeOperation {
 	const gweiPerETH = 1_000_000_000
-	op := wire.StakeOperation{Pubkey: keys[r.IntN(len(keys))], Kind: wire.StakeOperationKindTopUp, AmountGwei: gweiPerETH + r.Int64N(gweiPerETH)}
+	op := wire.StakeOperation{
+		Pubkey: keys[r.IntN(len(keys))], Kind: wire.StakeOperationKindTopUp, AmountGwei: gweiPerETH + r.Int64N(gweiPerETH),
+	}
 	switch r.IntN(6) {
 	case 0:
 		op.Kind = wire.StakeOperationKindWithdrawal

@@ -79,7 +79,8 @@ func lastError(tail string) string {
 	last := ""
 	for line := range strings.Lines(tail) {
 		line = strings.TrimSpace(line) // LogTail indents lines
-		if strings.Contains(line, "level=ERROR") || strings.Contains(line, "panic:") || strings.HasPrefix(line, "keysteward") || strings.HasPrefix(line, "Error") {
+		if strings.Contains(line, "level=ERROR") || strings.Contains(line, "panic:") || strings.HasPrefix(line, "keysteward") ||
+			strings.HasPrefix(line, "Error") {
 			last = line
 		}
 	}

@@ -107,7 +107,8 @@ type validatorClient struct {
 }
 
 func (v *validators) newClient(p *pod, uid string, keys []string) *validatorClient {
-	return &validatorClient{validators: v, rec: p.rec, pod: p.name, uid: uid, keys: keys, r: rand.New(rand.NewPCG(p.r.Uint64(), 0))} //nolint:gosec // not a secret
+	//nolint:gosec // not a secret
+	return &validatorClient{validators: v, rec: p.rec, pod: p.name, uid: uid, keys: keys, r: rand.New(rand.NewPCG(p.r.Uint64(), 0))}
 }
 
 func (c *validatorClient) run(ctx context.Context, limit time.Duration) {

@@ -33,7 +33,9 @@ type workload struct {
 }
 
 func newWorkload(s *testCluster, p program) *workload {
-	w := &workload{cluster: s, program: p, rec: history.NewRecorder(), signing: history.NewSigning(), seen: &observations{}, validators: newValidators(s)}
+	w := &workload{
+		cluster: s, program: p, rec: history.NewRecorder(), signing: history.NewSigning(), seen: &observations{}, validators: newValidators(s),
+	}
 	w.depositors = &depositors{cluster: s, signing: w.signing, rec: w.rec}
 	w.seen.leader.Store(-1)
 	return w

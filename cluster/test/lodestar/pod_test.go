@@ -70,7 +70,8 @@ func (c *cluster) startPod(t *testing.T, name string) *pod {
 	log := start(t, nil, programs.Path(t, "keysteward"), "signer-proxy", "--signer", strings.Join(signers, ","),
 		"--token-file", c.AdminTokenFile, "--pod-uid", p.uid, "--listen", "127.0.0.1:0")
 	listening := regexp.MustCompile(`listen=(\S+)`)
-	require.Eventually(t, func() bool { return listening.MatchString(log.String()) }, patience, 10*time.Millisecond, "the proxy does not start")
+	require.Eventually(t, func() bool { return listening.MatchString(log.String()) }, patience, 10*time.Millisecond,
+		"the proxy does not start")
 	p.proxy = "http://" + listening.FindStringSubmatch(log.String())[1]
 	require.NoError(t, p.sign(t, p.keys[0], c.chain.SyncMessage(c.chain.Slot(time.Now()))))
 
@@ -139,7 +140,8 @@ func (p *pod) errors() string {
 
 func (p *pod) awaitBlock(t *testing.T, slot int64) {
 	t.Helper()
-	require.Eventually(t, func() bool { return p.last("block") >= slot }, patience, 50*time.Millisecond, "no block in slot %d: %s", slot, p.lines)
+	require.Eventually(t, func() bool { return p.last("block") >= slot }, patience, 50*time.Millisecond, "no block in slot %d: %s",
+		slot, p.lines)
 }
 
 // requireDuties checks all signatures, and that no duty from the start to a slot was missed unless it
@@ -151,7 +153,9 @@ func (p *pod) requireDuties(t *testing.T, to int64, excused func(due time.Time) 
 		slot int64
 	}
 	done := make(map[duty]int)
-	for kind, least := range map[string]int{"block": 1, "attestation": 1, "aggregate": 1, "sync": 1, "contribution": 0, "registration": validators} {
+	for kind, least := range map[string]int{
+		"block": 1, "attestation": 1, "aggregate": 1, "sync": 1, "contribution": 0, "registration": validators,
+	} {
 		events := p.published(kind)
 		assert.GreaterOrEqual(t, len(events), least, "%s of pod %s", kind, p.name)
 		for _, e := range events {

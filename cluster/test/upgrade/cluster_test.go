@@ -81,7 +81,8 @@ func openCluster(t *testing.T, from release, dir, program string) *cluster {
 	c := &cluster{t: t, from: from, dir: dir}
 	require.Eventually(t, func() bool {
 		var err error
-		c.nodes, err = local.OpenNodes(t.Context(), local.NodesOptions{Dir: dir, Keysteward: program, Count: members, WithoutSigner: !from.hasSigner()})
+		c.nodes, err = local.OpenNodes(t.Context(),
+			local.NodesOptions{Dir: dir, Keysteward: program, Count: members, WithoutSigner: !from.hasSigner()})
 		if !errors.Is(err, local.ErrPort) {
 			require.NoError(t, err)
 		}

@@ -158,7 +158,8 @@ func (r *recording) createKeys() {
 	require.NoError(t, retired.UnmarshalText([]byte(free.Keys[0])))
 	_, err := r.client.RetireKey(t.Context(), retired, "for the test data", false)
 	require.NoError(t, err)
-	_, _, err = r.client.Allocate(t.Context(), wire.AllocationRequest{Namespace: "upgrade", Pod: "resting", PodUID: "its-next-uid", Keys: 1}, 0)
+	_, _, err = r.client.Allocate(t.Context(), wire.AllocationRequest{Namespace: "upgrade", Pod: "resting", PodUID: "its-next-uid", Keys: 1},
+		0)
 	require.NoError(t, err)
 
 	secrets := make([]*validator.SecretKey, 3)
@@ -230,7 +231,8 @@ func (r *recording) createClouds() {
 	_, err := c.ClusterProviders().Create(ctx, wire.ClusterProvider{Metadata: named("acme")})
 	require.NoError(t, err)
 	_, err = c.KubernetesClusters("acme").Register(ctx, named("us"), []byte(`{"apiVersion": "v1", "kind": "Config", "current-context": "c",
-		"clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:19342"}}], "users": [{"name": "u", "user": {"token": "made-for-the-test"}}],
+		"clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:19342"}}], "users": [{"name": "u", "user": {"token": `+
+		`"made-for-the-test"}}],
 		"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}]}`))
 	require.NoError(t, err)
 	_, err = c.Projects().Create(ctx, wire.Project{Metadata: named("shop")})
@@ -258,7 +260,9 @@ func (r *recording) createCloud(cloud, cluster string) {
 	})
 	require.NoError(t, err)
 	_, err = c.Permissions("shop", cloud).Create(ctx, wire.UserPermission{
-		Metadata: named("pods"), Spec: wire.UserPermissionSpec{Namespace: cloud, APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get", "list"}},
+		Metadata: named("pods"), Spec: wire.UserPermissionSpec{
+			Namespace: cloud, APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get", "list"},
+		},
 	})
 	require.NoError(t, err)
 	_, err = c.Quotas("shop", cloud).Create(ctx, wire.ClusterQuota{Metadata: named("small"), Spec: map[string]string{"limits.cpu": "4"}})

@@ -154,7 +154,8 @@ func (c *cluster) requireSecrets() {
 	var have []string
 	for _, a := range assignments.Assignments {
 		if a.Pod == "resting" {
-			require.NoError(t, c.client.Release(t.Context(), client.ReleaseOptions{Namespace: a.Namespace, Pod: a.Pod, PodUID: a.PodUID, Fence: a.Fence, ConfirmStopped: true}))
+			require.NoError(t, c.client.Release(t.Context(),
+				client.ReleaseOptions{Namespace: a.Namespace, Pod: a.Pod, PodUID: a.PodUID, Fence: a.Fence, ConfirmStopped: true}))
 			continue
 		}
 		if a.Pod == "remote" {

@@ -47,7 +47,10 @@ func newRolling(t *testing.T, from release) *rolling {
 		}
 		require.NoError(t, r.nodes.Close())
 	})
-	chain, err := devchain.Start(t.Context(), devchain.Config{Dir: filepath.Join(t.TempDir(), "chain"), RPCAddr: r.nodes.ChainAddress(), Funded: r.nodes.FundedAddress(), Period: 100 * time.Millisecond})
+	chain, err := devchain.Start(t.Context(), devchain.Config{
+		Dir: filepath.Join(t.TempDir(), "chain"), RPCAddr: r.nodes.ChainAddress(), Funded: r.nodes.FundedAddress(),
+		Period: 100 * time.Millisecond,
+	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, chain.Close()) })
 	r.chain = local.ClusterChain{
@@ -246,7 +249,8 @@ func upgradeNodeByNode(t *testing.T, from release) {
 			}
 		}
 	}
-	require.Eventually(t, func() bool { return r.level() == fsm.FeatureLevel }, patience, 50*time.Millisecond, "the feature level is not raised")
+	require.Eventually(t, func() bool { return r.level() == fsm.FeatureLevel }, patience, 50*time.Millisecond,
+		"the feature level is not raised")
 	r.causeRefusal(coded)
 	r.awaitAllocations(l)
 	r.restart(0) // replays entries that only the new version supports

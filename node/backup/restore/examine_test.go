@@ -28,7 +28,10 @@ func stateFile(t *testing.T, change func(stream []byte) []byte) []byte {
 	var stream, out bytes.Buffer
 	_, err = m.View().WriteTo(&stream)
 	require.NoError(t, err)
-	manifest := &backup.Manifest{FileID: backup.NewFileID(), ClusterID: "c1", MadeAt: time.Unix(1e9, 0).UTC(), Index: 7, SnapshotFormat: fsm.SnapshotFormat, Keyring: []byte("k")}
+	manifest := &backup.Manifest{
+		FileID: backup.NewFileID(), ClusterID: "c1", MadeAt: time.Unix(1e9, 0).UTC(), Index: 7, SnapshotFormat: fsm.SnapshotFormat,
+		Keyring: []byte("k"),
+	}
 	key, err := fakeKeySource{}.OpenBackup(t.Context(), manifest)
 	require.NoError(t, err)
 	w, err := backup.NewWriter(&out, key, manifest)
@@ -91,9 +94,13 @@ func TestAwaitLevel(t *testing.T) {
 	t.Parallel()
 	at := func(level uint32) *fsm.View {
 		m := fsm.New()
-		commands := []*fsmpb.Command{{Version: 1, Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c1"}}}}
+		commands := []*fsmpb.Command{
+			{Version: 1, Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c1"}}},
+		}
 		if level > 0 {
-			commands = append(commands, &fsmpb.Command{Version: 1, Session: 1, Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: level}}})
+			commands = append(commands, &fsmpb.Command{
+				Version: 1, Session: 1, Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: level}},
+			})
 		}
 		entry, err := proto.Marshal(&fsmpb.Batch{Commands: commands})
 		require.NoError(t, err)

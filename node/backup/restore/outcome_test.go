@@ -40,7 +40,8 @@ func (o *deposedLeader) Propose(_ context.Context, cmd *fsmpb.Command) (any, err
 
 func (o *deposedLeader) begin() {
 	o.session++
-	require.NoError(o.t, o.apply(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c1"}}}))
+	require.NoError(o.t,
+		o.apply(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c1"}}}))
 }
 
 func (o *deposedLeader) apply(cmd *fsmpb.Command) error {
@@ -68,7 +69,8 @@ func TestOutcomeIsKnownWithTheNextSession(t *testing.T) {
 				f := receive(t, newRestorer(t), file)
 				o := &deposedLeader{t: t, state: fsm.New(), last: last}
 				o.begin()
-				require.NoError(t, o.apply(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}}))
+				require.NoError(t,
+					o.apply(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}}))
 				began := time.Now()
 				done, err := f.Restore(t.Context(), o, Requester{}, Options{})
 				require.Less(t, time.Since(began), time.Second)

@@ -193,7 +193,8 @@ func (f *File) Check(view *fsm.View, w Options) error {
 	mine, m := view.Meta().GetClusterId(), f.Manifest
 	switch {
 	case m.SnapshotFormat > fsm.SnapshotFormat, m.FeatureLevel > fsm.FeatureLevel:
-		return fmt.Errorf("%w: snapshot format %d and feature level %d, this program supports %d and %d", ErrNewerState, m.SnapshotFormat, m.FeatureLevel, fsm.SnapshotFormat, fsm.FeatureLevel)
+		return fmt.Errorf("%w: snapshot format %d and feature level %d, this program supports %d and %d",
+			ErrNewerState, m.SnapshotFormat, m.FeatureLevel, fsm.SnapshotFormat, fsm.FeatureLevel)
 	case f.Trailer.Bytes > fsm.MaxStaged:
 		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, f.Trailer.Bytes, int64(fsm.MaxStaged))
 	case w.Replace != "" && w.Replace != mine:
@@ -203,7 +204,8 @@ func (f *File) Check(view *fsm.View, w Options) error {
 	case m.ClusterID != mine && w.Replace == "":
 		return fmt.Errorf("%w: the backup is from %s, this is %s with %s", ErrOtherCluster, m.ClusterID, mine, contentText(view))
 	case m.ClusterID == mine && !w.Force:
-		return fmt.Errorf("%w: the backup has index %d, the cluster has index %d and %s", ErrOlder, m.Index, view.Meta().GetAppliedIndex(), contentText(view))
+		return fmt.Errorf("%w: the backup has index %d, the cluster has index %d and %s",
+			ErrOlder, m.Index, view.Meta().GetAppliedIndex(), contentText(view))
 	}
 	return nil
 }

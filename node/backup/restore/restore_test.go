@@ -34,7 +34,10 @@ func (v fakeKeySource) OpenBackup(_ context.Context, m *backup.Manifest) (backup
 // fileOf returns a backup whose stream has size bytes.
 func fileOf(t *testing.T, size int, change ...func(*backup.Manifest)) []byte {
 	t.Helper()
-	m := &backup.Manifest{FileID: backup.NewFileID(), ClusterID: "c1", MadeAt: time.Unix(1e9, 0).UTC(), Index: 7, SnapshotFormat: fsm.SnapshotFormat, Keyring: []byte("k")}
+	m := &backup.Manifest{
+		FileID: backup.NewFileID(), ClusterID: "c1", MadeAt: time.Unix(1e9, 0).UTC(), Index: 7, SnapshotFormat: fsm.SnapshotFormat,
+		Keyring: []byte("k"),
+	}
 	for _, f := range change {
 		f(m)
 	}

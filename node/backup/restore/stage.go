@@ -179,7 +179,8 @@ func (f *File) await(ctx context.Context, p Proposer, id string, before *fsmpb.M
 		switch r := meta.GetRestore(); {
 		case r.GetId() == id:
 			return r.GetNumber(), nil
-		case r.GetNumber() == before.GetRestore().GetNumber() && before.GetStaging().GetRestoreId() == id && meta.GetStaging().GetRestoreId() != id:
+		case r.GetNumber() == before.GetRestore().GetNumber() && before.GetStaging().GetRestoreId() == id &&
+			meta.GetStaging().GetRestoreId() != id:
 			return 0, fmt.Errorf("%w: %w", ErrStaging, errForgotten)
 		}
 		select {

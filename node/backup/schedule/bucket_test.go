@@ -52,7 +52,8 @@ func newGateway(t *testing.T, flags ...string) *gateway {
 		}
 	})
 	g := &gateway{address: address, endpoint: "http://" + address, credentials: filepath.Join(dir, "credentials")}
-	require.NoError(t, os.WriteFile(g.credentials, []byte("[default]\naws_access_key_id = "+accessKey+"\naws_secret_access_key = "+secretKey+"\n"), 0o600))
+	require.NoError(t, os.WriteFile(g.credentials,
+		[]byte("[default]\naws_access_key_id = "+accessKey+"\naws_secret_access_key = "+secretKey+"\n"), 0o600))
 	return g
 }
 
@@ -70,7 +71,9 @@ func (g *gateway) open(t *testing.T, o minio.Options) *gateway {
 
 func (g *gateway) bucket(t *testing.T, change ...func(*BucketConfig)) *Bucket {
 	t.Helper()
-	cfg := BucketConfig{Bucket: "backups", Prefix: "a/b", Endpoint: g.endpoint, Region: "us-east-1", PathStyle: true, CredentialsFile: g.credentials}
+	cfg := BucketConfig{
+		Bucket: "backups", Prefix: "a/b", Endpoint: g.endpoint, Region: "us-east-1", PathStyle: true, CredentialsFile: g.credentials,
+	}
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -107,7 +110,9 @@ func TestBucketTroubles(t *testing.T) {
 	g := newGateway(t).open(t, minio.Options{})
 	wrong := filepath.Join(t.TempDir(), "wrong")
 	require.NoError(t, os.WriteFile(wrong, []byte("[default]\naws_access_key_id = "+accessKey+"\naws_secret_access_key = another\n"), 0o600))
-	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
 	t.Cleanup(broken.Close)
 	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)

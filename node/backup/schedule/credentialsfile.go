@@ -45,7 +45,8 @@ func readCredentials(path, profile string) (credentials.Value, error) {
 		return value, nil
 	}
 	if _, err := ini.Load(path); err != nil {
-		return credentials.Value{}, fmt.Errorf("section [%s]: set aws_access_key_id and aws_secret_access_key, or save the file as UTF-8", profile)
+		return credentials.Value{}, fmt.Errorf("section [%s]: set aws_access_key_id and aws_secret_access_key, or save the file as UTF-8",
+			profile)
 	}
 	return (&credentials.FileAWSCredentials{Filename: path, Profile: profile}).RetrieveWithCredContext(nil)
 }

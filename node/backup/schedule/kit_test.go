@@ -71,7 +71,9 @@ func restoredFrom(t testing.TB, view *fsm.View, restoreID string) *fsm.View {
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{
 		{Version: 1, Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "new"}}},
 		{Version: 1, Session: 1, Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}},
-		{Version: 1, Session: 1, Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: restoreID, Data: stream.Bytes()}}},
+		{
+			Version: 1, Session: 1, Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: restoreID, Data: stream.Bytes()}},
+		},
 		{Version: 1, Session: 1, Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
 			RestoreId: restoreID, Sha256: sum[:], Index: view.Meta().GetAppliedIndex(), ClusterId: view.Meta().GetClusterId(),
 		}}},

@@ -17,7 +17,8 @@ func newMetrics() *metrics {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 	}
 	m := &metrics{
-		last:  gauge("keysteward_backup_last_success_timestamp_seconds", "Unix time of the newest scheduled backup known to this node; 0 if none. Updated on the leader only."),
+		last: gauge("keysteward_backup_last_success_timestamp_seconds",
+			"Unix time of the newest scheduled backup known to this node; 0 if none. Updated on the leader only."),
 		size:  gauge("keysteward_backup_size_bytes", "Size of the newest scheduled backup."),
 		every: gauge("keysteward_backup_interval_seconds", "Time between two scheduled backups."),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{

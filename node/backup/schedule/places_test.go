@@ -108,7 +108,9 @@ func TestFolderTroubles(t *testing.T) {
 
 func TestBucketConfig(t *testing.T) {
 	t.Parallel()
-	for _, endpoint := range []string{"s3.test", "http://s3.test", "ftp://s3.test", "https://", "https://a/b", "https://u:p@a", "https://a?x=y"} {
+	for _, endpoint := range []string{
+		"s3.test", "http://s3.test", "ftp://s3.test", "https://", "https://a/b", "https://u:p@a", "https://a?x=y",
+	} {
 		_, err := NewBucket(BucketConfig{Bucket: "backups", Endpoint: endpoint})
 		require.ErrorIs(t, err, errEndpoint, endpoint)
 		require.NotContains(t, err.Error(), "u:p")

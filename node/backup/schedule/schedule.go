@@ -204,7 +204,8 @@ func (s *Schedule) step(ctx context.Context, view *fsm.View) (due time.Time, err
 	}
 	failpoint.Reach(PointProven)
 	s.know(made)
-	s.log.Info("backup created", "to", s.cfg.Store.String(), "name", made.Name, "bytes", made.Bytes, "took", time.Since(now).Round(time.Millisecond))
+	s.log.Info("backup created", "to", s.cfg.Store.String(), "name", made.Name, "bytes", made.Bytes,
+		"took", time.Since(now).Round(time.Millisecond))
 	s.prune(ctx, append(all, made), lineage, made.Name, now)
 	return now.Add(s.cfg.Every), nil
 }

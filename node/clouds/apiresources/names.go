@@ -53,7 +53,8 @@ func CheckVerb(verb string, groups []string) error {
 }
 
 // standardQuota matches the limits that Kubernetes accepts without a slash.
-var standardQuota = regexp.MustCompile(`^((requests\.|limits\.)?(cpu|memory|ephemeral-storage)|requests\.storage|(requests\.)?hugepages-.+|` +
+var standardQuota = regexp.MustCompile(`^((requests\.|limits\.)?(cpu|memory|ephemeral-storage)|requests\.storage|` +
+	`(requests\.)?hugepages-.+|` +
 	`pods|services(\.nodeports|\.loadbalancers)?|replicationcontrollers|resourcequotas|secrets|configmaps|persistentvolumeclaims)$`)
 
 // IsCount reports whether a limit of a quota is a number of things, which Kubernetes wants whole.

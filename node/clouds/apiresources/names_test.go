@@ -21,7 +21,10 @@ func TestNamesThatCanNeverMatch(t *testing.T) {
 		{CheckResource, "* */scale pods pods/log", "Pods pods/* pod* pods,services /log"},
 		{verbIn(""), "* get deletecollection impersonate", "GET read exec get,list"},
 		{verbIn("example.com"), "get promote", "Get get*"},
-		{CheckQuota, "cpu limits.memory hugepages-2Mi count/jobs.batch requests.example.com/gpu", "pod limit.cpu storage deployments limits.example.com/gpu"},
+		{
+			CheckQuota, "cpu limits.memory hugepages-2Mi count/jobs.batch requests.example.com/gpu",
+			"pod limit.cpu storage deployments limits.example.com/gpu",
+		},
 	} {
 		for name := range strings.FieldsSeq(c.valid) {
 			require.NoError(t, c.check(name), name)

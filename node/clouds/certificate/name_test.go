@@ -85,7 +85,10 @@ func TestObjectNames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cloud := certificate.CloudID("id", called.Draw(t, "project"), called.Draw(t, "cloud"))
 		draw := func(label string) object {
-			return object{rapid.Uint64().Draw(t, label), rapid.SampledFrom([]string{"Role", "RoleBinding", "ResourceQuota"}).Draw(t, label), called.Draw(t, label)}
+			return object{
+				rapid.Uint64().Draw(t, label), rapid.SampledFrom([]string{"Role", "RoleBinding", "ResourceQuota"}).Draw(t, label),
+				called.Draw(t, label),
+			}
 		}
 		a, b := draw("a"), draw("b")
 		nameOf := func(o object) string { return certificate.ObjectName(cloud, o.generation, o.kind, o.name) }

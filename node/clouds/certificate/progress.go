@@ -57,7 +57,9 @@ func Progress(w Wanted, got *certificates.CertificateSigningRequest) (State, str
 }
 
 // condition returns a condition that is true.
-func condition(got *certificates.CertificateSigningRequest, kind certificates.RequestConditionType) *certificates.CertificateSigningRequestCondition {
+func condition(
+	got *certificates.CertificateSigningRequest, kind certificates.RequestConditionType,
+) *certificates.CertificateSigningRequestCondition {
 	for i := range got.Status.Conditions {
 		c := &got.Status.Conditions[i]
 		if c.Type == kind && c.Status != core.ConditionFalse && c.Status != core.ConditionUnknown {

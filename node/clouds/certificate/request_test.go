@@ -66,12 +66,20 @@ func TestCheckRequest(t *testing.T) {
 			foreignRequest(t, aliceKey(), named(pkix.Name{CommonName: name, OrganizationalUnit: []string{"x"}})), "not a single common name",
 		},
 		"two names": {
-			foreignRequest(t, aliceKey(), named(pkix.Name{CommonName: name, ExtraNames: []pkix.AttributeTypeAndValue{{Type: oidCN, Value: "a"}, {Type: oidCN, Value: name}}})), "not a single common name",
+			foreignRequest(t, aliceKey(), named(pkix.Name{
+				CommonName: name, ExtraNames: []pkix.AttributeTypeAndValue{{Type: oidCN, Value: "a"}, {Type: oidCN, Value: name}},
+			})), "not a single common name",
 		},
 		"a DNS name": {foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.DNSNames = []string{"a"} })), "other names"},
-		"a mail":     {foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.EmailAddresses = []string{"a@b"} })), "other names"},
-		"an IP":      {foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.IPAddresses = []net.IP{{1, 2, 3, 4}} })), "other names"},
-		"a URI":      {foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.URIs = []*url.URL{{Scheme: "a", Host: "b"}} })), "other names"},
+		"a mail": {
+			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.EmailAddresses = []string{"a@b"} })), "other names",
+		},
+		"an IP": {
+			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.IPAddresses = []net.IP{{1, 2, 3, 4}} })), "other names",
+		},
+		"a URI": {
+			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.URIs = []*url.URL{{Scheme: "a", Host: "b"}} })), "other names",
+		},
 		"a CA": {
 			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) {
 				r.ExtraExtensions = []pkix.Extension{{Id: asn1.ObjectIdentifier{2, 5, 29, 19}, Value: []byte{0x30, 3, 1, 1, 0xff}}}

@@ -46,7 +46,8 @@ func (r *Rsync) handle(id string, install bool) {
 }
 
 func (j job) connect() bool {
-	if m := read[object](j.Rsync, j.root+"meta/"); m["Level"] != "0" || m["Namespace"] != "default" || read[string](j.Rsync, j.key) != j.cluster {
+	if m := read[object](j.Rsync, j.root+"meta/"); m["Level"] != "0" || m["Namespace"] != "default" ||
+		read[string](j.Rsync, j.key) != j.cluster {
 		return false
 	}
 	for j.Away.Load() {

@@ -34,7 +34,9 @@ var (
 )
 
 func bundles(kube dynamic.Interface) dynamic.ResourceInterface {
-	return kube.Resource(schema.GroupVersionResource{Group: "k8splugin.io", Version: "v1alpha1", Resource: "resourcebundlestates"}).Namespace("default")
+	return kube.Resource(schema.GroupVersionResource{
+		Group: "k8splugin.io", Version: "v1alpha1", Resource: "resourcebundlestates",
+	}).Namespace("default")
 }
 
 // Monitor copies labeled CSRs into the status of their ResourceBundleState.

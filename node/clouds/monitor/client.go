@@ -85,13 +85,15 @@ func (c *Client) Forget(ctx context.Context, request string) error {
 // List returns name, labels and age of tracked CSRs.
 func (c *Client) List(ctx context.Context, o metav1.ListOptions) (*certificates.CertificateSigningRequestList, error) {
 	var bundles metav1.PartialObjectMetadataList
-	if err := decode(c.request(http.MethodGet).SpecificallyVersionedParams(&o, metav1.ParameterCodec, metav1.SchemeGroupVersion).Do(ctx), &bundles); err != nil {
+	if err := decode(c.request(http.MethodGet).SpecificallyVersionedParams(&o, metav1.ParameterCodec, metav1.SchemeGroupVersion).Do(ctx),
+		&bundles); err != nil {
 		return nil, err
 	}
 	list := &certificates.CertificateSigningRequestList{ListMeta: bundles.ListMeta}
 	for _, b := range bundles.Items {
 		// The caller deletes CSRs by these names, so they must be ours.
-		if name := b.Annotations[annotationRequest]; b.Name == bundleName(name) && strings.HasPrefix(name, "keysteward-"+b.Labels[certificate.LabelCloud]+"-") {
+		if name := b.Annotations[annotationRequest]; b.Name == bundleName(name) &&
+			strings.HasPrefix(name, "keysteward-"+b.Labels[certificate.LabelCloud]+"-") {
 			list.Items = append(list.Items, certificates.CertificateSigningRequest{
 				ObjectMeta: metav1.ObjectMeta{Name: name, Labels: b.Labels, CreationTimestamp: b.CreationTimestamp},
 			})

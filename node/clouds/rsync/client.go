@@ -94,7 +94,8 @@ func (c *Client) logIn(ctx context.Context, config *Config) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if config.EtcdUser != "" {
-		response, err := etcd.NewAuthClient(c.etcd).Authenticate(ctx, &etcd.AuthenticateRequest{Name: config.EtcdUser, Password: config.EtcdPassword})
+		response, err := etcd.NewAuthClient(c.etcd).Authenticate(ctx,
+			&etcd.AuthenticateRequest{Name: config.EtcdUser, Password: config.EtcdPassword})
 		if err != nil && status.Code(err) != codes.FailedPrecondition { // authentication is off
 			return failure("etcd", c.etcd, err)
 		}

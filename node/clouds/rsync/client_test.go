@@ -51,15 +51,21 @@ func TestTLSAndPassword(t *testing.T) {
 		Certificates: []tls.Certificate{ca.Pair(t, hosts)}, ClientCAs: ca.Pool(), ClientAuth: tls.RequireAndVerifyClientCert,
 	})))
 	// The first endpoint is no etcd.
-	config := Config{Address: server, TLS: good, EtcdEndpoints: []string{server, store}, EtcdTLS: good, EtcdUser: "ours", EtcdPassword: "secret"}
+	config := Config{
+		Address: server, TLS: good, EtcdEndpoints: []string{server, store}, EtcdTLS: good, EtcdUser: "ours", EtcdPassword: "secret",
+	}
 	auth, must := etcd.NewAuthClient(connect(t, &config).etcd), func(_ any, err error) { require.NoError(t, err) }
 	for _, name := range []string{"root", "ours"} {
 		must(auth.UserAdd(ctx, &etcd.AuthUserAddRequest{Name: name, Password: "secret"}))
 		must(auth.RoleAdd(ctx, &etcd.AuthRoleAddRequest{Name: name}))
 		must(auth.UserGrantRole(ctx, &etcd.AuthUserGrantRoleRequest{User: name, Role: name}))
 	}
-	for prefix, kind := range map[string]authpb.Permission_Type{"/keysteward/": authpb.READWRITE, "/context/": authpb.READWRITE, "/activecontext/": authpb.READ} {
-		must(auth.RoleGrantPermission(ctx, &etcd.AuthRoleGrantPermissionRequest{Name: "ours", Perm: &authpb.Permission{PermType: kind, Key: []byte(prefix), RangeEnd: endOf(prefix)}}))
+	for prefix, kind := range map[string]authpb.Permission_Type{
+		"/keysteward/": authpb.READWRITE, "/context/": authpb.READWRITE, "/activecontext/": authpb.READ,
+	} {
+		must(auth.RoleGrantPermission(ctx, &etcd.AuthRoleGrantPermissionRequest{
+			Name: "ours", Perm: &authpb.Permission{PermType: kind, Key: []byte(prefix), RangeEnd: endOf(prefix)},
+		}))
 	}
 	must(auth.AuthEnable(ctx, &etcd.AuthEnableRequest{}))
 	cluster, err := connect(t, &config).Claim(ctx, "id", "p", "k", isLeader)

@@ -42,7 +42,8 @@ func TestRequestForAnotherIdentityIsNotAdded(t *testing.T) {
 	request, err := certificate.Request(key, "alice:1")
 	require.NoError(t, err)
 	var c Context
-	require.ErrorIs(t, c.AddRequest(certificate.Wanted{Name: "n", Request: request, SPKI: key.SPKI(), CommonName: "bob:1"}), certificate.ErrRequest)
+	require.ErrorIs(t, c.AddRequest(certificate.Wanted{Name: "n", Request: request, SPKI: key.SPKI(), CommonName: "bob:1"}),
+		certificate.ErrRequest)
 	require.Empty(t, c.Resources)
 	require.NoError(t, c.AddRequest(certificate.Wanted{Name: "n", Request: request, SPKI: key.SPKI(), CommonName: "alice:1"}))
 }

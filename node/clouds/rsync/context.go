@@ -113,7 +113,9 @@ func (c *Context) values(l layout) map[string]any {
 	values := map[string]any{
 		l.root: c.ID,
 		// Level and Namespace select the kubeconfig with which the cluster was registered in EMCO.
-		l.root + "meta/":                       map[string]string{"Project": c.Project, "LogicalCloud": c.Cloud, "Level": "0", "Namespace": "default"},
+		l.root + "meta/": map[string]string{
+			"Project": c.Project, "LogicalCloud": c.Cloud, "Level": "0", "Namespace": "default",
+		},
 		l.root + "app/" + app + "/":            app,
 		l.root + "app/instruction/order/":      `{"apporder":["` + app + `"]}`,
 		l.root + "app/instruction/dependency/": `{"appdependency":{"` + app + `":"go"}}`,

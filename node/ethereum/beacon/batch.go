@@ -99,7 +99,9 @@ var errNotFinal = errors.New("the beacon node's finalized state is ahead of its 
 
 // retireByCheckpoint retires keys by a finalized state that is not marked so, as from Prysm up to
 // 7.1.8. The exit must be final. A slashed validator exits later, but no reorg undoes its offense.
-func (c *Controller) retireByCheckpoint(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) error {
+func (c *Controller) retireByCheckpoint(
+	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator,
+) error {
 	_, finalized, err := c.client.checkpoints(ctx)
 	if err != nil {
 		return err

@@ -54,7 +54,8 @@ func newCluster(t *testing.T, n int) (*cluster, [][]byte) {
 	for i, key := range keys[:n] {
 		hash := sha256.Sum256(key)
 		sign.Deposits = append(sign.Deposits, &fsmpb.SignedDeposit{
-			Pubkey: key, AmountGwei: 32e9, Credentials: make([]byte, 32), Signature: make([]byte, 96), Attempt: &fsmpb.Attempt{Nonce: uint64(i), TxHash: hash[:], Raw: []byte{1}},
+			Pubkey: key, AmountGwei: 32e9, Credentials: make([]byte, 32), Signature: make([]byte, 96),
+			Attempt: &fsmpb.Attempt{Nonce: uint64(i), TxHash: hash[:], Raw: []byte{1}},
 		})
 		for _, kind := range []fsmpb.Observation_Kind{fsmpb.Observation_KIND_MINED, fsmpb.Observation_KIND_FINAL} {
 			observed.Observations = append(observed.Observations, &fsmpb.Observation{Pubkey: key, Kind: kind, TxHash: hash[:], BlockHash: hash[:]})

@@ -70,7 +70,9 @@ func TestRunSweepsOncePerEpochAndLogsErrorsOnce(t *testing.T) {
 	published() // reads a file, which synctest does not support
 	synctest.Test(t, func(t *testing.T) {
 		c, keys := newCluster(t, 1)
-		s := &server{t: t, validators: map[validator.PublicKey]*staked{}, asked: map[string]int{}, switches: switches{network: testNetwork, isSyncing: true}}
+		s := &server{
+			t: t, validators: map[validator.PublicKey]*staked{}, asked: map[string]int{}, switches: switches{network: testNetwork, isSyncing: true},
+		}
 		j := &logtest.Log{}
 		registry := prometheus.NewRegistry()
 		d, err := New(Config{

@@ -178,7 +178,9 @@ func TestInvalidProofs(t *testing.T) {
 			require.Error(t, err)
 			if x.err != nil {
 				require.ErrorIs(t, err, x.err)
-				require.Equal(t, map[error]string{errSyncing: "syncing", errOptimistic: "optimistic", errForeign: "foreign", errNotFinal: "not-final"}[x.err], errorCode(err))
+				require.Equal(t, map[error]string{
+					errSyncing: "syncing", errOptimistic: "optimistic", errForeign: "foreign", errNotFinal: "not-final",
+				}[x.err], errorCode(err))
 			}
 			require.Empty(t, c.reason(keys[0]))
 			require.Equal(t, x.status, c.status(keys[0]))
@@ -219,7 +221,9 @@ func TestImportedKeysAreChecked(t *testing.T) {
 	t.Parallel()
 	c, _ := newCluster(t, 0)
 	key := bytes.Repeat([]byte{0xa7}, fsm.PubkeyLength)
-	c.do(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{1}}}}}})
+	c.do(&fsmpb.Command{
+		Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{1}}}}},
+	})
 	s := newServer(t)
 	d, _ := newController(t, s)
 	require.NoError(t, d.sweep(t.Context(), c))

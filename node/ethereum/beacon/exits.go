@@ -90,8 +90,9 @@ func (v beaconValidator) details() (*Validator, error) {
 	}
 	return &Validator{
 		Index: uint64(*v.Index), Status: v.Status, BalanceGwei: uint64(*v.Balance), WithdrawalCredentials: validator.Credentials(credentials),
-		ActivationEpoch: uint64(*v.Validator.ActivationEpoch), ExitEpoch: uint64(*v.Validator.ExitEpoch), WithdrawableEpoch: uint64(*v.Validator.WithdrawableEpoch),
-		EffectiveGwei: uint64(*v.Validator.EffectiveBalance),
+		ActivationEpoch: uint64(*v.Validator.ActivationEpoch), ExitEpoch: uint64(*v.Validator.ExitEpoch),
+		WithdrawableEpoch: uint64(*v.Validator.WithdrawableEpoch),
+		EffectiveGwei:     uint64(*v.Validator.EffectiveBalance),
 	}, nil
 }
 

@@ -71,7 +71,9 @@ func TestTooLargeBatchesAreHalved(t *testing.T) {
 
 func TestRequestsAreLimitedIfAllAreRejected(t *testing.T) {
 	t.Parallel()
-	for status, most := range map[int]int{http.StatusBadRequest: maxRequests, http.StatusNotFound: 1, http.StatusMethodNotAllowed: 1, http.StatusTooManyRequests: 1} {
+	for status, most := range map[int]int{
+		http.StatusBadRequest: maxRequests, http.StatusNotFound: 1, http.StatusMethodNotAllowed: 1, http.StatusTooManyRequests: 1,
+	} {
 		c, keys := newCluster(t, 200)
 		s := newServer(t)
 		s.set(refusing(status, keys...))

@@ -47,7 +47,8 @@ func (l *Liveness) CheckRestored(ctx context.Context, view *fsm.View, now time.T
 	last := uint64(now.Sub(l.genesis)/l.epoch) - 1 //nolint:gosec // after the first epoch, or the next line fails
 	if now.Sub(l.genesis) < 2*l.epoch || l.startOf(last).Before(since) {
 		next := int64((since.Sub(l.genesis)+l.epoch-1)/l.epoch) + 1
-		return fmt.Errorf("%w: no full epoch has passed since the restore: repeat this after %s", ErrRunning, l.genesis.Add(time.Duration(next)*l.epoch).UTC().Format(time.RFC3339))
+		return fmt.Errorf("%w: no full epoch has passed since the restore: repeat this after %s",
+			ErrRunning, l.genesis.Add(time.Duration(next)*l.epoch).UTC().Format(time.RFC3339))
 	}
 	live, err := askSynced(ctx, l.nodes, func(c *client, head uint64) ([]string, error) { return c.liveKeys(ctx, head, last, keys) })
 	if err != nil {
@@ -60,7 +61,8 @@ func (l *Liveness) CheckRestored(ctx context.Context, view *fsm.View, now time.T
 	if len(live) > maxNamed {
 		more = fmt.Sprintf(" and %d more", len(live)-maxNamed)
 	}
-	return fmt.Errorf("%w: %s%s signed in epoch %d: stop the lost cluster's nodes and all other validators, then repeat this after the next epoch",
+	return fmt.Errorf("%w: %s%s signed in epoch %d: stop the lost cluster's nodes and all other validators, "+
+		"then repeat this after the next epoch",
 		ErrRunning, strings.Join(live[:min(len(live), maxNamed)], ", "), more, last)
 }
 

@@ -84,7 +84,9 @@ type switches struct {
 
 func newServer(t *testing.T) *server {
 	t.Helper()
-	s := &server{t: t, validators: make(map[validator.PublicKey]*staked), asked: make(map[string]int), switches: switches{network: testNetwork}}
+	s := &server{
+		t: t, validators: make(map[validator.PublicKey]*staked), asked: make(map[string]int), switches: switches{network: testNetwork},
+	}
 	s.Server = httptest.NewServer(s)
 	t.Cleanup(s.Close)
 	return s

@@ -47,7 +47,8 @@ func Dial(ctx context.Context, address string) (*Client, error) {
 	}
 	c, err := rpc.DialOptions(ctx, address, rpc.WithHTTPClient(&http.Client{Transport: boundedTransport{http.DefaultTransport, maxResponse}}))
 	if err != nil {
-		return nil, waiting.For(waiting.ChainUnreachable, "cannot use execution client %s://%s: %v: correct --execution-rpc", u.Scheme, u.Host, WithoutURL(err))
+		return nil, waiting.For(waiting.ChainUnreachable, "cannot use execution client %s://%s: %v: correct --execution-rpc",
+			u.Scheme, u.Host, WithoutURL(err))
 	}
 	return &Client{rpc: c, URL: u.Scheme + "://" + u.Host, Host: u.Host}, nil
 }
@@ -59,7 +60,8 @@ func (c *Client) Close() { c.rpc.Close() }
 // a reason to wait: at least one call has neither.
 func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 	if err := c.batch(ctx, calls); err != nil {
-		return waiting.For(waiting.ChainUnreachable, "request to execution client %s failed: %v: check that it is running and that --execution-rpc is correct", c.URL, err)
+		return waiting.For(waiting.ChainUnreachable,
+			"request to execution client %s failed: %v: check that it is running and that --execution-rpc is correct", c.URL, err)
 	}
 	return nil
 }

@@ -169,7 +169,8 @@ func (s *Clients) SwitchClient(reasons ...*waiting.Reason) {
 		return
 	}
 	for _, w := range reasons {
-		if w.Code == waiting.ChainUnreachable || w.Code == waiting.ChainSyncing || w.Code == waiting.EventsIncomplete || w.Code == waiting.ReceiptsMissing {
+		if w.Code == waiting.ChainUnreachable || w.Code == waiting.ChainSyncing || w.Code == waiting.EventsIncomplete ||
+			w.Code == waiting.ReceiptsMissing {
 			s.current.fail(w.Detail, s.now())
 			s.logChanges()
 			s.current = nil
@@ -200,7 +201,8 @@ func (s *Clients) noneUsable() *waiting.Reason {
 		}
 		reasons[i] = e.client.URL + ": " + e.problem
 	}
-	return waiting.For(code, "none of the %d execution clients is usable: %s: check that they are running and that --execution-rpc is correct", len(s.list), strings.Join(reasons, "; "))
+	return waiting.For(code, "none of the %d execution clients is usable: %s: check that they are running and that --execution-rpc is correct",
+		len(s.list), strings.Join(reasons, "; "))
 }
 
 // others returns the clients besides the one in use that answered in this pass. It includes

@@ -101,7 +101,9 @@ func CountDeposits(contract common.Address, at any, result *hexutil.Bytes) rpc.B
 	if n, ok := at.(uint64); ok {
 		at = hexutil.Uint64(n)
 	}
-	return rpc.BatchElem{Method: "eth_call", Args: []any{map[string]any{"to": contract, "input": hexutil.Bytes(countInput)}, at}, Result: result}
+	return rpc.BatchElem{
+		Method: "eth_call", Args: []any{map[string]any{"to": contract, "input": hexutil.Bytes(countInput)}, at}, Result: result,
+	}
 }
 
 // DepositCount decodes the result of get_deposit_count: eight bytes, little endian.
@@ -133,10 +135,12 @@ func (c *Client) CheckContract(ctx context.Context, network validator.Network) e
 		return c.callFailed(calls[0])
 	}
 	if len(code) == 0 {
-		return waiting.For(waiting.ContractMissing, "no contract at %s on chain %d: correct --network or --deposit-contract", contract, network.ChainID)
+		return waiting.For(waiting.ContractMissing, "no contract at %s on chain %d: correct --network or --deposit-contract",
+			contract, network.ChainID)
 	}
 	if _, ok := DepositCount(output); !ok || calls[1].Error != nil {
-		return waiting.For(waiting.ContractMissing, "the contract at %s on chain %d is not the deposit contract: correct --deposit-contract", contract, network.ChainID)
+		return waiting.For(waiting.ContractMissing, "the contract at %s on chain %d is not the deposit contract: correct --deposit-contract",
+			contract, network.ChainID)
 	}
 	return nil
 }

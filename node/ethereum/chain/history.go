@@ -79,7 +79,8 @@ func (c *Client) checkFinalized(ctx context.Context, chainID uint64, blocks []fi
 		case b.now == nil:
 			return 0, c.MissingBlock(b.number)
 		case b.now.Hash != b.hash:
-			return 0, waiting.For(waiting.ChainReset, "the chain of execution client %s does not contain %s: the chain was reset, or it is another one; no deposit is signed, sent or treated as lost until --execution-rpc leads to the original chain", c.URL, text)
+			return 0, waiting.For(waiting.ChainReset, "the chain of execution client %s does not contain %s: the chain was reset, "+
+				"or it is another one; no deposit is signed, sent or treated as lost until --execution-rpc leads to the original chain", c.URL, text)
 		}
 		newest = max(newest, b.number)
 	}
@@ -99,12 +100,14 @@ var publicGenesis = map[uint64]common.Hash{
 func checkGenesis(url string, network validator.Network, view *fsm.View, genesis *Block) error {
 	got := genesis.Hash
 	if want, public := publicGenesis[network.ChainID]; public && got != want {
-		return waiting.For(waiting.ForeignGenesis, "execution client %s has genesis block %s, expected %s for network %s: correct --execution-rpc or --network",
+		return waiting.For(waiting.ForeignGenesis,
+			"execution client %s has genesis block %s, expected %s for network %s: correct --execution-rpc or --network",
 			url, got, want, network.Name)
 	}
 	for account := range view.Accounts() {
 		if account.GetChainId() == network.ChainID && !bytes.Equal(account.GetGenesisHash(), got[:]) {
-			return waiting.For(waiting.ForeignGenesis, "execution client %s has genesis block %s, but earlier deposits were made on the chain with genesis block 0x%x: correct --execution-rpc",
+			return waiting.For(waiting.ForeignGenesis, "execution client %s has genesis block %s, "+
+				"but earlier deposits were made on the chain with genesis block 0x%x: correct --execution-rpc",
 				url, got, account.GetGenesisHash())
 		}
 	}
@@ -113,13 +116,15 @@ func checkGenesis(url string, network validator.Network, view *fsm.View, genesis
 
 // MissingFinalBlock is the reason to wait if the chain ends before a block that was final.
 func MissingFinalBlock(url string, s Status, block string) *waiting.Reason {
-	return waiting.For(waiting.ChainReset, "the chain of execution client %s ends at block %d, before %s: the client is behind, or the chain was reset; until this ends, no deposit is signed, sent or treated as lost",
+	return waiting.For(waiting.ChainReset, "the chain of execution client %s ends at block %d, before %s: the client is behind, "+
+		"or the chain was reset; until this ends, no deposit is signed, sent or treated as lost",
 		url, uint64(s.Head.Number), block)
 }
 
 // MissingBlock is the reason to wait if the client does not return a block up to its head.
 func (c *Client) MissingBlock(number uint64) *waiting.Reason {
-	return waiting.For(waiting.ChainUnreachable, "execution client %s does not return block %d, although its chain is long enough", c.URL, number)
+	return waiting.For(waiting.ChainUnreachable, "execution client %s does not return block %d, although its chain is long enough",
+		c.URL, number)
 }
 
 // signedAfter returns the newest block that was final when one of the open deposits was signed.

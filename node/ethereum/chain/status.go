@@ -23,7 +23,9 @@ func (s Status) IsFinal(number uint64) bool { return s.HasFinal && number <= s.F
 
 // ReadStatus reads the chain's status and checks its ID. The same request contains the calls of
 // must, which have to succeed, and those of may.
-func (c *Client) ReadStatus(ctx context.Context, network validator.Network, confirmations uint64, must, may []rpc.BatchElem) (s Status, err error) {
+func (c *Client) ReadStatus(
+	ctx context.Context, network validator.Network, confirmations uint64, must, may []rpc.BatchElem,
+) (s Status, err error) {
 	var chainID hexutil.Big
 	var finalized *Block
 	needed := append([]rpc.BatchElem{
@@ -31,7 +33,8 @@ func (c *Client) ReadStatus(ctx context.Context, network validator.Network, conf
 		GetBlock(uint64(0), &s.Genesis),
 		GetBlock("latest", &s.Head),
 	}, must...)
-	calls := slices.Concat(needed, []rpc.BatchElem{GetBlock("finalized", &finalized)}, may) // it fails or is null before the first finalized block
+	// It fails or is null before the first finalized block.
+	calls := slices.Concat(needed, []rpc.BatchElem{GetBlock("finalized", &finalized)}, may)
 	if err := c.Batch(ctx, calls); err != nil {
 		return s, err
 	}
@@ -45,7 +48,8 @@ func (c *Client) ReadStatus(ctx context.Context, network validator.Network, conf
 		return s, waiting.For(waiting.ChainUnreachable, "execution client %s has no blocks: wait until it has synced", c.URL)
 	}
 	if id := chainID.ToInt(); !id.IsUint64() || id.Uint64() != network.ChainID {
-		return s, waiting.For(waiting.WrongChainID, "execution client %s has chain ID %s, expected %d for network %s: correct --execution-rpc or --network",
+		return s, waiting.For(waiting.WrongChainID,
+			"execution client %s has chain ID %s, expected %d for network %s: correct --execution-rpc or --network",
 			c.URL, id, network.ChainID, network.Name)
 	}
 	s.Final, s.HasFinal = finalBlock(uint64(s.Head.Number), finalized, confirmations)

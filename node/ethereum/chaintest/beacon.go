@@ -92,11 +92,13 @@ func (b *Beacon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	switch r.Method + " " + r.URL.Path {
 	case "GET /eth/v1/node/syncing":
-		fmt.Fprintf(w, `{"data":{"head_slot":"%d","sync_distance":"0","is_syncing":%t,"is_optimistic":%t,"el_offline":false}}`, s.Number, s.Syncing, s.Optimistic)
+		fmt.Fprintf(w, `{"data":{"head_slot":"%d","sync_distance":"0","is_syncing":%t,"is_optimistic":%t,"el_offline":false}}`,
+			s.Number, s.Syncing, s.Optimistic)
 	case "GET /eth/v1/config/deposit_contract":
 		fmt.Fprintf(w, `{"data":{"chain_id":"%d","address":"0x%x"}}`, n.ChainID, n.DepositContract)
 	case "GET /eth/v1/beacon/genesis":
-		fmt.Fprintf(w, `{"data":{"genesis_time":"1","genesis_validators_root":"0x%x","genesis_fork_version":"0x%x"}}`, n.GenesisValidatorsRoot, n.ForkVersion)
+		fmt.Fprintf(w, `{"data":{"genesis_time":"1","genesis_validators_root":"0x%x","genesis_fork_version":"0x%x"}}`,
+			n.GenesisValidatorsRoot, n.ForkVersion)
 	case "GET /eth/v1/config/spec":
 		fmt.Fprintf(w, `{"data":{"ELECTRA_FORK_EPOCH":"%d","SLOTS_PER_EPOCH":"32"}}`, s.ElectraEpoch)
 	case "GET /eth/v2/beacon/blocks/finalized":
@@ -128,7 +130,8 @@ func (s *BeaconState) block() string {
 func (s *BeaconState) pending() string {
 	list := make([]string, len(s.queue))
 	for i, d := range s.queue {
-		list[i] = fmt.Sprintf(`{"pubkey":"%s","withdrawal_credentials":"%s","amount":"%d","signature":"%s","slot":"1"}`, d.PublicKey, d.Credentials, d.AmountGwei, d.Signature)
+		list[i] = fmt.Sprintf(`{"pubkey":"%s","withdrawal_credentials":"%s","amount":"%d","signature":"%s","slot":"1"}`,
+			d.PublicKey, d.Credentials, d.AmountGwei, d.Signature)
 	}
 	return "[" + strings.Join(list, ",") + "]"
 }
@@ -141,7 +144,9 @@ func (b *Beacon) validators(request io.Reader) string {
 	var list []string
 	for _, key := range q.IDs {
 		if credentials, ok := b.state.validators[key]; ok {
-			list = append(list, fmt.Sprintf(`{"status":"active_ongoing","validator":{"pubkey":"%s","withdrawal_credentials":"%s","effective_balance":"32000000000"}}`, key, credentials))
+			list = append(list, fmt.Sprintf(
+				`{"status":"active_ongoing","validator":{"pubkey":"%s","withdrawal_credentials":"%s","effective_balance":"32000000000"}}`,
+				key, credentials))
 		}
 	}
 	return "[" + strings.Join(list, ",") + "]"

@@ -82,11 +82,13 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, least uint64) 
 		return nil, err
 	}
 	if block == nil || block.Hash != hash {
-		return nil, waiting.For(waiting.BeaconDisagrees, "the chain of execution client %s does not contain block %s, which the beacon node has finalized: wait until both have synced, or correct --execution-rpc or --beacon-api",
+		return nil, waiting.For(waiting.BeaconDisagrees, "the chain of execution client %s does not contain block %s, "+
+			"which the beacon node has finalized: wait until both have synced, or correct --execution-rpc or --beacon-api",
 			c.URL, common.Hash(hash))
 	}
 	if number < least {
-		return nil, waiting.For(waiting.BeaconSyncing, "the beacon node has finalized block %d: existing deposits are known when it has finalized block %d", number, least)
+		return nil, waiting.For(waiting.BeaconSyncing,
+			"the beacon node has finalized block %d: existing deposits are known when it has finalized block %d", number, least)
 	}
 	return block, nil
 }

@@ -21,7 +21,9 @@ import (
 )
 
 // fakeNetwork is the network of every fakeChain.
-var fakeNetwork = validator.Network{Name: "test", ChainID: 1337, DepositContract: common.HexToAddress("0x00000000219ab540356cBB839Cbe05303d7705Fa")}
+var fakeNetwork = validator.Network{
+	Name: "test", ChainID: 1337, DepositContract: common.HexToAddress("0x00000000219ab540356cBB839Cbe05303d7705Fa"),
+}
 
 // fakeChain is an execution client that computes, for each request, a chain with perBlock
 // DepositEvents in every block from block 1 on.
@@ -91,7 +93,8 @@ func (f *fakeChain) logs(span blockSpan) []*types.Log {
 			index := f.count(number-1) + i
 			logs = append(logs, &types.Log{
 				Address: fakeNetwork.DepositContract, Topics: []common.Hash{chain.DepositTopic}, Data: eventData(f.key(index), index),
-				BlockNumber: number, BlockHash: f.hash(number), TxHash: common.BigToHash(hexutil.MustDecodeBig(hexutil.EncodeUint64(index + 1))), Index: uint(i),
+				BlockNumber: number, BlockHash: f.hash(number), TxHash: common.BigToHash(hexutil.MustDecodeBig(hexutil.EncodeUint64(index + 1))),
+				Index: uint(i),
 			})
 		}
 	}

@@ -221,7 +221,8 @@ func (x *Index) toReason(err error) error {
 	if err == nil {
 		return nil
 	}
-	return waiting.For(waiting.IndexFailed, "%v: make sure that the node can write to the file and that the disk has free space; deposits wait until then", err)
+	return waiting.For(waiting.IndexFailed,
+		"%v: make sure that the node can write to the file and that the disk has free space; deposits wait until then", err)
 }
 
 // Seen returns the events of a public key, including those in blocks that were reorganized.

@@ -66,7 +66,8 @@ func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (
 		return true, nil
 	}
 	var before, now, after *chain.Block
-	if err := c.All(ctx, chain.GetBlock(last.number, &before), chain.GetBlock(uint64(b.Number), &now), chain.GetBlock(last.number, &after)); err != nil {
+	if err := c.All(ctx, chain.GetBlock(last.number, &before), chain.GetBlock(uint64(b.Number), &now),
+		chain.GetBlock(last.number, &after)); err != nil {
 		return false, err
 	}
 	if !last.is(before) || now == nil || now.Hash != b.Hash || !last.is(after) {
@@ -135,7 +136,8 @@ func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
 		err = errNoBlock
 	}
 	if q.refused = err != nil; q.refused && (chain.IsPruned(err) || !x.shorten(c.URL, q)) {
-		return waiting.For(waiting.EventsIncomplete, "execution client %s does not return the DepositEvents of block %d: %v: use a client that keeps all logs of the deposit contract%s",
+		return waiting.For(waiting.EventsIncomplete,
+			"execution client %s does not return the DepositEvents of block %d: %v: use a client that keeps all logs of the deposit contract%s",
 			c.URL, q.from, err, x.beaconHint())
 	}
 	return nil

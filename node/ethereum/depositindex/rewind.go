@@ -73,7 +73,8 @@ func (x *Index) dropAfter(version uint64, last *checkpoint, now *chain.Block, ur
 		return true, nil
 	}
 	if beyond := x.last().number; beyond-uint64(e.Head.Number) > recentCheckpoints {
-		return false, waiting.For(waiting.ChainBehind, "execution client %s is at block %d, but the deposit index is at block %d: wait until the client has synced; if its chain was reset, use another client",
+		return false, waiting.For(waiting.ChainBehind, "execution client %s is at block %d, but the deposit index is at block %d: "+
+			"wait until the client has synced; if its chain was reset, use another client",
 			url, uint64(e.Head.Number), beyond)
 	}
 	return false, x.toReason(x.keepCheckpoints(kept))
@@ -94,7 +95,9 @@ func (x *Index) keepCheckpoints(kept int) error {
 // handleOtherChain handles a chain without a block that was final. If the replicated state has a
 // newer final block on this chain, or does not know the chain, the index was built from a wrong
 // client and all blocks are read again. Otherwise the chain was reset.
-func (x *Index) handleOtherChain(c *chain.Client, version uint64, known checkpoint, now *chain.Block, e chain.Status, h chain.History) error {
+func (x *Index) handleOtherChain(
+	c *chain.Client, version uint64, known checkpoint, now *chain.Block, e chain.Status, h chain.History,
+) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.version != version {
@@ -112,6 +115,7 @@ func (x *Index) handleOtherChain(c *chain.Client, version uint64, known checkpoi
 	if now == nil {
 		return chain.MissingFinalBlock(c.URL, e, text)
 	}
-	return waiting.For(waiting.ChainReset, "the chain of execution client %s does not contain %s: the chain was reset, or it is another one: correct --execution-rpc; if the former client was wrong, stop this node and delete %s",
+	return waiting.For(waiting.ChainReset, "the chain of execution client %s does not contain %s: the chain was reset, "+
+		"or it is another one: correct --execution-rpc; if the former client was wrong, stop this node and delete %s",
 		c.URL, text, x.path)
 }

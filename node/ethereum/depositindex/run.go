@@ -112,7 +112,8 @@ func (k *updater) logProgress(ctx context.Context, complete bool, err error) {
 	case err == nil && complete && (!k.complete || k.loggedCode != ""):
 		k.log.Info("deposit index up to date", "head", s.Head, "events", s.Events)
 	case err == nil && !complete && paced:
-		k.log.Info("indexing deposits", "next_block", s.NextBlock, "head", s.Head, "events", s.Events, "done", percent(s.NextBlock-min(first, s.NextBlock), s.Head+1-min(first, s.Head)))
+		k.log.Info("indexing deposits", "next_block", s.NextBlock, "head", s.Head, "events", s.Events,
+			"done", percent(s.NextBlock-min(first, s.NextBlock), s.Head+1-min(first, s.Head)))
 	default:
 		k.complete, k.loggedCode = k.complete && err == nil, code
 		return

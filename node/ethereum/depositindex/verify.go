@@ -158,7 +158,8 @@ func (v *verifier) page(page, bucket []byte) error {
 			}
 			continue
 		}
-		position, keySize, valueSize := uint64(binary.LittleEndian.Uint32(entry[4:])), uint64(binary.LittleEndian.Uint32(entry[8:])), uint64(binary.LittleEndian.Uint32(entry[12:]))
+		position, keySize, valueSize := uint64(binary.LittleEndian.Uint32(entry[4:])), uint64(binary.LittleEndian.Uint32(entry[8:])),
+			uint64(binary.LittleEndian.Uint32(entry[12:]))
 		if position+keySize+valueSize > uint64(len(entry)) {
 			return damaged("an entry reaches beyond its page")
 		}

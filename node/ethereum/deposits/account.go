@@ -22,7 +22,8 @@ func (p *pass) openAccount(ctx context.Context) error {
 	}
 	address := p.cfg.Funding.Address()
 	if p.chain.pending != p.chain.latest {
-		return waiting.For(waiting.PendingTransactions, "funding account %s has %d pending transactions: deposits start when they are included; after that no other program may use this account",
+		return waiting.For(waiting.PendingTransactions, "funding account %s has %d pending transactions: "+
+			"deposits start when they are included; after that no other program may use this account",
 			address, p.chain.pending-p.chain.latest)
 	}
 	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
@@ -80,7 +81,9 @@ func (p *pass) checkNonces() *waiting.Reason {
 		return p.foreignNonceReason(account)
 	}
 	if p.chain.pending > next {
-		return waiting.For(waiting.ForeignTransaction, "another program uses funding account %s: it has a pending transaction with nonce %d, the next deposit has nonce %d: when that transaction is included, run keysteward deposits resume, or set an account that only Keysteward uses (--funding-keystore)",
+		return waiting.For(waiting.ForeignTransaction, "another program uses funding account %s: it has a pending transaction with nonce %d, "+
+			"the next deposit has nonce %d: when that transaction is included, run keysteward deposits resume, "+
+			"or set an account that only Keysteward uses (--funding-keystore)",
 			address, p.chain.pending-1, next)
 	}
 	// An unused nonce must belong to a transaction that is not final.
@@ -94,7 +97,8 @@ func (p *pass) checkNonces() *waiting.Reason {
 	}
 	for nonce := p.chain.latest; nonce < next; nonce++ {
 		if !open[nonce] {
-			return waiting.For(waiting.ChainReset, "the finalized transaction of funding account %s with nonce %d is missing: the chain was reset, or --execution-rpc leads to another chain", address, nonce)
+			return waiting.For(waiting.ChainReset, "the finalized transaction of funding account %s with nonce %d is missing: "+
+				"the chain was reset, or --execution-rpc leads to another chain", address, nonce)
 		}
 	}
 	return nil

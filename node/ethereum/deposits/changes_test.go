@@ -79,7 +79,9 @@ func TestRequestsReachTheBeaconChain(t *testing.T) {
 		kind byte
 		rest []byte // amounts are little endian here
 	}{
-		"withdrawal":    {&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_WITHDRAWAL, AmountGwei: 0x0102}, 1, []byte{2, 1, 0, 0, 0, 0, 0, 0}},
+		"withdrawal": {
+			&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_WITHDRAWAL, AmountGwei: 0x0102}, 1, []byte{2, 1, 0, 0, 0, 0, 0, 0},
+		},
 		"exit":          {&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT}, 1, make([]byte, 8)},
 		"consolidation": {&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Target: target}, 2, target},
 	} {
@@ -88,7 +90,8 @@ func TestRequestsReachTheBeaconChain(t *testing.T) {
 		change := s.completeChange(id, fsmpb.StakeChange_STATE_FINAL)
 		header, err := s.Client.HeaderByNumber(t.Context(), new(big.Int).SetUint64(change.GetBlockNumber()))
 		require.NoError(t, err)
-		require.Equal(t, types.CalcRequestsHash([][]byte{slices.Concat([]byte{c.kind}, s.address().Bytes(), key, c.rest)}), *header.RequestsHash, id)
+		require.Equal(t, types.CalcRequestsHash([][]byte{slices.Concat([]byte{c.kind}, s.address().Bytes(), key, c.rest)}),
+			*header.RequestsHash, id)
 	}
 }
 
@@ -210,7 +213,9 @@ func TestTopUpsObeyTheLimitsOfDeposits(t *testing.T) {
 func TestRequestFeeFollowsTheQueueUpToALimit(t *testing.T) {
 	t.Parallel()
 	queue := func(code []byte, excess int64) types.Account { // the fee is e^(excess/17) wei
-		return types.Account{Nonce: 1, Code: code, Balance: common.Big0, Storage: map[common.Hash]common.Hash{{}: common.BigToHash(big.NewInt(excess))}}
+		return types.Account{
+			Nonce: 1, Code: code, Balance: common.Big0, Storage: map[common.Hash]common.Hash{{}: common.BigToHash(big.NewInt(excess))},
+		}
 	}
 	s, key := stakedScene(t, chaintest.NewChain(t, func(alloc types.GenesisAlloc) {
 		alloc[params.WithdrawalQueueAddress] = queue(params.WithdrawalQueueCode, 500)
@@ -218,7 +223,8 @@ func TestRequestFeeFollowsTheQueueUpToALimit(t *testing.T) {
 	}), 1)
 	s.planChange("x", &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT, Pubkey: key})
 	s.completeChange("x", fsmpb.StakeChange_STATE_FINAL)
-	_, err := s.controller().StakePlanner().Call(t.Context(), &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: key}, stake.Validator{})
+	_, err := s.controller().StakePlanner().Call(t.Context(),
+		&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: key}, stake.Validator{})
 	require.ErrorContains(t, err, "many are queued")
 }
 

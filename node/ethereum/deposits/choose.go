@@ -43,7 +43,8 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 			break
 		}
 		if !p.indexed {
-			return nil, waiting.For(waiting.IndexingEvents, "indexing deposits: block %d of %d", p.index.Status().NextBlock, uint64(p.chain.Head.Number))
+			return nil, waiting.For(waiting.IndexingEvents, "indexing deposits: block %d of %d",
+				p.index.Status().NextBlock, uint64(p.chain.Head.Number))
 		}
 		w, err := p.checkKey(ctx, d)
 		if err != nil {
@@ -79,7 +80,8 @@ func (p *pass) freeSlots(view *fsm.View) int {
 // checkKey returns why there must be no deposit for this key.
 func (p *pass) checkKey(ctx context.Context, d *fsmpb.Deposit) (*waiting.Reason, error) {
 	if n := timesLost(d); n >= maxLosses {
-		return waiting.For(waiting.ContractReverts, "the deposit for 0x%x was lost %d times, last reason: %s", d.GetPubkey(), n, d.GetLosses()[len(d.GetLosses())-1].GetReason()), nil
+		return waiting.For(waiting.ContractReverts, "the deposit for 0x%x was lost %d times, last reason: %s",
+			d.GetPubkey(), n, d.GetLosses()[len(d.GetLosses())-1].GetReason()), nil
 	}
 	events, err := p.index.Seen(validator.PublicKey(d.GetPubkey()))
 	if err != nil {
@@ -91,7 +93,8 @@ func (p *pass) checkKey(ctx context.Context, d *fsmpb.Deposit) (*waiting.Reason,
 			return nil, err
 		}
 		if !reorged {
-			return waiting.For(waiting.ForeignDeposit, "third-party deposit for 0x%x in transaction %s, block %d: a second deposit would only add to its balance; when it is final, another key replaces this one",
+			return waiting.For(waiting.ForeignDeposit, "third-party deposit for 0x%x in transaction %s, block %d: "+
+				"a second deposit would only add to its balance; when it is final, another key replaces this one",
 				d.GetPubkey(), at.TxHash, at.BlockNumber), nil
 		}
 	}
@@ -138,11 +141,13 @@ func (p *pass) simulate(ctx context.Context, payments []payment) ([]payment, err
 	for i, pay := range payments {
 		switch err := calls[i].Error; {
 		case err != nil && p.cfg.Network.Warning != "":
-			p.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v: %s", pay.data.PublicKey, err, p.cfg.Network.Warning))
+			p.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v: %s",
+				pay.data.PublicKey, err, p.cfg.Network.Warning))
 		case err != nil:
 			p.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v", pay.data.PublicKey, err))
 		case uint64(estimates[i]) > maxEstimate:
-			p.addReason(waiting.For(waiting.ContractReverts, "the deposit for %s needs %d gas, expected at most %d", pay.data.PublicKey, uint64(estimates[i]), uint64(maxEstimate)))
+			p.addReason(waiting.For(waiting.ContractReverts, "the deposit for %s needs %d gas, expected at most %d",
+				pay.data.PublicKey, uint64(estimates[i]), uint64(maxEstimate)))
 		default:
 			good = append(good, pay)
 		}

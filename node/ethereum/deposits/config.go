@@ -198,7 +198,8 @@ func (c Config) checkNetwork() error {
 		}
 	}
 	if isPublic(n) && c.Confirmations != 0 {
-		return fmt.Errorf("%w: confirmations are for custom networks: %s finalizes blocks itself, but %d confirmations are set", ErrConfig, n.Name, c.Confirmations)
+		return fmt.Errorf("%w: confirmations are for custom networks: %s finalizes blocks itself, but %d confirmations are set",
+			ErrConfig, n.Name, c.Confirmations)
 	}
 	return nil
 }

@@ -67,7 +67,10 @@ func New(cfg Config, seeds SeedSource) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Controller{cfg: cfg, seeds: seeds, log: cfg.Logger, metrics: m, index: depositindex.New(cfg.Config), includedLogged: make(map[validator.PublicKey]bool)}
+	c := &Controller{
+		cfg: cfg, seeds: seeds, log: cfg.Logger, metrics: m, index: depositindex.New(cfg.Config),
+		includedLogged: make(map[validator.PublicKey]bool),
+	}
 	c.named = namedRanges(cfg.StartIndexes)
 	if cfg.Configured() {
 		if err := cfg.Metrics.Register(c.index); err != nil {

@@ -24,8 +24,14 @@ func TestNoDepositsWhileEventsAreMissing(t *testing.T) {
 		most uint64 // maximum blocks per request, 0 for no limit
 		says string
 	}{
-		"all":              {keep: func(*types.Log) bool { return false }, says: "the DepositEvent with index 0 from block 0 on, although the contract has 4 deposits in block 4"},
-		"the first":        {keep: func(l *types.Log) bool { return l.BlockNumber > 1 }, says: "index 0 from block 0 on, although the next one, in block 2, has index 1"},
+		"all": {
+			keep: func(*types.Log) bool { return false },
+			says: "the DepositEvent with index 0 from block 0 on, although the contract has 4 deposits in block 4",
+		},
+		"the first": {
+			keep: func(l *types.Log) bool { return l.BlockNumber > 1 },
+			says: "index 0 from block 0 on, although the next one, in block 2, has index 1",
+		},
 		"one between":      {keep: func(l *types.Log) bool { return l.BlockNumber != 2 }, says: "index 1"},
 		"the last":         {keep: func(l *types.Log) bool { return l.BlockNumber < 4 }, says: "index 3"},
 		"between ranges":   {keep: func(l *types.Log) bool { return l.BlockNumber != 2 }, most: 1, says: "index 1"},
@@ -109,12 +115,22 @@ func TestStartBlock(t *testing.T) {
 		"before the first, and states are gone": {start: 1, refuse: "0x0"},
 		"between deposits":                      {start: 3, code: waiting.EarlierUnknown, says: "has 2 deposits before --deposit-start-block 3"},
 		"between deposits, and that is known":   {start: 3, word: true},
-		"between, and states are gone":          {start: 3, word: true, refuse: "0x2", code: waiting.EventsIncomplete, says: "the number of deposits before --deposit-start-block 3 is unknown"},
-		"behind all":                            {start: 4, code: waiting.EarlierUnknown, says: "has 3 deposits"},
-		"behind all, and that is known":         {start: 4, word: true},
-		"behind all, and states are gone":       {start: 4, refuse: "0x3", code: waiting.EventsIncomplete, says: "the number of deposits before --deposit-start-block 4 is unknown"},
-		"between, and logs are gone":            {start: 2, keep: func(l *types.Log) bool { return l.BlockNumber > 2 }, code: waiting.EventsIncomplete, says: "set --deposit-start-block to a block before 2"},
-		"the count of the head is gone":         {start: 0, refuse: "head", code: waiting.ChainUnreachable, says: "does not return the contract's number of deposits"},
+		"between, and states are gone": {
+			start: 3, word: true, refuse: "0x2", code: waiting.EventsIncomplete,
+			says: "the number of deposits before --deposit-start-block 3 is unknown",
+		},
+		"behind all":                    {start: 4, code: waiting.EarlierUnknown, says: "has 3 deposits"},
+		"behind all, and that is known": {start: 4, word: true},
+		"behind all, and states are gone": {
+			start: 4, refuse: "0x3", code: waiting.EventsIncomplete, says: "the number of deposits before --deposit-start-block 4 is unknown",
+		},
+		"between, and logs are gone": {
+			start: 2, keep: func(l *types.Log) bool { return l.BlockNumber > 2 }, code: waiting.EventsIncomplete,
+			says: "set --deposit-start-block to a block before 2",
+		},
+		"the count of the head is gone": {
+			start: 0, refuse: "head", code: waiting.ChainUnreachable, says: "does not return the contract's number of deposits",
+		},
 	} {
 		number++
 		number := number

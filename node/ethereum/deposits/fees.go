@@ -38,7 +38,8 @@ type fees struct {
 func feesNow(w chainView, maxWei uint64) (fees, *waiting.Reason) {
 	limit, tip := new(big.Int).SetUint64(maxWei), maxBig(w.tip, big.NewInt(leastTip))
 	if need := new(big.Int).Add(tip, w.Head.BaseFee.ToInt()); need.Cmp(limit) > 0 {
-		return fees{}, waiting.For(waiting.FeeCapReached, "a deposit needs %s gwei per gas, more than --max-fee-gwei %s: wait for lower fees or raise the limit",
+		return fees{}, waiting.For(waiting.FeeCapReached,
+			"a deposit needs %s gwei per gas, more than --max-fee-gwei %s: wait for lower fees or raise the limit",
 			format.Gwei(need), format.Gwei(limit))
 	}
 	return feesOf(w, maxWei), nil
@@ -63,7 +64,8 @@ func (p *pass) affordable(keys []*fsmpb.Key, f fees) ([]*fsmpb.Key, error) {
 	if n < len(keys) {
 		need := new(big.Int).Mul(one, big.NewInt(int64(len(keys))))
 		missing := new(big.Int).Sub(need.Add(need, reserved), p.chain.balance)
-		p.addReason(waiting.For(waiting.InsufficientFunds, "funding account %s has %s ETH, of which deposits in flight need %s ETH: add %s ETH for the next %d deposits",
+		p.addReason(waiting.For(waiting.InsufficientFunds,
+			"funding account %s has %s ETH, of which deposits in flight need %s ETH: add %s ETH for the next %d deposits",
 			p.cfg.Funding.Address(), format.ETH(p.chain.balance), format.ETH(reserved), format.ETH(missing), len(keys)))
 	}
 	return keys[:n], nil

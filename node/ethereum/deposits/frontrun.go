@@ -79,6 +79,8 @@ func (p *pass) firstValid(ctx context.Context, events []depositindex.Event) (*de
 
 // getDeposits reads the DepositEvents of a block.
 func (p *pass) getDeposits(block common.Hash, logs *chain.Logs) rpc.BatchElem {
-	filter := map[string]any{"blockHash": block, "address": common.Address(p.cfg.Network.DepositContract), "topics": []common.Hash{chain.DepositTopic}}
+	filter := map[string]any{
+		"blockHash": block, "address": common.Address(p.cfg.Network.DepositContract), "topics": []common.Hash{chain.DepositTopic},
+	}
 	return rpc.BatchElem{Method: "eth_getLogs", Args: []any{filter}, Result: logs}
 }

@@ -71,7 +71,8 @@ func TestFundsUpdatesAreLimited(t *testing.T) {
 	}
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), s.address(), chaintest.Ether(1), nil)
 	require.True(t, logged())
-	require.Equal(t, new(big.Int).Add(chaintest.Ether(1_000_000), chaintest.Ether(1)).String(), s.Machine.View().DepositStatus().GetFunds().GetBalanceWei())
+	require.Equal(t, new(big.Int).Add(chaintest.Ether(1_000_000), chaintest.Ether(1)).String(),
+		s.Machine.View().DepositStatus().GetFunds().GetBalanceWei())
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), s.address(), chaintest.Ether(1), nil)
 	require.False(t, logged(), "twice within the pause")
 	now = now.Add(detailInterval)

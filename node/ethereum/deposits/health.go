@@ -36,11 +36,14 @@ func (p *pass) watchHead() {
 // is still sent.
 func (p *pass) checkHealth() *waiting.Reason {
 	if p.chain.headAge >= stalledAfter { // the client may lack deposits that the network has
-		return waiting.For(waiting.ChainStalled, "execution client %s has had no block after %d for %v: check its beacon node, its peers and this node's clock",
+		return waiting.For(waiting.ChainStalled,
+			"execution client %s has had no block after %d for %v: check its beacon node, its peers and this node's clock",
 			p.client.URL, uint64(p.chain.Head.Number), p.chain.headAge.Round(time.Second))
 	}
 	if to, delegated := types.ParseDelegation(p.chain.code); delegated {
-		return waiting.For(waiting.AccountDelegated, "funding account %s has delegated its code to %s (EIP-7702): that code can spend its ETH and use its nonces, and clients accept only one pending transaction: set an account that only Keysteward uses, or remove the delegation",
+		return waiting.For(waiting.AccountDelegated, "funding account %s has delegated its code to %s (EIP-7702): that code can spend its ETH "+
+			"and use its nonces, and clients accept only one pending transaction: set an account that only Keysteward uses, "+
+			"or remove the delegation",
 			p.cfg.Funding.Address(), to)
 	}
 	return nil

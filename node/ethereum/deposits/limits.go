@@ -14,7 +14,8 @@ func (p *pass) disabled(view *fsm.View) *waiting.Reason {
 	if !p.cfg.Off || !hasRequests(view) {
 		return nil
 	}
-	return waiting.For(waiting.DepositsOff, "deposits are disabled on the leader (--deposits off): planned deposits wait, and requests are filled only with free keys")
+	return waiting.For(waiting.DepositsOff,
+		"deposits are disabled on the leader (--deposits off): planned deposits wait, and requests are filled only with free keys")
 }
 
 // dailyLimit returns how many more deposits the daily limit allows now, and the reason to wait

@@ -30,12 +30,15 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		Metrics: chain.NewMetrics(),
 
-		balance:    byLabel("deposit_account_balance_wei", "Balance of the funding account in wei, rounded.", "account"),
-		gas:        byLabel("deposit_gas_price_wei", "Gas price in wei: base fee and tip."),
-		costs:      byLabel("deposit_cost_wei", "Cost of deposits in wei: in-flight, waiting, and missing, which the balance lacks for both.", "account", "of"),
-		thirdParty: byLabel("deposit_keys_paid_by_others", "Keys of this cluster with third-party deposits; signature is valid if the key's secret signed the deposit.", "signature"),
-		headAge:    byLabel("execution_head_age_seconds", "Age of the newest block; on a custom network, how long transactions have waited for a block."),
-		syncing:    byLabel("execution_client_syncing", "1 if no execution client is usable and one is syncing."),
+		balance: byLabel("deposit_account_balance_wei", "Balance of the funding account in wei, rounded.", "account"),
+		gas:     byLabel("deposit_gas_price_wei", "Gas price in wei: base fee and tip."),
+		costs: byLabel("deposit_cost_wei", "Cost of deposits in wei: in-flight, waiting, and missing, which the balance lacks for both.",
+			"account", "of"),
+		thirdParty: byLabel("deposit_keys_paid_by_others",
+			"Keys of this cluster with third-party deposits; signature is valid if the key's secret signed the deposit.", "signature"),
+		headAge: byLabel("execution_head_age_seconds",
+			"Age of the newest block; on a custom network, how long transactions have waited for a block."),
+		syncing: byLabel("execution_client_syncing", "1 if no execution client is usable and one is syncing."),
 		passes: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "keysteward", Name: "deposit_pass_duration_seconds",
 			Help: "Duration of the deposit controller's passes.", Buckets: prometheus.ExponentialBuckets(0.002, 4, 8),

@@ -121,7 +121,8 @@ func (p *pass) checkOtherClients(ctx context.Context, c claim) *waiting.Reason {
 	if other == "" {
 		return nil
 	}
-	return waiting.For(waiting.ClientsDisagree, "execution clients disagree on the deposit for 0x%[2]x: lost according to %[1]s, included according to %[3]s: remove the wrong one from --execution-rpc; until then the deposit is not treated as lost",
+	return waiting.For(waiting.ClientsDisagree, "execution clients disagree on the deposit for 0x%[2]x: lost according to %[1]s, "+
+		"included according to %[3]s: remove the wrong one from --execution-rpc; until then the deposit is not treated as lost",
 		p.client.URL, c.deposit.GetPubkey(), other)
 }
 
@@ -149,12 +150,14 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 		case err != nil:
 			return false, nil, p.addIfReason(err)
 		case exists:
-			return false, waiting.For(waiting.ReceiptsMissing, "the beacon state has a deposit for 0x%x, but execution client %s has no receipt: use a client that has the receipts from block %d on; if another party made the deposit, also set --index-all-deposits",
+			return false, waiting.For(waiting.ReceiptsMissing, "the beacon state has a deposit for 0x%x, but execution client %s has no receipt: "+
+				"use a client that has the receipts from block %d on; if another party made the deposit, also set --index-all-deposits",
 				c.deposit.GetPubkey(), p.client.URL, first.GetFinalBlock()), nil
 		}
 	}
 	if anchor == 0 && p.cfg.StartBlock > first.GetFinalBlock()+1 {
-		return false, waiting.For(waiting.EventsIncomplete, "--deposit-start-block %d is too late: the deposit for 0x%x was signed after block %d and may be included before the start block: set it to %[3]d or earlier",
+		return false, waiting.For(waiting.EventsIncomplete, "--deposit-start-block %d is too late: "+
+			"the deposit for 0x%x was signed after block %d and may be included before the start block: set it to %[3]d or earlier",
 			p.cfg.StartBlock, c.deposit.GetPubkey(), first.GetFinalBlock()), nil
 	}
 	return p.neverIncluded(ctx, c.deposit)
@@ -176,7 +179,8 @@ func (p *pass) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *wait
 			return false, nil, err
 		case reorged:
 		case isAttempt(d, at.TxHash):
-			return false, waiting.For(waiting.ReceiptsMissing, "the deposit for 0x%x is on the chain in transaction %s, but execution client %s has no receipt: use a client that indexes all transactions",
+			return false, waiting.For(waiting.ReceiptsMissing, "the deposit for 0x%x is on the chain in transaction %s, "+
+				"but execution client %s has no receipt: use a client that indexes all transactions",
 				d.GetPubkey(), at.TxHash, p.client.URL), nil
 		case !p.chain.IsFinal(at.BlockNumber):
 			return false, nil, nil
@@ -192,7 +196,8 @@ func isAttempt(d *fsmpb.Deposit, tx common.Hash) bool {
 }
 
 func lostReason(c claim) string {
-	return fmt.Sprintf("another program used nonce %d of funding account %s, so the deposit for 0x%x is lost: find out who has the account's key, then run keysteward deposits resume, or set an account that only Keysteward uses (--funding-keystore)",
+	return fmt.Sprintf("another program used nonce %d of funding account %s, so the deposit for 0x%x is lost: find out who has the "+
+		"account's key, then run keysteward deposits resume, or set an account that only Keysteward uses (--funding-keystore)",
 		c.deposit.GetAttempts()[0].GetNonce(), common.Address(c.deposit.GetAccount()), c.deposit.GetPubkey())
 }
 

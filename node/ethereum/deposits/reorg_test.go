@@ -68,7 +68,8 @@ func TestDepositIsSentAgainAfterAReorg(t *testing.T) {
 			line := fmt.Sprintf(`msg="%s" pubkey=0x%x transaction=0x`, message, deposit.GetPubkey())
 			require.Equal(t, 1, strings.Count(log.String(), line), "%s once per deposit: %s", message, log.String())
 		}
-		require.Contains(t, log.String(), fmt.Sprintf(`msg="deposit finalized" pubkey=0x%x transaction=0x%x block=%d`, deposit.GetPubkey(), deposit.GetTxHash(), deposit.GetBlockNumber()))
+		require.Contains(t, log.String(), fmt.Sprintf(`msg="deposit finalized" pubkey=0x%x transaction=0x%x block=%d`,
+			deposit.GetPubkey(), deposit.GetTxHash(), deposit.GetBlockNumber()))
 	}
 }
 

@@ -34,7 +34,8 @@ func (p *pass) replaceStuck(ctx context.Context) error {
 		more := new(big.Int).Sub(bumped.capWei, new(big.Int).SetUint64(last.GetFeeCapWei()))
 		more.Mul(more, new(big.Int).SetUint64(gasLimitOf(d)))
 		if more.Add(more, reserved).Cmp(p.chain.balance) > 0 {
-			p.addReason(waiting.For(waiting.InsufficientFunds, "funding account %s has %s ETH: with higher fees for %s, the deposits in flight need %s ETH: add ETH",
+			p.addReason(waiting.For(waiting.InsufficientFunds,
+				"funding account %s has %s ETH: with higher fees for %s, the deposits in flight need %s ETH: add ETH",
 				p.cfg.Funding.Address(), format.ETH(p.chain.balance), describe(d), format.ETH(more)))
 			continue
 		}
@@ -78,12 +79,15 @@ func (p *pass) bump(d transaction) (fees, *waiting.Reason) {
 	capWei = minBig(maxBig(capWei.Add(capWei, tip), leastCap), limit)
 	tip = minBig(tip, capWei)
 	if len(d.GetAttempts()) >= fsm.MaxAttempts {
-		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) was replaced %d times, which is the maximum: check that the execution client has peers and forwards transactions",
+		return fees{}, waiting.For(waiting.FeeCapReached,
+			"%s (nonce %d) was replaced %d times, which is the maximum: check that the execution client has peers and forwards transactions",
 			describe(d), last.GetNonce(), fsm.MaxAttempts-1)
 	}
 	if capWei.Cmp(leastCap) < 0 || tip.Cmp(leastTip) < 0 {
-		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) is pending since block %d with a fee of %s gwei per gas: a replacement would exceed --max-fee-gwei %s: wait for lower fees or raise the limit",
-			describe(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(), format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())), format.Gwei(limit))
+		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) is pending since block %d with a fee of %s gwei per gas: "+
+			"a replacement would exceed --max-fee-gwei %s: wait for lower fees or raise the limit",
+			describe(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(), format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())),
+			format.Gwei(limit))
 	}
 	return fees{capWei: capWei, tipWei: tip}, nil
 }

@@ -50,13 +50,15 @@ func (p *pass) recoverNonces(ctx context.Context) error {
 		}
 		n, address := &nonces{account: a}, common.Address(a.GetAddress())
 		list = append(list, n)
-		calls = append(calls, chain.GetNonce(address, "latest", &n.latest), chain.GetNonce(address, "pending", &n.pending), chain.GetNonce(address, p.chain.Final, &n.final))
+		calls = append(calls, chain.GetNonce(address, "latest", &n.latest), chain.GetNonce(address, "pending", &n.pending),
+			chain.GetNonce(address, p.chain.Final, &n.final))
 	}
 	if len(list) == 0 {
 		return nil
 	}
 	if !p.chain.HasFinal {
-		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of the funding account after a restore: the chain has no final block yet")
+		return waiting.For(waiting.RestoreUnsettled,
+			"recovering the next nonce of the funding account after a restore: the chain has no final block yet")
 	}
 	if err := p.client.All(ctx, calls...); err != nil {
 		return err
@@ -78,11 +80,14 @@ func (n *nonces) waitReason() *waiting.Reason {
 	address, next := common.Address(n.account.GetAddress()), n.account.GetNextNonce()
 	switch {
 	case n.pending != n.latest:
-		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: transactions with nonces %d to %d are pending", address, n.latest, n.pending-1)
+		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: "+
+			"transactions with nonces %d to %d are pending", address, n.latest, n.pending-1)
 	case uint64(n.latest) < next:
-		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: the deposit with nonce %d is not included yet; it is sent again, with a fee up to --max-fee-gwei", address, n.latest)
+		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: "+
+			"the deposit with nonce %d is not included yet; it is sent again, with a fee up to --max-fee-gwei", address, n.latest)
 	case n.final != n.latest:
-		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: transactions with nonces %d to %d are not final yet", address, n.final, n.latest-1)
+		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: "+
+			"transactions with nonces %d to %d are not final yet", address, n.final, n.latest-1)
 	}
 	return nil
 }

@@ -32,7 +32,9 @@ func (p *pass) handleForeignNonces(ctx context.Context) error {
 
 func (p *pass) stopAccount(ctx context.Context, account *fsmpb.Account) error {
 	address, used := p.cfg.Funding.Address(), p.chain.latest
-	reason := fmt.Sprintf("another program uses funding account %s: the chain has transactions up to nonce %d, the next deposit has nonce %d: find out who has the account's key, then run keysteward deposits resume, or set an account that only Keysteward uses (--funding-keystore)",
+	reason := fmt.Sprintf("another program uses funding account %s: the chain has transactions up to nonce %d, the next deposit has nonce "+
+		"%d: find out who has the account's key, then run keysteward deposits resume, or set an account that only Keysteward uses "+
+		"(--funding-keystore)",
 		address, used-1, account.GetNextNonce())
 	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_StopAccount{StopAccount: &fsmpb.StopAccount{
 		ChainId: account.GetChainId(), Account: account.GetAddress(), Stop: &fsmpb.Stop{Reason: reason, Nonce: used},
@@ -78,6 +80,7 @@ func (p *pass) foreignNonceReason(account *fsmpb.Account) *waiting.Reason {
 	if now := p.account(p.session.View()); now.GetStop() != nil {
 		return waiting.For(waiting.Stopped, "%s", now.GetStop().GetReason())
 	}
-	return waiting.For(waiting.ForeignTransaction, "another program used funding account %s: deposits continue with nonce %d when all transactions before it are final",
+	return waiting.For(waiting.ForeignTransaction,
+		"another program used funding account %s: deposits continue with nonce %d when all transactions before it are final",
 		p.cfg.Funding.Address(), account.GetResumedNonce())
 }

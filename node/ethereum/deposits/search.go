@@ -38,7 +38,8 @@ func (p *pass) searchSeed(ctx context.Context) error {
 		return nil // recoverNonces adds the reason
 	}
 	if !p.indexed {
-		p.addReason(waiting.For(waiting.IndexingEvents, "indexing deposits, before the search for existing deposits of this seed: block %d of %d", p.index.Status().NextBlock, uint64(p.chain.Head.Number)))
+		p.addReason(waiting.For(waiting.IndexingEvents, "indexing deposits, before the search for existing deposits of this seed: block %d of %d",
+			p.index.Status().NextBlock, uint64(p.chain.Head.Number)))
 		return nil
 	}
 	if w := p.checkEarlierDeposits(); w != nil {
@@ -60,7 +61,8 @@ func (p *pass) searchSeed(ctx context.Context) error {
 			return p.generate(ctx)
 		}
 	}
-	p.addReason(waiting.For(waiting.SearchingSeed, "searching for existing deposits of this seed: key index %d", p.session.View().Meta().GetSeedSearch().GetNextIndex()))
+	p.addReason(waiting.For(waiting.SearchingSeed, "searching for existing deposits of this seed: key index %d",
+		p.session.View().Meta().GetSeedSearch().GetNextIndex()))
 	return nil
 }
 
@@ -95,7 +97,8 @@ func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []ind
 		}
 	}
 	if notFinal != nil {
-		p.addReason(waiting.For(waiting.SearchingSeed, "the existing deposit for key index %d of the seed, in block %d, is not final yet: no key is generated before the search is complete",
+		p.addReason(waiting.For(waiting.SearchingSeed,
+			"the existing deposit for key index %d of the seed, in block %d, is not final yet: no key is generated before the search is complete",
 			indexes[notFinal.at], notFinal.block))
 		return false, nil
 	}

@@ -91,7 +91,8 @@ func TestSeedOfAnotherCluster(t *testing.T) {
 		Pubkey: k.GetPubkey(), Fence: k.GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
 	}}})
 	second.Ask("c", 1)
-	require.Equal(t, [][]byte{k.GetPubkey()}, second.Machine.View().Allocation("default", "c").GetKeys(), "it is handed out, without a deposit")
+	require.Equal(t, [][]byte{k.GetPubkey()}, second.Machine.View().Allocation("default", "c").GetKeys(),
+		"it is handed out, without a deposit")
 	// Its secret is derived, like that of any other key of the seed.
 	next := second.Begin()
 	require.NoError(t, second.controller().pass(t.Context(), next))

@@ -64,7 +64,8 @@ func (p *pass) searchNamedNext(ctx context.Context, seed *validator.Seed) error 
 	}
 	if notFinal != nil {
 		r.from = indexes[notFinal.at]
-		return waiting.For(waiting.SearchingSeed, "the existing deposit for key index %d of the seed, in block %d, is not final yet; deposits for other keys continue", r.from, notFinal.block)
+		return waiting.For(waiting.SearchingSeed, "the existing deposit for key index %d of the seed, in block %d, is not final yet; "+
+			"deposits for other keys continue", r.from, notFinal.block)
 	}
 	r.from = indexes[len(indexes)-1] + 1
 	return nil

@@ -58,7 +58,8 @@ func (p *pass) compareSettings(view *fsm.View) *waiting.Reason {
 	if len(others) == 0 {
 		return nil
 	}
-	return waiting.For(waiting.FlagsDiffer, "deposit settings differ between nodes: %s (leader: %s): restart the wrong ones with the correct flags",
+	return waiting.For(waiting.FlagsDiffer,
+		"deposit settings differ between nodes: %s (leader: %s): restart the wrong ones with the correct flags",
 		strings.Join(others, "; "), self)
 }
 
@@ -84,8 +85,10 @@ func (p *pass) checkEarlierDeposits() *waiting.Reason {
 	case !known:
 		return waiting.For(waiting.IndexingEvents, "indexing deposits again from block %d", cfg.StartBlock)
 	case deposits > 0:
-		return waiting.For(waiting.EarlierUnknown, "the deposit contract has %d deposits before --deposit-start-block %d: if some are for keys of this seed, these keys would be deposited twice; "+
-			"set a block before the first deposit, or 0; if only this cluster used the seed before that block, confirm it with --seed-unused-before-start-block",
+		return waiting.For(waiting.EarlierUnknown, "the deposit contract has %d deposits before --deposit-start-block %d: "+
+			"if some are for keys of this seed, these keys would be deposited twice; "+
+			"set a block before the first deposit, or 0; if only this cluster used the seed before that block, "+
+			"confirm it with --seed-unused-before-start-block",
 			deposits, cfg.StartBlock)
 	}
 	return nil

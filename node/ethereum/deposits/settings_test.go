@@ -65,7 +65,9 @@ func TestNothingIsSignedWhileSettingsDiffer(t *testing.T) {
 	s.Ask("b", 1)
 	s.runUntilStable(d, leader)
 	require.Equal(t, string(waiting.FlagsDiffer), s.Status())
-	require.Contains(t, s.Detail(), `n3 has "amount-gwei=1000000000 withdrawal=0x01:0x0700000000000000000000000000000000000000", the leader has "amount-gwei=32000000000 withdrawal=bls"`)
+	require.Contains(t, s.Detail(),
+		`n3 has "amount-gwei=1000000000 withdrawal=0x01:0x0700000000000000000000000000000000000000", the leader has `+
+			`"amount-gwei=32000000000 withdrawal=bls"`)
 	require.NotContains(t, s.Detail(), "n2")
 	require.NotContains(t, s.Detail(), "chain-id", "what is the same")
 	require.Equal(t, map[fsmpb.DepositState]int{

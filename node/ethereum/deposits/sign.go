@@ -116,7 +116,8 @@ func (p *pass) payment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
 	}
 	defer secret.Zero()
 	if pubkey := secret.PublicKey(); !bytes.Equal(pubkey[:], key.GetPubkey()) {
-		return payment{}, waiting.For(waiting.SeedMismatch, "the seed derives %s at index %d, but the state has 0x%x there: the seed or the state is wrong", pubkey, key.GetIndex(), key.GetPubkey())
+		return payment{}, waiting.For(waiting.SeedMismatch,
+			"the seed derives %s at index %d, but the state has 0x%x there: the seed or the state is wrong", pubkey, key.GetIndex(), key.GetPubkey())
 	}
 	credentials, err := cfg.Withdrawal.credentials(seed, key.GetIndex())
 	if err != nil {
@@ -127,7 +128,9 @@ func (p *pass) payment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
 		return payment{}, fmt.Errorf("create deposit data: %w", err)
 	}
 	input, wei, err := chain.DepositCall(data)
-	return payment{name: "the deposit for " + data.PublicKey.String(), data: data, to: cfg.Network.DepositContract, gas: gasLimit, input: input, wei: wei}, err
+	return payment{
+		name: "the deposit for " + data.PublicKey.String(), data: data, to: cfg.Network.DepositContract, gas: gasLimit, input: input, wei: wei,
+	}, err
 }
 
 // signAll signs the payments with consecutive nonces, up to the size limit of a command.

@@ -56,7 +56,8 @@ func (p *pass) expireChanges(ctx context.Context) error {
 func (p *pass) signChanges(ctx context.Context) error {
 	view := p.session.View()
 	planned := changesIn(view, fsmpb.StakeChange_STATE_PLANNED)
-	if len(planned) == 0 || p.accountInDoubt(view) || cmp.Or(p.checkHealth(), p.checkNonces(), p.stopped(view), p.compareSettings(view)) != nil {
+	if len(planned) == 0 || p.accountInDoubt(view) ||
+		cmp.Or(p.checkHealth(), p.checkNonces(), p.stopped(view), p.compareSettings(view)) != nil {
 		return nil //nolint:nilerr // chooseKeys adds the reason
 	}
 	for _, s := range planned {
@@ -103,7 +104,8 @@ func (p *pass) attemptChange(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.
 	}
 	need.Add(need, call.Wei).Add(need, new(big.Int).Mul(fees.capWei, big.NewInt(stake.GasLimit)))
 	if need.Cmp(p.chain.balance) > 0 {
-		return nil, fmt.Errorf("funding account %s has %s ETH and needs %s ETH: add ETH", p.cfg.Funding.Address(), format.ETH(p.chain.balance), format.ETH(need))
+		return nil, fmt.Errorf("funding account %s has %s ETH and needs %s ETH: add ETH",
+			p.cfg.Funding.Address(), format.ETH(p.chain.balance), format.ETH(need))
 	}
 	pay := payment{name: describe(s), to: call.To, gas: stake.GasLimit, input: call.Input, wei: call.Wei}
 	var gas quantity
@@ -132,7 +134,8 @@ func (p *pass) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
 		return errors.New("deposits are disabled on the leader (--deposits off)")
 	}
 	if left, _ := p.dailyLimit(view); p.cfg.MaxPerDay > 0 && p.inDeposits(s) > left {
-		return fmt.Errorf("it counts as %s, and --max-deposits-per-day %d leaves %d: top up less, or later", format.Plural(p.inDeposits(s), "deposit"), p.cfg.MaxPerDay, left)
+		return fmt.Errorf("it counts as %s, and --max-deposits-per-day %d leaves %d: top up less, or later",
+			format.Plural(p.inDeposits(s), "deposit"), p.cfg.MaxPerDay, left)
 	}
 	return nil
 }

@@ -32,12 +32,13 @@ func externalFunding(t *testing.T, endpoint string, key *ecdsa.PrivateKey) *fund
 func TestSignerRefusesSomeDeposits(t *testing.T) {
 	t.Parallel()
 	var agree atomic.Bool
-	url := chaintest.ServeSigner(t, &chaintest.Signer{Answer: func(ctx context.Context, n int, tx *types.Transaction) (*types.Transaction, error) {
-		if tx.Nonce() >= 2 && !agree.Load() {
-			return nil, errors.New("two are enough")
-		}
-		return chaintest.Honest(ctx, n, tx)
-	}})
+	url := chaintest.ServeSigner(t,
+		&chaintest.Signer{Answer: func(ctx context.Context, n int, tx *types.Transaction) (*types.Transaction, error) {
+			if tx.Nonce() >= 2 && !agree.Load() {
+				return nil, errors.New("two are enough")
+			}
+			return chaintest.Honest(ctx, n, tx)
+		}})
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Funding = externalFunding(t, url, chaintest.AccountKey(1)) })
 	s.Ask("a", 4)
 	d, leader := s.controller(), s.Begin()

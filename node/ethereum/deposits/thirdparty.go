@@ -138,7 +138,8 @@ func paidByUs(view *fsm.View, k *fsmpb.Key, at depositindex.Place) bool {
 		return true // adopted from the beacon state, which has no transactions
 	}
 	tx := at.TxHash
-	return bytes.Equal(k.GetAdopted().GetTxHash(), tx[:]) || isAttempt(view.Deposit(k.GetPubkey()), tx) || view.IsStakeChange(k.GetPubkey(), tx[:])
+	return bytes.Equal(k.GetAdopted().GetTxHash(), tx[:]) || isAttempt(view.Deposit(k.GetPubkey()), tx) ||
+		view.IsStakeChange(k.GetPubkey(), tx[:])
 }
 
 // updateFindings drops findings whose blocks were reorganized, and checks and logs new ones.
@@ -220,9 +221,11 @@ func (f *finding) code() waiting.Code {
 // meaning explains the finding to an operator.
 func (f *finding) meaning() string {
 	if f.secret {
-		return "it is signed with the key's secret, so the same seed is in use elsewhere, or another party repeated a deposit of this cluster: stop the other cluster, or its validators are slashed (keysteward deposits verify lists all deposits)"
+		return "it is signed with the key's secret, so the same seed is in use elsewhere, or another party repeated a deposit of this cluster: " +
+			"stop the other cluster, or its validators are slashed (keysteward deposits verify lists all deposits)"
 	}
-	return "it is a top-up, which anyone can make: if you do not know who made it, make sure that the same seed is not in use elsewhere (keysteward deposits verify lists all deposits)"
+	return "it is a top-up, which anyone can make: if you do not know who made it, make sure that the same seed is not in use elsewhere " +
+		"(keysteward deposits verify lists all deposits)"
 }
 
 // checkSeedUse stops new deposits while a third-party deposit signed with a key's secret is not
@@ -230,7 +233,8 @@ func (f *finding) meaning() string {
 func (p *pass) checkSeedUse() *waiting.Reason {
 	for _, f := range p.findings() {
 		if f.secret && !f.final {
-			return waiting.For(waiting.SeedUsedElsewhere, "third-party deposit for key %s of this cluster in transaction %s of block %d: %s; new deposits continue when that block is final",
+			return waiting.For(waiting.SeedUsedElsewhere,
+				"third-party deposit for key %s of this cluster in transaction %s of block %d: %s; new deposits continue when that block is final",
 				f.key, f.TxHash, f.BlockNumber, f.meaning())
 		}
 	}
@@ -256,7 +260,9 @@ func (p *pass) findings() []*finding {
 func (p *pass) reportThirdParty() {
 	view := p.session.View()
 	all := map[waiting.Code]map[validator.PublicKey]bool{waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {}}
-	use, first := map[waiting.Code]map[validator.PublicKey]bool{waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {}}, map[waiting.Code]*finding{}
+	use, first := map[waiting.Code]map[validator.PublicKey]bool{
+		waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {},
+	}, map[waiting.Code]*finding{}
 	for _, f := range p.findings() {
 		all[f.code()][f.key] = true
 		if view.Key(f.key[:]).GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
@@ -269,7 +275,8 @@ func (p *pass) reportThirdParty() {
 	}
 	for _, code := range []waiting.Code{waiting.SeedUsedElsewhere, waiting.PaidByOthers} {
 		if f := first[code]; f != nil {
-			p.addReason(waiting.For(code, "third-party deposits for %s of this cluster, the first for %s in transaction %s of block %d: %s; deposits for other keys continue",
+			p.addReason(waiting.For(code,
+				"third-party deposits for %s of this cluster, the first for %s in transaction %s of block %d: %s; deposits for other keys continue",
 				format.Plural(len(use[code]), "key"), f.key, f.TxHash, f.BlockNumber, f.meaning()))
 		}
 	}

@@ -56,7 +56,9 @@ func (p *pass) judge(ctx context.Context, s *fsmpb.StakeChange) (beacon.Verdict,
 	}
 	var included, final *chain.Block
 	var tail common.Hash
-	readTail := rpc.BatchElem{Method: "eth_getStorageAt", Args: []any{p.contractOf(s), queueTailSlot, hexutil.Uint64(p.chain.Final)}, Result: &tail}
+	readTail := rpc.BatchElem{
+		Method: "eth_getStorageAt", Args: []any{p.contractOf(s), queueTailSlot, hexutil.Uint64(p.chain.Final)}, Result: &tail,
+	}
 	if err := p.client.All(ctx, chain.GetBlock(s.GetBlockNumber(), &included), chain.GetBlock(p.chain.Final, &final),
 		readTail); err != nil {
 		return beacon.Verdict{}, err

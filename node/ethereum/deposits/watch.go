@@ -158,7 +158,8 @@ func (p *pass) assessPending(s txStatus) (*fsmpb.Observation, *claim, *waiting.R
 	case s.included != nil && p.pays(s.included, d):
 		return mined(d, s.included), nil, nil
 	case s.included != nil && s.included.Status != 0:
-		return nil, nil, waiting.For(waiting.EventMissing, "transaction %s succeeded without a DepositEvent for 0x%x: check that %s is the deposit contract",
+		return nil, nil, waiting.For(waiting.EventMissing,
+			"transaction %s succeeded without a DepositEvent for 0x%x: check that %s is the deposit contract",
 			s.included.TxHash, d.GetPubkey(), common.Address(p.cfg.Network.DepositContract))
 	case s.included != nil:
 		w := waiting.For(waiting.ContractReverts, "the deposit for 0x%x was reverted in block %d", d.GetPubkey(), uint64(s.included.BlockNumber))
@@ -167,7 +168,8 @@ func (p *pass) assessPending(s txStatus) (*fsmpb.Observation, *claim, *waiting.R
 		}
 		return nil, &claim{deposit: d, block: s.included, kind: fsmpb.Observation_KIND_LOST, reason: "reverted"}, w
 	case attempt.GetNonce() < p.chain.used[common.Address(d.GetAccount())]:
-		w := waiting.For(waiting.ForeignTransaction, "another transaction used nonce %d of funding account %s, which belongs to the deposit for 0x%x: when it is final, deposits from this account stop until you run keysteward deposits resume",
+		w := waiting.For(waiting.ForeignTransaction, "another transaction used nonce %d of funding account %s, "+
+			"which belongs to the deposit for 0x%x: when it is final, deposits from this account stop until you run keysteward deposits resume",
 			attempt.GetNonce(), common.Address(d.GetAccount()), d.GetPubkey())
 		w.OtherAccount = !p.ours(d)
 		return nil, &claim{deposit: d, kind: fsmpb.Observation_KIND_LOST}, w

@@ -71,7 +71,8 @@ func (p *pass) includedOutcome(ctx context.Context, r *chain.Receipt) (*fsmpb.Fi
 // not executed: the client may lack the receipt, or a restore may have lost a replacement.
 func (p *pass) unknownOutcome(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.FinishStakeChange, error) {
 	account, nonce := common.Address(s.GetAccount()), s.GetAttempts()[0].GetNonce()
-	w := waiting.For(waiting.ForeignTransaction, "nonce %d of funding account %s is used, but %s has no receipt: look up the transaction with that nonce; when it is final, run keysteward deposits resume",
+	w := waiting.For(waiting.ForeignTransaction, "nonce %d of funding account %s is used, but %s has no receipt: "+
+		"look up the transaction with that nonce; when it is final, run keysteward deposits resume",
 		nonce, account, describe(s))
 	w.OtherAccount = !p.ours(s)
 	p.addReason(w)

@@ -174,9 +174,11 @@ func (f *External) failure(ctx context.Context, err error) error {
 	case errors.Is(err, ErrRefused):
 		return err
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%w: no response from %s within %v: check that it is running and that --funding-signer is correct", ErrUnavailable, f.name, f.timeout)
+		return fmt.Errorf("%w: no response from %s within %v: check that it is running and that --funding-signer is correct",
+			ErrUnavailable, f.name, f.timeout)
 	case errors.As(err, &answer) && answer.ErrorCode() != codeTimedOut:
 		return fmt.Errorf("%w for %s: %s responded %.200q", ErrRefused, f.address, f.name, answer.Error())
 	}
-	return fmt.Errorf("%w: %s: %.200s: check that it is running and that --funding-signer is correct", ErrUnavailable, f.name, chain.WithoutURL(err).Error())
+	return fmt.Errorf("%w: %s: %.200s: check that it is running and that --funding-signer is correct",
+		ErrUnavailable, f.name, chain.WithoutURL(err).Error())
 }

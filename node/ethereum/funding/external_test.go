@@ -66,7 +66,8 @@ func TestFundingFromExternalSocket(t *testing.T) {
 	require.ErrorContains(t, err, path)
 
 	for range 2 { // the signer can be restarted
-		listener, server, err := rpc.StartIPCEndpoint(path, []rpc.API{{Namespace: "account", Service: &chaintest.Signer{Answer: chaintest.Honest}}})
+		listener, server, err := rpc.StartIPCEndpoint(path,
+			[]rpc.API{{Namespace: "account", Service: &chaintest.Signer{Answer: chaintest.Honest}}})
 		require.NoError(t, err)
 		require.Eventually(t, func() bool {
 			_, err = sign(t.Context(), f, 0)
@@ -84,7 +85,9 @@ func TestFundingFromExternalSocket(t *testing.T) {
 func TestFundingFromExternalConfig(t *testing.T) {
 	t.Parallel()
 	somebody := [20]byte{1}
-	for _, endpoint := range []string{"", "clef.ipc", "127.0.0.1:8550", "ws://u:geheim@h", "ftp://u:geheim@h", "http://", "http://u:geheim@h:%zz", "stdio"} {
+	for _, endpoint := range []string{
+		"", "clef.ipc", "127.0.0.1:8550", "ws://u:geheim@h", "ftp://u:geheim@h", "http://", "http://u:geheim@h:%zz", "stdio",
+	} {
 		_, err := FromExternal(endpoint, somebody)
 		require.ErrorIs(t, err, ErrConfig, endpoint)
 		require.NotContains(t, err.Error(), "geheim")
@@ -229,11 +232,12 @@ func TestSignTxReturnsWhenTheContextEnds(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	asleep, wake := context.WithCancel(context.Background()) //nolint:usetesting // ends before the server's cleanup
-	f := newFunding(t, chaintest.ServeSigner(t, &chaintest.Signer{Answer: func(context.Context, int, *types.Transaction) (*types.Transaction, error) {
-		cancel()
-		<-asleep.Done()
-		return nil, errors.New("too late")
-	}}))
+	f := newFunding(t, chaintest.ServeSigner(t,
+		&chaintest.Signer{Answer: func(context.Context, int, *types.Transaction) (*types.Transaction, error) {
+			cancel()
+			<-asleep.Done()
+			return nil, errors.New("too late")
+		}}))
 	t.Cleanup(wake)
 	f.timeout = time.Hour
 	_, err := sign(ctx, f, 0)
@@ -247,11 +251,12 @@ func TestSignTxReturnsWhenTheContextEnds(t *testing.T) {
 func TestExternalSignerGetsOneRequestAtATime(t *testing.T) {
 	t.Parallel()
 	var now, most atomic.Int32
-	f := newFunding(t, chaintest.ServeSigner(t, &chaintest.Signer{Answer: func(ctx context.Context, n int, tx *types.Transaction) (*types.Transaction, error) {
-		most.Store(max(most.Load(), now.Add(1)))
-		defer now.Add(-1)
-		return chaintest.Honest(ctx, n, tx)
-	}}))
+	f := newFunding(t, chaintest.ServeSigner(t,
+		&chaintest.Signer{Answer: func(ctx context.Context, n int, tx *types.Transaction) (*types.Transaction, error) {
+			most.Store(max(most.Load(), now.Add(1)))
+			defer now.Add(-1)
+			return chaintest.Honest(ctx, n, tx)
+		}}))
 	var g errgroup.Group
 	for n := range uint64(30) {
 		g.Go(func() error {

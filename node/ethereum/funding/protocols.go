@@ -86,7 +86,9 @@ func isClef(ctx context.Context, client *rpc.Client) bool {
 
 // signTransaction calls eth_signTransaction for an EIP-1559 transaction. It returns nil if the
 // result is no transaction.
-func (f *External) signTransaction(ctx context.Context, client *rpc.Client, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
+func (f *External) signTransaction(
+	ctx context.Context, client *rpc.Client, tx *types.Transaction, chainID *big.Int,
+) (*types.Transaction, error) {
 	var result json.RawMessage
 	err := client.CallContext(ctx, &result, "eth_signTransaction", map[string]any{
 		"type": hexutil.Uint64(tx.Type()), "chainId": (*hexutil.Big)(chainID), "from": f.address, "to": tx.To(),
@@ -129,7 +131,8 @@ func refusalIn(err error) error {
 	var body struct {
 		Error *refusal `json:"error"`
 	}
-	if h, ok := errors.AsType[rpc.HTTPError](err); ok && h.StatusCode == http.StatusBadRequest && json.Unmarshal(h.Body, &body) == nil && body.Error != nil {
+	if h, ok := errors.AsType[rpc.HTTPError](err); ok && h.StatusCode == http.StatusBadRequest && json.Unmarshal(h.Body, &body) == nil &&
+		body.Error != nil {
 		return body.Error
 	}
 	return err

@@ -14,7 +14,9 @@ import (
 // ImportKeys encrypts the secrets and adds them to the state with one command, which has room
 // for a few thousand. The result says for each key whether it was new; existing keys do not
 // change. The caller clears the secrets.
-func (s *Store) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string) (fsm.Imported, error) {
+func (s *Store) ImportKeys(
+	ctx context.Context, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
+) (fsm.Imported, error) {
 	value, err := s.proposeSealed(ctx, func(ring *seal.Keyring) (*fsmpb.Command, error) {
 		c, err := sealKeys(ring, secrets)
 		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_ImportKeys{ImportKeys: c}}, err

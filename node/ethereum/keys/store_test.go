@@ -99,7 +99,9 @@ func TestSeedIsInstalledOnceAndEncrypted(t *testing.T) {
 	var snapshot bytes.Buffer
 	_, err = c.View().WriteTo(&snapshot)
 	require.NoError(t, err)
-	for what, secret := range map[string][]byte{"seed": seedBytes, "signing key": keys[1].Bytes(), "key-encryption key": bytes.Repeat([]byte{7}, seal.KeySize)} {
+	for what, secret := range map[string][]byte{
+		"seed": seedBytes, "signing key": keys[1].Bytes(), "key-encryption key": bytes.Repeat([]byte{7}, seal.KeySize),
+	} {
 		for where, bytesOf := range map[string][]byte{"log": c.log.Bytes(), "snapshot": snapshot.Bytes()} {
 			require.NotContains(t, string(bytesOf), string(secret[:16]), "%s in the %s", what, where)
 			require.NotContains(t, string(bytesOf), hex.EncodeToString(secret[:16]), "%s in the %s", what, where)

@@ -24,7 +24,8 @@ func (c Chain) slot(now time.Time) uint64 {
 // clock: their decision would block the key until then. The clock of another node may be right.
 func (c Chain) check(m *message.Message, now time.Time) error {
 	if m.HasFork && m.GenesisValidatorsRoot != c.GenesisValidatorsRoot {
-		return fmt.Errorf("%w: genesis_validators_root 0x%x is of another chain: expected 0x%x", ErrRefused, m.GenesisValidatorsRoot, c.GenesisValidatorsRoot)
+		return fmt.Errorf("%w: genesis_validators_root 0x%x is of another chain: expected 0x%x",
+			ErrRefused, m.GenesisValidatorsRoot, c.GenesisValidatorsRoot)
 	}
 	return c.checkEpoch(slotOf(m), now)
 }

@@ -114,7 +114,9 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 
 // withoutEarly returns the command without requests beyond the next epoch, notes the keys of
 // those by their place, and counts all keys.
-func (l *leader) withoutEarly(c *fsmpb.DecideSignatures, now time.Time, early map[int]*fsm.Refusal) (rest *fsmpb.DecideSignatures, keys int) {
+func (l *leader) withoutEarly(
+	c *fsmpb.DecideSignatures, now time.Time, early map[int]*fsm.Refusal,
+) (rest *fsmpb.DecideSignatures, keys int) {
 	rest = &fsmpb.DecideSignatures{PresentSlot: c.GetPresentSlot(), SlotsPerEpoch: c.GetSlotsPerEpoch()}
 	for _, r := range c.GetRequests() {
 		slot := max(r.GetBlock().GetSlot(), r.GetAttestationSlot())

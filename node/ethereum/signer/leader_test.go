@@ -22,7 +22,9 @@ func TestNodeThatMissedRestoreAllowsOthersNothing(t *testing.T) {
 	t.Parallel()
 	link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 	require.NoError(t, err)
-	n, err := node.Open(node.Config{Name: "n1", DataDir: t.TempDir(), APIAdvertise: "http://n1.test", Sealer: unsealed{}, Logger: slog.New(slog.DiscardHandler)}, link)
+	n, err := node.Open(node.Config{
+		Name: "n1", DataDir: t.TempDir(), APIAdvertise: "http://n1.test", Sealer: unsealed{}, Logger: slog.New(slog.DiscardHandler),
+	}, link)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, n.Close()) })
 	require.NoError(t, n.RecordRestore("n2", 1))

@@ -28,8 +28,10 @@ func signingRoot(digits string) string { return "0x" + strings.Repeat(digits, 32
 // complete has two entries of one key, and one attestation with a source above its target.
 var complete = file(`
 	{"pubkey":"` + first + `","signed_blocks":[{"slot":"81952"},{"slot":"81951","signing_root":"` + signingRoot("01") + `"}],
-	 "signed_attestations":[{"source_epoch":"2290","target_epoch":"3007"},{"source_epoch":2291,"target_epoch":3006,"signing_root":"` + signingRoot("02") + `"}]},
-	{"pubkey":"` + strings.ToUpper(second[2:]) + `","signed_blocks":null,"signed_attestations":[{"source_epoch":"9","target_epoch":"4","signing_root":null}]},
+	 "signed_attestations":[{"source_epoch":"2290","target_epoch":"3007"},{"source_epoch":2291,"target_epoch":3006,"signing_root":"` +
+	signingRoot("02") + `"}]},
+	{"pubkey":"` + strings.ToUpper(second[2:]) +
+	`","signed_blocks":null,"signed_attestations":[{"source_epoch":"9","target_epoch":"4","signing_root":null}]},
 	{"pubkey":"` + first[2:] + `","signed_blocks":[{"slot":"81953","signing_root":"` + signingRoot("03") + `"}],"signed_attestations":[]}`)
 
 func TestDecodeKeepsTheHighest(t *testing.T) {
@@ -53,7 +55,8 @@ func TestConflictingRootsAreUnknown(t *testing.T) {
 	t.Parallel()
 	f, err := Decode([]byte(file(`{"pubkey":"` + first + `",
 		"signed_blocks":[{"slot":"5","signing_root":"` + signingRoot("01") + `"},{"slot":"5","signing_root":"` + signingRoot("02") + `"}],
-		"signed_attestations":[{"source_epoch":"1","target_epoch":"2","signing_root":"` + signingRoot("01") + `"},{"source_epoch":"0","target_epoch":"2"}]}`)))
+		"signed_attestations":[{"source_epoch":"1","target_epoch":"2","signing_root":"` + signingRoot("01") +
+		`"},{"source_epoch":"0","target_epoch":"2"}]}`)))
 	require.NoError(t, err)
 	require.Equal(t, &Block{Slot: 5}, f.Keys[0].Block)
 	require.Equal(t, &Attestation{Source: 1, Target: 2}, f.Keys[0].Attestation)

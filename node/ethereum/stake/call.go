@@ -53,7 +53,9 @@ func Contract(network validator.Network, op *fsmpb.StakeOperation) common.Addres
 
 // NewCall encodes a valid operation, with the present fee of a request. Errors wrap
 // [ErrImpossible] or are those of the client.
-func NewCall(ctx context.Context, client *chain.Client, network validator.Network, op *fsmpb.StakeOperation, credentials validator.Credentials) (call Call, err error) {
+func NewCall(
+	ctx context.Context, client *chain.Client, network validator.Network, op *fsmpb.StakeOperation, credentials validator.Credentials,
+) (call Call, err error) {
 	call.To = Contract(network, op)
 	switch op.GetKind() {
 	case fsmpb.StakeOperation_KIND_TOP_UP:
@@ -74,7 +76,9 @@ func NewCall(ctx context.Context, client *chain.Client, network validator.Networ
 // offeredFee returns twice the fee that a system contract answers to a call without input.
 func offeredFee(ctx context.Context, client *chain.Client, contract common.Address) (*big.Int, error) {
 	var output hexutil.Bytes
-	if err := client.All(ctx, rpc.BatchElem{Method: "eth_call", Args: []any{map[string]any{"to": contract}, "latest"}, Result: &output}); err != nil {
+	if err := client.All(ctx, rpc.BatchElem{
+		Method: "eth_call", Args: []any{map[string]any{"to": contract}, "latest"}, Result: &output,
+	}); err != nil {
 		return nil, fmt.Errorf("read the fee of contract %s: %w", contract, err)
 	}
 	if len(output) != common.HashLength {

@@ -33,7 +33,8 @@ type Planner struct {
 func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validator, error) {
 	d := view.Deposit(pubkey[:])
 	if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != p.Network.ChainID {
-		return Validator{}, impossible("key %s has no final deposit of this cluster, and no beacon node (--beacon-api) knows its validator", pubkey)
+		return Validator{}, impossible("key %s has no final deposit of this cluster, and no beacon node (--beacon-api) knows its validator",
+			pubkey)
 	}
 	if view.Key(pubkey[:]).GetReturned() {
 		return Validator{},

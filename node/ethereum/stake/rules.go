@@ -44,7 +44,8 @@ const StatusQueued = "pending_deposit"
 // target is for consolidations. Errors wrap [ErrImpossible].
 func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, err error) {
 	if v.Status == "" {
-		warnings = append(warnings, "the servers have no beacon node: status, balance and withdrawal credentials of the validator were not checked on the beacon chain")
+		warnings = append(warnings,
+			"the servers have no beacon node: status, balance and withdrawal credentials of the validator were not checked on the beacon chain")
 	}
 	var warning string
 	switch op.GetKind() {
@@ -173,7 +174,8 @@ func (v Validator) ExitObstacle() string {
 
 func (v Validator) excessWarning(addedGwei uint64) string {
 	if most := v.Credentials.MaxEffectiveGwei(); v.BalanceGwei+addedGwei > most {
-		return fmt.Sprintf("the balance above %d ETH earns nothing, and is paid out to the withdrawal address if there is one", most/validator.GweiPerETH)
+		return fmt.Sprintf("the balance above %d ETH earns nothing, and is paid out to the withdrawal address if there is one",
+			most/validator.GweiPerETH)
 	}
 	return ""
 }

@@ -18,8 +18,14 @@ func TestCheck(t *testing.T) {
 		topUp, withdraw   = fsmpb.StakeOperation_KIND_TOP_UP, fsmpb.StakeOperation_KIND_WITHDRAWAL
 		exit, consolidate = fsmpb.StakeOperation_KIND_EXIT, fsmpb.StakeOperation_KIND_CONSOLIDATION
 	)
-	plain := Validator{PublicKey: validator.PublicKey{1}, Credentials: validator.AddressCredentials([20]byte{1}), BalanceGwei: 32 * eth, Status: "active_ongoing"}
-	large := Validator{PublicKey: validator.PublicKey{2}, Credentials: validator.CompoundingCredentials([20]byte{1}), BalanceGwei: 40 * eth, Status: "active_ongoing"}
+	plain := Validator{
+		PublicKey: validator.PublicKey{1}, Credentials: validator.AddressCredentials([20]byte{1}), BalanceGwei: 32 * eth,
+		Status: "active_ongoing",
+	}
+	large := Validator{
+		PublicKey: validator.PublicKey{2}, Credentials: validator.CompoundingCredentials([20]byte{1}), BalanceGwei: 40 * eth,
+		Status: "active_ongoing",
+	}
 	bls, recent, unchecked, queued, exiting, small, foreign := plain, plain, large, large, large, large, large
 	bls.Credentials, foreign.Credentials = validator.BLSCredentials(plain.PublicKey), validator.CompoundingCredentials([20]byte{2})
 	recent.Recent, small.BalanceGwei = true, 32*eth

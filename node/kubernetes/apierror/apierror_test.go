@@ -37,10 +37,13 @@ func TestExplain(t *testing.T) {
 		"no answer": {dial(0, context.DeadlineExceeded), false, "timed out"},
 		"broke":     {errors.New("EOF"), false, "connection lost"},
 		"authority": {&url.Error{Err: &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}}, true, "CA of the kubeconfig"},
-		"host":      {&tls.CertificateVerificationError{Err: x509.HostnameError{Certificate: &x509.Certificate{DNSNames: []string{"a"}}, Host: "b"}}, true, "b"},
-		"verify":    {dial(1234, &tls.CertificateVerificationError{Err: errors.New("no way")}), true, "no way"},
-		"no TLS":    {tls.RecordHeaderError{Msg: "first record does not look like a TLS handshake"}, true, "does not serve TLS"},
-		"alert":     {errors.New("remote error: tls: bad certificate"), true, "tls: bad certificate"},
+		"host": {
+			&tls.CertificateVerificationError{Err: x509.HostnameError{Certificate: &x509.Certificate{DNSNames: []string{"a"}}, Host: "b"}},
+			true, "b",
+		},
+		"verify": {dial(1234, &tls.CertificateVerificationError{Err: errors.New("no way")}), true, "no way"},
+		"no TLS": {tls.RecordHeaderError{Msg: "first record does not look like a TLS handshake"}, true, "does not serve TLS"},
+		"alert":  {errors.New("remote error: tls: bad certificate"), true, "tls: bad certificate"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

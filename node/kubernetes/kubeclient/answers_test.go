@@ -20,7 +20,11 @@ func examplePod() *core.Pod {
 	return &core.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "n", UID: "u", ResourceVersion: "7", Labels: map[string]string{"a": "b"}},
 		Spec:       core.PodSpec{NodeName: "node"},
-		Status:     core.PodStatus{Phase: core.PodFailed, ContainerStatuses: []core.ContainerStatus{{Name: "c", State: core.ContainerState{Terminated: &core.ContainerStateTerminated{ExitCode: 3}}}}},
+		Status: core.PodStatus{
+			Phase: core.PodFailed, ContainerStatuses: []core.ContainerStatus{
+				{Name: "c", State: core.ContainerState{Terminated: &core.ContainerStateTerminated{ExitCode: 3}}},
+			},
+		},
 	}
 }
 
@@ -33,7 +37,9 @@ func podServer(t *testing.T, mediaType string) *rest.Config {
 	encoder := everything.Codecs.EncoderForVersion(info.Serializer, core.SchemeGroupVersion)
 	events := everything.Codecs.EncoderForVersion(info.StreamSerializer.Serializer, core.SchemeGroupVersion)
 	pod := examplePod()
-	bookmark := &core.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "9", Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}}}
+	bookmark := &core.Pod{
+		ObjectMeta: metav1.ObjectMeta{ResourceVersion: "9", Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}},
+	}
 	expired := &metav1.Status{Status: metav1.StatusFailure, Reason: metav1.StatusReasonExpired, Code: http.StatusGone, Message: "too old"}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("watch") != "true" {
@@ -47,7 +53,9 @@ func podServer(t *testing.T, mediaType string) *rest.Config {
 		}
 		w.Header().Set("Content-Type", mediaType+";stream=watch")
 		frames := info.StreamSerializer.NewFrameWriter(w)
-		for _, event := range []watch.Event{{Type: watch.Modified, Object: pod}, {Type: watch.Bookmark, Object: bookmark}, {Type: watch.Error, Object: expired}} {
+		for _, event := range []watch.Event{
+			{Type: watch.Modified, Object: pod}, {Type: watch.Bookmark, Object: bookmark}, {Type: watch.Error, Object: expired},
+		} {
 			raw, err := runtime.Encode(encoder, event.Object)
 			if err != nil {
 				return

@@ -23,11 +23,15 @@ func NewSigningRequests(config *rest.Config, httpClient *http.Client) (*SigningR
 	if err != nil {
 		return nil, err
 	}
-	return &SigningRequests{newResource[certificates.CertificateSigningRequest, certificates.CertificateSigningRequestList](client, "certificatesigningrequests", "")}, nil
+	return &SigningRequests{
+		newResource[certificates.CertificateSigningRequest, certificates.CertificateSigningRequestList](client, "certificatesigningrequests", ""),
+	}, nil
 }
 
 // UpdateApproval approves or denies a request by its conditions.
-func (r *SigningRequests) UpdateApproval(ctx context.Context, name string, request *certificates.CertificateSigningRequest, options metav1.UpdateOptions) (*certificates.CertificateSigningRequest, error) {
+func (r *SigningRequests) UpdateApproval(
+	ctx context.Context, name string, request *certificates.CertificateSigningRequest, options metav1.UpdateOptions,
+) (*certificates.CertificateSigningRequest, error) {
 	return r.send(ctx, r.forResource(r.client.Put()).Name(name).SubResource("approval").VersionedParams(&options, parameters).Body(request))
 }
 
@@ -58,14 +62,16 @@ func (r *Reviews) Self(ctx context.Context) (authentication.UserInfo, error) {
 }
 
 func (r *Reviews) create(ctx context.Context, name string, body, response object) error {
-	return r.client.Post().UseProtobufAsDefault().Resource(name).VersionedParams(&metav1.CreateOptions{}, parameters).Body(body).Do(ctx).Into(response)
+	return r.client.Post().UseProtobufAsDefault().Resource(name).VersionedParams(&metav1.CreateOptions{},
+		parameters).Body(body).Do(ctx).Into(response)
 }
 
 // Token returns a token of a service account, which is valid while the account exists. The API
 // server may shorten its lifetime.
 func (g *Core) Token(ctx context.Context, namespace, account string, seconds int64) (string, error) {
 	request := &authentication.TokenRequest{Spec: authentication.TokenRequestSpec{ExpirationSeconds: &seconds}}
-	err := g.client.Post().Namespace(namespace).Resource("serviceaccounts").Name(account).SubResource("token").Body(request).Do(ctx).Into(request)
+	err := g.client.Post().Namespace(namespace).Resource("serviceaccounts").Name(account).SubResource(
+		"token").Body(request).Do(ctx).Into(request)
 	return request.Status.Token, err
 }
 

@@ -72,12 +72,17 @@ func errorOf(_ any, err error) error { return err }
 // calls returns each call twice: to our clients and to client-go's.
 func (c clients) calls(ctx context.Context) map[string][2]func() error {
 	seconds := int64(7)
-	list := metav1.ListOptions{LabelSelector: "a=b", FieldSelector: "metadata.name=x", Limit: 3, TimeoutSeconds: &seconds, ResourceVersion: "5", AllowWatchBookmarks: true}
+	list := metav1.ListOptions{
+		LabelSelector: "a=b", FieldSelector: "metadata.name=x", Limit: 3, TimeoutSeconds: &seconds, ResourceVersion: "5",
+		AllowWatchBookmarks: true,
+	}
 	create, update := metav1.CreateOptions{FieldManager: "f"}, metav1.UpdateOptions{FieldManager: "f"}
 	uid := types.UID("u")
 	remove := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}
 	namespace := &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "n", Labels: map[string]string{"a": "b"}}}
-	csr := &certificates.CertificateSigningRequest{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Spec: certificates.CertificateSigningRequestSpec{Request: []byte("pem")}}
+	csr := &certificates.CertificateSigningRequest{
+		ObjectMeta: metav1.ObjectMeta{Name: "c"}, Spec: certificates.CertificateSigningRequestSpec{Request: []byte("pem")},
+	}
 	token := authentication.TokenReviewSpec{Token: "t", Audiences: []string{"a"}}
 	return map[string][2]func() error{
 		"get": {
@@ -125,7 +130,8 @@ func (c clients) calls(ctx context.Context) map[string][2]func() error {
 		"review itself": {
 			func() error { return errorOf(c.reviews.Self(ctx)) },
 			func() error {
-				return errorOf(c.theirs.AuthenticationV1().SelfSubjectReviews().Create(ctx, &authentication.SelfSubjectReview{}, metav1.CreateOptions{}))
+				return errorOf(c.theirs.AuthenticationV1().SelfSubjectReviews().Create(ctx, &authentication.SelfSubjectReview{},
+					metav1.CreateOptions{}))
 			},
 		},
 	}
@@ -148,7 +154,8 @@ func (c clients) applies(ctx context.Context) map[string][2]func() error {
 	return map[string][2]func() error{
 		"apply a namespace": {
 			func() error {
-				return errorOf(c.core.Namespaces().Apply(ctx, NewApplyConfiguration(core.SchemeGroupVersion, "Namespace", ApplyMeta{Name: "x", UID: "u"}), options))
+				return errorOf(c.core.Namespaces().Apply(ctx,
+					NewApplyConfiguration(core.SchemeGroupVersion, "Namespace", ApplyMeta{Name: "x", UID: "u"}), options))
 			},
 			func() error {
 				return errorOf(c.theirs.CoreV1().Namespaces().Apply(ctx, coreapply.Namespace("x").WithUID("u"), options))

@@ -84,7 +84,9 @@ func (r *Resource[T, L]) Delete(ctx context.Context, name string, options metav1
 }
 
 // Patch changes an object and returns it as stored.
-func (r *Resource[T, L]) Patch(ctx context.Context, name string, kind types.PatchType, patch []byte, options metav1.PatchOptions) (T, error) {
+func (r *Resource[T, L]) Patch(
+	ctx context.Context, name string, kind types.PatchType, patch []byte, options metav1.PatchOptions,
+) (T, error) {
 	return r.send(ctx, r.forResource(r.client.Patch(kind)).Name(name).VersionedParams(&options, parameters).Body(patch))
 }
 

@@ -62,7 +62,8 @@ func decodeText(data []byte) ([]byte, error) {
 }
 
 func tooLarge() error {
-	return refuse("", fmt.Sprintf("larger than %d KiB: remove clusters and users that the current context does not use (kubectl config view --minify --flatten --raw)", MaxSize>>10))
+	return refuse("", fmt.Sprintf("larger than %d KiB: remove clusters and users that the current context does not use (kubectl config view "+
+		"--minify --flatten --raw)", MaxSize>>10))
 }
 
 // fromBase64 decodes both alphabets, with or without padding.

@@ -91,7 +91,8 @@ func (c config) String() string {
 		"clusters:\n- name: c\n  cluster:\n    " + c.cluster +
 		"- name: other\n  cluster:\n    server: http://other\n    certificate-authority: /etc/shadow\n" +
 		"users:\n- name: u\n  user:\n    " + c.user +
-		"- name: runs\n  user:\n    exec:\n      apiVersion: client.authentication.k8s.io/v1\n      command: evil\n      interactiveMode: Never\n    tokenFile: /etc/shadow\n"
+		"- name: runs\n  user:\n    exec:\n      apiVersion: client.authentication.k8s.io/v1\n      command: evil\n      interactiveMode: " +
+		"Never\n    tokenFile: /etc/shadow\n"
 }
 
 // requireHides fails if a text contains a secret of these tests.

@@ -48,7 +48,8 @@ func Load(raw []byte) (*clientcmdapi.Config, error) {
 	if line := lineNumber.FindString(err.Error()); line != "" {
 		where = " (" + line + ")"
 	}
-	return nil, refuse("", "cannot parse it as a kubeconfig of kind Config, apiVersion v1"+where+": check it with kubectl --kubeconfig FILE config view"+textfile.PasteHint(text))
+	return nil, refuse("", "cannot parse it as a kubeconfig of kind Config, apiVersion v1"+where+
+		": check it with kubectl --kubeconfig FILE config view"+textfile.PasteHint(text))
 }
 
 // entry has the fields of a cluster, context or user that findFault checks.
@@ -84,7 +85,8 @@ func findFault(text []byte) error {
 			}
 			seen[e.Name] = true
 			if field := e.notBase64(); field != "" {
-				return refuse(field, fmt.Sprintf("not base64 (entry %.64q of %s): expected the output of base64 -w0 FILE, not PEM or a file name", e.Name, list.field))
+				return refuse(field, fmt.Sprintf("not base64 (entry %.64q of %s): expected the output of base64 -w0 FILE, not PEM or a file name",
+					e.Name, list.field))
 			}
 		}
 	}

@@ -75,7 +75,8 @@ func pair(certificate, key []byte) (cert, private []byte, notAfter time.Time, er
 	_, err = tls.X509KeyPair(cert, private)
 	if err != nil {
 		// The original error is dropped, because it may contain secrets.
-		return nil, nil, notAfter, refuse("user.client-key-data", "does not match the certificate, or one of them cannot be parsed (decrypt an encrypted key first)")
+		return nil, nil, notAfter, refuse("user.client-key-data",
+			"does not match the certificate, or one of them cannot be parsed (decrypt an encrypted key first)")
 	}
 	return cert, private, leaf.NotAfter.UTC(), nil
 }

@@ -144,7 +144,8 @@ func namespaceWithQuota(t *testing.T, c *Cluster) {
 	c.CreatePod("quota", "web-0")
 	hard := v1.ResourceList{v1.ResourcePods: resource.MustParse("3")}
 	quotas := c.core.ResourceQuotas("quota")
-	_, err := quotas.Create(ctx, &v1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: v1.ResourceQuotaSpec{Hard: hard}}, createOptions)
+	_, err := quotas.Create(ctx, &v1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: v1.ResourceQuotaSpec{Hard: hard}},
+		createOptions)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
 		quota, err := quotas.Get(ctx, "q", metav1.GetOptions{})

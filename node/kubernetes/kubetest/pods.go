@@ -32,7 +32,8 @@ func (c *Cluster) CreatePod(namespace, name string) (uid string) {
 	ctx := c.t.Context()
 	_, err := c.core.Namespaces().Create(ctx, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, createOptions)
 	require.True(c.t, err == nil || apierrors.IsAlreadyExists(err), "%v", err)
-	_, err = c.core.ServiceAccounts(namespace).Create(ctx, &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: ServiceAccount}}, createOptions)
+	_, err = c.core.ServiceAccounts(namespace).Create(ctx, &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: ServiceAccount}},
+		createOptions)
 	require.True(c.t, err == nil || apierrors.IsAlreadyExists(err), "%v", err)
 	no := false
 	pod, err := c.core.Pods(namespace).Create(ctx, &v1.Pod{

@@ -46,7 +46,10 @@ func EndedBy(code string, h Holder) (list []string) {
 	case CodeReleased:
 		list = append(list, "proof from Kubernetes that all its containers terminated, after the pod is deleted")
 	case CodeRestored:
-		return []string{"the pod's next key request, after the restore is confirmed (restart the pod then)", "proof of its termination, if it no longer runs (runbook: Restore a backup)"}
+		return []string{
+			"the pod's next key request, after the restore is confirmed (restart the pod then)",
+			"proof of its termination, if it no longer runs (runbook: Restore a backup)",
+		}
 	case CodeNodeUnreachable:
 		list = append(list, "recovery of the Kubernetes node, which then stops the pod")
 	case CodeOtherKubernetes:

@@ -113,7 +113,9 @@ func (e *Evidence) decideAbsent() Decision {
 	last := e.LastStatus
 	switch {
 	case e.Presence == Deleted && last.GarbageCollected:
-		return Decision{Quarantine, CodeCollected, "deleted by the pod garbage collector" + onNode(last.Node) + ", which does not prove termination"}
+		return Decision{
+			Quarantine, CodeCollected, "deleted by the pod garbage collector" + onNode(last.Node) + ", which does not prove termination",
+		}
 	case e.Presence == Deleted && last.TerminalPhase:
 		return Decision{Quarantine, CodeContainerUnknown, "deleted" + onNode(last.Node) + ": " + last.UnprovenReason}
 	case e.Presence == Deleted:

@@ -61,19 +61,34 @@ func TestDecide(t *testing.T) {
 		{"its node is not ready", Present, validator(), silent, Nothing, "", ""},
 		{"its node is out of service, but it is not being deleted", Present, validator(), outOfService(), Nothing, "", ""},
 		{"it is being deleted", Present, with(validator(), deleting), NodeStatus{}, Terminating, "", ""},
-		{"it is being deleted on a node that is not ready", Present, with(validator(), deleting), silent, Terminating, CodeNodeUnreachable, nodeName},
+		{
+			"it is being deleted on a node that is not ready",
+			Present, with(validator(), deleting), silent, Terminating, CodeNodeUnreachable, nodeName,
+		},
 		{"terminated", Present, terminated(), NodeStatus{}, Terminated, "", "on Kubernetes node " + nodeName},
 		{"terminated, by its last object", Deleted, terminated(), NodeStatus{}, Terminated, "", ""},
 		{"terminated before the watch was interrupted", Gone, terminated(), NodeStatus{}, Terminated, "", ""},
 		{"terminated and replaced", Replaced, terminated(), NodeStatus{}, Terminated, "", ""},
 		{"terminated but not being deleted: an evicted pod", Present, with(validator(), stopped), NodeStatus{}, Nothing, "", ""},
-		{"it completed", Deleted, with(terminated(), phaseOf(core.PodSucceeded), condition(reasonPodCompleted)), NodeStatus{}, Terminated, "", ""},
+		{
+			"it completed", Deleted, with(terminated(), phaseOf(core.PodSucceeded), condition(reasonPodCompleted)), NodeStatus{}, Terminated, "", "",
+		},
 		{"deleted, never seen", Gone, nil, NodeStatus{}, Quarantine, CodeGone, "termination not observed"},
 		{"deleted, last seen running", Gone, validator(), NodeStatus{}, Quarantine, CodeGone, nodeName},
 		{"another one has its name", Replaced, nil, NodeStatus{}, Quarantine, CodeReplaced, "another UID"},
 		{"unknown presence", Unknown, terminated(), outOfService(), Nothing, "", ""},
-		{"it was force-deleted", Deleted, with(validator(), deleting), NodeStatus{}, Quarantine, CodeForceDeleted, "force-deleted on Kubernetes node " + nodeName},
-		{"it was force-deleted before it ran", Deleted, with(validator(), deleting, phaseOf(core.PodPending)), NodeStatus{}, Quarantine, CodeForceDeleted, ""},
+		{
+			"it was force-deleted", Deleted, with(validator(), deleting),
+			NodeStatus{},
+			Quarantine, CodeForceDeleted,
+			"force-deleted on Kubernetes node " + nodeName,
+		},
+		{
+			"it was force-deleted before it ran",
+			Deleted, with(validator(), deleting, phaseOf(core.PodPending)),
+			NodeStatus{},
+			Quarantine, CodeForceDeleted, "",
+		},
 		{"collected", Present, with(validator(), deleting, byPodGC), NodeStatus{}, Quarantine, CodeCollected, ""},
 		{"collected, last object", Deleted, with(validator(), byPodGC), NodeStatus{}, Quarantine, CodeCollected, ""},
 		{"collected, with old statuses that look like an end", Deleted, with(terminated(), byPodGC), NodeStatus{}, Quarantine, CodeCollected, ""},
@@ -86,28 +101,51 @@ func TestDecide(t *testing.T) {
 		{"out of service, and being deleted", Present, with(validator(), deleting), outOfService(), OutOfService, "", nodeName},
 		{"out of service, and deleted by force", Deleted, with(validator(), deleting), outOfService(), OutOfService, "", ""},
 		{"out of service, and deleted", Gone, validator(), outOfService(), OutOfService, "", ""},
-		{"out of service, and its node is ready", Present, with(validator(), deleting), NodeStatus{Name: nodeName, UID: nodeUID, Known: true, OutOfService: true, Ready: true}, Terminating, "", ""},
+		{
+			"out of service, and its node is ready", Present, with(validator(), deleting),
+			NodeStatus{Name: nodeName, UID: nodeUID, Known: true, OutOfService: true, Ready: true},
+			Terminating, "", "",
+		},
 		{"out of service, but tolerated", Deleted, with(validator(), deleting, tolerant), outOfService(), Quarantine, CodeForceDeleted, ""},
-		{"another node is out of service", Deleted, with(validator(), deleting), NodeStatus{Name: "node-2", UID: nodeUID, Known: true, OutOfService: true}, Quarantine, CodeForceDeleted, ""},
-		{"a new node of the same name is out of service", Deleted, with(validator(), deleting), NodeStatus{Name: nodeName, UID: "new", Known: true, OutOfService: true}, Quarantine, CodeForceDeleted, ""},
+		{
+			"another node is out of service", Deleted, with(validator(), deleting),
+			NodeStatus{Name: "node-2", UID: nodeUID, Known: true, OutOfService: true},
+			Quarantine, CodeForceDeleted, "",
+		},
+		{
+			"a new node of the same name is out of service", Deleted, with(validator(), deleting),
+			NodeStatus{Name: nodeName, UID: "new", Known: true, OutOfService: true},
+			Quarantine, CodeForceDeleted, "",
+		},
 		{"never bound, and deleted", Deleted, with(validator(), unscheduled, deleting), NodeStatus{}, Terminated, "", "never bound"},
 		{"never bound, and being deleted", Present, with(validator(), unscheduled, deleting), NodeStatus{}, Terminating, "", ""},
 		{"never bound, deletion not observed", Gone, with(validator(), unscheduled), NodeStatus{}, Quarantine, CodeGone, ""},
 		{
 			"the validator never started: no image", Deleted,
-			with(validator(), deleting, stopped, withoutEphemeral, condition("ContainersNotReady"), statuses(unknownToRuntime("client"), unknownToRuntime("log"))),
+			with(validator(), deleting, stopped, withoutEphemeral, condition("ContainersNotReady"),
+				statuses(unknownToRuntime("client"), unknownToRuntime("log"))),
 			NodeStatus{},
 			Terminated, "", "",
 		},
 		{
 			"it never got its keys: the init container failed", Deleted,
 			with(validator(), deleting, stopped, withoutEphemeral, condition("ContainersNotReady"),
-				inits(exited("allocate", "c1", 1), waiting("hold", "PodInitializing")), statuses(waiting("client", "PodInitializing"), waiting("log", "PodInitializing"))),
+				inits(exited("allocate", "c1", 1), waiting("hold", "PodInitializing")),
+				statuses(waiting("client", "PodInitializing"), waiting("log", "PodInitializing"))),
 			NodeStatus{},
 			Terminated, "", "",
 		},
-		{"one container is running", Deleted, with(terminated(), statuses(exited("client", "c3", 0), running("log", "c4"))), NodeStatus{}, Quarantine, CodeContainerUnknown, "container log is running"},
-		{"rejected by its node: no statuses", Deleted, with(terminated(), statuses(), inits(), withoutEphemeral), NodeStatus{}, Quarantine, CodeContainerUnknown, "no status"},
+		{
+			"one container is running", Deleted, with(terminated(), statuses(exited("client", "c3", 0), running("log", "c4"))),
+			NodeStatus{},
+			Quarantine, CodeContainerUnknown, "container log is running",
+		},
+		{
+			"rejected by its node: no statuses",
+			Deleted, with(terminated(), statuses(), inits(), withoutEphemeral),
+			NodeStatus{},
+			Quarantine, CodeContainerUnknown, "no status",
+		},
 		{"a container crash-loops", Deleted, with(terminated(), func(p *core.Pod) {
 			s := &p.Status.ContainerStatuses[0]
 			s.State, s.LastTerminationState = core.ContainerState{Waiting: &core.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}, s.State
@@ -165,7 +203,9 @@ func TestReadNode(t *testing.T) {
 	node := &core.Node{ObjectMeta: metav1.ObjectMeta{Name: nodeName, UID: nodeUID}}
 	require.Equal(t, NodeStatus{Name: nodeName, UID: nodeUID, Known: true}, ReadNode(node))
 	node.Status.Conditions = []core.NodeCondition{{Type: core.NodeReady, Status: core.ConditionUnknown}}
-	node.Spec.Taints = []core.Taint{{Key: core.TaintNodeNotReady}, {Key: core.TaintNodeOutOfService, Value: "nodeshutdown", Effect: core.TaintEffectNoExecute}}
+	node.Spec.Taints = []core.Taint{
+		{Key: core.TaintNodeNotReady}, {Key: core.TaintNodeOutOfService, Value: "nodeshutdown", Effect: core.TaintEffectNoExecute},
+	}
 	require.Equal(t, outOfService(), ReadNode(node))
 	node.Status.Conditions[0].Status = core.ConditionTrue
 	require.True(t, ReadNode(node).Ready)

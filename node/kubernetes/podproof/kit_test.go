@@ -85,7 +85,9 @@ func deleting(p *core.Pod) {
 func stopped(p *core.Pod) {
 	p.Status.Phase = core.PodFailed
 	p.Status.Conditions = []core.PodCondition{{Type: core.ContainersReady, Status: core.ConditionFalse, Reason: reasonPodFailed}}
-	for _, list := range [][]core.ContainerStatus{p.Status.InitContainerStatuses, p.Status.ContainerStatuses, p.Status.EphemeralContainerStatuses} {
+	for _, list := range [][]core.ContainerStatus{
+		p.Status.InitContainerStatuses, p.Status.ContainerStatuses, p.Status.EphemeralContainerStatuses,
+	} {
 		for i := range list {
 			list[i] = exited(list[i].Name, list[i].ContainerID, 143)
 		}

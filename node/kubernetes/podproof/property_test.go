@@ -18,9 +18,12 @@ func drawPod(t *rapid.T) *core.Pod {
 	if rapid.IntRange(0, 3).Draw(t, "deleting") > 0 {
 		deleting(p)
 	}
-	p.Status.Phase = rapid.SampledFrom([]core.PodPhase{core.PodFailed, core.PodSucceeded, core.PodRunning, core.PodPending, core.PodUnknown, ""}).Draw(t, "phase")
+	p.Status.Phase = rapid.SampledFrom([]core.PodPhase{
+		core.PodFailed, core.PodSucceeded, core.PodRunning, core.PodPending, core.PodUnknown, "",
+	}).Draw(t, "phase")
 	p.Status.Conditions = []core.PodCondition{{
-		Type: core.ContainersReady, Status: core.ConditionFalse, Reason: rapid.SampledFrom([]string{reasonPodFailed, reasonPodCompleted, "ContainersNotReady"}).Draw(t, "ready"),
+		Type: core.ContainersReady, Status: core.ConditionFalse,
+		Reason: rapid.SampledFrom([]string{reasonPodFailed, reasonPodCompleted, "ContainersNotReady"}).Draw(t, "ready"),
 	}}
 	list := func(label string) (statuses []core.ContainerStatus, names []string) {
 		for i := range rapid.IntRange(0, 2).Draw(t, label) {
@@ -53,7 +56,8 @@ func drawPod(t *rapid.T) *core.Pod {
 	}
 	if p.Status.EphemeralContainerStatuses, names = list("e"); true {
 		for _, n := range names {
-			p.Spec.EphemeralContainers = append(p.Spec.EphemeralContainers, core.EphemeralContainer{EphemeralContainerCommon: core.EphemeralContainerCommon{Name: n}})
+			p.Spec.EphemeralContainers = append(p.Spec.EphemeralContainers,
+				core.EphemeralContainer{EphemeralContainerCommon: core.EphemeralContainerCommon{Name: n}})
 		}
 	}
 	return p
@@ -79,7 +83,8 @@ func TestProofRequirements(t *testing.T) {
 			return
 		}
 		require.Contains(t, []core.PodPhase{core.PodFailed, core.PodSucceeded}, p.Status.Phase)
-		all := append(append(append([]core.ContainerStatus{}, p.Status.InitContainerStatuses...), p.Status.ContainerStatuses...), p.Status.EphemeralContainerStatuses...)
+		all := append(append(append([]core.ContainerStatus{}, p.Status.InitContainerStatuses...), p.Status.ContainerStatuses...),
+			p.Status.EphemeralContainerStatuses...)
 		require.Len(t, all, len(p.Spec.InitContainers)+len(p.Spec.Containers)+len(p.Spec.EphemeralContainers))
 		for _, s := range all {
 			require.Nil(t, s.State.Running)

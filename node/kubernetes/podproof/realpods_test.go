@@ -60,8 +60,12 @@ func TestRealPods(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			pod := realPod(t, name)
-			e := Evidence{Presence: Deleted, LastStatus: ReadPod(pod), NodeStatus: NodeStatus{Name: pod.Spec.NodeName, UID: nodeUID, Known: true}, NodeUID: nodeUID}
-			if strings.HasPrefix(name, "running") || strings.HasSuffix(name, "-being-deleted") || strings.HasSuffix(name, "-failed") && w[0] == Quarantine {
+			e := Evidence{
+				Presence: Deleted, LastStatus: ReadPod(pod), NodeStatus: NodeStatus{Name: pod.Spec.NodeName, UID: nodeUID, Known: true},
+				NodeUID: nodeUID,
+			}
+			if strings.HasPrefix(name, "running") || strings.HasSuffix(name, "-being-deleted") ||
+				strings.HasSuffix(name, "-failed") && w[0] == Quarantine {
 				e.Presence = Present
 			}
 			if strings.HasPrefix(name, "running") {

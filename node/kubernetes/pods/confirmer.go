@@ -150,7 +150,9 @@ func (c *confirmer) relistLocked(l *lookup, now time.Time) {
 	if l.found == 1 {
 		return
 	}
-	c.w.noteConfirmProblem(reason{CodeContradiction, "pod " + l.pod.GetNamespace() + "/" + l.pod.GetName() + " exists but is missing from the list of pods: listing again"})
+	c.w.noteConfirmProblem(reason{
+		CodeContradiction, "pod " + l.pod.GetNamespace() + "/" + l.pod.GetName() + " exists but is missing from the list of pods: listing again",
+	})
 	l.due = now.Add(c.w.cfg.relistPause)
 	if now.Sub(c.relisted) >= c.w.cfg.relistPause {
 		c.relisted = now

@@ -209,14 +209,16 @@ func (r *run) logObservation(o *fsmpb.PodObservation) {
 	switch o.GetKind() {
 	case fsmpb.PodObservation_KIND_PROVEN:
 		r.w.metrics.proof(o.GetProof().GetKind())
-		r.w.log.Info("pod termination proven", "pod", pod, "uid", o.GetPod().GetUid(), "proof", o.GetProof().GetKind().String(), "seen", o.GetProof().GetDetail())
+		r.w.log.Info("pod termination proven",
+			"pod", pod, "uid", o.GetPod().GetUid(), "proof", o.GetProof().GetKind().String(), "seen", o.GetProof().GetDetail())
 	case fsmpb.PodObservation_KIND_GONE:
 		a := r.session.View().Allocation(o.GetPod().GetNamespace(), o.GetPod().GetName())
 		if a.GetPod().GetUid() != o.GetPod().GetUid() { // they were with the remote signer
 			r.w.log.Info("keys freed", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail())
 			return
 		}
-		r.w.log.Warn("keys quarantined", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail(), "ended by", endedBy(a))
+		r.w.log.Warn("keys quarantined", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail(), "ended by",
+			endedBy(a))
 	default:
 		r.w.log.Debug("pod observed", "pod", pod, "uid", o.GetPod().GetUid(), "node", o.GetNode(), "code", o.GetCode())
 	}

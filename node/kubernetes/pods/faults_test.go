@@ -186,7 +186,8 @@ func TestReplacedKubernetesCluster(t *testing.T) {
 	s.allocate(next, 2)
 	s.awaitQuarantine(t, pods[0], podproof.CodeOtherKubernetes)
 	require.Contains(t, s.allocation(pods[0]).GetDetail(), before)
-	eventually(t, func() bool { return strings.Contains(s.events(next)[EventKeysWaiting], podproof.CodeOtherKubernetes) }, "the new pod should get an Event")
+	eventually(t, func() bool { return strings.Contains(s.events(next)[EventKeysWaiting], podproof.CodeOtherKubernetes) },
+		"the new pod should get an Event")
 	s.requireNothingNew(pods[0])
 	s.requireHeld(t, pods[1])
 }
@@ -218,7 +219,9 @@ func testForbidden(t *testing.T, cluster *kubetest.Cluster) {
 	read := func(what ...string) rbac.PolicyRule {
 		return rbac.PolicyRule{APIGroups: []string{""}, Resources: what, Verbs: []string{"get", "list", "watch"}}
 	}
-	identity := rbac.PolicyRule{APIGroups: []string{""}, Resources: []string{"namespaces"}, ResourceNames: []string{"kube-system"}, Verbs: []string{"get"}}
+	identity := rbac.PolicyRule{
+		APIGroups: []string{""}, Resources: []string{"namespaces"}, ResourceNames: []string{"kube-system"}, Verbs: []string{"get"},
+	}
 	for _, c := range []struct {
 		name    string
 		rules   []rbac.PolicyRule
@@ -270,7 +273,8 @@ func testNamespaces(t *testing.T, cluster *kubetest.Cluster) {
 	s.awaitProof(in, terminated)
 	s.requireHeld(t, out)
 	s.do(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
-		Namespace: out.Namespace, Pod: out.Name, Fence: s.allocation(out).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"}, WaitMs: 1000,
+		Namespace: out.Namespace, Pod: out.Name, Fence: s.allocation(out).GetFence(),
+		Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"}, WaitMs: 1000,
 	}}})
 	require.True(t, w.Check().OK, "an operator confirmed the termination")
 }
@@ -329,7 +333,11 @@ func testAbandoned(t *testing.T, cluster *kubetest.Cluster) {
 	s.run("taken-over", "validator-0")
 	eventually(t, func() bool { return s.View().Request("abandoned", "validator-0") == nil }, "it should be taken back")
 	require.NotNil(t, s.View().Allocation("abandoned", "validator-0"), "the keys stay in quarantine")
-	s.requireNothingNew(&core.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "taken-over", Name: "validator-0", UID: types.UID(s.View().Allocation("taken-over", "validator-0").GetPod().GetUid())}})
+	s.requireNothingNew(&core.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "taken-over", Name: "validator-0", UID: types.UID(s.View().Allocation("taken-over", "validator-0").GetPod().GetUid()),
+		},
+	})
 	require.NotNil(t, s.View().Request("taken-over", "validator-0"))
 	require.NoError(t, s.View().Check())
 }

@@ -40,7 +40,9 @@ func (e *keyEvents) reported(was, is *keyState) bool {
 }
 
 func newKeyEvents(w *Watcher) *keyEvents {
-	return &keyEvents{w: w, allocations: make(map[podName]*keyState), waiting: make(map[podName]*keyState), unreachable: make(map[string]int64)}
+	return &keyEvents{
+		w: w, allocations: make(map[podName]*keyState), waiting: make(map[podName]*keyState), unreachable: make(map[string]int64),
+	}
 }
 
 func (e *keyEvents) begin() { e.pass++ }
@@ -50,7 +52,8 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	pod := a.GetPod()
 	name := podName{pod.GetNamespace(), pod.GetName()}
 	is := &keyState{
-		pass: e.pass, uid: pod.GetUid(), keys: len(a.GetKeys()), fence: a.GetFence(), state: a.GetState(), code: a.GetCode(), proof: a.GetProof().GetKind(),
+		pass: e.pass, uid: pod.GetUid(), keys: len(a.GetKeys()), fence: a.GetFence(), state: a.GetState(), code: a.GetCode(),
+		proof:  a.GetProof().GetKind(),
 		period: e.w.period(),
 	}
 	was := e.allocations[name]
@@ -70,12 +73,15 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	}
 	switch {
 	case is.proof == fsmpb.Proof_KIND_LEASE_EXPIRED:
-		e.post(name, is.uid, true, EventLeaseRanOut, "the lease of %d keys expired: they become free%s. If the lease is renewed before that, the pod continues. Otherwise it never signs again until you delete it: %s",
+		e.post(name, is.uid, true, EventLeaseRanOut, "the lease of %d keys expired: they become free%s. If the lease is renewed before that, "+
+			"the pod continues. Otherwise it never signs again until you delete it: %s",
 			is.keys, e.freeIn(view, a), deletion(name))
 	case is.proof != fsmpb.Proof_KIND_UNSPECIFIED:
-		e.post(name, is.uid, false, EventKeysProven, "the pod can no longer sign with its %d keys (%s; proven by %s): they become free%s", is.keys, a.GetProof().GetDetail(), a.GetProof().GetBy(), e.freeIn(view, a))
+		e.post(name, is.uid, false, EventKeysProven, "the pod can no longer sign with its %d keys (%s; proven by %s): they become free%s",
+			is.keys, a.GetProof().GetDetail(), a.GetProof().GetBy(), e.freeIn(view, a))
 	default:
-		e.post(name, is.uid, true, EventKeysRest, "%d keys quarantined (%s): %s. What ends the quarantine: %s.%s", is.keys, codeOf(a), a.GetDetail(), endedBy(a), recovery(name, a))
+		e.post(name, is.uid, true, EventKeysRest, "%d keys quarantined (%s): %s. What ends the quarantine: %s.%s",
+			is.keys, codeOf(a), a.GetDetail(), endedBy(a), recovery(name, a))
 	}
 }
 
@@ -118,11 +124,13 @@ func deletion(name podName) string {
 
 // freeIn returns when keys with proof of termination become free.
 func (e *keyEvents) freeIn(view *fsm.View, a *fsmpb.Allocation) string {
-	left := time.Duration(a.GetFreeAtMs()-min(a.GetFreeAtMs(), view.Meta().GetClusterTimeMs())) * time.Millisecond //nolint:gosec // bounded by the state
+	//nolint:gosec // bounded by the state
+	left := time.Duration(a.GetFreeAtMs()-min(a.GetFreeAtMs(), view.Meta().GetClusterTimeMs())) * time.Millisecond
 	if left <= 0 {
 		return " immediately"
 	}
-	return fmt.Sprintf(" in %v of cluster time, or immediately for the next pod of this name if it imports --slashing-protection", left.Round(time.Second))
+	return fmt.Sprintf(" in %v of cluster time, or immediately for the next pod of this name if it imports --slashing-protection",
+		left.Round(time.Second))
 }
 
 // postWaiting tells the next pod of the same name why it waits.
@@ -140,10 +148,12 @@ func (e *keyEvents) postWaiting(view *fsm.View, name podName, is *keyState, a *f
 		return
 	}
 	if now.proof != fsmpb.Proof_KIND_UNSPECIFIED {
-		e.post(name, now.uid, false, EventKeysWaiting, "waiting for %d keys of the previous pod (UID %s), which can no longer sign: they become free%s", now.keys, is.uid, e.freeIn(view, a))
+		e.post(name, now.uid, false, EventKeysWaiting,
+			"waiting for %d keys of the previous pod (UID %s), which can no longer sign: they become free%s", now.keys, is.uid, e.freeIn(view, a))
 		return
 	}
-	e.post(name, now.uid, true, EventKeysWaiting, "waiting for %d quarantined keys of the previous pod (UID %s; %s): %s. What ends the quarantine: %s",
+	e.post(name, now.uid, true, EventKeysWaiting,
+		"waiting for %d quarantined keys of the previous pod (UID %s; %s): %s. What ends the quarantine: %s",
 		now.keys, is.uid, codeOf(a), a.GetDetail(), endedBy(a))
 }
 
@@ -157,7 +167,8 @@ func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) 
 	if period, posted := e.unreachable[uid]; !posted || e.w.repeats(period) {
 		e.unreachable[uid] = e.w.period()
 		e.post(podName{a.GetPod().GetNamespace(), a.GetPod().GetName()}, uid, true, EventKeysHeld,
-			"the pod keeps its %d keys (%s): %s. What releases them: %s", len(a.GetKeys()), d.Code, d.Detail, strings.Join(podproof.EndedBy(d.Code, holder(a)), "; or "))
+			"the pod keeps its %d keys (%s): %s. What releases them: %s",
+			len(a.GetKeys()), d.Code, d.Detail, strings.Join(podproof.EndedBy(d.Code, holder(a)), "; or "))
 	}
 }
 

@@ -16,7 +16,9 @@ func TestEventsAreRepeatedWhileTheStateLasts(t *testing.T) {
 	s, now := newState(t, 1), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	w, err := New(Config{Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"}, View: s.View, now: func() time.Time { return now }})
 	require.NoError(t, err)
-	quarantined := &fsmpb.Allocation{Pod: &fsmpb.Pod{Namespace: "n", Name: "a", Uid: "a"}, State: fsmpb.AllocationState_ALLOCATION_STATE_RESTING}
+	quarantined := &fsmpb.Allocation{
+		Pod: &fsmpb.Pod{Namespace: "n", Name: "a", Uid: "a"}, State: fsmpb.AllocationState_ALLOCATION_STATE_RESTING,
+	}
 	stuck := &fsmpb.Allocation{Pod: &fsmpb.Pod{Namespace: "n", Name: "b", Uid: "b"}}
 	events, minutes := newKeyEvents(w), map[string][]int{}
 	for minute := range 120 {

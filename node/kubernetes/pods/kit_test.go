@@ -66,7 +66,9 @@ func (s *state) imports(n int) (keys [][]byte) {
 		sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(s.stock)))
 		key := append(sum[:], sum[:fsm.PubkeyLength-len(sum)]...)
 		sealed := append(binary.BigEndian.AppendUint32(nil, 1), "sealed"...)
-		s.do(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: sealed}}}}})
+		s.do(&fsmpb.Command{
+			Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: sealed}}}},
+		})
 		keys = append(keys, key)
 	}
 	return keys
@@ -185,8 +187,10 @@ func (k *kube) run(namespace, name string, changes ...func(*core.Pod)) *core.Pod
 	k.t.Helper()
 	pod := k.create(namespace, name, changes...)
 	pod.Status = core.PodStatus{
-		Phase:      core.PodRunning,
-		Conditions: []core.PodCondition{{Type: core.ContainersReady, Status: core.ConditionTrue}, {Type: core.PodReady, Status: core.ConditionTrue}},
+		Phase: core.PodRunning,
+		Conditions: []core.PodCondition{
+			{Type: core.ContainersReady, Status: core.ConditionTrue}, {Type: core.PodReady, Status: core.ConditionTrue},
+		},
 	}
 	for i, c := range pod.Spec.Containers {
 		pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses, core.ContainerStatus{
@@ -202,7 +206,8 @@ func (k *kube) create(namespace, name string, changes ...func(*core.Pod)) *core.
 	ctx := context.Background()
 	_, err := k.client.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{})
 	require.True(k.t, err == nil || apierrors.IsAlreadyExists(err), "%v", err)
-	_, err = k.client.ServiceAccounts(namespace).Create(ctx, &core.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, metav1.CreateOptions{})
+	_, err = k.client.ServiceAccounts(namespace).Create(ctx, &core.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}},
+		metav1.CreateOptions{})
 	require.True(k.t, err == nil || apierrors.IsAlreadyExists(err), "%v", err)
 	no := false
 	pod := &core.Pod{
@@ -248,7 +253,8 @@ func (k *kube) get(pod *core.Pod) *core.Pod {
 func stopped(pod *core.Pod) *core.Pod {
 	pod.Status.Phase = core.PodFailed
 	pod.Status.Conditions = []core.PodCondition{
-		{Type: core.ContainersReady, Status: core.ConditionFalse, Reason: "PodFailed"}, {Type: core.PodReady, Status: core.ConditionFalse, Reason: "PodFailed"},
+		{Type: core.ContainersReady, Status: core.ConditionFalse, Reason: "PodFailed"},
+		{Type: core.PodReady, Status: core.ConditionFalse, Reason: "PodFailed"},
 	}
 	for i := range pod.Status.ContainerStatuses {
 		s := &pod.Status.ContainerStatuses[i]
@@ -269,7 +275,8 @@ func (k *kube) end(pod *core.Pod) {
 
 // events returns messages of the Events on a pod by their reason.
 func (k *kube) events(pod *core.Pod) map[string]string {
-	list, err := k.client.Events(pod.Namespace).List(context.Background(), metav1.ListOptions{FieldSelector: "involvedObject.uid=" + string(pod.UID)})
+	list, err := k.client.Events(pod.Namespace).List(context.Background(),
+		metav1.ListOptions{FieldSelector: "involvedObject.uid=" + string(pod.UID)})
 	if err != nil {
 		return nil
 	}
@@ -307,7 +314,8 @@ func eventually(t testing.TB, done func() bool, format string, args ...any) {
 
 func (s *state) awaitProof(pod *core.Pod, kind fsmpb.Proof_Kind) {
 	s.t.Helper()
-	eventually(s.t, func() bool { return s.allocation(pod).GetProof().GetKind() == kind }, "%s/%s should be proven by %v", pod.Namespace, pod.Name, kind)
+	eventually(s.t, func() bool { return s.allocation(pod).GetProof().GetKind() == kind }, "%s/%s should be proven by %v",
+		pod.Namespace, pod.Name, kind)
 }
 
 func (s *state) awaitQuarantine(t testing.TB, pod *core.Pod, code string) {

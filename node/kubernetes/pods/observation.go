@@ -89,7 +89,8 @@ func withProof(o *fsmpb.PodObservation, kind fsmpb.Proof_Kind) *fsmpb.PodObserva
 // the same name waits for them, to tell it the reason.
 func otherClusterObservation(view *fsm.View, a *fsmpb.Allocation, identity string) *fsmpb.PodObservation {
 	if a.GetKubernetesUid() == "" || a.GetKubernetesUid() == identity || a.GetProof() != nil ||
-		a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || !view.Request(a.GetPod().GetNamespace(), a.GetPod().GetName()).GetBlocked() {
+		a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD ||
+		!view.Request(a.GetPod().GetNamespace(), a.GetPod().GetName()).GetBlocked() {
 		return nil
 	}
 	return &fsmpb.PodObservation{

@@ -38,7 +38,9 @@ func TestObservationsAreNotRepeated(t *testing.T) {
 				continue
 			}
 			o.WaitMs = 1000
-			s.do(&fsmpb.Command{Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: identity, Pods: []*fsmpb.PodObservation{o}}}})
+			s.do(&fsmpb.Command{
+				Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: identity, Pods: []*fsmpb.PodObservation{o}}},
+			})
 			now := s.allocation(pod)
 			require.NotNil(rt, now, "no proof frees at once here")
 			require.Equal(rt, v.Kind.IsProof(), now.GetProof() != nil, "%+v", v)
@@ -64,7 +66,8 @@ func drawEvidence(t *rapid.T) podproof.Evidence {
 			GarbageCollected: rapid.Bool().Draw(t, "collected"), ToleratesOutOfService: rapid.Bool().Draw(t, "endures"), UnprovenReason: "doubt",
 		},
 		NodeStatus: podproof.NodeStatus{
-			Name: "machine", UID: rapid.SampledFrom([]string{"m", "m", "n", ""}).Draw(t, "node UID"), Known: true, Ready: rapid.Bool().Draw(t, "ready"), OutOfService: rapid.Bool().Draw(t, "out of service"),
+			Name: "machine", UID: rapid.SampledFrom([]string{"m", "m", "n", ""}).Draw(t, "node UID"), Known: true,
+			Ready: rapid.Bool().Draw(t, "ready"), OutOfService: rapid.Bool().Draw(t, "out of service"),
 		},
 	}
 	e.LastStatus.Terminated = e.LastStatus.Deleting && e.LastStatus.TerminalPhase && rapid.IntRange(0, 3).Draw(t, "ended") == 0
@@ -80,9 +83,12 @@ func TestPodsOfAnotherCluster(t *testing.T) {
 	}
 	s.allocate(pod("u"), 1)
 	seen := &fsmpb.PodObservation{
-		Kind: fsmpb.PodObservation_KIND_SEEN, Pod: &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"}, Fence: s.allocation(pod("u")).GetFence(), Node: "machine",
+		Kind: fsmpb.PodObservation_KIND_SEEN, Pod: &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"}, Fence: s.allocation(pod("u")).GetFence(),
+		Node: "machine",
 	}
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{seen}}}})
+	s.do(&fsmpb.Command{
+		Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{seen}}},
+	})
 	a := s.allocation(pod("u"))
 	require.Nil(t, otherClusterObservation(s.View(), a, "k"))
 	require.Nil(t, otherClusterObservation(s.View(), a, "other"), "no pod waits: the address may be wrong")
@@ -113,7 +119,9 @@ func TestPodOnUnreachableNode(t *testing.T) {
 			NodeStatus: podproof.NodeStatus{Name: "machine", UID: "m", Known: true},
 		}
 		o := newObservation(s.allocation(pod), e, podproof.Decide("u", e), "k")
-		s.do(&fsmpb.Command{Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}}})
+		s.do(&fsmpb.Command{
+			Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}},
+		})
 	}
 	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD, s.allocation(keystores).GetState(), "it may still sign")
 	require.Nil(t, s.allocation(remote), "the remote signer refuses it")

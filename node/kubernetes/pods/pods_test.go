@@ -41,7 +41,8 @@ func TestPods(t *testing.T) {
 		})
 	}
 	for name, test := range map[string]func(*testing.T, *kubetest.Cluster){
-		"lists nothing": testContradiction, "permissions": testForbidden, "namespaces": testNamespaces, "leaders": testLeaders, "node is back": testReturnedNode, "abandoned requests": testAbandoned,
+		"lists nothing": testContradiction, "permissions": testForbidden, "namespaces": testNamespaces, "leaders": testLeaders,
+		"node is back": testReturnedNode, "abandoned requests": testAbandoned,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -102,7 +103,9 @@ var ways = map[string]func(*scene, string){
 		pod = s.get(pod)
 		pod.Status.Phase = core.PodFailed
 		for i := range pod.Status.ContainerStatuses {
-			pod.Status.ContainerStatuses[i].State = core.ContainerState{Terminated: &core.ContainerStateTerminated{Reason: "ContainerStatusUnknown", ExitCode: 137}}
+			pod.Status.ContainerStatuses[i].State = core.ContainerState{
+				Terminated: &core.ContainerStateTerminated{Reason: "ContainerStatusUnknown", ExitCode: 137},
+			}
 		}
 		s.report(pod)
 		s.remove(pod, 0)
@@ -121,7 +124,8 @@ var ways = map[string]func(*scene, string){
 		s.awaitQuarantine(s.t, pod, podproof.CodeForceDeleted)
 		next := s.run(ns, "validator-0")
 		s.allocate(next, 2)
-		eventually(s.t, func() bool { return s.events(pod)[EventKeysRest] != "" && s.events(next)[EventKeysWaiting] != "" }, "both pods should get Events")
+		eventually(s.t, func() bool { return s.events(pod)[EventKeysRest] != "" && s.events(next)[EventKeysWaiting] != "" },
+			"both pods should get Events")
 		require.Contains(s.t, s.events(pod)[EventKeysRest], "--confirm-stopped")
 		require.Contains(s.t, s.events(next)[EventKeysWaiting], string(pod.UID))
 		s.requireNothingNew(pod)
@@ -159,7 +163,8 @@ var ways = map[string]func(*scene, string){
 		eventually(s.t, func() bool { return s.events(pod)[EventKeysHeld] != "" }, "an Event should say what it waits for")
 		require.Contains(s.t, s.events(pod)[EventKeysHeld], "out-of-service on Kubernetes node "+ns)
 		s.requireHeld(s.t, pod)
-		eventually(s.t, func() bool { return s.allocation(pod).GetCode() == podproof.CodeNodeUnreachable }, "the state should have the reason, too")
+		eventually(s.t, func() bool { return s.allocation(pod).GetCode() == podproof.CodeNodeUnreachable },
+			"the state should have the reason, too")
 		s.node(ns, core.ConditionTrue)
 		eventually(s.t, func() bool { return s.allocation(pod).GetCode() == "" }, "the reason should be removed")
 		s.node(ns, core.ConditionUnknown, core.TaintNodeUnreachable)
@@ -281,5 +286,6 @@ func (k *kube) nodeUID(name string) string {
 func (s *scene) awaitNode(pod *core.Pod) {
 	s.t.Helper()
 	uid := s.nodeUID(pod.Spec.NodeName)
-	eventually(s.t, func() bool { return s.allocation(pod).GetNodeUid() == uid }, "the node of %s/%s should be recorded", pod.Namespace, pod.Name)
+	eventually(s.t, func() bool { return s.allocation(pod).GetNodeUid() == uid }, "the node of %s/%s should be recorded",
+		pod.Namespace, pod.Name)
 }

@@ -73,7 +73,9 @@ type poster struct {
 }
 
 func newPoster(w *Watcher, maxQueued, perSec, burst int) *poster {
-	return &poster{w: w, queue: make(chan *core.Event, maxQueued), limiter: rate.NewLimiter(rate.Limit(perSec), burst), posted: make(map[string]bool)}
+	return &poster{
+		w: w, queue: make(chan *core.Event, maxQueued), limiter: rate.NewLimiter(rate.Limit(perSec), burst), posted: make(map[string]bool),
+	}
 }
 
 // Post posts an Event of type Warning or Normal on a pod, at most once per period, without blocking.
@@ -148,6 +150,7 @@ func (p *poster) post(ctx context.Context, e *core.Event) {
 	}
 	p.w.metrics.events.WithLabelValues(e.Reason, result).Inc()
 	if result != "posted" {
-		p.w.log.Debug("Event not posted", "pod", e.Namespace+"/"+e.InvolvedObject.Name, "reason", e.Reason, "error", explain(err).detail, "took", time.Since(began))
+		p.w.log.Debug("Event not posted",
+			"pod", e.Namespace+"/"+e.InvolvedObject.Name, "reason", e.Reason, "error", explain(err).detail, "took", time.Since(began))
 	}
 }

@@ -51,7 +51,8 @@ func New(cfg Config) (*Watcher, error) {
 	quiet()
 	w := &Watcher{
 		cfg: cfg, log: cfg.Logger, pods: make(map[podName]*podproof.PodStatus), nodeStatuses: make(map[string]podproof.NodeStatus),
-		pastPods: make(map[string]*pastPod), absent: make(map[string]absence), confirmedOff: make(map[string]confirmation), pastPodsLimit: maxUnreferenced, changed: make(chan struct{}, 1),
+		pastPods: make(map[string]*pastPod), absent: make(map[string]absence), confirmedOff: make(map[string]confirmation),
+		pastPodsLimit: maxUnreferenced, changed: make(chan struct{}, 1),
 	}
 	if w.client, err = newClient(cfg.Kubernetes, cfg.wrap); err != nil {
 		return nil, err

@@ -15,11 +15,14 @@ var noon = time.Unix(1_800_000_000, 0)
 // jwt returns a token with these claims and an invalid signature.
 func jwt(claims string) string {
 	b := base64.RawURLEncoding
-	return b.EncodeToString([]byte(`{"alg":"RS256","kid":"k"}`)) + "." + b.EncodeToString([]byte(claims)) + "." + b.EncodeToString([]byte("signature"))
+	return b.EncodeToString([]byte(`{"alg":"RS256","kid":"k"}`)) + "." + b.EncodeToString([]byte(claims)) + "." +
+		b.EncodeToString([]byte("signature"))
 }
 
 func claimsOf(audience string, expires int64) string {
-	return fmt.Sprintf(`{"aud":%s,"exp":%d,"iss":"https://k","kubernetes.io":{"namespace":"ns","pod":{"name":"p","uid":"u"},"serviceaccount":{"name":"s"}}}`, audience, expires)
+	return fmt.Sprintf(
+		`{"aud":%s,"exp":%d,"iss":"https://k","kubernetes.io":{"namespace":"ns","pod":{"name":"p","uid":"u"},"serviceaccount":{"name":"s"}}}`,
+		audience, expires)
 }
 
 func TestCheckClaims(t *testing.T) {
@@ -37,15 +40,17 @@ func TestCheckClaims(t *testing.T) {
 		"no audience":        {jwt(claimsOf(`[]`, later)), "audience is not"},
 		"audience of no one": {jwt(claimsOf(`null`, later)), "audience is not"},
 		"audience a number":  {jwt(claimsOf(`7`, later)), "invalid claims"},
-		"no pod":             {jwt(fmt.Sprintf(`{"aud":["keysteward"],"exp":%d,"kubernetes.io":{"namespace":"ns"}}`, later)), "not bound to a pod"},
-		"a token of ours":    {"kst_" + strings.Repeat("ab", 32), "not a JWT"},
-		"empty":              {"", "not a JWT"},
-		"unsigned":           {good[:strings.LastIndex(good, ".")+1], "not signed"},
-		"two parts":          {good[:strings.LastIndex(good, ".")], "not a JWT"},
-		"four parts":         {good + ".x", "not a JWT"},
-		"no base64":          {"eyJ.!!!.x", "base64url"},
-		"no JSON":            {jwt(`{"aud":`), "invalid claims"},
-		"too long":           {good + strings.Repeat("x", maxToken), "not a JWT"},
+		"no pod": {
+			jwt(fmt.Sprintf(`{"aud":["keysteward"],"exp":%d,"kubernetes.io":{"namespace":"ns"}}`, later)), "not bound to a pod",
+		},
+		"a token of ours": {"kst_" + strings.Repeat("ab", 32), "not a JWT"},
+		"empty":           {"", "not a JWT"},
+		"unsigned":        {good[:strings.LastIndex(good, ".")+1], "not signed"},
+		"two parts":       {good[:strings.LastIndex(good, ".")], "not a JWT"},
+		"four parts":      {good + ".x", "not a JWT"},
+		"no base64":       {"eyJ.!!!.x", "base64url"},
+		"no JSON":         {jwt(`{"aud":`), "invalid claims"},
+		"too long":        {good + strings.Repeat("x", maxToken), "not a JWT"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -12,7 +12,9 @@ func TestOrdinal(t *testing.T) {
 	t.Parallel()
 	w, err := New(Config{Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"}, Namespace: "default", Name: "ks"})
 	require.NoError(t, err)
-	for name, want := range map[string]int{"ks-0": 0, "ks-12": 12, "ks": -1, "ks-": -1, "ks-01": -1, "ks--1": -1, "ks-a": -1, "other-0": -1, "ks-1-0": -1} {
+	for name, want := range map[string]int{
+		"ks-0": 0, "ks-12": 12, "ks": -1, "ks-": -1, "ks-01": -1, "ks--1": -1, "ks-a": -1, "other-0": -1, "ks-1-0": -1,
+	} {
 		i, ok := w.Ordinal(name)
 		require.Equal(t, want >= 0, ok, name)
 		if ok {

@@ -60,7 +60,9 @@ func TestReplicasAreWatched(t *testing.T) {
 	require.NoError(t, err)
 	ours := sets.StatefulSets(namespace)
 	rights := func(name string) rbacv1.PolicyRule {
-		return rbacv1.PolicyRule{APIGroups: []string{"apps"}, Resources: []string{"statefulsets"}, ResourceNames: []string{name}, Verbs: []string{"get", "list", "watch"}}
+		return rbacv1.PolicyRule{
+			APIGroups: []string{"apps"}, Resources: []string{"statefulsets"}, ResourceNames: []string{name}, Verbs: []string{"get", "list", "watch"},
+		}
 	}
 	config, err := kubernetes.Config(kube.UserKubeconfig("member", rights("ks")), nil)
 	require.NoError(t, err)
@@ -75,9 +77,12 @@ func TestReplicasAreWatched(t *testing.T) {
 	labels := map[string]string{"app": "ks"}
 	set := &apps.StatefulSet{
 		ObjectMeta: metav1.ObjectMeta{Name: "ks"},
-		Spec: apps.StatefulSetSpec{Replicas: &three, ServiceName: "ks", Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: v1.PodTemplateSpec{
-			ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: "none"}}},
-		}},
+		Spec: apps.StatefulSetSpec{
+			Replicas: &three, ServiceName: "ks", Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Template: v1.PodTemplateSpec{
+				ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: "none"}}},
+			},
+		},
 	}
 	_, err = ours.Create(t.Context(), set, metav1.CreateOptions{})
 	require.NoError(t, err)
@@ -111,7 +116,8 @@ func TestReplicasAreWatched(t *testing.T) {
 	_, err = w.Confirmed(t.Context())
 	require.ErrorIs(t, err, ErrUnknown)
 	requireWanted(t, w, 5) // the last known value
-	require.Eventually(t, func() bool { return bytes.Contains([]byte(j.String()), []byte("replica count unknown")) }, patience, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return bytes.Contains([]byte(j.String()), []byte("replica count unknown")) },
+		patience, 5*time.Millisecond)
 	kube.Restart()
 	scale(4)
 	requireWanted(t, w, 4)

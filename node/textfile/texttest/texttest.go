@@ -69,9 +69,10 @@ func Broken() map[string]string {
 		"audit":         `{"seq":1,"time":"SECRET","hash":"SECRET"}` + "\n",
 		"history root":  history + `"5","genesis_validators_root":"SECRET"}}`,
 		"history slot":  history + `"5"},"data":[{"signed_blocks":[{"slot":"SECRET"}]}]}`,
-		"account":       `{"version":3,"id":"3198bc9c-6672-5ab3-d995-4942343ae5b6","crypto":{"cipher":"aes-128-ctr","kdfparams":{"salt":["SECRET"]}}}`,
-		"account ID":    `{"version":3,"id":"3198bc9c-6672-5ab3-d995-4942343ae5b6","crypto":{"cipher":"SECRET"}}`,
-		"YAML alias":    "password: *SECRET", "YAML tag": "password: !!int SECRET", "YAML key": "? [SECRET]\n: a", "YAML null": "~: SECRET",
+		"account": `{"version":3,"id":"3198bc9c-6672-5ab3-d995-4942343ae5b6","crypto":{"cipher":"aes-128-ctr",` +
+			`"kdfparams":{"salt":["SECRET"]}}}`,
+		"account ID": `{"version":3,"id":"3198bc9c-6672-5ab3-d995-4942343ae5b6","crypto":{"cipher":"SECRET"}}`,
+		"YAML alias": "password: *SECRET", "YAML tag": "password: !!int SECRET", "YAML key": "? [SECRET]\n: a", "YAML null": "~: SECRET",
 		"INI":          "[default]\naws_secret_access_key SECRET\n",
 		"PEM":          "-----BEGIN PRIVATE KEY-----\nBASE64\n-----END PRIVATE KEY-----\n",
 		"PEM one line": "-----BEGIN PRIVATE KEY----- BASE64 -----END PRIVATE KEY-----\n",

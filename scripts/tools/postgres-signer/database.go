@@ -24,11 +24,12 @@ insert into metadata values (null, null);`
 
 // Statements of a transaction, in this order.
 const (
-	lockValidator   = `select pg_advisory_xact_lock(1, $1)`
-	readEnabled     = `select enabled from validators where id = $1`
-	readHighMark    = `select high_watermark_epoch::bigint from metadata`
-	readLowMark     = `select source_epoch::bigint, target_epoch::bigint from low_watermarks where validator_id = $1`
-	findDoubleVote  = `select 1 from signed_attestations where validator_id = $1 and target_epoch = $2 and (signing_root is null or signing_root <> $3)`
+	lockValidator  = `select pg_advisory_xact_lock(1, $1)`
+	readEnabled    = `select enabled from validators where id = $1`
+	readHighMark   = `select high_watermark_epoch::bigint from metadata`
+	readLowMark    = `select source_epoch::bigint, target_epoch::bigint from low_watermarks where validator_id = $1`
+	findDoubleVote = `select 1 from signed_attestations where validator_id = $1 and target_epoch = $2 and (signing_root is null ` +
+		`or signing_root <> $3)`
 	findSurrounding = `select 1 from signed_attestations where validator_id = $1 and source_epoch < $2 and target_epoch > $3 limit 1`
 	findSurrounded  = `select 1 from signed_attestations where validator_id = $1 and source_epoch > $2 and target_epoch < $3 limit 1`
 	findSame        = `select 1 from signed_attestations where validator_id = $1 and target_epoch = $2 and signing_root = $3`
@@ -63,7 +64,8 @@ func fill(ctx context.Context, pool *pgxpool.Pool, keys map[string]key) error {
 	for _, k := range keys {
 		rows = append(rows, []any{k.validator, k.public, true})
 	}
-	if _, err := pool.CopyFrom(ctx, pgx.Identifier{"validators"}, []string{"id", "public_key", "enabled"}, pgx.CopyFromRows(rows)); err != nil {
+	if _, err := pool.CopyFrom(ctx, pgx.Identifier{"validators"}, []string{"id", "public_key", "enabled"},
+		pgx.CopyFromRows(rows)); err != nil {
 		return err
 	}
 	_, err := pool.Exec(ctx, `insert into low_watermarks select id, 0, 0, 0 from validators`)
@@ -107,7 +109,8 @@ func decide(ctx context.Context, conn *pgx.Conn, validator int, source, target i
 		return false, err
 	}
 	var lowSource, lowTarget int64
-	if err := conn.QueryRow(ctx, readLowMark, validator).Scan(&lowSource, &lowTarget); err != nil || source < lowSource || target <= lowTarget {
+	if err := conn.QueryRow(ctx, readLowMark, validator).Scan(&lowSource, &lowTarget); err != nil || source < lowSource ||
+		target <= lowTarget {
 		return false, err
 	}
 	for _, q := range []struct {

@@ -77,7 +77,8 @@ func (l *auditListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.
 func auditTable(g *kit.Grid, all AuditListing) {
 	g.Header("SEQ", "TIME", "CALLER", "FROM", "ACTION", "OBJECT", "OUTCOME", "DETAIL")
 	for _, r := range all.Records {
-		g.Row(r.Seq, time.UnixMilli(r.WallMs).UTC().Format("2006-01-02 15:04:05Z"), callerText(r.Caller), r.Caller["remote"], r.Action, r.Object, r.Outcome, detailText(r))
+		g.Row(r.Seq, time.UnixMilli(r.WallMs).UTC().Format("2006-01-02 15:04:05Z"), callerText(r.Caller), r.Caller["remote"],
+			r.Action, r.Object, r.Outcome, detailText(r))
 	}
 	g.Note("%s; the cluster keeps %d to %d", format.Plural(len(all.Records), "record"), all.Anchor.Seq+1, all.Head.Seq)
 }

@@ -45,7 +45,8 @@ places. Names, counts and public keys are readable in the file.
 		}),
 	}
 	f.AddTo(cmd, 0)
-	cmd.Flags().StringVarP(&f.out, "output", "o", "", "output file, replaced if it exists; -: standard output (default: cluster and time, in this folder)")
+	cmd.Flags().StringVarP(&f.out, "output", "o", "",
+		"output file, replaced if it exists; -: standard output (default: cluster and time, in this folder)")
 	cmd.Flags().BoolVar(&f.stale, "stale", false, "download from any member, which may lack recent changes")
 	kit.RenameToOut(cmd, "output")
 	cmd.AddCommand(backupVerifyCommand(), backupShowCommand(), backupStatusCommand(a))
@@ -54,7 +55,8 @@ places. Names, counts and public keys are readable in the file.
 
 func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
 	// KEYSTEWARD_OUTPUT is for lists, too.
-	isFormat := slices.Contains(kit.Outputs, f.out) || !kit.OnCommandLine(cmd, "output") && (f.out == kit.OutputWide || f.out == kit.OutputName)
+	isFormat := slices.Contains(kit.Outputs, f.out) ||
+		!kit.OnCommandLine(cmd, "output") && (f.out == kit.OutputWide || f.out == kit.OutputName)
 	if isFormat && !cmd.Flags().Changed("out") {
 		return kit.Usagef("--output %q: expected a file name, such as ./%s", f.out, f.out)
 	}
@@ -196,5 +198,6 @@ func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 // contents summarizes a backup in one line.
 func contents(m backup.Manifest, size int64) string {
 	return fmt.Sprintf("%s, cluster %s at index %d, %s: %d keys (%d held), %d deposits, %d clouds",
-		megabytes(size), m.ClusterID, m.Index, m.MadeAt.UTC().Format(time.RFC3339), m.Counts.Keys, m.Counts.Held, m.Counts.Deposits, m.Counts.Clouds)
+		megabytes(size), m.ClusterID, m.Index, m.MadeAt.UTC().Format(time.RFC3339), m.Counts.Keys, m.Counts.Held, m.Counts.Deposits,
+		m.Counts.Clouds)
 }

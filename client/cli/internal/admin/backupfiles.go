@@ -59,7 +59,9 @@ Exit code 1 if the file is not a backup, is truncated or damaged, or has a newer
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			state := BackupState{Manifest: m, KeyEncryptionKeys: m.KeyIDs(), Whole: true, Bytes: trailer.Bytes, SHA256: hex.EncodeToString(trailer.SHA256)}
+			state := BackupState{
+				Manifest: m, KeyEncryptionKeys: m.KeyIDs(), Whole: true, Bytes: trailer.Bytes, SHA256: hex.EncodeToString(trailer.SHA256),
+			}
 			return o.Print(cmd.OutOrStdout(), state, func(g *kit.Grid) {
 				backupTable(g, state)
 				g.Note("The file is complete and undamaged. A server checks its authenticity during a restore.")

@@ -12,8 +12,10 @@ import (
 )
 
 func ContextCommand(a *kit.App) *cobra.Command {
-	use := changeContextCommand(a, "use", "Set the current context", "current context: %s\n", func(f *contexts.File, name string) { f.Current = name })
-	remove := changeContextCommand(a, "delete", "Delete a context and the token that login stored", "context %s deleted; its credentials are not revoked\n", (*contexts.File).Delete)
+	use := changeContextCommand(a, "use", "Set the current context", "current context: %s\n",
+		func(f *contexts.File, name string) { f.Current = name })
+	remove := changeContextCommand(a, "delete", "Delete a context and the token that login stored",
+		"context %s deleted; its credentials are not revoked\n", (*contexts.File).Delete)
 	cmd := kit.Group("context", "Switch between clusters", listContextsCommand(a), currentContextCommand(a), use, remove)
 	cmd.Aliases = []string{"contexts", "config"}
 	cmd.Long = `Switch between clusters. A context is a name for servers and credentials;
@@ -93,7 +95,9 @@ func currentContextCommand(a *kit.App) *cobra.Command {
 // warnOfVariables keeps users from changing another cluster than they think.
 func warnOfVariables(a *kit.App, cmd *cobra.Command) {
 	var set []string
-	for _, name := range []string{kit.EnvName("server"), kit.EnvName(kit.FlagContext), kit.TokenVariable, kit.EnvName("token-file"), kit.EnvName("client-cert")} {
+	for _, name := range []string{
+		kit.EnvName("server"), kit.EnvName(kit.FlagContext), kit.TokenVariable, kit.EnvName("token-file"), kit.EnvName("client-cert"),
+	} {
 		if value, _ := a.LookupEnv(name); value != "" {
 			set = append(set, name)
 		}

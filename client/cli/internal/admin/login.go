@@ -77,7 +77,8 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string, error) {
 	switch {
 	case strings.HasPrefix(name, "kst_"):
-		return "", kit.Usagef("this is a token, not a context name: give it at the prompt. Revoke this one, because others can read command lines")
+		return "", kit.Usagef("this is a token, not a context name: give it at the prompt. Revoke this one, " +
+			"because others can read command lines")
 	case strings.Contains(name, "://"):
 		return "", kit.Usagef("this is a URL, not a context name: give it as --server")
 	}
@@ -105,7 +106,8 @@ func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string
 	case slices.Equal(old.Servers, f.Servers):
 		f.Saved, f.CAFile = old, cmp.Or(f.CAFile, old.CAFile)
 	case found && !f.force:
-		return "", fmt.Errorf("context %s has other servers (%s): choose another name, or replace it with --force", name, strings.Join(old.Servers, ","))
+		return "", fmt.Errorf("context %s has other servers (%s): choose another name, or replace it with --force",
+			name, strings.Join(old.Servers, ","))
 	}
 	return name, nil
 }

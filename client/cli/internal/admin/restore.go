@@ -40,9 +40,11 @@ func restoreNotes(g *kit.Grid, r wire.Restore) {
 		g.Note("no backup was restored")
 		return
 	case !r.Open:
-		g.Note("restore %d (backup of %s, index %d) was confirmed by %s at %s", r.Number, wallText(r.BackupMade), r.BackupIndex, r.ConfirmedBy, wallText(r.ConfirmedAt))
+		g.Note("restore %d (backup of %s, index %d) was confirmed by %s at %s",
+			r.Number, wallText(r.BackupMade), r.BackupIndex, r.ConfirmedBy, wallText(r.ConfirmedAt))
 	default:
-		g.Note("RESTORED, NOT CONFIRMED: %s restored the backup of %s, index %d, at %s (restore %d)", r.By, wallText(r.BackupMade), r.BackupIndex, wallText(r.At), r.Number)
+		g.Note("RESTORED, NOT CONFIRMED: %s restored the backup of %s, index %d, at %s (restore %d)",
+			r.By, wallText(r.BackupMade), r.BackupIndex, wallText(r.At), r.Number)
 		g.Note("until it is confirmed, keys do not change their holder, deposits stop, and logical clouds do not change")
 		for _, m := range r.Missing {
 			g.Note("missing: %s", m.Detail)
@@ -50,10 +52,12 @@ func restoreNotes(g *kit.Grid, r wire.Restore) {
 		g.Note("%s in quarantine without an allocation", format.Plural(r.RestingKeys, "key"))
 	}
 	if r.AdoptedKeys > 0 {
-		g.Note("%s found on chain with deposits that the backup lacks: stop their validators, then run keysteward keys confirm-stopped --all-adopted", format.Plural(r.AdoptedKeys, "key"))
+		g.Note("%s found on chain with deposits that the backup lacks: stop their validators, "+
+			"then run keysteward keys confirm-stopped --all-adopted", format.Plural(r.AdoptedKeys, "key"))
 	}
 	if r.SuspendedTokens > 0 {
-		g.Note("%s suspended until keysteward tokens confirm: they may have been revoked after the backup", format.Plural(r.SuspendedTokens, "token"))
+		g.Note("%s suspended until keysteward tokens confirm: they may have been revoked after the backup",
+			format.Plural(r.SuspendedTokens, "token"))
 	}
 }
 
@@ -100,21 +104,25 @@ Afterwards:
 		RunE: f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
-	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false, "confirm that validators with this cluster's keys run only in the pods that assignments lists (required)")
-	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false, "confirm that no deposit was ever made for this cluster's seed; for clusters without an execution client")
+	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false,
+		"confirm that validators with this cluster's keys run only in the pods that assignments lists (required)")
+	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false,
+		"confirm that no deposit was ever made for this cluster's seed; for clusters without an execution client")
 	cmd.Flags().Int64Var(&f.number, "number", 0, "confirm only the restore with this number (default: the last one)")
 	return cmd
 }
 
 func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	if !f.validatorsStopped {
-		return kit.Usagef("--validators-stopped is required: it confirms that validators with this cluster's keys run only in the pods that keysteward assignments lists")
+		return kit.Usagef("--validators-stopped is required: it confirms that validators with this cluster's keys run only in the pods that " +
+			"keysteward assignments lists")
 	}
 	before, err := c.Restore(ctx)
 	if err != nil {
 		return err
 	}
-	result := fmt.Sprintf("restore %d confirmed; keys in quarantine because of it are free after the usual wait. Restart the pods that have keystores: their keys stay in quarantine until they ask again", before.Number)
+	result := fmt.Sprintf("restore %d confirmed; keys in quarantine because of it are free after the usual wait. "+
+		"Restart the pods that have keystores: their keys stay in quarantine until they ask again", before.Number)
 	switch {
 	case before.Number == 0 || f.number != 0 && f.number != before.Number:
 		return fmt.Errorf("no such restore to confirm: the last one has the number %d", before.Number)

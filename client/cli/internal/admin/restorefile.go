@@ -52,7 +52,8 @@ func restoreFileCommand(a *kit.App) *cobra.Command {
 		}),
 	}
 	f.AddTo(cmd, 0)
-	cmd.Flags().StringVar(&f.replace, "replace-cluster", "", "ID of the current cluster, if the backup is from another one: its whole state is lost")
+	cmd.Flags().StringVar(&f.replace,
+		"replace-cluster", "", "ID of the current cluster, if the backup is from another one: its whole state is lost")
 	cmd.Flags().BoolVar(&f.forceOlder, "force-older", false, "discard what this cluster did after the backup")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	return cmd
@@ -80,13 +81,14 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	}
 	meter := a.Meter(cmd.ErrOrStderr(), f.Quiet)
 	defer meter.Close()
-	done, err := c.RestoreBackup(ctx, client.RestoreOptions{ReplaceCluster: f.replace, ForceOlder: f.forceOlder}, func() (io.ReadCloser, int64, error) {
-		file, err := os.Open(path)
-		if err != nil {
-			return nil, 0, err
-		}
-		return &sending{File: file, progress: progress{out: io.Discard, meter: meter, now: a.Now}}, size, nil
-	})
+	done, err := c.RestoreBackup(ctx, client.RestoreOptions{ReplaceCluster: f.replace, ForceOlder: f.forceOlder},
+		func() (io.ReadCloser, int64, error) {
+			file, err := os.Open(path)
+			if err != nil {
+				return nil, 0, err
+			}
+			return &sending{File: file, progress: progress{out: io.Discard, meter: meter, now: a.Now}}, size, nil
+		})
 	switch {
 	case errors.Is(err, client.ErrOutcomeUnknown):
 		return fmt.Errorf("%w; check keysteward restore status before you repeat it", err)
@@ -137,7 +139,8 @@ func (f *restoreFlags) present(ctx context.Context, c *client.Client) (p present
 
 func (f *restoreFlags) explain(w io.Writer, m backup.Manifest, size int64, p present) {
 	fmt.Fprintf(w, "Backup: %s\n", kit.OneLine(contents(m, size)))
-	fmt.Fprintf(w, "Cluster: %s, leader %s, keys: %s\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(p.cluster.Leader), kit.Counts(p.keys, kit.KeyStates))
+	fmt.Fprintf(w, "Cluster: %s, leader %s, keys: %s\n",
+		kit.OneLine(p.cluster.ClusterID), kit.OneLine(p.cluster.Leader), kit.Counts(p.keys, kit.KeyStates))
 	if m.ClusterID == p.cluster.ClusterID {
 		fmt.Fprintln(w, "Lost: everything that this cluster did after the backup.")
 	} else {

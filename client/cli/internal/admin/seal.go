@@ -255,7 +255,8 @@ and that node is sealed from then on.
 			if err != nil {
 				return err
 			}
-			f.done(cmd, "%s removed; secrets are being re-encrypted (keysteward seal status). The key still decrypts existing backups and old data on disks", args[0])
+			f.done(cmd, "%s removed; secrets are being re-encrypted (keysteward seal status). The key still decrypts existing backups and old "+
+				"data on disks", args[0])
 			if f.Quiet {
 				return nil
 			}

@@ -90,7 +90,8 @@ func (v *statusView) keys() {
 	if k.WaitingPods > 0 {
 		waiting = format.Plural(k.WaitingPods, "pod") + " waiting"
 	}
-	v.figure("Keys", assigned, inStates(k.Counts, slices.DeleteFunc(slices.Clone(kit.KeyStates), func(s string) bool { return s == held })), waiting)
+	v.figure("Keys", assigned, inStates(k.Counts, slices.DeleteFunc(slices.Clone(kit.KeyStates), func(s string) bool { return s == held })),
+		waiting)
 	namespaces := kit.Each(k.Namespaces, func(n wire.NamespaceFigures) string { return fmt.Sprintf("%d in %s", n.Keys, n.Name) })
 	if len(namespaces) > shownNamespaces && !v.all {
 		namespaces = append(namespaces[:shownNamespaces], "…")
@@ -136,7 +137,8 @@ func (v *statusView) duties() {
 			break
 		}
 		who := cmp.Or(joined("/", r.Namespace, r.Pod), r.PodUID, "unknown callers")
-		v.figure(label, fmt.Sprintf("%s of %s, last at %s: %s", format.Plural(int(r.Count), "request"), who, r.Last.Local().Format(time.TimeOnly), r.Reason))
+		v.figure(label, fmt.Sprintf("%s of %s, last at %s: %s",
+			format.Plural(int(r.Count), "request"), who, r.Last.Local().Format(time.TimeOnly), r.Reason))
 		label = ""
 	}
 }

@@ -74,7 +74,8 @@ func (v *statusView) paragraph(label, style, text string) {
 	if text == "" {
 		return
 	}
-	lines := kit.Each(kit.Wrap(kit.Abbreviated(kit.OneLine(text)), v.width-len(label)), func(line string) string { return v.paint(style, line) })
+	lines := kit.Each(kit.Wrap(kit.Abbreviated(kit.OneLine(text)), v.width-len(label)),
+		func(line string) string { return v.paint(style, line) })
 	fmt.Fprintln(&v.text, v.paint(styleBold, label)+strings.Join(lines, "\n"+kit.Padded("", len(label))))
 }
 
@@ -108,7 +109,8 @@ func (v *statusView) headline() {
 	v.paragraph("", style, verdict+" ("+joined(", ", v.source, strings.TrimPrefix(v.Network, "custom"), leader)+")")
 	const staleAfter = 5 * time.Second
 	if age := time.Duration(v.AgeMs) * time.Millisecond; age > staleAfter {
-		v.paragraph("", styleNone, fmt.Sprintf("Figures may be outdated: %s last heard from a leader %s ago.", v.memberName(v.Node), roughly(age)))
+		v.paragraph("", styleNone, fmt.Sprintf("Figures may be outdated: %s last heard from a leader %s ago.",
+			v.memberName(v.Node), roughly(age)))
 	}
 }
 

@@ -53,9 +53,11 @@ func tlsInitCommand() *cobra.Command {
 	f := cmd.Flags()
 	c.addTo(cmd, pki.Lifetime)
 	f.StringSliceVar(&c.nodes, "nodes", nil, "nodes and their hosts: NAME=HOST[,HOST…],NAME=HOST… (required)")
-	f.StringSliceVar(&c.apiNames, "api-names", nil, "further names of every node's API, such as localhost,127.0.0.1 or that of a load balancer")
+	f.StringSliceVar(&c.apiNames, "api-names", nil,
+		"further names of every node's API, such as localhost,127.0.0.1 or that of a load balancer")
 	f.StringSliceVar(&c.domains, "domains", nil, "restrict the CAs to names in these domains and loopback (default: no restriction)")
-	f.StringSliceVar(&c.callers, "client", nil, "also create client certificates, valid for at most 90 days: NAME[=ROLE],… with "+strings.Join(pki.Roles(), ", "))
+	f.StringSliceVar(&c.callers, "client", nil,
+		"also create client certificates, valid for at most 90 days: NAME[=ROLE],… with "+strings.Join(pki.Roles(), ", "))
 	f.DurationVar(&c.authorityLifetime, "ca-lifetime", pki.AuthorityLifetime, "validity of new CAs")
 	return cmd
 }

@@ -112,7 +112,9 @@ func (f *tokensCreateFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 	}
 	if f.Form == kit.OutputTable {
 		if !f.Quiet {
-			fmt.Fprintln(cmd.ErrOrStderr(), kit.OneLine(fmt.Sprintf("token %s of %s with the role %s%s; %s", created.ID, created.Name, created.Role, limitsOf(created), kit.ExpiryOf(created))))
+			fmt.Fprintln(cmd.ErrOrStderr(),
+				kit.OneLine(fmt.Sprintf("token %s of %s with the role %s%s; %s",
+					created.ID, created.Name, created.Role, limitsOf(created), kit.ExpiryOf(created))))
 		}
 		return nil
 	}
@@ -158,7 +160,8 @@ func (f *tokensCreateFlags) limitToPod(_ *cobra.Command, grant *client.TokenGran
 	if len(grant.Namespaces) == 0 {
 		grant.Namespaces = []string{"default"}
 	}
-	if grant.Role != wire.TokenRolePod || f.pod == "" || f.maxKeys < 1 || len(grant.Namespaces) > 1 || len(f.projects) > 0 || f.cloud.cloud != "" {
+	if grant.Role != wire.TokenRolePod || f.pod == "" || f.maxKeys < 1 || len(grant.Namespaces) > 1 || len(f.projects) > 0 ||
+		f.cloud.cloud != "" {
 		return kit.Usagef("the role pod needs --pod and --max-keys, with at most one --namespace and no project or cloud")
 	}
 	return nil
@@ -265,7 +268,8 @@ token, but changes nothing and discloses no secret.
 
 func (f *tokensRevokeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	if strings.HasPrefix(args[0], "kst_") {
-		return kit.Usagef("this is a token, not its ID: see keysteward tokens list for the ID. Revoke the token, because others can read command lines")
+		return kit.Usagef("this is a token, not its ID: see keysteward tokens list for the ID. Revoke the token, " +
+			"because others can read command lines")
 	}
 	if err := f.cloud.revoke(ctx, c, args[0]); err != nil || f.Quiet {
 		return err

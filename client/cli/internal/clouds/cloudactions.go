@@ -26,16 +26,20 @@ type cloudActionFlags struct {
 
 func actionCommands(a *kit.App) []*cobra.Command {
 	return []*cobra.Command{
-		actionCommand(a, client.Instantiate, "Apply a logical cloud to its clusters", `Apply a logical cloud to its clusters: namespace, quotas, permissions, and a certificate
+		actionCommand(a, client.Instantiate, "Apply a logical cloud to its clusters",
+			`Apply a logical cloud to its clusters: namespace, quotas, permissions, and a certificate
 for its user in each. The user gets a new key. Repeating the command changes nothing; after
 a failure it tries again, like update.`),
-		actionCommand(a, client.Update, "Apply changes to the clusters", `Apply the pending changes of a logical cloud to its clusters: see "keysteward clouds status".
+		actionCommand(a, client.Update, "Apply changes to the clusters",
+			`Apply the pending changes of a logical cloud to its clusters: see "keysteward clouds status".
 Keys and valid certificates do not change; denied or failed certificates are requested
 again. The cloud is removed from the cluster of a deleted reference, as by terminate.`),
-		actionCommand(a, client.Terminate, "Remove a logical cloud from its clusters", `Remove a logical cloud from its clusters. Its key and certificates are deleted at once, then
+		actionCommand(a, client.Terminate, "Remove a logical cloud from its clusters",
+			`Remove a logical cloud from its clusters. Its key and certificates are deleted at once, then
 the applied objects. The namespace is deleted, with everything in it, only if Keysteward
 created it.`),
-		actionCommand(a, client.RotateKey, "Rotate the key of a logical cloud's user", `Rotate the key of a logical cloud's user, and issue new certificates. The cloud must be
+		actionCommand(a, client.RotateKey, "Rotate the key of a logical cloud's user",
+			`Rotate the key of a logical cloud's user, and issue new certificates. The cloud must be
 instantiated. Kubeconfigs with the old key stop working as soon as the clusters have the
 new permissions; those that run "keysteward credential" get the new certificate automatically.`),
 	}
@@ -85,7 +89,9 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 }
 
 // start sends the action. It is no error if the cloud has, or is about to have, the action's result.
-func (f *cloudActionFlags) start(ctx context.Context, c *client.Client, project, cloud string) (_ wire.LogicalCloudStatus, started bool, _ error) {
+func (f *cloudActionFlags) start(
+	ctx context.Context, c *client.Client, project, cloud string,
+) (_ wire.LogicalCloudStatus, started bool, _ error) {
 	status, refusal := c.Act(ctx, project, cloud, f.action)
 	if !client.IsType(refusal, client.TypeWrongState) {
 		return status, true, refusal
@@ -104,7 +110,9 @@ func (f *cloudActionFlags) start(ctx context.Context, c *client.Client, project,
 }
 
 // awaitCloud reports the progress in each cluster until an action is done, then the warnings.
-func awaitCloud(ctx context.Context, a *kit.App, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool) (wire.LogicalCloudStatus, error) {
+func awaitCloud(
+	ctx context.Context, a *kit.App, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool,
+) (wire.LogicalCloudStatus, error) {
 	p := &clusterProgress{meter: a.Meter(cmd.ErrOrStderr(), quiet)}
 	status, err := c.AwaitCloud(ctx, project, cloud, isSettled, p.show)
 	if err != nil {

@@ -55,7 +55,8 @@ func ApplyCommand(a *kit.App) *cobra.Command {
 	f.Connection.AddTo(cmd, waitTimeout)
 	f.Output.AddTo(cmd)
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&f.files, "file", "f", nil, "YAML or JSON file with clouds, or a folder of them; -: standard input; repeat for more (required)")
+	flags.StringArrayVarP(&f.files, "file", "f", nil,
+		"YAML or JSON file with clouds, or a folder of them; -: standard input; repeat for more (required)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show the differences and change nothing")
 	flags.BoolVar(&f.prune, "prune", false, "remove the clouds from clusters that they no longer name")
 	flags.BoolVar(&f.all, "all", false, "with --prune: terminate and delete all other clouds of the same projects")

@@ -28,13 +28,17 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&f.namespace, "namespace", "n", "", "namespace in each cluster (required to create)")
 	flags.Var(repeatedText{&f.users}, "user", "user name; repeat the flag to name all users, the default one first (required to create)")
-	flags.StringArrayVar(&f.groups, "group", nil, "Kubernetes group from the clusters' own authentication, such as OIDC; repeat the flag to name all groups")
-	flags.StringSliceVar(&f.roles, "cluster-role", nil, "existing ClusterRoles that all users and groups get in the namespace, such as view or edit")
+	flags.StringArrayVar(&f.groups, "group", nil,
+		"Kubernetes group from the clusters' own authentication, such as OIDC; repeat the flag to name all groups")
+	flags.StringSliceVar(&f.roles, "cluster-role", nil,
+		"existing ClusterRoles that all users and groups get in the namespace, such as view or edit")
 	flags.StringToStringVar(&f.labels, "label", nil, "namespace labels, such as team=web; repeat the flag or separate them by commas")
 	flags.StringSliceVar(&f.requests, "default-requests", nil, "requests of containers that state none, such as cpu=100m; '': none")
 	flags.StringSliceVar(&f.limits, "default-limits", nil, "limits of containers that state none, such as cpu=500m,memory=512Mi; '': none")
-	flags.StringVar(&f.podSecurity, "pod-security", "", "Pod Security Standard of the namespace: "+strings.Join(cloudfile.PodSecurityLevels, ", "))
-	flags.StringVar(&f.algorithm, "key-algorithm", cloudfile.KeyAlgorithms[0], "algorithm of the users' keys: "+strings.Join(cloudfile.KeyAlgorithms, ", "))
+	flags.StringVar(&f.podSecurity, "pod-security", "",
+		"Pod Security Standard of the namespace: "+strings.Join(cloudfile.PodSecurityLevels, ", "))
+	flags.StringVar(&f.algorithm, "key-algorithm", cloudfile.KeyAlgorithms[0],
+		"algorithm of the users' keys: "+strings.Join(cloudfile.KeyAlgorithms, ", "))
 	flags.StringVar(&f.expiration, "expiration", "0", "certificate lifetime, 10m to 3650d; 0: default of the cluster's signer")
 	kit.Complete(cmd, "key-algorithm", cloudfile.KeyAlgorithms...)
 	kit.Complete(cmd, "pod-security", cloudfile.PodSecurityLevels...)

@@ -70,7 +70,9 @@ func PermissionKind() kind[wire.UserPermission] {
   keysteward clouds permissions add shop web nodes --cluster-wide --resources nodes --verbs get,list`,
 		columns: describedColumns(metadata,
 			column[wire.UserPermission]{"NAMESPACE", func(p wire.UserPermission) any { return cmp.Or(p.Spec.Namespace, "(cluster-wide)") }},
-			column[wire.UserPermission]{"API GROUPS", func(p wire.UserPermission) any { return strings.Join(kit.Each(p.Spec.APIGroups, shownGroup), ",") }},
+			column[wire.UserPermission]{
+				"API GROUPS", func(p wire.UserPermission) any { return strings.Join(kit.Each(p.Spec.APIGroups, shownGroup), ",") },
+			},
 			column[wire.UserPermission]{"RESOURCES", func(p wire.UserPermission) any { return strings.Join(p.Spec.Resources, ",") }},
 			column[wire.UserPermission]{"VERBS", func(p wire.UserPermission) any { return strings.Join(p.Spec.Verbs, ",") }},
 			column[wire.UserPermission]{"NAMES", func(p wire.UserPermission) any { return strings.Join(p.Spec.ResourceNames, ",") }},
@@ -167,7 +169,8 @@ func QuotaKind() kind[wire.ClusterQuota] {
 type quotaFields struct{ hard map[string]string }
 
 func (f *quotaFields) addTo(cmd *cobra.Command) {
-	cmd.Flags().StringToStringVar(&f.hard, "hard", nil, "limits, such as limits.cpu=4; repeat the flag or separate them by commas (required to add)")
+	cmd.Flags().StringToStringVar(&f.hard, "hard", nil,
+		"limits, such as limits.cpu=4; repeat the flag or separate them by commas (required to add)")
 }
 
 func (f *quotaFields) check(cmd *cobra.Command, fresh bool) error {

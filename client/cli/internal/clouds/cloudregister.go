@@ -65,12 +65,14 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 	}
 	f.description.addTo(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig file for the cluster, also in base64 or in a Secret; -: standard input (required)")
+	flags.StringVar(&f.kubeconfig, "kubeconfig", "",
+		"kubeconfig file for the cluster, also in base64 or in a Secret; -: standard input (required)")
 	flags.StringVar(&f.context, "context", "", "context of the kubeconfig (default: the current one)")
 	flags.StringVar(&f.userEndpoint, "user-endpoint", "", "URL of the API server in users' kubeconfigs; empty: the registered one")
 	flags.BoolVar(&f.createAccount, "create-account", false, "create a service account with the kubeconfig, and register that instead")
 	flags.BoolVar(&f.addressOnly, "address-only", false, "send only the address and CA, for a provider with --via-rsync")
-	flags.StringVar(&f.csrStatus, "csr-status", "", "source of the status of CSRs: watch, or monitor for EMCO's agent (default: unchanged, at first watch)")
+	flags.StringVar(&f.csrStatus, "csr-status", "",
+		"source of the status of CSRs: watch, or monitor for EMCO's agent (default: unchanged, at first watch)")
 	flags.BoolVar(&f.noCheck, "no-check", false, "do not test the cluster")
 	_ = cmd.MarkFlagFilename("kubeconfig")
 	return cmd
@@ -84,7 +86,8 @@ func (f *registerFlags) read() (flat []byte, cluster kubeconfig.Cluster, err err
 	}
 	if _, err := os.Stat(path); err != nil {
 		if len(filepath.SplitList(path)) > 1 { // or a kubeconfig itself, which must not be printed
-			return nil, cluster, errors.New("--kubeconfig: expected the name of one file; join several with kubectl config view --raw --minify --flatten")
+			return nil, cluster, errors.New("--kubeconfig: expected the name of one file; join several with kubectl config view --raw --minify " +
+				"--flatten")
 		}
 		return nil, cluster, fmt.Errorf("--kubeconfig: %w", err)
 	}
@@ -148,10 +151,13 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 }
 
 // prepare finds an earlier registration, or makes sure that the provider exists.
-func (f *registerFlags) prepare(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, server string) (_ wire.ObjectMetadata, exists bool, _ error) {
+func (f *registerFlags) prepare(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, server string,
+) (_ wire.ObjectMetadata, exists bool, _ error) {
 	old, err := c.KubernetesClusters(args[0]).Get(ctx, args[1])
 	if at := old.Status.Server; err == nil && !f.replace && at != "" && at != server {
-		err = fmt.Errorf("cluster %s/%s already exists, at %s: choose another name, or move it to %s with keysteward clouds clusters update", args[0], args[1], at, server)
+		err = fmt.Errorf("cluster %s/%s already exists, at %s: choose another name, or move it to %s with keysteward clouds clusters update",
+			args[0], args[1], at, server)
 	}
 	if f.replace || !client.IsType(err, client.TypeNotFound) {
 		return old.Metadata, true, err
@@ -184,7 +190,8 @@ func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters c
 }
 
 func (f *registerFlags) noteExpiry(cmd *cobra.Command, ends time.Time, args []string) {
-	advice := " at " + kit.TimeText(ends) + "; replace it with keysteward clouds clusters update " + strings.Join(args, " ") + " (that of --create-account does not expire)"
+	advice := " at " + kit.TimeText(ends) + "; replace it with keysteward clouds clusters update " + strings.Join(args,
+		" ") + " (that of --create-account does not expire)"
 	switch {
 	case ends.IsZero():
 	case time.Now().After(ends):

@@ -40,12 +40,15 @@ func CloudsCommand(a *kit.App) *cobra.Command {
 	projects, providers, clouds := ProjectKind(), ProviderKind(), CloudKind()
 	commands := []*cobra.Command{
 		kit.Group("projects", "Manage projects", projects.commands(a, func() fields[wire.Project] { return noFields[wire.Project]{} })...),
-		kit.Group("providers", "Manage cluster providers", providers.commands(a, func() fields[wire.ClusterProvider] { return &rsyncFlags{} })...),
+		kit.Group("providers", "Manage cluster providers",
+			providers.commands(a, func() fields[wire.ClusterProvider] { return &rsyncFlags{} })...),
 		kubernetesClustersCommand(a),
 		clouds.listCommand(a), clouds.getCommand(a), clouds.createCommand(a, &cloudFields{}),
 		clouds.updateCommand(a, "change", &cloudFields{}), clouds.deleteCommand(a),
-		kit.Group("references", "Manage cluster references", ReferenceKind().commands(a, func() fields[wire.ClusterReference] { return &referenceFields{} })...),
-		kit.Group("permissions", "Manage user permissions", PermissionKind().commands(a, func() fields[wire.UserPermission] { return &permissionFields{} })...),
+		kit.Group("references", "Manage cluster references",
+			ReferenceKind().commands(a, func() fields[wire.ClusterReference] { return &referenceFields{} })...),
+		kit.Group("permissions", "Manage user permissions",
+			PermissionKind().commands(a, func() fields[wire.UserPermission] { return &permissionFields{} })...),
 		kit.Group("quotas", "Manage cluster quotas", QuotaKind().commands(a, func() fields[wire.ClusterQuota] { return &quotaFields{} })...),
 		kit.Group("kv", "Manage key-values", KeyValuesKind().commands(a, func() fields[wire.KeyValues] { return &keyValuesFields{} })...),
 	}
@@ -85,7 +88,8 @@ func ProviderKind() kind[wire.ClusterProvider] {
 func CloudKind() kind[wire.LogicalCloud] {
 	metadata := func(l *wire.LogicalCloud) *wire.ObjectMetadata { return &l.Metadata }
 	return kind[wire.LogicalCloud]{
-		one: "logical cloud", parents: []string{"project"}, verb: "create", past: "created; apply it to its clusters with keysteward clouds instantiate", metadata: metadata,
+		one: "logical cloud", parents: []string{"project"}, verb: "create",
+		past: "created; apply it to its clusters with keysteward clouds instantiate", metadata: metadata,
 		planned: true, filter: cloudFilter,
 		document: func(ctx context.Context, c *client.Client, p []string, l wire.LogicalCloud) (any, error) {
 			return cloudfile.Export(ctx, c, p[0], l)

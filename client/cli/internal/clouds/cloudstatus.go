@@ -60,15 +60,16 @@ func (f *cloudStatusFlags) show(cmd *cobra.Command, status wire.LogicalCloudStat
 func (f *cloudStatusFlags) follow(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	var last *wire.LogicalCloudStatus
 	var failure error
-	_, err := c.AwaitCloud(ctx, args[0], args[1], func(wire.LogicalCloudStatus) bool { return failure != nil }, func(s wire.LogicalCloudStatus) {
-		if reflect.DeepEqual(&s, last) {
-			return
-		}
-		if last != nil && f.Form == kit.OutputTable {
-			fmt.Fprintln(cmd.OutOrStdout())
-		}
-		last, failure = &s, f.show(cmd, s)
-	})
+	_, err := c.AwaitCloud(ctx, args[0], args[1], func(wire.LogicalCloudStatus) bool { return failure != nil },
+		func(s wire.LogicalCloudStatus) {
+			if reflect.DeepEqual(&s, last) {
+				return
+			}
+			if last != nil && f.Form == kit.OutputTable {
+				fmt.Fprintln(cmd.OutOrStdout())
+			}
+			last, failure = &s, f.show(cmd, s)
+		})
 	if failure != nil {
 		return failure
 	}
@@ -107,7 +108,10 @@ func cloudUserRows(g *kit.Grid, s wire.LogicalCloudStatus) {
 	for _, cluster := range s.Clusters {
 		for i, u := range pointedTo(cluster.Users) {
 			needed = needed || i > 0 || u.Credential == "token"
-			rows = append(rows, []any{u.UserName, cluster.Reference, u.Credential, kit.YesNo(u.Ready), kit.TimeText(u.Certificate.NotAfter), strings.TrimPrefix(because(u.Reason), ": ")})
+			rows = append(rows, []any{
+				u.UserName, cluster.Reference, u.Credential, kit.YesNo(u.Ready), kit.TimeText(u.Certificate.NotAfter),
+				strings.TrimPrefix(because(u.Reason), ": "),
+			})
 		}
 	}
 	if !needed {

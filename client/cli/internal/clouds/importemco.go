@@ -127,7 +127,8 @@ func (f *importEMCOFlags) useTarget(cmd *cobra.Command, a *kit.App) error {
 	}
 	err := f.Resolve(cmd, a)
 	if err == nil && len(f.Servers) == 0 {
-		return kit.Usagef("--to is required (or the environment variable %s): the URL of Keysteward; keysteward login saves it", kit.EnvName("server"))
+		return kit.Usagef("--to is required (or the environment variable %s): the URL of Keysteward; keysteward login saves it",
+			kit.EnvName("server"))
 	}
 	return err
 }

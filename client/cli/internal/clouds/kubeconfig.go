@@ -129,14 +129,17 @@ func (f *kubeconfigFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 	})(cmd, args)
 }
 
-func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *kit.App, origin kubefile.Origin, text []byte, plugin *kubefile.Plugin) error {
+func (f *kubeconfigFlags) deliver(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, origin kubefile.Origin, text []byte, plugin *kubefile.Plugin,
+) error {
 	safe, err := kubefile.Check(text, plugin)
 	if err != nil {
 		return err
 	}
 	defer clear(safe)
 	if ends := tokenExpiry(safe); !ends.IsZero() && !f.Quiet {
-		printNotes(cmd, "note: a cluster signs no certificates, so the kubeconfig has a token that expires at "+kit.TimeText(ends)+"; with --exec it is renewed")
+		printNotes(cmd, "note: a cluster signs no certificates, so the kubeconfig has a token that expires at "+kit.TimeText(ends)+
+			"; with --exec it is renewed")
 	}
 	if f.merge {
 		return f.mergeInto(ctx, cmd, a, origin, safe)
@@ -164,7 +167,9 @@ func tokenExpiry(text []byte) (first time.Time) {
 	return first
 }
 
-func (f *kubeconfigFlags) get(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions) (client.Kubeconfig, error) {
+func (f *kubeconfigFlags) get(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions,
+) (client.Kubeconfig, error) {
 	if f.noWait {
 		o.Hold = -1
 		return c.Kubeconfig(ctx, o)
@@ -221,7 +226,8 @@ func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *
 		return fmt.Errorf("%w: choose another name with --kube-context and a REFERENCE, or replace them with --force", err)
 	}
 	for _, name := range merged.Taken {
-		printNotes(cmd, fmt.Sprintf("warning: the name %s is taken and does not lead to this cloud: use kubectl --context %[1]s/%s/%s", name, origin.Project, origin.Cloud))
+		printNotes(cmd, fmt.Sprintf("warning: the name %s is taken and does not lead to this cloud: use kubectl --context %[1]s/%s/%s",
+			name, origin.Project, origin.Cloud))
 	}
 	if err != nil || f.Quiet {
 		return err

@@ -26,7 +26,9 @@ const (
 
 // withPlugin delivers a kubeconfig with a token of the role user: a new one, or the caller's if it
 // has that role.
-func (f *kubeconfigFlags) withPlugin(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions, deliver func(*kubefile.Plugin) error) error {
+func (f *kubeconfigFlags) withPlugin(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions, deliver func(*kubefile.Plugin) error,
+) error {
 	expires, err := kit.ExpiryAfter(f.expiresIn)
 	if err != nil {
 		return err
@@ -55,8 +57,9 @@ func (f *kubeconfigFlags) withPlugin(ctx context.Context, cmd *cobra.Command, a 
 	case err != nil:
 		_ = c.RevokeCloudToken(ctx, o.Project, o.Cloud, created.ID) // nobody has it
 	case !f.Quiet:
-		printNotes(cmd, fmt.Sprintf("token %s gets only the credential of %s; %s. To end it earlier: keysteward tokens revoke %[1]s --cloud %[4]s/%[5]s",
-			created.ID, created.User, kit.ExpiryOf(created), o.Project, o.Cloud))
+		printNotes(cmd,
+			fmt.Sprintf("token %s gets only the credential of %s; %s. To end it earlier: keysteward tokens revoke %[1]s --cloud %[4]s/%[5]s",
+				created.ID, created.User, kit.ExpiryOf(created), o.Project, o.Cloud))
 	}
 	return err
 }

@@ -37,7 +37,8 @@ The command needs no server and revokes nothing: copies of the credential stay v
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
 	}
 	cmd.Flags().StringVar(&f.file, "out", "", "file to change (default: $KUBECONFIG, or ~/.kube/config)")
-	cmd.Flags().StringArrayVar(&f.contexts, kit.FlagKubeContext, nil, "remove only this context, under its short and its full name; repeat for more")
+	cmd.Flags().StringArrayVar(&f.contexts, kit.FlagKubeContext, nil,
+		"remove only this context, under its short and its full name; repeat for more")
 	cmd.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "print errors only")
 	_ = cmd.MarkFlagFilename("out")
 	return cmd
@@ -50,7 +51,8 @@ func (f *kubeconfigRemoveFlags) run(cmd *cobra.Command, a *kit.App, args []strin
 		paths = kubefile.Paths(variable)
 	}
 	removed, err := kubefile.Remove(cmd.Context(), paths, func(name string, o kubefile.Origin) bool {
-		return slices.Equal(args, []string{o.Project, o.Cloud, o.Reference}[:len(args)]) && (len(f.contexts) == 0 || slices.Contains(f.contexts, name))
+		return slices.Equal(args, []string{o.Project, o.Cloud, o.Reference}[:len(args)]) &&
+			(len(f.contexts) == 0 || slices.Contains(f.contexts, name))
 	})
 	if err != nil || f.quiet {
 		return err

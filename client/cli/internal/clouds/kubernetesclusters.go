@@ -33,7 +33,9 @@ func KubernetesClusterKind() kind[wire.KubernetesCluster] {
 			column[wire.KubernetesCluster]{"REGISTERED", func(k wire.KubernetesCluster) any { return kit.TimeText(k.Status.Created) }},
 			column[wire.KubernetesCluster]{"STATE", func(k wire.KubernetesCluster) any { return k.Status.State }},
 			column[wire.KubernetesCluster]{"VERSION", func(k wire.KubernetesCluster) any { return k.Status.Version }},
-			column[wire.KubernetesCluster]{"CREDENTIAL EXPIRES", func(k wire.KubernetesCluster) any { return kit.TimeText(k.Status.CredentialExpires) }},
+			column[wire.KubernetesCluster]{
+				"CREDENTIAL EXPIRES", func(k wire.KubernetesCluster) any { return kit.TimeText(k.Status.CredentialExpires) },
+			},
 			column[wire.KubernetesCluster]{"USERS GET", func(k wire.KubernetesCluster) any { return k.Status.UserCredential }},
 			column[wire.KubernetesCluster]{"USER ENDPOINT", func(k wire.KubernetesCluster) any { return pointedTo(k.Spec.UserEndpoint) }},
 			column[wire.KubernetesCluster]{"REASON", func(k wire.KubernetesCluster) any { return k.Status.Reason.Message }},
@@ -78,7 +80,8 @@ func checkClusterCommand(a *kit.App) *cobra.Command {
 				}
 			})
 			if err == nil && !result.Usable {
-				err = fmt.Errorf("logical clouds cannot use Kubernetes cluster %s/%s: %s", args[0], args[1], format.Plural(len(result.Problems), "problem"))
+				err = fmt.Errorf("logical clouds cannot use Kubernetes cluster %s/%s: %s",
+					args[0], args[1], format.Plural(len(result.Problems), "problem"))
 			}
 			return err
 		})
@@ -92,7 +95,8 @@ there. The exit code is 1 if logical clouds cannot use the cluster.
 
 func checkReport(result wire.ClusterCheck) (lines []string) {
 	if result.Usable {
-		lines = append(lines, fmt.Sprintf("check passed: Kubernetes %s, users get %ss", result.Version, cmp.Or(result.UserCredential, "certificate")))
+		lines = append(lines, fmt.Sprintf("check passed: Kubernetes %s, users get %ss",
+			result.Version, cmp.Or(result.UserCredential, "certificate")))
 	}
 	for _, problem := range result.Problems {
 		lines = append(lines, "problem"+because(problem))

@@ -68,7 +68,9 @@ type checker interface {
 // commands returns the commands to list, show, create, change and delete objects. With returns new
 // fields for each command.
 func (k kind[T]) commands(a *kit.App, with func() fields[T]) []*cobra.Command {
-	return []*cobra.Command{k.listCommand(a), k.getCommand(a), k.createCommand(a, with()), k.updateCommand(a, "update", with()), k.deleteCommand(a)}
+	return []*cobra.Command{
+		k.listCommand(a), k.getCommand(a), k.createCommand(a, with()), k.updateCommand(a, "update", with()), k.deleteCommand(a),
+	}
 }
 
 // arguments expects the names of the parents and, with itself, of the object.

@@ -82,9 +82,12 @@ func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.layout, "layout", "", "validator client that reads the folder: "+strings.Join(LayoutNames(), ", "))
 	flags.StringVar(&f.kdf, "kdf", string(keystore.PBKDF2), "key derivation of the keystores: pbkdf2 or scrypt (stronger, slower)")
 	flags.StringVar(&f.passwordFile, "password-file", "", "file with the keystore password (default: random)")
-	flags.StringVar(&f.slashingProtection, "slashing-protection", "", "slashing protection file to write (EIP-3076); import it before the validator starts")
-	flags.BoolVar(&f.remoteSigner, "remote-signer", false, "keep the keys in the cluster, and write the client's configuration for the remote signer instead of keystores")
-	flags.StringVar(&f.signerURL, "signer-url", defaultSignerURL, "URL at which the validator client reaches the remote signer, such as that of keysteward signer-proxy (needs --remote-signer)")
+	flags.StringVar(&f.slashingProtection,
+		"slashing-protection", "", "slashing protection file to write (EIP-3076); import it before the validator starts")
+	flags.BoolVar(&f.remoteSigner, "remote-signer", false,
+		"keep the keys in the cluster, and write the client's configuration for the remote signer instead of keystores")
+	flags.StringVar(&f.signerURL, "signer-url", defaultSignerURL,
+		"URL at which the validator client reaches the remote signer, such as that of keysteward signer-proxy (needs --remote-signer)")
 	flags.StringVar(&f.kem, "kem", "mlkem768x25519", "HPKE key encapsulation for received secrets: mlkem768x25519 or x25519")
 	kit.Complete(cmd, "layout", LayoutNames()...)
 	kit.Complete(cmd, "kdf", string(keystore.PBKDF2), string(keystore.Scrypt))
@@ -124,7 +127,8 @@ func (f *allocateFlags) plan(cmd *cobra.Command) (plan, error) {
 	}
 	// The flag shortens a quarantine, so the file must be one that can be imported.
 	if info, err := os.Stat(f.slashingProtection); err == nil && !info.Mode().IsRegular() {
-		return p, kit.Usagef("--slashing-protection %s: not a regular file: name the file that the validator client imports", f.slashingProtection)
+		return p, kit.Usagef("--slashing-protection %s: not a regular file: name the file that the validator client imports",
+			f.slashingProtection)
 	}
 	p.password, err = readPassword(f.passwordFile)
 	return p, err
@@ -148,7 +152,8 @@ func (f *allocateFlags) checkPodAndLayout(cmd *cobra.Command) error {
 		return kit.Usagef("--keys %d: must be at least 1", f.keys)
 	}
 	if f.layout == "vouch" {
-		return kit.Usagef("--layout vouch: Vouch uses neither these keystores nor this remote signer, only Dirk: choose one of %s", strings.Join(LayoutNames(), ", "))
+		return kit.Usagef("--layout vouch: Vouch uses neither these keystores nor this remote signer, only Dirk: choose one of %s",
+			strings.Join(LayoutNames(), ", "))
 	}
 	if _, err := keystore.ParseLayout(f.layout); err != nil {
 		return kit.Usagef("--layout: %w", err)
@@ -246,7 +251,9 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 }
 
 // ask claims the folder and requests keys. It removes the claim if nothing was requested.
-func (f *allocateFlags) ask(ctx context.Context, c *client.Client, has []validator.PublicKey, kem wire.RecipientKem, m *kit.Meter) (*client.KeySet, error) {
+func (f *allocateFlags) ask(
+	ctx context.Context, c *client.Client, has []validator.PublicKey, kem wire.RecipientKem, m *kit.Meter,
+) (*client.KeySet, error) {
 	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
 	if err != nil {
 		return nil, err

@@ -79,7 +79,8 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 		fmt.Fprintf(cmd.OutOrStdout(), "%s confirmed; free after the usual wait\n", format.Plural(len(keys), "key"))
 	}
 	if waiting := slices.DeleteFunc(keys, func(k wire.Key) bool { return !k.NoDeposit }); len(waiting) > 0 && !f.withoutDeposit {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no deposit found for %s, such as %s: not allocated until it is found, or you repeat this with --without-deposit\n",
+		fmt.Fprintf(cmd.ErrOrStderr(),
+			"warning: no deposit found for %s, such as %s: not allocated until it is found, or you repeat this with --without-deposit\n",
 			format.Plural(len(waiting), "key"), waiting[0].Pubkey)
 	}
 	return nil

@@ -192,7 +192,9 @@ func blsCredentials(seed *validator.Seed, index uint64) (validator.Credentials, 
 }
 
 // deposits signs in parallel and keeps the order of indexes.
-func (f *depositDataFlags) deposits(ctx context.Context, seed *validator.Seed, network validator.Network, credentials credentialsOf, m *kit.Meter) ([]validator.DepositData, error) {
+func (f *depositDataFlags) deposits(
+	ctx context.Context, seed *validator.Seed, network validator.Network, credentials credentialsOf, m *kit.Meter,
+) ([]validator.DepositData, error) {
 	deposits := make([]validator.DepositData, f.count)
 	var done atomic.Int64
 	work, ctx := errgroup.WithContext(ctx)
@@ -212,7 +214,9 @@ func (f *depositDataFlags) deposits(ctx context.Context, seed *validator.Seed, n
 	return deposits, work.Wait()
 }
 
-func (f *depositDataFlags) deposit(seed *validator.Seed, index uint64, network validator.Network, credentials credentialsOf) (validator.DepositData, error) {
+func (f *depositDataFlags) deposit(
+	seed *validator.Seed, index uint64, network validator.Network, credentials credentialsOf,
+) (validator.DepositData, error) {
 	to, err := credentials(seed, index)
 	if err != nil {
 		return validator.DepositData{}, err

@@ -56,7 +56,8 @@ servers this needs --validator-index.
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.print, "print", false, "print the signed exits instead of submitting them")
 	flags.Int64Var(&f.validatorIndex, "validator-index", 0, "index of the validator on the beacon chain, for one key (needs --print)")
-	flags.StringVar(&f.capellaVersion, "capella-fork-version", "", "Capella fork version of a custom network (default: that of the servers' beacon node)")
+	flags.StringVar(&f.capellaVersion,
+		"capella-fork-version", "", "Capella fork version of a custom network (default: that of the servers' beacon node)")
 	return takeKeys(a, cmd, severalKeys)
 }
 
@@ -133,7 +134,8 @@ func (f *exitFlags) preview(cmd *cobra.Command, c *client.Client, keys []validat
 	}
 	_ = g.Flush()
 	if locked > 0 {
-		g.Note("%s with BLS withdrawal credentials (0x00): the stake is not paid out until they are changed to an address", format.Plural(locked, "validator"))
+		g.Note("%s with BLS withdrawal credentials (0x00): the stake is not paid out until they are changed to an address",
+			format.Plural(locked, "validator"))
 	}
 	if obstacles > 0 {
 		return fmt.Errorf("%d of %s cannot exit now: nothing was signed", obstacles, format.Plural(len(keys), "validator"))

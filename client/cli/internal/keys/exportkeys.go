@@ -127,7 +127,8 @@ func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []v
 		g.Row(key.Pubkey, key.State, holder(key), key.ValidatorStatus)
 	}
 	_ = g.Flush()
-	return kit.ConfirmByWord(cmd, "The cluster stops using these keys. Their validators lose stake until they run elsewhere.", "export", format.Plural(len(keys), "key"))
+	return kit.ConfirmByWord(cmd, "The cluster stops using these keys. Their validators lose stake until they run elsewhere.",
+		"export", format.Plural(len(keys), "key"))
 }
 
 func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Client, p plan, keys []validator.PublicKey) error {
@@ -177,7 +178,8 @@ func (f *exportKeysFlags) write(cmd *cobra.Command, a *kit.App, p plan, set *cli
 	}
 	done := fmt.Sprintf("%s retired and written to %s for %s\n", format.Plural(len(set.Keys), "key"), f.out, p.layout)
 	if history == nil {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: no slashing protection written, because the servers do not know the beacon chain: wait two epochs before the keys sign elsewhere")
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: no slashing protection written, because the servers do not know the beacon chain: "+
+			"wait two epochs before the keys sign elsewhere")
 	} else {
 		name := filepath.Join(f.out, HistoryFileName(p.layout))
 		if err := interchange.Write(name, history); err != nil {

@@ -55,7 +55,8 @@ func importCommand(a *kit.App) *cobra.Command {
 	f.Connection.AddTo(cmd, kit.DefaultTimeout)
 	f.Output.AddTo(cmd)
 	cmd.Flags().StringVar(&f.passwordFile, "password-file", "", "file with the password of all keystores (default: the files beside them)")
-	cmd.Flags().StringVar(&f.protection, "slashing-protection", "", "slashing protection file of the old validators (default: those in the folder)")
+	cmd.Flags().StringVar(&f.protection,
+		"slashing-protection", "", "slashing protection file of the old validators (default: those in the folder)")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "decrypt and compare without importing")
 	_ = cmd.MarkFlagFilename("password-file")
 	_ = cmd.MarkFlagFilename("slashing-protection")

@@ -111,11 +111,14 @@ func (r *importRun) checkChain(ctx context.Context) error {
 // storesNoHistory recognizes servers that do not know the beacon chain, or are too old.
 func storesNoHistory(err error) bool {
 	problem, ok := errors.AsType[*client.Problem](err)
-	return ok && (problem.Type == client.TypeNoWatermarks || problem.Status == http.StatusNotFound || problem.Status == http.StatusMethodNotAllowed)
+	return ok && (problem.Type == client.TypeNoWatermarks || problem.Status == http.StatusNotFound ||
+		problem.Status == http.StatusMethodNotAllowed)
 }
 
 // postHistories sends all entries of the keys. A request can name a key only once.
-func (r *importRun) postHistories(ctx context.Context, keys []batchKey, result func(batchKey, *ImportedProtection, wire.ImportedHistory)) error {
+func (r *importRun) postHistories(
+	ctx context.Context, keys []batchKey, result func(batchKey, *ImportedProtection, wire.ImportedHistory),
+) error {
 	h := r.histories
 	keys = slices.Clone(keys)
 	for round := 0; ; round++ {

@@ -53,7 +53,9 @@ func newImportRows(files keystore.Inventory, known map[validator.PublicKey]known
 }
 
 // open decrypts what is necessary of a batch, and adds its rows. The caller zeroes the secrets.
-func (r *importRows) open(ctx context.Context, batch []keystore.Found, password keystore.Password, progress func(done int)) ([]batchKey, error) {
+func (r *importRows) open(
+	ctx context.Context, batch []keystore.Found, password keystore.Password, progress func(done int),
+) ([]batchKey, error) {
 	opened, err := keystore.OpenAll(ctx, slices.DeleteFunc(slices.Clone(batch), r.isKnown), password, keystore.Options{Progress: progress})
 	if err != nil {
 		return nil, err

@@ -119,7 +119,8 @@ func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
 	} else if err := r.importKeys(ctx, fresh); err != nil {
 		return err
 	}
-	return r.importHistories(ctx, r.withResult(keys, resultWould, string(wire.ImportResultImported), string(wire.ImportResultKnown), resultOwn))
+	return r.importHistories(ctx, r.withResult(keys, resultWould, string(wire.ImportResultImported), string(wire.ImportResultKnown),
+		resultOwn))
 }
 
 func (r *importRun) withResult(keys []batchKey, results ...string) []batchKey {

@@ -81,7 +81,8 @@ func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	if status.Installed && f.file == "" {
-		return fmt.Errorf("the cluster already has a seed, with the fingerprint %s: to compare a mnemonic with it, give --mnemonic-file", status.Fingerprint)
+		return fmt.Errorf("the cluster already has a seed, with the fingerprint %s: to compare a mnemonic with it, give --mnemonic-file",
+			status.Fingerprint)
 	}
 	seed, err := f.seed(cmd, a)
 	if err != nil {
@@ -179,7 +180,8 @@ func (f *initFlags) repeatHint(err error) error {
 
 func (f *initFlags) compare(cmd *cobra.Command, status wire.SeedStatus, fingerprint string) error {
 	if f.earlier != "" && strings.EqualFold(status.Fingerprint, f.earlier) {
-		return fmt.Errorf("the cluster has a different seed: its mnemonic is the same, but an earlier version used every byte of %s as the passphrase: repeat with --%s", f.passphraseFile, exactFlag)
+		return fmt.Errorf("the cluster has a different seed: its mnemonic is the same, but an earlier version used every byte of %s as the "+
+			"passphrase: repeat with --%s", f.passphraseFile, exactFlag)
 	}
 	if !strings.EqualFold(status.Fingerprint, fingerprint) {
 		return fmt.Errorf("the cluster has a different seed: its fingerprint is %s, this mnemonic's is %s", status.Fingerprint, fingerprint)

@@ -57,7 +57,8 @@ func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 		}
 		keys += len(a.Keys)
 	}
-	g.Note("%s of %s, at index %d, %d ms old", format.Plural(keys, "key"), format.Plural(len(list.Assignments), "pod"), list.AppliedIndex, list.AgeMs)
+	g.Note("%s of %s, at index %d, %d ms old",
+		format.Plural(keys, "key"), format.Plural(len(list.Assignments), "pod"), list.AppliedIndex, list.AgeMs)
 }
 
 type listing struct{ kit.Listing }
@@ -67,7 +68,8 @@ func KeysCommand(a *kit.App) *cobra.Command {
 	return kit.Group("keys", "Manage validator keys",
 		list.ByState(list.ByPod(list.List(a, "list", "List keys", kit.NoArguments, list.keys)), kit.KeyStates),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its pod; its first digits are enough", nil, show.key), shownKey),
-		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(), historyCommand(a))
+		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
+		historyCommand(a))
 }
 
 func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
@@ -165,7 +167,8 @@ func holder(key wire.Key) string {
 func DepositsCommand(a *kit.App) *cobra.Command {
 	list, show := &listing{}, &listing{}
 	return kit.Group("deposits", "List and verify deposits",
-		list.ByState(list.ByPod(list.List(a, "list", "List deposits, their cost, and what they wait for", kit.NoArguments, list.deposits)), kit.DepositStates),
+		list.ByState(list.ByPod(list.List(a, "list", "List deposits, their cost, and what they wait for", kit.NoArguments, list.deposits)),
+			kit.DepositStates),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show the deposit for a key", nil, show.deposit), shownKey),
 		exportCommand(a), verifyCommand(a), resumeCommand(a),
 		topUpCommand(a), withdrawCommand(a), consolidateCommand(a), compoundCommand(a), stakeChangesCommand(a))
@@ -234,7 +237,8 @@ func (l *listing) deposit(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		g.Row("account", d.Account)
 		g.Row("block", strings.TrimSpace(number(d.BlockNumber)+" "+d.BlockHash))
 		for _, attempt := range d.Attempts {
-			g.Row("attempt", fmt.Sprintf("nonce %d, %s, fee cap %d wei, tip %d wei", attempt.Nonce, attempt.TxHash, attempt.FeeCapWei, attempt.TipWei))
+			g.Row("attempt", fmt.Sprintf("nonce %d, %s, fee cap %d wei, tip %d wei",
+				attempt.Nonce, attempt.TxHash, attempt.FeeCapWei, attempt.TipWei))
 		}
 		for _, loss := range d.Losses {
 			g.Row("lost", fmt.Sprintf("nonce %d, %s: %s", loss.Nonce, loss.TxHash, loss.Reason))

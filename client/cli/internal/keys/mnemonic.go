@@ -24,8 +24,10 @@ const exactFlag = "mnemonic-passphrase-exact"
 func (f *mnemonicFlags) addTo(cmd *cobra.Command, usage string) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.file, "mnemonic-file", "", usage)
-	flags.StringVar(&f.passphraseFile, "mnemonic-passphrase-file", "", "file with the BIP-39 passphrase, text in UTF-8 or UTF-16 (default: none)")
-	flags.BoolVar(&f.exact, exactFlag, false, "use every byte of the passphrase file, including a byte-order mark and blank lines, as earlier versions did")
+	flags.StringVar(&f.passphraseFile,
+		"mnemonic-passphrase-file", "", "file with the BIP-39 passphrase, text in UTF-8 or UTF-16 (default: none)")
+	flags.BoolVar(&f.exact, exactFlag, false,
+		"use every byte of the passphrase file, including a byte-order mark and blank lines, as earlier versions did")
 	_ = cmd.MarkFlagFilename("mnemonic-file")
 	_ = cmd.MarkFlagFilename("mnemonic-passphrase-file")
 }
@@ -75,7 +77,8 @@ func (f *mnemonicFlags) passphrase() (passphrase, error) {
 		return passphrase{}, fmt.Errorf("--mnemonic-passphrase-file %s: %w: omit the flag if there is no passphrase", f.passphraseFile, err)
 	}
 	if err != nil {
-		return passphrase{}, fmt.Errorf("--mnemonic-passphrase-file %s: %w (for keys that an earlier version derived from this file add --%s)", f.passphraseFile, err, exactFlag)
+		return passphrase{}, fmt.Errorf("--mnemonic-passphrase-file %s: %w (for keys that an earlier version derived from this file add --%s)",
+			f.passphraseFile, err, exactFlag)
 	}
 	return passphrase{string(text), earlier}, nil
 }
@@ -99,6 +102,7 @@ func (p passphrase) warn(w io.Writer, file string) {
 		fmt.Fprintf(w, "note: the passphrase in %s begins or ends with a space, which is used: without it the keys are DIFFERENT\n", file)
 	}
 	if p.earlier != p.text {
-		fmt.Fprintf(w, "note: %s is not one line of plain UTF-8. Only its text is used; earlier versions used every byte, which gives DIFFERENT KEYS: for those add --%s\n", file, exactFlag)
+		fmt.Fprintf(w, "note: %s is not one line of plain UTF-8. Only its text is used; earlier versions used every byte, "+
+			"which gives DIFFERENT KEYS: for those add --%s\n", file, exactFlag)
 	}
 }

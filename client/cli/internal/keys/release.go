@@ -132,7 +132,8 @@ func (f *releaseFlags) outcome(ctx context.Context, c *client.Client, o client.R
 	case err != nil:
 		return fmt.Sprintf("%s of %s: released; their state is unknown: %v", keys, pod, err)
 	case after.Allocation.State == wire.AllocationStateResting:
-		return fmt.Sprintf("%s of %s: quarantined until %s", keys, pod, cmp.Or(after.Allocation.RestsUntil, "there is proof that the pod is stopped"))
+		return fmt.Sprintf("%s of %s: quarantined until %s",
+			keys, pod, cmp.Or(after.Allocation.RestsUntil, "there is proof that the pod is stopped"))
 	default:
 		return fmt.Sprintf("%s of %s: released", keys, pod)
 	}

@@ -89,7 +89,8 @@ func (f *retireFlags) retire(ctx context.Context, cmd *cobra.Command, c *client.
 	if err != nil || f.Quiet {
 		return err
 	}
-	fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("%s is retired (%s)", key.Pubkey, retirement(key.RetiredReason, key.RetiredDetail))))
+	fmt.Fprintln(cmd.OutOrStdout(),
+		kit.OneLine(fmt.Sprintf("%s is retired (%s)", key.Pubkey, retirement(key.RetiredReason, key.RetiredDetail))))
 	return nil
 }
 

@@ -49,9 +49,11 @@ unless you give --listen-any-address.`,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.Servers, "signer", nil, "URLs of the nodes' --signer-addr, separated by commas; the next one is used if one fails (required)")
+	flags.StringSliceVar(&f.Servers, "signer", nil,
+		"URLs of the nodes' --signer-addr, separated by commas; the next one is used if one fails (required)")
 	flags.StringVar(&f.TokenFile, "token-file", "", "file with the pod's service-account token, or with an access token")
-	flags.StringVar(&f.podUID, "pod-uid", "", "UID of the pod that holds the keys (needed unless --token-file is that pod's service-account token)")
+	flags.StringVar(&f.podUID, "pod-uid", "",
+		"UID of the pod that holds the keys (needed unless --token-file is that pod's service-account token)")
 	flags.StringVar(&f.pod, "pod", "", "name of that pod, if others have the same --pod-uid")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
 	kit.WithoutVariable(cmd, "pod") // released sidecars may have the variables of other commands
@@ -59,7 +61,8 @@ unless you give --listen-any-address.`,
 	flags.StringVar(&f.CertFile, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
 	flags.StringVar(&f.KeyFile, "client-key", "", "PEM file with the private key of --client-cert")
 	flags.StringVar(&f.listen, "listen", defaultSignerListen, "listen address for the validator client")
-	flags.BoolVar(&f.anyAddress, "listen-any-address", false, "accept a --listen address other than loopback: everyone who can reach it can sign with the pod's keys")
+	flags.BoolVar(&f.anyAddress, "listen-any-address", false,
+		"accept a --listen address other than loopback: everyone who can reach it can sign with the pod's keys")
 	flags.BoolVarP(&f.verbose, "verbose", "v", false, "log every failed attempt")
 	for _, name := range []string{"token-file", "ca-file", "client-cert", "client-key"} {
 		_ = cmd.MarkFlagFilename(name)
@@ -76,7 +79,8 @@ func (f *signerProxyFlags) check(cmd *cobra.Command) error {
 		return kit.Usagef("--listen %q: expected HOST:PORT", f.listen)
 	}
 	if ip := net.ParseIP(host); !f.anyAddress && host != "localhost" && !ip.IsLoopback() {
-		return kit.Usagef("--listen %s: everyone who can reach this address could sign with the pod's keys: use a loopback address such as %s, or add --listen-any-address", f.listen, defaultSignerListen)
+		return kit.Usagef("--listen %s: everyone who can reach this address could sign with the pod's keys: use a loopback address such as %s, "+
+			"or add --listen-any-address", f.listen, defaultSignerListen)
 	}
 	if (f.CertFile == "") != (f.KeyFile == "") {
 		return kit.Usagef("--client-cert and --client-key must be given together")

@@ -92,7 +92,8 @@ func (f *stakeFlags) run(cmd *cobra.Command, c *client.Client, id string, op wir
 		return err
 	}
 	if neverSigned := old.State == wire.StakeChangeStateFailed && old.TxHash == ""; old.Operation == op && !neverSigned && !f.print {
-		fmt.Fprintf(cmd.ErrOrStderr(), "already requested at %s: nothing new is sent; to do it a second time, give a new --id\n", old.PlannedAt.Format(time.RFC3339))
+		fmt.Fprintf(cmd.ErrOrStderr(), "already requested at %s: nothing new is sent; to do it a second time, give a new --id\n",
+			old.PlannedAt.Format(time.RFC3339))
 		return f.await(ctx, cmd, c, old)
 	}
 	p, err := c.PreviewStakeChange(ctx, op)
@@ -122,7 +123,8 @@ func (f *stakeFlags) printTransaction(cmd *cobra.Command, tx wire.WalletTransact
 	if err := json.NewEncoder(cmd.OutOrStdout()).Encode(tx); err != nil || f.print {
 		return err
 	}
-	return fmt.Errorf("nothing was sent, because the funding account is not the withdrawal address: send the printed transaction from %s", tx.From)
+	return fmt.Errorf("nothing was sent, because the funding account is not the withdrawal address: send the printed transaction from %s",
+		tx.From)
 }
 
 // request has its own time limit: waiting for the confirmation does not count.
@@ -149,7 +151,8 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		if s.State == wire.StakeChangeStateFailed || s.State == wire.StakeChangeStateUnknown {
 			return fmt.Errorf("%s: %s: %s", id, s.State, s.Reason)
 		}
-		if line := strings.TrimSpace(kit.OneLine(fmt.Sprintf("%s: %s %s%s", id, s.State, s.TxHash, beaconChainText(s)))); line != shown && !f.Quiet {
+		if line := strings.TrimSpace(kit.OneLine(fmt.Sprintf("%s: %s %s%s", id, s.State, s.TxHash, beaconChainText(s)))); line != shown &&
+			!f.Quiet {
 			fmt.Fprintln(cmd.OutOrStdout(), line)
 			shown = line
 		}

@@ -127,7 +127,8 @@ func parseETH(text string) (int64, error) {
 			return gwei, nil
 		}
 	}
-	return 0, kit.Usagef("--amount-eth %q: expected ETH above 0 and below 10000, with at most 9 digits after a decimal point, such as 8 or 1.5", text)
+	return 0, kit.Usagef("--amount-eth %q: expected ETH above 0 and below 10000, with at most 9 digits after a decimal point, "+
+		"such as 8 or 1.5", text)
 }
 
 func gweiAsETH(gwei int64) string { return kit.Decimal(strconv.FormatInt(gwei, 10), format.GweiDigits) }

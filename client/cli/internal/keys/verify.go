@@ -123,7 +123,8 @@ func (f *verifyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 		return kit.Usagef("%w; give --deposit-contract", err)
 	}
 	if errors.Is(err, verify.ErrPruned) {
-		return fmt.Errorf("verify deposits: %w: use an execution client that keeps all receipts, or give that block as --deposit-start-block to compare only later deposits", err)
+		return fmt.Errorf("verify deposits: %w: use an execution client that keeps all receipts, "+
+			"or give that block as --deposit-start-block to compare only later deposits", err)
 	}
 	if err != nil {
 		return fmt.Errorf("verify deposits: %w", err)
@@ -152,8 +153,10 @@ func verifyTable(g *kit.Grid, r *verify.Report) {
 	for state, n := range r.Deposits {
 		byState[string(state)] = int64(n)
 	}
-	g.Note("chain %d up to block %d: %s for the cluster's keys, %d gwei paid by its accounts", r.ChainID, r.Head, format.Plural(r.Events, "DepositEvent"), r.PaidGwei)
-	g.Note("cluster: %s; deposits: %s; %s accounted for", format.Plural(r.Keys, "key"), kit.Counts(byState, kit.DepositStates), format.Plural(int(r.Nonces), "nonce"))
+	g.Note("chain %d up to block %d: %s for the cluster's keys, %d gwei paid by its accounts",
+		r.ChainID, r.Head, format.Plural(r.Events, "DepositEvent"), r.PaidGwei)
+	g.Note("cluster: %s; deposits: %s; %s accounted for",
+		format.Plural(r.Keys, "key"), kit.Counts(byState, kit.DepositStates), format.Plural(int(r.Nonces), "nonce"))
 	for _, note := range r.Notes {
 		g.Note("note: %s", note)
 	}

@@ -96,7 +96,8 @@ func (a *archive) unpack(read func() error) {
 		a.leave(a.name, Unavailable, "damaged, incomplete or unsupported archive: copy it again, or unpack it first")
 	}
 	for _, link := range a.links {
-		if name, target := a.path(link[0]), link[1]; filepath.IsLocal(target) && (a.unpacked.has(a.path(target)) || strings.Contains(target, mountLink)) {
+		if name, target := a.path(link[0]), link[1]; filepath.IsLocal(target) &&
+			(a.unpacked.has(a.path(target)) || strings.Contains(target, mountLink)) {
 			a.leave(name, Harmless, "link inside the archive")
 		} else {
 			a.leave(name, unreadable(name), "link whose target is not in the archive")

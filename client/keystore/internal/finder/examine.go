@@ -29,12 +29,15 @@ var (
 	runtimeName  = regexp.MustCompile(`(?i)(^|\.)(lock|log|pid|sock|ipc|jar)($|[.-]\d|\.(gz|xz|zst|bz2)$)`)
 	databaseName = regexp.MustCompile(`^(slashing_protection\.sqlite3?|validator\.db)$`)
 
-	historyStart = regexp.MustCompile(`^\{\s*"(metadata"\s*:\s*\{\s*"(interchange_format|genesis_validators_root)|data"\s*:\s*\[\s*\{\s*"(pubkey|signed_))`)
+	historyStart = regexp.MustCompile(
+		`^\{\s*"(metadata"\s*:\s*\{\s*"(interchange_format|genesis_validators_root)|data"\s*:\s*\[\s*\{\s*"(pubkey|signed_))`)
 	// answerStart begins the answer of the keymanager API to DELETE, which has a history and no keystores.
 	answerStart = regexp.MustCompile(`^\{\s*"data"\s*:\s*\[\s*\{\s*"(status|message)"`)
 	// keyRemains matches what is left of keys in a file that cannot be parsed.
-	keyRemains = regexp.MustCompile(`^[\[{\s]+"(cry|keystores"|voting_keystore)|"crypto"\s*:\s*\{\s*($|"(k|c))|"kdf\\?"\s*:|"interchange_format_version\\?"\s*:|` +
-		`(?s:checksum.*aes-128-ctr|aes-128-ctr.*checksum)|(?m:^[\s-]*(voting_public_key|voting_keystore_path|keystorefile|privatekey):|^\s*type:\W*file-)`)
+	keyRemains = regexp.MustCompile(`^[\[{\s]+"(cry|keystores"|voting_keystore)|"crypto"\s*:\s*\{\s*($|"(k|c))|"kdf\\?"\s*:|` +
+		`"interchange_format_version\\?"\s*:|` +
+		`(?s:checksum.*aes-128-ctr|aes-128-ctr.*checksum)|(?m:^[\s-]*(voting_public_key|voting_keystore_path|keystorefile|` +
+		`privatekey):|^\s*type:\W*file-)`)
 )
 
 // markers are in every file that visit gets something from; other files are not parsed.
@@ -69,7 +72,8 @@ func isHistory(sketched []byte) bool {
 	if answerStart.Match(sketched) {
 		return bytes.Contains(sketched, []byte(`"slashing_protection"`))
 	}
-	return historyStart.Match(sketched) && (bytes.Contains(sketched, []byte(`"interchange_format`)) || bytes.Contains(sketched, []byte(`"signed_`)))
+	return historyStart.Match(sketched) &&
+		(bytes.Contains(sketched, []byte(`"interchange_format`)) || bytes.Contains(sketched, []byte(`"signed_`)))
 }
 
 func startsLikeJSON(text []byte) bool {
@@ -131,7 +135,8 @@ func (f *finder) examineText(one file, rest io.Reader, head []byte) {
 	}
 	// Large JSON without markers, such as deposit data, is not worth its memory.
 	largeJSON := len(head) == headSize && startsLikeJSON(sketched)
-	named := keystoreName.MatchString(base) || base == definitionsFile || base == customPasswordsFile || jsonName.MatchString(base) && !largeJSON
+	named := keystoreName.MatchString(base) || base == definitionsFile || base == customPasswordsFile ||
+		jsonName.MatchString(base) && !largeJSON
 	if named || hasMarker(sketched) || largeJSON && hasLaterMarker(rest) {
 		f.examineDocument(one, named, sketched)
 		return

@@ -27,7 +27,8 @@ func Open(ctx context.Context, dir, keysteward string, count int) (s Cluster, er
 	if err := os.MkdirAll(string(s.Points), 0o700); err != nil {
 		return s, fmt.Errorf("folder of failpoints: %w", err)
 	}
-	s.Nodes, err = local.OpenNodes(ctx, local.NodesOptions{Dir: filepath.Join(dir, "cluster"), Keysteward: keysteward, Count: count, TLS: true})
+	s.Nodes, err = local.OpenNodes(ctx,
+		local.NodesOptions{Dir: filepath.Join(dir, "cluster"), Keysteward: keysteward, Count: count, TLS: true})
 	if err != nil {
 		return s, fmt.Errorf("prepare the nodes: %w", err)
 	}

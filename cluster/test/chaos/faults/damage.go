@@ -41,7 +41,10 @@ const (
 
 // Damages returns all of them.
 func Damages() []Damage {
-	return []Damage{LogCut, LogGarbage, LogEntryFlipped, LogMarkGone, LogGone, TermGone, StableGone, StableCut, SnapshotFlipped, SnapshotCut, SnapshotMeta, IDGone}
+	return []Damage{
+		LogCut, LogGarbage, LogEntryFlipped, LogMarkGone, LogGone, TermGone, StableGone, StableCut, SnapshotFlipped, SnapshotCut,
+		SnapshotMeta, IDGone,
+	}
 }
 
 // OfSnapshot reports whether it needs a snapshot.

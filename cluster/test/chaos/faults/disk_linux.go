@@ -21,7 +21,8 @@ func (s Cluster) MountDisk(i int, bytes int64) (unmount func() error, err error)
 	if err := os.MkdirAll(data, 0o700); err != nil {
 		return nil, fmt.Errorf("disk of %s: %w", NodeName(i), err)
 	}
-	if err := unix.Mount("tmpfs", data, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, fmt.Sprintf("size=%d,mode=0700", bytes)); err != nil {
+	if err := unix.Mount("tmpfs", data, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC,
+		fmt.Sprintf("size=%d,mode=0700", bytes)); err != nil {
 		return nil, fmt.Errorf("mount a disk for %s: %w", NodeName(i), err)
 	}
 	return func() error {
@@ -44,24 +45,25 @@ func (s Cluster) MountDisk(i int, bytes int64) (unmount func() error, err error)
 // its next write, otherwise transfer its leadership and report that it is not ready. It is healed by
 // freeing the space and starting the node.
 func (s Cluster) DiskFull(i int, left uint64) Fault {
-	return New(fmt.Sprintf("disk of %s full except for %d bytes", NodeName(i), left), func(context.Context) (func(context.Context) error, error) {
-		data := s.Nodes.DataDir(i)
-		if err := onMemory(data); err != nil {
-			return nil, err
-		}
-		path := filepath.Join(data, ballast)
-		heal := func(ctx context.Context) error {
-			if err := os.Remove(path); err != nil {
-				return err
+	return New(fmt.Sprintf("disk of %s full except for %d bytes", NodeName(i), left),
+		func(context.Context) (func(context.Context) error, error) {
+			data := s.Nodes.DataDir(i)
+			if err := onMemory(data); err != nil {
+				return nil, err
 			}
-			return s.start(i)(ctx)
-		}
-		if err := fill(path, left); err != nil {
-			_ = os.Remove(path)
-			return nil, err
-		}
-		return heal, nil
-	})
+			path := filepath.Join(data, ballast)
+			heal := func(ctx context.Context) error {
+				if err := os.Remove(path); err != nil {
+					return err
+				}
+				return s.start(i)(ctx)
+			}
+			if err := fill(path, left); err != nil {
+				_ = os.Remove(path)
+				return nil, err
+			}
+			return heal, nil
+		})
 }
 
 var errNoDisk = errors.New("is not on a separate disk in memory")

@@ -46,7 +46,11 @@ func startCluster(t *testing.T, before func(*testCluster)) *testCluster {
 	require.NoError(t, err)
 	pool := x509.NewCertPool()
 	require.True(t, pool.AppendCertsFromPEM(pem))
-	s := &testCluster{Cluster: cluster, t: t, client: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS13}}}}
+	s := &testCluster{
+		Cluster: cluster, t: t, client: &http.Client{
+			Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS13}},
+		},
+	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			for i := range 3 {
@@ -59,7 +63,8 @@ func startCluster(t *testing.T, before func(*testCluster)) *testCluster {
 		before(s)
 	}
 	require.NoError(t, s.Start(t.Context(), local.ClusterChain{
-		RPC: "http://" + s.Nodes.ChainAddress(), ChainID: 1337, DepositContract: "0x4242424242424242424242424242424242424242", ForkVersion: "0x10000000",
+		RPC: "http://" + s.Nodes.ChainAddress(), ChainID: 1337, DepositContract: "0x4242424242424242424242424242424242424242",
+		ForkVersion: "0x10000000",
 	}))
 	return s
 }
@@ -89,7 +94,9 @@ func (s *testCluster) requireProgress() {
 	require.EventuallyWithT(s.t, func(c *assert.CollectT) {
 		ctx, cancel := context.WithTimeout(s.t.Context(), 10*time.Second)
 		defer cancel()
-		out, err := s.Nodes.Keysteward(ctx, "tokens", "create", fmt.Sprintf("t%d", time.Now().UnixNano()), "--role", "viewer", "--expires-in", "0") // independent of clocks
+		// Independent of clocks.
+		out, err := s.Nodes.Keysteward(ctx, "tokens", "create", fmt.Sprintf("t%d", time.Now().UnixNano()),
+			"--role", "viewer", "--expires-in", "0")
 		require.NoError(c, err, out)
 	}, patience, tick)
 }

@@ -23,7 +23,9 @@ func TestFaultsOfLinks(t *testing.T) {
 	require.Eventually(t, func() bool { now := s.leader(); return now != leader && now >= 0 }, patience, tick, "another one leads")
 	s.requireProgress()
 	heal()
-	for _, f := range []faults.Fault{s.BlockOutgoing(s.leader()), s.BlockIncoming(s.leader()), s.Disconnect(s.leader(), r), s.Delay(s.leader(), r)} {
+	for _, f := range []faults.Fault{
+		s.BlockOutgoing(s.leader()), s.BlockIncoming(s.leader()), s.Disconnect(s.leader(), r), s.Delay(s.leader(), r),
+	} {
 		heal := s.inject(f)
 		s.requireProgress()
 		heal()

@@ -112,7 +112,8 @@ func TestLinksCut(t *testing.T) {
 	t.Parallel()
 	const leader, other, third = 0, 1, 2
 	links := newLinkedMembers(t, 3)
-	out, in, aside := links.call(t, memberHost(leader), other), links.call(t, memberHost(other), leader), links.call(t, memberHost(other), third)
+	out, in, aside := links.call(t, memberHost(leader), other), links.call(t, memberHost(other), leader), links.call(t,
+		memberHost(other), third)
 	requireReceived(t, out, "1")
 	requireReceived(t, in, "0")
 	requireReceived(t, aside, "2")

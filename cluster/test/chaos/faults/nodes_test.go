@@ -37,7 +37,8 @@ func TestFaultsOfNodes(t *testing.T) { //nolint:tparallel // one cluster, one af
 		s.requireProgress()
 		heal()
 	})
-	for i, how := range []failpoint.LogFault{failpoint.LogBroken, failpoint.LogUnsynced, failpoint.LogFull} { //nolint:paralleltest // one after the other
+	//nolint:paralleltest // one after the other
+	for i, how := range []failpoint.LogFault{failpoint.LogBroken, failpoint.LogUnsynced, failpoint.LogFull} {
 		t.Run("log "+string(how), func(t *testing.T) {
 			s.t = t
 			mark := s.mark(i)

@@ -87,7 +87,8 @@ func fencesAreUnique(ops []Op) (found []string) {
 		switch {
 		case !known:
 			first[o.Held.Fence] = o
-		case other.Pod != o.Pod || other.Held.UID != o.Held.UID || other.Held.Resting != o.Held.Resting || !slices.Equal(other.Held.Keys, o.Held.Keys):
+		case other.Pod != o.Pod || other.Held.UID != o.Held.UID || other.Held.Resting != o.Held.Resting ||
+			!slices.Equal(other.Held.Keys, o.Held.Keys):
 			found = append(found, fmt.Sprintf("same fence for different allocations: %s; and %s", other, o))
 		}
 	}

@@ -21,7 +21,11 @@ func TestCheckReads(t *testing.T) {
 		says string // empty: no violation
 	}{
 		"nothing": {},
-		"fine":    {ops: []Op{asked, readAt(StaleRead, 3, 4, 5, nil), readAt(Read, 5, 6, 9, hold("a", 1, "k")), readAt(StaleRead, 7, 8, 9, hold("a", 1, "k"))}},
+		"fine": {
+			ops: []Op{
+				asked, readAt(StaleRead, 3, 4, 5, nil), readAt(Read, 5, 6, 9, hold("a", 1, "k")), readAt(StaleRead, 7, 8, 9, hold("a", 1, "k")),
+			},
+		},
 		"another answer at the index": {
 			[]Op{asked, readAt(Read, 3, 4, 9, hold("a", 1, "k")), readAt(StaleRead, 5, 6, 9, nil)},
 			"different responses at one index",
@@ -47,7 +51,9 @@ func TestCheckReads(t *testing.T) {
 			[]Op{asked, {Kind: StaleRead, Pod: "q", Outcome: Done, Begin: ms(3), End: ms(4), Index: 9}, readAt(Read, 5, 6, 8, nil)},
 			"a linearizable read is outdated",
 		},
-		"stale may be old": {ops: []Op{asked, {Kind: StaleRead, Pod: "q", Outcome: Done, Begin: ms(3), End: ms(4), Index: 9}, readAt(StaleRead, 5, 6, 8, nil)}},
+		"stale may be old": {
+			ops: []Op{asked, {Kind: StaleRead, Pod: "q", Outcome: Done, Begin: ms(3), End: ms(4), Index: 9}, readAt(StaleRead, 5, 6, 8, nil)},
+		},
 		"from the future": {
 			[]Op{readAt(StaleRead, 0, 0, 9, hold("a", 1, "k")), asked},
 			"before the first request",

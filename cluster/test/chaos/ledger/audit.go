@@ -163,7 +163,8 @@ func (a *audit) auditAccount() {
 	}
 	next := uint64(account.NextNonce) //nolint:gosec // never negative
 	if next != l.latest || next != l.pending || next != uint64(len(l.payments)) {
-		a.note("the next nonce is %d in the state, %d on the chain and %d with geth's pool after %d transactions", next, l.latest, l.pending, len(l.payments))
+		a.note("the next nonce is %d in the state, %d on the chain and %d with geth's pool after %d transactions",
+			next, l.latest, l.pending, len(l.payments))
 	}
 }
 

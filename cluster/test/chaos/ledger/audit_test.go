@@ -149,7 +149,8 @@ func TestViolationsOfStakeChanges(t *testing.T) {
 		l, said := balanced()
 		pay(l, said, txHash(5))
 		s := wire.StakeChange{
-			ID: "a", State: wire.StakeChangeStateFinal, TxHash: txHash(5).Hex(), Attempts: []wire.Attempt{{TxHash: txHash(5).Hex()}, {TxHash: txHash(6).Hex()}},
+			ID: "a", State: wire.StakeChangeStateFinal, TxHash: txHash(5).Hex(),
+			Attempts:  []wire.Attempt{{TxHash: txHash(5).Hex()}, {TxHash: txHash(6).Hex()}},
 			Operation: wire.StakeOperation{Kind: wire.StakeOperationKindTopUp, Pubkey: pubkey(0), AmountGwei: stakeGwei},
 		}
 		spoil(l, said, &s)

@@ -47,7 +47,8 @@ func (a *audit) executes(p payment, op wire.StakeOperation) bool {
 	switch op.Kind {
 	case wire.StakeOperationKindTopUp:
 		a.toppedUp.Add(a.toppedUp, p.wei)
-		event := deposited{pubkey: op.Pubkey, credentials: a.ledger.withdrawals(), gwei: uint64(op.AmountGwei), tx: p.hash} //nolint:gosec // positive
+		//nolint:gosec // positive
+		event := deposited{pubkey: op.Pubkey, credentials: a.ledger.withdrawals(), gwei: uint64(op.AmountGwei), tx: p.hash}
 		return p.toStakes && slices.Contains(a.ledger.deposits, event)
 	case wire.StakeOperationKindConsolidation:
 		contract, input = params.ConsolidationQueueAddress, op.Pubkey+op.Target[len("0x"):]

@@ -41,7 +41,8 @@ func StartGeth(ctx context.Context, geth, dir string, nodes *local.Nodes) (*ethc
 	if err := os.WriteFile(file, genesis, 0o600); err != nil {
 		return nil, fmt.Errorf("genesis block: %w", err)
 	}
-	if out, err := exec.CommandContext(ctx, geth, "--datadir", data, "init", file).CombinedOutput(); err != nil { //nolint:gosec // given by the developer
+	//nolint:gosec // given by the developer
+	if out, err := exec.CommandContext(ctx, geth, "--datadir", data, "init", file).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("geth init: %w\n%s", err, out)
 	}
 	host, port, _ := net.SplitHostPort(nodes.ChainAddress())

@@ -29,7 +29,8 @@ type Signature struct {
 }
 
 func (s *Signature) String() string {
-	return fmt.Sprintf("%s for %s, UID %s, by n%d at %s-%s", s.duty, s.Pod, brief(s.UID), s.Node+1, s.Begin.Round(time.Millisecond), s.End.Round(time.Millisecond))
+	return fmt.Sprintf("%s for %s, UID %s, by n%d at %s-%s",
+		s.duty, s.Pod, brief(s.UID), s.Node+1, s.Begin.Round(time.Millisecond), s.End.Round(time.Millisecond))
 }
 
 // Signatures are all that were received. They are safe for concurrent use.

@@ -79,7 +79,9 @@ func TestSignaturesForEarlierHolders(t *testing.T) {
 	t.Parallel()
 	const second = time.Second
 	holders := func(string) []history.Period {
-		return []history.Period{{Pod: "a", UID: "1", Since: 1 * second, Until: 4 * second}, {Pod: "b", UID: "2", Since: 5 * second, Until: 9 * second}}
+		return []history.Period{
+			{Pod: "a", UID: "1", Since: 1 * second, Until: 4 * second}, {Pod: "b", UID: "2", Since: 5 * second, Until: 9 * second},
+		}
 	}
 	for name, c := range map[string]struct {
 		uid               string

@@ -23,7 +23,8 @@ const module = "github.com/keysteward/keysteward/"
 
 func TestReleasedGoAPIStays(t *testing.T) {
 	t.Parallel()
-	list := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}\t{{.DepOnly}}", "./client/...", "./api/wire")
+	list := exec.CommandContext(t.Context(),
+		"go", "list", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}\t{{.DepOnly}}", "./client/...", "./api/wire")
 	list.Dir = filepath.Join("..", "..", "..", "..")
 	list.Stderr = os.Stderr
 	out, err := list.Output()
@@ -87,7 +88,8 @@ func underFormerNames(t *testing.T, lines []string, renames []rename) (still []s
 
 func TestRenamedTypesKeepTheirFormerNames(t *testing.T) {
 	t.Parallel()
-	const former, name = "client: method Client.RestoreBackup(context.Context, RestoreWish, ", "client: method Client.RestoreBackup(context.Context, RestoreOptions, "
+	const former, name = "client: method Client.RestoreBackup(context.Context, RestoreWish, ", "client: method " +
+		"Client.RestoreBackup(context.Context, RestoreOptions, "
 	released, err := os.ReadFile("go.txt")
 	require.NoError(t, err)
 	_, rest, found := strings.Cut(string(released), former)

@@ -39,7 +39,8 @@ func breaks(t *testing.T, before, now string) string {
 	tool.Stderr = os.Stderr
 	path, err := tool.Output()
 	require.NoError(t, err)
-	compare := exec.CommandContext(t.Context(), strings.TrimSpace(string(path)), "breaking", "--fail-on", "WARN", "--severity-levels", levels, "--format", "singleline", before, now)
+	compare := exec.CommandContext(t.Context(), strings.TrimSpace(string(path)), "breaking", "--fail-on", "WARN", "--severity-levels", levels,
+		"--format", "singleline", before, now)
 	compare.Stderr = os.Stderr
 	out, err := compare.Output()
 	if err != nil {

@@ -81,11 +81,13 @@ func TestRejectedValues(t *testing.T) {
 		value         any
 		text          string
 	}{
-		"no bitlist":       {"AGGREGATE_AND_PROOF", "aggregate.aggregation_bits", "0x", "expected a bitlist"},
-		"no end":           {"AGGREGATE_AND_PROOF", "aggregate.aggregation_bits", "0xff00", "expected a bitlist"},
-		"short bitvector":  {"AGGREGATE_AND_PROOF", "aggregate.committee_bits", "0xff", "expected 8 bytes"},
-		"no bool":          {"PAYLOAD_ATTESTATION_MESSAGE", "data.payload_present", "true", "expected true or false"},
-		"long extra data":  {"EXECUTION_PAYLOAD_ENVELOPE", "data.payload.extra_data", "0x" + strings.Repeat("00", 33), "33 bytes exceed the limit of 32"},
+		"no bitlist":      {"AGGREGATE_AND_PROOF", "aggregate.aggregation_bits", "0x", "expected a bitlist"},
+		"no end":          {"AGGREGATE_AND_PROOF", "aggregate.aggregation_bits", "0xff00", "expected a bitlist"},
+		"short bitvector": {"AGGREGATE_AND_PROOF", "aggregate.committee_bits", "0xff", "expected 8 bytes"},
+		"no bool":         {"PAYLOAD_ATTESTATION_MESSAGE", "data.payload_present", "true", "expected true or false"},
+		"long extra data": {
+			"EXECUTION_PAYLOAD_ENVELOPE", "data.payload.extra_data", "0x" + strings.Repeat("00", 33), "33 bytes exceed the limit of 32",
+		},
 		"long fee":         {"EXECUTION_PAYLOAD_ENVELOPE", "data.payload.base_fee_per_gas", strings.Repeat("9", 78), "exceeds a uint256"},
 		"many zeros":       {"EXECUTION_PAYLOAD_ENVELOPE", "data.payload.base_fee_per_gas", strings.Repeat("0", 99) + "1", "exceeds a uint256"},
 		"half a byte":      {"EXECUTION_PAYLOAD_ENVELOPE", "data.payload.block_access_list", "0x123", "expected hexadecimal digits"},

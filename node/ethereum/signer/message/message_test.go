@@ -14,7 +14,8 @@ import (
 const forkInfoJSON = `"fork_info":{"fork":{"previous_version":"0x00000001","current_version":"0x00000001","epoch":"1"},` +
 	`"genesis_validators_root":"0x04700007fabc8282644aed6d1c7c9e21d38a03a0c4ba193f3afe428824b3a673"}`
 
-const attestationJSON = `{"type":"ATTESTATION",` + forkInfoJSON + `,"signingRoot":"0x548c9a015f4c96cb8b1ddbbdfca85846f85bf9f344a434c140f378cdfb5341f0",` +
+const attestationJSON = `{"type":"ATTESTATION",` + forkInfoJSON +
+	`,"signingRoot":"0x548c9a015f4c96cb8b1ddbbdfca85846f85bf9f344a434c140f378cdfb5341f0",` +
 	`"attestation":{"slot":"32","index":"0","beacon_block_root":"0xb2eedb01adbd02c828d5eec09b4c70cbba12ffffba525ebf48aca33028e8ad89",` +
 	`"source":{"epoch":"0","root":"0x0000000000000000000000000000000000000000000000000000000000000000"},` +
 	`"target":{"epoch":"0","root":"0xb2eedb01adbd02c828d5eec09b4c70cbba12ffffba525ebf48aca33028e8ad89"}}}`

@@ -42,7 +42,10 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 	message.Root = validator.SigningRoot(found[0], validator.Domain(s.domain, version, message.GenesisValidatorsRoot))
 	for i := 2; i <= 3; i++ {
 		if missing>>i&1 == 0 && found[i] != message.Root {
-			return nil, &Error{Kind: WrongRoot, Field: request[i].name, Detail: fmt.Sprintf("0x%x differs from the payload's signing root 0x%x", found[i], message.Root)}
+			return nil, &Error{
+				Kind: WrongRoot, Field: request[i].name,
+				Detail: fmt.Sprintf("0x%x differs from the payload's signing root 0x%x", found[i], message.Root),
+			}
 		}
 	}
 	return message, nil

@@ -15,7 +15,8 @@ var (
 	invisible = regexp.MustCompile(`\p{Cf}`)
 	// heading matches the usual titles, and that of keysteward init. Other text is not skipped: it
 	// could be a passphrase.
-	heading = regexp.MustCompile(`^[^\pL\d]*(this mnemonic restores[^\r\n\d]*|(mnemonic|(mnemonic|seed|(secret )?recovery) (phrase|words)|words)"? *[:=])`)
+	heading = regexp.MustCompile(
+		`^[^\pL\d]*(this mnemonic restores[^\r\n\d]*|(mnemonic|(mnemonic|seed|(secret )?recovery) (phrase|words)|words)"? *[:=])`)
 	// token matches a number, a Chinese word, a word with a mistyped digit in it, or another word.
 	token = regexp.MustCompile(`(\d+)(?:(?:st|nd|rd|th)(?:[^\pL\pM\d]|$))?|\p{Han}|[a-z]+\d[a-z]+|[\pL\pM]+`)
 	// unnumberedToken is for a text with few digits: those that touch a letter are typing errors.

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-const english = "cable second cousin bridge execute witness describe fame farm cause soup taxi illness spatial another stove column large kingdom track episode clever grid advice"
+const english = "cable second cousin bridge execute witness describe fame farm cause soup taxi illness spatial another stove column " +
+	"large kingdom track episode clever grid advice"
 
 // each writes every word with a format for its number and itself.
 func each(sentence, format string, first int) (parts []string) {
@@ -24,9 +25,12 @@ func each(sentence, format string, first int) (parts []string) {
 }
 
 func forms(sentence string) []string {
-	all := []string{sentence, fold(sentence), strings.ToUpper(norm.NFC.String(sentence)), "Seed phrase:\n" + sentence, `{"mnemonic": "` + sentence + `"}`}
+	all := []string{
+		sentence, fold(sentence), strings.ToUpper(norm.NFC.String(sentence)), "Seed phrase:\n" + sentence, `{"mnemonic": "` + sentence + `"}`,
+	}
 	for _, format := range []string{
-		"%d. %s\n", "%d)%s ", "%02d %s\r\n", "#%d: %s, ", "(%d) %s ", "%d-%s;", "%d%s ", "%d.%s", "| %d | %s |\n", "%dth %s\n", "Word %d: %s\n", "%[2]s %[1]d\n", "%d. %.4s ",
+		"%d. %s\n", "%d)%s ", "%02d %s\r\n", "#%d: %s, ", "(%d) %s ", "%d-%s;", "%d%s ", "%d.%s", "| %d | %s |\n", "%dth %s\n",
+		"Word %d: %s\n", "%[2]s %[1]d\n", "%d. %.4s ",
 		"%[2]s,", "%[2]s、", "%[2]s\u3000", "- %[2]s\n", "%[2]q, ", "%.4[2]s ", "%.5[2]s ", "\u200e%[2]s\u00a0",
 	} {
 		all = append(all, strings.Join(each(sentence, format, 1), ""))

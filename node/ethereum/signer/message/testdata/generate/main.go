@@ -68,7 +68,8 @@ func main() {
 	vote := fill[gloas.PayloadAttestationData]()
 	add("PAYLOAD_ATTESTATION_MESSAGE", "payload_attestation_message", versioned("GLOAS", vote), vote, 12, vote.Slot, epoch(vote.Slot))
 	preferences := fill[gloas.ProposerPreferences]()
-	add("PROPOSER_PREFERENCES", "proposer_preferences", versioned("GLOAS", preferences), preferences, 13, preferences.ProposalSlot, epoch(preferences.ProposalSlot))
+	add("PROPOSER_PREFERENCES", "proposer_preferences", versioned("GLOAS", preferences), preferences, 13, preferences.ProposalSlot,
+		epoch(preferences.ProposalSlot))
 	for range 3 {
 		envelope := fill[gloas.ExecutionPayloadEnvelope]()
 		at := phase0.Slot(envelope.Payload.SlotNumber)
