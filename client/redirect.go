@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"syscall"
 
 	"github.com/keysteward/keysteward/api/wire"
 )
@@ -31,6 +32,7 @@ func (c *Client) attempt(ctx context.Context, base *url.URL, q call) (reply, err
 			if q.silent != nil && (errors.Is(err, errNoAnswer) || errors.Is(err, errNoConnection)) {
 				q.silent[origin(target)] = true
 			}
+			r.leaderGone = len(visited) > 1 && (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET))
 			return r, err
 		}
 		if r.status != http.StatusTemporaryRedirect {

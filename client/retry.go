@@ -14,7 +14,12 @@ import (
 	"time"
 )
 
-const maxRetryAfter = time.Minute
+const (
+	maxRetryAfter = time.Minute
+	// Followers notice within milliseconds that their leader's process has ended, and then hold requests for the next leader.
+	// So a few rounds after a redirect to such a leader follow without the usual pause.
+	quickRounds, quickPause = 3, 2 * time.Millisecond
+)
 
 // fatal marks an error that ends a call: neither another server nor a retry helps.
 type fatal struct{ error }
@@ -30,6 +35,8 @@ type callState struct {
 	skipped    map[string]bool // origins to skip for the rest of the call
 	silent     map[string]bool // origins that did not answer in time: asked last, and for RequestTimeout
 	uncertain  bool            // an attempt may have succeeded
+	leaderGone bool            // in this round
+	quick      int             // rounds that followed without the usual pause
 	last       error
 	beacon     error   // the last answer that the servers' beacon node is unavailable
 	failures   []error // of this round, with their servers
@@ -52,6 +59,10 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 		if done {
 			return r, err
 		}
+		if t.leaderGone && t.quick < quickRounds && c.config.Clock.Sleep(ctx, quickPause) == nil {
+			t.quick++
+			continue
+		}
 		if report := c.failureReporter(q); report != nil {
 			report(errors.Join(t.failures...))
 		}
@@ -71,7 +82,7 @@ func (c *Client) failureReporter(q call) func(error) {
 
 // round sends the request to every server once. Done means that the result is final.
 func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, err error) {
-	t.retryAfter, t.failures = 0, nil
+	t.retryAfter, t.failures, t.leaderGone = 0, nil, false
 	servers := t.order(c.candidates())
 	for _, server := range servers {
 		q := t.q
@@ -113,7 +124,7 @@ func (t *callState) order(servers []*url.URL) []*url.URL {
 
 // record records a failed attempt and reports whether its error is final.
 func (t *callState) record(server string, r reply, err error) (final bool) {
-	t.last = err
+	t.last, t.leaderGone = err, t.leaderGone || r.leaderGone
 	if _, ok := errors.AsType[*Problem](err); ok {
 		err = fmt.Errorf("%s: %w", server, err)
 	}

@@ -52,6 +52,8 @@ type reply struct {
 	body      []byte
 	from      *url.URL // base URL of the server that answered
 	uncertain bool     // an earlier attempt may have succeeded
+	// leaderGone comes with an error: the server to which another one redirected has refused the connection.
+	leaderGone bool
 }
 
 // errNoAnswer replaces the error of RequestTimeout, so that it is not mistaken for the end

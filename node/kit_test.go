@@ -48,6 +48,13 @@ type wires struct {
 	mu    sync.Mutex
 	cut   map[[2]string]bool
 	conns map[[2]string][]net.Conn
+	hook  func(from, to string) error // fails a connection; may be nil
+}
+
+func (w *wires) onDial(hook func(from, to string) error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hook = hook
 }
 
 var errCut = errors.New("wire is cut")
@@ -64,6 +71,11 @@ func (w *wires) dialer(from string) func(context.Context, string) (net.Conn, err
 		if w.cut[way] {
 			_ = c.Close()
 			return nil, errCut
+		}
+		if w.hook != nil {
+			if err := w.hook(from, to); err != nil {
+				return nil, errors.Join(err, c.Close())
+			}
 		}
 		w.conns[way] = append(w.conns[way], c)
 		return c, nil

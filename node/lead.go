@@ -76,6 +76,8 @@ func (n *Node) runLeadership(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// Followers learn with the next entry that the session is committed, or else only up to 80 ms later.
+		_ = n.raft.Barrier(n.cfg.CommitTimeout).Error()
 		n.log.Info("leadership session started", "session", term, "node", n.ID())
 		n.runSession(ctx, term)
 		if ctx.Err() == nil {

@@ -114,7 +114,10 @@ func (n *Node) watchElections() {
 			select {
 			case <-n.ctx.Done():
 				return
+			case <-n.replica.begun:
+				n.noteLeader()
 			case o := <-seen:
+				n.noteLeader()
 				switch data := o.Data.(type) {
 				case raft.RaftState:
 					if data == raft.Candidate {

@@ -41,6 +41,7 @@ type Node struct {
 	snapshots raft.SnapshotStore
 
 	session atomic.Pointer[Session]
+	leader  leaderSignal
 	caught  atomic.Bool
 	leaving atomic.Bool
 	// Number of consecutive leadership transfers of an ineligible node, and the time of the
@@ -71,8 +72,9 @@ const (
 func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	cfg.RaftAdvertise = link.Advertised()
 	failpoint.SetNode(cfg.Name)
-	n := &Node{link: link, failed: make(chan error, 1), metrics: newMetrics()}
+	n := &Node{link: link, failed: make(chan error, 1), metrics: newMetrics(), leader: leaderSignal{changed: make(chan struct{})}}
 	n.replica = &replica{machine: fsm.New(), fail: n.fail, metrics: n.metrics, dataDir: cfg.DataDir, advanced: make(chan struct{}, 1)}
+	n.replica.begun = make(chan struct{}, 1)
 	n.close = sync.OnceValue(n.shutDown)
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	defer func() {
@@ -120,6 +122,7 @@ func (n *Node) Start(controllers ...Controller) {
 	n.begun = true
 	n.controllers = controllers
 	n.running.Go(func() { followLeadership(n.ctx, n.raft.LeaderCh(), n.startLeadership) })
+	n.running.Go(func() { n.watchLeader(n.ctx) })
 	n.running.Go(func() { n.watchSeal(n.ctx) })
 	n.running.Go(func() { n.watchDisk(n.ctx) })
 }

@@ -17,6 +17,8 @@ import (
 // stops the node. Nothing after it is applied or included in a snapshot, since this node
 // would differ from the others permanently.
 type replica struct {
+	// begun receives a value after the beginning of a leadership session was applied.
+	begun   chan struct{}
 	machine *fsm.StateMachine
 	fail    func(error)
 	metrics *metrics
@@ -61,7 +63,7 @@ func (r *replica) Apply(l *raft.Log) any {
 
 // ApplyBatch implements raft.BatchingFSM.
 func (r *replica) ApplyBatch(logs []*raft.Log) []any {
-	answers := make([]any, len(logs))
+	answers, session := make([]any, len(logs)), r.machine.View().Meta().GetSession()
 	for i, l := range logs {
 		switch l.Type {
 		case raft.LogCommand:
@@ -71,6 +73,12 @@ func (r *replica) ApplyBatch(logs []*raft.Log) []any {
 		default:
 		}
 		r.advance(l.Index)
+	}
+	if session != r.machine.View().Meta().GetSession() {
+		select {
+		case r.begun <- struct{}{}:
+		default:
+		}
 	}
 	return answers
 }

@@ -72,8 +72,10 @@ func (s *Session) run(ctx context.Context) {
 		workers.Go(func() { s.runController(ctx, d) })
 	}
 	s.node.session.Store(s)
+	s.node.noteLeader()
 	<-ctx.Done()
 	s.node.session.CompareAndSwap(s, nil)
+	s.node.noteLeader()
 	workers.Wait()
 }
 

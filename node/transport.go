@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -29,14 +30,17 @@ const (
 //   - It adds a candidate's ID to its address, by which alone the library remembers a vote. A member that
 //     took over the address of another would get a second vote in the same term.
 //   - It records the first commit index that a leader sends.
+//   - It answers the pre-votes of members that the leader has refused, and can start an election: see [Node.watchLeader].
 //   - It passes on the acknowledgement of an entry only when this node has written it, too.
 type transport struct {
 	*raft.NetworkTransport
-	rpcs    chan raft.RPC
-	closed  chan struct{}
-	once    sync.Once
-	running sync.WaitGroup
-	moves   moves
+	rpcs      chan raft.RPC
+	closed    chan struct{}
+	once      sync.Once
+	running   sync.WaitGroup
+	moves     moves
+	refusals  refusals
+	campaigns chan func() bool
 	// committed is the first commit index that a leader sent, 0 until then.
 	committed atomic.Uint64
 	// stuckAfter bounds the wait of a request in a pipeline.
@@ -61,7 +65,7 @@ func newTransportWithin(k *link.Link, nodeID string, timeout time.Duration, logg
 			MaxPool: transportPool, Timeout: timeout, Logger: logger,
 		}),
 		rpcs: make(chan raft.RPC), closed: make(chan struct{}), stuckAfter: 2 * timeout, pipelines: make(map[*pipeline]bool),
-		awaitDisk: func(uint64) error { return nil },
+		awaitDisk: func(uint64) error { return nil }, campaigns: make(chan func() bool),
 	}
 	t.running.Go(t.forward)
 	return t
@@ -70,22 +74,40 @@ func newTransportWithin(k *link.Link, nodeID string, timeout time.Duration, logg
 // forward passes requests of other members to Raft, one after another.
 func (t *transport) forward() {
 	for {
+		var rpc raft.RPC
 		select {
 		case <-t.closed:
 			return
-		case rpc := <-t.NetworkTransport.Consumer():
+		case may := <-t.campaigns:
+			if !may() {
+				continue
+			}
+			rpc.Command = &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+			rpc.RespChan = make(chan raft.RPCResponse, 1)
+		case rpc = <-t.NetworkTransport.Consumer():
+			if t.refusals.see(rpc) {
+				continue
+			}
 			if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex > 0 {
 				t.committed.CompareAndSwap(0, r.LeaderCommitIndex)
 			}
 			if r, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(r.Addr) > 0 {
 				r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
 			}
-			select {
-			case t.rpcs <- rpc:
-			case <-t.closed: // the library answers the request
-				return
-			}
 		}
+		select {
+		case t.rpcs <- rpc:
+		case <-t.closed: // the library answers the request
+			return
+		}
+	}
+}
+
+// campaign lets Raft begin an election at once, without pre-votes, if may agrees. No other request reaches Raft in between.
+func (t *transport) campaign(ctx context.Context, may func() bool) {
+	select {
+	case t.campaigns <- may:
+	case <-ctx.Done():
 	}
 }
 

@@ -42,7 +42,7 @@ const barrierTimeout = 10 * time.Second
 func (c *Call) prepareRead(by servedBy) error {
 	switch by {
 	case OnLeader:
-		if !c.Node().Leads() {
+		if !c.leads() {
 			return node.ErrNotLeader
 		}
 		return nil
@@ -59,6 +59,15 @@ func (c *Call) prepareRead(by servedBy) error {
 	return errors.New("route without servedBy")
 }
 
+// leads holds a request during an election, so that its client need not come back after a pause.
+func (c *Call) leads() bool {
+	if c.Node().Leads() {
+		return true
+	}
+	c.Node().AwaitLeader(c.Context())
+	return c.Node().Leads()
+}
+
 func (c *Call) read(byDefault string) error {
 	consistency := byDefault
 	if c.Query.Has(consistencyParam) {
@@ -69,6 +78,7 @@ func (c *Call) read(byDefault string) error {
 		c.readStale()
 		return nil
 	case "linearizable":
+		c.leads()
 		if err := c.confirm(Node.ReadBarrier); err != nil {
 			return err
 		}

@@ -51,6 +51,8 @@ type Node interface {
 	Status() node.Status
 	// Leads is IsLeader of Status, but much faster.
 	Leads() bool
+	// AwaitLeader waits for an election that has just begun.
+	AwaitLeader(ctx context.Context) (changed <-chan struct{})
 	// LastContact is that of Status, but much faster.
 	LastContact() time.Duration
 	// View is the applied state of this node.

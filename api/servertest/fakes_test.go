@@ -54,6 +54,8 @@ func (n *fakeNode) LastContact() time.Duration { return n.Status().LastContact }
 
 func (n *fakeNode) Checks() []node.Check { return n.checks }
 
+func (*fakeNode) AwaitLeader(context.Context) <-chan struct{} { return nil }
+
 func (n *fakeNode) ReadBarrier(ctx context.Context) error { return n.Barrier(ctx) }
 
 func (n *fakeNode) Barrier(ctx context.Context) error {

@@ -115,6 +115,8 @@ func (member) LastContact() time.Duration { return 0 }
 func (m member) View() *fsm.View          { return m.c.state.View() }
 func (member) Checks() []node.Check       { return nil }
 
+func (member) AwaitLeader(context.Context) <-chan struct{} { return nil }
+
 func (m member) ReadBarrier(ctx context.Context) error { return m.Barrier(ctx) }
 
 func (m member) Barrier(ctx context.Context) error {

@@ -28,7 +28,7 @@ type answer struct {
 
 // ask repeats a request until a node answers or ctx ends.
 func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte) (*answer, error) {
-	for {
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		a, err := p.askAll(ctx, r, body)
 		if err == nil {
 			return a, nil

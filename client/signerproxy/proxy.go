@@ -38,8 +38,8 @@ const (
 	tryTime = time.Second
 	// dialTime bounds connecting to a node, and the TLS handshake.
 	dialTime = 500 * time.Millisecond
-	// pause is the time between two rounds in which no node answered.
-	pause = 100 * time.Millisecond
+	// The time between two rounds in which no node answered doubles from firstPause to maxPause.
+	firstPause, maxPause = 2 * time.Millisecond, 100 * time.Millisecond
 
 	headerTimeout = 10 * time.Second
 	// idleTimeout is longer than the clients': one that sends on a connection which is being closed
@@ -67,6 +67,8 @@ type Proxy struct {
 	mux       *http.ServeMux
 	current   atomic.Int64 // index of the node that answered last
 	failures  failures
+
+	selections, registrations lane
 
 	totalTime, tryTime time.Duration // shorter in tests
 }
@@ -125,6 +127,12 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 		p.fail(w, r, http.StatusBadRequest, fmt.Errorf("read the request: %w", err))
 		return
 	}
+	leave, err := p.admit(r.Context(), body)
+	if err != nil {
+		p.fail(w, r, http.StatusInternalServerError, fmt.Errorf("too many selection proofs or registrations are waiting: %w", err))
+		return
+	}
+	defer leave()
 	ctx, cancel := context.WithTimeout(r.Context(), p.totalTime)
 	defer cancel()
 	a, err := p.ask(ctx, r, body)

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -44,6 +45,8 @@ type Link struct {
 	raft     *protocolListener
 	peer     *protocolListener
 	terms    *protocolListener
+
+	raftEnded chan struct{}
 
 	ctx     context.Context // ends with the link and everything it dials
 	cancel  context.CancelFunc
@@ -87,7 +90,7 @@ func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link,
 		d := net.Dialer{LocalAddr: from, Timeout: dialTimeout, Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()}
 		return d.DialContext(ctx, "tcp", address)
 	}
-	k.raft, k.peer, k.terms = newAccepted(k), newAccepted(k), newAccepted(k)
+	k.raft, k.peer, k.terms, k.raftEnded = newAccepted(k), newAccepted(k), newAccepted(k), make(chan struct{}, 1)
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	k.running.Go(k.accept)
 	return k, nil
@@ -216,7 +219,7 @@ func (k *Link) receiveHello(c *linkConn) (protocol byte, target string, err erro
 	secured, ok := c.Conn.(*tls.Conn)
 	if ok {
 		if err := secured.HandshakeContext(k.ctx); err != nil {
-			if k.ctx.Err() == nil {
+			if k.ctx.Err() == nil && !errors.Is(err, io.EOF) { // probes send nothing
 				k.guard.logRejected(c.raw.RemoteAddr(), err)
 			}
 			return 0, "", fmt.Errorf("handshake: %w", err)

@@ -12,7 +12,7 @@ import (
 
 // RaftLayer carries Raft's requests for the node with this ID. It dials addresses of the form ID@host:port.
 func (k *Link) RaftLayer(nodeID string, log *slog.Logger) raft.StreamLayer {
-	return &stream{protocolListener: k.raft, nodeID: nodeID, log: log}
+	return &stream{protocolListener: k.raft, nodeID: nodeID, log: log, ended: k.raftEnded}
 }
 
 // ServeTerms calls answer for each connection of the term protocol that is meant for this node, until the link is closed.
@@ -45,6 +45,22 @@ type stream struct {
 	*protocolListener
 	nodeID string
 	log    *slog.Logger
+	ended  chan<- struct{} // may be nil
+}
+
+// accepted reports that its reader has closed it, after the last request on it was answered.
+type accepted struct {
+	*linkConn
+	ended chan<- struct{}
+}
+
+// Close implements net.Conn.
+func (a accepted) Close() error {
+	select {
+	case a.ended <- struct{}{}:
+	default:
+	}
+	return a.linkConn.Close()
 }
 
 // Accept implements net.Listener. It returns only connections for this node.
@@ -55,7 +71,7 @@ func (s *stream) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		if c.target == s.nodeID {
-			return c, nil
+			return accepted{c, s.ended}, nil
 		}
 		s.log.Warn("connection meant for another node", "asked", c.target, "node", s.nodeID)
 		_ = c.Close()

@@ -311,3 +311,24 @@ func TestPossibleMembersAreAccepted(t *testing.T) {
 		require.NoError(t, from.Close())
 	}
 }
+
+func TestProbeFindsAClosedPortAndIsNoRejectedConnection(t *testing.T) {
+	t.Parallel()
+	open := func() *Link {
+		k, err := ListenTLS(t.Context(), "127.0.0.1:0", "",
+			Security{Certificates: certified(t, pkitest.NewAuthority(t, "Raft CA"), []string{"127.0.0.1"})})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = k.Close() })
+		return k
+	}
+	follower, leader := open(), open()
+	require.False(t, follower.Refuses(t.Context(), leader.Advertised()))
+	eventually(t, "the probes have ended", func() bool {
+		leader.mu.Lock()
+		defer leader.mu.Unlock()
+		return leader.accepted == 0
+	})
+	require.Zero(t, testutil.CollectAndCount(leader))
+	require.NoError(t, leader.Close())
+	require.True(t, follower.Refuses(t.Context(), leader.Advertised()))
+}

@@ -44,7 +44,9 @@ func (f *fixture) Leads() bool                       { return true }
 func (f *fixture) LastContact() time.Duration        { return 0 }
 func (f *fixture) Barrier(context.Context) error     { return nil }
 func (f *fixture) ReadBarrier(context.Context) error { return nil }
-func (f *fixture) Checks() []node.Check              { return nil }
+
+func (*fixture) AwaitLeader(context.Context) <-chan struct{} { return nil }
+func (f *fixture) Checks() []node.Check                      { return nil }
 
 func (f *fixture) Propose(_ context.Context, c *fsmpb.Command) (any, error) { return f.Apply(c) }
 

@@ -75,6 +75,7 @@ func kinds() []kind {
 			name: "disconnect-pair", weight: 4, scope: links, shortest: 500 * ms, longest: 6 * sec, leaders: 5,
 			make: random(faults.Cluster.Disconnect),
 		},
+		{name: "refuse", weight: 8, scope: links, shortest: 50 * ms, longest: 2 * sec, leaders: 9, make: random(faults.Cluster.Refuse)},
 		{name: "delay", weight: 6, scope: links, shortest: 1 * sec, longest: 8 * sec, leaders: 5, make: random(faults.Cluster.Delay)},
 		{name: "pause-chain", weight: 3, scope: outside, shortest: 2 * sec, longest: 10 * sec, make: (*testCluster).pauseChain},
 		{

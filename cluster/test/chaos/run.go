@@ -134,7 +134,9 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 	}
 	took := time.Since(began)
 	w.stop()
-	found := slices.Concat(late, t.violations(), k.violations())
+	early, needless := s.earlyElections()
+	fmt.Fprintf(out, "chaos: %d elections began without a timeout\n", early)
+	found := slices.Concat(late, needless, t.violations(), k.violations())
 	patience := settleTime
 	if k.detectedBug() {
 		patience = watchGap

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -43,12 +44,14 @@ type Signer struct {
 	chain   Chain
 	secrets *secrets
 	leader  *leader
-	batches *batches
-	turns   *turns
-	timeout time.Duration
-	metrics *metrics
-	duties  duties
-	log     *slog.Logger
+	// A block does not wait for a command that is full of attestations.
+	blocks, votes *batches
+	turns         *turns
+	registered    registrations
+	timeout       time.Duration
+	metrics       *metrics
+	duties        duties
+	log           *slog.Logger
 }
 
 // New needs an open node. Decisions need [Signer.Run].
@@ -62,7 +65,7 @@ func New(cfg Config) (*Signer, error) {
 	if s.timeout == 0 {
 		s.timeout = answerWithin
 	}
-	s.batches = newBatches(s.leader.decide)
+	s.blocks, s.votes = newBatches(s.leader.decide), newBatches(s.leader.decide)
 	return s, s.metrics.register(cfg.Registry)
 }
 
@@ -70,13 +73,11 @@ func New(cfg Config) (*Signer, error) {
 // ends.
 func (s *Signer) Run(ctx context.Context) error {
 	defer s.secrets.clear()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		s.batches.run(ctx)
-	}()
+	var sending sync.WaitGroup
+	sending.Go(func() { s.blocks.run(ctx) })
+	sending.Go(func() { s.votes.run(ctx) })
 	s.prepare(ctx)
-	<-done
+	sending.Wait()
 	return nil
 }
 
@@ -92,8 +93,8 @@ func (s *Signer) Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.Public
 	return signature, err
 }
 
-func (s *Signer) sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {
+	ctx, cancel := context.WithTimeout(asked, s.timeout)
 	defer cancel()
 	if err := s.Ready(); err != nil {
 		return validator.Signature{}, err
@@ -109,7 +110,16 @@ func (s *Signer) sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.Public
 			return validator.Signature{}, err
 		}
 	}
-	leave, err := s.turns.enter(ctx, p.GetUid())
+	if signature, again := s.registered.get(pubkey, m.Root); again {
+		return signature, nil
+	}
+	slot := s.chain.slot(failpoint.Now())
+	u := urgencyOf(m, slot)
+	if u == later {
+		ctx, cancel = context.WithTimeout(asked, laterWithin)
+		defer cancel()
+	}
+	leave, err := s.turns.enter(ctx, p.GetUid(), u, slot)
 	if err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}
@@ -117,7 +127,11 @@ func (s *Signer) sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.Public
 	if err := s.checkRestore(); err != nil { // again: the request may have waited for seconds
 		return validator.Signature{}, err
 	}
-	return s.secrets.sign(ctx, s.node.View(), pubkey, m.Root)
+	signature, err := s.secrets.sign(ctx, s.node.View(), pubkey, m.Root)
+	if err == nil && m.Type == message.TypeValidatorRegistration {
+		s.registered.put(pubkey, m.Root, signature)
+	}
+	return signature, err
 }
 
 // Update returns once this node has applied everything that was committed before the call. Until
@@ -171,21 +185,26 @@ func (s *Signer) permit(ctx context.Context, p *fsmpb.Pod, pubkey validator.Publ
 		}
 		return refusal(no)
 	}
-	return s.retry(ctx, func(ctx context.Context) error { return s.batches.decide(ctx, p, pubkey, request) })
+	batches := s.votes
+	if m.Block != nil {
+		batches = s.blocks
+	}
+	return s.retry(ctx, func(ctx context.Context) error { return batches.decide(ctx, p, pubkey, request) })
 }
 
-// retryPause is the time between questions while there is no leader.
+// retryPause is the time between questions that fail although the leader does not change.
 const retryPause = 20 * time.Millisecond
 
 // retry repeats a question until it is answered, or until the context ends: a decision that may
 // have been committed is given again.
 func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) error {
 	for {
+		changed := s.node.AwaitLeader(ctx)
 		err := ask(ctx)
 		if err == nil || errors.Is(err, ErrRefused) {
 			return err
 		}
-		if sleep.For(ctx, retryPause) != nil {
+		if sleep.UnlessCalled(ctx, retryPause, changed); ctx.Err() != nil {
 			return fmt.Errorf("%w: no decision by the leader within %v: %w", ErrUnavailable, s.timeout, err)
 		}
 	}

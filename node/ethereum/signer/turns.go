@@ -8,21 +8,32 @@ import (
 	"sync"
 )
 
-// turns divides the processors between pods: one that floods the signer waits for itself. Each
-// pod with waiting signatures has its turn after all others had theirs.
+// turns divides the processors: by urgency, and within one urgency among the pods that wait, one after the other. A pod has only so
+// many urgent turns in a slot, so one that floods the signer waits for itself.
 type turns struct {
-	mu   sync.Mutex
-	free int
+	mu     sync.Mutex
+	free   int
+	queues [urgencies]queue
+	slot   uint64
+	used   map[string]*[urgencies]int // in that slot, by UID
+}
+
+// queue has the waiting signatures of one urgency.
+type queue struct {
 	pods map[string]*list.List // UID → chan struct{} of each waiting signature
-	next *list.List            // UIDs of those pods
+	next list.List             // UIDs of those pods
 }
 
 func newTurns() *turns {
-	return &turns{free: runtime.GOMAXPROCS(0), pods: make(map[string]*list.List), next: list.New()}
+	t := &turns{free: runtime.GOMAXPROCS(0), used: make(map[string]*[urgencies]int)}
+	for i := range t.queues {
+		t.queues[i].pods = make(map[string]*list.List)
+	}
+	return t
 }
 
-// enter waits for the pod's turn. leave ends it.
-func (t *turns) enter(ctx context.Context, uid string) (leave func(), err error) {
+// enter waits for the pod's turn in the present slot. leave ends it.
+func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (leave func(), err error) {
 	t.mu.Lock()
 	if t.free > 0 {
 		t.free--
@@ -30,11 +41,12 @@ func (t *turns) enter(ctx context.Context, uid string) (leave func(), err error)
 		return t.leave, nil
 	}
 	turn := make(chan struct{})
-	waiting := t.pods[uid]
+	q := &t.queues[t.allowed(uid, u, slot)]
+	waiting := q.pods[uid]
 	if waiting == nil {
 		waiting = list.New()
-		t.pods[uid] = waiting
-		t.next.PushBack(uid)
+		q.pods[uid] = waiting
+		q.next.PushBack(uid)
 	}
 	place := waiting.PushBack(turn)
 	t.mu.Unlock()
@@ -49,31 +61,56 @@ func (t *turns) enter(ctx context.Context, uid string) (leave func(), err error)
 		t.mu.Unlock()
 		t.leave()
 	default:
-		waiting.Remove(place) // leave skips pods without waiting signatures
+		waiting.Remove(place) // pass skips pods without waiting signatures
 		t.mu.Unlock()
 	}
 	return nil, fmt.Errorf("waiting for a processor: %w", ctx.Err())
 }
 
+// allowed counts a turn, and returns the lowest urgency if the pod has had too many.
+func (t *turns) allowed(uid string, u urgency, slot uint64) urgency {
+	if slot != t.slot {
+		t.slot = slot
+		clear(t.used)
+	}
+	if t.used[uid] == nil {
+		t.used[uid] = new([urgencies]int)
+	}
+	if t.used[uid][u]++; t.used[uid][u] > turnsPerSlot[u] {
+		return later
+	}
+	return u
+}
+
 func (t *turns) leave() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for front := t.next.Front(); front != nil; front = t.next.Front() {
-		uid, _ := t.next.Remove(front).(string)
-		waiting := t.pods[uid]
+	for i := range t.queues {
+		if t.queues[i].pass() {
+			return
+		}
+	}
+	t.free++
+}
+
+// pass gives the turn to the next pod, and reports whether one was waiting.
+func (q *queue) pass() bool {
+	for front := q.next.Front(); front != nil; front = q.next.Front() {
+		uid, _ := q.next.Remove(front).(string)
+		waiting := q.pods[uid]
 		first := waiting.Front()
 		if first == nil {
-			delete(t.pods, uid)
+			delete(q.pods, uid)
 			continue
 		}
 		turn, _ := waiting.Remove(first).(chan struct{})
 		if waiting.Len() == 0 {
-			delete(t.pods, uid)
+			delete(q.pods, uid)
 		} else {
-			t.next.PushBack(uid)
+			q.next.PushBack(uid)
 		}
 		close(turn)
-		return
+		return true
 	}
-	t.free++
+	return false
 }

@@ -8,6 +8,9 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // A pod with many waiting signatures does not delay the only one of another pod.
@@ -16,14 +19,14 @@ func TestPodsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
-		leave, err := turns.enter(t.Context(), "first")
+		leave, err := turns.enter(t.Context(), "first", vote, 0)
 		require.NoError(t, err)
 		order := make(chan string, 100)
 		for i := range 50 {
-			go sign(t, turns, order, "flood", i)
+			go sign(t, turns, order, "flood", vote, i)
 			synctest.Wait()
 		}
-		go sign(t, turns, order, "other", 0)
+		go sign(t, turns, order, "other", vote, 0)
 		synctest.Wait()
 		leave()
 		synctest.Wait()
@@ -34,13 +37,13 @@ func TestPodsTakeTurns(t *testing.T) {
 		}
 		require.Less(t, slices.Index(list, "other 0"), 2, "%v", list)
 		require.Equal(t, 1, turns.free)
-		require.Empty(t, turns.pods)
+		require.Empty(t, turns.queues[vote].pods)
 	})
 }
 
-func sign(t *testing.T, turns *turns, order chan<- string, uid string, i int) {
+func sign(t *testing.T, turns *turns, order chan<- string, uid string, u urgency, i int) {
 	t.Helper()
-	leave, err := turns.enter(t.Context(), uid)
+	leave, err := turns.enter(t.Context(), uid, u, 0)
 	if err == nil {
 		order <- fmt.Sprint(uid, " ", i)
 		leave()
@@ -52,13 +55,13 @@ func TestCanceledSignaturesLoseTheirTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
-		leave, err := turns.enter(t.Context(), "a")
+		leave, err := turns.enter(t.Context(), "a", vote, 0)
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		for range 3 {
 			go func() {
-				_, err := turns.enter(ctx, "b")
+				_, err := turns.enter(ctx, "b", vote, 0)
 				done <- err
 			}()
 		}
@@ -69,6 +72,59 @@ func TestCanceledSignaturesLoseTheirTurn(t *testing.T) {
 		}
 		leave()
 		require.Equal(t, 1, turns.free)
-		require.Empty(t, turns.pods)
+		require.Empty(t, turns.queues[vote].pods)
 	})
+}
+
+func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		turns := newTurns()
+		turns.free = 1
+		leave, err := turns.enter(t.Context(), "first", vote, 0)
+		require.NoError(t, err)
+		order, allowed := make(chan string, 100), turnsPerSlot[proposal]
+		wait := func(uid string, u urgency, i int) {
+			go sign(t, turns, order, uid, u, i)
+			synctest.Wait()
+		}
+		wait("a", later, 0)
+		wait("a", vote, 1)
+		wait("b", selection, 2)
+		for i := range allowed + 2 {
+			wait("flood", proposal, i)
+		}
+		wait("a", proposal, 3)
+		leave()
+		synctest.Wait()
+		var list []string
+		for len(order) > 0 {
+			list = append(list, <-order)
+		}
+		require.Equal(t, []string{"flood 0", "a 3"}, list[:2])
+		require.Equal(t, []string{"b 2", "a 1", "a 0", "flood 32", "flood 33"}, list[allowed+1:])
+	})
+}
+
+func TestUrgencyOfMessages(t *testing.T) {
+	t.Parallel()
+	for m, want := range map[message.Message]urgency{
+		{Type: message.TypeBlockV2, Slot: 7}: proposal, {Type: message.TypeRandaoReveal}: proposal,
+		{Type: message.TypeAggregationSlot, Slot: 7}: selection, {Type: message.TypeAggregationSlot, Slot: 8}: later,
+		{Type: message.TypeAttestation, Slot: 8}: vote, {Type: message.TypeValidatorRegistration}: later,
+	} {
+		require.Equal(t, want, urgencyOf(&m, 7), m)
+	}
+}
+
+func TestOnlyTheSameRegistrationIsRepeated(t *testing.T) {
+	t.Parallel()
+	var r registrations
+	r.put(validator.PublicKey{1}, [32]byte{2}, validator.Signature{3})
+	signature, again := r.get(validator.PublicKey{1}, [32]byte{2})
+	require.True(t, again)
+	require.Equal(t, validator.Signature{3}, signature)
+	_, otherRoot := r.get(validator.PublicKey{1}, [32]byte{})
+	_, otherKey := r.get(validator.PublicKey{}, [32]byte{2})
+	require.False(t, otherRoot || otherKey)
 }

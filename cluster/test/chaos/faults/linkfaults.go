@@ -46,6 +46,16 @@ func (s Cluster) Disconnect(i int, r *rand.Rand) Fault {
 	})
 }
 
+// Refuse lets a running member refuse the connections of one other member, or of all.
+func (s Cluster) Refuse(i int, r *rand.Rand) Fault {
+	if r.IntN(4) == 0 {
+		return linkFault(NodeName(i)+" refuses all", func() []func() { return s.Links.from(i, s.Links.Refuse) })
+	}
+	count := len(s.Links.addresses)
+	other := (i + 1 + r.IntN(count-1)) % count
+	return linkFault(NodeName(i)+" refuses "+NodeName(other), func() []func() { return []func(){s.Links.Refuse(i, other)} })
+}
+
 // Delay delays traffic to a member, from it, or both: all of it equally, or each connection
 // differently. r determines the details.
 func (s Cluster) Delay(i int, r *rand.Rand) Fault {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -25,9 +26,13 @@ type Links struct {
 
 	mu      sync.Mutex
 	blocked map[direction]int
-	late    map[direction]time.Duration
-	scatter map[direction]time.Duration
-	changed chan struct{} // closed when one of these changes
+	// refusing counts the faults that make a member's proxy refuse a caller. refused has the times of all refusals, right or wrong.
+	refusing map[direction]int
+	refused  map[direction][]time.Time
+	conns    map[net.Conn]direction
+	late     map[direction]time.Duration
+	scatter  map[direction]time.Duration
+	changed  chan struct{} // closed when one of these changes
 }
 
 type direction struct{ from, to int }
@@ -40,7 +45,7 @@ func memberHost(i int) string { return fmt.Sprintf("127.0.0.%d", i+2) }
 func NewLinks(ctx context.Context, addresses []string) (*Links, error) {
 	l := &Links{
 		blocked: map[direction]int{}, late: map[direction]time.Duration{}, scatter: map[direction]time.Duration{},
-		changed: make(chan struct{}),
+		refusing: map[direction]int{}, refused: map[direction][]time.Time{}, conns: map[net.Conn]direction{}, changed: make(chan struct{}),
 	}
 	l.ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	var listeners []net.Listener
@@ -72,6 +77,51 @@ func (l *Links) Close() {
 func (l *Links) Block(from, to int) (undo func()) {
 	l.change(func() { l.blocked[direction{from, to}]++ })
 	return sync.OnceFunc(func() { l.change(func() { l.blocked[direction{from, to}]-- }) })
+}
+
+// Refuse ends the connections between two members, and resets new ones until undo is called, as if each process had ended.
+func (l *Links) Refuse(a, b int) (undo func()) {
+	there, back := direction{a, b}, direction{b, a}
+	l.change(func() {
+		l.refusing[there]++
+		l.refusing[back]++
+		for conn, d := range l.conns {
+			if d == there || d == back {
+				_ = conn.Close()
+			}
+		}
+	})
+	return sync.OnceFunc(func() { l.change(func() { l.refusing[there]--; l.refusing[back]-- }) })
+}
+
+// RefusedBy counts the members whose connection to this one was refused, or closed without an answer, between two times.
+func (l *Links) RefusedBy(member int, from, until time.Time) (callers int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for d, times := range l.refused {
+		if d.to == member && slices.ContainsFunc(times, func(t time.Time) bool { return t.After(from) && t.Before(until) }) {
+			callers++
+		}
+	}
+	return callers
+}
+
+func (l *Links) noteRefusal(d direction) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.refused[d] = append(l.refused[d], time.Now())
+}
+
+// admit reports whether the connection may pass. forget must be called when it has ended.
+func (l *Links) admit(conn net.Conn, d direction) (forget func(), ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.conns[conn] = d
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.conns, conn)
+	}, l.refusing[d] == 0
 }
 
 // Delay delays traffic from one member to another until undo is called. Delays add up.
@@ -178,16 +228,28 @@ func (l *Links) callerOf(conn net.Conn) int {
 
 // join forwards data in both directions until one end is closed.
 func (l *Links) join(conn net.Conn, caller, member int, to string) {
-	far, err := (&net.Dialer{Timeout: time.Second}).DialContext(l.ctx, "tcp", to)
-	if err != nil {
-		return // the member is not running: the caller sees a closed connection
+	d := direction{caller, member}
+	forget, ok := l.admit(conn, d)
+	defer forget()
+	var far net.Conn
+	if ok {
+		far, _ = (&net.Dialer{Timeout: time.Second}).DialContext(l.ctx, "tcp", to)
+	}
+	if far == nil { // a port cannot refuse only one of its callers; a reset before the first byte means the same to them
+		l.noteRefusal(d)
+		_ = conn.(*net.TCPConn).SetLinger(0)
+		return
 	}
 	defer far.Close()
 	defer l.closeAtEnd(far)()
 	var both sync.WaitGroup
-	both.Go(func() { l.forward(far, conn, direction{caller, member}) })
-	both.Go(func() { l.forward(conn, far, direction{member, caller}) })
+	var asked, answered error
+	both.Go(func() { asked = l.forward(far, conn, d) })
+	both.Go(func() { answered = l.forward(conn, far, direction{member, caller}) })
 	both.Wait()
+	if errors.Is(asked, net.ErrClosed) && answered != nil { // not the caller has ended it
+		l.noteRefusal(d)
+	}
 }
 
 type packet struct {
@@ -198,8 +260,8 @@ type packet struct {
 // maxPackets limits the data in transit of a connection.
 const maxPackets = 256
 
-// forward forwards data in order until one connection is closed, then closes both.
-func (l *Links) forward(to, from net.Conn, d direction) {
+// forward forwards data in order until one connection is closed, then closes both. If there was no data, it returns why reading ended.
+func (l *Links) forward(to, from net.Conn, d direction) (empty error) {
 	packets := make(chan packet, maxPackets)
 	gone := make(chan struct{})
 	var both sync.WaitGroup
@@ -213,9 +275,12 @@ func (l *Links) forward(to, from net.Conn, d direction) {
 		}
 	})
 	share := rand.Float64() //nolint:gosec // not a secret
-	for {
+	for first := true; ; first = false {
 		text := make([]byte, 32<<10)
 		n, err := from.Read(text)
+		if first && n == 0 {
+			empty = err
+		}
 		if n > 0 {
 			select {
 			case packets <- packet{text[:n], time.Now().Add(l.delay(d, share))}:
@@ -228,6 +293,7 @@ func (l *Links) forward(to, from net.Conn, d direction) {
 	}
 	close(packets)
 	both.Wait()
+	return empty
 }
 
 // deliver delivers a packet when it is due and the link is open.

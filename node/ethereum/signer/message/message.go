@@ -8,6 +8,8 @@ type Message struct {
 	// HasFork is false for types that belong to no fork. Then GenesisValidatorsRoot is zero.
 	HasFork               bool
 	GenesisValidatorsRoot [32]byte
+	// Slot is 0 for messages that name none.
+	Slot uint64
 	// Block is set for BLOCK and BLOCK_V2.
 	Block *Block
 	// Attestation is set for ATTESTATION.

@@ -53,7 +53,7 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 
 // message returns a message without root.
 func (s *spec) message(name Type, r *reader) *Message {
-	message := &Message{Type: name, HasFork: !s.genesis}
+	message := &Message{Type: name, HasFork: !s.genesis, Slot: r.number(slot)}
 	if message.HasFork {
 		message.GenesisValidatorsRoot = r.kept[genesisValidatorsRoot]
 	}

@@ -1,0 +1,99 @@
+package signerproxy
+
+import (
+	"bytes"
+	"container/heap"
+	"context"
+	"encoding/json"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// bulkAtOnce is how many selection proofs, and how many registrations, are with the nodes at a time. A client can ask for
+	// thousands at once; merely reading them all would delay its block.
+	bulkAtOnce = 4
+	// bulkWait bounds the wait for one of these places.
+	bulkWait = time.Minute
+)
+
+// admit holds back bulk requests. The caller calls leave when the request is answered.
+func (p *Proxy) admit(ctx context.Context, body []byte) (leave func(), err error) {
+	var request struct {
+		Type      string `json:"type"`
+		Selection struct {
+			Slot json.Number `json:"slot"`
+		} `json:"aggregation_slot"`
+	}
+	if !bytes.Contains(body, []byte(`"aggregation_slot"`)) && !bytes.Contains(body, []byte(`"validator_registration"`)) ||
+		json.Unmarshal(body, &request) != nil {
+		return func() {}, nil //nolint:nilerr // the node says what is wrong with it
+	}
+	ctx, cancel := context.WithTimeout(ctx, bulkWait)
+	defer cancel()
+	if strings.EqualFold(request.Type, "VALIDATOR_REGISTRATION") {
+		return p.registrations.enter(ctx, 0)
+	}
+	slot, _ := request.Selection.Slot.Int64()
+	return p.selections.enter(ctx, slot)
+}
+
+// lane lets bulkAtOnce requests pass at a time, those of the earliest slot first.
+type lane struct {
+	mu      sync.Mutex
+	busy    int
+	waiting waiters
+}
+
+type waiter struct {
+	slot     int64
+	turn     chan struct{} // without a buffer, so that no turn is given to a request that has ended
+	canceled <-chan struct{}
+}
+
+func (l *lane) enter(ctx context.Context, slot int64) (leave func(), err error) {
+	l.mu.Lock()
+	if l.busy < bulkAtOnce {
+		l.busy++
+		l.mu.Unlock()
+		return l.leave, nil
+	}
+	w := waiter{slot, make(chan struct{}), ctx.Done()}
+	heap.Push(&l.waiting, w)
+	l.mu.Unlock()
+	select {
+	case <-w.turn:
+		return l.leave, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (l *lane) leave() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for len(l.waiting) > 0 {
+		w, _ := heap.Pop(&l.waiting).(waiter)
+		select {
+		case w.turn <- struct{}{}:
+			return
+		case <-w.canceled:
+		}
+	}
+	l.busy--
+}
+
+// waiters implements heap.Interface.
+type waiters []waiter
+
+func (w waiters) Len() int           { return len(w) }
+func (w waiters) Less(i, j int) bool { return w[i].slot < w[j].slot }
+func (w waiters) Swap(i, j int)      { w[i], w[j] = w[j], w[i] }
+func (w *waiters) Push(x any)        { *w = append(*w, x.(waiter)) }
+
+func (w *waiters) Pop() any {
+	last := (*w)[len(*w)-1]
+	*w = (*w)[:len(*w)-1]
+	return last
+}
