@@ -137,13 +137,13 @@ func TestDamageOfTermAndVoteIsRefused(t *testing.T) {
 			require.NoError(t, err)
 			change(t, filepath.Join(path, stablestore.File), func([]byte) []byte { return b })
 		}, stablestore.File + " belongs to node n1-"},
-		"copy that is older": {func(t *testing.T, path string) {
+		"copy that the log store is outdated": {func(t *testing.T, path string) {
 			t.Helper()
 			values, err := stablestore.Read(path)
 			require.NoError(t, err)
 			values[raftlog.KeyLastVoteTerm] = binary.BigEndian.AppendUint64(nil, 1000)
 			require.NoError(t, stablestore.Create(path, values))
-		}, "is older"},
+		}, "the log store is outdated"},
 		"format that is none":  {write(formatFile, "two"), "invalid format in"},
 		"format that is empty": {write(formatFile, ""), "invalid format in"},
 	} {

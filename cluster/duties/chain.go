@@ -52,6 +52,17 @@ func (c Chain) SyncMessage(slot int64) []byte {
 		c.fork(), root("block", slot, 0), slot)
 }
 
+// SelectionProof is the request for the signature that says whether a validator aggregates in a slot.
+func (c Chain) SelectionProof(slot int64) []byte {
+	return fmt.Appendf(nil, `{"type":"AGGREGATION_SLOT",%s,"aggregation_slot":{"slot":"%d"}}`, c.fork(), slot)
+}
+
+// Registration is the request to register a validator with builders.
+func Registration(pubkey, feeRecipient string) []byte {
+	return fmt.Appendf(nil, `{"type":"VALIDATOR_REGISTRATION","validator_registration":`+
+		`{"fee_recipient":"%s","gas_limit":"60000000","timestamp":"1700000000","pubkey":"%s"}}`, feeRecipient, pubkey)
+}
+
 func (c Chain) fork() string {
 	return `"fork_info":{"fork":{"previous_version":"0x05000000","current_version":"0x05000000","epoch":"0"},"genesis_validators_root":"` +
 		c.GenesisValidatorsRoot + `"}`

@@ -126,9 +126,11 @@ func leaderKilled(t *testing.T, s *site) {
 	t.Helper()
 	before := s.agree(t)
 	leader := s.leader(t, "")
+	killed := time.Now()
 	s.kill(t, leader, "keysteward")
+	t.Logf("sending the signal took %v", time.Since(killed).Round(time.Millisecond))
 	s.awaitAll(t, system, "keysteward")
-	s.leader(t, "")
+	s.logFailover(t, s.leader(t, ""), killed)
 	s.whole(t, 3)
 	require.Equal(t, before, s.agree(t))
 }

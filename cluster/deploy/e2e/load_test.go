@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -66,4 +67,16 @@ func (s *site) pauses(t *testing.T) (count int, longest time.Duration) {
 		last = at
 	}
 	return count, longest
+}
+
+var failoverLines = regexp.MustCompile(`(?m)^(\S+) .*(?:leader refuses connections|leadership session started)`)
+
+// logFailover logs when the next leader began its election and its session. All nodes have this machine's clock.
+func (s *site) logFailover(t *testing.T, next corev1.Pod, killed time.Time) {
+	t.Helper()
+	for _, m := range failoverLines.FindAllStringSubmatch(s.kubectl(t, "logs", next.Name, "-n", system, "--timestamps"), -1) {
+		if at, err := time.Parse(time.RFC3339Nano, m[1]); err == nil && at.After(killed) {
+			t.Logf("%v after the kill: %s", at.Sub(killed).Round(time.Millisecond), m[0])
+		}
+	}
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -51,6 +54,7 @@ type clusterFile struct {
 		DepositContract string `json:"depositContract"`
 	} `json:"chain"`
 	AdminTokenFile string `json:"adminTokenFile"`
+	CAFile         string `json:"caFile"`
 }
 
 const startTimeout = 90 * time.Second
@@ -59,15 +63,21 @@ var errTimeout = errors.New("timeout")
 
 // startCluster starts three nodes with these additional flags.
 func startCluster(ctx context.Context, bin, dir string, flags ...string) (*localCluster, error) {
+	return startClusterWith(ctx, bin, dir, false, flags...)
+}
+
+func startClusterWith(ctx context.Context, bin, dir string, secure bool, flags ...string) (*localCluster, error) {
+	roots := x509.NewCertPool()
 	c := &localCluster{bin: bin, dir: dir, output: &bytes.Buffer{}, jsonClient: jsonClient{http: &http.Client{
 		Timeout:   5 * time.Second,
-		Transport: &http.Transport{MaxIdleConnsPerHost: 512},
+		Transport: &http.Transport{MaxIdleConnsPerHost: 512, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13}},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse
 		},
 	}}}
 	args := []string{
 		"--dir", dir, "--nodes", "3", "--api-port", "0", "--raft-port", "0", "--chain-port", "0",
+		"--tls=" + strconv.FormatBool(secure),
 		"--funding-eth", "1000000", // funds a second account, for measureDirect
 		"--node-flag=--audit-file=", // the server's default; the state has these records anyway
 	}
@@ -84,6 +94,9 @@ func startCluster(ctx context.Context, bin, dir string, flags ...string) (*local
 		f, err := c.file()
 		if err != nil {
 			return false
+		}
+		if ca, err := os.ReadFile(f.CAFile); err == nil {
+			roots.AppendCertsFromPEM(ca)
 		}
 		token, err := os.ReadFile(f.AdminTokenFile)
 		c.token = strings.TrimSpace(string(token))

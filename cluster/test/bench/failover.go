@@ -13,7 +13,7 @@ import (
 const (
 	failoverTimeout = 30 * time.Second
 	rejoinTimeout   = 60 * time.Second
-	retryInterval   = 10 * time.Millisecond
+	retryInterval   = 2 * time.Millisecond
 )
 
 // measureFailover measures the time from killing the leader until another node acknowledges an

@@ -58,7 +58,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin", "folder with keysteward and keysteward-local")
 	flag.DurationVar(&o.duration, "duration", 5*time.Second, "duration of each load")
-	flag.IntVar(&o.failovers, "failovers", 9, "how often the leader is killed")
+	flag.IntVar(&o.failovers, "failovers", 20, "how often the leader is killed")
 	flag.IntVar(&o.poolKeys, "stock", 500, "deposited keys in the pool before measuring")
 	flag.IntVar(&o.imported, "imported", 1000, "keystores to import")
 	flag.StringVar(&o.only, "only", "", "comma-separated sections to measure: "+sectionNames())

@@ -104,6 +104,9 @@ func (p *podBench) measure(ctx context.Context, o options) (figures []figure, er
 	}
 	logProgress("creating pods")
 	uids, err := p.createPods(ctx, o.pods)
+	if err == nil {
+		err = poll(ctx, podsTimeout, func() bool { return p.pending(ctx) == 0 })
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +149,7 @@ func (p *podBench) fillPoolForPods(ctx context.Context, keys int) error {
 	})
 }
 
-// createPods creates a Kubernetes node and its pods, and returns the pods' UIDs when all run.
+// createPods creates a Kubernetes node and its pods, and returns the pods' UIDs.
 func (p *podBench) createPods(ctx context.Context, n int) ([]string, error) {
 	client := p.kubernetes.CoreV1()
 	_, err := client.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: benchNamespace}}, metav1.CreateOptions{})
@@ -186,7 +189,7 @@ func (p *podBench) createPods(ctx context.Context, n int) ([]string, error) {
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	return uids, poll(ctx, podsTimeout, func() bool { return p.pending(ctx) == 0 })
+	return uids, nil
 }
 
 // pending returns the number of pods that do not run yet; 1 if it is unknown.

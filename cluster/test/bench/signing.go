@@ -2,31 +2,32 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 const (
 	// slotDuties is the number of attestations that 20,000 validators owe in a slot.
 	slotDuties     = 625
-	spreadSlots    = 16
-	burstSlots     = 4
 	signingWorkers = 64
 	lockedKeyBytes = 32 // of a secret, outside the heap
-	firstKeys      = 20_000
-	secondsPerSlot = 2 // shorter than usual: each key attests once per epoch
+	secondsPerSlot = 3  // shorter than usual: each key attests once per epoch
 	slotsPerEpoch  = 32
 )
 
@@ -35,14 +36,24 @@ type signingBench struct {
 	*bench
 
 	cluster *localCluster
-	signers []string // HOST:PORT of each node's
+	api     *client.Client
+	proxies []*exec.Cmd
+	request wire.AllocationRequest // of a pod that has its keys
+	conns   signerConns
 	votes   *attestations
 }
 
-// measureSigning measures signatures of many keys: their latency, also without a leader, and their
-// highest rate, beside a signer that uses PostgreSQL.
-func measureSigning(ctx context.Context, b *bench) error {
-	c, err := startCluster(ctx, b.bin, filepath.Join(b.dir, "signing"),
+// measureSigning measures the path that users have: TLS, a signer-proxy for each pod, and pod tokens. A signer that uses PostgreSQL
+// gets the same load, directly and without authentication.
+func measureSigning(ctx context.Context, b *bench) (err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	k, err := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(b.dir, "signing-kubernetes"))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, k.Close(ctx)) }()
+	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, "signing"), true, "--kubernetes="+k.KubeconfigFile(), "--pods=*/*",
 		fmt.Sprintf("--seconds-per-slot=%d", secondsPerSlot), fmt.Sprintf("--slots-per-epoch=%d", slotsPerEpoch))
 	if err != nil {
 		return err
@@ -53,33 +64,37 @@ func measureSigning(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	api, err := c.apiClient(ctx)
-	if err != nil {
+	if s.api, err = c.apiClient(ctx); err != nil {
 		return err
 	}
-	defer api.Close()
-	if err := s.prepare(ctx, api, func() error { return importFree(ctx, api, secrets) }); err != nil {
+	defer s.api.Close()
+	if err := s.prepare(ctx, k, secrets); err != nil {
 		return err
 	}
-	for _, measure := range []func(context.Context) ([]figure, error){s.latencies, s.failovers, s.starts} {
-		if err := b.add(measure(ctx)); err != nil {
-			return err
-		}
-	}
+	logProgress("  an epoch")
+	b.figures = append(b.figures, s.votes.measureEpoch(ctx, "Keysteward", &s.conns)...)
 	peer, err := startPostgresSigner(ctx, b, b.signingKeys)
 	if err != nil {
 		return err
 	}
 	defer peer.stop()
-	return b.add(s.rates(ctx, peer, secrets))
+	direct := &signerConns{only: peer.address}
+	if err := b.add(s.rates(ctx, peer, direct, secrets)); err != nil {
+		return err
+	}
+	for _, measure := range []func(context.Context) ([]figure, error){s.failovers, s.starts} {
+		if err := b.add(measure(ctx)); err != nil {
+			return err
+		}
+	}
+	logProgress("  an epoch with PostgreSQL")
+	return b.add(s.votes.measureEpoch(ctx, "with PostgreSQL", direct), nil)
 }
 
-// prepare imports keys and gives them to validator clients, and measures the memory that this needs
-// beyond that of keys in the pool.
-func (s *signingBench) prepare(ctx context.Context, api *client.Client, importAll func() error) error {
+// prepare imports keys and gives them to pods, and measures the memory that this needs beyond that of free keys.
+func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets []*validator.SecretKey) error {
 	logProgress(fmt.Sprintf("  importing %d keys", s.signingKeys))
-	begin := time.Now()
-	if err := importAll(); err != nil {
+	if err := importFree(ctx, s.api, secrets); err != nil {
 		return fmt.Errorf("import keys: %w", err)
 	}
 	before, err := s.liveHeap(ctx)
@@ -90,38 +105,27 @@ func (s *signingBench) prepare(ctx context.Context, api *client.Client, importAl
 	if err != nil {
 		return err
 	}
-	for _, n := range f.Nodes {
-		s.signers = append(s.signers, strings.TrimPrefix(n.Signer, "http://"))
-	}
 	s.votes = &attestations{chain: f.Beacon}
 	s.votes.chain.SecondsPerSlot, s.votes.chain.SlotsPerEpoch = secondsPerSlot, slotsPerEpoch
-	if s.votes.keys, err = s.cluster.allocateToClients(ctx, api, s.signingKeys); err != nil {
-		return fmt.Errorf("allocate keys: %w", err)
+	// Imported keys sign from the epoch after their confirmation, which the signer dates two slots later.
+	s.votes.epoch = (s.votes.chain.Slot(time.Now()) + 3) / slotsPerEpoch
+	if s.votes.keys, err = s.startPods(ctx, k, s.api); err != nil {
+		return fmt.Errorf("start pods: %w", err)
 	}
-	if err := s.votes.endUnknownHistories(ctx); err != nil {
-		return err
+	list := make([]duty, len(s.votes.keys)) // until every node has loaded the secrets
+	for i, key := range s.votes.keys {
+		list[i] = duty{validatorKey: key, message: s.votes.chain.SyncMessage(1)}
 	}
-	logProgress(fmt.Sprintf("  prepared in %.0f s", time.Since(begin).Seconds()))
-	list, err := s.votes.take(ctx, firstKeys)
+	first, err := s.conns.attestAll(ctx, list, startTimeout)
 	if err != nil {
 		return err
 	}
-	first, err := attestAll(ctx, s.signers, list, startTimeout)
-	if err != nil {
-		return err
-	}
-	first.Name = "first attestations of keys"
-	for _, k := range s.votes.keys {
-		k.client.Close() // connections need memory too
-	}
+	first.Name = "first signatures of keys"
 	after, err := s.liveHeap(ctx)
-	if err != nil {
-		return err
-	}
 	return s.add([]figure{first, {
-		Name: fmt.Sprintf("memory of a node per key with the remote signer, beyond a key in the pool, %d keys", s.signingKeys), Unit: "B",
+		Name: fmt.Sprintf("memory of a node per key with the remote signer, beyond a free key, %d keys", s.signingKeys), Unit: "B",
 		Value: (after-before)/float64(s.signingKeys) + lockedKeyBytes,
-	}}, nil)
+	}}, err)
 }
 
 var heapAlloc = regexp.MustCompile(`(?m)^# HeapAlloc = ([0-9]+)$`)
@@ -139,7 +143,7 @@ func (s *signingBench) liveHeap(ctx context.Context) (float64, error) {
 			return 0, fmt.Errorf("heap: %w", err)
 		}
 		req.Header.Set("Authorization", "Bearer "+s.cluster.token)
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := s.cluster.http.Do(req)
 		if err != nil {
 			return 0, fmt.Errorf("heap: %w", err)
 		}
@@ -158,76 +162,53 @@ func (s *signingBench) liveHeap(ctx context.Context) (float64, error) {
 	return slices.Max(heaps), nil
 }
 
-// latencies measures the duties of a slot spread over a second, and at one instant. The figures are
-// those of the best slot, with the least other work on the machine.
-func (s *signingBench) latencies(ctx context.Context) ([]figure, error) {
-	measure := func(name string, slots int, period time.Duration) (best figure, err error) {
-		for range slots {
-			list, err := s.votes.take(ctx, slotDuties)
-			if err != nil {
-				return best, err
-			}
-			if period > 0 {
-				spread(list, period)
-			}
-			latencies, missed, err := attest(ctx, list)
-			if missed > 0 {
-				return best, err
-			}
-			f := latency(fmt.Sprintf("%d attestations %s, best of %d slots: the slowest", slotDuties, name, slots), latencies)
-			if f.Value = quantile(latencies, 1); best.Runs == 0 || f.P99ms < best.P99ms {
-				best = f
-			}
-			time.Sleep(time.Second)
-		}
-		return best, nil
-	}
-	spreadOut, err := measure("spread over a second", spreadSlots, time.Second)
-	if err != nil {
-		return nil, err
-	}
-	instant, err := measure("at one instant", burstSlots, 0)
-	return []figure{spreadOut, instant}, err
-}
-
-// failovers kills the leader while attestations are due all the time.
+// failovers kills the leader while attestations are due. Right after the kill it asks for a block, and for an allocation.
 func (s *signingBench) failovers(ctx context.Context) ([]figure, error) {
-	const seconds = 4
-	var slowest []time.Duration
+	var blocks, writes, votes []time.Duration
 	var missed int
 	for range s.bench.failovers {
 		if err := poll(ctx, rejoinTimeout, func() bool { return s.cluster.caughtUp(ctx) }); err != nil {
 			return nil, fmt.Errorf("not all nodes are caught up: %w", err)
 		}
+		time.Sleep(time.Second) // a restarted node is still loading secrets
 		leader, err := s.cluster.leader(ctx)
 		if err != nil {
 			return nil, err
 		}
-		list, err := s.votes.take(ctx, seconds*slotDuties)
+		list, err := s.votes.take(ctx, slotDuties)
 		if err != nil {
 			return nil, err
 		}
-		killed := make(chan error, 1)
-		time.AfterFunc(time.Second, func() { killed <- syscall.Kill(leader.PID, syscall.SIGKILL) })
-		latencies, late, failure := attest(ctx, spread(list, seconds*time.Second))
-		if err := <-killed; err != nil {
+		var all errgroup.Group
+		all.Go(func() error {
+			latencies, late, _ := s.conns.attest(ctx, spread(list, time.Second))
+			missed, votes = missed+late, append(votes, slices.Max(latencies))
+			return nil
+		})
+		time.Sleep(time.Second / 2)
+		killed := time.Now()
+		if err := syscall.Kill(leader.PID, syscall.SIGKILL); err != nil {
 			return nil, fmt.Errorf("kill the leader: %w", err)
 		}
-		if late > 0 {
-			logProgress(fmt.Sprintf("  not signed: %d, such as %v", late, failure))
-		}
-		missed, slowest = missed+late, append(slowest, slices.Max(latencies))
-		if err := s.cluster.cmd.Process.Signal(syscall.SIGHUP); err != nil {
-			return nil, fmt.Errorf("restart node: %w", err)
+		all.Go(func() error {
+			defer func() { blocks = append(blocks, time.Since(killed)) }()
+			return s.conns.sign(ctx, duty{validatorKey: list[0].validatorKey, message: s.votes.chain.Block(s.votes.slot, 0)})
+		})
+		all.Go(func() error {
+			defer func() { writes = append(writes, time.Since(killed)) }()
+			_, _, err := s.api.Allocate(ctx, s.request, 0)
+			return err
+		})
+		if err := errors.Join(all.Wait(), s.cluster.cmd.Process.Signal(syscall.SIGHUP)); err != nil {
+			return nil, fmt.Errorf("after the leader was killed: %w", err)
 		}
 	}
+	const name = "kill -9 of the leader to "
 	return []figure{
-		median("kill -9 of the leader under this load: slowest attestation, median", slowest),
-		extreme("kill -9 of the leader under this load: slowest attestation, slowest", slowest, 1),
-		{
-			Name: "kill -9 of the leader under this load: attestations without a signature", Unit: "attestations", Value: float64(missed),
-			Runs: s.bench.failovers,
-		},
+		median(name+"the next block, median", blocks), extreme(name+"the next block, slowest", blocks, 1),
+		median(name+"the next write, median", writes), extreme(name+"the next write, slowest", writes, 1),
+		extreme("the slowest attestation meanwhile", votes, 1),
+		{Name: "attestations without a signature meanwhile", Unit: "attestations", Value: float64(missed), Runs: s.bench.failovers},
 	}, nil
 }
 
@@ -253,7 +234,7 @@ func (s *signingBench) starts(ctx context.Context) ([]figure, error) {
 			}
 			time.Sleep(retryInterval)
 		}
-		latencies, missed, err := attest(ctx, list)
+		latencies, missed, err := s.conns.attest(ctx, list)
 		if missed > 0 {
 			return nil, fmt.Errorf("after a start: %d of %d not signed: %w", missed, slotDuties, err)
 		}
@@ -314,9 +295,11 @@ type contender struct {
 }
 
 // rates measures the highest rates in turns, so that other work on the machine affects all. The
-// figures are the best of all rounds.
-func (s *signingBench) rates(ctx context.Context, peer *postgresSigner, secrets []*validator.SecretKey) ([]figure, error) {
-	const part = 2 // of the keys, in each round: they attest once per epoch
+// figures are the means of all rounds.
+func (s *signingBench) rates(
+	ctx context.Context, peer *postgresSigner, direct *signerConns, secrets []*validator.SecretKey,
+) ([]figure, error) {
+	const part = 4 // of the keys, in each round: they attest once per epoch
 	f, err := s.cluster.file()
 	if err != nil {
 		return nil, err
@@ -324,6 +307,9 @@ func (s *signingBench) rates(ctx context.Context, peer *postgresSigner, secrets 
 	var nodes, others []int
 	for _, n := range f.Nodes {
 		nodes = append(nodes, n.PID)
+	}
+	for _, p := range s.proxies {
+		nodes = append(nodes, p.Process.Pid)
 	}
 	for _, p := range peer.processes {
 		others = append(others, p.Process.Pid)
@@ -333,10 +319,10 @@ func (s *signingBench) rates(ctx context.Context, peer *postgresSigner, secrets 
 			return signaturesAlone(secrets, s.duration), nil
 		}},
 		{"attestations", nodes, func(list []duty) (figure, error) {
-			return attestAll(ctx, s.signers, list, s.duration)
+			return s.conns.attestAll(ctx, list, s.duration)
 		}},
 		{"attestations with PostgreSQL", others, func(list []duty) (figure, error) {
-			return attestAll(ctx, []string{peer.address}, list, s.duration)
+			return direct.attestAll(ctx, list, s.duration)
 		}},
 	}
 	rates, costs := make([]figure, len(all)), make([]figure, len(all))
@@ -350,12 +336,8 @@ func (s *signingBench) rates(ctx context.Context, peer *postgresSigner, secrets 
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", c.name, err)
 			}
-			if rate.Name = c.name; rate.Value > rates[i].Value {
-				rates[i] = rate
-			}
-			if costs[i].Value == 0 || cost.Value < costs[i].Value {
-				costs[i] = cost
-			}
+			rates[i] = figure{Name: c.name, Unit: rate.Unit, Value: rates[i].Value + rate.Value/float64(s.rounds), Runs: s.rounds}
+			costs[i] = figure{Name: cost.Name, Unit: cost.Unit, Value: costs[i].Value + cost.Value/float64(s.rounds), Runs: s.rounds}
 		}
 	}
 	return append(slices.Concat(rates, costs),

@@ -2,13 +2,14 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"sync"
 )
 
 var errSignature = errors.New("no signature")
@@ -31,14 +32,9 @@ func dialSigner(ctx context.Context, address string) (*signerConn, error) {
 	return &signerConn{Conn: c, in: bufio.NewReader(c)}, nil
 }
 
-// basicAuth returns the value of an Authorization header.
-func basicAuth(user, password string) string {
-	return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
-}
-
 func (c *signerConn) sign(d duty) error {
 	c.request = fmt.Appendf(c.request[:0], "POST /api/v1/eth2/sign/%s HTTP/1.1\r\nHost: signer\r\nContent-Type: application/json\r\n"+
-		"Accept: application/json\r\nAuthorization: %s\r\nContent-Length: %d\r\n\r\n%s", d.pubkey, d.authorization, len(d.message), d.message)
+		"Accept: application/json\r\nContent-Length: %d\r\n\r\n%s", d.pubkey, len(d.message), d.message)
 	if _, err := c.Write(c.request); err != nil {
 		return fmt.Errorf("ask the signer: %w", err)
 	}
@@ -52,4 +48,38 @@ func (c *signerConn) sign(d duty) error {
 		err = fmt.Errorf("%w: %s: %s", errSignature, resp.Status, answer)
 	}
 	return err
+}
+
+// signerConns keeps connections open between requests, as validator clients do.
+type signerConns struct {
+	// only replaces the proxies of all keys, unless it is empty.
+	only string
+
+	mu   sync.Mutex
+	idle map[string][]*signerConn
+}
+
+func (p *signerConns) sign(ctx context.Context, d duty) (err error) {
+	address := cmp.Or(p.only, d.proxy)
+	var c *signerConn
+	p.mu.Lock()
+	if list := p.idle[address]; len(list) > 0 {
+		c, p.idle[address] = list[len(list)-1], list[:len(list)-1]
+	}
+	p.mu.Unlock()
+	if c == nil {
+		if c, err = dialSigner(ctx, address); err != nil {
+			return err
+		}
+	}
+	if err = c.sign(d); err != nil {
+		return errors.Join(err, c.Close())
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.idle == nil {
+		p.idle = map[string][]*signerConn{}
+	}
+	p.idle[address] = append(p.idle[address], c)
+	return nil
 }

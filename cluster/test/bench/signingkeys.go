@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
-	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -79,43 +77,8 @@ func importFree(ctx context.Context, c *client.Client, secrets []*validator.Secr
 
 // validatorKey is a key and the validator client that uses it.
 type validatorKey struct {
-	pubkey        string
-	client        *duties.Client
-	authorization string // of this client
-}
-
-// allocateToClients gives all free keys to validator clients of the remote signer. Keys of one
-// client do not follow each other in the list.
-func (c *localCluster) allocateToClients(ctx context.Context, api *client.Client, keys int) ([]validatorKey, error) {
-	f, err := c.file()
-	if err != nil {
-		return nil, err
-	}
-	list := make([]validatorKey, keys)
-	clients := (keys + keysPerSigner - 1) / keysPerSigner
-	for i := range clients {
-		name := fmt.Sprintf("client-%d", i)
-		a, _, err := api.Allocate(ctx, wire.AllocationRequest{
-			Namespace: "bench", Pod: name, PodUID: name + "-uid", Keys: int64((keys - i + clients - 1) / clients), RemoteSigner: true,
-		}, time.Second)
-		if err != nil {
-			return nil, err
-		}
-		if a == nil {
-			return nil, errors.New("the pool has too few keys")
-		}
-		var urls []string
-		for j := range f.Nodes { // clients divide themselves among the nodes
-			urls = append(urls, f.Nodes[(i+j)%len(f.Nodes)].Signer)
-		}
-		user := "bench/" + name + "/" + name + "-uid"
-		k := validatorKey{client: duties.New(urls, user, c.token, nil), authorization: basicAuth(user, c.token)}
-		for j, pubkey := range a.Keys {
-			k.pubkey = pubkey
-			list[j*clients+i] = k
-		}
-	}
-	return list, nil
+	pubkey string
+	proxy  string // HOST:PORT of the client's signer-proxy
 }
 
 // apiClient waits until all members support remote signing.
@@ -128,7 +91,7 @@ func (c *localCluster) apiClient(ctx context.Context) (*client.Client, error) {
 	for i, n := range f.Nodes {
 		servers[i] = n.API
 	}
-	api, err := client.New(client.Config{Servers: servers, TokenFile: f.AdminTokenFile, UserAgent: "keysteward-bench"})
+	api, err := client.New(client.Config{Servers: servers, TokenFile: f.AdminTokenFile, CAFile: f.CAFile, UserAgent: "keysteward-bench"})
 	if err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}

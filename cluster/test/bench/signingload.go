@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +19,7 @@ type attestations struct {
 	keys  []validatorKey
 	epoch int64 // of the next attestations
 	used  int   // keys that have attested in it
+	slot  int64 // of the last ones
 }
 
 // duty is one attestation, due at a time after the beginning.
@@ -37,11 +36,13 @@ func (a *attestations) take(ctx context.Context, n int) ([]duty, error) {
 	if n = min(n, len(a.keys)); a.used+n > len(a.keys) {
 		a.epoch, a.used = a.epoch+1, 0
 	}
-	if err := poll(ctx, startTimeout, func() bool { return a.chain.Slot(time.Now())/a.chain.SlotsPerEpoch >= a.epoch-1 }); err != nil {
+	if err := poll(ctx, 2*slotsPerEpoch*secondsPerSlot*time.Second, func() bool {
+		return a.chain.Slot(time.Now())/a.chain.SlotsPerEpoch >= a.epoch-1
+	}); err != nil {
 		return nil, err
 	}
-	slot := a.epoch*a.chain.SlotsPerEpoch + int64(a.used)*a.chain.SlotsPerEpoch/int64(len(a.keys))
-	message, list := a.chain.Attestation(slot, 0), make([]duty, n)
+	a.slot = a.epoch*a.chain.SlotsPerEpoch + int64(a.used)*a.chain.SlotsPerEpoch/int64(len(a.keys))
+	message, list := a.chain.Attestation(a.slot, 0), make([]duty, n)
 	for i := range list {
 		list[i] = duty{validatorKey: a.keys[a.used+i], message: message}
 	}
@@ -60,7 +61,7 @@ func spread(list []duty, period time.Duration) []duty {
 
 // attest asks for each signature when it is due, and returns how long after that it had it. It
 // counts those that were not signed and returns the first error.
-func attest(ctx context.Context, list []duty) (latencies []time.Duration, missed int, failure error) {
+func (p *signerConns) attest(ctx context.Context, list []duty) (latencies []time.Duration, missed int, failure error) {
 	latencies = make([]time.Duration, len(list))
 	failures := make([]error, len(list))
 	begin := time.Now()
@@ -68,7 +69,7 @@ func attest(ctx context.Context, list []duty) (latencies []time.Duration, missed
 	for i, d := range list {
 		all.Go(func() {
 			time.Sleep(d.due)
-			_, failures[i] = d.client.Sign(ctx, d.pubkey, d.message)
+			failures[i] = p.sign(ctx, d)
 			latencies[i] = time.Since(begin) - d.due
 		})
 	}
@@ -82,24 +83,18 @@ func attest(ctx context.Context, list []duty) (latencies []time.Duration, missed
 	return latencies, missed, failure
 }
 
-// attestAll has every worker ask one of the signers for one signature after the other, until the
-// time or the list ends.
-func attestAll(ctx context.Context, signers []string, list []duty, duration time.Duration) (figure, error) {
+// attestAll has every worker ask for one signature after the other, until the time or the list ends.
+func (p *signerConns) attestAll(ctx context.Context, list []duty, duration time.Duration) (figure, error) {
 	var next atomic.Int64
 	latencies, failures := make([][]time.Duration, signingWorkers), make([]error, signingWorkers)
 	begin := time.Now()
 	var all sync.WaitGroup
 	for worker := range signingWorkers {
 		all.Go(func() {
-			c, err := dialSigner(ctx, signers[worker%len(signers)])
-			if err != nil {
-				failures[worker] = err
-				return
-			}
-			defer c.Close()
+			var err error
 			for i := next.Add(1) - 1; err == nil && i < int64(len(list)) && time.Since(begin) < duration; i = next.Add(1) - 1 {
 				asked := time.Now()
-				err = c.sign(list[i])
+				err = p.sign(ctx, list[i])
 				latencies[worker] = append(latencies[worker], time.Since(asked))
 			}
 			failures[worker] = err
@@ -107,24 +102,4 @@ func attestAll(ctx context.Context, signers []string, list []duty, duration time
 	}
 	all.Wait()
 	return rate("", "per second", slices.Concat(latencies...), time.Since(begin)), errors.Join(failures...)
-}
-
-// endUnknownHistories lets each key ask once: the signer does not know what imported keys signed
-// elsewhere, and refuses that epoch.
-func (a *attestations) endUnknownHistories(ctx context.Context) error {
-	slot := a.chain.Slot(time.Now())
-	message := a.chain.Attestation(slot, 0)
-	for part := range slices.Chunk(a.keys, keysPerSigner) {
-		list := make([]duty, len(part))
-		for i, k := range part {
-			list[i] = duty{validatorKey: k, message: message}
-		}
-		_, missed, err := attest(ctx, list)
-		if refused := (*duties.Refused)(nil); missed != len(part) || !errors.As(err, &refused) ||
-			refused.Status != http.StatusPreconditionFailed {
-			return fmt.Errorf("first attestations of imported keys: %d of %d refused: %w", missed, len(part), err)
-		}
-	}
-	a.epoch = a.chain.Slot(time.Now().Add(2*time.Duration(a.chain.SecondsPerSlot)*time.Second))/a.chain.SlotsPerEpoch + 1
-	return nil
 }

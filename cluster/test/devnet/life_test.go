@@ -29,6 +29,7 @@ func TestLife(t *testing.T) {
 	first, second := w.pod("remote-a", OutsideKeys-files.count), w.pod("remote-b", OutsideKeys-files.count)
 	begin := w.EpochOf(w.Now()) + 2 // no key is free before
 
+	var moved uint64
 	together(t, map[string]func(*testing.T){
 		"new keys": func(t *testing.T) { depositToRetirement(t, staker) },
 		"moved keys": func(t *testing.T) {
@@ -36,12 +37,11 @@ func TestLife(t *testing.T) {
 			moveIn(t, w)
 			together(t, map[string]func(*testing.T){
 				"keystores":     func(t *testing.T) { restartWithKeystores(t, files) },
-				"remote signer": func(t *testing.T) { signRemotely(t, first, second) },
+				"remote signer": func(t *testing.T) { moved = signRemotely(t, first, second) },
 			})
 		},
 	})
-	// The chain knows the duties up to the epoch before last. Pods start until two epochs after the fork.
-	w.assertDuties(t, begin, max(w.EpochOf(w.Now())-2, ForkEpoch+4))
+	w.assertDuties(t, begin, max(w.EpochOf(w.Now())-2, w.EpochOf(moved)+2)) // the chain knows the duties up to the epoch before last
 	assertNoRefusal(t, w, staker, files, first, second)
 	assert.Empty(t, alarms(), "false alarms")
 	w.logf(t, "%s", w.keysteward(t, "status"))
@@ -71,23 +71,23 @@ func restartWithKeystores(t *testing.T, p *pod) {
 	p.expect(t, name, from, Forever)
 }
 
-// signRemotely kills leaders before and after the fork, then moves the keys to another pod.
-func signRemotely(t *testing.T, first, second *pod) {
+// signRemotely kills ten leaders just before proposals of the pod, then moves its keys. It returns the next pod's first slot.
+func signRemotely(t *testing.T, first, second *pod) uint64 {
 	t.Helper()
 	w := first.world
 	from := first.startRemote(t)
 	settled := w.FirstSlot(w.EpochOf(from) + 2)
 	first.expect(t, "signer, after moving in", from, settled)
 	require.Less(t, from, w.FirstSlot(ForkEpoch), "the pod started too late for the fork: use an idle machine or a longer SLOT")
-	for _, epoch := range []uint64{ForkEpoch - 1, ForkEpoch, ForkEpoch + 1} {
-		w.awaitSlot(t, w.FirstSlot(epoch)+1)
-		// An election takes a larger part of these short slots than of real ones: a block would be too late.
-		w.awaitProposer(t, func(index uint64) bool { return index < ControlKeys })
+	own := first.indexes(t)
+	w.awaitSlot(t, from)
+	for range 10 {
+		w.awaitProposer(t, func(index uint64) bool { return slices.Contains(own, index) })
 		slot := w.Now()
 		w.killLeader(t)
-		first.expect(t, "signer, leader killed", slot, max(w.Now(), slot+w.FirstSlot(1)/2))
+		first.expect(t, "signer, leader killed", slot, w.Now())
 	}
-	w.awaitSlot(t, w.nextEpoch(1)+1)
+	w.awaitSlot(t, max(w.nextEpoch(1), w.FirstSlot(ForkEpoch+2))+1)
 	end := first.stop(t)
 	first.expect(t, "signer", from, end)
 	first.expect(t, "signer, after the fork", w.FirstSlot(ForkEpoch), end)
@@ -96,6 +96,7 @@ func signRemotely(t *testing.T, first, second *pod) {
 	from = second.startRemote(t)
 	require.ElementsMatch(t, first.keys, second.keys)
 	second.expect(t, "signer, moved to another pod", from, Forever)
+	return from
 }
 
 // depositToRetirement follows docs/stakes.md, and requires the beacon chain to show each effect.

@@ -269,13 +269,17 @@ func (p *pod) stop(t *testing.T) uint64 {
 // expect tells the judge that the pod's keys must do all duties in some slots.
 func (p *pod) expect(t *testing.T, name string, from, to uint64) {
 	t.Helper()
-	shift := Shift{Name: name, From: from, To: to}
+	p.judge.Expect(Shift{Name: name, From: from, To: to, Validators: p.indexes(t)})
+}
+
+func (p *pod) indexes(t *testing.T) (list []uint64) {
+	t.Helper()
 	for _, key := range p.keys {
 		stake, err := p.Stake(t.Context(), key)
 		require.NoError(t, err)
-		shift.Validators = append(shift.Validators, uint64(stake.Index))
+		list = append(list, uint64(stake.Index))
 	}
-	p.judge.Expect(shift)
+	return list
 }
 
 // assertDuties judges the epochs from first to last.

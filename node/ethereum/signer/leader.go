@@ -231,7 +231,7 @@ func (l *leader) ask(ctx context.Context, path string, question proto.Message, g
 func (s *Signer) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
 		DecidePath: handler(func(ctx context.Context, c *fsmpb.DecideSignatures) (answer, error) {
-			s.node.AwaitLeader(ctx) // a follower can know of this node's session just before it opens
+			s.leader.node.AwaitLeader(ctx) // a follower can know of this node's session just before it opens
 			list, err := s.leader.propose(ctx, c)
 			got := answer{Keys: len(list)}
 			for i, no := range list {

@@ -5,12 +5,11 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 )
 
-// request is a request to sign an attestation.
+// request is a signing request. Only attestations and the slots of blocks are read.
 type request struct {
 	Type string `json:"type"`
 	Fork struct {
@@ -28,6 +27,11 @@ type request struct {
 		Source checkpoint `json:"source"`
 		Target checkpoint `json:"target"`
 	} `json:"attestation"`
+	Block struct {
+		Header struct {
+			Slot uint64 `json:"slot,string"`
+		} `json:"block_header"`
+	} `json:"beacon_block"`
 }
 
 type checkpoint struct {
@@ -43,15 +47,10 @@ func (b *bytes) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-var errType = errors.New("only attestations are signed")
-
 func parse(body []byte) (*request, error) {
 	r := new(request)
 	if err := json.Unmarshal(body, r); err != nil {
 		return nil, fmt.Errorf("malformed request: %w", err)
-	}
-	if r.Type != "ATTESTATION" {
-		return nil, errType
 	}
 	return r, nil
 }

@@ -17,6 +17,8 @@ create table validators (id int primary key, public_key bytea not null unique, e
 create table signed_attestations (
 	validator_id int not null references validators, source_epoch numeric(20) not null, target_epoch numeric(20) not null,
 	signing_root bytea, unique (validator_id, target_epoch));
+create table signed_blocks (
+	validator_id int not null references validators, slot numeric(20), signing_root bytea, unique (validator_id, slot));
 create table low_watermarks (
 	validator_id int primary key references validators, slot numeric(20), source_epoch numeric(20), target_epoch numeric(20));
 create table metadata (high_watermark_epoch numeric(20), high_watermark_slot numeric(20));
@@ -33,6 +35,7 @@ const (
 	findSurrounding = `select 1 from signed_attestations where validator_id = $1 and source_epoch < $2 and target_epoch > $3 limit 1`
 	findSurrounded  = `select 1 from signed_attestations where validator_id = $1 and source_epoch > $2 and target_epoch < $3 limit 1`
 	findSame        = `select 1 from signed_attestations where validator_id = $1 and target_epoch = $2 and signing_root = $3`
+	insertBlock     = `insert into signed_blocks values ($1, $2, $3) on conflict do nothing`
 	insertVote      = `insert into signed_attestations values ($1, $2, $3, $4)`
 )
 
@@ -76,8 +79,10 @@ func fill(ctx context.Context, pool *pgxpool.Pool, keys map[string]key) error {
 	return err
 }
 
-// allow checks an attestation against the slashing rules and stores it, in one transaction.
-func (d *database) allow(ctx context.Context, validator int, source, target uint64, root []byte) (allowed bool, err error) {
+// allow checks a message against the slashing rules and stores it, in one transaction.
+func (d *database) allow(
+	ctx context.Context, validator int, decide func(context.Context, *pgx.Conn) (bool, error),
+) (allowed bool, err error) {
 	conn, err := d.pool.Acquire(ctx)
 	if err != nil {
 		return false, err
@@ -90,7 +95,7 @@ func (d *database) allow(ctx context.Context, validator int, source, target uint
 	if err := conn.SendBatch(ctx, first).Close(); err != nil {
 		return false, err
 	}
-	allowed, err = decide(ctx, conn.Conn(), validator, int64(source), int64(target), root)
+	allowed, err = decide(ctx, conn.Conn())
 	end := "commit"
 	if err != nil || !allowed {
 		end = "rollback"

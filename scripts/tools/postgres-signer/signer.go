@@ -1,11 +1,15 @@
 package main
 
 import (
+	"context"
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // workers is the number of requests that Web3Signer handles at the same time.
@@ -40,9 +44,22 @@ func (s *signer) sign(w http.ResponseWriter, r *http.Request) {
 	}
 	s.workers <- struct{}{}
 	defer func() { <-s.workers }()
-	root := message.signingRoot()
+	root, allowed := sha256.Sum256(body), true // other messages are signed at the same cost, but not validly
+	if message.Type == "ATTESTATION" {
+		root = message.signingRoot()
+	}
 	signature := k.sign(root)
-	allowed, err := s.db.allow(r.Context(), k.validator, message.Attestation.Source.Epoch, message.Attestation.Target.Epoch, root[:])
+	switch message.Type {
+	case "ATTESTATION":
+		allowed, err = s.db.allow(r.Context(), k.validator, func(ctx context.Context, conn *pgx.Conn) (bool, error) {
+			return decide(ctx, conn, k.validator, int64(message.Attestation.Source.Epoch), int64(message.Attestation.Target.Epoch), root[:])
+		})
+	case "BLOCK_V2":
+		allowed, err = s.db.allow(r.Context(), k.validator, func(ctx context.Context, conn *pgx.Conn) (bool, error) {
+			done, err := conn.Exec(ctx, insertBlock, k.validator, int64(message.Block.Header.Slot), root[:])
+			return done.RowsAffected() == 1, err
+		})
+	}
 	switch {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
