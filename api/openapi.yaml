@@ -41,6 +41,8 @@ tags:
     description: Validator keys of pods
   - name: keys
     description: Validator keys
+  - name: pools
+    description: Sets of keys with one owner
   - name: deposits
     description: Deposits and their funding
   - name: clouds
@@ -229,6 +231,7 @@ paths:
           schema: {type: string, enum: [linearizable, stale], default: stale}
         - &pageQ {name: q, in: query, schema: {type: string}, description: "Search text. For the web page only."}
         - &pageNs {name: ns, in: query, schema: {type: string}, description: "Namespace. For the web page only."}
+        - &pool {name: pool, in: query, schema: {type: string}, description: "Only those of this pool."}
         - &pageState {name: state, in: query, schema: {type: string}, description: "State. For the web page only."}
         - &pageBy {name: by, in: query, schema: {type: string}, description: "`key` lists keys instead of pods. For the web page only."}
         - &pageArea {name: area, in: query, schema: {type: string}, description: "Area of events. For the web page only."}
@@ -267,7 +270,7 @@ paths:
       tags: [allocations]
       summary: List keys and their pods as CSV
       description: "Stale. Roles: admin, operator, viewer."
-      parameters: [*pageQ, *pageNs, *pageState]
+      parameters: [*pageQ, *pageNs, *pool, *pageState]
       responses:
         "200":
           description: A header and a line per key.
@@ -284,6 +287,7 @@ paths:
         - name: state
           in: query
           schema: {$ref: "#/components/schemas/KeyState"}
+        - *pool
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}
         - {$ref: "#/components/parameters/Consistency"}
@@ -537,6 +541,157 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Key"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/move:
+    post:
+      operationId: moveKeys
+      tags: [pools]
+      summary: Move keys to another pool
+      description: "All or none, at most 1,000. Refused for a key that a pod holds or requests, or that is being paid for. Role: admin."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyMove"}
+      responses:
+        "204": {description: The keys are in the pool.}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/exit-requests:
+    post:
+      operationId: requestExit
+      tags: [keys]
+      summary: Exit a validator for Lido's ejector
+      description: "The ejector's webhook. It signs and submits the exit; a validator that already exits is answered 200. Roles: admin, operator."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/EjectorRequest"}
+      responses:
+        "200":
+          description: The validator exits.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EjectorRequest"}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/pools:
+    get:
+      operationId: listPools
+      tags: [pools]
+      summary: List pools by name
+      description: "The pool `default` comes first; its settings are the servers' flags. Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The pools that the caller may see.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PoolList"}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/pools/{pool}:
+    parameters:
+      - &poolName {name: pool, in: path, required: true, schema: {type: string}}
+    get:
+      operationId: getPool
+      tags: [pools]
+      summary: Show a pool
+      description: "Roles: admin, operator, viewer."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": &pooled
+          description: The pool.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Pool"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putPool
+      tags: [pools]
+      summary: Create a pool, or replace its settings
+      description: "Credentials, amount and payer apply to later keys only. Role: admin, without limits."
+      parameters:
+        - {name: dryRun, in: query, schema: {type: boolean}, description: "Check the settings, and store nothing."}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PoolSpec"}
+      responses:
+        "200": *pooled
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deletePool
+      tags: [pools]
+      summary: Delete a pool
+      description: "Refused while it has keys that are not retired, requests or pods. Role: admin, without limits."
+      responses:
+        "204": {description: The pool is deleted.}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/pools/{pool}/offers:
+    parameters: [*poolName]
+    post:
+      operationId: offerKeys
+      tags: [pools]
+      summary: Generate keys that another party pays for
+      description: |
+        Each call derives up to 250 keys of the batch, from position `from`, and returns their deposit
+        data. Repeating a call returns the same keys. It is answered 503 (`not-ready`) while the leader
+        searches the chain for earlier deposits, and 409 (`offers-unknown`) after a restore or with a used
+        seed, until earlier deposit data is registered. Role: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/OfferRequest"}
+      responses:
+        "200": &depositData
+          description: Deposit data.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DepositDataPage"}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/pools/{pool}/deposit-data:
+    parameters: [*poolName]
+    get:
+      operationId: offeredDepositData
+      tags: [pools]
+      summary: Sign the deposit data of offered keys again
+      description: "Up to 250 keys that have no final deposit, in the order in which they were generated. Role: admin."
+      parameters:
+        - {name: from, in: query, schema: {type: integer, format: int64}, description: "`next` of the previous page."}
+      responses:
+        "200": *depositData
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/pools/{pool}/registrations:
+    parameters: [*poolName]
+    post:
+      operationId: registerOffers
+      tags: [pools]
+      summary: Register keys of earlier deposit data
+      description: |
+        The leader searches the seed for the keys, some thousand indexes in each call. Repeat the call with
+        `from` set to `next` until no key is missing, or `next` is absent. Role: admin, without limits.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Registration"}
+      responses:
+        "200":
+          description: What is left to do.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Registered"}
+        default: {$ref: "#/components/responses/Problem"}
+
   /v1/deposits:
     get:
       operationId: listDeposits
@@ -547,6 +702,7 @@ paths:
         - name: state
           in: query
           schema: {$ref: "#/components/schemas/DepositState"}
+        - *pool
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}
         - {$ref: "#/components/parameters/Consistency"}
@@ -3170,6 +3326,8 @@ components:
         pod: {type: string, description: An RFC 1123 subdomain., maxLength: 253}
         podUid: {type: string, description: "Kubernetes' UID of the pod: 1 to 128 of A-Z a-z 0-9 . _ -", maxLength: 128}
         keys: {type: integer, format: int64, minimum: 1, description: Total number of keys for the pod.}
+        pool: {type: string, description: "`default` if absent. All keys of a pod are of one pool."}
+        shrink: {type: boolean, description: "With `remoteSigner`: a pod that holds more keys gives back the last ones."}
         recipient: {$ref: "#/components/schemas/Recipient"}
         slashingProtection:
           type: boolean
@@ -3207,6 +3365,10 @@ components:
       additionalProperties: false
       required: [clusterId, namespace, pod, podUid, state, fence, keys, since]
       properties:
+        pool: {type: string, description: "Absent for the pool `default`."}
+        feeRecipient: {type: string, description: "Of the pool."}
+        gasLimit: {type: integer, format: int64, description: "Of the pool."}
+        shared: {type: boolean, description: "Only in /assignments: the keys are this pod's share of a shared pool."}
         clusterId: {type: string}
         namespace: {type: string}
         pod: {type: string}
@@ -3342,12 +3504,176 @@ components:
           items: {$ref: "#/components/schemas/Allocation"}
     KeyState:
       type: string
-      enum: [generated, depositing, free, held, resting, retired]
+      enum: [generated, depositing, free, held, resting, retired, offered, shared]
+
+    PoolSpec:
+      type: object
+      additionalProperties: false
+      required: [namespaces, payer]
+      properties:
+        namespaces: {type: array, items: {type: string}, description: "Whose pods may use the pool; `*` is all. The servers' --pods still applies."}
+        payer: {type: string, enum: [cluster, external], x-enum-varnames: [PayerCluster, PayerExternal]}
+        withdrawalAddress: {type: string, description: "Required. With the payer `cluster`, the servers' flags must allow it."}
+        compounding: {type: boolean, description: "0x02 credentials instead of 0x01."}
+        amountGwei: {type: integer, format: int64, description: "Of each deposit; 32 ETH if absent."}
+        feeRecipient: {type: string, description: "The signer signs for no other."}
+        gasLimit: {type: integer, format: int64}
+        maxKeys: {type: integer, format: int64, description: "The cluster pays for no key once `countedKeys` has reached this."}
+        shared: {$ref: "#/components/schemas/PoolSharing"}
+        pauseOnSlashing: {type: boolean, description: "Pause the pool when one of its keys is slashed."}
+
+    PoolSharing:
+      type: object
+      additionalProperties: false
+      required: [copies]
+      description: The keys stay with the remote signer, and the pods of the pool divide them.
+      properties:
+        copies: {type: integer, format: int64, description: "Pods that serve each key, 1 to 3."}
+        keys: {type: integer, format: int64, description: "With the payer `cluster`: it pays until `countedKeys` has reached this."}
+
+    Pool:
+      type: object
+      additionalProperties: false
+      required: [name, spec, keys, countedKeys]
+      properties:
+        name: {type: string}
+        spec: {$ref: "#/components/schemas/PoolSpec"}
+        keys: {type: object, additionalProperties: {type: integer, format: int64}, description: "Keys by state."}
+        countedKeys: {type: integer, format: int64, description: "Keys that the pool ever had with a deposit or an offer, retired and moved ones included."}
+        pods: {type: array, items: {$ref: "#/components/schemas/PoolPod"}, description: "Of a shared pool."}
+        unservedKeys: {type: integer, format: int64, description: "Keys of a shared pool that no client has loaded. Only the leader knows."}
+        keysLackingCopies: {type: integer, format: int64, description: "Keys that fewer clients have loaded than `copies`. Only the leader knows."}
+
+    PoolPod:
+      type: object
+      additionalProperties: false
+      required: [namespace, pod, podUid, state, share]
+      properties:
+        namespace: {type: string}
+        pod: {type: string}
+        podUid: {type: string}
+        node: {type: string}
+        state: {type: string, description: "ready, leaving or silent."}
+        share: {type: integer, format: int64, description: "Keys that it is to serve."}
+        loaded: {type: integer, format: int64, description: "Keys that its client has. Only the leader knows."}
+
+    PoolList:
+      type: object
+      additionalProperties: false
+      required: [pools]
+      properties:
+        pools: {type: array, items: {$ref: "#/components/schemas/Pool"}}
+
+    KeyMove:
+      type: object
+      additionalProperties: false
+      required: [pubkeys, pool]
+      properties:
+        pubkeys: {type: array, items: {type: string}}
+        pool: {type: string}
+
+    OfferRequest:
+      type: object
+      additionalProperties: false
+      required: [id, count]
+      properties:
+        id: {type: string, description: "Names the batch: 1 to 100 letters, digits, dots, hyphens and underscores."}
+        count: {type: integer, format: int64, description: "Keys of the whole batch, 1 to 10,000."}
+        amountGwei: {type: integer, format: int64, description: "Instead of the pool's."}
+        from: {type: integer, format: int64}
+
+    DepositData:
+      type: object
+      additionalProperties: false
+      required: [pubkey, withdrawalCredentials, amountGwei]
+      properties:
+        pubkey: {type: string}
+        withdrawalCredentials: {type: string}
+        amountGwei: {type: integer, format: int64}
+        signature: {type: string}
+
+    DepositDataPage:
+      type: object
+      additionalProperties: false
+      required: [network, forkVersion, deposits]
+      properties:
+        network: {type: string, description: "Such as mainnet, hoodi or custom."}
+        forkVersion: {type: string}
+        deposits: {type: array, items: {$ref: "#/components/schemas/DepositData"}}
+        next: {type: integer, format: int64, description: "`from` of the next call; absent after the last one."}
+
+    Registration:
+      type: object
+      additionalProperties: false
+      properties:
+        deposits: {type: array, items: {$ref: "#/components/schemas/DepositData"}, description: "At most 100, each with its signature."}
+        from: {type: integer, format: int64}
+        complete:
+          type: boolean
+          description: "Without deposits: confirms that all deposit data ever handed out for this seed is registered. Keys are generated again from then on."
+
+    Registered:
+      type: object
+      additionalProperties: false
+      required: [missing]
+      properties:
+        missing: {type: array, items: {type: string}, description: "Public keys that were not found so far."}
+        next: {type: integer, format: int64, description: "Absent if the search has ended: missing keys are not of this seed."}
+
+    EjectorRequest:
+      type: object
+      additionalProperties: false
+      required: [validatorIndex, validatorPubkey]
+      properties:
+        validatorIndex: {type: string}
+        validatorPubkey: {type: string}
+
+    PoolPodReport:
+      type: object
+      additionalProperties: false
+      description: |
+        What `signer-proxy` posts every second to `/keysteward/v1/share` on the signer's port, with the
+        credential of its signing requests.
+      properties:
+        pool: {type: string, description: "Empty for a pod with an allocation, whose share is that allocation."}
+        node: {type: string, description: "Kubernetes node."}
+        state:
+          type: string
+          enum: [down, up, leaving, left]
+          x-enum-varnames: [ClientDown, ClientUp, PodLeaving, PodLeft]
+          description: "`down`: the client does not answer, or refuses keys. `leaving`: the pod is being stopped. `left`: it has stopped."
+        shareVersion: {type: string, description: "Of the last share that the proxy has."}
+        loadedVersion: {type: string, description: "Chosen by the proxy; it changes whenever `loaded` does."}
+        loaded: {type: array, items: {type: string}, description: "The keys that the client has. Left out while the leader knows this version."}
+        waiting:
+          type: string
+          format: byte
+          description: "Bit i%8 of byte i/8 is set if the client has not asked for an attestation of loaded key i since it was loaded."
+        attested: {type: boolean, description: "The client has asked for an attestation since the last report."}
+
+    PoolShare:
+      type: object
+      additionalProperties: false
+      required: [shareVersion, secondsPerSlot, slotsPerEpoch]
+      properties:
+        shareVersion: {type: string}
+        keys: {type: array, items: {type: string}, description: "The keys that the client is to have. Left out if the report had this version."}
+        loadedVersion: {type: string, description: "The version of `loaded` that the leader knows."}
+        feeRecipient: {type: string}
+        gasLimit: {type: integer, format: int64}
+        ready: {type: boolean, description: "The client has its share, and signs if it has active keys."}
+        reason: {type: string, description: "Why it is not ready."}
+        covered: {type: boolean, description: "For a pod that is leaving: other pods serve all its keys."}
+        secondsPerSlot: {type: integer, format: int64}
+        slotsPerEpoch: {type: integer, format: int64}
     Key:
       type: object
       additionalProperties: false
       required: [pubkey, state, index, path, fence]
       properties:
+        pool: {type: string, description: "Absent for the pool `default`. `(none)` for an adopted key that waits for an admin to name its pool."}
+        external: {type: boolean, description: "Another party pays or has paid the deposit."}
+        withdrawalCredentials: {type: string, description: "Those recorded for a key of a named pool."}
         pubkey: {type: string}
         state: {$ref: "#/components/schemas/KeyState"}
         index: {type: integer, format: int64, description: Derivation index of the seed; 0 for an imported key.}
@@ -3388,6 +3714,7 @@ components:
       additionalProperties: false
       required: [name, role, sha256]
       properties:
+        pools: {type: array, maxItems: 100, items: {type: string}, description: "Limits the caller to the keys of these pools."}
         name: {type: string, maxLength: 128, description: "Name of the caller in logs and audit records: A-Z a-z 0-9 . _ : @ / -"}
         role: {$ref: "#/components/schemas/TokenRole"}
         namespaces:
@@ -3410,6 +3737,7 @@ components:
       additionalProperties: false
       required: [id, name, role, created, createdBy]
       properties:
+        pools: {type: array, items: {type: string}}
         id: {type: string}
         name: {type: string}
         role: {$ref: "#/components/schemas/TokenRole"}
@@ -3556,6 +3884,7 @@ components:
       additionalProperties: false
       required: [pubkey, state, attempts]
       properties:
+        pool: {type: string, description: "Absent for the pool `default`."}
         pubkey: {type: string}
         state: {$ref: "#/components/schemas/DepositState"}
         amountGwei: {type: integer, format: int64}
@@ -3706,6 +4035,7 @@ components:
       additionalProperties: false
       required: [recipient, sealed]
       properties:
+        pool: {type: string, description: "Of the new keys; `default` if absent."}
         recipient: {$ref: "#/components/schemas/Recipient"}
         sealed: {$ref: "#/components/schemas/Sealed"}
     ImportedKeys:
@@ -3822,6 +4152,7 @@ components:
       additionalProperties: false
       required: [pubkey, validatorIndex, epoch, signature, submitted]
       properties:
+        obstacle: {type: string, description: "Of an exit that was only signed: why the beacon chain would not accept it now."}
         pubkey: {type: string}
         validatorIndex: {type: integer, format: int64}
         epoch: {type: integer, format: int64}
@@ -4677,6 +5008,7 @@ components:
       additionalProperties: false
       required: [counts, pods, waitingPods, namespaces]
       properties:
+        pools: {type: array, items: {$ref: "#/components/schemas/Pool"}, description: "Absent if there is only the pool `default`."}
         counts: {type: object, additionalProperties: {type: integer, format: int64}, description: "Keys by state."}
         pods: {type: integer, description: "Pods that hold keys."}
         waitingPods: {type: integer, description: "Pods with a pending request."}

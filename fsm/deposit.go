@@ -36,10 +36,9 @@ func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 			w.meta.NextIndex++
 			continue
 		}
-		w.meta.NextKey++
 		w.putKey(&fsmpb.Key{
 			Pubkey: pubkey, State: fsmpb.KeyState_KEY_STATE_GENERATED,
-			Ordinal: w.meta.GetNextKey(), Index: w.meta.GetNextIndex(),
+			Ordinal: w.nextOrdinal(), Index: w.meta.GetNextIndex(),
 		})
 		w.meta.NextIndex++
 	}

@@ -50,6 +50,11 @@ func (w *entryTxn) nextFence() uint64 {
 	return w.meta.GetFence()
 }
 
+func (w *entryTxn) nextOrdinal() uint32 {
+	w.meta.NextKey++
+	return uint32(w.meta.GetNextKey()) //nolint:gosec // the seed has no more indexes
+}
+
 // putKey stores a key and updates the counters.
 func (w *entryTxn) putKey(k *fsmpb.Key) {
 	old := w.key(k.GetPubkey())

@@ -160,8 +160,7 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	k := w.key(f.GetPubkey())
 	switch {
 	case k == nil:
-		w.meta.NextKey++
-		k = &fsmpb.Key{Pubkey: f.GetPubkey(), Ordinal: w.meta.GetNextKey(), Index: f.GetIndex()}
+		k = &fsmpb.Key{Pubkey: f.GetPubkey(), Ordinal: w.nextOrdinal(), Index: f.GetIndex()}
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_GENERATED && k.GetState() != fsmpb.KeyState_KEY_STATE_DEPOSITING:
 		return false
 	default:

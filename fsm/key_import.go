@@ -36,9 +36,8 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 			continue
 		}
 		fresh[i] = true
-		w.meta.NextKey++
 		w.putKey(&fsmpb.Key{
-			Pubkey: k.GetPubkey(), State: fsmpb.KeyState_KEY_STATE_RESTING, Ordinal: w.meta.GetNextKey(),
+			Pubkey: k.GetPubkey(), State: fsmpb.KeyState_KEY_STATE_RESTING, Ordinal: w.nextOrdinal(),
 			Fence: w.nextFence(), Imported: true, Sealed: k.GetSealed(), DepositCheck: w.firstDepositCheck(),
 		})
 		w.record("key.import", hexName(k.GetPubkey()), "")
@@ -135,7 +134,7 @@ func lacksDeposit(k *fsmpb.Key) bool {
 }
 
 func depositCheckKey(k *fsmpb.Key) []byte {
-	return append([]byte{byte(k.GetDepositCheck())}, orderKey(k.GetOrdinal())...) //nolint:gosec // there are few states
+	return append([]byte{byte(k.GetDepositCheck())}, ordinalKey(k)...) //nolint:gosec // there are few states
 }
 
 // KeysWithDepositCheck iterates over imported keys whose deposit was not found, oldest first.

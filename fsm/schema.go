@@ -119,18 +119,18 @@ func keyTable() *memdb.TableSchema {
 	return table(
 		tableKeys,
 		func(k *fsmpb.Key) []byte { return k.GetPubkey() },
-		partial(indexPool, inPool, func(k *fsmpb.Key) []byte { return orderKey(k.GetOrdinal()) }),
-		partial(indexLoose, isLoose, func(k *fsmpb.Key) []byte { return orderKey(k.GetOrdinal()) }),
-		partial(indexSpare, isSpare, func(k *fsmpb.Key) []byte { return orderKey(k.GetOrdinal()) }),
-		partial(indexRestored, (*fsmpb.Key).GetRestored, func(k *fsmpb.Key) []byte { return orderKey(k.GetOrdinal()) }),
-		partial(indexAlone, IsQuarantinedWithoutPod, func(k *fsmpb.Key) []byte { return orderKey(k.GetOrdinal()) }),
+		partial(indexPool, inPool, func(k *fsmpb.Key) []byte { return ordinalKey(k) }),
+		partial(indexLoose, isLoose, func(k *fsmpb.Key) []byte { return ordinalKey(k) }),
+		partial(indexSpare, isSpare, func(k *fsmpb.Key) []byte { return ordinalKey(k) }),
+		partial(indexRestored, (*fsmpb.Key).GetRestored, func(k *fsmpb.Key) []byte { return ordinalKey(k) }),
+		partial(indexAlone, IsQuarantinedWithoutPod, func(k *fsmpb.Key) []byte { return ordinalKey(k) }),
 		partial(indexSealed, hasSealed, func(k *fsmpb.Key) []byte {
 			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(k.GetSealed())), k.GetPubkey()...)
 		}),
 		partial(indexSlashed, isSlashedAndInUse, (*fsmpb.Key).GetPubkey),
 		partial(indexDepositCheck, lacksDeposit, depositCheckKey),
 		partial(indexImportFreeAt, quarantineEnds, func(k *fsmpb.Key) []byte {
-			return append(orderKey(k.GetFreeAtMs()), orderKey(k.GetOrdinal())...)
+			return append(orderKey(k.GetFreeAtMs()), ordinalKey(k)...)
 		}),
 	)
 }
@@ -159,6 +159,8 @@ func isOpen(d *fsmpb.Deposit) bool { return d.GetState() != fsmpb.DepositState_D
 
 // orderKey sorts like the number.
 func orderKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+
+func ordinalKey(k *fsmpb.Key) []byte { return orderKey(uint64(k.GetOrdinal())) }
 
 // stateKey is the prefix of a state in an index by state.
 func stateKey(s fsmpb.DepositState) []byte {

@@ -137,7 +137,7 @@ func TestDamageOfTermAndVoteIsRefused(t *testing.T) {
 			require.NoError(t, err)
 			change(t, filepath.Join(path, stablestore.File), func([]byte) []byte { return b })
 		}, stablestore.File + " belongs to node n1-"},
-		"copy that the log store is outdated": {func(t *testing.T, path string) {
+		"copy that is older": {func(t *testing.T, path string) {
 			t.Helper()
 			values, err := stablestore.Read(path)
 			require.NoError(t, err)

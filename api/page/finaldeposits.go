@@ -34,7 +34,7 @@ func (v *visit) listFinal(list *depositList, before uint64) {
 	}
 	for i, k := range page.keys {
 		if i == finalRows {
-			list.NextFinal = page.keys[i-1].GetOrdinal()
+			list.NextFinal = uint64(page.keys[i-1].GetOrdinal())
 			break
 		}
 		list.Final = append(list.Final, v.depositRow(v.state.Deposit(k.GetPubkey())))
@@ -46,14 +46,14 @@ func (v *visit) listFinal(list *depositList, before uint64) {
 func (v *visit) newestFinal(before uint64) (newest []*fsmpb.Key) {
 	oldest, before := uint64(0), cmp.Or(before, math.MaxUint64)
 	for k := range v.state.Keys(nil) {
-		if k.GetOrdinal() < oldest || k.GetOrdinal() >= before || k.GetImported() || !v.call.Caller.SeesKey(k) ||
+		if uint64(k.GetOrdinal()) < oldest || uint64(k.GetOrdinal()) >= before || k.GetImported() || !v.call.Caller.SeesKey(k) ||
 			v.state.Deposit(k.GetPubkey()).GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL {
 			continue
 		}
 		i, _ := slices.BinarySearchFunc(newest, k, func(a, b *fsmpb.Key) int { return cmp.Compare(b.GetOrdinal(), a.GetOrdinal()) })
 		if newest = slices.Insert(newest, i, k); len(newest) > finalRows {
 			newest = newest[:finalRows+1]
-			oldest = newest[finalRows].GetOrdinal()
+			oldest = uint64(newest[finalRows].GetOrdinal())
 		}
 	}
 	return newest

@@ -69,9 +69,9 @@ func TestInvalidAllocationRequestsAreRejected(t *testing.T) {
 		}
 	}
 	for field, text := range map[string]string{
-		"recipient.kem": `{"kem":"32"}`,
-		"recipient.key": `{"kem":32,"key":"%%"}`,
-		"color":         `{"color":1}`,
+		"recipient.kem":   `{"kem":"32"}`,
+		"recipient.key":   `{"kem":32,"key":"%%"}`,
+		"recipient.color": `{"color":1}`,
 	} {
 		w := h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", body(map[string]string{"recipient": text}))
 		requireProblem(t, w, http.StatusBadRequest, problem.InvalidField, field)

@@ -254,8 +254,10 @@ const (
 	KeyStateFree       KeyState = "free"
 	KeyStateGenerated  KeyState = "generated"
 	KeyStateHeld       KeyState = "held"
+	KeyStateOffered    KeyState = "offered"
 	KeyStateResting    KeyState = "resting"
 	KeyStateRetired    KeyState = "retired"
+	KeyStateShared     KeyState = "shared"
 )
 
 // Valid indicates whether the value is a known member of the KeyState enum.
@@ -269,9 +271,13 @@ func (e KeyState) Valid() bool {
 		return true
 	case KeyStateHeld:
 		return true
+	case KeyStateOffered:
+		return true
 	case KeyStateResting:
 		return true
 	case KeyStateRetired:
+		return true
+	case KeyStateShared:
 		return true
 	default:
 		return false
@@ -326,6 +332,48 @@ func (e NodeRole) Valid() bool {
 	case NodeRoleNonvoter:
 		return true
 	case NodeRoleVoter:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for PoolPodReportState.
+const (
+	PoolPodReportStateClientDown PoolPodReportState = "down"
+	PoolPodReportStateClientUp   PoolPodReportState = "up"
+	PoolPodReportStatePodLeaving PoolPodReportState = "leaving"
+	PoolPodReportStatePodLeft    PoolPodReportState = "left"
+)
+
+// Valid indicates whether the value is a known member of the PoolPodReportState enum.
+func (e PoolPodReportState) Valid() bool {
+	switch e {
+	case PoolPodReportStateClientDown:
+		return true
+	case PoolPodReportStateClientUp:
+		return true
+	case PoolPodReportStatePodLeaving:
+		return true
+	case PoolPodReportStatePodLeft:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for PoolSpecPayer.
+const (
+	PoolSpecPayerPayerCluster  PoolSpecPayer = "cluster"
+	PoolSpecPayerPayerExternal PoolSpecPayer = "external"
+)
+
+// Valid indicates whether the value is a known member of the PoolSpecPayer enum.
+func (e PoolSpecPayer) Valid() bool {
+	switch e {
+	case PoolSpecPayerPayerCluster:
+		return true
+	case PoolSpecPayerPayerExternal:
 		return true
 	default:
 		return false
@@ -701,6 +749,42 @@ func (e GetKeyParamsConsistency) Valid() bool {
 	case GetKeyParamsConsistencyLinearizable:
 		return true
 	case GetKeyParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for ListPoolsParamsConsistency.
+const (
+	ListPoolsParamsConsistencyLinearizable ListPoolsParamsConsistency = "linearizable"
+	ListPoolsParamsConsistencyStale        ListPoolsParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListPoolsParamsConsistency enum.
+func (e ListPoolsParamsConsistency) Valid() bool {
+	switch e {
+	case ListPoolsParamsConsistencyLinearizable:
+		return true
+	case ListPoolsParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for GetPoolParamsConsistency.
+const (
+	GetPoolParamsConsistencyLinearizable GetPoolParamsConsistency = "linearizable"
+	GetPoolParamsConsistencyStale        GetPoolParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the GetPoolParamsConsistency enum.
+func (e GetPoolParamsConsistency) Valid() bool {
+	switch e {
+	case GetPoolParamsConsistencyLinearizable:
+		return true
+	case GetPoolParamsConsistencyStale:
 		return true
 	default:
 		return false
@@ -1323,8 +1407,14 @@ func (e GetUserPermissionParamsConsistency) Valid() bool {
 type Allocation struct {
 	ClusterID string `json:"clusterId"`
 
+	// FeeRecipient Of the pool.
+	FeeRecipient string `json:"feeRecipient,omitempty,omitzero"`
+
 	// Fence Fencing token; grows with every change of the allocation.
 	Fence int64 `json:"fence"`
+
+	// GasLimit Of the pool.
+	GasLimit int64 `json:"gasLimit,omitempty,omitzero"`
 
 	// Holder Why keys are quarantined (`rest`), or why a pod that is being deleted still holds
 	// them (`holder`), and what would end this.
@@ -1345,6 +1435,9 @@ type Allocation struct {
 	Pod    string `json:"pod"`
 	PodUID string `json:"podUid"`
 
+	// Pool Absent for the pool `default`.
+	Pool string `json:"pool,omitempty,omitzero"`
+
 	// Proof Proof of termination: evidence that the pod can no longer sign.
 	Proof Proof `json:"proof,omitempty,omitzero"`
 
@@ -1360,6 +1453,9 @@ type Allocation struct {
 
 	// Secrets HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
 	Secrets Sealed `json:"secrets,omitempty,omitzero"`
+
+	// Shared Only in /assignments: the keys are this pod's share of a shared pool.
+	Shared bool `json:"shared,omitempty,omitzero"`
 
 	// Since Of the last change, by the leader's wall clock.
 	Since time.Time `json:"since"`
@@ -1384,6 +1480,9 @@ type AllocationRequest struct {
 	// PodUID Kubernetes' UID of the pod: 1 to 128 of A-Z a-z 0-9 . _ -
 	PodUID string `json:"podUid,omitempty,omitzero"`
 
+	// Pool `default` if absent. All keys of a pod are of one pool.
+	Pool string `json:"pool,omitempty,omitzero"`
+
 	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
 	Recipient Recipient `json:"recipient,omitempty,omitzero"`
 
@@ -1391,6 +1490,9 @@ type AllocationRequest struct {
 	// `recipient` and `slashingProtection` must be absent. The first request of a pod
 	// UID decides this for good (`custody-fixed`).
 	RemoteSigner bool `json:"remoteSigner,omitempty,omitzero"`
+
+	// Shrink With `remoteSigner`: a pod that holds more keys gives back the last ones.
+	Shrink bool `json:"shrink,omitempty,omitzero"`
 
 	// SlashingProtection The caller imports the low watermarks of the answer (EIP-3076) before the pod
 	// signs. If the pod then takes over all keys of an earlier UID, there is no wait
@@ -1902,6 +2004,9 @@ type Deposit struct {
 	// Losses Attempts that can no longer be included, as finalized blocks prove.
 	Losses []Loss `json:"losses,omitempty,omitzero"`
 	Nonce  int64  `json:"nonce,omitempty,omitzero"`
+
+	// Pool Absent for the pool `default`.
+	Pool   string `json:"pool,omitempty,omitzero"`
 	Pubkey string `json:"pubkey"`
 
 	// Signature Signature of the deposit message by the key.
@@ -1911,6 +2016,26 @@ type Deposit struct {
 	// TxHash Hash of the included transaction, else of the last attempt.
 	TxHash                string `json:"txHash,omitempty,omitzero"`
 	WithdrawalCredentials string `json:"withdrawalCredentials,omitempty,omitzero"`
+}
+
+// DepositData defines model for DepositData.
+type DepositData struct {
+	AmountGwei            int64  `json:"amountGwei"`
+	Pubkey                string `json:"pubkey"`
+	Signature             string `json:"signature,omitempty,omitzero"`
+	WithdrawalCredentials string `json:"withdrawalCredentials"`
+}
+
+// DepositDataPage defines model for DepositDataPage.
+type DepositDataPage struct {
+	Deposits    []DepositData `json:"deposits"`
+	ForkVersion string        `json:"forkVersion"`
+
+	// Network Such as mainnet, hoodi or custom.
+	Network string `json:"network"`
+
+	// Next `from` of the next call; absent after the last one.
+	Next int64 `json:"next,omitempty,omitzero"`
 }
 
 // DepositEvents Progress of the answering node's deposit index. Absent for other nodes, and
@@ -1984,6 +2109,12 @@ type DutyHour struct {
 	Missed int64     `json:"missed"`
 	Signed int64     `json:"signed"`
 	Start  time.Time `json:"start"`
+}
+
+// EjectorRequest defines model for EjectorRequest.
+type EjectorRequest struct {
+	ValidatorIndex  string `json:"validatorIndex"`
+	ValidatorPubkey string `json:"validatorPubkey"`
 }
 
 // Event An audit record, without hash, addresses and credentials.
@@ -2179,8 +2310,11 @@ type Key struct {
 
 	// EffectiveBalanceGwei From the beacon chain, with validatorStatus.
 	EffectiveBalanceGwei int64 `json:"effectiveBalanceGwei,omitempty,omitzero"`
-	Fence                int64 `json:"fence"`
-	Holder               Pod   `json:"holder,omitempty,omitzero"`
+
+	// External Another party pays or has paid the deposit.
+	External bool  `json:"external,omitempty,omitzero"`
+	Fence    int64 `json:"fence"`
+	Holder   Pod   `json:"holder,omitempty,omitzero"`
 
 	// Imported The key was created outside the cluster.
 	Imported bool `json:"imported,omitempty,omitzero"`
@@ -2192,7 +2326,10 @@ type Key struct {
 	NoDeposit bool `json:"noDeposit,omitempty,omitzero"`
 
 	// Path EIP-2334 path of the signing key; empty for an imported key.
-	Path   string `json:"path"`
+	Path string `json:"path"`
+
+	// Pool Absent for the pool `default`. `(none)` for an adopted key that waits for an admin to name its pool.
+	Pool   string `json:"pool,omitempty,omitzero"`
 	Pubkey string `json:"pubkey"`
 
 	// Reimportable The key is retired, and returns if its keystore is imported.
@@ -2219,6 +2356,9 @@ type Key struct {
 
 	// ValidatorStatus Validator status on the beacon chain, such as active_ongoing; absent if it does not know the validator.
 	ValidatorStatus string `json:"validatorStatus,omitempty,omitzero"`
+
+	// WithdrawalCredentials Those recorded for a key of a named pool.
+	WithdrawalCredentials string `json:"withdrawalCredentials,omitempty,omitzero"`
 }
 
 // KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share.
@@ -2253,8 +2393,17 @@ type KeyFigures struct {
 	// Pods Pods that hold keys.
 	Pods int `json:"pods"`
 
+	// Pools Absent if there is only the pool `default`.
+	Pools []Pool `json:"pools,omitempty,omitzero"`
+
 	// WaitingPods Pods with a pending request.
 	WaitingPods int `json:"waitingPods"`
+}
+
+// KeyMove defines model for KeyMove.
+type KeyMove struct {
+	Pool    string   `json:"pool"`
+	Pubkeys []string `json:"pubkeys"`
 }
 
 // KeyPage defines model for KeyPage.
@@ -2552,7 +2701,10 @@ type NewToken struct {
 	Namespaces []string `json:"namespaces,omitempty,omitzero"`
 
 	// Pod For the role pod, which needs exactly one namespace: the pod's name. It gets keys with the remote signer only.
-	Pod      string    `json:"pod,omitempty,omitzero"`
+	Pod string `json:"pod,omitempty,omitzero"`
+
+	// Pools Limits the caller to the keys of these pools.
+	Pools    []string  `json:"pools,omitempty,omitzero"`
 	Projects []string  `json:"projects,omitempty,omitzero"`
 	Role     TokenRole `json:"role"`
 
@@ -2620,6 +2772,19 @@ type ObjectMetadata struct {
 
 // ObjectName defines model for ObjectName.
 type ObjectName = string
+
+// OfferRequest defines model for OfferRequest.
+type OfferRequest struct {
+	// AmountGwei Instead of the pool's.
+	AmountGwei int64 `json:"amountGwei,omitempty,omitzero"`
+
+	// Count Keys of the whole batch, 1 to 10,000.
+	Count int64 `json:"count"`
+	From  int64 `json:"from,omitempty,omitzero"`
+
+	// ID Names the batch: 1 to 100 letters, digits, dots, hyphens and underscores.
+	ID string `json:"id"`
+}
 
 // Overview defines model for Overview.
 type Overview struct {
@@ -2728,6 +2893,142 @@ type PodStatus struct {
 	Pending    PendingAllocation `json:"pending,omitempty,omitzero"`
 }
 
+// Pool defines model for Pool.
+type Pool struct {
+	// CountedKeys Keys that the pool ever had with a deposit or an offer, retired and moved ones included.
+	CountedKeys int64 `json:"countedKeys"`
+
+	// Keys Keys by state.
+	Keys map[string]int64 `json:"keys"`
+
+	// KeysLackingCopies Keys that fewer clients have loaded than `copies`. Only the leader knows.
+	KeysLackingCopies int64  `json:"keysLackingCopies,omitempty,omitzero"`
+	Name              string `json:"name"`
+
+	// Pods Of a shared pool.
+	Pods []PoolPod `json:"pods,omitempty,omitzero"`
+	Spec PoolSpec  `json:"spec"`
+
+	// UnservedKeys Keys of a shared pool that no client has loaded. Only the leader knows.
+	UnservedKeys int64 `json:"unservedKeys,omitempty,omitzero"`
+}
+
+// PoolList defines model for PoolList.
+type PoolList struct {
+	Pools []Pool `json:"pools"`
+}
+
+// PoolPod defines model for PoolPod.
+type PoolPod struct {
+	// Loaded Keys that its client has. Only the leader knows.
+	Loaded    int64  `json:"loaded,omitempty,omitzero"`
+	Namespace string `json:"namespace"`
+	Node      string `json:"node,omitempty,omitzero"`
+	Pod       string `json:"pod"`
+	PodUID    string `json:"podUid"`
+
+	// Share Keys that it is to serve.
+	Share int64 `json:"share"`
+
+	// State ready, leaving or silent.
+	State string `json:"state"`
+}
+
+// PoolPodReport What `signer-proxy` posts every second to `/keysteward/v1/share` on the signer's port, with the
+// credential of its signing requests.
+type PoolPodReport struct {
+	// Attested The client has asked for an attestation since the last report.
+	Attested bool `json:"attested,omitempty,omitzero"`
+
+	// Loaded The keys that the client has. Left out while the leader knows this version.
+	Loaded []string `json:"loaded,omitempty,omitzero"`
+
+	// LoadedVersion Chosen by the proxy; it changes whenever `loaded` does.
+	LoadedVersion string `json:"loadedVersion,omitempty,omitzero"`
+
+	// Node Kubernetes node.
+	Node string `json:"node,omitempty,omitzero"`
+
+	// Pool Empty for a pod with an allocation, whose share is that allocation.
+	Pool string `json:"pool,omitempty,omitzero"`
+
+	// ShareVersion Of the last share that the proxy has.
+	ShareVersion string `json:"shareVersion,omitempty,omitzero"`
+
+	// State `down`: the client does not answer, or refuses keys. `leaving`: the pod is being stopped. `left`: it has stopped.
+	State PoolPodReportState `json:"state,omitempty,omitzero"`
+
+	// Waiting Bit i%8 of byte i/8 is set if the client has not asked for an attestation of loaded key i since it was loaded.
+	Waiting []byte `json:"waiting,omitempty,omitzero"`
+}
+
+// PoolPodReportState `down`: the client does not answer, or refuses keys. `leaving`: the pod is being stopped. `left`: it has stopped.
+type PoolPodReportState string
+
+// PoolShare defines model for PoolShare.
+type PoolShare struct {
+	// Covered For a pod that is leaving: other pods serve all its keys.
+	Covered      bool   `json:"covered,omitempty,omitzero"`
+	FeeRecipient string `json:"feeRecipient,omitempty,omitzero"`
+	GasLimit     int64  `json:"gasLimit,omitempty,omitzero"`
+
+	// Keys The keys that the client is to have. Left out if the report had this version.
+	Keys []string `json:"keys,omitempty,omitzero"`
+
+	// LoadedVersion The version of `loaded` that the leader knows.
+	LoadedVersion string `json:"loadedVersion,omitempty,omitzero"`
+
+	// Ready The client has its share, and signs if it has active keys.
+	Ready bool `json:"ready,omitempty,omitzero"`
+
+	// Reason Why it is not ready.
+	Reason         string `json:"reason,omitempty,omitzero"`
+	SecondsPerSlot int64  `json:"secondsPerSlot"`
+	ShareVersion   string `json:"shareVersion"`
+	SlotsPerEpoch  int64  `json:"slotsPerEpoch"`
+}
+
+// PoolSharing The keys stay with the remote signer, and the pods of the pool divide them.
+type PoolSharing struct {
+	// Copies Pods that serve each key, 1 to 3.
+	Copies int64 `json:"copies"`
+
+	// Keys With the payer `cluster`: it pays until `countedKeys` has reached this.
+	Keys int64 `json:"keys,omitempty,omitzero"`
+}
+
+// PoolSpec defines model for PoolSpec.
+type PoolSpec struct {
+	// AmountGwei Of each deposit; 32 ETH if absent.
+	AmountGwei int64 `json:"amountGwei,omitempty,omitzero"`
+
+	// Compounding 0x02 credentials instead of 0x01.
+	Compounding bool `json:"compounding,omitempty,omitzero"`
+
+	// FeeRecipient The signer signs for no other.
+	FeeRecipient string `json:"feeRecipient,omitempty,omitzero"`
+	GasLimit     int64  `json:"gasLimit,omitempty,omitzero"`
+
+	// MaxKeys The cluster pays for no key once `countedKeys` has reached this.
+	MaxKeys int64 `json:"maxKeys,omitempty,omitzero"`
+
+	// Namespaces Whose pods may use the pool; `*` is all. The servers' --pods still applies.
+	Namespaces []string `json:"namespaces"`
+
+	// PauseOnSlashing Pause the pool when one of its keys is slashed.
+	PauseOnSlashing bool          `json:"pauseOnSlashing,omitempty,omitzero"`
+	Payer           PoolSpecPayer `json:"payer"`
+
+	// Shared The keys stay with the remote signer, and the pods of the pool divide them.
+	Shared PoolSharing `json:"shared,omitempty,omitzero"`
+
+	// WithdrawalAddress Required. With the payer `cluster`, the servers' flags must allow it.
+	WithdrawalAddress string `json:"withdrawalAddress,omitempty,omitzero"`
+}
+
+// PoolSpecPayer defines model for PoolSpec.Payer.
+type PoolSpecPayer string
+
 // Problem defines model for Problem.
 type Problem struct {
 	// Detail What failed, why, and what to do.
@@ -2794,6 +3095,25 @@ type Recipient struct {
 
 // RecipientKem 32 is X25519, 25722 is ML-KEM-768 with X25519.
 type RecipientKem int
+
+// Registered defines model for Registered.
+type Registered struct {
+	// Missing Public keys that were not found so far.
+	Missing []string `json:"missing"`
+
+	// Next Absent if the search has ended: missing keys are not of this seed.
+	Next int64 `json:"next,omitempty,omitzero"`
+}
+
+// Registration defines model for Registration.
+type Registration struct {
+	// Complete Without deposits: confirms that all deposit data ever handed out for this seed is registered. Keys are generated again from then on.
+	Complete bool `json:"complete,omitempty,omitzero"`
+
+	// Deposits At most 100, each with its signature.
+	Deposits []DepositData `json:"deposits,omitempty,omitzero"`
+	From     int64         `json:"from,omitempty,omitzero"`
+}
 
 // Rest Why keys are quarantined (`rest`), or why a pod that is being deleted still holds
 // them (`holder`), and what would end this.
@@ -3013,6 +3333,9 @@ type Sealed struct {
 
 // SealedKeys defines model for SealedKeys.
 type SealedKeys struct {
+	// Pool Of the new keys; `default` if absent.
+	Pool string `json:"pool,omitempty,omitzero"`
+
 	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
 	Recipient Recipient `json:"recipient"`
 
@@ -3082,7 +3405,10 @@ type SignedByKey struct {
 
 // SignedExit defines model for SignedExit.
 type SignedExit struct {
-	Epoch          int64  `json:"epoch"`
+	Epoch int64 `json:"epoch"`
+
+	// Obstacle Of an exit that was only signed: why the beacon chain would not accept it now.
+	Obstacle       string `json:"obstacle,omitempty,omitzero"`
 	Pubkey         string `json:"pubkey"`
 	Signature      string `json:"signature"`
 	Submitted      bool   `json:"submitted"`
@@ -3257,6 +3583,7 @@ type Token struct {
 
 	// Pod Of the role pod.
 	Pod      string    `json:"pod,omitempty,omitzero"`
+	Pools    []string  `json:"pools,omitempty,omitzero"`
 	Projects []string  `json:"projects,omitempty,omitzero"`
 	Role     TokenRole `json:"role"`
 
@@ -3415,6 +3742,9 @@ type AssignmentsTooParams struct {
 	// Ns Namespace. For the web page only.
 	Ns string `form:"ns,omitempty" json:"ns,omitempty,omitzero"`
 
+	// Pool Only those of this pool.
+	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
+
 	// State State. For the web page only.
 	State string `form:"state,omitempty" json:"state,omitempty,omitzero"`
 
@@ -3447,6 +3777,9 @@ type AssignmentsParams struct {
 	// Ns Namespace. For the web page only.
 	Ns string `form:"ns,omitempty" json:"ns,omitempty,omitzero"`
 
+	// Pool Only those of this pool.
+	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
+
 	// State State. For the web page only.
 	State string `form:"state,omitempty" json:"state,omitempty,omitzero"`
 
@@ -3476,6 +3809,9 @@ type AssignmentsCSVParams struct {
 
 	// Ns Namespace. For the web page only.
 	Ns string `form:"ns,omitempty" json:"ns,omitempty,omitzero"`
+
+	// Pool Only those of this pool.
+	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
 
 	// State State. For the web page only.
 	State string `form:"state,omitempty" json:"state,omitempty,omitzero"`
@@ -3571,6 +3907,9 @@ type RemoveMemberParamsForce string
 type ListDepositsParams struct {
 	State DepositState `form:"state,omitempty" json:"state,omitempty,omitzero"`
 
+	// Pool Only those of this pool.
+	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
+
 	// Cursor `nextCursor` of the previous page.
 	Cursor      Cursor                        `form:"cursor,omitempty" json:"cursor,omitempty,omitzero"`
 	Limit       Limit                         `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
@@ -3604,6 +3943,9 @@ type FollowEventsParams struct {
 type ListKeysParams struct {
 	State KeyState `form:"state,omitempty" json:"state,omitempty,omitzero"`
 
+	// Pool Only those of this pool.
+	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
+
 	// Cursor `nextCursor` of the previous page.
 	Cursor      Cursor                    `form:"cursor,omitempty" json:"cursor,omitempty,omitzero"`
 	Limit       Limit                     `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
@@ -3626,6 +3968,34 @@ type GetKeyParams struct {
 
 // GetKeyParamsConsistency defines parameters for GetKey.
 type GetKeyParamsConsistency string
+
+// ListPoolsParams defines parameters for ListPools.
+type ListPoolsParams struct {
+	Consistency ListPoolsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListPoolsParamsConsistency defines parameters for ListPools.
+type ListPoolsParamsConsistency string
+
+// GetPoolParams defines parameters for GetPool.
+type GetPoolParams struct {
+	Consistency GetPoolParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// GetPoolParamsConsistency defines parameters for GetPool.
+type GetPoolParamsConsistency string
+
+// PutPoolParams defines parameters for PutPool.
+type PutPoolParams struct {
+	// DryRun Check the settings, and store nothing.
+	DryRun bool `form:"dryRun,omitempty" json:"dryRun,omitempty,omitzero"`
+}
+
+// OfferedDepositDataParams defines parameters for OfferedDepositData.
+type OfferedDepositDataParams struct {
+	// From `next` of the previous page.
+	From int64 `form:"from,omitempty" json:"from,omitempty,omitzero"`
+}
 
 // GetRestoreParams defines parameters for GetRestore.
 type GetRestoreParams struct {
@@ -4093,6 +4463,9 @@ type TransferLeadershipJSONRequestBody = Transfer
 // ResumeDepositsJSONRequestBody defines body for ResumeDeposits for application/json ContentType.
 type ResumeDepositsJSONRequestBody = SeenStop
 
+// RequestExitJSONRequestBody defines body for RequestExit for application/json ContentType.
+type RequestExitJSONRequestBody = EjectorRequest
+
 // ExportKeysJSONRequestBody defines body for ExportKeys for application/json ContentType.
 type ExportKeysJSONRequestBody = KeyExport
 
@@ -4108,6 +4481,9 @@ type ImportHistoryJSONRequestBody = SlashingProtectionFile
 // MissingDepositsJSONRequestBody defines body for MissingDeposits for application/json ContentType.
 type MissingDepositsJSONRequestBody = PublicKeys
 
+// MoveKeysJSONRequestBody defines body for MoveKeys for application/json ContentType.
+type MoveKeysJSONRequestBody = KeyMove
+
 // ConfirmStoppedJSONRequestBody defines body for ConfirmStopped for application/json ContentType.
 type ConfirmStoppedJSONRequestBody = StoppedKey
 
@@ -4116,6 +4492,15 @@ type ExitValidatorJSONRequestBody = ExitRequest
 
 // RetireKeyJSONRequestBody defines body for RetireKey for application/json ContentType.
 type RetireKeyJSONRequestBody = Retirement
+
+// PutPoolJSONRequestBody defines body for PutPool for application/json ContentType.
+type PutPoolJSONRequestBody = PoolSpec
+
+// OfferKeysJSONRequestBody defines body for OfferKeys for application/json ContentType.
+type OfferKeysJSONRequestBody = OfferRequest
+
+// RegisterOffersJSONRequestBody defines body for RegisterOffers for application/json ContentType.
+type RegisterOffersJSONRequestBody = Registration
 
 // ConfirmRestoreJSONRequestBody defines body for ConfirmRestore for application/json ContentType.
 type ConfirmRestoreJSONRequestBody = RestoreWord
