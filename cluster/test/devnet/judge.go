@@ -32,25 +32,26 @@ func (j *Judge) Expect(s Shift) {
 	j.shifts = append(j.shifts, s)
 }
 
-// Verdict writes the figures for the duties of each epoch from first on. An epoch in which the control group missed a
-// duty is left out: the machine was busy. The error lists the duties that were missed in the others. It is also an
-// error if less than two thirds of the epochs are left, or no attestation of a name.
+// Verdict writes the figures for the duties of each epoch from first on. A slot in which the control group missed a duty is
+// left out, with the slots before and after it: the machine was busy. The error lists the duties that were missed in the
+// others. It is also an error if less than two thirds of the slots are left, or no attestation of a name.
 func (j *Judge) Verdict(out io.Writer, first uint64, epochs [][]Duty) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	var judged []Duty
-	var failures []error
-	count := 0
+	busy := map[uint64]bool{}
 	for i, duties := range epochs {
 		control := tally(duties, func(d Duty) bool { return d.Validator < ControlKeys })
-		note := "  NOT JUDGED"
-		if len(control.missed) == 0 {
-			judged, count, note = append(judged, duties...), count+1, ""
+		for _, d := range control.missed {
+			busy[d.Slot-1], busy[d.Slot], busy[d.Slot+1] = true, true, true
 		}
-		fmt.Fprintf(out, "epoch %2d  control: %v  ours: %v%s\n", first+uint64(i), control, tally(duties, j.covers("")), note)
+		fmt.Fprintf(out, "epoch %2d  control: %v  ours: %v\n", first+uint64(i), control, tally(duties, j.covers("")))
 	}
-	if count == 0 || 3*count < 2*len(epochs) {
-		failures = append(failures, fmt.Errorf("only %d of %d epochs can be judged: use an idle machine or a longer SLOT", count, len(epochs)))
+	all := slices.Concat(epochs...)
+	judged := slices.DeleteFunc(slices.Clone(all), func(d Duty) bool { return busy[d.Slot] })
+	count, total := countSlots(judged), countSlots(all)
+	var failures []error
+	if count == 0 || 3*count < 2*total {
+		failures = append(failures, fmt.Errorf("only %d of %d slots can be judged: use an idle machine or a longer SLOT", count, total))
 	}
 	for _, name := range j.names() {
 		s := tally(judged, j.covers(name))
@@ -62,8 +63,16 @@ func (j *Judge) Verdict(out io.Writer, first uint64, epochs [][]Duty) error {
 			failures = append(failures, fmt.Errorf("%s: missed %d duties, first %+v", name, len(s.missed), s.missed[:min(len(s.missed), 8)]))
 		}
 	}
-	fmt.Fprintf(out, "%-32s %v\n", fmt.Sprintf("all, in %d of %d epochs", count, len(epochs)), tally(judged, j.covers("")))
+	fmt.Fprintf(out, "%-32s %v\n", fmt.Sprintf("all, in %d of %d slots", count, total), tally(judged, j.covers("")))
 	return errors.Join(failures...)
+}
+
+func countSlots(duties []Duty) int {
+	slots := map[uint64]bool{}
+	for _, d := range duties {
+		slots[d.Slot] = true
+	}
+	return len(slots)
 }
 
 func (j *Judge) names() (names []string) {
