@@ -83,6 +83,15 @@ var onRecord = map[protoreflect.Name]string{
 	"sign_stake_change":   "",
 	"finish_stake_change": "",
 
+	"put_pool":        "",
+	"delete_pool":     "",
+	"move_keys":       "",
+	"offer_keys":      "",
+	"register_offers": "",
+	"observe_offers":  "",
+	"approve_deposit": "",
+	"set_pool_pod":    "",
+
 	"tick":               "time passes; what it ends is recorded",
 	"set_deposit_status": "a leader's view of why deposits wait, for people",
 	"see_final":          "a leader's view of the chain",

@@ -70,6 +70,18 @@ var commands = commandTable(
 	row((*entryTxn).retireKeys, 0, duringRestore, keysSubject[*fsmpb.RetireKeys]("key.retire")),
 	row((*entryTxn).exportKeys, 4, afterRestore, keysSubject[*fsmpb.ExportKeys]("key.export")),
 
+	// Pools. Their fields in older commands have that level too: see poolFieldsLevel.
+	row((*entryTxn).putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) subject { return subject{"pool.put", c.GetName()} }),
+	row((*entryTxn).deletePool, PoolLevel, afterRestore, func(c *fsmpb.DeletePool) subject { return subject{"pool.delete", c.GetName()} }),
+	row((*entryTxn).moveKeys, PoolLevel, duringRestore, keysSubject[*fsmpb.MoveKeys]("key.move")),
+	row((*entryTxn).offerKeys, PoolLevel, afterRestore, func(c *fsmpb.OfferKeys) subject { return subject{"keys.offer", c.GetPool()} }),
+	row((*entryTxn).registerOffers, PoolLevel, duringRestore, func(*fsmpb.RegisterOffers) subject { return subject{"key.register", ""} }),
+	row((*entryTxn).observeOffers, PoolLevel, duringRestore, nil),
+	row((*entryTxn).approveDeposit, PoolLevel, afterRestore, keySubject[*fsmpb.ApproveDeposit]("key.sign-deposit")),
+	row((*entryTxn).setPoolPod, PoolLevel, afterRestore, func(c *fsmpb.SetPoolPod) subject {
+		return subject{"pool.pod", podName(c.GetPod().GetPod())}
+	}),
+
 	// The remote signer
 	row((*entryTxn).decideSignatures, 3, afterRestore, nil),
 	row((*entryTxn).importHistory, 3, duringRestore, nil),

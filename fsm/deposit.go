@@ -20,6 +20,9 @@ func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	if c.GetFirstIndex() != w.meta.GetNextIndex() {
 		return Result{Refusal: refuseIndexOutdated(c.GetFirstIndex(), w.meta.GetNextIndex())}
 	}
+	if w.atLevel(PoolLevel) && c.GetFirstIndex()+uint64(len(c.GetPubkeys())) > FirstOfferedIndex {
+		return Result{Refusal: refuseSeedExhausted(c.GetFirstIndex())}
+	}
 	seen := make(map[string]bool, len(c.GetPubkeys()))
 	for i, pubkey := range c.GetPubkeys() {
 		if len(pubkey) != PubkeyLength {
@@ -49,12 +52,15 @@ func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	return Result{}
 }
 
-// planDeposit plans a deposit for a key.
-func (w *entryTxn) planDeposit(pubkey []byte) {
+// planDeposit gives a generated key to a pool, with the pool's present terms, and plans its deposit. The caller stores the key.
+func (w *entryTxn) planDeposit(k *fsmpb.Key, pool uint32) *fsmpb.Key {
+	k.State, k.Origin = fsmpb.KeyState_KEY_STATE_DEPOSITING, pool<<termsBits|poolByID(w.txn, pool).GetTerms()
+	w.count(pool, 1)
 	w.meta.NextDeposit++
 	w.putDeposit(&fsmpb.Deposit{
-		Pubkey: pubkey, Seq: w.meta.GetNextDeposit(), State: fsmpb.DepositState_DEPOSIT_STATE_PLANNED,
+		Pubkey: k.GetPubkey(), Seq: w.meta.GetNextDeposit(), State: fsmpb.DepositState_DEPOSIT_STATE_PLANNED, Pool: pool,
 	})
+	return k
 }
 
 func isPlanned(d *fsmpb.Deposit) bool {
@@ -66,16 +72,18 @@ func isPlanned(d *fsmpb.Deposit) bool {
 func isUnpaid(d *fsmpb.Deposit) bool { return isPlanned(d) && len(d.GetLosses()) == 0 }
 
 // isWanted reports whether a deposit may be signed: it is planned, for a request or as a spare
-// key. A lost deposit is repeated for requests only.
+// key. A lost deposit is repeated only for a request, or for a shared pool that lacks it.
 func (w *entryTxn) isWanted(d *fsmpb.Deposit) bool {
-	return isPlanned(d) && !w.key(d.GetPubkey()).GetRestored() && (isUnpaid(d) || w.key(d.GetPubkey()).GetReservedBy() != "")
+	k := w.key(d.GetPubkey())
+	return isPlanned(d) && !k.GetRestored() && (isUnpaid(d) || k.GetReservedBy() != "" ||
+		isLoose(k) && PoolID(k) != 0 && lackingShared(poolByID(w.txn, PoolID(k))) >= 0)
 }
 
 // firstUnpaidDeposit returns the first deposit that is planned for a request and was never
 // signed, nil if there is none.
-func (w *entryTxn) firstUnpaidDeposit() *fsmpb.Deposit {
-	for d := range rows[*fsmpb.Deposit](w.txn, tableDeposits, indexState, stateKey(fsmpb.DepositState_DEPOSIT_STATE_PLANNED)...) {
-		if isUnpaid(d) && w.key(d.GetPubkey()).GetReservedBy() != "" {
+func (w *entryTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
+	for d := range rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...) {
+		if w.key(d.GetPubkey()).GetReservedBy() != "" {
 			return d
 		}
 	}
@@ -132,11 +140,15 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 		if no := checkSigned(s); no != nil {
 			return Result{Refusal: no}
 		}
+		if t := termsOf(w.txn, w.key(s.GetPubkey()).GetOrigin()); t != nil && !hasTerms(t, s.GetCredentials(), s.GetAmountGwei()) {
+			return Result{Refusal: refuseDepositTermsDiffer(s.GetPubkey())}
+		}
 		seen[string(s.GetPubkey())] = true
 	}
 	for _, s := range c.GetDeposits() {
 		d := copyDeposit(w.deposit(s.GetPubkey()))
-		d.State = fsmpb.DepositState_DEPOSIT_STATE_SIGNED
+		w.touch(d.GetPool())
+		d.State, d.Pool = fsmpb.DepositState_DEPOSIT_STATE_SIGNED, 0
 		d.AmountGwei, d.Credentials, d.Signature = s.GetAmountGwei(), s.GetCredentials(), s.GetSignature()
 		d.ChainId, d.Account = c.GetChainId(), c.GetAccount()
 		d.Attempts, d.SignedAtMs = []*fsmpb.Attempt{s.GetAttempt()}, w.meta.GetClusterTimeMs()

@@ -29,6 +29,7 @@ func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 			continue
 		}
 		w.putDeposit(d)
+		w.touch(PoolID(w.key(d.GetPubkey())))
 		switch o.GetKind() {
 		case fsmpb.Observation_KIND_FINAL:
 			w.record("deposit.final", hexName(d.GetPubkey()), hexName(d.GetTxHash()))

@@ -28,6 +28,8 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		return Result{Value: old}
 	case w.key(op.GetPubkey()) == nil:
 		return Result{Refusal: refuseKeyUnknown(hexName(op.GetPubkey()))}
+	case awaitsDeposit(w.key(op.GetPubkey())):
+		return Result{Refusal: refuseKeyOffered(hexName(op.GetPubkey()))}
 	}
 	for other := range rows[*fsmpb.StakeChange](w.txn, tableStakeChanges, indexChangesOfKey, op.GetPubkey()...) {
 		if isOpenChange(other) {

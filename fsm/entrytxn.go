@@ -24,6 +24,9 @@ type entryTxn struct {
 	recorded recorded
 	// dueChanged is set by a command that may have changed the number of [dueKeys].
 	dueChanged bool
+	// touched are the named pools that the command has changed, and spared says that it has left a key without a deposit.
+	touched []uint32
+	spared  bool
 	// auditLog is nil until the entry changes it.
 	auditLog *auditLog
 	// unreadable is why this node cannot read the entry, nil if it can.
@@ -63,7 +66,13 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	}
 	w.dueChanged = w.dueChanged || quarantineEnds(k)
 	w.countCiphertext(old.GetSealed(), k.GetSealed())
+	for int(k.GetState()) >= len(w.meta.GetKeyCounts()) { // the counts are hashed, so they grow only with a key in a newer state
+		w.meta.KeyCounts = append(w.meta.KeyCounts, 0)
+	}
 	w.meta.KeyCounts[k.GetState()]++
+	w.spared = w.spared || isSpare(k)
+	w.touch(PoolID(old))
+	w.touch(PoolID(k))
 	mustInsert(w.txn, tableKeys, k)
 }
 
@@ -81,6 +90,7 @@ func (w *entryTxn) putDeposit(d *fsmpb.Deposit) {
 func (w *entryTxn) deleteDeposit(d *fsmpb.Deposit) {
 	w.meta.DepositCounts[d.GetState()]--
 	mustDelete(w.txn, tableDeposits, d)
+	w.count(d.GetPool(), -1)
 }
 
 func (w *entryTxn) key(pubkey []byte) *fsmpb.Key {
@@ -169,7 +179,7 @@ func copyKey(k *fsmpb.Key) *fsmpb.Key {
 		RetiredReason: k.GetRetiredReason(), RetiredDetail: k.GetRetiredDetail(),
 		ValidatorStatus: k.GetValidatorStatus(), ValidatorIndex: k.GetValidatorIndex(), EffectiveBalanceGwei: k.GetEffectiveBalanceGwei(),
 		Adopted: k.GetAdopted(), ProvenWallMs: k.GetProvenWallMs(), Restored: k.GetRestored(),
-		Returned: k.GetReturned(), DepositCheck: k.GetDepositCheck(), ProvenSecond: k.GetProvenSecond(),
+		Returned: k.GetReturned(), DepositCheck: k.GetDepositCheck(), ProvenSecond: k.GetProvenSecond(), Origin: k.GetOrigin(),
 	}
 }
 
@@ -177,7 +187,7 @@ func copyRequest(r *fsmpb.Request) *fsmpb.Request {
 	return &fsmpb.Request{
 		Pod: r.GetPod(), Keys: r.GetKeys(), Want: r.GetWant(), Reserved: slices.Clone(r.GetReserved()),
 		Ready: r.GetReady(), Seq: r.GetSeq(), Blocked: r.GetBlocked(), SinceWallMs: r.GetSinceWallMs(),
-		SlashingProtection: r.GetSlashingProtection(), Remote: r.GetRemote(),
+		SlashingProtection: r.GetSlashingProtection(), Remote: r.GetRemote(), Pool: r.GetPool(),
 	}
 }
 
@@ -186,7 +196,7 @@ func copyAllocation(a *fsmpb.Allocation) *fsmpb.Allocation {
 		Pod: a.GetPod(), State: a.GetState(), Fence: a.GetFence(), Keys: slices.Clone(a.GetKeys()),
 		SinceWallMs: a.GetSinceWallMs(), Proof: a.GetProof(), FreeAtMs: a.GetFreeAtMs(),
 		Node: a.GetNode(), NodeUid: a.GetNodeUid(), KubernetesUid: a.GetKubernetesUid(), Code: a.GetCode(), Detail: a.GetDetail(),
-		LeaseUntilMs: a.GetLeaseUntilMs(), LeaseWaitMs: a.GetLeaseWaitMs(), Remote: a.GetRemote(),
+		LeaseUntilMs: a.GetLeaseUntilMs(), LeaseWaitMs: a.GetLeaseWaitMs(), Remote: a.GetRemote(), Pool: a.GetPool(),
 	}
 }
 
@@ -197,7 +207,7 @@ func copyDeposit(d *fsmpb.Deposit) *fsmpb.Deposit {
 		Attempts: slices.Clone(d.GetAttempts()), BlockNumber: d.GetBlockNumber(), BlockHash: d.GetBlockHash(),
 		TxHash: d.GetTxHash(), Losses: slices.Clone(d.GetLosses()), SignedAtMs: d.GetSignedAtMs(),
 		PlannedWallMs: d.GetPlannedWallMs(), SignedWallMs: d.GetSignedWallMs(), SentWallMs: d.GetSentWallMs(),
-		ReplacedWallMs: d.GetReplacedWallMs(), MinedWallMs: d.GetMinedWallMs(), FinalWallMs: d.GetFinalWallMs(),
+		ReplacedWallMs: d.GetReplacedWallMs(), MinedWallMs: d.GetMinedWallMs(), FinalWallMs: d.GetFinalWallMs(), Pool: d.GetPool(),
 	}
 }
 
@@ -213,7 +223,7 @@ func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
 		Seal: copySeal(m.GetSeal()), AuditAnchor: m.GetAuditAnchor(), AuditKept: m.GetAuditKept(), AuditRefusals: m.GetAuditRefusals(),
 		AuditRefusalsAtMs: m.GetAuditRefusalsAtMs(), AuditLeftOut: m.GetAuditLeftOut(), Generation: m.GetGeneration(),
 		RunningHash: m.GetRunningHash(), Mark: m.GetMark(), Restore: m.GetRestore(), NextSigningRefusal: m.GetNextSigningRefusal(),
-		Staging: m.GetStaging(), NextRemotePod: m.GetNextRemotePod(),
+		Staging: m.GetStaging(), NextRemotePod: m.GetNextRemotePod(), Offers: m.GetOffers(),
 	}
 	if unknown := m.ProtoReflect().GetUnknown(); len(unknown) > 0 { // counters of a later version
 		c.ProtoReflect().SetUnknown(unknown)

@@ -19,7 +19,7 @@ import (
 //   - 4: exporting keys; imported keys without a deposit; stake changes; changes of live clouds.
 //   - 5: keys in quarantine are waited for; custody and quarantine outlast a release; histories are raised to the proof;
 //     tokens of pods; front-run keys; what the beacon chain did with a stake change; default requests and limits
-//     of clouds; remarks of removals; the former cluster of a changed reference.
+//     of clouds; remarks of removals; the former cluster of a changed reference; pools.
 const FeatureLevel = 5
 
 // FeatureRefused means that the cluster's feature level is too low for the command.
@@ -41,7 +41,7 @@ func (v *View) Accepts(c *fsmpb.Command) error {
 		return nil
 	}
 	_, _, row := commandOf(c)
-	if level := max(row.level, cloudFieldsLevel(c)); v.Meta().GetFeatureLevel() < level {
+	if level := max(row.level, cloudFieldsLevel(c), poolFieldsLevel(c)); v.Meta().GetFeatureLevel() < level {
 		return refuseFeatureLevelLow(level, v.Meta().GetFeatureLevel())
 	}
 	return nil

@@ -22,6 +22,7 @@ func (v *View) Check() error {
 	c.checkStakeChanges()
 	c.checkNeedlessDeposits()
 	c.checkSpares()
+	c.checkPools()
 	c.checkAccounts()
 	c.checkSearch()
 	c.checkCiphertexts()
@@ -92,14 +93,19 @@ func (c *checker) checkRequests() {
 				name, r.GetPod().GetUid(), r.GetBlocked(), a.GetPod().GetUid())
 		}
 	}
-	if k := (&entryTxn{txn: c.view.txn}).firstPaidKey(); k != nil && lackingKeys(c.view.txn) > 0 {
-		c.failf("requests lack keys while key %x is to be had", k.GetPubkey())
-	}
-	if c.view.Shortfall() == 0 {
-		return
-	}
-	for _, index := range []string{indexPool, indexLoose, indexSpare} {
-		if k := lowest[*fsmpb.Key](c.view.txn, tableKeys, index); k != nil {
+	w := &entryTxn{txn: c.view.txn}
+	for _, pool := range hungryPools(w.txn) {
+		var k *fsmpb.Key
+		if lackingKeys(w.txn, pool) > 0 {
+			k = w.firstPaidKey(pool)
+		}
+		if k == nil && c.view.shortfallOf(pool) > 0 {
+			k = lowest[*fsmpb.Key](w.txn, tableKeys, indexSpare)
+		}
+		if k == nil && lackingKeys(w.txn, pool) > dueKeys(w.txn, c.meta, pool) {
+			k = w.firstAvailable(pool)
+		}
+		if k != nil {
 			c.failf("requests lack keys while key %x is to be had", k.GetPubkey())
 		}
 	}
@@ -130,6 +136,7 @@ func (c *checker) checkReserved(name string, r *fsmpb.Request) uint32 {
 func (c *checker) checkKeys() {
 	counts := make([]uint64, len(c.meta.GetKeyCounts()))
 	for k := range c.view.Keys(nil) {
+		counts = append(counts, make([]uint64, max(0, int(k.GetState())+1-len(counts)))...)
 		counts[k.GetState()]++
 		_, owned := c.owner[string(k.GetPubkey())]
 		held := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD || k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING
@@ -163,7 +170,7 @@ func (c *checker) checkImported(k *fsmpb.Key) {
 	if k.GetImported() && k.GetAdopted() != nil {
 		c.failf("key %x was imported and adopted", k.GetPubkey())
 	}
-	if !k.GetImported() && k.GetIndex() >= c.meta.GetNextIndex() {
+	if !k.GetImported() && !IsOfferedIndex(k) && k.GetIndex() >= c.meta.GetNextIndex() {
 		c.failf("key %x has index %d, the next is %d", k.GetPubkey(), k.GetIndex(), c.meta.GetNextIndex())
 	}
 	if d := c.view.Deposit(k.GetPubkey()); IsImportedOrAdopted(k) && d != nil {
@@ -181,7 +188,7 @@ func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 	if WaitsForDeposit(k) && !IsQuarantinedWithoutPod(k) {
 		c.failf("key %x is %v without a deposit", k.GetPubkey(), k.GetState())
 	}
-	waits := WaitsForDeposit(k) || quarantineEnds(k) && k.GetFreeAtMs() > c.meta.GetClusterTimeMs()
+	waits := WaitsForDeposit(k) || IsUnplaced(k) || quarantineEnds(k) && k.GetFreeAtMs() > c.meta.GetClusterTimeMs()
 	if !waits && (k.GetProof() != nil || k.GetFreeAtMs() != 0 && k.GetHolder() == nil) {
 		c.failf("key %x (%v) is free at %d ms, it is %d, by the proof %v",
 			k.GetPubkey(), k.GetState(), k.GetFreeAtMs(), c.meta.GetClusterTimeMs(), k.GetProof())
@@ -202,7 +209,7 @@ func (c *checker) checkKeyDeposit(k *fsmpb.Key) {
 	d := c.view.Deposit(k.GetPubkey())
 	final := d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL || IsImportedOrAdopted(k)
 	switch k.GetState() {
-	case fsmpb.KeyState_KEY_STATE_GENERATED:
+	case fsmpb.KeyState_KEY_STATE_GENERATED, fsmpb.KeyState_KEY_STATE_OFFERED:
 		if d != nil || k.GetReservedBy() != "" {
 			c.failf("generated key %x has a deposit or a reservation", k.GetPubkey())
 		}
@@ -210,7 +217,7 @@ func (c *checker) checkKeyDeposit(k *fsmpb.Key) {
 		if d == nil || final {
 			c.failf("depositing key %x has a deposit in state %v", k.GetPubkey(), d.GetState())
 		}
-	case fsmpb.KeyState_KEY_STATE_FREE, fsmpb.KeyState_KEY_STATE_HELD, fsmpb.KeyState_KEY_STATE_RESTING:
+	case fsmpb.KeyState_KEY_STATE_FREE, fsmpb.KeyState_KEY_STATE_HELD, fsmpb.KeyState_KEY_STATE_RESTING, fsmpb.KeyState_KEY_STATE_SHARED:
 		if !final {
 			c.failf("key %x is %v with a deposit in state %v", k.GetPubkey(), k.GetState(), d.GetState())
 		}
@@ -239,10 +246,16 @@ func (c *checker) checkDeposits() {
 // checkNeedlessDeposits checks that no deposit is planned while an unreserved key needs none.
 func (c *checker) checkNeedlessDeposits() {
 	w := &entryTxn{txn: c.view.txn}
-	if d, k := w.firstUnpaidDeposit(), w.firstPaidKey(); d != nil && k != nil {
-		c.failf("a deposit for %x is planned while key %x needs none and is reserved by nobody", d.GetPubkey(), k.GetPubkey())
-	} else if n := unclaimedDueKeys(c.view.txn, c.meta); d != nil && n > 0 {
-		c.failf("a deposit for %x is planned while %d keys that no request needs will be free by time alone", d.GetPubkey(), n)
+	pools := []uint32{0}
+	for p := range c.view.Pools() {
+		pools = append(pools, p.GetId())
+	}
+	for _, pool := range pools {
+		if d, k := w.firstUnpaidDeposit(pool), w.firstPaidKey(pool); d != nil && k != nil {
+			c.failf("a deposit for %x is planned while key %x needs none and is reserved by nobody", d.GetPubkey(), k.GetPubkey())
+		} else if n := unclaimedDueKeys(c.view.txn, c.meta, pool); d != nil && n > 0 {
+			c.failf("a deposit for %x is planned while %d keys that no request needs will be free by time alone", d.GetPubkey(), n)
+		}
 	}
 }
 

@@ -176,6 +176,9 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 		}
 	}
 	k.State, k.Fence, k.Adopted, k.Restored = fsmpb.KeyState_KEY_STATE_RESTING, w.nextFence(), f.GetStake(), false
+	if k.Origin = 0; hasPools(w.txn) { // the chain does not say whose key it is
+		setPool(k, unplaced)
+	}
 	w.putKey(k)
 	w.record("key.adopt", hexName(k.GetPubkey()), fmt.Sprintf("index %d of the seed was paid for in transaction %s, block %d",
 		k.GetIndex(), hexName(f.GetStake().GetTxHash()), f.GetStake().GetBlockNumber()))

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -31,15 +32,19 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 	if n == 0 || n > MaxKeysPerPod {
 		return Result{Refusal: refuseKeyCountInvalid(n, MaxKeysPerPod)}
 	}
-	if no := w.checkCustody(c); no != nil {
+	pool, no := w.requirePool(c.GetPool())
+	c.pool = pool.GetId()
+	if no = cmp.Or(no, w.checkCustody(c), w.checkPoolOfRequest(c, pool), w.checkFreeKeys(c)); no == nil && c.shrink {
+		no = w.shrink(c)
+	}
+	if no != nil {
 		return Result{Refusal: no}
 	}
-	if no := w.checkPool(c.Allocate); no != nil {
-		return Result{Refusal: no}
-	}
+	w.touch(c.pool)
 	held := w.allocation(p)
 	if held.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		w.dueChanged = true
+		w.touch(held.GetPool())
 	}
 	switch {
 	case held == nil:
@@ -67,7 +72,7 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
 	p, keys := c.GetPod(), c.GetKeys()
 	old := w.request(p)
-	if old.GetBlocked() {
+	if old.GetBlocked() || old != nil && old.GetPool() != c.pool {
 		w.withdraw(old)
 		old = nil
 	}
@@ -80,29 +85,20 @@ func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
 		r = copyRequest(old)
 		r.Pod, r.Keys = p, keys
 	}
-	r.Want, r.Remote = want, c.remote
+	r.Want, r.Remote, r.Pool = want, c.remote, c.pool
 	asked := plural(int(keys), "key") + w.textIfAudited(", UID %s", p.GetUid())
-	if old == nil && w.poolSuffices(want) {
+	if old == nil && firstUnfilled(w.txn, c.pool) == nil && countFree(w.txn, c.pool, int(want)) == int(want) {
 		w.record("allocation.request", podName(p), asked)
 		w.grantFromPool(r)
 		w.assignKeys()
 		return
 	}
 	mustInsert(w.txn, tableRequests, r)
+	w.touch(c.pool)
 	w.trim(r)
 	w.record("allocation.request", podName(p), asked)
 	w.assignKeys()
 	w.grantIfReady(w.request(p))
-}
-
-// poolSuffices reports whether the pool has so many keys and no request waits for them.
-func (w *entryTxn) poolSuffices(want uint32) bool {
-	if lowest[*fsmpb.Request](w.txn, tableRequests, indexUnfilled) != nil {
-		return false
-	}
-	n, err := w.txn.Len(tableKeys, indexPool)
-	must(err)
-	return n >= int(want)
 }
 
 // grantFromPool is what reserving keys of the pool and granting them would result in, for a
@@ -110,14 +106,14 @@ func (w *entryTxn) poolSuffices(want uint32) bool {
 func (w *entryTxn) grantFromPool(r *fsmpb.Request) {
 	a := w.extendedAllocation(r)
 	for range r.GetWant() {
-		w.grantKey(copyKey(lowest[*fsmpb.Key](w.txn, tableKeys, indexPool)), a, r.GetPod())
+		w.grantKey(copyKey(w.firstKey(indexFree, r.GetPool())), a, r.GetPod())
 	}
 	w.granted(r, a)
 }
 
 // extendedAllocation is the allocation of the request's pod, or a new one, under a new fence.
 func (w *entryTxn) extendedAllocation(r *fsmpb.Request) *fsmpb.Allocation {
-	a := &fsmpb.Allocation{Pod: r.GetPod(), State: fsmpb.AllocationState_ALLOCATION_STATE_HELD, Remote: r.GetRemote()}
+	a := &fsmpb.Allocation{Pod: r.GetPod(), State: fsmpb.AllocationState_ALLOCATION_STATE_HELD, Remote: r.GetRemote(), Pool: r.GetPool()}
 	if old := w.allocation(r.GetPod()); old != nil {
 		a = copyAllocation(old)
 	}
@@ -159,8 +155,9 @@ func (w *entryTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) 
 		r = w.newRequest(p, n)
 	}
 	r.Want, r.Blocked, r.SlashingProtection, r.Remote = n, true, c.GetSlashingProtection(), c.remote
+	r.Pool = c.pool
 	for _, pubkey := range held.GetKeys() {
-		if size(r.GetReserved()) >= n {
+		if size(r.GetReserved()) >= n || held.GetPool() != c.pool {
 			break
 		}
 		if k := w.key(pubkey); k.GetReservedBy() == "" {
@@ -190,6 +187,7 @@ func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 		return a
 	}
 	w.dueChanged = true
+	w.touch(a.GetPool())
 	a = copyAllocation(a)
 	a.State, a.Proof, a.FreeAtMs = fsmpb.AllocationState_ALLOCATION_STATE_HELD, nil, 0
 	a.Code, a.Detail, a.LeaseUntilMs, a.LeaseWaitMs = "", "", 0, 0
@@ -229,24 +227,26 @@ func (w *entryTxn) holderText(a *fsmpb.Allocation) string {
 	return text
 }
 
-// checkPool refuses a request for the pool only, if the pool has too few keys. Keys that the
-// pod holds or has reserved need no pool.
-func (w *entryTxn) checkPool(c *fsmpb.Allocate) *Refusal {
+// checkFreeKeys refuses a request for existing keys only, if its pool has too few. Keys that the
+// pod holds or has reserved count.
+func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if !c.GetPoolOnly() {
 		return nil
 	}
-	lacks := w.missingKeys(c.GetPod(), int(c.GetKeys()))
-	if lacks <= 0 {
+	held, r := w.allocation(c.GetPod()), w.request(c.GetPod())
+	if held.GetPool() != c.pool {
+		held = nil
+	}
+	if r.GetPool() != c.pool {
+		r = nil
+	}
+	lacks := w.missingKeys(c.GetPod(), int(c.GetKeys()), held, r)
+	free := countFree(w.txn, c.pool, lacks)
+	if free >= lacks {
 		return nil
 	}
-	free := 0
-	for range rows[*fsmpb.Key](w.txn, tableKeys, indexPool) {
-		if free++; free >= lacks {
-			return nil
-		}
-	}
-	_, own := dueKeysOf(w.txn, w.allocation(c.GetPod())) // missingKeys has counted them
-	if free+unclaimedDueKeys(w.txn, w.meta)-own >= lacks {
+	_, own := dueKeysOf(w.txn, held) // missingKeys has counted them
+	if free+unclaimedDueKeys(w.txn, w.meta, c.pool)-own >= lacks {
 		return nil
 	}
 	return refusePoolShort(podName(c.GetPod()), plural(lacks, "key"), free)
@@ -254,8 +254,7 @@ func (w *entryTxn) checkPool(c *fsmpb.Allocate) *Refusal {
 
 // missingKeys is how many keys the pod needs besides those that it, or an earlier UID of its
 // name, holds, and those that its request reserves.
-func (w *entryTxn) missingKeys(p *fsmpb.Pod, n int) int {
-	held, r := w.allocation(p), w.request(p)
+func (w *entryTxn) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmpb.Request) int {
 	switch {
 	case r.GetPod().GetUid() == p.GetUid() && int(r.GetKeys()) >= n: // it joins the pending request
 		return 0

@@ -13,57 +13,119 @@ import (
 // with a pending deposit, then generated ones for what the [dueKeys] will not cover. Remaining
 // keys of the first two kinds, and due ones, replace reserved ones whose deposit was never
 // signed, which saves that deposit. Every replacement drops one planned deposit and plans none,
-// so this ends. Spare keys come last.
+// so this ends. Spare keys come last. Each pool does this for itself; only generated keys are common to all.
 func (w *entryTxn) assignKeys() {
-	w.fillRequests()
-	w.planSpareKeys()
+	for again := true; again; again = w.spared {
+		w.fillRequests(0)
+		w.planSpareKeys()
+		if w.spared {
+			w.spared = false
+			for _, pool := range hungryPools(w.txn) {
+				w.touch(pool)
+			}
+		}
+		for _, pool := range slices.Sorted(slices.Values(w.touched)) {
+			w.dropExcess(pool)
+			w.fillRequests(pool)
+			w.share(pool)
+			w.planShared(pool)
+			w.fillRequests(pool) // with the keys of a pool that is no longer shared
+		}
+		w.touched = nil
+	}
 }
 
-func (w *entryTxn) fillRequests() {
-	if lowest[*fsmpb.Request](w.txn, tableRequests, indexUnfilled) != nil {
-		w.reserveForAll()
+// touch notes that a named pool has changed. A change of the unplaced keys concerns all.
+func (w *entryTxn) touch(pool uint32) {
+	switch {
+	case pool == 0, slices.Contains(w.touched, pool):
+	case pool == unplaced:
+		w.touched = w.touched[:0]
+		for p := range lowerBound[*fsmpb.Pool](w.txn, tablePools, nil) {
+			w.touched = append(w.touched, p.GetId())
+		}
+	default:
+		w.touched = append(w.touched, pool)
 	}
-	for d := w.firstUnpaidDeposit(); d != nil; d = w.firstUnpaidDeposit() {
-		k := w.firstPaidKey()
+}
+
+// hungryPools returns the pools that lack keys for requests, or to be shared.
+func hungryPools(txn *memdb.Txn) (pools []uint32) {
+	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled) {
+		pools = append(pools, r.GetPool())
+	}
+	for p := range rows[*fsmpb.Pool](txn, tablePools, indexHungry) {
+		pools = append(pools, p.GetId())
+	}
+	slices.Sort(pools)
+	return slices.Compact(pools)
+}
+
+// dropExcess drops the newest planned deposits for which a pool has no room.
+func (w *entryTxn) dropExcess(pool uint32) {
+	if room(w.txn, pool) >= 0 {
+		return
+	}
+	for _, d := range slices.Backward(gather(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...))) {
+		if room(w.txn, pool) < 0 {
+			w.dropPlanned(d)
+		}
+	}
+}
+
+func firstUnfilled(txn *memdb.Txn, pool uint32) *fsmpb.Request {
+	return firstWith[*fsmpb.Request](txn, tableRequests, indexUnfilled, poolKey(pool))
+}
+
+func (w *entryTxn) firstKey(index string, pool uint32) *fsmpb.Key {
+	return firstWith[*fsmpb.Key](w.txn, tableKeys, index, poolKey(pool))
+}
+
+func (w *entryTxn) fillRequests(pool uint32) {
+	if firstUnfilled(w.txn, pool) != nil {
+		w.reserveForAll(pool)
+	}
+	for d := w.firstUnpaidDeposit(pool); d != nil; d = w.firstUnpaidDeposit(pool) {
+		k := w.firstPaidKey(pool)
 		if k == nil {
-			w.dropCoveredDeposits()
+			w.dropCoveredDeposits(pool)
 			return
 		}
 		w.swap(d, k)
 	}
 }
 
-func (w *entryTxn) reserveForAll() {
-	from := func(next func() *fsmpb.Key) {
+func (w *entryTxn) reserveForAll(pool uint32) {
+	from := func(next func(pool uint32) *fsmpb.Key) {
 		for {
-			r := lowest[*fsmpb.Request](w.txn, tableRequests, indexUnfilled)
+			r := firstUnfilled(w.txn, pool)
 			if r == nil || !w.reserveKeys(copyRequest(r), next) {
 				return
 			}
 		}
 	}
-	due := dueKeys(w.txn, w.meta)
+	due := dueKeys(w.txn, w.meta, pool)
 	if due == 0 {
 		from(w.firstAvailable)
 		return
 	}
 	from(w.firstPaidKey)
-	left := lackingKeys(w.txn) - due
-	from(func() *fsmpb.Key {
+	left := lackingKeys(w.txn, pool) - due
+	from(func(uint32) *fsmpb.Key {
 		if left--; left < 0 {
 			return nil
 		}
-		return w.firstAvailable()
+		return w.firstAvailable(pool)
 	})
 }
 
-// firstPaidKey returns an unreserved key that needs no further deposit: one of the pool, else
+// firstPaidKey returns an unreserved key that needs no further deposit: a free one, else
 // one with a pending deposit. A lost deposit would have to be repeated.
-func (w *entryTxn) firstPaidKey() *fsmpb.Key {
-	if k := lowest[*fsmpb.Key](w.txn, tableKeys, indexPool); k != nil {
+func (w *entryTxn) firstPaidKey(pool uint32) *fsmpb.Key {
+	if k := w.firstKey(indexFree, pool); k != nil {
 		return k
 	}
-	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexLoose) {
+	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexLoose, poolKey(pool)...) {
 		if !isPlanned(w.deposit(k.GetPubkey())) {
 			return k
 		}
@@ -73,9 +135,9 @@ func (w *entryTxn) firstPaidKey() *fsmpb.Key {
 
 // reserveKeys reserves keys for the request until it has all or none are left, and reports
 // whether it has all.
-func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func() *fsmpb.Key) bool {
+func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key) bool {
 	for len(r.GetReserved()) < int(r.GetWant()) {
-		k := next()
+		k := next(r.GetPool())
 		if k == nil {
 			break
 		}
@@ -85,8 +147,7 @@ func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func() *fsmpb.Key) bool {
 		case fsmpb.KeyState_KEY_STATE_FREE:
 			r.Ready++
 		case fsmpb.KeyState_KEY_STATE_GENERATED:
-			k.State = fsmpb.KeyState_KEY_STATE_DEPOSITING
-			w.planDeposit(k.GetPubkey())
+			w.planDeposit(k, r.GetPool())
 		default: // its deposit is pending
 		}
 		w.putKey(k)
@@ -98,13 +159,11 @@ func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func() *fsmpb.Key) bool {
 	return full
 }
 
-func (w *entryTxn) firstAvailable() *fsmpb.Key {
-	for _, index := range []string{indexPool, indexLoose, indexSpare} {
-		if k := lowest[*fsmpb.Key](w.txn, tableKeys, index); k != nil {
-			return k
-		}
+func (w *entryTxn) firstAvailable(pool uint32) *fsmpb.Key {
+	if k := cmp.Or(w.firstKey(indexFree, pool), w.firstKey(indexLoose, pool)); k != nil || room(w.txn, pool) <= 0 {
+		return k
 	}
-	return nil
+	return lowest[*fsmpb.Key](w.txn, tableKeys, indexSpare)
 }
 
 // swap replaces a reserved key whose deposit is only planned by one that is paid for.
@@ -130,7 +189,7 @@ func (w *entryTxn) unreserve(k *fsmpb.Key) {
 	k.ReservedBy = ""
 	if d := w.deposit(k.GetPubkey()); d != nil && isUnpaid(d) {
 		w.deleteDeposit(d)
-		k.State = fsmpb.KeyState_KEY_STATE_GENERATED
+		k.State, k.Origin = fsmpb.KeyState_KEY_STATE_GENERATED, 0
 	}
 	w.putKey(k)
 }
@@ -155,6 +214,7 @@ func (w *entryTxn) trim(r *fsmpb.Request) {
 // withdraw deletes a request and assigns its reserved keys to others.
 func (w *entryTxn) withdraw(r *fsmpb.Request) {
 	mustDelete(w.txn, tableRequests, r)
+	w.touch(r.GetPool())
 	for _, pubkey := range r.GetReserved() {
 		w.unreserve(copyKey(w.key(pubkey)))
 	}
@@ -193,13 +253,16 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 
 // dueKeys counts the keys in quarantine that will be free for any request by time alone. From feature level 5,
 // requests wait for them, and no deposit is planned in their place.
-func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta) int {
+func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	if meta.GetFeatureLevel() < 5 {
 		return 0
 	}
 	due, err := txn.Len(tableKeys, indexImportFreeAt)
 	must(err)
-	for a := range rows[*fsmpb.Allocation](txn, tableAllocations, indexDue) {
+	if due > 0 && hasPools(txn) {
+		due = countWith(txn, tableKeys, indexDue, poolKey(pool), due)
+	}
+	for a := range rows[*fsmpb.Allocation](txn, tableAllocations, indexDue, poolKey(pool)...) {
 		_, n := dueKeysOf(txn, a)
 		due += n
 	}
@@ -224,51 +287,54 @@ func dueKeysOf(txn *memdb.Txn, a *fsmpb.Allocation) (atMS uint64, n int) {
 }
 
 // lackingKeys counts the keys that requests have yet to reserve.
-func lackingKeys(txn *memdb.Txn) int {
+func lackingKeys(txn *memdb.Txn, pool uint32) int {
 	n := 0
-	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled) {
+	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled, poolKey(pool)...) {
 		n += int(r.GetWant()) - len(r.GetReserved())
 	}
 	return n
 }
 
 // unclaimedDueKeys counts the due keys beyond those that requests wait for.
-func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta) int {
-	due := dueKeys(txn, meta)
+func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
+	due := dueKeys(txn, meta, pool)
 	if due == 0 {
 		return 0
 	}
-	return max(0, due-lackingKeys(txn))
+	return max(0, due-lackingKeys(txn, pool))
 }
 
-// followDueKeys plans or drops deposits after a command that changed the number of due keys.
+// followDueKeys plans or drops deposits after a command that changed the number of due keys, or a named pool.
 func (w *entryTxn) followDueKeys() {
-	if w.dueChanged && w.atLevel(5) && !isRestoreOpen(w.meta) {
+	if w.dueChanged && w.atLevel(5) && !isRestoreOpen(w.meta) || len(w.touched) > 0 || w.spared && hasPools(w.txn) {
 		w.assignKeys()
 	}
-	w.dueChanged = false
+	w.dueChanged, w.spared = false, false
 }
 
 // dropCoveredDeposits drops as many deposits that were never signed as there are unclaimed due keys.
-func (w *entryTxn) dropCoveredDeposits() {
-	for range unclaimedDueKeys(w.txn, w.meta) {
-		d := w.firstUnpaidDeposit()
+func (w *entryTxn) dropCoveredDeposits(pool uint32) {
+	for range unclaimedDueKeys(w.txn, w.meta, pool) {
+		d := w.firstUnpaidDeposit(pool)
 		if d == nil {
 			return
 		}
-		k := copyKey(w.key(d.GetPubkey()))
-		r := copyRequest(w.requestOf(k))
-		r.Reserved = slices.DeleteFunc(r.Reserved, func(pubkey []byte) bool { return bytes.Equal(pubkey, k.GetPubkey()) })
-		mustInsert(w.txn, tableRequests, r)
-		w.unreserve(k)
+		w.dropPlanned(d)
 	}
+}
+
+// dropPlanned drops a deposit that was never signed. A request that had its key needs another.
+func (w *entryTxn) dropPlanned(d *fsmpb.Deposit) {
+	k := copyKey(w.key(d.GetPubkey()))
+	w.leaveRequest(k)
+	w.unreserve(k)
 }
 
 // DueFor returns the cluster time, in milliseconds, at which the keys in quarantine that the request waits for are free.
 // Older requests get theirs first.
 func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 	needed := 0
-	for other := range rows[*fsmpb.Request](v.txn, tableRequests, indexUnfilled) {
+	for other := range rows[*fsmpb.Request](v.txn, tableRequests, indexUnfilled, poolKey(r.GetPool())...) {
 		if other.GetSeq() <= r.GetSeq() {
 			needed += int(other.GetWant()) - len(other.GetReserved())
 		}
@@ -279,11 +345,14 @@ func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 	}
 	var due []batch
 	for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexImportFreeAt) {
+		if PoolID(k) != r.GetPool() {
+			continue
+		}
 		if due = append(due, batch{k.GetFreeAtMs(), 1}); len(due) >= needed {
 			break
 		}
 	}
-	for a := range rows[*fsmpb.Allocation](v.txn, tableAllocations, indexDue) {
+	for a := range rows[*fsmpb.Allocation](v.txn, tableAllocations, indexDue, poolKey(r.GetPool())...) {
 		if at, n := dueKeysOf(v.txn, a); n > 0 {
 			due = append(due, batch{at, n})
 		}

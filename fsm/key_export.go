@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	"github.com/keysteward/keysteward/fsm/fsmpb"
-)
+import "github.com/keysteward/keysteward/fsm/fsmpb"
 
 // exportKeys retires keys before their secrets leave the cluster, so that the exported copy is the
 // only one in use. Every disclosure is recorded, also a repeated one. Its value is nil.
@@ -45,6 +43,12 @@ func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 		return refuseKeyUnknown(hexName(pubkey))
 	case fsmpb.KeyState_KEY_STATE_GENERATED, fsmpb.KeyState_KEY_STATE_DEPOSITING:
 		return refuseKeyNotDeposited(hexName(pubkey))
+	case fsmpb.KeyState_KEY_STATE_OFFERED:
+		return refuseKeyOffered(hexName(pubkey))
+	case fsmpb.KeyState_KEY_STATE_SHARED:
+		if !c.GetForce() {
+			return w.refuseInUse(k)
+		}
 	case fsmpb.KeyState_KEY_STATE_RETIRED:
 		return checkRepeatedExport(c, k)
 	case fsmpb.KeyState_KEY_STATE_HELD:
@@ -97,7 +101,7 @@ func CanReturn(k *fsmpb.Key) bool {
 }
 
 // returnKey quarantines a retired key like a newly imported one, and reports whether it did.
-func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte) bool {
+func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
 	d := w.deposit(old.GetPubkey())
 	if w.meta.GetFeatureLevel() < 4 || !CanReturn(old) || d != nil && isOpen(d) { // an open one could be signed again
 		return false
@@ -105,6 +109,8 @@ func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte) bool {
 	k := copyKey(old)
 	k.State, k.Returned, k.RetiredReason, k.RetiredDetail = fsmpb.KeyState_KEY_STATE_RESTING, true, "", ""
 	k.Fence, k.ProofFence = w.nextFence(), 0
+	setPool(k, pool)
+	w.count(pool, 1)
 	if d == nil && k.GetAdopted() == nil {
 		k.Imported, k.Index, k.Sealed, k.DepositCheck = true, 0, sealed, w.firstDepositCheck()
 	}

@@ -21,6 +21,10 @@ type Imported []bool
 // them, so they are quarantined until an operator confirms that it is stopped. Known keys do
 // not change, so repeating is safe.
 func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
+	pool, no := w.requirePool(c.GetPool())
+	if no != nil {
+		return Result{Refusal: no}
+	}
 	for i, k := range c.GetKeys() {
 		if len(k.GetPubkey()) != PubkeyLength || len(k.GetSealed()) == 0 || len(k.GetSealed()) > maxSealedKey {
 			return Result{Refusal: refuseImportedKeyInvalid(i, len(k.GetPubkey()), len(k.GetSealed()))}
@@ -32,14 +36,15 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	fresh := make(Imported, len(c.GetKeys()))
 	for i, k := range c.GetKeys() {
 		if old := w.key(k.GetPubkey()); old != nil {
-			fresh[i] = w.returnKey(old, k.GetSealed())
+			fresh[i] = w.returnKey(old, k.GetSealed(), pool.GetId())
 			continue
 		}
 		fresh[i] = true
 		w.putKey(&fsmpb.Key{
 			Pubkey: k.GetPubkey(), State: fsmpb.KeyState_KEY_STATE_RESTING, Ordinal: w.nextOrdinal(),
-			Fence: w.nextFence(), Imported: true, Sealed: k.GetSealed(), DepositCheck: w.firstDepositCheck(),
+			Fence: w.nextFence(), Imported: true, Sealed: k.GetSealed(), DepositCheck: w.firstDepositCheck(), Origin: pool.GetId() << termsBits,
 		})
+		w.count(pool.GetId(), 1)
 		w.record("key.import", hexName(k.GetPubkey()), "")
 	}
 	return Result{Value: fresh}
@@ -72,7 +77,7 @@ func IsQuarantinedSinceImport(k *fsmpb.Key) bool {
 
 // quarantineEnds reports whether the quarantine ends at the key's free_at_ms.
 func quarantineEnds(k *fsmpb.Key) bool {
-	return IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !WaitsForDeposit(k)
+	return IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !WaitsForDeposit(k) && !IsUnplaced(k)
 }
 
 // confirmStopped ends the quarantine since an import or adoption, once wait_ms of cluster time

@@ -98,6 +98,7 @@ func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 		w.quarantineKeys(a)
 	}
 	w.dueChanged = true
+	w.touch(a.GetPool())
 	mustInsert(w.txn, tableAllocations, a)
 }
 
@@ -175,6 +176,7 @@ func (w *entryTxn) unblock(p *fsmpb.Pod) {
 	if r := w.request(p); r.GetBlocked() {
 		r = copyRequest(r)
 		r.Blocked = false
+		w.touch(r.GetPool())
 		mustInsert(w.txn, tableRequests, r)
 	}
 }

@@ -76,7 +76,9 @@ func (w *entryTxn) refuseInUse(k *fsmpb.Key) *Refusal {
 		if !isUnpaid(w.deposit(k.GetPubkey())) {
 			return refuseKeyDepositPending(hexName(k.GetPubkey()))
 		}
-	case fsmpb.KeyState_KEY_STATE_UNSPECIFIED, fsmpb.KeyState_KEY_STATE_GENERATED,
+	case fsmpb.KeyState_KEY_STATE_SHARED:
+		return refuseKeyShared(hexName(k.GetPubkey()))
+	case fsmpb.KeyState_KEY_STATE_UNSPECIFIED, fsmpb.KeyState_KEY_STATE_GENERATED, fsmpb.KeyState_KEY_STATE_OFFERED,
 		fsmpb.KeyState_KEY_STATE_FREE, fsmpb.KeyState_KEY_STATE_RETIRED:
 	}
 	return nil

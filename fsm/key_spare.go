@@ -52,9 +52,9 @@ func (w *entryTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 // follows every change of spare keys, after [entryTxn.fillRequests].
 func (w *entryTxn) planSpareKeys() {
 	wanted := int(w.depositStatus().GetSpareKeys())
-	have, planned := unreservedDeposits(w.txn)
+	have, planned := unreservedDeposits(w.txn, 0)
 	if wanted > 0 {
-		have += countPool(w.txn, wanted-have) + unclaimedDueKeys(w.txn, w.meta)
+		have += countFree(w.txn, 0, wanted-have) + unclaimedDueKeys(w.txn, w.meta, 0)
 	}
 	for len(planned) > 0 && have+len(planned) > wanted {
 		last := len(planned) - 1
@@ -66,18 +66,15 @@ func (w *entryTxn) planSpareKeys() {
 		if k == nil {
 			return
 		}
-		k = copyKey(k)
-		k.State = fsmpb.KeyState_KEY_STATE_DEPOSITING
-		w.planDeposit(k.GetPubkey())
-		w.putKey(k)
+		w.putKey(w.planDeposit(copyKey(k), 0))
 	}
 }
 
 // unreservedDeposits returns the number of signed deposits whose key no request reserves, and
 // those that were never signed, in their order. A lost deposit is neither: it is repeated only
 // once a request needs its key.
-func unreservedDeposits(txn *memdb.Txn) (signed int, planned []*fsmpb.Deposit) {
-	for k := range rows[*fsmpb.Key](txn, tableKeys, indexLoose) {
+func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsmpb.Deposit) {
+	for k := range rows[*fsmpb.Key](txn, tableKeys, indexLoose, poolKey(pool)...) {
 		d := first[*fsmpb.Deposit](txn, tableDeposits, k.GetPubkey())
 		switch {
 		case isUnpaid(d):
@@ -90,26 +87,16 @@ func unreservedDeposits(txn *memdb.Txn) (signed int, planned []*fsmpb.Deposit) {
 	return signed, planned
 }
 
-// countPool counts the keys of the pool, up to a maximum.
-func countPool(txn *memdb.Txn, most int) int {
-	n := 0
-	if most <= 0 {
-		return 0
-	}
-	for range rows[*fsmpb.Key](txn, tableKeys, indexPool) {
-		if n >= most {
-			break
-		}
-		n++
-	}
-	return n
+// countFree counts the free keys of a pool that no request reserves, up to a maximum.
+func countFree(txn *memdb.Txn, pool uint32, most int) int {
+	return countWith(txn, tableKeys, indexFree, poolKey(pool), most)
 }
 
 // Spares counts the keys that no request reserves.
 func (v *View) Spares() Spares {
-	signed, planned := unreservedDeposits(v.txn)
+	signed, planned := unreservedDeposits(v.txn, 0)
 	return Spares{
-		Wanted: int(v.DepositStatus().GetSpareKeys()), Free: countPool(v.txn, math.MaxInt),
+		Wanted: int(v.DepositStatus().GetSpareKeys()), Free: countFree(v.txn, 0, math.MaxInt),
 		OnTheirWay: signed, Planned: len(planned),
 	}
 }
@@ -121,15 +108,15 @@ func (v *View) SpareShortfall() int {
 	if wanted == 0 {
 		return 0
 	}
-	signed, planned := unreservedDeposits(v.txn)
-	have := signed + len(planned) + unclaimedDueKeys(v.txn, v.Meta())
-	return max(0, wanted-have-countPool(v.txn, wanted-have))
+	signed, planned := unreservedDeposits(v.txn, 0)
+	have := signed + len(planned) + unclaimedDueKeys(v.txn, v.Meta(), 0)
+	return max(0, wanted-have-countFree(v.txn, 0, wanted-have))
 }
 
 // checkSpares checks that the right number of spare deposits is planned.
 func (c *checker) checkSpares() {
 	s := c.view.Spares()
-	if s.Planned > 0 && s.Free+s.OnTheirWay+s.Planned+unclaimedDueKeys(c.view.txn, c.meta) > s.Wanted {
+	if s.Planned > 0 && s.Free+s.OnTheirWay+s.Planned+unclaimedDueKeys(c.view.txn, c.meta, 0) > s.Wanted {
 		c.failf("%d deposits are planned for nobody, beside %d free keys and %d on their way, while %d spare keys are wanted",
 			s.Planned, s.Free, s.OnTheirWay, s.Wanted)
 	}

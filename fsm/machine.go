@@ -73,7 +73,7 @@ func newStore() *store {
 
 func emptyMeta() *fsmpb.Meta {
 	return &fsmpb.Meta{
-		KeyCounts:     make([]uint64, len(fsmpb.KeyState_name)),
+		KeyCounts:     make([]uint64, fsmpb.KeyState_KEY_STATE_RETIRED+1),
 		DepositCounts: make([]uint64, len(fsmpb.DepositState_name)),
 		FirstAudit:    1,
 	}

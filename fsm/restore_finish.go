@@ -324,7 +324,8 @@ func (c *checker) checkRestore() {
 // checkRestoredMark checks a key's mark of a restore.
 func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
 	switch s := k.GetState(); {
-	case s == fsmpb.KeyState_KEY_STATE_GENERATED, s == fsmpb.KeyState_KEY_STATE_FREE, s == fsmpb.KeyState_KEY_STATE_HELD:
+	case s == fsmpb.KeyState_KEY_STATE_GENERATED, s == fsmpb.KeyState_KEY_STATE_FREE, s == fsmpb.KeyState_KEY_STATE_HELD,
+		s == fsmpb.KeyState_KEY_STATE_SHARED:
 		if open || k.GetRestored() {
 			c.failf("key %x is %v, restored: %t, while a restore is open: %t", k.GetPubkey(), s, k.GetRestored(), open)
 		}

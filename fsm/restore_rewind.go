@@ -20,6 +20,7 @@ const CodeRestored = "restored"
 //   - Every allocation is quarantined, without proof. So are free keys, which are marked,
 //     and keys with a pending deposit once it is final.
 //   - Keys that the discarded state exported stay retired.
+//   - Its pools and offered keys are kept, and nothing more is offered until an operator has named earlier deposit data.
 //   - Tokens are suspended, the accounts' next nonces are unknown, and the search for
 //     deposits starts again.
 //   - Logical clouds that are up get another generation.
@@ -52,6 +53,7 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	w.meta.SeedSearch = nil
 	w.recordRestore(c, old)
 	w.rewindHistories(old)
+	w.keepPools(old)
 	w.keepExports(old)
 	w.rewindStakeChanges(old)
 	w.rewindClouds()
@@ -77,7 +79,7 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 			return
 		}
 		k.Restored = true
-	case fsmpb.KeyState_KEY_STATE_FREE:
+	case fsmpb.KeyState_KEY_STATE_FREE, fsmpb.KeyState_KEY_STATE_SHARED:
 		w.quarantineWithoutPod(k)
 		return
 	case fsmpb.KeyState_KEY_STATE_HELD:
@@ -87,7 +89,7 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 			w.quarantineWithoutPod(k)
 			return
 		}
-	case fsmpb.KeyState_KEY_STATE_RETIRED, fsmpb.KeyState_KEY_STATE_UNSPECIFIED:
+	case fsmpb.KeyState_KEY_STATE_RETIRED, fsmpb.KeyState_KEY_STATE_OFFERED, fsmpb.KeyState_KEY_STATE_UNSPECIFIED:
 	}
 	w.putKey(k)
 }

@@ -30,20 +30,21 @@ const (
 // Indexes besides "id". All are partial: a row that does not qualify is absent.
 const (
 	indexID       = memdb.IDIndex
-	indexPool     = "pool"     // keys: free and unreserved, oldest first
-	indexLoose    = "loose"    // keys: deposit pending, unreserved
+	indexFree     = "free"     // keys: free and unreserved, by pool, oldest first
+	indexUnpaid   = "unpaid"   // deposits that were never signed, by pool, oldest first
+	indexLoose    = "loose"    // keys: deposit pending, unreserved, by pool
 	indexSpare    = "spare"    // keys: generated, without a deposit, oldest first
 	indexAlone    = "alone"    // keys: quarantined without an allocation, oldest first
 	indexRestored = "restored" // keys: marked by a restore, oldest first
 	indexSealed   = "sealed"   // keys with a ciphertext, by data key version
-	indexUnfilled = "unfilled" // requests that still lack reserved keys and are not blocked, oldest first
+	indexUnfilled = "unfilled" // requests that still lack reserved keys and are not blocked, by pool, oldest first
 	indexFreeAt   = "free_at"  // quarantined allocations with proof, by the cluster time at which they end
 	indexLease    = "lease"    // allocations with a lease and without proof, by the cluster time at which it expires
 	indexState    = "state"    // deposits that are not final, by state, then order
 	indexHash     = "hash"     // tokens, by SHA-256
 	indexUID      = "uid"      // allocations and requests with the remote signer, by the pod's UID
 	indexOrder    = "order"    // signing refusals and remote pods, oldest first
-	indexDue      = "due"      // quarantined allocations that end by time alone
+	indexDue      = "due"      // allocations and keys whose quarantine ends by time alone, by pool
 )
 
 func schema() *memdb.DBSchema {
@@ -69,11 +70,14 @@ func schema() *memdb.DBSchema {
 		tableAccounts: table(tableAccounts, func(a *fsmpb.Account) []byte {
 			return accountKey(a.GetChainId(), a.GetAddress())
 		}),
+		tablePools: poolTable(), tableTerms: termsTable(), tablePoolPods: poolPodTable(),
+		tableOffers: table(tableOffers, func(o *fsmpb.Offer) []byte { return offerKey(o.GetPool(), o.GetId()) }),
+
 		tableKeys: keyTable(),
 		tableRequests: rowsWatched(table(
 			tableRequests,
 			func(r *fsmpb.Request) []byte { return podKey(r.GetPod().GetNamespace(), r.GetPod().GetName()) },
-			partial(indexUnfilled, isUnfilled, func(r *fsmpb.Request) []byte { return orderKey(r.GetSeq()) }),
+			partial(indexUnfilled, isUnfilled, func(r *fsmpb.Request) []byte { return inPoolOrder(r.GetPool(), r.GetSeq()) }),
 			partial(indexUID, (*fsmpb.Request).GetRemote, func(r *fsmpb.Request) []byte { return uidKey(r.GetPod()) }),
 		)),
 		tableAllocations: rowsWatched(table(
@@ -85,7 +89,8 @@ func schema() *memdb.DBSchema {
 			partial(indexUID, (*fsmpb.Allocation).GetRemote, func(a *fsmpb.Allocation) []byte {
 				return append([]byte(a.GetPod().GetUid()+"\x00"), orderKey(a.GetFence())...)
 			}),
-			partial(indexDue, isDue, func(a *fsmpb.Allocation) []byte { return orderKey(a.GetFence()) }),
+			partial(indexDue, isDue, poolFenceKey),
+			partial(indexOfPool, func(a *fsmpb.Allocation) bool { return a.GetPool() != 0 }, poolFenceKey),
 			partial(indexLease, isLeased, func(a *fsmpb.Allocation) []byte {
 				return append(orderKey(a.GetLeaseUntilMs()), orderKey(a.GetFence())...)
 			}),
@@ -104,9 +109,10 @@ func depositTable() *memdb.TableSchema {
 			return append(stateKey(d.GetState()), orderKey(d.GetSeq())...)
 		}),
 		partial(indexSigned, isSigned, signedKey),
+		partial(indexUnpaid, isUnpaid, func(d *fsmpb.Deposit) []byte { return inPoolOrder(d.GetPool(), d.GetSeq()) }),
 	)
 	for name, packed := range map[string]func(*packedDeposit) []byte{
-		indexID: (*packedDeposit).pubkey, indexSigned: (*packedDeposit).signedKey, indexState: nil,
+		indexID: (*packedDeposit).pubkey, indexSigned: (*packedDeposit).signedKey, indexState: nil, indexUnpaid: nil,
 	} {
 		if x, ok := t.Indexes[name].Indexer.(rowIndex[*fsmpb.Deposit]); ok {
 			t.Indexes[name].Indexer = depositIndex{rowIndex: x, packed: packed}
@@ -119,11 +125,14 @@ func keyTable() *memdb.TableSchema {
 	return table(
 		tableKeys,
 		func(k *fsmpb.Key) []byte { return k.GetPubkey() },
-		partial(indexPool, inPool, func(k *fsmpb.Key) []byte { return ordinalKey(k) }),
-		partial(indexLoose, isLoose, func(k *fsmpb.Key) []byte { return ordinalKey(k) }),
-		partial(indexSpare, isSpare, func(k *fsmpb.Key) []byte { return ordinalKey(k) }),
-		partial(indexRestored, (*fsmpb.Key).GetRestored, func(k *fsmpb.Key) []byte { return ordinalKey(k) }),
-		partial(indexAlone, IsQuarantinedWithoutPod, func(k *fsmpb.Key) []byte { return ordinalKey(k) }),
+		partial(indexFree, isUnreservedFree, poolOrdinalKey),
+		partial(indexLoose, isLoose, poolOrdinalKey),
+		partial(indexDue, quarantineEnds, poolOrdinalKey),
+		partial(indexPlace, func(k *fsmpb.Key) bool { return IsUnplaced(k) || k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED }, poolOrdinalKey),
+		partial(indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), k.GetIndex()) }),
+		partial(indexSpare, isSpare, ordinalKey),
+		partial(indexRestored, (*fsmpb.Key).GetRestored, ordinalKey),
+		partial(indexAlone, IsQuarantinedWithoutPod, ordinalKey),
 		partial(indexSealed, hasSealed, func(k *fsmpb.Key) []byte {
 			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(k.GetSealed())), k.GetPubkey()...)
 		}),
@@ -135,7 +144,7 @@ func keyTable() *memdb.TableSchema {
 	)
 }
 
-func inPool(k *fsmpb.Key) bool {
+func isUnreservedFree(k *fsmpb.Key) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == ""
 }
 
@@ -159,6 +168,8 @@ func isOpen(d *fsmpb.Deposit) bool { return d.GetState() != fsmpb.DepositState_D
 
 // orderKey sorts like the number.
 func orderKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+
+func poolFenceKey(a *fsmpb.Allocation) []byte { return inPoolOrder(a.GetPool(), a.GetFence()) }
 
 func ordinalKey(k *fsmpb.Key) []byte { return orderKey(uint64(k.GetOrdinal())) }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
 const (
@@ -55,12 +56,12 @@ func (w *entryTxn) decideForPod(
 	for _, pubkey := range s.GetPubkeys() {
 		no := invalid
 		if no == nil {
-			no = refuseSigner(a, s.GetPod(), w.key(pubkey), pubkey)
+			no = refuseSigner(w.txn, a, s.GetPod(), w.key(pubkey), pubkey)
 		}
 		if no == nil {
 			no = w.decideSignature(c, r, pubkey)
 		}
-		if no != nil {
+		if no != nil && no.Code != LostRace {
 			w.recordSigningRefusal(s.GetPod(), pubkey, no)
 		}
 		list = append(list, no)
@@ -84,10 +85,11 @@ func checkSigningRequest(r *fsmpb.SigningRequest, slotsPerEpoch uint64) *Refusal
 
 // refuseSigner refuses a pod that does not hold the key through the remote signer now. a is the
 // allocation of the pod's name.
-func refuseSigner(a *fsmpb.Allocation, p *fsmpb.Pod, k *fsmpb.Key, pubkey []byte) *Refusal {
+func refuseSigner(txn *memdb.Txn, a *fsmpb.Allocation, p *fsmpb.Pod, k *fsmpb.Key, pubkey []byte) *Refusal {
 	switch {
 	case k == nil:
 		return refuseKeyUnknown(hexName(pubkey))
+	case signsInPool(txn, p, k):
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_HELD || k.GetHolder().GetUid() != p.GetUid() || podName(k.GetHolder()) != podName(p):
 		return refuseSignerNotHolder(hexName(pubkey), podName(p), truncate(p.GetUid()))
 	case !a.GetRemote():
@@ -107,7 +109,7 @@ func (w *entryTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRe
 	case h.GetUnknown():
 		next, no = decideUnknown(h, r, c.GetPresentSlot(), c.GetSlotsPerEpoch())
 	case w.atLevel(5):
-		no = explainWatermark(h, r, no)
+		no = explainRace(w.txn, h, r, explainWatermark(h, r, no))
 	}
 	if next != nil {
 		mustInsert(w.txn, tableSigningHistory, next)
@@ -255,6 +257,8 @@ func (w *entryTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
 		return refuseKeyUnknown(hexName(h.GetPubkey()))
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && w.allocation(k.GetHolder()).GetRemote():
 		return refuseKeyHeld(hexName(h.GetPubkey()), podName(k.GetHolder()))
+	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED:
+		return refuseKeyShared(hexName(h.GetPubkey()))
 	case b.GetSlot() > maxSlot, a.GetTarget() > maxSlot, a.GetSource() > a.GetTarget(), !isRoot(b.GetSigningRoot()),
 		!isRoot(a.GetSigningRoot()):
 		return refuseImportedHistoryInvalid(hexName(h.GetPubkey()))
@@ -286,7 +290,7 @@ func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, present, slotsPer
 // RefuseSigner says why the pod cannot use the key through the remote signer, nil if it can. The
 // answer can be outdated on any node; for blocks and attestations only a DecideSignatures counts.
 func (v *View) RefuseSigner(p *fsmpb.Pod, pubkey []byte) *Refusal {
-	return refuseSigner(v.Allocation(p.GetNamespace(), p.GetName()), p, v.Key(pubkey), pubkey)
+	return refuseSigner(v.txn, v.Allocation(p.GetNamespace(), p.GetName()), p, v.Key(pubkey), pubkey)
 }
 
 // ForeseeSignature returns the decision about a block or attestation if no later state can change
@@ -306,16 +310,19 @@ func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningReq
 		return no, false
 	}
 	if v.Meta().GetFeatureLevel() >= 5 {
-		no = explainWatermark(h, r, no)
+		no = explainRace(v.txn, h, r, explainWatermark(h, r, no))
 	}
 	recorded := signingRefusalKey(&fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(no.Code)})
-	return no, first[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, recorded) != nil
+	return no, no.Code == LostRace || first[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, recorded) != nil
 }
 
-// RemotePods returns the pods with this UID that have an allocation with the remote signer.
+// RemotePods returns the pods with this UID that have an allocation with the remote signer, or are in a shared pool.
 func (v *View) RemotePods(uid string) (pods []*fsmpb.Pod) {
 	for a := range rows[*fsmpb.Allocation](v.txn, tableAllocations, indexUID, []byte(uid+"\x00")...) {
 		pods = append(pods, a.GetPod())
+	}
+	for m := range rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexID, []byte(uid+"\x00")...) {
+		pods = addPod(pods, m.GetPod())
 	}
 	return pods
 }

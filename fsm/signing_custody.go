@@ -1,19 +1,19 @@
 package fsm
 
-import (
-	"github.com/keysteward/keysteward/fsm/fsmpb"
-)
+import "github.com/keysteward/keysteward/fsm/fsmpb"
 
 // keyRequest is a pod's request for keystores, or for keys that stay with the remote signer.
 type keyRequest struct {
 	*fsmpb.Allocate
-	remote bool
+	remote, shrink bool
+	pool           uint32
 }
 
 // allocateToSigner is [entryTxn.allocate] for keys that the pod uses through the remote signer.
 func (w *entryTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
 	return w.allocateKeys(keyRequest{
-		Allocate: &fsmpb.Allocate{Pod: c.GetPod(), Keys: c.GetKeys(), PoolOnly: c.GetPoolOnly()}, remote: true,
+		Allocate: &fsmpb.Allocate{Pod: c.GetPod(), Keys: c.GetKeys(), PoolOnly: c.GetPoolOnly(), Pool: c.GetPool()},
+		remote:   true, shrink: c.GetShrink() && w.atLevel(PoolLevel),
 	})
 }
 

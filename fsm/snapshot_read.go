@@ -77,7 +77,8 @@ func checkMeta(txn *memdb.Txn) error {
 	if meta == nil {
 		return fmt.Errorf("no counters: %w", ErrDamaged)
 	}
-	if len(meta.GetKeyCounts()) != len(fsmpb.KeyState_name) || len(meta.GetDepositCounts()) != len(fsmpb.DepositState_name) {
+	if n := len(meta.GetKeyCounts()); n < len(emptyMeta().GetKeyCounts()) || n > len(fsmpb.KeyState_name) ||
+		len(meta.GetDepositCounts()) != len(fsmpb.DepositState_name) {
 		return fmt.Errorf("counters of %d key and %d deposit states: %w", len(meta.GetKeyCounts()), len(meta.GetDepositCounts()), ErrDamaged)
 	}
 	return checkFeatureLevel(meta.GetFeatureLevel())
@@ -182,6 +183,14 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 		return tableSigningRefusals, r.SigningRefusal
 	case *fsmpb.Record_RemotePod:
 		return tableRemotePods, r.RemotePod
+	case *fsmpb.Record_Pool:
+		return tablePools, r.Pool
+	case *fsmpb.Record_DepositTerms:
+		return tableTerms, r.DepositTerms
+	case *fsmpb.Record_Offer:
+		return tableOffers, r.Offer
+	case *fsmpb.Record_PoolPod:
+		return tablePoolPods, r.PoolPod
 	case *fsmpb.Record_StakeChange:
 		return tableStakeChanges, r.StakeChange
 	}

@@ -102,6 +102,14 @@ func (v *View) eachLater(yield func(*fsmpb.Record) bool) bool {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningRefusal{SigningRefusal: r}}
 	}) && each(v, tableRemotePods, yield, func(r *fsmpb.RemotePod) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_RemotePod{RemotePod: r}}
+	}) && each(v, tablePools, yield, func(p *fsmpb.Pool) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_Pool{Pool: p}}
+	}) && each(v, tableTerms, yield, func(t *fsmpb.DepositTerms) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_DepositTerms{DepositTerms: t}}
+	}) && each(v, tableOffers, yield, func(o *fsmpb.Offer) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_Offer{Offer: o}}
+	}) && each(v, tablePoolPods, yield, func(p *fsmpb.PoolPod) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_PoolPod{PoolPod: p}}
 	}) && each(v, tableStakeChanges, yield, func(s *fsmpb.StakeChange) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_StakeChange{StakeChange: s}}
 	})

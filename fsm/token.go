@@ -85,6 +85,9 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 		Sha256: asked.GetSha256(), ExpiresWallMs: asked.GetExpiresWallMs(),
 		CreatedWallMs: w.cmd.GetWallMs(), CreatedBy: truncate(w.cmd.GetCaller().GetName()),
 	}
+	if w.atLevel(PoolLevel) {
+		t.Pools = asked.GetPools()
+	}
 	if isPodToken(asked, w.meta.GetFeatureLevel()) {
 		t.Pod, t.MaxKeys = asked.GetPod(), asked.GetMaxKeys()
 	}
@@ -154,6 +157,9 @@ func tokenText(t *fsmpb.Token) string {
 	if len(t.GetProjects()) > 0 {
 		text += " in projects " + strings.Join(t.GetProjects(), ",")
 	}
+	if len(t.GetPools()) > 0 {
+		text += " in pools " + strings.Join(t.GetPools(), ",")
+	}
 	if t.GetCloud() != "" {
 		text += " as " + t.GetUser() + " of cloud " + t.GetCloud()
 	}
@@ -179,7 +185,7 @@ func checkTokenAt(t *fsmpb.Token, level uint32) *Refusal {
 	case t.GetExpiresWallMs() < 0:
 		return refuseTokenExpiryInvalid()
 	}
-	for _, list := range [][]string{t.GetNamespaces(), t.GetProjects()} {
+	for _, list := range [][]string{t.GetNamespaces(), t.GetProjects(), t.GetPools()} {
 		if len(list) > MaxTokenLimits {
 			return refuseTokenLimitsTooMany(len(list), MaxTokenLimits)
 		}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"iter"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -54,13 +55,17 @@ func (v *View) Requests() iter.Seq[*fsmpb.Request] {
 	return lowerBound[*fsmpb.Request](v.txn, tableRequests, nil)
 }
 
-// Shortfall is how many keys have to be generated for pending requests.
-func (v *View) Shortfall() int {
-	lacking := lackingKeys(v.txn)
-	if lacking == 0 {
-		return 0
+// Shortfall is how many keys have to be generated for pending requests and shared pools.
+func (v *View) Shortfall() (n int) {
+	for _, pool := range hungryPools(v.txn) {
+		n += v.shortfallOf(pool)
 	}
-	return max(0, lacking-dueKeys(v.txn, v.Meta()))
+	return n
+}
+
+func (v *View) shortfallOf(pool uint32) int {
+	lacking := lackingKeys(v.txn, pool) - dueKeys(v.txn, v.Meta(), pool)
+	return max(0, min(max(lacking, lackingShared(v.PoolByID(pool))), room(v.txn, pool)))
 }
 
 // Deposit returns the deposit for the public key, nil if there is none.
@@ -79,27 +84,51 @@ func (v *View) DepositsIn(state fsmpb.DepositState) iter.Seq[*fsmpb.Deposit] {
 	return rows[*fsmpb.Deposit](v.txn, tableDeposits, indexState, stateKey(state)...)
 }
 
-// ToSign iterates over the planned deposits that are needed: those of requests, oldest first,
-// then those of spare keys.
+// ToSign iterates over the planned deposits that are needed. Pools take turns, from the one after that of the last signed deposit.
+// In each, the deposits of requests come first, oldest first, then those of spare keys.
 func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 	return func(yield func(*fsmpb.Deposit) bool) {
-		var spare []*fsmpb.Deposit
+		w, named := &entryTxn{txn: v.txn}, hasPools(v.txn)
+		byPool, spare := map[uint32][]*fsmpb.Deposit{}, []*fsmpb.Deposit{}
 		for d := range v.DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_PLANNED) {
-			switch {
-			case v.Key(d.GetPubkey()).GetReservedBy() != "":
-				if !yield(d) {
-					return
-				}
-			case isUnpaid(d):
+			switch k := v.Key(d.GetPubkey()); {
+			case k.GetReservedBy() == "" && !w.isWanted(d):
+			case k.GetReservedBy() == "" && PoolID(k) == 0:
 				spare = append(spare, d)
-			}
-		}
-		for _, d := range spare {
-			if !yield(d) {
+			case named:
+				byPool[PoolID(k)] = append(byPool[PoolID(k)], d)
+			case !yield(d):
 				return
 			}
 		}
+		byPool[0] = append(byPool[0], spare...)
+		pools := slices.Sorted(maps.Keys(byPool))
+		after, _ := slices.BinarySearch(pools, v.lastPaidPool()+1)
+		pools = slices.Concat(pools[after:], pools[:after])
+		for turn := 0; len(pools) > 0; turn++ {
+			pools = slices.DeleteFunc(pools, func(pool uint32) bool { return turn >= len(byPool[pool]) })
+			for _, pool := range pools {
+				if !yield(byPool[pool][turn]) {
+					return
+				}
+			}
+		}
 	}
+}
+
+// lastPaidPool returns the pool of the unfinished deposit with the highest nonce.
+func (v *View) lastPaidPool() uint32 {
+	var last *fsmpb.Deposit
+	for _, state := range []fsmpb.DepositState{
+		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED,
+	} {
+		for d := range v.DepositsIn(state) {
+			if last == nil || d.GetAttempts()[0].GetNonce() > last.GetAttempts()[0].GetNonce() {
+				last = d
+			}
+		}
+	}
+	return PoolID(v.Key(last.GetPubkey()))
 }
 
 // DepositStatus returns why deposits wait; its code is empty if they do not.
@@ -172,7 +201,7 @@ func (v *View) WatchWaiting(namespace, name string) Changes {
 // WatchWork returns changes that concern the deposit controller: requests, deposits, stake changes,
 // keys, the seed.
 func (v *View) WatchWork() Changes {
-	return v.watch(tableRequests, tableDeposits, tableStakeChanges, tableKeys, tableSecrets)
+	return v.watch(tableRequests, tableDeposits, tableStakeChanges, tableKeys, tableSecrets, tablePools)
 }
 
 // WatchKeys returns changes of keys.
@@ -182,7 +211,9 @@ func (v *View) WatchKeys() Changes { return v.watch(tableKeys) }
 func (v *View) WatchHolders() Changes { return v.watch(tableAllocations, tableRequests) }
 
 // WatchSigner returns changes that concern the secrets of the remote signer.
-func (v *View) WatchSigner() Changes { return v.watch(tableAllocations, tableSecrets) }
+func (v *View) WatchSigner() Changes {
+	return v.watch(tableAllocations, tableSecrets, tablePools, tablePoolPods)
+}
 
 // WatchSecrets returns changes of the keyring and the seed.
 func (v *View) WatchSecrets() Changes { return v.watch(tableSecrets) }

@@ -212,4 +212,29 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"uid-taken":                "pod {pod} already uses the remote signer with UID {uid}: give each pod its own UID",
 	"uid-nothing-to-release":   "pod {pod} with UID {uid} has no keys and no request: nothing to release",
 	"validator-status-invalid": "invalid validator status of {bytes} bytes",
+
+	// Pools
+	"credentials-differ":   "key {key} is recorded with the withdrawal credentials {recorded}, not {asked}: use another key for these",
+	"deposit-terms-differ": "the deposit for key {key} has other credentials, or another amount, than the key is recorded with",
+	"key-not-offered":      "key {key} is neither offered nor an imported key without a deposit: create one with keysteward keys generate",
+	"key-offered": "key {key} is offered: its secret stays in the cluster, and nothing is paid for it, " +
+		"until its first deposit is final",
+	"key-requested": "pod {pod} has a pending request that concerns key {key}: wait for it, or withdraw it with keysteward release",
+	"key-shared":    "the pods of a shared pool sign with key {key}: move it to a pool that is not shared first, or use force",
+	"lost-race":     "lost race: another pod of the pool has had a different message signed for this duty of key {key}",
+	"offer-differs": "batch {batch} exists with {count} keys of {gwei} gwei: repeat it with these values, or name another batch",
+	"offer-invalid": "invalid batch {batch}",
+	"offers-unknown": "deposit data may exist that this cluster does not know, because a backup was restored or the seed was used before: " +
+		"name all files that were handed out with keysteward keys generate --earlier, or confirm that there are none with --no-earlier-files",
+	"pool-differs":       "pod {pod} uses pool {pool}, and all its keys must be of one pool: name that pool, or release the pod first",
+	"pool-in-use":        "pool {pool} still has {keys} keys and {pods} pods: stop the pods, and move or retire the keys first",
+	"pool-invalid":       "invalid name or settings of pool {pool}",
+	"pool-namespace":     "pool {pool} does not allow namespace {namespace}: add it to the pool's spec.namespaces",
+	"pool-not-external":  "the cluster pays for the keys of pool {pool}: deposit data is only for pools with spec.payer external",
+	"pool-not-shared":    "pool {pool} is not shared: set its spec.shared, or request keys with keysteward allocate",
+	"pool-shared":        "pool {pool} is shared and allocates no keys: join it with keysteward signer-proxy --pool",
+	"pool-unknown":       "pool {pool} does not exist: create it with keysteward apply, or see keysteward pools list",
+	"too-many-pool-pods": "pool {pool} has {most} pods, the maximum",
+	"too-many-pools":     "the cluster has had {most} pools, the maximum: use the name of a deleted one",
+	"too-many-terms":     "the cluster has recorded {most} combinations of withdrawal credentials and amount, the maximum: use one of them",
 }

@@ -1,0 +1,280 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const (
+	// FirstOfferedIndex begins the seed's indexes for keys that others pay for. The cluster never pays for one of these.
+	FirstOfferedIndex = 4_100_000_000
+	// MaxOffer is the most keys of a batch.
+	MaxOffer = 10_000
+)
+
+// OffersUnknown is the code of a refusal to offer keys: deposit data may exist that the state does not know.
+const OffersUnknown Code = "offers-unknown"
+
+const (
+	tableOffers = "offers"
+	// indexOffered has the keys whose first deposit is awaited, by pool and index.
+	indexOffered = "offered"
+)
+
+func offerKey(pool uint32, id string) []byte { return append(poolKey(pool), id+"\x00"...) }
+
+// IsOfferedIndex reports whether a key was derived for another party to pay.
+func IsOfferedIndex(k *fsmpb.Key) bool { return k.GetIndex() >= FirstOfferedIndex }
+
+// awaitsDeposit includes keys that an operator has retired: their deposit data is still valid.
+func awaitsDeposit(k *fsmpb.Key) bool {
+	return IsOfferedIndex(k) && k.GetAdopted() == nil &&
+		(k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED || k.GetRetiredReason() == RetiredOperator)
+}
+
+// AwaitedKeys iterates over the keys whose deposit data has left the cluster, and for which no deposit was found.
+func (v *View) AwaitedKeys() iter.Seq[*fsmpb.Key] {
+	return rows[*fsmpb.Key](v.txn, tableKeys, indexOffered)
+}
+
+// OfferedKeys iterates over the offered keys of a pool by index, from this one on.
+func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
+	return func(yield func(*fsmpb.Key) bool) {
+		must(v.txn.Ascend(tableKeys, indexOffered, inPoolOrder(pool, from), func(row any) bool {
+			k := rowOf[*fsmpb.Key](row, nil)
+			return PoolID(k) == pool && (k.GetState() != fsmpb.KeyState_KEY_STATE_OFFERED || yield(k))
+		}))
+	}
+}
+
+// OfferStart returns the first index of a batch, which need not exist yet.
+func (v *View) OfferStart(pool uint32, id string) uint64 {
+	return cmp.Or(first[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)).GetFirstIndex(), nextOffer(v.Meta()))
+}
+
+func nextOffer(m *fsmpb.Meta) uint64 { return FirstOfferedIndex + m.GetOffers().GetUsed() }
+
+// changeOffers returns the copy that the new state has.
+func (w *entryTxn) changeOffers() *fsmpb.Offers {
+	o := &fsmpb.Offers{}
+	proto.Merge(o, w.meta.GetOffers())
+	w.meta.Offers = o
+	return o
+}
+
+// useOffered moves the counter beyond an index.
+func (w *entryTxn) useOffered(index uint64) {
+	if index >= nextOffer(w.meta) {
+		w.changeOffers().Used = index + 1 - FirstOfferedIndex
+	}
+}
+
+// offerKeys adds a part of a batch. Its value is nil.
+func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
+	pool, no := w.requirePool(c.GetPool())
+	if no != nil {
+		return Result{Refusal: no}
+	}
+	o := first[*fsmpb.Offer](w.txn, tableOffers, offerKey(pool.GetId(), c.GetId()))
+	if no := w.checkOffer(c, pool, o); no != nil {
+		return Result{Refusal: no}
+	}
+	if o == nil {
+		s := pool.GetSettings()
+		terms, no := w.termsID(CredentialsOf(s), cmp.Or(c.GetAmountGwei(), s.GetAmountGwei()), true)
+		if no != nil {
+			return Result{Refusal: no}
+		}
+		o = &fsmpb.Offer{Pool: pool.GetId(), Id: c.GetId(), FirstIndex: c.GetFirstIndex(), Count: c.GetCount(), Terms: terms}
+		mustInsert(w.txn, tableOffers, o)
+		w.useOffered(o.GetFirstIndex() + uint64(o.GetCount()) - 1)
+	}
+	from := o.GetFirstIndex() + uint64(c.GetFrom())
+	for i, pubkey := range c.GetPubkeys() {
+		if w.key(pubkey) == nil {
+			w.addOffered(pubkey, from+uint64(i), o.GetPool(), o.GetTerms())
+		}
+	}
+	w.record("keys.offer", pool.GetName(), fmt.Sprintf("%s from index %d, batch %s", plural(len(c.GetPubkeys()), "key"), from, c.GetId()))
+	return Result{}
+}
+
+func (w *entryTxn) checkOffer(c *fsmpb.OfferKeys, pool *fsmpb.Pool, o *fsmpb.Offer) *Refusal {
+	offers := w.meta.GetOffers()
+	switch {
+	case w.secret(SecretSeed) == nil:
+		return refuseSeedMissing()
+	case c.GetId() == "" || len(c.GetId()) > maxName || c.GetCount() == 0 || c.GetCount() > MaxOffer || !arePubkeys(c.GetPubkeys()) ||
+		uint64(c.GetFrom())+uint64(len(c.GetPubkeys())) > uint64(c.GetCount()):
+		return refuseOfferInvalid(truncate(c.GetId()))
+	case o != nil && (o.GetCount() != c.GetCount() ||
+		c.GetAmountGwei() != 0 && c.GetAmountGwei() != termsOf(w.txn, o.GetTerms()).GetAmountGwei()):
+		return refuseOfferDiffers(c.GetId(), o.GetCount(), termsOf(w.txn, o.GetTerms()).GetAmountGwei())
+	case c.GetFirstIndex() != cmp.Or(o.GetFirstIndex(), nextOffer(w.meta)):
+		return refuseIndexOutdated(c.GetFirstIndex(), cmp.Or(o.GetFirstIndex(), nextOffer(w.meta)))
+	case o != nil:
+		return nil
+	case !pool.GetSettings().GetExternal():
+		return refusePoolNotExternal(cmp.Or(pool.GetName(), DefaultPool))
+	case offers.GetUnknown() || w.meta.GetSeedSearch().GetFound() > 0 && !offers.GetConfirmed():
+		return refuseOffersUnknown()
+	case c.GetFirstIndex()+uint64(c.GetCount()) > maxIndex || w.meta.GetNextIndex() > FirstOfferedIndex:
+		return refuseSeedExhausted(c.GetFirstIndex())
+	}
+	return nil
+}
+
+func arePubkeys(list [][]byte) bool {
+	return !slices.ContainsFunc(list, func(pubkey []byte) bool { return len(pubkey) != PubkeyLength })
+}
+
+func (w *entryTxn) addOffered(pubkey []byte, index uint64, pool, terms uint32) {
+	w.putKey(&fsmpb.Key{
+		Pubkey: pubkey, State: fsmpb.KeyState_KEY_STATE_OFFERED, Ordinal: w.nextOrdinal(), Index: index, Origin: pool<<termsBits | terms,
+	})
+	w.count(pool, 1)
+	w.useOffered(index)
+}
+
+func checkOfferedKeys(list []*fsmpb.FoundKey) *Refusal {
+	for i, f := range list {
+		if len(f.GetPubkey()) != PubkeyLength || f.GetIndex() < FirstOfferedIndex || f.GetIndex() > maxIndex ||
+			len(f.GetStake().GetCredentials()) != rootLength {
+			return refuseFoundKeyInvalid(i, len(f.GetPubkey()), f.GetIndex(), len(f.GetStake().GetTxHash()))
+		}
+	}
+	return nil
+}
+
+// registerOffers adds the keys of earlier deposit data, and names the pool of those that the search has found. Its value is nil.
+func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
+	pool, no := w.requirePool(c.GetPool())
+	if no == nil && pool == nil {
+		no = refusePoolNotExternal(DefaultPool)
+	}
+	if no = cmp.Or(no, checkOfferedKeys(c.GetKeys()), w.checkRoomForTerms(len(c.GetKeys()))); no != nil {
+		return Result{Refusal: no}
+	}
+	for _, f := range c.GetKeys() {
+		k := w.key(f.GetPubkey())
+		if k != nil && !IsUnplaced(k) {
+			continue
+		}
+		terms, _ := w.termsID(f.GetStake().GetCredentials(), f.GetStake().GetAmountGwei(), true) // there is room
+		w.record("key.register", hexName(f.GetPubkey()), pool.GetName())
+		if k == nil {
+			w.addOffered(f.GetPubkey(), f.GetIndex(), pool.GetId(), terms)
+			continue
+		}
+		k = copyKey(k)
+		k.Origin = pool.GetId()<<termsBits | terms
+		w.putKey(k)
+		if w.count(pool.GetId(), 1); !bytes.Equal(k.GetAdopted().GetCredentials(), f.GetStake().GetCredentials()) {
+			w.retireOffered(k, k.GetAdopted())
+		}
+	}
+	if c.GetComplete() {
+		o := w.changeOffers()
+		o.Unknown, o.Confirmed = false, true
+		w.record("keys.registered", pool.GetName(), fmt.Sprintf("all deposit data is known; the next index is %d", nextOffer(w.meta)))
+	}
+	w.endQuarantinesWithoutPod()
+	return Result{}
+}
+
+// observeOffers judges the first valid deposits of offered keys, and adopts keys that the state has lost. Its value is nil.
+func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
+	if no := checkOfferedKeys(c.GetFound()); no != nil {
+		return Result{Refusal: no}
+	}
+	var freed []*fsmpb.Key
+	for _, f := range c.GetFound() {
+		switch k := w.key(f.GetPubkey()); {
+		case k == nil:
+			w.adopt(f)
+			w.useOffered(f.GetIndex())
+			w.changeOffers().Unknown = true
+		case !awaitsDeposit(k):
+		case !bytes.Equal(f.GetStake().GetCredentials(), termsOf(w.txn, k.GetOrigin()).GetCredentials()):
+			w.retireOffered(k, f.GetStake())
+		default:
+			freed = append(freed, w.acceptDeposit(copyKey(k), f.GetStake())...)
+		}
+	}
+	if c.GetSearchedTo() > 0 {
+		o := w.changeOffers()
+		o.SearchedTo, o.SearchDone = c.GetSearchedTo(), c.GetSearchDone()
+	}
+	w.free(freed)
+	return Result{}
+}
+
+// acceptDeposit returns the key if it is to be freed. A deposit from before the last search of the seed may have been seen by a lost
+// history, which then gave the key to a pod; an unconfirmed restore has a quarantine of its own for that.
+func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
+	k.Adopted = stake
+	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(stake.GetTxHash()))
+	retired, search := k.GetRetiredReason() != "", w.meta.GetSeedSearch()
+	if !retired && (isRestoreOpen(w.meta) || search.GetDone() && stake.GetBlockNumber() > search.GetBlockNumber()) {
+		k.ProvenSecond, k.ProvenWallMs = w.second(), w.cmd.GetWallMs()
+		k.State = fsmpb.KeyState_KEY_STATE_FREE
+		w.putKey(k)
+		return []*fsmpb.Key{copyKey(k)}
+	}
+	k.State, k.Returned, k.RetiredReason, k.RetiredDetail = fsmpb.KeyState_KEY_STATE_RESTING, retired, "", ""
+	k.Fence = w.nextFence()
+	w.putKey(k)
+	w.count(PoolID(k), 0)
+	return nil
+}
+
+// retireOffered retires a key whose validator belongs to another party.
+func (w *entryTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
+	k = copyKey(k)
+	k.State, k.Adopted = fsmpb.KeyState_KEY_STATE_OFFERED, nil // also if an operator had retired it
+	w.retire(newRetirement(), k, RetiredForeign, fmt.Sprintf("%sthe first deposit for offered key 0x%x has the withdrawal credentials 0x%x, "+
+		"in transaction 0x%x", FrontRun, k.GetPubkey(), stake.GetCredentials(), stake.GetTxHash()))
+}
+
+// approveDeposit allows the signature of a deposit with the key's recorded credentials. For an imported key without a deposit, the
+// first request records them. Its value is nil.
+func (w *entryTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
+	k := w.key(c.GetPubkey())
+	t := termsOf(w.txn, k.GetOrigin())
+	unsearchable := w.firstDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
+	undeposited := k.GetImported() && k.GetValidatorStatus() == "" && k.GetRetiredReason() == "" &&
+		(unsearchable || lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING)
+	switch {
+	case k == nil:
+		return Result{Refusal: refuseKeyUnknown(hexName(c.GetPubkey()))}
+	case k.GetState() != fsmpb.KeyState_KEY_STATE_OFFERED && !undeposited, len(c.GetCredentials()) != rootLength:
+		return Result{Refusal: refuseKeyNotOffered(hexName(c.GetPubkey()))}
+	case t != nil && !bytes.Equal(t.GetCredentials(), c.GetCredentials()):
+		return Result{Refusal: refuseCredentialsDiffer(hexName(c.GetPubkey()), t.GetCredentials(), c.GetCredentials())}
+	case t == nil:
+		terms, no := w.termsID(c.GetCredentials(), c.GetAmountGwei(), true)
+		if no != nil {
+			return Result{Refusal: no}
+		}
+		k = copyKey(k)
+		k.Origin |= terms
+		w.putKey(k)
+	}
+	w.record("key.sign-deposit", hexName(k.GetPubkey()), fmt.Sprintf("%d gwei to 0x%x", c.GetAmountGwei(), c.GetCredentials()))
+	return Result{}
+}
+
+func (c *checker) checkOffered(k *fsmpb.Key) {
+	offered := k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED
+	if offered && (!IsOfferedIndex(k) || !c.view.TermsOf(k).GetExternal() || k.GetAdopted() != nil || k.GetReservedBy() != "") ||
+		IsOfferedIndex(k) && k.GetIndex() >= max(nextOffer(c.meta), c.meta.GetNextIndex()) {
+		c.failf("key %x is %v at index %d, the next offered one is %d", k.GetPubkey(), k.GetState(), k.GetIndex(), nextOffer(c.meta))
+	}
+}

@@ -1,0 +1,26 @@
+package fsm
+
+// The reasons for refusals about pools; see refusal_reasons.go.
+var (
+	refuseCredentialsDiffer  = reason3(WrongState, "credentials-differ", "key recorded asked", "")
+	refuseDepositTermsDiffer = reason1(Invalid, "deposit-terms-differ", "key", "")
+	refuseKeyNotOffered      = reason1(WrongState, "key-not-offered", "key", "")
+	refuseKeyOffered         = reason1(WrongState, "key-offered", "key", "")
+	refuseKeyRequested       = reason2(KeyInUse, "key-requested", "key pod", "")
+	refuseKeyShared          = reason1(KeyInUse, "key-shared", "key", "")
+	refuseLostRace           = reason1(LostRace, "lost-race", "key", "")
+	refuseOfferDiffers       = reason3(Exists, "offer-differs", "batch count gwei", "")
+	refuseOfferInvalid       = reason1(Invalid, "offer-invalid", "batch", "")
+	refuseOffersUnknown      = reason0(OffersUnknown, "offers-unknown", "", "")
+	refusePoolDiffers        = reason2(WrongState, "pool-differs", "pod pool", "")
+	refusePoolInUse          = reason3(InUse, "pool-in-use", "pool keys pods", "")
+	refusePoolInvalid        = reason1(Invalid, "pool-invalid", "pool", "")
+	refusePoolNamespace      = reason2(WrongState, "pool-namespace", "pool namespace", "")
+	refusePoolNotExternal    = reason1(WrongState, "pool-not-external", "pool", "")
+	refusePoolNotShared      = reason1(WrongState, "pool-not-shared", "pool", "")
+	refusePoolShared         = reason1(WrongState, "pool-shared", "pool", "")
+	refusePoolUnknown        = reason1(NotFound, "pool-unknown", "pool", "")
+	refuseTooManyPoolPods    = reason2(TooMany, "too-many-pool-pods", "pool most", "")
+	refuseTooManyPools       = reason1(TooMany, "too-many-pools", "most", "")
+	refuseTooManyTerms       = reason1(TooMany, "too-many-terms", "most", "")
+)

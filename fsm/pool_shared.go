@@ -1,0 +1,183 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/memdb"
+)
+
+// MaxPoolPods is the most pods of one shared pool.
+const MaxPoolPods = 1000
+
+// LostRace is the code of a refusal to sign: another pod of the pool has signed another message for this duty.
+const LostRace Code = "lost-race"
+
+const tablePoolPods = "pool_pods"
+
+func poolPodTable() *memdb.TableSchema {
+	return table(tablePoolPods, func(m *fsmpb.PoolPod) []byte { return poolPodKey(m.GetPod()) },
+		partial(indexOfPool, nil, func(m *fsmpb.PoolPod) []byte { return append(poolKey(m.GetPool()), poolPodKey(m.GetPod())...) }))
+}
+
+func poolPodKey(p *fsmpb.Pod) []byte { return append(uidKey(p), 0) }
+
+// PoolPod returns what the pod is in a shared pool, nil if it has joined none.
+func (v *View) PoolPod(p *fsmpb.Pod) *fsmpb.PoolPod {
+	return first[*fsmpb.PoolPod](v.txn, tablePoolPods, poolPodKey(p))
+}
+
+// PoolPods iterates over the pods of a pool by UID.
+func (v *View) PoolPods(pool uint32) iter.Seq[*fsmpb.PoolPod] {
+	return rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexOfPool, poolKey(pool)...)
+}
+
+// AllPoolPods iterates over the pods of all pools by UID.
+func (v *View) AllPoolPods() iter.Seq[*fsmpb.PoolPod] {
+	return lowerBound[*fsmpb.PoolPod](v.txn, tablePoolPods, nil)
+}
+
+// SharedKeys iterates over the keys that the pods of a shared pool divide.
+func (v *View) SharedKeys(pool uint32) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexPlace, poolKey(pool)...) {
+			if !yield(k.GetPubkey()) {
+				return
+			}
+		}
+		for a := range rows[*fsmpb.Allocation](v.txn, tableAllocations, indexOfPool, poolKey(pool)...) {
+			for _, pubkey := range a.GetKeys() {
+				if a.GetRemote() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && !yield(pubkey) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// WatchShares returns changes that can change a share.
+func (v *View) WatchShares() Changes { return v.watch(tablePools, tablePoolPods, tableKeys) }
+
+// setPoolPod records a change of a pod of a shared pool. A pod that has joined stays after the pool is no longer shared, and signs
+// until it leaves. Its value is nil.
+func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
+	asked := c.GetPod()
+	pool, no := w.requirePool(c.GetPool())
+	if no = cmp.Or(no, checkPod(asked.GetPod())); no != nil {
+		return Result{Refusal: no}
+	}
+	p, old := asked.GetPod(), first[*fsmpb.PoolPod](w.txn, tablePoolPods, poolPodKey(asked.GetPod()))
+	switch {
+	case old != nil && old.GetPool() != pool.GetId():
+		return Result{Refusal: refusePoolDiffers(podName(p), (&View{txn: w.txn}).PoolName(old.GetPool()))}
+	case !known(fsmpb.PoolPod_State_name, int32(asked.GetState())):
+		if old != nil {
+			mustDelete(w.txn, tablePoolPods, old)
+			w.record("pool.leave", podName(p), pool.GetName()+", UID "+p.GetUid())
+		}
+		return Result{}
+	case old != nil:
+	case pool.GetSettings().GetCopies() == 0:
+		return Result{Refusal: refusePoolNotShared(cmp.Or(pool.GetName(), DefaultPool))}
+	case !AllowsNamespace(pool, p.GetNamespace()):
+		return Result{Refusal: refusePoolNamespace(pool.GetName(), p.GetNamespace())}
+	case countWith(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId()), MaxPoolPods) >= MaxPoolPods:
+		return Result{Refusal: refuseTooManyPoolPods(pool.GetName(), MaxPoolPods)}
+	}
+	if old.GetState() == asked.GetState() {
+		return Result{}
+	}
+	m := &fsmpb.PoolPod{
+		Pool: pool.GetId(), Pod: p, State: asked.GetState(), Node: truncate(asked.GetNode()), MaxKeys: asked.GetMaxKeys(),
+		SinceWallMs: w.cmd.GetWallMs(),
+	}
+	if old != nil {
+		m.Node, m.MaxKeys = old.GetNode(), old.GetMaxKeys()
+	}
+	mustInsert(w.txn, tablePoolPods, m)
+	w.rememberRemote(&fsmpb.Allocation{Pod: p, Remote: true})
+	w.record("pool.pod", podName(p), fmt.Sprintf("%s, UID %s: %s", pool.GetName(), p.GetUid(), PoolPodState(m)))
+	return Result{}
+}
+
+// PoolPodState is ready, leaving or silent.
+func PoolPodState(m *fsmpb.PoolPod) string {
+	return strings.ToLower(strings.TrimPrefix(m.GetState().String(), "STATE_"))
+}
+
+// share gives the free keys of a shared pool to its pods, and takes them back if the pool is no longer shared.
+func (w *entryTxn) share(pool uint32) {
+	from, state := indexFree, fsmpb.KeyState_KEY_STATE_SHARED
+	if poolByID(w.txn, pool).GetSettings().GetCopies() == 0 {
+		from, state = indexPlace, fsmpb.KeyState_KEY_STATE_FREE
+	}
+	for _, k := range gather(rows[*fsmpb.Key](w.txn, tableKeys, from, poolKey(pool)...)) {
+		w.beginCustody(k, true)
+		k = copyKey(k)
+		k.State = state
+		w.putKey(k)
+	}
+}
+
+// planShared pays for keys until a shared pool has its number, and drops planned deposits beyond that.
+func (w *entryTxn) planShared(pool uint32) {
+	lacks := func() int { return lackingShared(poolByID(w.txn, pool)) }
+	_, planned := unreservedDeposits(w.txn, pool)
+	for ; len(planned) > 0 && lacks() < 0; planned = planned[:len(planned)-1] {
+		w.dropPlanned(planned[len(planned)-1])
+	}
+	for lacks() > 0 && room(w.txn, pool) > 0 {
+		k := lowest[*fsmpb.Key](w.txn, tableKeys, indexSpare)
+		if k == nil {
+			return
+		}
+		w.putKey(w.planDeposit(copyKey(k), pool))
+	}
+}
+
+func lackingShared(p *fsmpb.Pool) int {
+	return int(p.GetSettings().GetSharedKeys()) - int(p.GetCounted()) //nolint:gosec // keys are counted one by one
+}
+
+// signsInPool reports whether a pod may sign with a key because it is a pod of the key's pool. Which pods are to serve the key
+// does not matter: the history decides between them.
+func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
+	if PoolID(k) == 0 || first[*fsmpb.PoolPod](txn, tablePoolPods, poolPodKey(p)).GetPool() != PoolID(k) {
+		return false
+	}
+	switch h := k.GetHolder(); k.GetState() {
+	case fsmpb.KeyState_KEY_STATE_SHARED:
+		return true
+	case fsmpb.KeyState_KEY_STATE_FREE: // since the pool is no longer shared
+		return first[*fsmpb.SigningHistory](txn, tableSigningHistory, k.GetPubkey()) != nil
+	case fsmpb.KeyState_KEY_STATE_HELD:
+		return first[*fsmpb.Allocation](txn, tableAllocations, podKey(h.GetNamespace(), h.GetName())).GetRemote()
+	default:
+		return false
+	}
+}
+
+// explainRace gives its own reason to the refusal of a second message for one duty, if several pods serve the key.
+func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, no *Refusal) *Refusal {
+	if no == nil || no.Code != Slashable {
+		return no
+	}
+	a, pool := r.GetAttestation(), PoolID(first[*fsmpb.Key](txn, tableKeys, h.GetPubkey()))
+	sameDuty := a == nil && r.GetBlock().GetSlot() == h.GetBlock().GetSlot() ||
+		a != nil && a.GetTarget() == h.GetAttestation().GetTarget() && a.GetSource() <= a.GetTarget()
+	if sameDuty && pool != 0 && firstWith[*fsmpb.PoolPod](txn, tablePoolPods, indexOfPool, poolKey(pool)) != nil {
+		return refuseLostRace(h.GetPubkey())
+	}
+	return no
+}
+
+func (c *checker) checkShared(k *fsmpb.Key, p *fsmpb.Pool) {
+	shared := p.GetSettings().GetCopies() > 0
+	if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED && (!shared || c.view.SigningHistory(k.GetPubkey()) == nil ||
+		k.GetProofFence() != k.GetFence() || k.GetReservedBy() != "") || shared && isUnreservedFree(k) {
+		c.failf("key %x is %v in a pool with %d copies", k.GetPubkey(), k.GetState(), p.GetSettings().GetCopies())
+	}
+}
