@@ -80,6 +80,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	cfg.Overview.Pools = validators.Pools
 	overview, err := overview.New(cfg.Overview, cfg.HTTP)
 	if err != nil {
 		return nil, nil, err

@@ -546,7 +546,7 @@ paths:
       operationId: moveKeys
       tags: [pools]
       summary: Move keys to another pool
-      description: "All or none, at most 1,000. Refused for a key that a pod holds or requests, or that is being paid for. Role: admin."
+      description: "All or none, at most 1,000. Refused for a key that a pod has as a keystore or requests, or that is being paid for. Role: admin."
       requestBody:
         required: true
         content:
@@ -641,7 +641,7 @@ paths:
       summary: Generate keys that another party pays for
       description: |
         Each call derives up to 250 keys of the batch, from position `from`, and returns their deposit
-        data. Repeating a call returns the same keys. It is answered 503 (`not-ready`) while the leader
+        data. Repeating a call returns the same keys, until one of them has a deposit. It is answered 503 (`not-ready`) while the leader
         searches the chain for earlier deposits, and 409 (`offers-unknown`) after a restore or with a used
         seed, until earlier deposit data is registered. Role: admin.
       requestBody:
@@ -3368,7 +3368,7 @@ components:
         pool: {type: string, description: "Absent for the pool `default`."}
         feeRecipient: {type: string, description: "Of the pool."}
         gasLimit: {type: integer, format: int64, description: "Of the pool."}
-        shared: {type: boolean, description: "Only in /assignments: the keys are this pod's share of a shared pool."}
+        shared: {type: boolean, description: "Only in lists: the keys are this pod's share of a shared pool, and the fence is 0."}
         clusterId: {type: string}
         namespace: {type: string}
         pod: {type: string}
@@ -5171,4 +5171,5 @@ components:
         method: {type: string, description: "token, token-file, certificate or oidc."}
         namespaces: {type: array, items: {type: string}}
         projects: {type: array, items: {type: string}}
+        pools: {type: array, items: {type: string}}
         expires: {type: string, format: date-time, description: "End of the browser session; absent without one."}

@@ -20,6 +20,9 @@ const tablePoolPods = "pool_pods"
 
 func poolPodTable() *memdb.TableSchema {
 	return table(tablePoolPods, func(m *fsmpb.PoolPod) []byte { return poolPodKey(m.GetPod()) },
+		partial(indexName, nil, func(m *fsmpb.PoolPod) []byte {
+			return []byte(podName(m.GetPod()) + "\x00" + m.GetPod().GetUid() + "\x00")
+		}),
 		partial(indexOfPool, nil, func(m *fsmpb.PoolPod) []byte { return append(poolKey(m.GetPool()), poolPodKey(m.GetPod())...) }))
 }
 
@@ -28,6 +31,20 @@ func poolPodKey(p *fsmpb.Pod) []byte { return append(uidKey(p), 0) }
 // PoolPod returns what the pod is in a shared pool, nil if it has joined none.
 func (v *View) PoolPod(p *fsmpb.Pod) *fsmpb.PoolPod {
 	return first[*fsmpb.PoolPod](v.txn, tablePoolPods, poolPodKey(p))
+}
+
+// PoolsOfPod returns the pools of the allocation, the request and the shares of a pod name.
+func (v *View) PoolsOfPod(namespace, name string) (pools []string) {
+	if a := v.Allocation(namespace, name); a != nil {
+		pools = append(pools, v.PoolName(a.GetPool()))
+	}
+	if r := v.Request(namespace, name); r != nil {
+		pools = append(pools, v.PoolName(r.GetPool()))
+	}
+	for m := range rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexName, []byte(namespace+"/"+name+"\x00")...) {
+		pools = append(pools, v.PoolName(m.GetPool()))
+	}
+	return pools
 }
 
 // PoolPods iterates over the pods of a pool by UID.
@@ -70,21 +87,17 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		return Result{Refusal: no}
 	}
 	p, old := asked.GetPod(), first[*fsmpb.PoolPod](w.txn, tablePoolPods, poolPodKey(asked.GetPod()))
-	switch {
-	case old != nil && old.GetPool() != pool.GetId():
-		return Result{Refusal: refusePoolDiffers(podName(p), (&View{txn: w.txn}).PoolName(old.GetPool()))}
-	case !known(fsmpb.PoolPod_State_name, int32(asked.GetState())):
-		if old != nil {
-			mustDelete(w.txn, tablePoolPods, old)
-			w.record("pool.leave", podName(p), pool.GetName()+", UID "+p.GetUid())
-		}
+	no = (&View{txn: w.txn}).RefusePoolPod(cmp.Or(pool.GetName(), DefaultPool), p)
+	switch leaves := !known(fsmpb.PoolPod_State_name, int32(asked.GetState())); {
+	case leaves && old == nil:
 		return Result{}
-	case old != nil:
-	case pool.GetSettings().GetCopies() == 0:
-		return Result{Refusal: refusePoolNotShared(cmp.Or(pool.GetName(), DefaultPool))}
-	case !AllowsNamespace(pool, p.GetNamespace()):
-		return Result{Refusal: refusePoolNamespace(pool.GetName(), p.GetNamespace())}
-	case countWith(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId()), MaxPoolPods) >= MaxPoolPods:
+	case no != nil:
+		return Result{Refusal: no}
+	case leaves:
+		mustDelete(w.txn, tablePoolPods, old)
+		w.record("pool.leave", podName(p), pool.GetName()+", UID "+p.GetUid())
+		return Result{}
+	case old == nil && countWith(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId()), MaxPoolPods) >= MaxPoolPods:
 		return Result{Refusal: refuseTooManyPoolPods(pool.GetName(), MaxPoolPods)}
 	}
 	if old.GetState() == asked.GetState() {
@@ -101,6 +114,22 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	w.rememberRemote(&fsmpb.Allocation{Pod: p, Remote: true})
 	w.record("pool.pod", podName(p), fmt.Sprintf("%s, UID %s: %s", pool.GetName(), p.GetUid(), PoolPodState(m)))
 	return Result{}
+}
+
+// RefusePoolPod returns why a pod cannot be in a pool, nil if it is or can be.
+func (v *View) RefusePoolPod(name string, p *fsmpb.Pod) *Refusal {
+	switch pool, m := v.Pool(name), v.PoolPod(p); {
+	case pool == nil && name != DefaultPool:
+		return refusePoolUnknown(truncate(name))
+	case m != nil && m.GetPool() != pool.GetId():
+		return refusePoolDiffers(podName(p), v.PoolName(m.GetPool()))
+	case m != nil:
+	case pool.GetSettings().GetCopies() == 0:
+		return refusePoolNotShared(name)
+	case !AllowsNamespace(pool, p.GetNamespace()):
+		return refusePoolNamespace(name, p.GetNamespace())
+	}
+	return nil
 }
 
 // PoolPodState is ready, leaving or silent.

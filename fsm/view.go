@@ -212,6 +212,9 @@ func (v *View) WatchHolders() Changes { return v.watch(tableAllocations, tableRe
 
 // WatchSigner returns changes that concern the secrets of the remote signer.
 func (v *View) WatchSigner() Changes {
+	if hasPools(v.txn) {
+		return v.watch(tableAllocations, tableSecrets, tablePools, tablePoolPods, tableKeys)
+	}
 	return v.watch(tableAllocations, tableSecrets, tablePools, tablePoolPods)
 }
 
@@ -243,4 +246,16 @@ func (c Changes) Wait(done <-chan struct{}) bool {
 	}
 	chosen, _, _ := reflect.Select(cases)
 	return chosen < len(c.chans)
+}
+
+// Happened reports without waiting whether there was a change.
+func (c Changes) Happened() bool {
+	return slices.ContainsFunc(c.chans, func(ch <-chan struct{}) bool {
+		select {
+		case <-ch:
+			return true
+		default:
+			return false
+		}
+	})
 }

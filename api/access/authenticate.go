@@ -104,7 +104,7 @@ func (g *Gate) tooManyLogins(remote string, wait time.Duration) error {
 // callerOf returns the caller of a token of the state.
 func callerOf(t *fsmpb.Token) Caller {
 	return Caller{
-		Name: t.GetName(), Role: Role(t.GetRole()), Namespaces: t.GetNamespaces(), Projects: t.GetProjects(),
+		Name: t.GetName(), Role: Role(t.GetRole()), Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Pools: t.GetPools(),
 		Method: byToken, Credential: t.GetId(),
 	}.forPod(t.GetPod(), int(t.GetMaxKeys()))
 }

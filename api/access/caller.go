@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -43,9 +44,9 @@ type Caller struct {
 	Role Role
 	// Remote is the host that the request came from.
 	Remote string
-	// Namespaces and Projects limit the caller; if both are empty, it has access to the whole
-	// cluster.
-	Namespaces, Projects []string
+	// Namespaces, Projects and Pools limit the caller; if all are empty, it has access to the whole cluster. With namespaces and
+	// pools, it has the pods that are in both.
+	Namespaces, Projects, Pools []string
 	// Method is how the caller authenticated. Credential is the ID of its token, the serial number
 	// of its certificate, or the UID and service account of its pod.
 	Method, Credential string
@@ -55,6 +56,8 @@ type Caller struct {
 	MaxKeys int
 	// RemoteKeysOnly: the pod may use keys through the remote signer only.
 	RemoteKeysOnly bool
+
+	state func() *fsm.View // tells the pools of pods and keys
 }
 
 // forPod limits a caller with the role pod to that pod of its only namespace. It gets no keystores, because it could
@@ -73,7 +76,9 @@ func (c Caller) Proto() *fsmpb.Caller {
 }
 
 // Limited reports whether the caller has access to a part of the cluster only.
-func (c Caller) Limited() bool { return c.Pod != nil || len(c.Namespaces) > 0 || len(c.Projects) > 0 }
+func (c Caller) Limited() bool {
+	return c.Pod != nil || len(c.Namespaces)+len(c.Projects)+len(c.Pools) > 0
+}
 
 // Key identifies the caller for rate limits.
 func (c Caller) Key() string {
@@ -85,13 +90,36 @@ func (c Caller) Key() string {
 
 // Sees reports whether the caller can read about a pod.
 func (c Caller) Sees(namespace, pod string) bool {
+	if len(c.Pools) == 0 || c.Pod != nil {
+		return c.hasName(namespace, pod)
+	}
+	return c.mayUse(namespace, pod) && len(c.state().PoolsOfPod(namespace, pod)) > 0
+}
+
+// mayUse is [Caller.Sees], also for a pod that has no pool yet.
+func (c Caller) mayUse(namespace, pod string) bool {
+	return c.hasName(namespace, pod) && (len(c.Pools) == 0 || c.Pod != nil ||
+		!slices.ContainsFunc(c.state().PoolsOfPod(namespace, pod), func(pool string) bool { return !c.InPool(pool) }))
+}
+
+// InPool reports whether the caller's limit to pools, if it has one, allows this one.
+func (c Caller) InPool(name string) bool {
+	return len(c.Pools) == 0 || slices.Contains(c.Pools, cmp.Or(name, fsm.DefaultPool))
+}
+
+// HasPool reports whether the caller has access to a whole pool.
+func (c Caller) HasPool(name string) bool {
+	return !c.Limited() || c.Pod == nil && len(c.Namespaces) == 0 && len(c.Pools) > 0 && c.InPool(name)
+}
+
+func (c Caller) hasName(namespace, pod string) bool {
 	switch {
 	case !c.Limited():
 		return true
 	case c.Pod != nil:
 		return namespace == c.Pod.Namespace && pod == c.Pod.Name
 	}
-	return slices.Contains(c.Namespaces, namespace)
+	return slices.Contains(c.Namespaces, namespace) || len(c.Namespaces) == 0 && len(c.Pools) > 0
 }
 
 // seesClouds reports whether the caller can read anything under /v2.
@@ -102,9 +130,14 @@ func (c Caller) SeesProject(project string) bool {
 	return !c.Limited() || c.Pod == nil && slices.Contains(c.Projects, project)
 }
 
-// SeesKey reports whether the caller can read about a key: one that its pods hold, request, or held
-// before the quarantine, or a retired one, because its last holder must learn of that.
+// SeesKey reports whether the caller can read about a key: one of its pools; one that its pods hold, request, or held
+// before the quarantine; or a retired one, because its last holder must learn of that.
 func (c Caller) SeesKey(k *fsmpb.Key) bool {
+	if len(c.Pools) > 0 {
+		if pool := c.state().PoolOf(k); c.HasPool(pool) || !c.InPool(pool) {
+			return c.InPool(pool)
+		}
+	}
 	if !c.Limited() || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
 		return true
 	}
@@ -127,11 +160,14 @@ func (c Caller) Limits() string {
 	if len(c.Projects) > 0 {
 		parts = append(parts, "to the projects "+strings.Join(c.Projects, ", "))
 	}
+	if len(c.Pools) > 0 {
+		parts = append(parts, "to the pools "+strings.Join(c.Pools, ", "))
+	}
 	return strings.Join(parts, " and ")
 }
 
-// CheckLimits rejects invalid names of namespaces and projects.
-func CheckLimits(namespaces, projects []string) error {
+// CheckLimits rejects invalid names of namespaces, projects and pools.
+func CheckLimits(namespaces, projects, pools []string) error {
 	for _, l := range []struct {
 		field string
 		names []string
@@ -139,6 +175,7 @@ func CheckLimits(namespaces, projects []string) error {
 	}{
 		{"namespaces", namespaces, naming.IsLabel},
 		{"projects", projects, naming.Object.MatchString},
+		{"pools", pools, naming.IsLabel},
 	} {
 		if len(l.names) > fsm.MaxTokenLimits {
 			return problem.BadField(l.field, "%d entries: expected at most %d", len(l.names), fsm.MaxTokenLimits)

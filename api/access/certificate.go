@@ -45,6 +45,7 @@ type certificateEntry struct {
 	Role         Role     `json:"role"`
 	Namespaces   []string `json:"namespaces"`
 	Projects     []string `json:"projects"`
+	Pools        []string `json:"pools"`
 }
 
 // OpenCertificateRoles reads the file; its errors wrap [ErrCertificateRoles].
@@ -65,7 +66,7 @@ func parseCertificateRoles(data []byte) ([]certificateEntry, error) {
 	}
 	for i, e := range file.Certificates {
 		entry := func() string { return fmt.Sprintf("certificate %d%s", i+1, textfile.ItemLine(data, "certificates", i)) }
-		limits := CheckLimits(e.Namespaces, e.Projects)
+		limits := CheckLimits(e.Namespaces, e.Projects, e.Pools)
 		switch {
 		case e.CommonName+e.Organization+e.DNSName+e.Email+e.URI == "":
 			return nil, fmt.Errorf("%s: matches every certificate: set commonName, organization, dnsName, email or uri", entry())
@@ -94,7 +95,7 @@ func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, e
 		if !e.fits(c) {
 			continue
 		}
-		caller.Role, caller.Namespaces, caller.Projects = e.Role, e.Namespaces, e.Projects
+		caller.Role, caller.Namespaces, caller.Projects, caller.Pools = e.Role, e.Namespaces, e.Projects, e.Pools
 		if e.Name != "" {
 			caller.Name = e.Name
 		}

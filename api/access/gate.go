@@ -121,7 +121,7 @@ func (g *Gate) Admit(r *http.Request, rule Rule, unpaced bool) (Caller, error) {
 	if err != nil {
 		return Caller{}, err
 	}
-	caller.Remote = remote
+	caller.Remote, caller.state = remote, g.state
 	if err := g.checkRateLimit(caller); err != nil {
 		return Caller{}, err
 	}
@@ -142,7 +142,7 @@ func (g *Gate) AdmitAgain(r *http.Request, rule Rule, before Caller) (Caller, er
 	if err != nil {
 		return Caller{}, err
 	}
-	caller.Remote = before.Remote
+	caller.Remote, caller.state = before.Remote, g.state
 	return caller, g.inRole(caller, rule)
 }
 

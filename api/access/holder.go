@@ -3,6 +3,7 @@ package access
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -42,10 +43,14 @@ func (g *Gate) Holders() *Holders { return &Holders{gate: g, state: g.state} }
 // holderRule is for callers that ask for signatures.
 var holderRule = Rule{Roles: []Role{RoleAdmin, RoleOperator, RolePod}, signing: true}
 
+// noPodText is for validator clients without a user name.
+const noPodText = "give the UID of the pod that holds the keys, or NAMESPACE/POD/UID, as user name"
+
 // Holder is an authenticated caller.
 type Holder struct {
 	caller Caller
-	named  *fsmpb.Pod // by the credential or the user name; it can lack the name or the UID
+	named  *fsmpb.Pod // by the credential or the user name; it can lack the name or the UID, and is nil for a tool
+	gate   *Gate
 	state  func() *fsm.View
 }
 
@@ -63,22 +68,80 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	if err != nil {
 		return Holder{}, err
 	}
-	caller.Remote = remote
+	caller.Remote, caller.state = remote, h.state
+	if !basic && caller.Method == byCertificate && caller.Role != RoleViewer {
+		user = caller.Name
+	}
+	if user == "" && caller.Pod == nil {
+		return Holder{caller: caller, gate: h.gate, state: h.state}, h.gate.inRole(caller, Readers)
+	}
 	if err := h.gate.inRole(caller, holderRule); err != nil {
 		return Holder{}, err
-	}
-	if !basic && caller.Method == byCertificate && caller.Pod == nil {
-		user = caller.Name
 	}
 	named, valid := podOfUser(user)
 	switch own := caller.Pod; {
 	case own != nil && (own.UID != "" || user == ""):
 		named = &fsmpb.Pod{Namespace: own.Namespace, Name: own.Name, Uid: own.UID}
 	case !valid:
-		return Holder{}, h.gate.Deny(remote, "no-holder",
-			challenge("", "give the UID of the pod that holds the keys, or NAMESPACE/POD/UID, as user name"))
+		return Holder{}, h.gate.Deny(remote, "no-holder", challenge("", noPodText))
 	}
-	return Holder{caller: caller, named: named, state: h.state}, nil
+	return Holder{caller: caller, named: named, gate: h.gate, state: h.state}, nil
+}
+
+// RequirePod denies a caller that names no pod: a monitoring tool, or that of a staking protocol.
+func (h Holder) RequirePod() error {
+	if h.named != nil {
+		return nil
+	}
+	if err := h.gate.inRole(h.caller, holderRule); err != nil {
+		return err
+	}
+	return h.gate.Deny(h.caller.Remote, "no-holder", challenge("", noPodText))
+}
+
+// IsTool reports whether the caller names no pod.
+func (h Holder) IsTool() bool { return h.named == nil }
+
+// Caller is who authenticated.
+func (h Holder) Caller() Caller { return h.caller }
+
+// VisibleKeys iterates over the keys in use that the caller can read about.
+func (h Holder) VisibleKeys() iter.Seq[*fsmpb.Key] {
+	return func(yield func(*fsmpb.Key) bool) {
+		for k := range h.state().Keys(nil) {
+			unused := k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
+			if !unused && h.caller.SeesKey(k) && !yield(k) {
+				return
+			}
+		}
+	}
+}
+
+// MayOperate denies a caller that lacks the role, or access to the key's whole pool.
+func (h Holder) MayOperate(rule Rule, pubkey []byte) error {
+	view := h.state()
+	if k := view.Key(pubkey); k == nil || !h.caller.HasPool(view.PoolOf(k)) {
+		return fmt.Errorf("%w 0x%x", ErrNotVisible, pubkey)
+	}
+	return h.gate.inRole(h.caller, rule)
+}
+
+// PodIn is [Holder.Pod] for a pod that may be new to a shared pool.
+func (h Holder) PodIn(pool string) (*fsmpb.Pod, error) {
+	p := h.named
+	switch {
+	case pool != "" && !h.caller.InPool(pool):
+		return nil, h.gate.DenyAccess(h.caller, "pool "+problem.Quote(pool))
+	case p.GetName() == "" || p.GetUid() == "":
+		p, err := h.Pod()
+		if p == nil && err == nil {
+			err = fmt.Errorf("the pod has %w, and its full name is unknown: give --pod to signer-proxy", ErrNoHolder)
+		}
+		return p, err
+	case !h.caller.mayUse(p.GetNamespace(), p.GetName()):
+		return nil, h.gate.DenyAccess(h.caller, "pod "+p.GetNamespace()+"/"+p.GetName())
+	}
+	return p, nil
 }
 
 // podOfUser reads a user name. It reaches the log, so it must be as valid as that of an allocation.
@@ -155,7 +218,7 @@ func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
 	switch {
 	case slices.ContainsFunc(pods, func(p *fsmpb.Pod) bool { return proto.Equal(p, holder) }):
 		return holder, nil
-	case k == nil, holder != nil && !h.caller.Sees(holder.GetNamespace(), holder.GetName()):
+	case k == nil, !h.caller.InPool(h.state().PoolOf(k)), holder != nil && !h.caller.Sees(holder.GetNamespace(), holder.GetName()):
 		return nil, fmt.Errorf("%w 0x%x", ErrNotVisible, pubkey)
 	case holder == nil:
 		return nil, fmt.Errorf("%s has %w", who, ErrNoHolder)

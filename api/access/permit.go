@@ -32,6 +32,8 @@ type Object struct {
 	Filtered bool
 	// The pod; the UID is empty if the request does not contain it.
 	Namespace, Pod, UID string
+	// Pool is what a request without a pod is about.
+	Pool string
 	// ConfirmsStop: the request confirms that a pod is stopped, which pods cannot do.
 	ConfirmsStop bool
 	// Clouds: the request is about an object under /v2, in Project or shared by all projects if
@@ -53,7 +55,10 @@ func (g *Gate) Permit(c Caller, o Object) error {
 		return g.DenyAccess(c, "logical clouds")
 	case o.Clouds:
 		return g.DenyAccess(c, "project "+o.Project)
-	case !c.Sees(o.Namespace, o.Pod):
+	case o.Pool != "" && !c.HasPool(o.Pool):
+		return g.DenyAccess(c, "pool "+problem.Quote(o.Pool))
+	case o.Pool != "":
+	case !c.mayUse(o.Namespace, o.Pod):
 		return g.DenyAccess(c, "pod "+o.Namespace+"/"+o.Pod)
 	case own == nil:
 	case o.UID != "" && own.UID != "" && o.UID != own.UID:

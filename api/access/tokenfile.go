@@ -52,6 +52,7 @@ type tokenEntry struct {
 	SHA256     string    `json:"sha256"`
 	Namespaces []string  `json:"namespaces,omitempty"`
 	Projects   []string  `json:"projects,omitempty"`
+	Pools      []string  `json:"pools,omitempty"`
 	Expires    time.Time `json:"expires,omitzero"`
 }
 
@@ -105,7 +106,7 @@ func parseTokens(data []byte) (map[[sha256.Size]byte]fileToken, error) {
 	for i, e := range file.Tokens {
 		entry := func() string { return fmt.Sprintf("token %d%s", i+1, textfile.ItemLine(data, "tokens", i)) }
 		hash, err := hex.DecodeString(e.SHA256)
-		limits := CheckLimits(e.Namespaces, e.Projects)
+		limits := CheckLimits(e.Namespaces, e.Projects, e.Pools)
 		switch {
 		case err != nil || len(hash) != sha256.Size:
 			return nil, fmt.Errorf("%s: sha256 must have 64 hex digits", entry())
@@ -122,7 +123,7 @@ func parseTokens(data []byte) (map[[sha256.Size]byte]fileToken, error) {
 		}
 		names[e.Name] = true
 		byHash[key] = fileToken{expires: e.Expires, caller: Caller{
-			Name: e.Name, Role: e.Role, Namespaces: e.Namespaces, Projects: e.Projects,
+			Name: e.Name, Role: e.Role, Namespaces: e.Namespaces, Projects: e.Projects, Pools: e.Pools,
 			Method: byTokenFile, Credential: tokenIDOf(key),
 		}}
 	}

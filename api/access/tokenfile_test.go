@@ -29,7 +29,7 @@ func FuzzTokenFile(f *testing.F) {
 			require.Contains(t, givenRoles, token.caller.Role)
 			require.Regexp(t, TokenName, token.caller.Name)
 			require.Equal(t, tokenIDOf(hash), token.caller.Credential)
-			require.NoError(t, CheckLimits(token.caller.Namespaces, token.caller.Projects))
+			require.NoError(t, CheckLimits(token.caller.Namespaces, token.caller.Projects, nil))
 		}
 	})
 }

@@ -49,6 +49,7 @@ type userEntry struct {
 	Role       Role     `json:"role"`
 	Namespaces []string `json:"namespaces"`
 	Projects   []string `json:"projects"`
+	Pools      []string `json:"pools"`
 }
 
 // OpenUserRoles reads the file.
@@ -69,7 +70,7 @@ func parseUserRoles(data []byte) ([]userEntry, error) {
 	}
 	for i, e := range file.Users {
 		entry := func() string { return fmt.Sprintf("user %d%s", i+1, textfile.ItemLine(data, "users", i)) }
-		switch limits := CheckLimits(e.Namespaces, e.Projects); {
+		switch limits := CheckLimits(e.Namespaces, e.Projects, e.Pools); {
 		case e.Subject+e.Email+e.Group == "":
 			return nil, fmt.Errorf("%s: matches everybody: set subject, email or group", entry())
 		case slices.ContainsFunc([]string{e.Subject, e.Email, e.Group}, func(s string) bool { return s != strings.TrimSpace(s) }):
@@ -95,7 +96,9 @@ func (r *UserRoles) lookup(u User) (_ Caller, found bool) {
 		// Equal lengths keep Unicode's folding, such as the Kelvin sign to k, from matching another address.
 		sameEmail := len(e.Email) == len(u.Email) && strings.EqualFold(e.Email, u.Email)
 		if (e.Subject == "" || e.Subject == u.Subject) && (e.Email == "" || sameEmail) && (e.Group == "" || slices.Contains(u.Groups, e.Group)) {
-			return Caller{Name: u.name(), Role: e.Role, Namespaces: e.Namespaces, Projects: e.Projects, Method: byOIDC, Credential: u.Subject}, true
+			return Caller{
+				Name: u.name(), Role: e.Role, Namespaces: e.Namespaces, Projects: e.Projects, Pools: e.Pools, Method: byOIDC, Credential: u.Subject,
+			}, true
 		}
 	}
 	return Caller{}, false

@@ -36,9 +36,9 @@ func (s Sealer) Secrets(_ context.Context, keys []*fsmpb.Key) (secrets []*valida
 
 // ImportKeys proposes secret keys for the caller.
 func (s Sealer) ImportKeys(
-	ctx context.Context, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
+	ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
 ) (fsm.Imported, error) {
-	c := &fsmpb.ImportKeys{}
+	c := &fsmpb.ImportKeys{Pool: pool}
 	for _, secret := range secrets {
 		public := secret.PublicKey()
 		c.Keys = append(c.Keys, &fsmpb.ImportedKey{Pubkey: public[:], Sealed: Mask(secret.Bytes())})

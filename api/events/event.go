@@ -26,6 +26,7 @@ const (
 	unlimited                 // callers with access to the whole cluster
 	ofPod                     // and those who see the pod that is the object
 	ofKey                     // and those who see the pod that holds or requests the key now
+	ofPool                    // and those who have the pool that is the object
 	ofProject                 // and those who see the project with which the object begins
 	everybody
 )
@@ -37,6 +38,7 @@ var topics = map[string]struct {
 }{
 	"allocation": {wire.AreaKeys, ofPod}, "lease": {wire.AreaKeys, ofPod}, "key": {wire.AreaKeys, ofKey}, "keys": {wire.AreaKeys, unlimited},
 	"deposit": {wire.AreaDeposits, ofKey}, "stake": {wire.AreaDeposits, ofKey}, "deposits": {wire.AreaDeposits, unlimited},
+	"pool":    {wire.AreaKeys, ofPool},
 	"account": {wire.AreaDeposits, unlimited}, "spare-keys": {wire.AreaDeposits, unlimited},
 	"project": {wire.AreaClouds, ofProject}, "cloud": {wire.AreaClouds, ofProject}, "reference": {wire.AreaClouds, ofProject},
 	"permission": {wire.AreaClouds, ofProject}, "quota": {wire.AreaClouds, ofProject}, "key-values": {wire.AreaClouds, ofProject},
@@ -47,8 +49,11 @@ var topics = map[string]struct {
 }
 
 func topicOf(a *fsmpb.Audit) (wire.Area, audience) {
-	if a.GetAction() == "key.disclose" {
+	switch a.GetAction() {
+	case "key.disclose", "pool.pod", "pool.leave":
 		return wire.AreaKeys, ofPod
+	case "keys.offer":
+		return wire.AreaKeys, ofPool
 	}
 	name, _, _ := strings.Cut(a.GetAction(), ".")
 	t := topics[name]
@@ -65,6 +70,8 @@ func sees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
 	switch who {
 	case ofPod:
 		return c.Sees(first, rest)
+	case ofPool:
+		return c.HasPool(first)
 	case ofProject:
 		return c.SeesProject(first)
 	case ofKey:
@@ -83,7 +90,7 @@ func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
 		return false
 	}
 	_, who := topicOf(a)
-	return who == ofKey || refusalOf(a) != ""
+	return who == ofKey || who == ofPod && len(c.Pools) > 0 || refusalOf(a) != ""
 }
 
 func refusalOf(a *fsmpb.Audit) string {

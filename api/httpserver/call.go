@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 // proposeTimeout limits the wait for the outcome of a command.
@@ -64,6 +65,9 @@ func (c *Call) Param(name string) string { return c.echo.Param(name) }
 
 // Node is the member that answers.
 func (c *Call) Node() Node { return c.server.cfg.Node }
+
+// Shares can be nil.
+func (c *Call) Shares() *shares.Shares { return c.server.cfg.Shares }
 
 // Log adds the request and its caller to messages.
 func (c *Call) Log() *slog.Logger {

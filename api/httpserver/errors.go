@@ -56,7 +56,7 @@ func refusalProblem(r *fsm.Refusal) *problem.Problem {
 		fsm.AccountStopped:     problem.WrongState,
 		fsm.FeatureRefused:     problem.FeatureLevel,
 		fsm.RestoreUnconfirmed: problem.RestoreUnconfirmed, fsm.RestoreIncomplete: problem.RestoreIncomplete,
-		fsm.DamagedBackup: problem.DamagedBackup,
+		fsm.DamagedBackup: problem.DamagedBackup, fsm.OffersUnknown: problem.OffersUnknown,
 	}
 	if k, ok := known[r.Code]; ok {
 		p := problem.New(k, "%s", refusaltext.Of(r.Detail))

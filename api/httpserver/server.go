@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 // DefaultMaxHeld limits the held requests.
@@ -41,6 +42,8 @@ type Config struct {
 	Tracer trace.Tracer
 	// Registry receives the metrics of the API.
 	Registry *prometheus.Registry
+	// Shares are those of the shared pools; nil without the remote signer.
+	Shares *shares.Shares
 	// Members reaches the ports of other members. Without it, browsers are redirected to the leader.
 	Members http.RoundTripper
 }

@@ -41,6 +41,7 @@ func (c *Call) SetCookie(cookie *http.Cookie) {
 func (c *Call) Session() wire.Session {
 	return wire.Session{
 		Name: c.Caller.Name, Role: string(c.Caller.Role), Method: c.Caller.Method, Namespaces: c.Caller.Namespaces, Projects: c.Caller.Projects,
+		Pools:   c.Caller.Pools,
 		Expires: c.server.gate.SessionEnd(c.Request()).UTC(),
 	}
 }

@@ -39,14 +39,19 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 	if !body.Role.Valid() {
 		return httpserver.Answer{}, problem.BadField("role", "%s must be admin, operator, viewer, user or pod", problem.Quote(string(body.Role)))
 	}
-	if err := access.CheckLimits(body.Namespaces, body.Projects); err != nil {
+	if err := access.CheckLimits(body.Namespaces, body.Projects, body.Pools); err != nil {
 		return httpserver.Answer{}, err
 	}
 	if err := cmp.Or(checkUserToken(c, body), checkPodToken(c, body)); err != nil {
 		return httpserver.Answer{}, err
 	}
+	for _, pool := range body.Pools {
+		if pool != fsm.DefaultPool && c.Node().View().Pool(pool) == nil {
+			return httpserver.Answer{}, problem.BadField("pools", "pool %s does not exist: see keysteward pools list", pool)
+		}
+	}
 	token := &fsmpb.Token{
-		Name: body.Name, Role: string(body.Role), Namespaces: body.Namespaces, Projects: body.Projects, Sha256: hash,
+		Name: body.Name, Role: string(body.Role), Namespaces: body.Namespaces, Projects: body.Projects, Pools: body.Pools, Sha256: hash,
 		Cloud: body.Cloud, User: body.User, Pod: body.Pod, MaxKeys: uint32(body.MaxKeys), //nolint:gosec // checked
 	}
 	if !body.Expires.IsZero() {
@@ -112,7 +117,7 @@ func tokenOf(t *fsmpb.Token) wire.Token {
 	expires := httpserver.Time(t.GetExpiresWallMs())
 	return wire.Token{
 		ID: t.GetId(), Name: t.GetName(), Role: wire.TokenRole(t.GetRole()),
-		Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Cloud: t.GetCloud(), User: t.GetUser(),
+		Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Pools: t.GetPools(), Cloud: t.GetCloud(), User: t.GetUser(),
 		Created: httpserver.Time(t.GetCreatedWallMs()), CreatedBy: t.GetCreatedBy(),
 		Expires: expires, Expired: !expires.IsZero() && !failpoint.Now().Before(expires),
 		Suspended: t.GetSuspended(), Pod: t.GetPod(), MaxKeys: int(t.GetMaxKeys()),

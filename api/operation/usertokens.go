@@ -72,7 +72,7 @@ func checkUserToken(c *httpserver.Call, body wire.NewToken) error {
 	case body.Role != wire.TokenRoleUser && body.Cloud+body.User != "":
 		return problem.BadField("cloud", "only the role user can be limited to a cloud and its user")
 	case body.Role != wire.TokenRoleUser:
-	case len(body.Projects) != 1 || len(body.Namespaces) > 0:
+	case len(body.Projects) != 1 || len(body.Namespaces)+len(body.Pools) > 0:
 		return problem.BadField("projects", "the role user needs exactly one project, and no namespaces")
 	case body.Cloud+body.User != "" && !naming.Object.MatchString(body.Cloud):
 		return problem.BadField("cloud", "invalid name %s", problem.Quote(body.Cloud))

@@ -32,12 +32,15 @@ type census struct {
 	found      []item // oldest first
 	// unconfirmed counts imported and adopted keys without an operator confirmation.
 	unconfirmed int
+	// unplaced counts adopted keys without a pool, and returned are offered keys that got a deposit after their retirement.
+	unplaced int
+	returned []*fsmpb.Key
 }
 
 type namespaceCounts struct {
 	name              string
 	pods, waitingPods int
-	keys              [fsmpb.KeyState_KEY_STATE_RETIRED + 1]uint64
+	keys              [fsmpb.KeyState_KEY_STATE_SHARED + 1]uint64
 	deposits          [fsmpb.DepositState_DEPOSIT_STATE_FINAL]uint64
 }
 
@@ -117,6 +120,12 @@ func (c *census) countUnconfirmedKeys(view *fsm.View) {
 	for k := range view.QuarantinedWithoutPod() {
 		if c.rows++; fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
 			c.unconfirmed++
+			if k.GetReturned() && fsm.IsOfferedIndex(k) {
+				c.returned = append(c.returned, k)
+			}
+		}
+		if fsm.IsUnplaced(k) {
+			c.unplaced++
 		}
 	}
 }

@@ -21,6 +21,7 @@ const maxNamespaces = 100
 var (
 	keyStates = []wire.KeyState{
 		wire.KeyStateGenerated, wire.KeyStateDepositing, wire.KeyStateFree, wire.KeyStateHeld, wire.KeyStateResting, wire.KeyStateRetired,
+		wire.KeyStateOffered, wire.KeyStateShared,
 	}
 	pendingStates = []wire.DepositState{wire.DepositStatePlanned, wire.DepositStateSigned, wire.DepositStateSent, wire.DepositStateMined}
 )
@@ -31,7 +32,9 @@ func addCounts[S ~string](to map[string]int64, names []S, counts []uint64) {
 		if i+1 < len(counts) {
 			n = counts[i+1]
 		}
-		to[string(name)] += httpserver.Int(n)
+		if n > 0 || i < int(fsmpb.KeyState_KEY_STATE_RETIRED) { // states of pools appear with their first key
+			to[string(name)] += httpserver.Int(n)
+		}
 	}
 }
 
@@ -64,6 +67,34 @@ func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigu
 		d.Waiting = wire.Reason{Code: s.GetCode(), Detail: s.GetDetail(), Since: httpserver.Time(s.GetSinceWallMs())}
 	}
 	return k, d
+}
+
+// addPools also gives a caller that is limited to pools its figures, which the census has by namespace only.
+func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools []wire.Pool) {
+	if k.Pools = pools; len(pools) == 1 && pools[0].Name == fsm.DefaultPool {
+		k.Pools = nil
+	}
+	for _, pool := range pools {
+		k.Pods += len(pool.Pods)
+	}
+	if len(caller.Pools) == 0 {
+		return
+	}
+	for _, pool := range pools {
+		for state, n := range pool.Keys {
+			k.Counts[state] += n
+		}
+	}
+	for a := range view.Allocations() {
+		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && caller.Sees(a.GetPod().GetNamespace(), a.GetPod().GetName()) {
+			k.Pods++
+		}
+	}
+	for r := range view.Requests() {
+		if caller.Sees(r.GetPod().GetNamespace(), r.GetPod().GetName()) {
+			k.WaitingPods++
+		}
+	}
 }
 
 func (c *census) cloudFigures(caller *access.Caller) wire.CloudFigures {

@@ -38,9 +38,9 @@ func (h *history) read(view *fsm.View, now time.Time) {
 			l := wire.Leadership{Node: a.GetObject(), Term: httpserver.Int(a.GetTerm()), Since: httpserver.Time(a.GetWallMs())}
 			h.leaders = slices.Insert(h.leaders[:min(len(h.leaders), maxLeaders-1)], 0, l)
 		case a.GetAction() == "key.retire" && strings.HasPrefix(a.GetDetail(), fsm.RetiredSlashed+":"):
-			h.events = append(h.events, slashedItem(a))
+			h.events = append(h.events, slashedItem(view, a))
 		case a.GetAction() == "key.retire" && isFrontRun(a.GetDetail()):
-			h.events = append(h.events, frontRunItem(a))
+			h.events = append(h.events, frontRunItem(view, a))
 		case a.GetAction() == "stake.ignored":
 			h.events = append(h.events, ignoredItem(a))
 		}

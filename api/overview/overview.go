@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 // Config configures the [Service]. All fields are optional.
@@ -26,12 +27,15 @@ type Config struct {
 	KeyCost   func(gasPrice *big.Int) *big.Int
 	MaxFeeWei uint64
 	Reports   *Reports
+	// Pools lists a caller's pools.
+	Pools func(*fsm.View, access.Caller, *shares.Shares, []shares.Coverage) []wire.Pool
 }
 
 // Service has the overview of one node.
 type Service struct {
-	cfg  Config
-	node httpserver.Node
+	cfg    Config
+	node   httpserver.Node
+	shares *shares.Shares
 
 	mu      sync.Mutex
 	last    *snapshot
@@ -51,7 +55,7 @@ type snapshot struct {
 
 // New also registers the metric of the attention list.
 func New(cfg Config, server httpserver.Config) (*Service, error) {
-	s := &Service{cfg: cfg, node: server.Node, last: &snapshot{census: &census{}}}
+	s := &Service{cfg: cfg, node: server.Node, shares: server.Shares, last: &snapshot{census: &census{}}}
 	if cfg.Reports != nil { // times of first appearance must not depend on callers
 		cfg.Reports.collected = func() { s.snapshot(0) }
 	}
@@ -89,7 +93,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next.items = s.due(now, slices.Concat(
 		next.leaderItems(status), next.memberItems(), next.backupItems(), restoreItems(view),
 		next.depositItems(view), next.conflictItems(), next.refusalItems(), next.unconfirmedItems(), s.history.events,
-		slashedItems(view), next.beaconItems(),
+		next.poolItems(view), slashedItems(view), next.beaconItems(),
 	))
 	s.last = next
 	return next
@@ -114,6 +118,9 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 		Attention: last.attention(&c), Clouds: last.cloudFigures(&c), Cluster: last.cluster,
 	}
 	o.Keys, o.Deposits = last.keyFigures(view, &c)
+	if s.cfg.Pools != nil && (view.PoolByID(1) != nil || len(c.Pools) > 0) {
+		addPools(&o.Keys, view, &c, s.cfg.Pools(view, c, s.shares, last.coverage()))
+	}
 	o.SigningRefusals = slices.DeleteFunc(last.refusals(), func(r wire.SigningRefusals) bool { return !c.Sees(r.Namespace, r.Pod) })
 	if c.Limited() {
 		o.Cluster = withoutDetails(o.Cluster)

@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -34,9 +35,11 @@ type Report struct {
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
 	CertificateWarning string    `json:"certificateWarning,omitempty"`
 	// Failing has the details of the failing lines of /readyz, by name.
-	Failing   map[string]string      `json:"failing,omitempty"`
-	Commits   []wire.CommitMinute    `json:"commits,omitempty"`
-	Backups   wire.Backups           `json:"backups,omitzero"`
+	Failing map[string]string   `json:"failing,omitempty"`
+	Commits []wire.CommitMinute `json:"commits,omitempty"`
+	Backups wire.Backups        `json:"backups,omitzero"`
+	// Coverage is reported by the leader.
+	Coverage  []shares.Coverage      `json:"coverage,omitempty"`
 	Signer    bool                   `json:"signer,omitempty"`
 	Duties    []wire.DutyHour        `json:"duties,omitempty"`
 	Conflicts []Conflict             `json:"conflicts,omitempty"`

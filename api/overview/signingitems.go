@@ -38,6 +38,7 @@ func (s *snapshot) refusals() []wire.SigningRefusals {
 // their own. A key that just moved in, and a client that waits for the challenge, are refused as they should be.
 var refusalGraces = map[string]time.Duration{
 	"malformed": 0, "invalid": 0, "clock-differs": conflictGrace, "unauthenticated": conflictGrace, "unknown-key": conflictGrace,
+	"fee-recipient": 0, "no-share": conflictGrace, "not-in-share": 15 * time.Minute,
 }
 
 func (s *snapshot) refusalItems() (items []item) {
@@ -52,6 +53,10 @@ func (s *snapshot) refusalItems() (items []item) {
 		it.title = it.object + " gets no signatures: " + r.Reason
 		it.text = withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
 		it.action = "Check the validator client's network, clock and credentials. Its validators miss these duties."
+		if r.Reason == "fee-recipient" {
+			it.code, it.title = r.Reason, it.object+" has another fee recipient than its pool"
+			it.action = "Correct the validator client's fee recipient. The signer cannot see it in blocks: their fees may go to that address."
+		}
 		items = append(items, it)
 	}
 	return items

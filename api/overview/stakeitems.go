@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"encoding/hex"
 	"strings"
 	"time"
 
@@ -28,30 +29,27 @@ func slashedItems(view *fsm.View) (items []item) {
 			code: "validator-slashed", object: key, title: slashedTitle, action: slashedAction, command: "keysteward keys show " + key,
 			text: "Key " + key + " is " + k.GetValidatorStatus() + " on the beacon chain. It is retired when that is final.",
 		}
-		if h := k.GetHolder(); h != nil {
-			it.concerns = seesPod(h.GetNamespace(), "")
-		}
+		it.concerns = func(c *access.Caller) bool { return c.SeesKey(k) }
 		items = append(items, it)
 	}
 	return items
 }
 
-func slashedItem(a *fsmpb.Audit) item {
+func slashedItem(view *fsm.View, a *fsmpb.Audit) item {
 	return item{
 		code: "validator-slashed", object: a.GetObject(), title: slashedTitle, since: httpserver.Time(a.GetWallMs()),
-		concerns: formerHolder(a),
+		concerns: formerHolder(view, a),
 		text:     withReason("Key "+a.GetObject()+" is retired", a.GetDetail()), action: slashedAction, command: listRetired,
 	}
 }
 
-// formerHolder selects the callers that see the pod of a retired key.
-func formerHolder(a *fsmpb.Audit) func(*access.Caller) bool {
+// formerHolder selects the callers that have the pool of a retired key, or see its pod.
+func formerHolder(view *fsm.View, a *fsmpb.Audit) func(*access.Caller) bool {
+	pubkey, _ := hex.DecodeString(strings.TrimPrefix(a.GetObject(), "0x"))
 	_, holder, found := strings.Cut(a.GetDetail(), "; held by ") // texts of records never change
-	if !found {
-		return nil
-	}
 	namespace, _, _ := strings.Cut(holder, "/")
-	return seesPod(namespace, "")
+	pool := view.PoolOf(view.Key(pubkey))
+	return func(c *access.Caller) bool { return c.HasPool(pool) || found && c.Sees(namespace, "") }
 }
 
 // isFrontRun gets the detail of a retirement's record, which begins with its reason.
@@ -63,10 +61,10 @@ func isFrontRun(detail string) bool {
 const frontRunAction = "Another party had the key's secret, and probably has the seed. " +
 	"Find out who before you pay for more keys of this seed."
 
-func frontRunItem(a *fsmpb.Audit) item {
+func frontRunItem(view *fsm.View, a *fsmpb.Audit) item {
 	return item{
 		code: "key-front-run", object: a.GetObject(), title: "A deposit went to another owner", since: httpserver.Time(a.GetWallMs()),
-		text: withReason("The key is retired", a.GetDetail()), action: frontRunAction, command: listRetired, concerns: formerHolder(a),
+		text: withReason("The key is retired", a.GetDetail()), action: frontRunAction, command: listRetired, concerns: formerHolder(view, a),
 	}
 }
 

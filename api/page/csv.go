@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// downloadCSV lists the matching keys of all pages.
+// downloadCSV lists the matching keys of all pages. A shared key has a line for each of its pods.
 func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	v := s.newVisit(c)
 	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {
@@ -22,10 +22,13 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 		}
 		_ = w.Write([]string{ // Error reports a failure
 			"pubkey", "state", "namespace", "pod", "node", "validator_index", "validator_status", "effective_balance_gwei", "last_signed_epoch",
+			"pool",
 		})
 		for k := range found.keys(found.visiblePods(), found.namedKeys(), nil) {
-			if (!waiting || k.GetReservedBy() != "") && w.Write(v.csvRecord(k)) != nil {
-				break
+			for _, pod := range v.owners(k) {
+				if (!waiting || k.GetReservedBy() != "") && w.Write(v.csvRecord(k, pod)) != nil {
+					return w.Error()
+				}
 			}
 		}
 		w.Flush()
@@ -35,8 +38,8 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	return a, nil
 }
 
-func (v *visit) csvRecord(k *fsmpb.Key) []string {
-	namespace, name, _ := strings.Cut(owner(k), "/")
+func (v *visit) csvRecord(k *fsmpb.Key, pod string) []string {
+	namespace, name, _ := strings.Cut(pod, "/")
 	var index, balance, signed string
 	if k.GetValidatorStatus() != "" {
 		index, balance = strconv.FormatUint(k.GetValidatorIndex(), 10), strconv.FormatUint(k.GetEffectiveBalanceGwei(), 10)
@@ -46,7 +49,7 @@ func (v *visit) csvRecord(k *fsmpb.Key) []string {
 	}
 	record := []string{
 		httpserver.Hex(k.GetPubkey()), keyStates[k.GetState()].filter, namespace, name, v.state.Allocation(namespace, name).GetNode(),
-		index, k.GetValidatorStatus(), balance, signed,
+		index, k.GetValidatorStatus(), balance, signed, v.state.PoolOf(k),
 	}
 	for i, field := range record {
 		if strings.IndexAny(field, "=+-@\t\r") == 0 { // a spreadsheet would run it as a formula

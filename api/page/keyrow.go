@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 type keyRow struct {
-	Pubkey, Pod, Detail                         string
+	Pubkey, Pod, Pool, Detail                   string
 	Status                                      status
 	Index, Validator, Explorer, Balance, Signed string
 	MayRetire                                   bool
@@ -24,13 +25,16 @@ var keyStates = [...]struct{ shape, filter string }{
 	fsmpb.KeyState_KEY_STATE_HELD:       {"", "assigned"},
 	fsmpb.KeyState_KEY_STATE_RESTING:    {"wait", "quarantined"},
 	fsmpb.KeyState_KEY_STATE_RETIRED:    {"", "retired"},
+	fsmpb.KeyState_KEY_STATE_OFFERED:    {"wait", "offered"},
+	fsmpb.KeyState_KEY_STATE_SHARED:     {"", "shared"},
 }
 
 func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 	k = v.shown(k)
 	state := keyStates[k.GetState()]
 	row := keyRow{
-		Pubkey: httpserver.Hex(k.GetPubkey()), Pod: owner(k), Status: status{state.shape, capital(state.filter)},
+		Pubkey: httpserver.Hex(k.GetPubkey()), Pod: v.owners(k)[0], Pool: v.poolLabel(fsm.PoolID(k)),
+		Status:    status{state.shape, capital(state.filter)},
 		Detail:    strings.TrimSuffix(k.GetRetiredReason()+": "+k.GetRetiredDetail(), ": "),
 		Validator: validatorStatus(k.GetValidatorStatus()), Balance: billions(k.GetEffectiveBalanceGwei()),
 		Signed:    v.epochText(v.signedEpoch(k.GetPubkey())),
@@ -41,6 +45,27 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 	}
 	row.Explorer = v.Explorer("validator", cmp.Or(row.Index, row.Pubkey))
 	return row
+}
+
+// owners are the pod of a key, or those whose share has it. The list is never empty: without a pod it has "".
+func (v *visit) owners(k *fsmpb.Key) (names []string) {
+	for _, p := range v.call.Shares().PodsOf(k) {
+		if k.GetHolder() == nil && v.call.Caller.Sees(p.GetNamespace(), p.GetName()) {
+			names = append(names, podName(p))
+		}
+	}
+	if names == nil {
+		return []string{owner(k)}
+	}
+	return names
+}
+
+// poolLabel is empty for the pool default.
+func (v *visit) poolLabel(id uint32) string {
+	if id == 0 {
+		return ""
+	}
+	return v.state.PoolName(id)
 }
 
 // validatorStatus converts a status of the Beacon API to words.

@@ -41,7 +41,7 @@ const home = "/ui/overview"
 // maxParameter limits each query parameter of a view, in bytes.
 const maxParameter = 8192
 
-var viewParameters = []string{"q", "by", "ns", "state", "area", "open", "after", "done"}
+var viewParameters = []string{"q", "by", "ns", "pool", "state", "area", "open", "after", "done"}
 
 // Routes are those of the page, and /assignments in all its formats.
 func (s *Service) Routes() []httpserver.Route {
@@ -58,7 +58,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/", httpserver.Public, withoutState, redirectHome),
 		op(get, "/assignments", assignmentReaders, httpserver.StaleReads, s.anyFormat, viewParameters...),
 		op(get, "/allocations", assignmentReaders, httpserver.StaleReads, s.anyFormat, viewParameters...),
-		op(get, "/assignments.csv", readers, localState, s.downloadCSV, "q", "ns", "state"),
+		op(get, "/assignments.csv", readers, localState, s.downloadCSV, "q", "ns", "pool", "state"),
 		op(get, "/ui/{view}", readers, localState, s.namedView, viewParameters...),
 		op(get, "/actions/{action}", changers, localState, s.showDialog, "object"),
 		op(post, "/actions/{action}", changers, localState, s.submitDialog, "object"),
@@ -90,7 +90,7 @@ func (s *Service) anyFormat(c *httpserver.Call) (httpserver.Answer, error) {
 			return httpserver.Answer{}, problem.BadField(name, "only for Accept: text/html")
 		}
 	}
-	return validators.Assignments(c), nil
+	return validators.Assignments(c)
 }
 
 func (s *Service) namedView(c *httpserver.Call) (httpserver.Answer, error) {

@@ -11,15 +11,17 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 type podRow struct {
 	// Group is set in the first row of a namespace.
-	Group                              *group
-	Name, FullName, UID, Node, Toggle  string
-	Status                             status
-	Validators, Balance, Signed, Signs string
-	Since                              time.Time
+	Group                                   *group
+	Name, FullName, UID, Node, Pool, Toggle string
+	Status                                  status
+	Validators, Balance, Signed, Signs      string
+	Since                                   time.Time
 
 	Open bool
 	Keys []keyRow
@@ -37,6 +39,9 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	}
 	if a.GetRemote() || a == nil && p.request.GetRemote() {
 		row.Signs = "Remote signer"
+	}
+	if row.Pool = v.poolLabel(p.pool()); shares.IsShare(a) {
+		row.Status = poolPodStatus[v.state.PoolPod(p.Pod).GetState()]
 	}
 	var balance uint64
 	epoch, statuses, all := int64(-1), make(map[string]int), s.namesPod(p)
@@ -59,6 +64,11 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	return row
 }
 
+var poolPodStatus = map[fsmpb.PoolPod_State]status{
+	fsmpb.PoolPod_STATE_READY: {"", "Shares the pool"}, fsmpb.PoolPod_STATE_LEAVING: {"wait", "Leaving"},
+	fsmpb.PoolPod_STATE_SILENT: {"warn", "Silent"},
+}
+
 func podStatus(p pod) status {
 	switch a := p.allocation; {
 	case p.is("quarantined") && a.GetProof() == nil:
@@ -77,6 +87,10 @@ func (v *visit) explain(row *podRow, p pod) {
 	a := p.allocation
 	switch {
 	case a == nil:
+	case shares.IsShare(a):
+		row.Holding = "The pods of the pool divide its keys, and the cluster signs for them. A pod without a share keeps its keys " +
+			"until others serve them."
+		return
 	case p.is("quarantined"):
 		row.Holding = "Quarantined until " + validators.RestsUntil(v.state.Meta(), a) + "."
 	case a.GetRemote():

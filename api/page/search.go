@@ -14,13 +14,15 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
-// search selects pods and keys by the parameters q, ns and state.
+// search selects pods and keys by the parameters q, ns, pool and state.
 type search struct {
-	state                   *fsm.View
-	caller                  access.Caller
-	text, namespace, status string
+	state                         *fsm.View
+	caller                        access.Caller
+	shares                        *shares.Shares
+	text, namespace, pool, status string
 	// digits is the start of a public key, empty if the text is none.
 	digits []byte
 	// index is a validator index, -1 if the text is none.
@@ -32,7 +34,7 @@ var keyStart = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:â€
 
 func (v *visit) search() *search {
 	s := &search{
-		state: v.state, caller: v.call.Caller, index: -1,
+		state: v.state, caller: v.call.Caller, shares: v.call.Shares(), pool: v.Param("pool"), index: -1,
 		text: strings.ToLower(strings.TrimSpace(v.Param("q"))), namespace: v.Param("ns"), status: v.Param("state"),
 	}
 	if m := keyStart.FindStringSubmatch(s.text); m != nil {
@@ -70,6 +72,8 @@ func withoutOrdinal(name string) string {
 	return name
 }
 
+func (p pod) pool() uint32 { return cmp.Or(p.allocation.GetPool(), p.request.GetPool()) }
+
 func (p pod) is(state string) bool {
 	switch state {
 	case "assigned":
@@ -85,7 +89,7 @@ func (p pod) is(state string) bool {
 // visiblePods are sorted by namespace and name.
 func (s *search) visiblePods() []pod {
 	var all []pod
-	for a := range s.state.Allocations() {
+	for a := range s.shares.Holdings(s.state) {
 		all = append(all, pod{Pod: a.GetPod(), allocation: a})
 	}
 	slices.SortFunc(all, pod.compare)
@@ -108,6 +112,8 @@ func (s *search) visiblePods() []pod {
 func (s *search) inNamespace(namespace string) bool {
 	return s.namespace == "" || s.namespace == namespace
 }
+
+func (s *search) inPool(id uint32) bool { return s.pool == "" || s.pool == s.state.PoolName(id) }
 
 func (s *search) namesPod(p pod) bool {
 	return s.text == "" || strings.Contains(podName(p.Pod), s.text) || strings.EqualFold(p.GetUid(), s.text) ||
@@ -152,9 +158,12 @@ func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
 	owners := make(map[string]bool)
 	for _, k := range named {
 		owners[owner(k)] = true
+		for _, p := range s.shares.PodsOf(k) {
+			owners[podName(p)] = true
+		}
 	}
 	return slices.DeleteFunc(slices.Clone(visible), func(p pod) bool {
-		return !s.inNamespace(p.GetNamespace()) || !p.is(s.status) || !s.namesPod(p) && !owners[podName(p.Pod)]
+		return !s.inNamespace(p.GetNamespace()) || !s.inPool(p.pool()) || !p.is(s.status) || !s.namesPod(p) && !owners[podName(p.Pod)]
 	})
 }
 
@@ -166,7 +175,7 @@ func (s *search) keys(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*
 	}
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range candidates {
-			if (s.status == "" || s.status == keyStates[k.GetState()].filter) && s.sees(k) && !yield(k) {
+			if (s.status == "" || s.status == keyStates[k.GetState()].filter) && s.inPool(fsm.PoolID(k)) && s.sees(k) && !yield(k) {
 				return
 			}
 		}

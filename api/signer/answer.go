@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 )
 
@@ -25,6 +26,12 @@ func (s *Server) publicKeys(w http.ResponseWriter, r *http.Request, holder acces
 
 func (s *Server) keysOf(holder access.Holder) ([]string, error) {
 	list := []string{}
+	if holder.IsTool() {
+		for k := range holder.VisibleKeys() {
+			list = append(list, httpserver.Hex(k.GetPubkey()))
+		}
+		return list, nil
+	}
 	pod, err := holder.Pod()
 	if pod != nil {
 		for _, pubkey := range s.cfg.Signer.PublicKeys(pod) {

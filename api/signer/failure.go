@@ -47,7 +47,15 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, f signer.Failure, 
 		err = errors.New(p.Detail)
 	}
 	f.Err = err
-	s.cfg.Signer.Failed(f)
+	if f.Type == shareRequest && status == http.StatusPreconditionFailed {
+		if f.Reason == string(fsm.NotFound) {
+			status = http.StatusNotFound
+		}
+		f.Reason = "no-share"
+	}
+	if f.Type != shareRequest || status < http.StatusInternalServerError { // a report is repeated every second
+		s.cfg.Signer.Failed(f)
+	}
 	if status == http.StatusUnauthorized { // clients send a password only after this challenge
 		w.Header().Set("WWW-Authenticate", `Basic realm="keysteward", charset="UTF-8"`)
 	}

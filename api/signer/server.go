@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -35,6 +36,10 @@ const (
 type Signer interface {
 	// Sign returns an error that wraps one of that package.
 	Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error)
+	// SignOperation has the errors of Sign.
+	SignOperation(ctx context.Context, by *fsmpb.Caller, pubkey validator.PublicKey, op *message.Operation) (validator.Signature, error)
+	// Share has the errors of Sign.
+	Share(ctx context.Context, r *shares.Report) (shares.Share, error)
 	// PublicKeys returns the keys that the pod can use.
 	PublicKeys(p *fsmpb.Pod) []validator.PublicKey
 	// Failed counts and logs a request that was not answered with 200.
@@ -51,8 +56,10 @@ type Signer interface {
 type Config struct {
 	Signer Signer
 	// Holders authenticates callers.
-	Holders        *access.Holders
-	Network        message.Network
+	Holders *access.Holders
+	Network message.Network
+	// ExitDomain enables the signing of exits and deposits.
+	ExitDomain     func(context.Context) (message.ExitDomain, error)
 	MaxConnections int
 	Logger         *slog.Logger
 }
@@ -70,6 +77,7 @@ func New(cfg Config) *Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /api/v1/eth2/sign/{identifier}", s.handle(s.sign))
 	mux.HandleFunc("GET /api/v1/eth2/publicKeys", s.handle(s.publicKeys))
+	mux.HandleFunc("POST /keysteward/v1/share", s.handle(s.share))
 	mux.HandleFunc("GET /upcheck", upcheck)
 	mux.HandleFunc("GET /healthcheck", s.healthcheck)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { s.fail(w, r, signer.Failure{}, errPath) })

@@ -29,6 +29,8 @@ import (
 
 // fakeSigner signs everything unless it has an error.
 type fakeSigner struct {
+	Signer // operations and shares are tested with real servers
+
 	err    error
 	pod    *fsmpb.Pod // of the last request
 	update func()     // applies what the state lacks

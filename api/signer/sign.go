@@ -2,6 +2,7 @@ package signer
 
 import (
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,6 +24,9 @@ func (s *Server) sign(w http.ResponseWriter, r *http.Request, holder access.Hold
 	if err != nil {
 		return err
 	}
+	if holder.IsTool() {
+		return s.operate(w, r, holder, pubkey, body)
+	}
 	m, err := message.Parse(body, s.cfg.Network)
 	if err != nil {
 		f.Type = message.TypeOf(body)
@@ -41,13 +45,50 @@ func (s *Server) sign(w http.ResponseWriter, r *http.Request, holder access.Hold
 	if err != nil {
 		return err
 	}
+	answerSignature(w, r, signature)
+	return nil
+}
+
+// operate signs an exit or a deposit. Callers that name a pod get neither: their proxies may carry an operator's token.
+func (s *Server) operate(w http.ResponseWriter, r *http.Request, tool access.Holder, pubkey validator.PublicKey, body []byte) error {
+	if s.cfg.ExitDomain == nil {
+		var invalid *message.Error
+		if _, err := message.Parse(body, s.cfg.Network); errors.As(err, &invalid) && invalid.Kind == message.NotSigned {
+			return err
+		}
+		return tool.RequirePod()
+	}
+	op, err := message.ParseOperation(body, s.cfg.Network, func() (message.ExitDomain, error) { return s.cfg.ExitDomain(r.Context()) })
+	if err != nil {
+		return err
+	}
+	if op == nil {
+		return tool.RequirePod()
+	}
+	rule := access.Changers
+	if op.Type == message.TypeDeposit {
+		rule = access.Admins
+	}
+	if err := s.cfg.Signer.Update(r.Context()); err != nil { // the key may be new
+		return err
+	}
+	if err := tool.MayOperate(rule, pubkey[:]); err != nil {
+		return err
+	}
+	signature, err := s.cfg.Signer.SignOperation(r.Context(), tool.Caller().Proto(), pubkey, op)
+	if err == nil {
+		answerSignature(w, r, signature)
+	}
+	return err
+}
+
+func answerSignature(w http.ResponseWriter, r *http.Request, signature validator.Signature) {
 	if !wantsJSON(r) {
 		answerText(w, http.StatusOK, signature.String())
-		return nil
+		return
 	}
 	w.Header().Set("Content-Type", jsonType)
 	_, _ = io.WriteString(w, `{"signature":"`+signature.String()+"\"}\n") //nolint:gosec // hexadecimal digits
-	return nil
 }
 
 func (s *Server) readBody(w http.ResponseWriter, r *http.Request, holder access.Holder) ([]byte, error) {

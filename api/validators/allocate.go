@@ -1,10 +1,12 @@
 package validators
 
 import (
+	"cmp"
 	"net/http"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -18,6 +20,12 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 		return httpserver.Answer{}, err
 	}
 	if err := s.checkRequest(c.Caller, body); err != nil {
+		return httpserver.Answer{}, err
+	}
+	if body.Pool = namedPool(body.Pool); !c.Caller.InPool(body.Pool) {
+		return httpserver.Answer{}, c.DenyAccess("pool " + problem.Quote(cmp.Or(body.Pool, fsm.DefaultPool)) + "; name a pool with --pool")
+	}
+	if err := checkPool(c.Node().View(), body.Pool); err != nil {
 		return httpserver.Answer{}, err
 	}
 	if body.Recipient != nil {
@@ -111,6 +119,7 @@ func stillWaiting(c *httpserver.Call, body allocationBody, view *fsm.View, fresh
 func isPending(view *fsm.View, body allocationBody) bool {
 	r := view.Request(body.Namespace, body.Pod)
 	return r.GetPod().GetUid() == body.PodUID && int64(r.GetKeys()) >= body.Keys && r.GetRemote() == body.RemoteSigner &&
+		view.PoolByID(r.GetPool()).GetName() == body.Pool && (!body.Shrink || int64(r.GetKeys()) == body.Keys) &&
 		(!r.GetBlocked() || r.GetSlashingProtection() == body.SlashingProtection)
 }
 
@@ -132,14 +141,14 @@ func (s *Service) ask(c *httpserver.Call, body allocationBody) (fsm.Allocated, e
 			&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
 				Pod:      body.pod(),
 				Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
-				PoolOnly: s.cfg.PoolOnly,
+				PoolOnly: s.cfg.PoolOnly, Pool: body.Pool, Shrink: body.Shrink,
 			}}})
 	}
 	return httpserver.ProposeFor[fsm.Allocated](c, &fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
 		Pod:      body.pod(),
 		Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
 		Disclose: body.Recipient != nil,
-		PoolOnly: s.cfg.PoolOnly,
+		PoolOnly: s.cfg.PoolOnly, Pool: body.Pool,
 
 		SlashingProtection: body.SlashingProtection,
 	}}})
@@ -163,7 +172,7 @@ func recentlySigned(view *fsm.View, a *fsmpb.Allocation) httpserver.Answer {
 // answerGranted answers 200, or 202 for secrets that the pod must not have yet.
 func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, a *fsmpb.Allocation) (httpserver.Answer, error) {
 	view := c.Node().View()
-	granted := new(allocationOf(view.Meta(), a))
+	granted := new(allocationOf(view, a))
 	if body.SlashingProtection {
 		granted.SlashingProtection = s.watermarks(c.Context(), view, a)
 	}

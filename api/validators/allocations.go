@@ -26,7 +26,7 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	status := new(wire.PodStatus)
 	if a != nil {
-		status.Allocation = allocationOf(view.Meta(), a)
+		status.Allocation = allocationOf(view, a)
 	}
 	if r != nil {
 		status.Pending = PendingOf(view, r)
@@ -47,7 +47,7 @@ func (r reading) writeJSON(w io.Writer) error {
 	}
 	comma := ""
 	for a := range r.allocations() {
-		shown := allocationOf(m, a)
+		shown := allocationOf(r.View, a)
 		shown.LastSignedEpochs = r.lastSignedEpochs(a)
 		row, err := json.Marshal(&shown)
 		if err != nil {

@@ -13,13 +13,15 @@ import (
 func WantsHTML(r *http.Request) bool { return negotiate(r.Header.Get("Accept")) == httpserver.HTMLType }
 
 // Assignments lists which pod holds which public key, as lines or JSON.
-func Assignments(c *httpserver.Call) httpserver.Answer {
+func Assignments(c *httpserver.Call) (httpserver.Answer, error) { return ofKnownPool(assignments)(c) }
+
+func assignments(c *httpserver.Call) (httpserver.Answer, error) {
 	a := httpserver.Stream(httpserver.TextType, reading{c}.writeLines)
 	if negotiate(c.Request().Header.Get("Accept")) == httpserver.JSONType {
 		a = httpserver.Stream(httpserver.JSONType, reading{c}.writeJSON)
 	}
 	a.Header = http.Header{"Vary": {"Accept"}, "Cache-Control": {"no-cache"}}
-	return a
+	return a, nil
 }
 
 // writeLines writes a line per held key. Pods outside of the namespace default have their namespace

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 )
 
 func (s *Service) previewExit(c *httpserver.Call) (httpserver.Answer, error) {
-	chain, key, err := s.exitingKey(c)
+	chain, key, err := s.exitingKey(c, c.Param("pubkey"))
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -33,18 +34,22 @@ func (s *Service) previewExit(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(preview), nil
 }
 
+func errRestoreOpen() error {
+	return problem.New(problem.RestoreUnconfirmed, "nothing is signed until the restore is confirmed: run keysteward restore status")
+}
+
 func errNoBeaconNode() error {
 	return problem.New(problem.NoBeaconNode,
 		"the servers have no beacon node: start them with --beacon-api, or sign the exit only, with its validator index, and submit it elsewhere")
 }
 
-// exitingKey returns the key in the path, in the state of the leader.
-func (s *Service) exitingKey(c *httpserver.Call) (*Chain, *fsmpb.Key, error) {
+// exitingKey returns a key in the state of the leader.
+func (s *Service) exitingKey(c *httpserver.Call, text string) (*Chain, *fsmpb.Key, error) {
 	chain, err := s.chain()
 	if err != nil {
 		return nil, nil, err
 	}
-	pubkey, err := pathPubkey(c)
+	pubkey, err := pubkeyField("pubkey", text)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -62,6 +67,7 @@ func (s *Service) exitingKey(c *httpserver.Call) (*Chain, *fsmpb.Key, error) {
 type exitTerms struct {
 	epoch, index uint64
 	version      [4]byte // of the fork
+	obstacle     string
 }
 
 // exitEpoch is an epoch that the head of beacon nodes has reached: Teku and Nimbus refuse the
@@ -97,7 +103,7 @@ func (s *Service) planExit(c *httpserver.Call, chain *Chain, pubkey validator.Pu
 	exit, withdrawable := v.ExitEpoch, v.WithdrawableEpoch
 	switch {
 	case exit != beacon.NotScheduled:
-		p.Obstacle = "the validator already exits, or has exited"
+		p.Obstacle = errExiting.Error()
 	case v.ActivationEpoch == beacon.NotScheduled:
 		p.Obstacle = "the validator is not active yet"
 	default:
@@ -129,18 +135,35 @@ func beaconProblem(err error) error {
 	return problem.New(problem.BeaconUnavailable, "%v", err)
 }
 
-// exitValidator signs a voluntary exit. The record comes first, so no exit is signed without one.
 func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (httpserver.Answer, error) {
+	return s.signExit(c, c.Param("pubkey"), body)
+}
+
+// requestExit is the webhook of Lido's ejector, which repeats it for as long as it sees the validator active.
+func (s *Service) requestExit(c *httpserver.Call, body wire.EjectorRequest) (httpserver.Answer, error) {
+	index, err := strconv.ParseInt(body.ValidatorIndex, 10, 64)
+	if err != nil {
+		return httpserver.Answer{}, problem.BadField("validatorIndex", "%s is not a number", problem.Quote(body.ValidatorIndex))
+	}
+	if _, err = s.signExit(c, body.ValidatorPubkey, wire.ExitRequest{Submit: true, ValidatorIndex: &index}); errors.Is(err, errExiting) {
+		err = nil
+	}
+	return httpserver.OK(body), err
+}
+
+var errExiting = errors.New("the validator already exits, or has exited")
+
+// signExit signs a voluntary exit. The record comes first, so no exit is signed without one.
+func (s *Service) signExit(c *httpserver.Call, pubkey string, body wire.ExitRequest) (httpserver.Answer, error) {
 	if err := c.RequireUnsealed(); err != nil {
 		return httpserver.Answer{}, err
 	}
-	chain, key, err := s.exitingKey(c)
+	chain, key, err := s.exitingKey(c, pubkey)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	if c.Node().View().RestoreOpen() {
-		return httpserver.Answer{}, problem.New(problem.RestoreUnconfirmed,
-			"nothing is signed until the restore is confirmed: run keysteward restore status")
+		return httpserver.Answer{}, errRestoreOpen()
 	}
 	terms, err := s.termsOfExit(c, chain, validator.PublicKey(key.GetPubkey()), body)
 	if err != nil {
@@ -170,7 +193,7 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 	}
 	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: wire.SignedExit{
 		Pubkey: record.GetObject(), ValidatorIndex: httpserver.Int(index), Epoch: httpserver.Int(exit.Epoch), Signature: exit.Signature.String(),
-		Submitted: body.Submit,
+		Submitted: body.Submit, Obstacle: terms.obstacle,
 	}}, nil
 }
 
@@ -224,13 +247,16 @@ func (s *Service) termsOfExit(
 	switch {
 	case err != nil:
 		return terms, err
-	case preview.Obstacle != "":
-		return terms, problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
 	case body.ValidatorIndex != nil && *body.ValidatorIndex != preview.ValidatorIndex:
 		return terms, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex,
 			*body.ValidatorIndex)
+	case preview.Obstacle != "" && body.Submit: // a signed exit stays valid until the obstacle is gone (EIP-7044)
+		if err = problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle); preview.Obstacle == errExiting.Error() {
+			err = errors.Join(err, errExiting)
+		}
+		return terms, err
 	}
-	terms.version = cmp.Or(given, terms.version)
+	terms.version, terms.obstacle = cmp.Or(given, terms.version), preview.Obstacle
 	return terms, nil
 }
 

@@ -107,6 +107,9 @@ func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []cl
 // epoch far in the future would block the key permanently.
 func (c Chain) rejectHistory(view *fsm.View, known *fsmpb.Key, k signinghistory.Key, clocks []clock) string {
 	h := known.GetHolder()
+	if known.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
+		return "the pods of its shared pool sign with it: move it to another pool first"
+	}
 	if known.GetState() == fsmpb.KeyState_KEY_STATE_HELD && view.Allocation(h.GetNamespace(), h.GetName()).GetRemote() {
 		return fmt.Sprintf("pod %s/%s signs with it through the remote signer: release the pod's keys first", h.GetNamespace(), h.GetName())
 	}
@@ -166,7 +169,7 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 // mayStillSign reports whether the holder of a key signs, or is not proven to be terminated.
 func mayStillSign(view *fsm.View, k *fsmpb.Key) bool {
 	switch k.GetState() { //nolint:exhaustive // keys in other states have no holder
-	case fsmpb.KeyState_KEY_STATE_HELD:
+	case fsmpb.KeyState_KEY_STATE_HELD, fsmpb.KeyState_KEY_STATE_SHARED:
 		return true
 	case fsmpb.KeyState_KEY_STATE_RESTING:
 		h := k.GetHolder()

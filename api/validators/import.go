@@ -17,6 +17,9 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	if err := c.RequireUnsealed(); err != nil {
 		return httpserver.Answer{}, err
 	}
+	if err := checkPool(c.Node().View(), body.Pool); err != nil {
+		return httpserver.Answer{}, err
+	}
 	if body.Recipient.Kem != s.seedRecipient.Kem || !bytes.Equal(body.Recipient.Key, s.seedRecipient.Key) {
 		return httpserver.Answer{}, problem.New(problem.StaleRecipient,
 			"the keys are encrypted for another node, or for this one before its restart: read /v1/seed again")
@@ -35,7 +38,7 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	fresh, err := s.cfg.Sealer.ImportKeys(c.Context(), secrets, c.Caller.Proto(), c.RequestID())
+	fresh, err := s.cfg.Sealer.ImportKeys(c.Context(), namedPool(body.Pool), secrets, c.Caller.Proto(), c.RequestID())
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -114,7 +117,7 @@ func pathOf(k *fsmpb.Key) string {
 // showImported adds the fields of keys that came from outside the cluster.
 func showImported(w *wire.Key, k *fsmpb.Key) {
 	w.Imported, w.Returned, w.Reimportable, w.NoDeposit = k.GetImported(), k.GetReturned(), fsm.CanReturn(k), hasNoDeposit(k)
-	if s := k.GetAdopted(); s != nil {
+	if s := k.GetAdopted(); s != nil { // also the deposit of another payer
 		w.Adopted = wire.Stake{
 			TxHash: httpserver.Hex(s.GetTxHash()), BlockNumber: httpserver.Int(s.GetBlockNumber()),
 			WithdrawalCredentials: httpserver.Hex(s.GetCredentials()), AmountGwei: httpserver.Int(s.GetAmountGwei()),
@@ -124,6 +127,9 @@ func showImported(w *wire.Key, k *fsmpb.Key) {
 		return
 	}
 	w.RestsUntil = quarantineEnd(k)
+	if fsm.IsUnplaced(k) {
+		w.RestsUntil += "; and until an admin names its pool with keysteward keys move"
+	}
 	if fsm.WaitsForDeposit(k) {
 		w.RestsUntil += "; and until a final deposit for it is found on the chain, or you run keysteward keys confirm-stopped --without-deposit"
 	}

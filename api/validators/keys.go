@@ -24,7 +24,7 @@ func listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	keys, next := page(reading{c}.keys(from), limit, (*fsmpb.Key).GetPubkey, func(k *fsmpb.Key) bool {
 		return state == "" || string(state) == keyState(k.GetState())
-	}, keyOf)
+	}, func(k *fsmpb.Key) wire.Key { return keyOf(c.View, k) })
 	return httpserver.OK(wire.KeyPage{Keys: keys, Counts: reading{c}.keyCounts(), NextCursor: next}), nil
 }
 
@@ -37,7 +37,7 @@ func getKey(c *httpserver.Call) (httpserver.Answer, error) {
 	if k == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
 	}
-	return httpserver.OK(keyOf(k)), nil
+	return httpserver.OK(keyOf(c.View, k)), nil
 }
 
 func listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
@@ -56,12 +56,12 @@ func listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 	view := c.View
 	deposits, next := page(reading{c}.deposits(from), limit, (*fsmpb.Deposit).GetPubkey, func(d *fsmpb.Deposit) bool {
 		return state == "" || string(state) == depositState(d.GetState())
-	}, depositOf)
+	}, func(d *fsmpb.Deposit) wire.Deposit { return depositOf(view, d) })
 	answered := wire.DepositPage{
 		Deposits: deposits, Counts: reading{c}.depositCounts(), NextCursor: next,
 		Waiting: waitingOf(view.DepositStatus()),
 	}
-	if (reading{c}).seesAll() { // funds belong to the whole cluster
+	if !c.Caller.Limited() { // funds belong to the whole cluster
 		answered.Accounts, answered.Spares = accountsOf(view.Accounts()), sparesOf(view.Spares())
 		answered.Funds, answered.Pace = fundsOf(view.DepositStatus().GetFunds()), PaceOf(view)
 	}
@@ -77,7 +77,7 @@ func getDeposit(c *httpserver.Call) (httpserver.Answer, error) {
 	if d == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "no deposit for key %s", httpserver.Hex(pubkey))
 	}
-	return httpserver.OK(depositOf(d)), nil
+	return httpserver.OK(depositOf(c.View, d)), nil
 }
 
 // page returns the first matching rows, and a cursor if there are more.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
@@ -19,13 +20,19 @@ var (
 		"state")
 	descToday     = gauge.Desc("deposits_signed_today", "Deposits signed within the last 24 hours of cluster time.")
 	descAllocated = gauge.Desc("allocations", "Allocations by state: held, or quarantined (resting).", "state")
+	descPoolKeys  = gauge.Desc("pool_keys", "Keys by pool and state, if there are named pools.", "pool", "state")
+	descPoolPods  = gauge.Desc("pool_pods", "Pods of a shared pool: ready, leaving or silent.", "pool", "state")
+	descUnserved  = gauge.Desc("pool_unserved_keys", "Keys of a shared pool that no validator client has; on the leader.", "pool")
+	descLacking   = gauge.Desc("pool_keys_lacking_copies", "Keys of a shared pool that too few clients have; on the leader.", "pool")
 	descRequests  = gauge.Desc("requests_waiting", "Pods waiting for keys.")
 	descOldest    = gauge.Desc("oldest_request_age_seconds", "Age of the oldest pending request by this machine's clock; 0 if there is none.")
 )
 
 // keyCollector reads the state at each scrape.
 type keyCollector struct {
-	state func() *fsm.View
+	state  func() *fsm.View
+	pools  *poolCounts
+	shares *shares.Shares
 
 	mu     sync.Mutex
 	census census
@@ -33,7 +40,10 @@ type keyCollector struct {
 
 // Describe implements prometheus.Collector.
 func (*keyCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descKeys, descDeposits, descWaiting, descSpares, descToday, descAllocated, descRequests, descOldest} {
+	for _, d := range []*prometheus.Desc{
+		descKeys, descDeposits, descWaiting, descSpares, descToday, descAllocated, descRequests, descOldest,
+		descPoolKeys, descPoolPods, descUnserved, descLacking,
+	} {
 		ch <- d
 	}
 }
@@ -62,6 +72,22 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 	send(descAllocated, float64(now.resting), "resting")
 	send(descRequests, float64(now.waiting))
 	send(descOldest, now.age(time.Now()))
+	for pool, counts := range c.pools.of(view) {
+		for state, n := range counts {
+			send(descPoolKeys, float64(n), view.PoolName(pool), state)
+		}
+	}
+	pods := map[[2]string]float64{}
+	for m := range view.AllPoolPods() {
+		pods[[2]string{view.PoolName(m.GetPool()), fsm.PoolPodState(m)}]++
+	}
+	for labels, n := range pods {
+		send(descPoolPods, n, labels[:]...)
+	}
+	for _, pool := range c.shares.Coverage() {
+		send(descUnserved, float64(pool.Unserved), pool.Pool)
+		send(descLacking, float64(pool.Lacking), pool.Pool)
+	}
 }
 
 // census has the counts that need a scan.

@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"cmp"
 	"math"
 	"strconv"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/naming"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -79,4 +81,49 @@ func podOfPath(c *httpserver.Call) (access.Object, error) {
 		uid = own.UID // a pod cannot act for another UID
 	}
 	return access.Object{Namespace: namespace, Pod: name, UID: uid, ConfirmsStop: confirmsStop}, nil
+}
+
+func poolOfPath(c *httpserver.Call) (access.Object, error) {
+	return access.Object{Pool: c.Param("pool")}, nil
+}
+
+// anyPool admits the callers that have a whole pool.
+func anyPool(c *httpserver.Call) (o access.Object, err error) {
+	if len(c.Caller.Pools) > 0 {
+		o.Pool = c.Caller.Pools[0]
+	}
+	return o, nil
+}
+
+func poolOfImport(c *httpserver.Call) (access.Object, error) {
+	if len(c.Caller.Pools) == 0 {
+		return access.Object{}, nil
+	}
+	body, err := httpserver.Body[wire.SealedKeys](c)
+	if err != nil {
+		return access.Object{}, err
+	}
+	return access.Object{Pool: cmp.Or(body.Pool, fsm.DefaultPool)}, nil
+}
+
+// poolOfKey treats the keys of other pools like those that do not exist.
+func poolOfKey(key func(*httpserver.Call) (string, error)) func(*httpserver.Call) (access.Object, error) {
+	return func(c *httpserver.Call) (access.Object, error) {
+		if len(c.Caller.Pools) == 0 {
+			return access.Object{}, nil
+		}
+		text, err := key(c)
+		if err != nil {
+			return access.Object{}, err
+		}
+		pubkey, err := pubkeyField("pubkey", text)
+		if err != nil {
+			return access.Object{}, err
+		}
+		view := c.Node().View()
+		if k := view.Key(pubkey); k != nil && c.Caller.InPool(view.PoolOf(k)) {
+			return access.Object{Pool: view.PoolOf(k)}, nil
+		}
+		return access.Object{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
+	}
 }

@@ -18,6 +18,7 @@ const (
 	reasonGenerating  = "generating"
 	reasonDepositing  = "depositing"
 	reasonQuarantine  = "quarantine"
+	reasonPoolEmpty   = "pool-empty"
 
 	reasonRecentlySigned = "recently-signed"
 )
@@ -98,6 +99,8 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 	switch {
 	case r.GetBlocked():
 		return reasonOtherUID
+	case lacks && !view.MayPayFor(r.GetPool()) && int(r.GetReady()) == len(r.GetReserved()):
+		return reasonPoolEmpty
 	case lacks && view.Shortfall() == 0 && (status == "" || int(r.GetReady()) == len(r.GetReserved())):
 		return reasonQuarantine
 	case lacks && view.Secret(fsm.SecretSeed) == nil:
@@ -122,6 +125,9 @@ func reasonFor(
 		left := time.Duration(httpserver.Int(due-min(due, now))) * time.Millisecond
 		reason.Detail = fmt.Sprintf("waiting for %s in quarantine instead of paying for new ones, until about %s",
 			format.Plural(p.Missing, "key"), time.Now().Add(left).UTC().Format("2006-01-02 15:04:05 UTC"))
+	case reasonPoolEmpty:
+		reason.Detail = fmt.Sprintf("pool %s lacks %s: %s", view.PoolName(r.GetPool()), format.Plural(p.Missing, "free key"),
+			whyUnpaid(view.PoolByID(r.GetPool())))
 	case reasonSeedMissing:
 		reason.Detail = "the cluster has no seed: run keysteward init"
 	case reasonGenerating:
@@ -138,6 +144,16 @@ func reasonFor(
 		reason.Detail, reason.Since = status.GetDetail(), httpserver.Time(status.GetSinceWallMs())
 	}
 	return reason
+}
+
+func whyUnpaid(pool *fsmpb.Pool) string {
+	switch s := pool.GetSettings(); {
+	case s.GetExternal():
+		return "another party pays for them; see keysteward keys generate"
+	case s.GetMaxKeys() > 0 && pool.GetCounted() >= uint64(s.GetMaxKeys()):
+		return fmt.Sprintf("it has had its spec.maxKeys of %d", s.GetMaxKeys())
+	}
+	return "nothing is paid until an admin names the pool of adopted keys with keysteward keys move"
 }
 
 func otherUID(m *fsmpb.Meta, a *fsmpb.Allocation) string {

@@ -4,6 +4,8 @@ import (
 	"iter"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -21,22 +23,40 @@ func filter[T any](all iter.Seq[T], fits func(T) bool) iter.Seq[T] {
 	}
 }
 
-// seesAll reports whether the caller can read the whole cluster.
-func (r reading) seesAll() bool { return !r.Caller.Limited() }
+// ofKnownPool rejects a filter for a pool that does not exist, whose empty answer would mislead.
+func ofKnownPool(handle func(*httpserver.Call) (httpserver.Answer, error)) func(*httpserver.Call) (httpserver.Answer, error) {
+	return func(c *httpserver.Call) (httpserver.Answer, error) {
+		if pool := c.Query.Get("pool"); pool != "" && !c.Caller.InPool(pool) {
+			return httpserver.Answer{}, c.DenyAccess("pool " + problem.Quote(pool))
+		} else if err := checkPool(c.View, pool); err != nil && pool != fsm.NoPool {
+			return httpserver.Answer{}, err
+		}
+		return handle(c)
+	}
+}
 
+// seesAll reports whether the answer is about the whole cluster.
+func (r reading) seesAll() bool { return !r.Caller.Limited() && r.Query.Get("pool") == "" }
+
+func (r reading) inPool(id uint32) bool {
+	pool := r.Query.Get("pool")
+	return pool == "" || pool == r.View.PoolName(id)
+}
+
+// allocations includes the shares of shared pools.
 func (r reading) allocations() iter.Seq[*fsmpb.Allocation] {
-	return filter(r.View.Allocations(), func(a *fsmpb.Allocation) bool {
-		return r.Caller.Sees(a.GetPod().GetNamespace(), a.GetPod().GetName())
+	return filter(r.Shares().Holdings(r.View), func(a *fsmpb.Allocation) bool {
+		return r.inPool(a.GetPool()) && r.Caller.Sees(a.GetPod().GetNamespace(), a.GetPod().GetName())
 	})
 }
 
-func (r reading) keys(from []byte) iter.Seq[*fsmpb.Key] {
-	return filter(r.View.Keys(from), r.Caller.SeesKey)
-}
+func (r reading) keys(from []byte) iter.Seq[*fsmpb.Key] { return filter(r.View.Keys(from), r.shows) }
+
+func (r reading) shows(k *fsmpb.Key) bool { return r.inPool(fsm.PoolID(k)) && r.Caller.SeesKey(k) }
 
 // key is nil if the caller cannot read it.
 func (r reading) key(pubkey []byte) *fsmpb.Key {
-	if k := r.View.Key(pubkey); k != nil && r.Caller.SeesKey(k) {
+	if k := r.View.Key(pubkey); k != nil && r.shows(k) {
 		return k
 	}
 	return nil

@@ -7,18 +7,23 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 // Conversions from the state to answers. They contain no secrets.
 
-func allocationOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Allocation {
+func allocationOf(view *fsm.View, a *fsmpb.Allocation) wire.Allocation {
+	m, pool := view.Meta(), view.PoolByID(a.GetPool())
 	w := wire.Allocation{
 		ClusterID: m.GetClusterId(),
 		Namespace: a.GetPod().GetNamespace(), Pod: a.GetPod().GetName(), PodUID: a.GetPod().GetUid(),
 		State: wire.AllocationStateHeld,
 		Fence: httpserver.Int(a.GetFence()), Since: httpserver.Time(a.GetSinceWallMs()),
-		Keys: make([]string, len(a.GetKeys())), RemoteSigner: a.GetRemote(),
+		Keys: make([]string, len(a.GetKeys())), RemoteSigner: a.GetRemote(), Shared: shares.IsShare(a),
+		Pool: pool.GetName(), FeeRecipient: addressText(pool.GetSettings().GetFeeRecipient()),
+		GasLimit: httpserver.Int(pool.GetSettings().GetGasLimit()),
 	}
 	for i, pubkey := range a.GetKeys() {
 		w.Keys[i] = httpserver.Hex(pubkey)
@@ -37,11 +42,13 @@ func allocationOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Allocation {
 	return w
 }
 
-func keyOf(k *fsmpb.Key) wire.Key {
+func keyOf(view *fsm.View, k *fsmpb.Key) wire.Key {
+	terms := view.TermsOf(k)
 	w := wire.Key{
 		Pubkey: httpserver.Hex(k.GetPubkey()), State: wire.KeyState(keyState(k.GetState())),
 		Index: httpserver.Int(k.GetIndex()), Path: pathOf(k),
 		Fence: httpserver.Int(k.GetFence()), ReservedBy: k.GetReservedBy(),
+		Pool: namedPool(view.PoolOf(k)), External: terms.GetExternal(), WithdrawalCredentials: httpserver.Hex(terms.GetCredentials()),
 	}
 	showImported(&w, k)
 	w.RetiredReason, w.RetiredDetail = k.GetRetiredReason(), k.GetRetiredDetail()
@@ -85,8 +92,9 @@ func depositCounts(m *fsmpb.Meta) map[string]int64 {
 	return counts
 }
 
-func depositOf(d *fsmpb.Deposit) wire.Deposit {
+func depositOf(view *fsm.View, d *fsmpb.Deposit) wire.Deposit {
 	w := wire.Deposit{
+		Pool:   namedPool(view.PoolOf(view.Key(d.GetPubkey()))),
 		Pubkey: httpserver.Hex(d.GetPubkey()), State: wire.DepositState(depositState(d.GetState())),
 		AmountGwei: httpserver.Int(d.GetAmountGwei()), WithdrawalCredentials: httpserver.Hex(d.GetCredentials()),
 		Signature: httpserver.Hex(d.GetSignature()),

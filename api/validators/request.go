@@ -61,6 +61,9 @@ func (s *Service) checkRequest(by access.Caller, r allocationBody) error {
 	if r.Keys < 1 || r.Keys > int64(most) {
 		return problem.BadField("keys", "%d is not between 1 and %d", r.Keys, most)
 	}
+	if r.Shrink && !r.RemoteSigner {
+		return problem.BadField("shrink", "keystores cannot be taken back: it needs remoteSigner")
+	}
 	if by.RemoteKeysOnly && !r.RemoteSigner {
 		return problem.New(problem.Forbidden, "the servers' --pods or its role allow pod %s no keystores: "+
 			"request keys with the remote signer (keysteward allocate --remote-signer)", by.Name)

@@ -33,7 +33,7 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 	}}}); err != nil {
 		return httpserver.Answer{}, err
 	}
-	return httpserver.OK(keyOf(c.Node().View().Key(pubkey))), nil
+	return httpserver.OK(keyOf(c.Node().View(), c.Node().View().Key(pubkey))), nil
 }
 
 // checkCopies refuses to retire a key whose secret the mnemonic cannot restore. Such a key is

@@ -1,10 +1,12 @@
 package validators
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
 )
 
 // Access by pod.
@@ -27,31 +29,51 @@ func (s *Service) Routes() []httpserver.Route {
 	op := httpserver.NewRoute
 	const onLeader, reads = httpserver.OnLeader, httpserver.Reads
 	admins, changers := httpserver.Access{Rule: access.Admins}, httpserver.Access{Rule: access.Changers}
+	// Callers that are limited to pools can do these for their keys.
+	keyChangers := httpserver.Access{Rule: access.Changers, Object: poolOfKey(func(c *httpserver.Call) (string, error) {
+		return c.Param("pubkey"), nil
+	})}
+	ejectors := httpserver.Access{Rule: access.Changers, Object: poolOfKey(func(c *httpserver.Call) (string, error) {
+		body, err := httpserver.Body[wire.EjectorRequest](c)
+		return cmp.Or(body, &wire.EjectorRequest{}).ValidatorPubkey, err
+	})}
+	poolAdmins, importers := httpserver.Access{Rule: access.Admins, Object: poolOfPath}, httpserver.Access{
+		Rule: access.Admins, Object: poolOfImport,
+	}
 	return []httpserver.Route{
+		op(get, "/v1/pools", ownReaders, reads, s.listPools),
+		op(get, "/v1/pools/{pool}", httpserver.Access{Rule: access.Readers, Object: poolOfPath}, reads, s.getPool),
+		op(put, "/v1/pools/{pool}", admins, onLeader, httpserver.WithBody(s.putPool), "dryRun"),
+		op(del, "/v1/pools/{pool}", admins, onLeader, deletePool),
+		op(post, "/v1/pools/{pool}/offers", poolAdmins, onLeader, httpserver.WithBody(s.offerKeys)),
+		op(get, "/v1/pools/{pool}/deposit-data", poolAdmins, onLeader, s.offeredData, "from"),
+		op(post, "/v1/pools/{pool}/registrations", admins, onLeader, httpserver.WithBody(s.registerOffers)),
+		op(post, "/v1/keys/move", admins, onLeader, httpserver.WithBody(moveKeys)),
+		op(post, "/v1/exit-requests", ejectors, onLeader, httpserver.WithBody(s.requestExit)),
 		op(post, "/v1/allocations", allocators, onLeader, httpserver.WithBody(s.allocate), "wait"),
-		op(get, "/v1/allocations", ownReaders, reads, listAllocations),
+		op(get, "/v1/allocations", ownReaders, reads, ofKnownPool(listAllocations), "pool"),
 		op(get, "/v1/allocations/{namespace}/{pod}", podReaders, reads, getAllocation),
 		op(del, "/v1/allocations/{namespace}/{pod}", releasers, onLeader, s.release, "fence", "podUid", "confirmStopped"),
 		op(post, "/v1/allocations/{namespace}/{pod}/lease", renewers, onLeader, s.renewLease, "podUid", "fence", "begin"),
-		op(get, "/v1/keys", ownReaders, reads, listKeys, "state", "cursor", "limit"),
+		op(get, "/v1/keys", ownReaders, reads, ofKnownPool(listKeys), "pool", "state", "cursor", "limit"),
 		op(get, "/v1/keys/{pubkey}", allReaders, reads, getKey),
-		op(post, "/v1/keys/import", admins, onLeader, httpserver.WithBody(s.importKeys)),
+		op(post, "/v1/keys/import", importers, onLeader, httpserver.WithBody(s.importKeys)),
 		op(post, "/v1/keys/missing-deposits", admins, onLeader, httpserver.WithBody(s.missingDeposits)),
 		op(post, "/v1/keys/export", admins, onLeader, httpserver.WithBody(s.exportKeys)),
 		op(post, "/v1/keys/import-history", changers, onLeader, s.importHistory, "time"),
 		op(post, "/v1/keys/export-history", changers, onLeader, httpserver.WithBody(s.exportHistory)),
-		op(post, "/v1/keys/{pubkey}/confirm-stopped", changers, onLeader, httpserver.WithBody(s.confirmStopped)),
-		op(get, "/v1/keys/{pubkey}/exit", changers, onLeader, s.previewExit),
-		op(post, "/v1/keys/{pubkey}/exit", changers, onLeader, httpserver.WithBody(s.exitValidator)),
-		op(post, "/v1/keys/{pubkey}/retire", changers, onLeader, httpserver.WithBody(retireKey)),
-		op(get, "/v1/deposits", ownReaders, reads, listDeposits, "state", "cursor", "limit"),
+		op(post, "/v1/keys/{pubkey}/confirm-stopped", keyChangers, onLeader, httpserver.WithBody(s.confirmStopped)),
+		op(get, "/v1/keys/{pubkey}/exit", keyChangers, onLeader, s.previewExit),
+		op(post, "/v1/keys/{pubkey}/exit", keyChangers, onLeader, httpserver.WithBody(s.exitValidator)),
+		op(post, "/v1/keys/{pubkey}/retire", keyChangers, onLeader, httpserver.WithBody(retireKey)),
+		op(get, "/v1/deposits", ownReaders, reads, ofKnownPool(listDeposits), "pool", "state", "cursor", "limit"),
 		op(get, "/v1/deposits/{pubkey}", ownReaders, reads, getDeposit),
 		op(post, "/v1/deposits/resume", changers, onLeader, httpserver.WithBody(resumeDeposits)),
 		op(get, "/v1/stake-changes", ownReaders, reads, listStakeChanges, "cursor", "limit"),
 		op(get, "/v1/stake-changes/{id}", ownReaders, reads, getStakeChange),
 		op(put, "/v1/stake-changes/{id}", admins, onLeader, httpserver.WithBody(s.changeStake)),
 		op(post, "/v1/stake-preview", changers, onLeader, httpserver.WithBody(s.previewStake)),
-		op(get, "/v1/seed", admins, onLeader, s.getSeed),
+		op(get, "/v1/seed", httpserver.Access{Rule: access.Admins, Object: anyPool}, onLeader, s.getSeed),
 		op(put, "/v1/seed", admins, onLeader, httpserver.WithBody(s.putSeed)),
 	}
 }

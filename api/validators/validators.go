@@ -42,7 +42,7 @@ type Sealer interface {
 	Secrets(ctx context.Context, keys []*fsmpb.Key) ([]*validator.SecretKey, error)
 	// ImportKeys encrypts the secret keys and proposes them for the caller. It reports which are
 	// new, in the same order, and does not clear them.
-	ImportKeys(ctx context.Context, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string) (fsm.Imported, error)
+	ImportKeys(ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string) (fsm.Imported, error)
 	// InstallSeed encrypts the seed and proposes it for the caller.
 	InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error
 	// Sealed reports whether the node is sealed, and why.
@@ -86,6 +86,8 @@ type Config struct {
 	MissingDeposits func(context.Context, []validator.PublicKey) ([]validator.PublicKey, error)
 	// Stakes checks top-ups, withdrawals and consolidations; nil without an execution client.
 	Stakes *stake.Planner
+	// DefaultPool shows the servers' flags.
+	DefaultPool wire.PoolSpec
 	// AssignmentsPublic allows requests to /assignments without authentication.
 	AssignmentsPublic bool
 }
@@ -114,6 +116,8 @@ type Service struct {
 	// seedKey decrypts seeds and imported keys; it lives as long as the process.
 	seedKey       hpke.PrivateKey
 	seedRecipient wire.Recipient
+	poolCounts    poolCounts
+	offered       offeredKeys
 }
 
 // New also registers the metrics of validator keys.
@@ -129,5 +133,5 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 		return nil, fmt.Errorf("create HPKE key: %w", err)
 	}
 	s := &Service{cfg: cfg, repeats: ratelimit.New(repeatsPerSecond, repeatsBurst), seedKey: key, seedRecipient: recipient}
-	return s, server.Registry.Register(&keyCollector{state: server.Node.View})
+	return s, server.Registry.Register(&keyCollector{state: server.Node.View, pools: &s.poolCounts, shares: server.Shares})
 }

@@ -1454,7 +1454,7 @@ type Allocation struct {
 	// Secrets HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
 	Secrets Sealed `json:"secrets,omitempty,omitzero"`
 
-	// Shared Only in /assignments: the keys are this pod's share of a shared pool.
+	// Shared Only in lists: the keys are this pod's share of a shared pool, and the fence is 0.
 	Shared bool `json:"shared,omitempty,omitzero"`
 
 	// Since Of the last change, by the leader's wall clock.
@@ -3382,6 +3382,7 @@ type Session struct {
 	Method     string   `json:"method"`
 	Name       string   `json:"name"`
 	Namespaces []string `json:"namespaces,omitempty,omitzero"`
+	Pools      []string `json:"pools,omitempty,omitzero"`
 	Projects   []string `json:"projects,omitempty,omitzero"`
 	Role       string   `json:"role"`
 }

@@ -111,7 +111,7 @@ func (c *Cluster) read(path string, value any) bool {
 
 // ImportKeys imports keys, which are then quarantined.
 func (c *Cluster) ImportKeys(secrets ...*validator.SecretKey) {
-	if _, err := c.sealer.ImportKeys(c.tb.Context(), secrets, nil, ""); err != nil {
+	if _, err := c.sealer.ImportKeys(c.tb.Context(), "", secrets, nil, ""); err != nil {
 		panic(err)
 	}
 }

@@ -183,7 +183,7 @@ func (o *options) addAPI(
 		return cli.UsageError(err)
 	}
 	cfg.Validators.Sealer, cfg.Validators.Chain, cfg.Operation.DepositEvents = seeds, chain, depositEvents
-	cfg.Validators.Stakes = c.deposits.StakePlanner()
+	cfg.Validators.Stakes, cfg.Validators.DefaultPool = c.deposits.StakePlanner(), o.deposits.defaultPool()
 	if len(o.deposits.rpc) > 0 {
 		cfg.Validators.MissingDeposits = c.deposits.Index().Missing
 	}
@@ -194,6 +194,7 @@ func (o *options) addAPI(
 	if c.signer != nil {
 		c.signerAPI = signerapi.New(signerapi.Config{
 			Signer: c.signer, Holders: holders, Network: c.signerNetwork, MaxConnections: o.listen.maxConnections, Logger: c.log,
+			ExitDomain: o.signer.exitDomain(cfg.Validators),
 		})
 	}
 	return nil
@@ -203,7 +204,7 @@ func (o *options) addAPI(
 func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 	return api.Config{
 		HTTP: httpserver.Config{
-			Node: c.node, MaxConnections: o.listen.connections(c.log), Members: c.members,
+			Node: c.node, MaxConnections: o.listen.connections(c.log), Members: c.members, Shares: c.signer.Shares(),
 			Logger: c.log, RequestLevel: c.requestLevel, Tracer: c.tracing.Tracer(), Registry: c.metrics,
 		},
 		Access:   callers,

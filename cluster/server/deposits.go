@@ -10,10 +10,12 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/spf13/pflag"
 
+	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
+	"github.com/keysteward/keysteward/node/ethereum/funding"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -82,7 +84,8 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 		"key indexes of the seed from which to search for existing deposits, besides 0 and round numbers; also after keysteward init")
 	f.StringVar(&o.withdrawalAddress, "withdrawal-address", "", "execution address for withdrawals (credentials 0x01)")
 	f.StringSliceVar(&o.allowedOwners, "allowed-withdrawal-addresses", nil,
-		"owners whose validators can get top-ups, besides --withdrawal-address (default: any owner of an imported key, with a warning)")
+		"owners for whom pools can pay deposits and top-ups, besides --withdrawal-address "+
+			"(default: only top-ups of imported keys in the pool default, with a warning)")
 	f.BoolVar(&o.compounding, "compounding", false, "create compounding validators (credentials 0x02; needs --withdrawal-address)")
 	f.BoolVar(&o.bls, "bls-withdrawal", false, "derive withdrawal keys from the same seed (credentials 0x00)")
 	f.Uint64Var(&o.amountGwei, "amount-gwei", 32_000_000_000, "deposit per key in gwei")
@@ -96,7 +99,8 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.IntVar(&o.inFlight, "deposits-in-flight", deposits.DefaultInFlight, "maximum deposits that are signed but not included in a block")
 	f.IntVar(&o.maxPerDay, "max-deposits-per-day", 0, "maximum deposits signed within 24 hours of cluster time; others wait (0: no limit)")
 	f.IntVar(&o.spareKeys, "spare-keys", 0, "keys to keep ready beyond current requests")
-	f.StringVar(&o.onOff, flagDeposits, "on", "off: no new deposits; requests that the pool cannot fill are rejected")
+	f.StringVar(&o.onOff, flagDeposits,
+		"on", "off: no new deposits, and no need for a funding account; requests beyond the free keys are rejected")
 	all.AddFlagSet(f)
 }
 
@@ -131,13 +135,16 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	if cfg.Network, err = o.networkOf(); err != nil {
 		return cfg, err
 	}
-	if cfg.Withdrawal, err = o.withdrawal(); err != nil {
+	watchOnly := o.off() && o.keystore+o.passwordFile+o.signer+o.signerAddress == ""
+	if cfg.Withdrawal, err = o.withdrawal(); err != nil && (!watchOnly || o.withdrawalAddress != "") {
 		return cfg, err
 	}
 	if cfg.AllowedOwners, err = o.owners(); err != nil {
 		return cfg, err
 	}
-	if cfg.Funding, err = o.funding(); err != nil {
+	if watchOnly {
+		cfg.Funding = funding.None{}
+	} else if cfg.Funding, err = o.funding(); err != nil {
 		return cfg, err
 	}
 	return cfg, cfg.Check()
@@ -152,6 +159,13 @@ func (o *depositOptions) owners() (owners []common.Address, err error) {
 		owners = append(owners, address)
 	}
 	return owners, nil
+}
+
+// defaultPool describes the flags in the form of a pool.
+func (o *depositOptions) defaultPool() wire.PoolSpec {
+	return wire.PoolSpec{
+		WithdrawalAddress: o.withdrawalAddress, Compounding: o.compounding, AmountGwei: httpserver.Int(o.amountGwei),
+	}
 }
 
 func (o *depositOptions) seedStarts() (starts []uint64) {

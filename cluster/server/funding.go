@@ -49,7 +49,7 @@ func (o *depositOptions) funding() (funding.Signer, error) {
 		return f, nil
 	case o.keystore == "" || o.passwordFile == "":
 		return nil, errors.New("--execution-rpc needs a funding account: --funding-keystore and --funding-password-file, " +
-			"or --funding-signer and --funding-address")
+			"or --funding-signer and --funding-address; if others pay for all stakes, set --deposits off")
 	}
 	f, err := funding.FromKeystore(o.keystore, o.passwordFile)
 	if err != nil {

@@ -66,6 +66,7 @@ func (c *components) ownReport(version string) overview.Report {
 	}
 	c.reportBeacon(&r)
 	if r.Signer = c.signer != nil; r.Signer {
+		r.Coverage = c.signer.Shares().Coverage()
 		c.reportDuties(&r)
 	}
 	return r

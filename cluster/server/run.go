@@ -54,6 +54,11 @@ func (c *components) controllers() []node.Controller {
 		}), node.AfterRestoreConfirmed(node.ControllerFunc("clouds", func(ctx context.Context, s *node.Session) error {
 			return c.clouds.Run(ctx, s)
 		})))
+	if c.signer != nil {
+		list = append(list, node.ControllerFunc("shares", func(ctx context.Context, s *node.Session) error {
+			return c.signer.Shares().Run(ctx, s)
+		}))
+	}
 	return append(list, c.podControllers()...)
 }
 

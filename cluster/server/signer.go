@@ -17,16 +17,22 @@ import (
 
 // signerOptions are the flags of the remote signer.
 type signerOptions struct {
-	addr string
+	addr       string
+	operations bool
 }
 
 func (o *signerOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.addr, "signer-addr", "", "listen address of the remote signer (Web3Signer's API) for validator clients; uses --tls-cert, "+
 		"and needs it unless this is a loopback address; needs --network")
+	f.BoolVar(&o.operations, "signer-operations", false,
+		"let callers of the remote signer that name no pod have exits signed (operators and admins) and deposits (admins)")
 }
 
 func (o *signerOptions) check(t *tlsOptions) error {
 	if o.addr == "" {
+		if o.operations {
+			return errors.New("--signer-operations needs --signer-addr")
+		}
 		return nil
 	}
 	if _, _, err := net.SplitHostPort(o.addr); err != nil {
@@ -67,6 +73,22 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 		return fmt.Errorf("--signer-addr: %w", err)
 	}
 	return nil
+}
+
+// exitDomain returns nil without --signer-operations.
+func (o *signerOptions) exitDomain(cfg validators.Config) func(context.Context) (message.ExitDomain, error) {
+	if !o.operations {
+		return nil
+	}
+	return func(ctx context.Context) (message.ExitDomain, error) {
+		d := message.ExitDomain{CapellaVersion: cfg.Chain.CapellaForkVersion, GenesisValidatorsRoot: cfg.Chain.GenesisValidatorsRoot}
+		if d.CapellaVersion != [4]byte{} || cfg.Beacon == nil {
+			return d, nil
+		}
+		rules, err := cfg.Beacon.Rules(ctx)
+		d.CapellaVersion = rules.CapellaForkVersion
+		return d, err
+	}
 }
 
 func (o *depositOptions) genesisForkVersion() ([4]byte, error) {

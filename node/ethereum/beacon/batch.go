@@ -28,7 +28,7 @@ func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 }
 
 func mayChange(k *fsmpb.Key) bool {
-	unpaid := k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED
+	unpaid := k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED || k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED
 	gone := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED && k.GetValidatorStatus() == "withdrawal_done"
 	return !unpaid && !gone
 }

@@ -17,7 +17,7 @@ import (
 // openAccount records the funding account's next nonce, once, while it has no pending
 // transactions.
 func (p *pass) openAccount(ctx context.Context) error {
-	if p.account(p.view) != nil {
+	if p.account(p.view) != nil || !p.cfg.Pays() {
 		return nil
 	}
 	address := p.cfg.Funding.Address()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/rpc"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -38,7 +39,13 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 		if len(keys) >= room {
 			break
 		}
-		if len(keys) >= left {
+		k := view.Key(d.GetPubkey())
+		counts := p.inDeposits(p.amountOf(k))
+		if w := p.checkTerms(view, k, counts); w != nil {
+			p.addReason(w)
+			continue
+		}
+		if counts > left {
 			p.addReason(then)
 			break
 		}
@@ -54,9 +61,25 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 			p.addReason(w)
 			continue
 		}
-		keys = append(keys, view.Key(d.GetPubkey()))
+		keys, left = append(keys, k), left-counts
 	}
 	return keys, nil
+}
+
+// checkTerms returns why this leader's flags never allow the deposit of a pool's key. An admin's credential must not be enough
+// to redirect the funding account.
+func (p *pass) checkTerms(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
+	t := view.TermsOf(k)
+	switch {
+	case t == nil:
+	case !p.StakePlanner().Allows(validator.Credentials(t.GetCredentials())):
+		return waiting.For(waiting.OwnerNotAllowed, "keys of pool %s have the withdrawal address %s: "+
+			"add it to the servers' --allowed-withdrawal-addresses", view.PoolOf(k), common.BytesToAddress(t.GetCredentials()))
+	case p.cfg.MaxPerDay > 0 && counts > p.cfg.MaxPerDay:
+		return waiting.For(waiting.DailyLimit, "a deposit of pool %s counts as %d of --amount-gwei: raise --max-deposits-per-day %d",
+			view.PoolOf(k), counts, p.cfg.MaxPerDay)
+	}
+	return nil
 }
 
 // accountInDoubt reports whether an earlier step has added a reason not to use the next nonce.

@@ -53,9 +53,9 @@ var ErrConfig = errors.New("invalid deposit configuration")
 type Config struct {
 	// Config selects the chain.
 	depositindex.Config
-	// Withdrawal is required.
+	// Withdrawal is required with a funding account.
 	Withdrawal Withdrawal
-	// AllowedOwners limits top-ups to validators of these withdrawal addresses and of Withdrawal; empty is no limit.
+	// AllowedOwners are the withdrawal addresses that pools and top-ups may have, besides that of Withdrawal.
 	AllowedOwners []common.Address
 	// Judge tells what the beacon chain did with a request; nil without a beacon node.
 	Judge func(context.Context, beacon.Request) (beacon.Verdict, error)
@@ -83,7 +83,7 @@ type Config struct {
 	SpareKeys int
 	// Off disables new deposits. Signed ones are still sent, replaced and tracked.
 	Off bool
-	// Funding signs for the funding account.
+	// Funding signs for the funding account. With Off it can be [funding.None].
 	Funding funding.Signer
 	// Tracer is optional.
 	Tracer trace.Tracer
@@ -130,6 +130,9 @@ func (c Config) complete() (Config, error) {
 	return c, c.check()
 }
 
+// Pays reports whether there is an execution client and a funding account.
+func (c Config) Pays() bool { return c.Configured() && c.Funding != funding.None{} }
+
 // Check validates the configuration. Errors wrap ErrConfig.
 func (c Config) Check() error {
 	_, err := c.complete()
@@ -147,7 +150,7 @@ func (c Config) check() error {
 	if err := c.checkNetwork(); err != nil {
 		return err
 	}
-	if err := c.Withdrawal.check(); err != nil {
+	if err := c.Withdrawal.check(); err != nil && c.Pays() {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	if err := validator.CheckAmount(c.AmountGwei, c.Withdrawal.example()); err != nil {
@@ -159,7 +162,7 @@ func (c Config) check() error {
 	if c.MaxFeeWei < leastTip {
 		return fmt.Errorf("%w: maximum fee of %d wei per gas, expected at least %d", ErrConfig, c.MaxFeeWei, uint64(leastTip))
 	}
-	if c.Funding == nil {
+	if c.Funding == nil || !c.Pays() && !c.Off {
 		return fmt.Errorf("%w: no funding account", ErrConfig)
 	}
 	return nil

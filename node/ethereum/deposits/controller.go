@@ -53,6 +53,7 @@ type Controller struct {
 	thirdParty     thirdPartySearch
 	importsChecked uint64                       // final block at the last search for missing deposits of imported keys
 	waivedFrom     uint64                       // final block from which that search includes keys whose deposit was waived
+	offersChecked  [2]uint64                    // final block and number of awaited keys when these were last looked up
 	judgedAt       uint64                       // final block at the last request for verdicts
 	includedLogged map[validator.PublicKey]bool // deposits that are not final yet
 }
@@ -87,7 +88,7 @@ func (c *Controller) Index() *depositindex.Index { return c.index }
 // retried. A controller runs in one session at a time.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer c.metrics.reset()
-	c.thirdParty, c.head = thirdPartySearch{}, headWatch{}
+	c.thirdParty, c.head, c.offersChecked = thirdPartySearch{}, headWatch{}, [2]uint64{}
 	for ctx.Err() == nil {
 		view := s.View()
 		started := c.cfg.Now()
@@ -156,12 +157,13 @@ type pass struct {
 	indexed  bool                 // the index includes the head that this pass has read
 	reasons  []*waiting.Reason    // the most important first
 	skipSend map[common.Hash]bool // transactions that the client has, or got in this pass
+	blocks   map[common.Hash]chain.Logs
 }
 
 // pass runs the steps in order until one fails. Errors that are not a reason to wait do not
 // change the status, unless they persist.
 func (c *Controller) pass(ctx context.Context, s Session) error {
-	p := &pass{Controller: c, session: s, view: s.View(), skipSend: make(map[common.Hash]bool)}
+	p := &pass{Controller: c, session: s, view: s.View(), skipSend: make(map[common.Hash]bool), blocks: make(map[common.Hash]chain.Logs)}
 	if w := p.disabled(p.view); w != nil {
 		p.addReason(w)
 	}
@@ -199,13 +201,14 @@ func (p *pass) steps() []func(context.Context) error {
 	if p.view.RestoreOpen() {
 		return []func(context.Context) error{
 			p.readChain, p.watch, p.watchChanges, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.readEvents,
-			p.searchSeed, p.recordFinal, p.reportUnconfirmed,
+			p.searchSeed, p.watchOffers, p.recordFinal, p.reportUnconfirmed,
 		}
 	}
 	return []func(context.Context) error{
 		p.readChain, p.watch, p.watchChanges, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.handleForeignNonces,
 		p.signChanges, p.judgeChanges,
-		p.readEvents, p.searchSeed, p.searchNamed, p.retireForeign, p.findThirdParty, p.checkImports, p.recordFinal, p.sign, p.send,
+		p.readEvents, p.searchSeed, p.searchNamed, p.retireForeign, p.findThirdParty, p.checkImports, p.watchOffers, p.recordFinal, p.sign,
+		p.send,
 	}
 }
 

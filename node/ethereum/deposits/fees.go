@@ -55,32 +55,23 @@ func feesOf(w chainView, maxWei uint64) fees {
 // affordable returns the first keys, as many as the balance pays for after the deposits in
 // flight.
 func (p *pass) affordable(keys []*fsmpb.Key, f fees) ([]*fsmpb.Key, error) {
-	one := p.maxCost(f)
 	reserved, err := p.reserved(p.session.View())
 	if err != nil {
 		return nil, err
 	}
-	n := affordableCount(p.chain.balance, reserved, one, len(keys))
+	n, need := 0, new(big.Int).Set(reserved)
+	for _, k := range keys {
+		if need.Add(need, p.maxCost(k, f)).Cmp(p.chain.balance) <= 0 {
+			n++
+		}
+	}
 	if n < len(keys) {
-		need := new(big.Int).Mul(one, big.NewInt(int64(len(keys))))
-		missing := new(big.Int).Sub(need.Add(need, reserved), p.chain.balance)
+		missing := need.Sub(need, p.chain.balance)
 		p.addReason(waiting.For(waiting.InsufficientFunds,
 			"funding account %s has %s ETH, of which deposits in flight need %s ETH: add %s ETH for the next %d deposits",
 			p.cfg.Funding.Address(), format.ETH(p.chain.balance), format.ETH(reserved), format.ETH(missing), len(keys)))
 	}
 	return keys[:n], nil
-}
-
-// affordableCount returns how many items of a price the balance pays for after reserved.
-func affordableCount(balance, reserved, price *big.Int, limit int) int {
-	left := new(big.Int).Sub(balance, reserved)
-	if left.Sign() <= 0 {
-		return 0
-	}
-	if n := left.Div(left, price); n.IsInt64() && n.Int64() < int64(limit) {
-		return int(n.Int64())
-	}
-	return limit
 }
 
 // reserved returns the maximum cost, in wei, of the transactions that are not yet included.

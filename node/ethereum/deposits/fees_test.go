@@ -48,25 +48,6 @@ func TestFormatETHIsExact(t *testing.T) {
 	})
 }
 
-// The result is the largest affordable number.
-func TestAffordableCount(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		balance, reserved := bigs("balance").Draw(t, "balance"), bigs("reserved").Draw(t, "reserved")
-		price := new(big.Int).Add(bigs("price").Draw(t, "price"), big.NewInt(1))
-		most := rapid.IntRange(0, MaxInFlight).Draw(t, "most")
-		n := affordableCount(balance, reserved, price, most)
-		cost := func(n int) *big.Int {
-			c := new(big.Int).Mul(price, big.NewInt(int64(n)))
-			return c.Add(c, reserved)
-		}
-		require.GreaterOrEqual(t, n, 0)
-		require.LessOrEqual(t, n, most)
-		require.True(t, n == 0 || cost(n).Cmp(balance) <= 0, "%d cost more than the balance", n)
-		require.True(t, n == most || cost(n+1).Cmp(balance) > 0, "one more than %d was affordable", n)
-	})
-}
-
 func TestFees(t *testing.T) {
 	t.Parallel()
 	at := func(base, tip int64) chainView {

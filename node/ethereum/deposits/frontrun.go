@@ -51,30 +51,39 @@ func (p *pass) retireFrontRun(ctx context.Context, d *fsmpb.Deposit) error {
 func (p *pass) firstValid(ctx context.Context, events []depositindex.Event) (*depositindex.Event, error) {
 	slices.SortFunc(events, func(a, b depositindex.Event) int { return cmp.Compare(a.BlockNumber, b.BlockNumber) })
 	for _, e := range slices.CompactFunc(events, func(a, b depositindex.Event) bool { return a.BlockHash == b.BlockHash }) {
-		reorged, err := p.isReorged(ctx, e.Place)
+		logs, err := p.depositsOf(ctx, e.Place)
 		if err != nil {
 			return nil, err
 		}
-		if reorged {
-			continue
-		}
-		var logs chain.Logs // the index has no signatures
-		if err := p.client.All(ctx, p.getDeposits(e.BlockHash, &logs)); err != nil {
-			return nil, err
-		}
-		if len(logs) == 0 {
-			return nil, waiting.For(waiting.EventsIncomplete, "execution client %s lacks the events of block %d: use one that keeps them",
-				p.client.URL, e.BlockNumber)
-		}
 		for _, log := range logs {
 			event, err := chain.ParseDepositEvent(log, p.cfg.Network.DepositContract)
-			if err == nil && event.PublicKey == e.Key && event.Verify(p.cfg.Network.ForkVersion) == nil {
-				e.TxHash, e.Credentials = log.TxHash, event.Credentials
+			if err == nil && event.PublicKey == e.Key && event.Signed(p.cfg.Network.ForkVersion) {
+				e.TxHash, e.Credentials, e.AmountGwei = log.TxHash, event.Credentials, event.AmountGwei
 				return &e, nil
 			}
 		}
 	}
 	return nil, nil
+}
+
+// depositsOf reads the events of a block once in a pass, because the index has no signatures. A reorganized block has none.
+func (p *pass) depositsOf(ctx context.Context, at depositindex.Place) (chain.Logs, error) {
+	if logs, known := p.blocks[at.BlockHash]; known {
+		return logs, nil
+	}
+	if reorged, err := p.isReorged(ctx, at); err != nil || reorged {
+		return nil, err
+	}
+	var logs chain.Logs
+	if err := p.client.All(ctx, p.getDeposits(at.BlockHash, &logs)); err != nil {
+		return nil, err
+	}
+	if len(logs) == 0 {
+		return nil, waiting.For(waiting.EventsIncomplete, "execution client %s lacks the events of block %d: use one that keeps them",
+			p.client.URL, at.BlockNumber)
+	}
+	p.blocks[at.BlockHash] = logs
+	return logs, nil
 }
 
 // getDeposits reads the DepositEvents of a block.

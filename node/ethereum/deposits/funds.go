@@ -1,6 +1,7 @@
 package deposits
 
 import (
+	"cmp"
 	"math/big"
 	"time"
 
@@ -15,10 +16,15 @@ import (
 // block.
 const gasInterval = 10 * time.Minute
 
-// maxCost returns the maximum cost of a deposit in wei: amount, and gas at the maximum fee.
-func (p *pass) maxCost(f fees) *big.Int {
+// maxCost returns the maximum cost of a key's deposit in wei: amount, and gas at the maximum fee.
+func (p *pass) maxCost(k *fsmpb.Key, f fees) *big.Int {
 	wei := new(big.Int).Mul(f.capWei, big.NewInt(gasLimit))
-	return wei.Add(wei, chain.GweiToWei(p.cfg.AmountGwei))
+	return wei.Add(wei, chain.GweiToWei(p.amountOf(k)))
+}
+
+// amountOf returns the gwei of a key's deposit.
+func (p *pass) amountOf(k *fsmpb.Key) uint64 {
+	return cmp.Or(p.session.View().TermsOf(k).GetAmountGwei(), p.cfg.AmountGwei)
 }
 
 // countFunds returns the balance and the expected costs, or nil if this pass did not read the
@@ -26,7 +32,7 @@ func (p *pass) maxCost(f fees) *big.Int {
 func (p *pass) countFunds() (*fsmpb.Funds, error) {
 	cfg := p.cfg
 	funds := &fsmpb.Funds{MaxPerDay: uint32(cfg.MaxPerDay), DepositsOff: cfg.Off} //nolint:gosec // checked against MaxPerDay's bounds
-	if !cfg.Configured() {
+	if !cfg.Pays() {
 		return funds, nil
 	}
 	if p.chain.balance == nil {
@@ -37,12 +43,11 @@ func (p *pass) countFunds() (*fsmpb.Funds, error) {
 	if err != nil {
 		return nil, err
 	}
-	waiting := 0
-	for range view.ToSign() {
+	waiting, cost, fees := 0, new(big.Int), feesOf(p.chain, cfg.MaxFeeWei)
+	for d := range view.ToSign() {
 		waiting++
+		cost.Add(cost, p.maxCost(view.Key(d.GetPubkey()), fees))
 	}
-	cost := p.maxCost(feesOf(p.chain, cfg.MaxFeeWei))
-	cost.Mul(cost, big.NewInt(int64(waiting)))
 	missing := new(big.Int).Add(cost, reserved)
 	missing = maxBig(missing.Sub(missing, p.chain.balance), new(big.Int))
 	address := cfg.Funding.Address()

@@ -110,7 +110,7 @@ func TestFundsChanged(t *testing.T) {
 func TestMaxCost(t *testing.T) {
 	t.Parallel()
 	s := &scene{Cluster: statetest.NewCluster(t), t: t, cfg: Config{AmountGwei: 2_048_000_000_000}}
-	p := &pass{Controller: s.controller()}
-	got := p.maxCost(fees{capWei: big.NewInt(3 * params.GWei)})
+	p := &pass{Controller: s.controller(), session: s.Begin()}
+	got := p.maxCost(&fsmpb.Key{}, fees{capWei: big.NewInt(3 * params.GWei)})
 	require.Equal(t, new(big.Int).Add(chaintest.Ether(2048), big.NewInt(3*params.GWei*gasLimit)), got)
 }

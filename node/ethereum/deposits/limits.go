@@ -1,11 +1,11 @@
 package deposits
 
 import (
+	"math"
 	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
@@ -24,14 +24,14 @@ func (p *pass) disabled(view *fsm.View) *waiting.Reason {
 func (p *pass) dailyLimit(view *fsm.View) (left int, then *waiting.Reason) {
 	limit := p.cfg.MaxPerDay
 	if limit == 0 {
-		return MaxInFlight, nil
+		return math.MaxInt, nil
 	}
 	var times []uint64
 	for d := range view.SignedToday() {
-		times = append(times, d.GetSignedAtMs())
+		times = append(times, slices.Repeat([]uint64{d.GetSignedAtMs()}, p.inDeposits(p.amountOf(view.Key(d.GetPubkey()))))...)
 	}
 	for s := range view.TopUpsToday() {
-		times = append(times, slices.Repeat([]uint64{s.GetPlannedAtMs()}, p.inDeposits(s))...)
+		times = append(times, slices.Repeat([]uint64{s.GetPlannedAtMs()}, p.inDeposits(s.GetOperation().GetAmountGwei()))...)
 	}
 	slices.Sort(times)
 	// The next deposit is possible when enough of the oldest ones are a day old.
@@ -46,7 +46,7 @@ func (p *pass) dailyLimit(view *fsm.View) (left int, then *waiting.Reason) {
 		limit, at.Add(time.Minute-1).UTC().Truncate(time.Minute).Format("2006-01-02 15:04 UTC"))
 }
 
-// inDeposits returns how many deposits a top-up counts as: its amount, rounded up.
-func (p *pass) inDeposits(s *fsmpb.StakeChange) int {
-	return int((s.GetOperation().GetAmountGwei() + p.cfg.AmountGwei - 1) / p.cfg.AmountGwei) //nolint:gosec // at most 2,048
+// inDeposits returns as how many deposits of --amount-gwei an amount counts, rounded up.
+func (p *pass) inDeposits(gwei uint64) int {
+	return int((gwei + p.cfg.AmountGwei - 1) / p.cfg.AmountGwei) //nolint:gosec // at most 2,048
 }

@@ -85,7 +85,7 @@ func holesOf(view *fsm.View) (holes []indexRange) {
 	keys := slices.SortedFunc(view.Keys(nil), func(a, b *fsmpb.Key) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
 	next := uint64(0)
 	for _, k := range keys {
-		if k.GetAdopted() != nil && k.GetIndex() > next+skipGap {
+		if k.GetAdopted() != nil && k.GetIndex() > next+skipGap && !fsm.IsOfferedIndex(k) {
 			holes = append(holes, indexRange{next, k.GetIndex()})
 		}
 		next = k.GetIndex() + 1
@@ -121,6 +121,10 @@ func (p *pass) needsWideSearch(view *fsm.View) (bool, error) {
 	if p.cfg.shortSearch || view.RestoreOpen() && view.Meta().GetRestore().GetFirstIndex() > 0 {
 		return false, nil // a lost history continued after the keys of its backup
 	}
+	return p.hasUnknownDeposits(view)
+}
+
+func (p *pass) hasUnknownDeposits(view *fsm.View) (bool, error) {
 	unknown := p.index.Status().Events
 	if unknown > wideGap || p.index.Anchor() > 0 {
 		return true, nil // not worth counting, or not possible

@@ -12,10 +12,10 @@ import (
 )
 
 // DepositSettings returns the settings that must be equal on all members: network, contract, fork
-// version, amount and withdrawal. It is empty if no execution client is configured. Members compare
+// version, amount and withdrawal. It is empty for a member that cannot pay. Members compare
 // the text, also with those of other versions, so it must never change.
 func (c Config) DepositSettings() string {
-	if !c.Configured() {
+	if !c.Pays() {
 		return ""
 	}
 	n, to := c.Network, ""

@@ -123,7 +123,10 @@ func (p *pass) payment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
 	if err != nil {
 		return payment{}, err
 	}
-	data, err := validator.NewDepositData(secret, credentials, cfg.AmountGwei, cfg.Network.ForkVersion)
+	if t := p.session.View().TermsOf(key); t != nil {
+		credentials = validator.Credentials(t.GetCredentials())
+	}
+	data, err := validator.NewDepositData(secret, credentials, p.amountOf(key), cfg.Network.ForkVersion)
 	if err != nil {
 		return payment{}, fmt.Errorf("create deposit data: %w", err)
 	}

@@ -133,9 +133,10 @@ func (p *pass) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
 	if p.cfg.Off {
 		return errors.New("deposits are disabled on the leader (--deposits off)")
 	}
-	if left, _ := p.dailyLimit(view); p.cfg.MaxPerDay > 0 && p.inDeposits(s) > left {
+	counts := p.inDeposits(s.GetOperation().GetAmountGwei())
+	if left, _ := p.dailyLimit(view); counts > left {
 		return fmt.Errorf("it counts as %s, and --max-deposits-per-day %d leaves %d: top up less, or later",
-			format.Plural(p.inDeposits(s), "deposit"), p.cfg.MaxPerDay, left)
+			format.Plural(counts, "deposit"), p.cfg.MaxPerDay, left)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (s *thirdPartySearch) addIndexed(added []validator.PublicKey, overflow bool
 }
 
 // findThirdParty searches for third-party deposits for keys in any state: another party may use
-// the same seed. Imported keys are excluded, because their owners may add to the stake.
+// the same seed. Imported and offered keys are excluded, because their owners may add to the stake.
 func (p *pass) findThirdParty(ctx context.Context) error {
 	s := &p.thirdParty
 	added, overflow := p.index.Drain()
@@ -111,7 +111,7 @@ func (p *pass) scanKeys(view *fsm.View, limit int) error {
 
 // findDeposits adds the third-party deposits for a key to the findings.
 func (p *pass) findDeposits(view *fsm.View, k *fsmpb.Key) error {
-	if k == nil || k.GetImported() {
+	if k == nil || k.GetImported() || fsm.IsOfferedIndex(k) {
 		return nil
 	}
 	events, err := p.index.Seen(validator.PublicKey(k.GetPubkey()))
@@ -207,7 +207,7 @@ func (p *pass) signedDeposit(f *finding) func(*types.Log) bool {
 			return false
 		}
 		event, err := chain.ParseDepositEvent(log, p.cfg.Network.DepositContract)
-		return err == nil && event.PublicKey == f.key && event.Verify(p.cfg.Network.ForkVersion) == nil
+		return err == nil && event.PublicKey == f.key && event.Signed(p.cfg.Network.ForkVersion)
 	}
 }
 

@@ -15,10 +15,10 @@ import (
 // for a few thousand. The result says for each key whether it was new; existing keys do not
 // change. The caller clears the secrets.
 func (s *Store) ImportKeys(
-	ctx context.Context, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
+	ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
 ) (fsm.Imported, error) {
 	value, err := s.proposeSealed(ctx, func(ring *seal.Keyring) (*fsmpb.Command, error) {
-		c, err := sealKeys(ring, secrets)
+		c, err := sealKeys(ring, pool, secrets)
 		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_ImportKeys{ImportKeys: c}}, err
 	})
 	if err != nil {
@@ -31,8 +31,8 @@ func (s *Store) ImportKeys(
 	return fresh, nil
 }
 
-func sealKeys(ring *seal.Keyring, secrets []*validator.SecretKey) (*fsmpb.ImportKeys, error) {
-	c := &fsmpb.ImportKeys{Keys: make([]*fsmpb.ImportedKey, len(secrets))}
+func sealKeys(ring *seal.Keyring, pool string, secrets []*validator.SecretKey) (*fsmpb.ImportKeys, error) {
+	c := &fsmpb.ImportKeys{Pool: pool, Keys: make([]*fsmpb.ImportedKey, len(secrets))}
 	for i, secret := range secrets {
 		public := secret.PublicKey()
 		plain := secret.Bytes()

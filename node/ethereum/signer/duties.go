@@ -85,7 +85,8 @@ func (d *duties) failed(now time.Time, f Failure) (sum Refusals, log bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	// If another pod holds the key, that one may have signed.
-	if isDuty(f.Type) && f.Reason != string(fsm.NotHolder) && !errors.Is(f.Err, ErrUnknownKey) {
+	if isDuty(f.Type) && !slices.Contains([]fsm.Code{fsm.NotHolder, fsm.LostRace, NotInShare}, fsm.Code(f.Reason)) &&
+		!errors.Is(f.Err, ErrUnknownKey) {
 		d.hour(now).Missed++
 	}
 	d.expire(now)
@@ -145,7 +146,7 @@ func (s *Signer) Duties() ([]DutyHour, []Refusals) { return s.duties.recent(time
 // show their operator no reason.
 func (s *Signer) Failed(f Failure) {
 	s.metrics.refused.WithLabelValues(f.Reason).Inc()
-	if sum, due := s.duties.failed(time.Now(), f); due {
+	if sum, due := s.duties.failed(time.Now(), f); due && f.Reason != string(fsm.LostRace) {
 		s.log.Warn("signing request refused", "namespace", sum.Namespace, "pod", sum.Pod, "uid", sum.UID, "reason", f.Reason,
 			"type", f.Type, "key", f.Key, "count", sum.Count, "error", sum.Detail)
 	}

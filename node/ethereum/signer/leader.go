@@ -22,15 +22,17 @@ import (
 
 // Paths of the protocol between members.
 const (
-	DecidePath = "/peer/v1/signatures"
-	HolderPath = "/peer/v1/signatures/holder"
+	SharePath     = "/peer/v1/signatures/share"
+	OperationPath = "/peer/v1/signatures/operation"
+	DecidePath    = "/peer/v1/signatures"
+	HolderPath    = "/peer/v1/signatures/holder"
 )
 
 const (
 	// askTimeout is how long the leader may take: it can be paused or cut off.
 	askTimeout = time.Second
-	// maxAnswer is the maximum length of a leader's answer, in bytes.
-	maxAnswer = 4 << 20
+	// maxMessage is the maximum length of a question or an answer, in bytes. A share can have all keys of a pool.
+	maxMessage = 32 << 20
 	// idleTimeout keeps the connection to the leader open between slots.
 	idleTimeout = time.Minute
 )
@@ -67,7 +69,7 @@ func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Sig
 	if err := l.ask(ctx, DecidePath, c, &got); err != nil {
 		return nil, err
 	}
-	list := make(fsm.SignatureDecisions, max(0, min(got.Keys, maxAnswer)))
+	list := make(fsm.SignatureDecisions, max(0, min(got.Keys, node.MaxCommandBytes)))
 	for i, no := range got.Refused {
 		if i < 0 || i >= len(list) {
 			return nil, fmt.Errorf("the leader's answer has a decision %d of %d", i, len(list))
@@ -150,7 +152,12 @@ func (l *leader) checkHolder(ctx context.Context, p *fsmpb.Pod, pubkey validator
 	} else if err := l.ask(ctx, HolderPath, k, &got); err != nil {
 		return err
 	}
-	if no, is := got.Refused[0]; is {
+	return got.first()
+}
+
+// first is the refusal in an answer about one key.
+func (a *answer) first() error {
+	if no, is := a.Refused[0]; is {
 		return refusal(&fsm.Refusal{Code: no.Code, Detail: no.Detail})
 	}
 	return nil
@@ -207,17 +214,32 @@ func (a *answer) refuse(i int, no *fsm.Refusal) {
 	a.Refused[i] = refused{no.Code, no.Detail}
 }
 
+// encode uses JSON for what is no protocol buffer.
+func encode(question any) ([]byte, error) {
+	if m, is := question.(proto.Message); is {
+		return proto.Marshal(m)
+	}
+	return json.Marshal(question)
+}
+
+func decode(body []byte, question any) error {
+	if m, is := question.(proto.Message); is {
+		return proto.Unmarshal(body, m)
+	}
+	return json.Unmarshal(body, question)
+}
+
 // ask sends a question to the leader.
-func (l *leader) ask(ctx context.Context, path string, question proto.Message, got *answer) error {
+func (l *leader) ask(ctx context.Context, path string, question, got any) error {
 	address := l.node.LeaderAddress()
 	if address == "" {
 		return fmt.Errorf("%w: no leader", node.ErrNotLeader)
 	}
-	body, err := proto.Marshal(question)
+	body, err := encode(question)
 	if err != nil {
 		return fmt.Errorf("encode a question: %w", err)
 	}
-	data, err := link.Post(ctx, l.http, address, path, body, maxAnswer)
+	data, err := link.Post(ctx, l.http, address, path, body, maxMessage)
 	if err == nil {
 		err = json.Unmarshal(data, got)
 	}
@@ -239,20 +261,17 @@ func (s *Signer) Handlers() map[string]http.Handler {
 			}
 			return got, err
 		}),
-		HolderPath: handler(s.leader.holder),
+		HolderPath: handler(s.leader.holder), SharePath: handler(s.answerReport), OperationPath: handler(s.leader.record),
 	}
 }
 
 // handler decodes a question and encodes the answer. Errors are 503: the member asks again.
-func handler[Q any, M interface {
-	*Q
-	proto.Message
-}](decide func(context.Context, M) (answer, error)) http.Handler {
+func handler[Q, A any](decide func(context.Context, *Q) (A, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, node.MaxCommandBytes))
-		question := M(new(Q))
+		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxMessage))
+		question := new(Q)
 		if err == nil {
-			err = proto.Unmarshal(body, question)
+			err = decode(body, question)
 		}
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)

@@ -17,6 +17,7 @@ const prepareEvery = 200 * time.Millisecond
 func (s *Signer) prepare(ctx context.Context) {
 	for {
 		view := s.node.View()
+		s.shares.Update()
 		if _, sealed := s.secrets.keys.Sealed(); !sealed {
 			s.loadAll(ctx, view)
 		}
@@ -30,7 +31,7 @@ func (s *Signer) prepare(ctx context.Context) {
 }
 
 func (s *Signer) loadAll(ctx context.Context, view *fsm.View) {
-	for a := range view.Allocations() {
+	for a := range s.shares.Holdings(view) {
 		if !a.GetRemote() {
 			continue
 		}

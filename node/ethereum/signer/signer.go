@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/failpoint"
@@ -43,6 +44,7 @@ type Signer struct {
 	node    *node.Node
 	chain   Chain
 	secrets *secrets
+	shares  *shares.Shares
 	leader  *leader
 	// A block does not wait for a command that is full of attestations.
 	blocks, votes *batches
@@ -61,12 +63,24 @@ func New(cfg Config) (*Signer, error) {
 		leader: &leader{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout)},
 		turns:  newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
+	s.shares = shares.New(shares.Config{
+		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
+		Now: failpoint.Now,
+	})
 	s.duties.byPod = s.metrics.byPod
 	if s.timeout == 0 {
 		s.timeout = answerWithin
 	}
 	s.blocks, s.votes = newBatches(s.leader.decide), newBatches(s.leader.decide)
 	return s, s.metrics.register(cfg.Registry)
+}
+
+// Shares are those of the shared pools, nil without a signer. The leader must run them.
+func (s *Signer) Shares() *shares.Shares {
+	if s == nil {
+		return nil
+	}
+	return s.shares
 }
 
 // Run derives secrets ahead of requests and sends decisions to the leader, until the context
@@ -102,6 +116,9 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 	if err := s.chain.check(m, failpoint.Now()); err != nil {
 		return validator.Signature{}, err
 	}
+	if err := s.checkShare(ctx, p, pubkey, m); err != nil {
+		return validator.Signature{}, err
+	}
 	if err := s.permit(ctx, p, pubkey, m); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
@@ -109,6 +126,9 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 		if err := s.retry(ctx, s.leader.update); err != nil {
 			return validator.Signature{}, err
 		}
+	}
+	if err := checkFeeRecipient(s.node.View(), pubkey, m); err != nil {
+		return validator.Signature{}, err
 	}
 	if signature, again := s.registered.get(pubkey, m.Root); again {
 		return signature, nil
@@ -211,30 +231,34 @@ func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) err
 }
 
 // explain names the present holder to a pod that no longer holds the key, within its namespace.
-// Other namespaces' keys are as unknown as those that do not exist.
+// Keys of other namespaces and pools are as unknown as those that do not exist.
 func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) error {
 	no := (*fsm.Refusal)(nil)
 	if !errors.As(err, &no) || no.Code != fsm.NotHolder && no.Code != fsm.NotFound {
 		return err
 	}
-	holder := s.node.View().Key(pubkey[:]).GetHolder()
-	switch {
-	case no.Code == fsm.NotFound, holder != nil && holder.GetNamespace() != p.GetNamespace():
+	view := s.node.View()
+	k, own := view.Key(pubkey[:]), cmp.Or(view.PoolPod(p).GetPool(), view.Allocation(p.GetNamespace(), p.GetName()).GetPool())
+	switch holder := k.GetHolder(); {
+	case no.Code == fsm.NotFound, own != 0 && fsm.PoolID(k) != own, holder != nil && holder.GetNamespace() != p.GetNamespace():
 		return fmt.Errorf("%w %s", ErrUnknownKey, pubkey)
 	case holder == nil || holder.GetUid() == p.GetUid():
 		return err
+	default:
+		return fmt.Errorf("%w: pod %s/%s holds the key now", err, holder.GetNamespace(), holder.GetName())
 	}
-	return fmt.Errorf("%w: pod %s/%s holds the key now", err, holder.GetNamespace(), holder.GetName())
 }
 
 // PublicKeys returns the keys that the pod can use.
 func (s *Signer) PublicKeys(p *fsmpb.Pod) []validator.PublicKey {
-	a := s.node.View().Allocation(p.GetNamespace(), p.GetName())
-	if a.GetPod().GetUid() != p.GetUid() || !a.GetRemote() || a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD {
-		return nil
+	view := s.node.View()
+	keys := s.shares.Of(view.PoolPod(p))
+	if a := view.Allocation(p.GetNamespace(), p.GetName()); keys == nil && a.GetPod().GetUid() == p.GetUid() && a.GetRemote() &&
+		a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD {
+		keys = a.GetKeys()
 	}
-	list := make([]validator.PublicKey, len(a.GetKeys()))
-	for i, pubkey := range a.GetKeys() {
+	list := make([]validator.PublicKey, len(keys))
+	for i, pubkey := range keys {
 		copy(list[i][:], pubkey)
 	}
 	return list

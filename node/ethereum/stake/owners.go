@@ -44,19 +44,26 @@ func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, creden
 	if op.GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {
 		return "", nil // a consolidation stays with its owner
 	}
-	return p.checkOwner(v, deposited)
+	k := view.Key(key)
+	return p.checkOwner(v, deposited, fsm.PoolID(k) != 0 || view.TermsOf(k) != nil)
+}
+
+// Allows reports whether the servers' flags name the owner of these credentials.
+func (p *Planner) Allows(c validator.Credentials) bool {
+	owner, has := c.Address()
+	return has && owner != [20]byte{} && (owner == p.Withdrawal || slices.Contains(p.Allowed, owner))
 }
 
 // checkOwner gets the credentials of the cluster's own deposit, nil if it made none.
-func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials) (warning string, err error) {
+func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, ofPool bool) (warning string, err error) {
 	_, hasAddress := v.Credentials.Address()
 	_, hadAddress := cmp.Or(deposited, &validator.Credentials{}).Address()
 	switch {
-	case hasAddress && (v.Owner() == p.Withdrawal || slices.Contains(p.Allowed, v.Owner())):
+	case p.Allows(v.Credentials):
 		return "", nil
 	case deposited != nil && !hasAddress: // the cluster's seed has the withdrawal key
 		return "", nil
-	case len(p.Allowed) > 0:
+	case len(p.Allowed) > 0, ofPool:
 		return "", impossible("validator %s belongs to %s, which is neither --withdrawal-address nor in --allowed-withdrawal-addresses",
 			v.PublicKey, ownerText(v.Credentials))
 	case deposited == nil:

@@ -17,11 +17,11 @@ import (
 // Planner prepares operations outside the deposit controller.
 type Planner struct {
 	Network validator.Network
-	// Account is the funding account.
+	// Account is the funding account, zero if the cluster has none.
 	Account common.Address
 	// Withdrawal is the withdrawal address of new validators; zero with BLS credentials.
 	Withdrawal common.Address
-	// Allowed are the other owners whose validators can get top-ups. If it is empty, the operator has set no limit.
+	// Allowed are the other owners for whom the cluster pays. If it is empty, top-ups in the pool default have no limit.
 	Allowed []common.Address
 	// RPC has the URLs of the execution clients.
 	RPC []string
@@ -52,7 +52,7 @@ func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validato
 
 // CanSend reports whether the beacon chain accepts the operation from the funding account.
 func (p *Planner) CanSend(op *fsmpb.StakeOperation, v Validator) bool {
-	return op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP || v.Owner() == p.Account
+	return p.Account != common.Address{} && (op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP || v.Owner() == p.Account)
 }
 
 // Call is [NewCall] with the first execution client that answers.

@@ -110,7 +110,7 @@ func TestOwnersOfTopUps(t *testing.T) {
 			&c.withLimit: {Withdrawal: ours, Account: funding, Allowed: []common.Address{listed}},
 		} {
 			got := made
-			if warning, err := p.checkOwner(Validator{Credentials: c.now}, c.deposited); err != nil {
+			if warning, err := p.checkOwner(Validator{Credentials: c.now}, c.deposited, false); err != nil {
 				got = refused
 			} else if warning != "" {
 				got = warned

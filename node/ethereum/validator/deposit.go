@@ -45,3 +45,8 @@ func (d DepositData) Verify(forkVersion [4]byte) error {
 	}
 	return nil
 }
+
+// Signed reports whether the beacon chain accepts this as a key's first deposit. It judges neither credentials nor amount.
+func (d DepositData) Signed(forkVersion [4]byte) bool {
+	return d.PublicKey.Check() == nil && d.Signature.Verify(d.PublicKey, d.SigningRoot(forkVersion))
+}

@@ -47,6 +47,8 @@ const (
 	DepositsOff Code = "deposits-off"
 	// DailyLimit: the limit of deposits within 24 hours is reached.
 	DailyLimit Code = "daily-limit"
+	// OwnerNotAllowed: a pool's withdrawal address is not among the leader's flags. Deposits of other pools continue.
+	OwnerNotAllowed Code = "owner-not-allowed"
 	// InsufficientFunds: the balance of the funding account is too low for the next deposit.
 	InsufficientFunds Code = "insufficient-funds"
 	// FeeCapReached: the chain requires a higher fee than configured.

@@ -159,5 +159,6 @@ const (
 	currentVersion
 	forkEpoch
 	genesisValidatorsRoot
+	feeRecipient
 	keptValues
 )

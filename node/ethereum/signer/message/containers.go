@@ -111,7 +111,7 @@ var syncContribution = container{
 }
 
 var registration = container{
-	{"fee_recipient", addresses},
+	{"fee_recipient", keep{addresses, feeRecipient}},
 	{"gas_limit", uint64s{}},
 	{"timestamp", uint64s{}},
 	{"pubkey", publicKeys},

@@ -10,6 +10,8 @@ type Message struct {
 	GenesisValidatorsRoot [32]byte
 	// Slot is 0 for messages that name none.
 	Slot uint64
+	// FeeRecipient is nil for types that show none.
+	FeeRecipient *[20]byte
 	// Block is set for BLOCK and BLOCK_V2.
 	Block *Block
 	// Attestation is set for ATTESTATION.

@@ -14,7 +14,7 @@ var proposerPreferences = container{
 	{"dependent_root", roots},
 	{"proposal_slot", keep{uint64s{}, slot}},
 	{"validator_index", uint64s{}},
-	{"fee_recipient", addresses},
+	{"fee_recipient", keep{addresses, feeRecipient}},
 	{"target_gas_limit", uint64s{}},
 }
 
@@ -30,7 +30,7 @@ var payloadEnvelope = progressive{
 
 var executionPayload = progressive{
 	{"parent_hash", roots},
-	{"fee_recipient", addresses},
+	{"fee_recipient", keep{addresses, feeRecipient}},
 	{"state_root", roots},
 	{"receipts_root", roots},
 	{"logs_bloom", vector(256)},

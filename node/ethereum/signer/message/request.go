@@ -57,9 +57,11 @@ func (s *spec) message(name Type, r *reader) *Message {
 	if message.HasFork {
 		message.GenesisValidatorsRoot = r.kept[genesisValidatorsRoot]
 	}
-	switch name { //nolint:exhaustive // the others are not slashable
+	switch name { //nolint:exhaustive // no rule concerns the others
 	case TypeBlock, TypeBlockV2:
 		message.Block = &Block{Slot: r.number(slot)}
+	case TypeValidatorRegistration, TypeProposerPreferences, TypeExecutionPayloadEnvelope:
+		message.FeeRecipient = new([20]byte(r.kept[feeRecipient][:]))
 	case TypeAttestation:
 		message.Attestation = &Attestation{Slot: r.number(slot), Source: r.number(sourceEpoch), Target: r.number(targetEpoch)}
 	}

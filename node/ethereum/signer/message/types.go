@@ -28,8 +28,8 @@ const (
 
 // notSigned says why this signer rejects the other types of the API.
 var notSigned = map[Type]string{
-	"VOLUNTARY_EXIT":        "exits are signed with keysteward keys exit",
-	"DEPOSIT":               "the cluster signs its deposits itself",
+	"VOLUNTARY_EXIT":        "exits are signed with keysteward keys exit, or with --signer-operations for callers that name no pod",
+	"DEPOSIT":               "deposits are signed with keysteward keys generate, or with --signer-operations for admins that name no pod",
 	"EXECUTION_PAYLOAD_BID": "only builders sign bids",
 }
 

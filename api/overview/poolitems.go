@@ -1,0 +1,57 @@
+package overview
+
+import (
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// A pod that starts needs some seconds, and one that is replaced some minutes.
+const unservedGrace, copiesGrace = 30 * time.Second, 5 * time.Minute
+
+func hasPool(name string) func(*access.Caller) bool {
+	return func(c *access.Caller) bool { return c.HasPool(name) }
+}
+
+func (s *snapshot) coverage() []shares.Coverage { return s.reports[s.cluster.Leader].Coverage }
+
+func (s *snapshot) poolItems(view *fsm.View) (items []item) {
+	for _, c := range s.coverage() {
+		it := item{
+			object: c.Pool, concerns: hasPool(c.Pool), command: "keysteward pools get " + c.Pool,
+			action: "Add pods, raise the limit of keys in the servers' --pods, or read the log of signer-proxy in pods that are not ready.",
+		}
+		switch {
+		case c.Unserved > 0:
+			it.code, it.grace, it.title = "keys-unserved", unservedGrace, "Keys of pool "+c.Pool+" have no validator client"
+			it.text = "No client has " + format.Plural(c.Unserved, "key") + ". Active validators among them miss their duties."
+		case c.Lacking > 0:
+			it.code, it.grace, it.title = "keys-lack-copies", copiesGrace, "Keys of pool "+c.Pool+" have too few copies"
+			it.text = "Fewer clients than spec.shared.copies have " + format.Plural(c.Lacking, "key") + ". A lost pod would cost duties."
+		default:
+			continue
+		}
+		items = append(items, it)
+	}
+	if s.unplaced > 0 {
+		items = append(items, item{
+			code: "keys-without-pool", title: "Adopted keys have no pool", command: "keysteward keys list --pool " + shell(fsm.NoPool),
+			text:   "The chain has deposits for " + format.Plural(s.unplaced, "key") + " of this seed. No named pool gets new deposits meanwhile.",
+			action: "Name their pool with keysteward keys move, or register their deposit data with keysteward keys generate --earlier.",
+		})
+	}
+	for _, k := range s.returned {
+		key := httpserver.Hex(k.GetPubkey())
+		items = append(items, item{
+			code: "retired-key-deposited", object: key, title: "A retired key got a deposit", concerns: hasPool(view.PoolOf(k)),
+			text:    "Key " + key + " is in quarantine. Its validator loses stake once it is active, unless a pod signs for it.",
+			action:  "Bring it back with keysteward keys confirm-stopped, or end the validator with keysteward keys exit.",
+			command: "keysteward keys show " + key,
+		})
+	}
+	return items
+}

@@ -1,0 +1,44 @@
+package signer
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/naming"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
+)
+
+// shareRequest is the type of a failed report.
+const shareRequest = "SHARE"
+
+// share takes the report of a signer-proxy, and answers with the keys that its client is to have.
+func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {
+	f.Type = shareRequest
+	if err := holder.RequirePod(); err != nil {
+		return err
+	}
+	body, err := s.readBody(w, r, holder)
+	if err != nil {
+		return err
+	}
+	var report shares.Report
+	if err := json.Unmarshal(body, &report); err != nil ||
+		!slices.Contains([]string{shares.Down, shares.Up, shares.Leaving, shares.Left}, report.State) ||
+		report.Pool != "" && !naming.IsLabel(report.Pool) || len(report.Waiting) > MaxBody/1024 || len(report.LoadedVersion) > 64 {
+		return &message.Error{Kind: message.Malformed, Detail: "expected a report with a state, and a pool's name or none"}
+	}
+	if f.Pod, err = holder.PodIn(report.Pool); err != nil {
+		return err
+	}
+	caller := holder.Caller()
+	report.Pod, report.Caller, report.MaxKeys = f.Pod, caller.Proto(), uint32(caller.MaxKeys) //nolint:gosec // at most fsm.MaxKeysPerPod
+	share, err := s.cfg.Signer.Share(r.Context(), &report)
+	if err == nil {
+		answerJSON(w, http.StatusOK, share)
+	}
+	return err
+}

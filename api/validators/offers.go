@@ -1,0 +1,281 @@
+package validators
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/keys"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const (
+	// offerPage keys take less than a second.
+	offerPage = 250
+	// A registration has up to maxRegistration deposits, and derives registrationStep more keys to find them. The search ends
+	// registrationGap indexes after the last known one.
+	maxRegistration, registrationStep, registrationGap = 100, 2048, 5 * fsm.MaxOffer
+)
+
+var batchID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
+
+// offeredKeys serializes offers, whose indexes depend on the state, and remembers what registrations have derived.
+type offeredKeys struct {
+	sync.Mutex
+
+	seed    string
+	indexes map[validator.PublicKey]uint64
+}
+
+// beginOffer returns the leader's state, and the pool of the path.
+func (s *Service) beginOffer(c *httpserver.Call) (*fsm.View, *fsmpb.Pool, error) {
+	if err := c.RequireUnsealed(); err != nil {
+		return nil, nil, err
+	}
+	if err := c.Barrier(); err != nil {
+		return nil, nil, err
+	}
+	view := c.Node().View()
+	pool := view.Pool(c.Param("pool"))
+	switch {
+	case pool == nil:
+		return nil, nil, cmp.Or(checkPool(view, c.Param("pool")),
+			error(problem.BadField("pool", "the cluster pays for the keys of the pool default: name a pool with spec.payer external")))
+	case s.cfg.Stakes == nil:
+		return nil, nil, problem.New(problem.WrongState,
+			"the servers would not see the deposits: start them with --execution-rpc; with --deposits off they need no funding account")
+	case view.Secret(fsm.SecretSeed) == nil:
+		return nil, nil, problem.New(problem.WrongState, "the cluster has no seed: run keysteward init")
+	}
+	return view, pool, nil
+}
+
+// offerKeys signs deposit data only for keys that the state has as offered, so the cluster never pays for them too.
+func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpserver.Answer, error) {
+	s.offered.Lock()
+	defer s.offered.Unlock()
+	view, pool, err := s.beginOffer(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if err := checkOffer(view, pool, body); err != nil {
+		return httpserver.Answer{}, err
+	}
+	//nolint:gosec // checked by checkOffer
+	offer := &fsmpb.OfferKeys{
+		Pool: pool.GetName(), Id: body.ID, Count: uint32(body.Count), AmountGwei: uint64(body.AmountGwei), From: uint32(body.From),
+		FirstIndex: view.OfferStart(pool.GetId(), body.ID),
+	}
+	secrets, pubkeys, err := s.derive(c.Context(), offer.GetFirstIndex()+uint64(offer.GetFrom()), int(min(offerPage, body.Count-body.From)))
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	defer zeroAll(secrets)
+	offer.Pubkeys = pubkeys
+	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_OfferKeys{OfferKeys: offer}}); err != nil {
+		return httpserver.Answer{}, err
+	}
+	next := body.From + offerPage
+	if next >= body.Count {
+		next = 0
+	}
+	return s.answerDepositData(c, c.Node().View(), secrets, pubkeys, next)
+}
+
+func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error {
+	switch {
+	case !batchID.MatchString(body.ID):
+		return problem.BadField("id", "expected 1 to 100 letters, digits, dots, hyphens and underscores")
+	case body.Count < 1 || body.Count > fsm.MaxOffer:
+		return problem.BadField("count", "%d is not between 1 and %d", body.Count, fsm.MaxOffer)
+	case body.From < 0 || body.From >= body.Count:
+		return problem.BadField("from", "%d is not a position in a batch of %d keys", body.From, body.Count)
+	case pool.GetSettings().GetExternal() && !view.RestoreOpen() && !view.Meta().GetOffers().GetSearchDone():
+		return problem.New(problem.NotReady, "the leader is searching the chain for earlier deposits of this seed: %s",
+			cmp.Or(view.DepositStatus().GetDetail(), "that takes seconds"))
+	case body.AmountGwei != 0:
+		return checkAmount(body.AmountGwei, pool.GetSettings())
+	}
+	return nil
+}
+
+// derive returns the keys of consecutive indexes. The caller clears the secrets.
+func (s *Service) derive(ctx context.Context, first uint64, n int) (secrets []*validator.SecretKey, pubkeys [][]byte, err error) {
+	list := make([]*fsmpb.Key, n)
+	for i := range list {
+		list[i] = &fsmpb.Key{Index: first + uint64(i)} //nolint:gosec // not negative
+	}
+	if secrets, err = s.cfg.Sealer.Secrets(ctx, list); err != nil {
+		return nil, nil, err
+	}
+	pubkeys = make([][]byte, n)
+	return secrets, pubkeys, keys.OnAllCores(context.WithoutCancel(ctx), n, func(i int) error {
+		pubkey := secrets[i].PublicKey()
+		pubkeys[i] = pubkey[:]
+		return nil
+	})
+}
+
+func zeroAll(secrets []*validator.SecretKey) {
+	for _, secret := range secrets {
+		secret.Zero()
+	}
+}
+
+// answerDepositData signs by each key's record. The client verifies the signatures.
+func (s *Service) answerDepositData(
+	c *httpserver.Call, view *fsm.View, secrets []*validator.SecretKey, pubkeys [][]byte, next int64,
+) (httpserver.Answer, error) {
+	network := s.cfg.Stakes.Network
+	page := wire.DepositDataPage{
+		Network: network.Name, ForkVersion: httpserver.Hex(network.ForkVersion[:]), Deposits: make([]wire.DepositData, len(pubkeys)), Next: next,
+	}
+	err := keys.OnAllCores(c.Context(), len(pubkeys), func(i int) error {
+		k := view.Key(pubkeys[i])
+		if k.GetState() != fsmpb.KeyState_KEY_STATE_OFFERED || view.PoolOf(k) != c.Param("pool") {
+			return problem.New(problem.WrongState, "key 0x%x of this batch has a deposit, or was retired or moved, and must not be paid for again: "+
+				"keysteward deposits export --pool writes the deposit data of the others", pubkeys[i])
+		}
+		t := view.TermsOf(k)
+		d := validator.DepositData{
+			PublicKey: validator.PublicKey(pubkeys[i]), Credentials: validator.Credentials(t.GetCredentials()), AmountGwei: t.GetAmountGwei(),
+		}
+		page.Deposits[i] = wire.DepositData{
+			Pubkey: d.PublicKey.String(), WithdrawalCredentials: d.Credentials.String(), AmountGwei: httpserver.Int(d.AmountGwei),
+			Signature: secrets[i].Sign(d.SigningRoot(network.ForkVersion)).String(),
+		}
+		return nil
+	})
+	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: page}, err
+}
+
+func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
+	from, err := strconv.ParseUint(cmp.Or(c.Query.Get("from"), "0"), 10, 63)
+	if err != nil {
+		return httpserver.Answer{}, problem.BadField("from", "expected the value of next in the previous page")
+	}
+	view, pool, err := s.beginOffer(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if view.RestoreOpen() { // keys may have deposits that the state has not found again
+		return httpserver.Answer{}, errRestoreOpen()
+	}
+	var list []*fsmpb.Key
+	var pubkeys [][]byte
+	next := int64(0)
+	for k := range view.OfferedKeys(pool.GetId(), from) {
+		if len(list) == offerPage {
+			next = httpserver.Int(k.GetIndex())
+			break
+		}
+		list, pubkeys = append(list, k), append(pubkeys, k.GetPubkey())
+	}
+	secrets, err := s.cfg.Sealer.Secrets(c.Context(), list)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	defer zeroAll(secrets)
+	return s.answerDepositData(c, view, secrets, pubkeys, next)
+}
+
+// registerOffers finds the indexes of the keys in earlier deposit data.
+func (s *Service) registerOffers(c *httpserver.Call, body wire.Registration) (httpserver.Answer, error) {
+	s.offered.Lock()
+	defer s.offered.Unlock()
+	view, pool, err := s.beginOffer(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	wanted, err := s.readRegistration(view, body)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	cmd, answer := &fsmpb.RegisterOffers{Pool: pool.GetName(), Complete: body.Complete}, wire.Registered{Missing: []string{}}
+	if answer.Next, err = s.findIndexes(c.Context(), view, wanted); err != nil {
+		return httpserver.Answer{}, err
+	}
+	for _, f := range wanted {
+		if f.GetIndex() == 0 {
+			answer.Missing = append(answer.Missing, httpserver.Hex(f.GetPubkey()))
+		} else {
+			cmd.Keys = append(cmd.Keys, f)
+		}
+	}
+	if len(cmd.GetKeys()) > 0 || body.Complete {
+		_, err = c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RegisterOffers{RegisterOffers: cmd}})
+	}
+	return httpserver.OK(answer), err
+}
+
+// readRegistration returns the keys that need a record, with their indexes if the state has them.
+func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (wanted []*fsmpb.FoundKey, err error) {
+	switch n := len(body.Deposits); {
+	case n > maxRegistration || body.Complete == (n > 0):
+		return nil, problem.BadField("deposits", "%d entries: expected 1 to %d, or none with complete", n, maxRegistration)
+	case body.Complete && !view.Meta().GetOffers().GetSearchDone():
+		return nil, problem.New(problem.NotReady, "the leader is searching the chain for earlier deposits of this seed")
+	}
+	for i, given := range body.Deposits {
+		d := validator.DepositData{AmountGwei: uint64(max(0, given.AmountGwei))}
+		err := cmp.Or(hexInto(d.PublicKey[:], given.Pubkey), hexInto(d.Credentials[:], given.WithdrawalCredentials),
+			hexInto(d.Signature[:], given.Signature))
+		if err = cmp.Or(err, d.Verify(s.cfg.Stakes.Network.ForkVersion)); err != nil {
+			return nil, problem.BadField("deposits", "entry %d: %v", i+1, err)
+		}
+		if k := view.Key(d.PublicKey[:]); k == nil || fsm.IsUnplaced(k) && fsm.IsOfferedIndex(k) {
+			wanted = append(wanted, &fsmpb.FoundKey{
+				Pubkey: d.PublicKey[:], Index: k.GetIndex(), Stake: &fsmpb.Stake{Credentials: d.Credentials[:], AmountGwei: d.AmountGwei},
+			})
+		}
+	}
+	return wanted, nil
+}
+
+func hexInto(to []byte, text string) error {
+	data, err := hex.DecodeString(strings.TrimPrefix(text, "0x"))
+	if err != nil || len(data) != len(to) {
+		return fmt.Errorf("expected a value of %d hex digits", 2*len(to))
+	}
+	copy(to, data)
+	return nil
+}
+
+// findIndexes sets the indexes that it finds. It returns where the search continues, 0 if it has ended.
+func (s *Service) findIndexes(ctx context.Context, view *fsm.View, wanted []*fsmpb.FoundKey) (next int64, err error) {
+	o := &s.offered
+	if seed := view.Secret(fsm.SecretSeed).GetFingerprint(); o.seed != seed || o.indexes == nil {
+		o.seed, o.indexes = seed, map[validator.PublicKey]uint64{}
+	}
+	for step := 0; ; step += offerPage {
+		missing, searched := false, uint64(len(o.indexes))
+		for _, f := range wanted {
+			f.Index = cmp.Or(f.GetIndex(), o.indexes[validator.PublicKey(f.GetPubkey())])
+			missing = missing || f.GetIndex() == 0
+		}
+		if !missing || searched >= view.Meta().GetOffers().GetUsed()+registrationGap {
+			return 0, nil
+		}
+		if step >= registrationStep {
+			return httpserver.Int(fsm.FirstOfferedIndex + searched), nil
+		}
+		secrets, pubkeys, err := s.derive(ctx, fsm.FirstOfferedIndex+searched, offerPage)
+		if zeroAll(secrets); err != nil {
+			return 0, err
+		}
+		for i, pubkey := range pubkeys {
+			o.indexes[validator.PublicKey(pubkey)] = fsm.FirstOfferedIndex + searched + uint64(i) //nolint:gosec // not negative
+		}
+	}
+}

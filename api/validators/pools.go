@@ -1,0 +1,225 @@
+package validators
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/naming"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// maxMove is the most keys of one move.
+const maxMove = 1000
+
+// namedPool is empty for the pool default, as in commands and answers.
+func namedPool(name string) string {
+	if name == fsm.DefaultPool {
+		return ""
+	}
+	return name
+}
+
+func checkPool(view *fsm.View, name string) error {
+	if namedPool(name) == "" || view.Pool(name) != nil {
+		return nil
+	}
+	p := problem.New(problem.NotFound, "pool %s does not exist: create it with keysteward apply, or see keysteward pools list",
+		problem.Quote(name))
+	p.Field = "pool"
+	return p
+}
+
+func addressText(address []byte) string {
+	if len(address) == 0 {
+		return ""
+	}
+	return validator.FormatAddress([20]byte(address))
+}
+
+func (s *Service) listPools(c *httpserver.Call) (httpserver.Answer, error) {
+	return httpserver.OK(wire.PoolList{Pools: s.Pools(c.View, c.Caller, c.Shares(), c.Shares().Coverage())}), nil
+}
+
+// Pools returns the pools that the caller has, by name after the pool default. Coverage is what the leader has reported.
+func (s *Service) Pools(view *fsm.View, caller access.Caller, all *shares.Shares, coverage []shares.Coverage) []wire.Pool {
+	list, counts := []wire.Pool{}, s.poolCounts.of(view)
+	for _, pool := range slices.AppendSeq([]*fsmpb.Pool{nil}, view.Pools()) {
+		if caller.HasPool(pool.GetName()) {
+			list = append(list, s.poolOf(view, pool, counts, all, coverage))
+		}
+	}
+	return list
+}
+
+func (s *Service) getPool(c *httpserver.Call) (httpserver.Answer, error) {
+	return s.answerPool(c, c.View)
+}
+
+func (s *Service) answerPool(c *httpserver.Call, view *fsm.View) (httpserver.Answer, error) {
+	if err := checkPool(view, c.Param("pool")); err != nil {
+		return httpserver.Answer{}, err
+	}
+	return httpserver.OK(s.poolOf(view, view.Pool(c.Param("pool")), s.poolCounts.of(view), c.Shares(), c.Shares().Coverage())), nil
+}
+
+// poolOf gets nil for the pool default.
+func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, all *shares.Shares, coverage []shares.Coverage) wire.Pool {
+	w := wire.Pool{Name: pool.GetName(), Keys: map[string]int64{}, CountedKeys: httpserver.Int(pool.GetCounted())}
+	if counts == nil {
+		counts = keysByPool{0: keyCounts(view.Meta())}
+	}
+	if maps.Copy(w.Keys, counts[pool.GetId()]); pool == nil {
+		w.Name, w.Spec = fsm.DefaultPool, s.cfg.DefaultPool
+		w.Spec.Namespaces, w.Spec.Payer = []string{"*"}, wire.PoolSpecPayerPayerCluster
+		for state, n := range w.Keys {
+			if state != string(wire.KeyStateGenerated) {
+				w.CountedKeys += n
+			}
+		}
+		return w
+	}
+	var known shares.Coverage
+	if i := slices.IndexFunc(coverage, func(c shares.Coverage) bool { return c.Pool == w.Name }); i >= 0 {
+		known = coverage[i]
+	}
+	w.Spec, w.UnservedKeys, w.KeysLackingCopies = specOf(pool.GetSettings()), int64(known.Unserved), int64(known.Lacking)
+	for m := range view.PoolPods(pool.GetId()) {
+		p := m.GetPod()
+		w.Pods = append(w.Pods, wire.PoolPod{
+			Namespace: p.GetNamespace(), Pod: p.GetName(), PodUID: p.GetUid(), Node: m.GetNode(), State: fsm.PoolPodState(m),
+			Share: int64(len(all.Of(m))), Loaded: int64(known.Loaded[p.GetUid()]),
+		})
+	}
+	slices.SortFunc(w.Pods, func(a, b wire.PoolPod) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Pod, b.Pod))
+	})
+	return w
+}
+
+// keysByPool has the numbers of keys by state.
+type keysByPool map[uint32]map[string]int64
+
+// poolCounts needs a scan of all keys. That of a large cluster is reused like a census.
+type poolCounts struct {
+	mu     sync.Mutex
+	counts keysByPool
+	until  time.Time
+}
+
+// of returns nil if there are no named pools. Callers must not change the result.
+func (p *poolCounts) of(view *fsm.View) keysByPool {
+	const fewKeys = 5000
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	began := time.Now()
+	if began.Before(p.until) {
+		return p.counts
+	}
+	if view.PoolByID(1) == nil {
+		return nil
+	}
+	byState, keys := map[[2]uint32]int64{}, 0
+	for k := range view.Keys(nil) {
+		byState[[2]uint32{fsm.PoolID(k), uint32(k.GetState())}]++ //nolint:gosec // not negative
+		keys++
+	}
+	p.counts = keysByPool{}
+	for of, n := range byState {
+		if p.counts[of[0]] == nil {
+			p.counts[of[0]] = map[string]int64{}
+		}
+		p.counts[of[0]][keyState(fsmpb.KeyState(of[1]))] = n //nolint:gosec // it was one
+	}
+	if keys > fewKeys {
+		p.until = began.Add(censusReuse * time.Since(began))
+	}
+	return p.counts
+}
+
+func (s *Service) putPool(c *httpserver.Call, body wire.PoolSpec) (httpserver.Answer, error) {
+	name, view := c.Param("pool"), c.Node().View()
+	dryRun, err := c.Flag("dryRun")
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if err := checkPoolName(name); err != nil {
+		return httpserver.Answer{}, err
+	}
+	settings, err := settingsOf(body)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if err := s.checkPayer(settings, view.Pool(name).GetSettings()); err != nil {
+		return httpserver.Answer{}, err
+	}
+	cmd := &fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: name, Settings: settings}}}
+	if dryRun {
+		return httpserver.OK(wire.Pool{Name: name, Spec: specOf(settings), Keys: map[string]int64{}}), view.Accepts(cmd)
+	}
+	if _, err := c.Propose(cmd); err != nil {
+		return httpserver.Answer{}, err
+	}
+	return s.answerPool(c, c.Node().View())
+}
+
+func checkPoolName(name string) error {
+	switch {
+	case name == fsm.DefaultPool:
+		return problem.BadField("name", "the settings of the pool default are the servers' flags: change those, or choose another name")
+	case !naming.IsLabel(name):
+		return problem.BadField("name", "%s: expected at most 63 lower-case letters, digits and hyphens", problem.Quote(name))
+	}
+	return nil
+}
+
+// checkPayer tells an admin at once what the leader checks before each deposit. A pool keeps its address when the flags change.
+func (s *Service) checkPayer(settings, old *fsmpb.PoolSettings) error {
+	switch address := settings.GetWithdrawalAddress(); {
+	case settings.GetExternal(), !old.GetExternal() && bytes.Equal(old.GetWithdrawalAddress(), address):
+	case s.cfg.Stakes == nil:
+		return problem.BadField("payer", "the servers have no execution client and pay for nothing: use external, or set --execution-rpc")
+	case !s.cfg.Stakes.Allows(validator.Credentials(fsm.CredentialsOf(settings))):
+		return problem.BadField("withdrawalAddress", "the cluster pays only to the addresses in the servers' flags: "+
+			"add %s to --allowed-withdrawal-addresses, or use the payer external", addressText(address))
+	}
+	return nil
+}
+
+func deletePool(c *httpserver.Call) (httpserver.Answer, error) {
+	if err := checkPoolName(c.Param("pool")); err != nil {
+		return httpserver.Answer{}, err
+	}
+	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_DeletePool{DeletePool: &fsmpb.DeletePool{Name: c.Param("pool")}}})
+}
+
+func moveKeys(c *httpserver.Call, body wire.KeyMove) (httpserver.Answer, error) {
+	if n := len(body.Pubkeys); n < 1 || n > maxMove {
+		return httpserver.Answer{}, problem.BadField("pubkeys", "%d keys: expected 1 to %d", n, maxMove)
+	}
+	if body.Pool == "" {
+		return httpserver.Answer{}, problem.BadField("pool", "required: the name of a pool, or default")
+	}
+	move := &fsmpb.MoveKeys{Pool: namedPool(body.Pool)}
+	for _, text := range body.Pubkeys {
+		pubkey, err := pubkeyField("pubkeys", text)
+		if err != nil {
+			return httpserver.Answer{}, err
+		}
+		move.Pubkeys = append(move.Pubkeys, pubkey)
+	}
+	if err := checkPool(c.Node().View(), body.Pool); err != nil {
+		return httpserver.Answer{}, err
+	}
+	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_MoveKeys{MoveKeys: move}})
+}

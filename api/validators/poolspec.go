@@ -1,0 +1,112 @@
+package validators
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/naming"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const (
+	// maxPoolKeys bounds maxKeys and shared.keys.
+	maxPoolKeys = 1_000_000
+	// The gas limit is bounded to catch typing errors.
+	minGasLimit, maxGasLimit = 5000, 10_000_000_000
+)
+
+func specOf(s *fsmpb.PoolSettings) wire.PoolSpec {
+	spec := wire.PoolSpec{
+		Namespaces: s.GetNamespaces(), Payer: wire.PoolSpecPayerPayerCluster, WithdrawalAddress: addressText(s.GetWithdrawalAddress()),
+		Compounding: s.GetCompounding(), AmountGwei: httpserver.Int(s.GetAmountGwei()), FeeRecipient: addressText(s.GetFeeRecipient()),
+		GasLimit: httpserver.Int(s.GetGasLimit()), MaxKeys: int64(s.GetMaxKeys()), PauseOnSlashing: s.GetPauseOnSlashing(),
+		Shared: wire.PoolSharing{Copies: int64(s.GetCopies()), Keys: int64(s.GetSharedKeys())},
+	}
+	if s.GetExternal() {
+		spec.Payer = wire.PoolSpecPayerPayerExternal
+	}
+	return spec
+}
+
+// settingsOf returns the first invalid field as an error.
+func settingsOf(spec wire.PoolSpec) (*fsmpb.PoolSettings, error) {
+	if err := cmp.Or(checkNamespaces(spec.Namespaces), checkNumbers(spec)); err != nil {
+		return nil, err
+	}
+	//nolint:gosec // checked by checkNumbers
+	s := &fsmpb.PoolSettings{
+		Namespaces: spec.Namespaces, External: spec.Payer == wire.PoolSpecPayerPayerExternal, Compounding: spec.Compounding,
+		AmountGwei: cmp.Or(uint64(spec.AmountGwei), validator.ActivationGwei), GasLimit: uint64(spec.GasLimit), MaxKeys: uint32(spec.MaxKeys),
+		Copies: uint32(spec.Shared.Copies), SharedKeys: uint32(spec.Shared.Keys), PauseOnSlashing: spec.PauseOnSlashing,
+	}
+	owner, err := validator.ParseAddress(spec.WithdrawalAddress)
+	if err != nil {
+		return nil, problem.BadField("withdrawalAddress", "%s", addressError(spec.WithdrawalAddress, err))
+	}
+	if s.WithdrawalAddress = owner[:]; spec.FeeRecipient != "" {
+		recipient, err := validator.ParseAddress(spec.FeeRecipient)
+		if err != nil {
+			return nil, problem.BadField("feeRecipient", "%s", addressError(spec.FeeRecipient, err))
+		}
+		s.FeeRecipient = recipient[:]
+	}
+	return s, checkAmount(httpserver.Int(s.GetAmountGwei()), s)
+}
+
+// addressError does not repeat a value that is long enough to be a secret key.
+func addressError(text string, err error) string {
+	if len(text) > 50 {
+		return "expected 0x and 40 hexadecimal digits"
+	}
+	return err.Error()
+}
+
+func checkAmount(gwei int64, s *fsmpb.PoolSettings) error {
+	err := validator.CheckAmount(uint64(max(0, gwei)), validator.Credentials(fsm.CredentialsOf(s)))
+	switch {
+	case err == nil:
+		return nil
+	case !s.GetCompounding() && gwei > httpserver.Int(validator.ActivationGwei):
+		return problem.BadField("amountGwei", "%v: for more than 32 ETH, set compounding", err)
+	}
+	return problem.BadField("amountGwei", "%v: 32 ETH are 32000000000", err)
+}
+
+func checkNamespaces(list []string) error {
+	if len(list) < 1 || len(list) > fsm.MaxTokenLimits {
+		return problem.BadField("namespaces", `%d entries: expected 1 to %d namespaces whose pods may use the pool, or "*"`,
+			len(list), fsm.MaxTokenLimits)
+	}
+	for i, name := range list {
+		if name != "*" && !naming.IsLabel(name) || slices.Contains(list[:i], name) {
+			return problem.BadField("namespaces", "invalid or duplicate name %s", problem.Quote(name))
+		}
+	}
+	return nil
+}
+
+func checkNumbers(spec wire.PoolSpec) error {
+	external, shared := spec.Payer == wire.PoolSpecPayerPayerExternal, spec.Shared
+	switch {
+	case !spec.Payer.Valid():
+		return problem.BadField("payer", "%s must be cluster or external", problem.Quote(string(spec.Payer)))
+	case spec.AmountGwei < 0:
+		return problem.BadField("amountGwei", "%d is negative", spec.AmountGwei)
+	case spec.GasLimit != 0 && (spec.GasLimit < minGasLimit || spec.GasLimit > maxGasLimit):
+		return problem.BadField("gasLimit", "%d is not between %d and %d", spec.GasLimit, minGasLimit, maxGasLimit)
+	case spec.MaxKeys < 0 || spec.MaxKeys > maxPoolKeys:
+		return problem.BadField("maxKeys", "%d is not between 1 and %d: omit it for no limit", spec.MaxKeys, maxPoolKeys)
+	case shared != wire.PoolSharing{} && (shared.Copies < 1 || shared.Copies > fsm.MaxCopies):
+		return problem.BadField("shared.copies", "%d is not between 1 and %d", shared.Copies, fsm.MaxCopies)
+	case shared.Keys < 0 || shared.Keys > cmp.Or(spec.MaxKeys, maxPoolKeys):
+		return problem.BadField("shared.keys", "%d is not between 0 and maxKeys, %d", shared.Keys, cmp.Or(spec.MaxKeys, maxPoolKeys))
+	case external && shared.Keys > 0:
+		return problem.BadField("shared.keys", "the cluster pays for no keys of this pool: omit it, and run keysteward keys generate")
+	}
+	return nil
+}

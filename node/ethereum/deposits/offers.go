@@ -1,0 +1,156 @@
+package deposits
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/depositindex"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// offerGap is the number of consecutive offered indexes without a deposit that ends the search: a whole batch may be unpaid.
+const offerGap = fsm.MaxOffer + 240
+
+// watchOffers follows the stakes that others pay. The cluster's own deposits do not wait for it.
+func (p *pass) watchOffers(ctx context.Context) error {
+	view := p.session.View()
+	if !p.indexed || !p.searched(view, p.chain.Genesis) {
+		return nil
+	}
+	if err := p.checkOffered(ctx, view); err != nil {
+		return p.addIfReason(err)
+	}
+	return p.addIfReason(p.searchOffered(ctx, p.session.View()))
+}
+
+// checkOffered reports the first valid deposits of offered keys. It looks again when more blocks are final.
+func (p *pass) checkOffered(ctx context.Context, view *fsm.View) error {
+	var awaited []*fsmpb.FoundKey
+	for k := range view.AwaitedKeys() {
+		awaited = append(awaited, &fsmpb.FoundKey{Pubkey: k.GetPubkey(), Index: k.GetIndex()})
+	}
+	now := [2]uint64{p.chain.Final, uint64(len(awaited))}
+	if now == p.offersChecked {
+		return nil
+	}
+	for chunk := range slices.Chunk(awaited, importChunk) {
+		found, _, err := p.firstDeposits(ctx, chunk)
+		if err == nil && len(found) > 0 {
+			err = p.observeOffers(ctx, &fsmpb.ObserveOffers{Found: found})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	p.offersChecked = now
+	return nil
+}
+
+// searchOffered searches for deposits of keys that a lost history, or an earlier cluster with this seed, has offered. It begins
+// once a pool needs it, because it derives thousands of keys.
+func (p *pass) searchOffered(ctx context.Context, view *fsm.View) error {
+	offers := view.Meta().GetOffers()
+	if offers.GetSearchDone() ||
+		!slices.ContainsFunc(slices.Collect(view.Pools()), func(pool *fsmpb.Pool) bool { return pool.GetSettings().GetExternal() }) {
+		return nil
+	}
+	next, end := max(offers.GetSearchedTo(), fsm.FirstOfferedIndex), fsm.FirstOfferedIndex+offers.GetUsed()+offerGap
+	unknown, err := p.hasUnknownDeposits(view)
+	if err != nil {
+		return err
+	}
+	if !unknown || next >= end {
+		return p.observeOffers(ctx, &fsmpb.ObserveOffers{SearchedTo: next, SearchDone: true})
+	}
+	indexes := nextIndexes([]indexRange{{next, end}}, next, searchPass)
+	candidates, err := p.unknownKeys(ctx, view, indexes)
+	if err != nil {
+		return err
+	}
+	found, notFinal, err := p.firstDeposits(ctx, candidates)
+	if err != nil {
+		return err
+	}
+	to := cmp.Or(notFinal.GetIndex(), next+uint64(len(indexes)))
+	for chunk := range slices.Chunk(found, importChunk) {
+		if err := p.observeOffers(ctx, &fsmpb.ObserveOffers{Found: chunk}); err != nil {
+			return err
+		}
+	}
+	if to == next {
+		return nil
+	}
+	return p.observeOffers(ctx, &fsmpb.ObserveOffers{SearchedTo: to})
+}
+
+// unknownKeys derives the keys of these indexes, and returns those that the state lacks.
+func (p *pass) unknownKeys(ctx context.Context, view *fsm.View, indexes []uint64) (unknown []*fsmpb.FoundKey, err error) {
+	seed, err := p.seed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer seed.Zero()
+	pubkeys, err := publicKeys(ctx, seed, indexes)
+	for i, pubkey := range pubkeys {
+		if err == nil && view.Key(pubkey) == nil {
+			unknown = append(unknown, &fsmpb.FoundKey{Pubkey: pubkey, Index: indexes[i]})
+		}
+	}
+	return unknown, err
+}
+
+// firstDeposits returns the keys that have a valid deposit in a final block, with the first of these, and the first key that has
+// only deposits which are not final.
+func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found []*fsmpb.FoundKey, notFinal *fsmpb.FoundKey, err error) {
+	keys := make([]validator.PublicKey, len(list))
+	for i, f := range list {
+		keys[i] = validator.PublicKey(f.GetPubkey())
+	}
+	earlier, err := p.index.Earlier(ctx, p.client, keys...)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, f := range list {
+		if e := earlier[keys[i]]; e != nil {
+			found = append(found, &fsmpb.FoundKey{Pubkey: f.GetPubkey(), Index: f.GetIndex(), Stake: p.stakeInState(*e)})
+			continue
+		}
+		events, err := p.index.Seen(keys[i])
+		if err != nil {
+			return nil, nil, err
+		}
+		final := slices.DeleteFunc(slices.Clone(events), func(e depositindex.Event) bool { return !p.chain.IsFinal(e.BlockNumber) })
+		switch first, err := p.firstValid(ctx, final); {
+		case err != nil:
+			return nil, nil, err
+		case first != nil:
+			found = append(found, &fsmpb.FoundKey{Pubkey: f.GetPubkey(), Index: f.GetIndex(), Stake: stakeOf(*first)})
+		case len(final) < len(events):
+			notFinal = cmp.Or(notFinal, f)
+		}
+	}
+	return found, notFinal, nil
+}
+
+// stakeInState is for a validator of the beacon state, whose owner may have switched it to compounding since its deposit.
+func (p *pass) stakeInState(e depositindex.Event) *fsmpb.Stake {
+	view := p.session.View()
+	if t := view.TermsOf(view.Key(e.Key[:])); t != nil && validator.Credentials(t.GetCredentials()).CanBecome(e.Credentials) {
+		e.Credentials = validator.Credentials(t.GetCredentials())
+	}
+	return stakeOf(e)
+}
+
+func (p *pass) observeOffers(ctx context.Context, c *fsmpb.ObserveOffers) error {
+	if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: c}}); err != nil {
+		return fmt.Errorf("record the deposits of %d offered keys: %w", len(c.GetFound()), err)
+	}
+	if len(c.GetFound()) > 0 {
+		p.log.Info("deposits found for offered keys", "keys", len(c.GetFound()))
+	}
+	return nil
+}

@@ -1,0 +1,21 @@
+package funding
+
+import (
+	"context"
+	"fmt"
+	"math/big"
+
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/core/types"
+)
+
+// None is the account of a cluster that only watches the chain, for stakes that others pay.
+type None struct{}
+
+// Address returns the zero address.
+func (None) Address() common.Address { return common.Address{} }
+
+// SignTx refuses.
+func (None) SignTx(context.Context, *types.Transaction, *big.Int) (*types.Transaction, error) {
+	return nil, fmt.Errorf("%w: the leader has no funding account", ErrRefused)
+}

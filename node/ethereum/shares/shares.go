@@ -1,0 +1,181 @@
+package shares
+
+import (
+	"bytes"
+	"cmp"
+	"iter"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// Config has what [New] needs.
+type Config struct {
+	// View returns this node's state.
+	View                          func() *fsm.View
+	GenesisTime                   time.Time
+	SecondsPerSlot, SlotsPerEpoch int64
+	// Now is the clock; nil is the real one.
+	Now func() time.Time
+}
+
+// Shares are those of all shared pools, as one node sees them. A nil Shares has none.
+type Shares struct {
+	cfg         Config
+	slot, epoch time.Duration
+	// lately is how long a ready pod may sign with a key that has left its share. Its successor needs up to two epochs.
+	lately time.Duration
+
+	computing sync.Mutex
+	tables    atomic.Pointer[tables]
+	started   time.Time
+	tracker   atomic.Pointer[tracker] // nil unless this node leads
+}
+
+type tables struct {
+	byPool  map[uint32]*table
+	changes fsm.Changes
+}
+
+// New computes nothing yet.
+func New(cfg Config) *Shares {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	slot := time.Duration(cfg.SecondsPerSlot) * time.Second
+	epoch := slot * time.Duration(cfg.SlotsPerEpoch)
+	return &Shares{cfg: cfg, slot: slot, epoch: epoch, lately: 4 * epoch, started: cfg.Now()}
+}
+
+// Update brings the shares up to this node's state. Calls after changes let the node learn which shares pods had.
+func (s *Shares) Update() { s.current() }
+
+func (s *Shares) current() map[uint32]*table {
+	if t := s.tables.Load(); t != nil && !t.changes.Happened() {
+		return t.byPool
+	}
+	s.computing.Lock()
+	defer s.computing.Unlock()
+	old := cmp.Or(s.tables.Load(), &tables{})
+	if old.byPool != nil && !old.changes.Happened() {
+		return old.byPool
+	}
+	view := s.cfg.View()
+	next := &tables{byPool: map[uint32]*table{}, changes: view.WatchShares()}
+	for pool := range view.Pools() {
+		if pods := slices.Collect(view.PoolPods(pool.GetId())); pool.GetSettings().GetCopies() > 0 || len(pods) > 0 {
+			next.byPool[pool.GetId()] = s.tableOf(view, pool, pods, old.byPool[pool.GetId()])
+		}
+	}
+	s.tables.Store(next)
+	return next.byPool
+}
+
+func (s *Shares) tableOf(view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod, old *table) *table {
+	keys, copies := slices.Collect(view.SharedKeys(pool.GetId())), int(pool.GetSettings().GetCopies())
+	ready := slices.DeleteFunc(slices.Clone(pods), func(m *fsmpb.PoolPod) bool { return !isReady(m) })
+	if old != nil && old.copies == copies && slices.Equal(old.ready, ready) && slices.EqualFunc(old.keys, keys, bytes.Equal) {
+		return old
+	}
+	t, now := divide(keys, ready, copies), s.cfg.Now()
+	if t.former = map[podID]map[validator.PublicKey]time.Time{}; old == nil {
+		return t
+	}
+	for _, m := range pods {
+		id, former := idOf(m.GetPod()), map[validator.PublicKey]time.Time{}
+		for key, at := range old.former[id] {
+			if s.isLate(m, at, now) {
+				former[key] = at
+			}
+		}
+		for _, key := range old.shares[id] {
+			if !t.owns(id, validator.PublicKey(key)) {
+				former[validator.PublicKey(key)] = now
+			}
+		}
+		t.former[id] = former
+	}
+	return t
+}
+
+func isReady(m *fsmpb.PoolPod) bool { return m.GetState() == fsmpb.PoolPod_STATE_READY }
+
+// isLate reports whether a pod may still use a key that left its share at this time.
+func (s *Shares) isLate(m *fsmpb.PoolPod, at, now time.Time) bool {
+	return !isReady(m) || now.Sub(at) < s.lately || now.Sub(time.UnixMilli(m.GetSinceWallMs())) < s.lately
+}
+
+// MaySign reports whether a key is or lately was in the share of a pool's pod, or in none.
+func (s *Shares) MaySign(m *fsmpb.PoolPod, key validator.PublicKey) bool {
+	if t := s.tables.Load(); t != nil && t.byPool[m.GetPool()] != nil && t.byPool[m.GetPool()].owns(idOf(m.GetPod()), key) {
+		return true // without waiting for a new table
+	}
+	return s.maySign(s.current()[m.GetPool()], m, key)
+}
+
+func (s *Shares) maySign(t *table, m *fsmpb.PoolPod, key validator.PublicKey) bool {
+	id, now := idOf(m.GetPod()), s.cfg.Now()
+	if t == nil || t.owners[key][0] == 0 || t.owns(id, key) {
+		return true
+	}
+	if at, was := t.former[id][key]; was && s.isLate(m, at, now) {
+		return true
+	}
+	// This node cannot know the shares from before its start.
+	return now.Sub(s.started) < s.lately && time.UnixMilli(m.GetSinceWallMs()).Before(s.started)
+}
+
+// Of returns the keys in a pod's share. Callers must not change them.
+func (s *Shares) Of(m *fsmpb.PoolPod) [][]byte {
+	if s == nil || m == nil {
+		return nil
+	}
+	if t := s.current()[m.GetPool()]; t != nil {
+		return t.shares[idOf(m.GetPod())]
+	}
+	return nil
+}
+
+// Holdings iterates over the allocations, and then over the shares in the form of allocations. Those have no fence.
+func (s *Shares) Holdings(view *fsm.View) iter.Seq[*fsmpb.Allocation] {
+	return func(yield func(*fsmpb.Allocation) bool) {
+		for a := range view.Allocations() {
+			if !yield(a) {
+				return
+			}
+		}
+		for m := range view.AllPoolPods() {
+			if !yield(&fsmpb.Allocation{
+				Pod: m.GetPod(), Pool: m.GetPool(), State: fsmpb.AllocationState_ALLOCATION_STATE_HELD, Remote: true, Node: m.GetNode(),
+				SinceWallMs: m.GetSinceWallMs(), Keys: s.Of(m),
+			}) {
+				return
+			}
+		}
+	}
+}
+
+// IsShare tells the shares among [Shares.Holdings].
+func IsShare(a *fsmpb.Allocation) bool { return a != nil && a.GetFence() == 0 }
+
+// PodsOf returns the pods whose share has the key.
+func (s *Shares) PodsOf(k *fsmpb.Key) (pods []*fsmpb.Pod) {
+	if s == nil || fsm.PoolID(k) == 0 {
+		return nil
+	}
+	if t := s.current()[fsm.PoolID(k)]; t != nil {
+		for id := range t.ownersOf(validator.PublicKey(k.GetPubkey())) {
+			pods = append(pods, &fsmpb.Pod{Namespace: id.namespace, Name: id.name, Uid: id.uid})
+		}
+	}
+	return pods
+}
+
+func (s *Shares) epochAt(now time.Time) uint64 {
+	return uint64(max(0, now.Sub(s.cfg.GenesisTime)/s.epoch)) //nolint:gosec // not negative
+}

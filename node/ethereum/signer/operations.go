@@ -1,0 +1,65 @@
+package signer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// SignOperation signs an exit or a deposit for a caller who may have it. The audit record comes first. Errors are those of
+// [Signer.Sign].
+func (s *Signer) SignOperation(
+	ctx context.Context, by *fsmpb.Caller, pubkey validator.PublicKey, op *message.Operation,
+) (validator.Signature, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	if err := s.Ready(); err != nil {
+		return validator.Signature{}, err
+	}
+	cmd := &fsmpb.Command{Caller: by, Body: &fsmpb.Command_RecordAct{RecordAct: &fsmpb.RecordAct{
+		Action: exitAction, Object: pubkey.String(), Detail: fmt.Sprintf("validator %d from epoch %d, signed only", op.ValidatorIndex, op.Epoch),
+	}}}
+	if d := op.Deposit; op.Type == message.TypeDeposit {
+		if d.PublicKey != pubkey {
+			return validator.Signature{}, fmt.Errorf("%w: the deposit is for key %s, not %s", ErrRefused, d.PublicKey, pubkey)
+		}
+		cmd.Body = &fsmpb.Command_ApproveDeposit{ApproveDeposit: &fsmpb.ApproveDeposit{
+			Pubkey: pubkey[:], Credentials: d.Credentials[:], AmountGwei: d.AmountGwei,
+		}}
+	}
+	if err := s.retry(ctx, func(ctx context.Context) (err error) {
+		var got answer
+		if s.node.Leads() {
+			got, err = s.leader.record(ctx, cmd)
+		} else {
+			err = s.leader.ask(ctx, OperationPath, cmd, &got)
+		}
+		return cmp.Or(err, got.first())
+	}); err != nil {
+		return validator.Signature{}, err
+	}
+	return s.secrets.sign(ctx, s.node.View(), pubkey, op.Root)
+}
+
+const exitAction = "key.exit"
+
+// record runs on the leader.
+func (l *leader) record(ctx context.Context, cmd *fsmpb.Command) (got answer, err error) {
+	if cmd.GetApproveDeposit() == nil && cmd.GetRecordAct().GetAction() != exitAction {
+		return got, errors.New("the command is no operation")
+	}
+	if err := l.node.MissedRestore(); err != nil {
+		return got, err
+	}
+	_, err = l.node.Propose(ctx, &fsmpb.Command{Caller: cmd.GetCaller(), Body: cmd.GetBody()})
+	if no := finalRefusal(err); no != nil {
+		got.refuse(0, no)
+		return got, nil
+	}
+	return got, err
+}

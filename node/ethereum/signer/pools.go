@@ -1,0 +1,105 @@
+package signer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/failpoint"
+)
+
+// Codes of refusals that a node decides by itself, because no slashing depends on them.
+const (
+	WrongRecipient fsm.Code = "fee-recipient"
+	NotInShare     fsm.Code = "not-in-share"
+)
+
+// slotsAhead is how early a pod of a shared pool may ask for a block or an attestation. An earlier decision would block the other pods.
+const slotsAhead = 2
+
+// checkShare keeps a compromised pod of a shared pool from blocking the keys of the others.
+func (s *Signer) checkShare(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) error {
+	view := s.node.View()
+	member := view.PoolPod(p)
+	if member == nil || proto.Equal(view.Key(pubkey[:]).GetHolder(), p) {
+		return nil
+	}
+	if slot, present := slotOf(m), s.chain.slot(failpoint.Now()); slot > present+slotsAhead {
+		return refusal(fsm.RefuseSlot(slot, present))
+	}
+	if s.shares.MaySign(member, pubkey) {
+		return nil
+	}
+	if err := s.retry(ctx, s.leader.update); err != nil { // the leader may have given it the key just now
+		return err
+	}
+	if member = s.node.View().PoolPod(p); member == nil || s.shares.MaySign(member, pubkey) {
+		return nil
+	}
+	return refusal(&fsm.Refusal{
+		Code: NotInShare, Detail: fmt.Sprintf("key %s is in the share of other pods: remove it from the client", pubkey),
+	})
+}
+
+func checkFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m *message.Message) error {
+	if m.FeeRecipient == nil {
+		return nil
+	}
+	pool := view.PoolByID(fsm.PoolID(view.Key(pubkey[:])))
+	want := pool.GetSettings().GetFeeRecipient()
+	if len(want) == 0 || bytes.Equal(want, m.FeeRecipient[:]) {
+		return nil
+	}
+	return refusal(&fsm.Refusal{Code: WrongRecipient, Detail: fmt.Sprintf("key %s is of pool %s, whose fee recipient is %s, not %s",
+		pubkey, pool.GetName(), validator.FormatAddress([20]byte(want)), validator.FormatAddress(*m.FeeRecipient))})
+}
+
+// shareAnswer is the leader's answer to a report.
+type shareAnswer struct {
+	Share   shares.Share `json:"share"`
+	Refused *refused     `json:"refused,omitempty"`
+}
+
+// Share passes a pod's report to the leader. Errors are those of [Signer.Sign].
+func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	var got shareAnswer
+	err := s.retry(ctx, func(ctx context.Context) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		defer cancel()
+		if s.node.Leads() {
+			got, err = s.answerReport(ctx, r)
+			return err
+		}
+		return s.leader.ask(ctx, SharePath, r, &got)
+	})
+	if err == nil && got.Refused != nil {
+		err = refusal(&fsm.Refusal{Code: got.Refused.Code, Detail: got.Refused.Detail})
+	}
+	return got.Share, err
+}
+
+func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareAnswer, err error) {
+	got.Share, err = s.shares.Report(ctx, r)
+	if no := finalRefusal(err); no != nil {
+		return shareAnswer{Refused: &refused{no.Code, no.Detail}}, nil
+	}
+	return got, err
+}
+
+// finalRefusal returns the refusal in an error, unless another leader may decide otherwise.
+func finalRefusal(err error) (no *fsm.Refusal) {
+	if !errors.As(err, &no) || no.Code == fsm.StaleSession {
+		return nil
+	}
+	return no
+}
