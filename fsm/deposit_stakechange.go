@@ -30,6 +30,8 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		return Result{Refusal: refuseKeyUnknown(hexName(op.GetPubkey()))}
 	case awaitsDeposit(w.key(op.GetPubkey())):
 		return Result{Refusal: refuseKeyOffered(hexName(op.GetPubkey()))}
+	case w.atLevel(PoolLevel) && op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP && wasTaken(w.key(op.GetPubkey())):
+		return Result{Refusal: refuseKeyRetired(hexName(op.GetPubkey()), RetiredForeign)}
 	}
 	for other := range rows[*fsmpb.StakeChange](w.txn, tableStakeChanges, indexChangesOfKey, op.GetPubkey()...) {
 		if isOpenChange(other) {

@@ -136,7 +136,7 @@ func (c *checker) checkReserved(name string, r *fsmpb.Request) uint32 {
 func (c *checker) checkKeys() {
 	counts := make([]uint64, len(c.meta.GetKeyCounts()))
 	for k := range c.view.Keys(nil) {
-		counts = append(counts, make([]uint64, max(0, int(k.GetState())+1-len(counts)))...)
+		counts = append(counts, make([]uint64, max(0, int(k.GetState())+1-len(counts)))...) //nolint:makezero // grows to the state
 		counts[k.GetState()]++
 		_, owned := c.owner[string(k.GetPubkey())]
 		held := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD || k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING

@@ -64,7 +64,9 @@ func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 		return Result{Refusal: no}
 	}
 	for _, f := range found {
-		if w.adopt(f) {
+		if w.atLevel(PoolLevel) && f.GetIndex() >= FirstOfferedIndex { // the next index must stay below those
+			w.adoptOffered(f)
+		} else if w.adopt(f) {
 			w.meta.NextIndex = max(w.meta.GetNextIndex(), f.GetIndex()+1)
 		}
 	}
@@ -157,7 +159,7 @@ func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 // that was signed stays with the account, since it may be the one that was found. Only while a
 // restore is unconfirmed can another transaction than the known ones be ours.
 func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
-	k := w.key(f.GetPubkey())
+	k, signed := w.key(f.GetPubkey()), false
 	switch {
 	case k == nil:
 		k = &fsmpb.Key{Pubkey: f.GetPubkey(), Ordinal: w.nextOrdinal(), Index: f.GetIndex()}
@@ -165,7 +167,7 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 		return false
 	default:
 		d := w.deposit(f.GetPubkey())
-		if d != nil && !isUnpaid(d) && !w.wasPaidAfterBackup(d, f) {
+		if signed = d != nil && !isUnpaid(d); signed && !w.wasPaidAfterBackup(d, f) {
 			return false
 		}
 		k = copyKey(k)
@@ -176,8 +178,8 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 		}
 	}
 	k.State, k.Fence, k.Adopted, k.Restored = fsmpb.KeyState_KEY_STATE_RESTING, w.nextFence(), f.GetStake(), false
-	if k.Origin = 0; hasPools(w.txn) { // the chain does not say whose key it is
-		setPool(k, unplaced)
+	if !signed && hasPools(w.txn) { // the chain does not say whose key it is
+		k.Origin = unplaced << termsBits
 	}
 	w.putKey(k)
 	w.record("key.adopt", hexName(k.GetPubkey()), fmt.Sprintf("index %d of the seed was paid for in transaction %s, block %d",

@@ -24,7 +24,7 @@ func (w *entryTxn) assignKeys() {
 				w.touch(pool)
 			}
 		}
-		for _, pool := range slices.Sorted(slices.Values(w.touched)) {
+		for _, pool := range w.touchedPools() {
 			w.dropExcess(pool)
 			w.fillRequests(pool)
 			w.share(pool)
@@ -35,18 +35,22 @@ func (w *entryTxn) assignKeys() {
 	}
 }
 
-// touch notes that a named pool has changed. A change of the unplaced keys concerns all.
+// touch notes that a named pool has changed.
 func (w *entryTxn) touch(pool uint32) {
-	switch {
-	case pool == 0, slices.Contains(w.touched, pool):
-	case pool == unplaced:
-		w.touched = w.touched[:0]
-		for p := range lowerBound[*fsmpb.Pool](w.txn, tablePools, nil) {
-			w.touched = append(w.touched, p.GetId())
-		}
-	default:
+	if n := len(w.touched); pool != 0 && (n == 0 || w.touched[n-1] != pool) {
 		w.touched = append(w.touched, pool)
 	}
+}
+
+// touchedPools returns the changed pools in order. A change of the unplaced keys concerns all.
+func (w *entryTxn) touchedPools() (pools []uint32) {
+	if !slices.Contains(w.touched, unplaced) {
+		return slices.Compact(slices.Sorted(slices.Values(w.touched)))
+	}
+	for p := range lowerBound[*fsmpb.Pool](w.txn, tablePools, nil) {
+		pools = append(pools, p.GetId())
+	}
+	return pools
 }
 
 // hungryPools returns the pools that lack keys for requests, or to be shared.

@@ -78,8 +78,9 @@ func PoolID(k *fsmpb.Key) uint32 { return k.GetOrigin() >> termsBits }
 
 func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrigin()&maxTerms }
 
-// IsUnplaced reports whether an adopted key stays in quarantine until an admin names its pool.
-func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplaced && IsQuarantinedWithoutPod(k) }
+// IsUnplaced reports whether an admin has yet to name the pool of an adopted key. It stays in quarantine until then. A retired
+// one needs a pool too, which would otherwise pay again for a validator that has exited.
+func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplaced }
 
 // firstWith returns the first row of an index with this prefix, nil if there is none.
 func firstWith[T any](txn *memdb.Txn, table, index string, prefix []byte) (row T) {
@@ -266,11 +267,15 @@ func (w *entryTxn) deletePool(c *fsmpb.DeletePool) Result {
 	if keys+pods > 0 {
 		return Result{Refusal: refusePoolInUse(p.GetName(), keys, pods)}
 	}
+	w.markDeleted(p)
+	w.record("pool.delete", p.GetName(), "")
+	return Result{}
+}
+
+func (w *entryTxn) markDeleted(p *fsmpb.Pool) {
 	p = proto.CloneOf(p)
 	p.Deleted, p.Settings.SharedKeys = true, 0
 	mustInsert(w.txn, tablePools, p)
-	w.record("pool.delete", p.GetName(), "")
-	return Result{}
 }
 
 // count changes the number of keys that a pool ever had. A deleted pool returns with a key.
@@ -309,26 +314,37 @@ func AllowsNamespace(p *fsmpb.Pool, namespace string) bool {
 
 // checkPoolOfRequest refuses a pod that may not use the pool, that has keys of another one, or that wants more of a shared one.
 func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
-	p, has := c.GetPod(), 0
-	if a := ifOf(p.GetUid(), w.allocation(p)); a != nil {
-		if has = len(a.GetKeys()); a.GetPool() != c.pool {
-			return refusePoolDiffers(podName(p), (&View{txn: w.txn}).PoolName(a.GetPool()))
-		}
-	}
-	if r := ifOf(p.GetUid(), w.request(p)); r != nil && r.GetPool() != c.pool {
-		return refusePoolDiffers(podName(p), (&View{txn: w.txn}).PoolName(r.GetPool()))
-	}
-	switch {
-	case pool == nil:
+	p := c.GetPod()
+	switch no := w.checkOnePool(p, c.pool); {
+	case no != nil, pool == nil:
+		return no
 	case !AllowsNamespace(pool, p.GetNamespace()):
 		return refusePoolNamespace(pool.GetName(), p.GetNamespace())
-	case pool.GetSettings().GetCopies() > 0 && int(c.GetKeys()) > has:
+	case pool.GetSettings().GetCopies() > 0 && c.GetKeys() > size(ifOf(p.GetUid(), w.allocation(p)).GetKeys()):
 		return refusePoolShared(pool.GetName())
 	}
 	return nil
 }
 
+// checkOnePool refuses a pod that holds or requests keys of another pool, or has joined one.
+func (w *entryTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
+	v, has := &View{txn: w.txn}, pool
+	if a := ifOf(p.GetUid(), w.allocation(p)); a != nil {
+		has = a.GetPool()
+	} else if r := ifOf(p.GetUid(), w.request(p)); r != nil {
+		has = r.GetPool()
+	} else if m := v.PoolPod(p); m != nil {
+		has = m.GetPool()
+	}
+	if has != pool {
+		return refusePoolDiffers(podName(p), v.PoolName(has))
+	}
+	return nil
+}
+
 // keepPools adds to a restored state the pools and the offered keys that the discarded state of the same cluster had beyond it.
+// Such a pool has lost the keys that were imported or moved into it, so it does not keep its number of shared keys: it would pay for
+// them.
 func (w *entryTxn) keepPools(old *entryTxn) {
 	for _, m := range gather(lowerBound[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
 		mustDelete(w.txn, tablePoolPods, m)
@@ -341,18 +357,37 @@ func (w *entryTxn) keepPools(old *entryTxn) {
 		return
 	}
 	w.meta.Offers.Used = max(w.meta.GetOffers().GetUsed(), old.meta.GetOffers().GetUsed())
+	var deleted []string
 	for p := range lowerBound[*fsmpb.Pool](old.txn, tablePools, nil) {
-		if poolByName(w.txn, p.GetName()) == nil && !p.GetDeleted() {
-			_ = w.storePool(p.GetName(), p.GetSettings()) // beyond the limits it is lost like other changes
+		s := proto.CloneOf(p.GetSettings())
+		s.SharedKeys = 0
+		// Beyond the limits a pool is lost like other changes.
+		if poolByName(w.txn, p.GetName()) == nil && w.storePool(p.GetName(), s) == nil && p.GetDeleted() {
+			deleted = append(deleted, p.GetName())
 		}
 	}
 	for k := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
-		pool, t := poolByName(w.txn, poolByID(old.txn, PoolID(k)).GetName()), termsOf(old.txn, k.GetOrigin())
-		if IsOfferedIndex(k) && t != nil && pool != nil && w.key(k.GetPubkey()) == nil {
-			if terms, no := w.termsID(t.GetCredentials(), t.GetAmountGwei(), true); no == nil {
-				w.addOffered(k.GetPubkey(), k.GetIndex(), pool.GetId(), terms)
-			}
+		if IsOfferedIndex(k) {
+			w.keepOffered(old, k)
 		}
+	}
+	for _, name := range deleted {
+		w.markDeleted(poolByName(w.txn, name))
+	}
+}
+
+// keepOffered offers a key of the discarded state again, so that its deposit is judged again, unless it was retired: the deposit
+// data of a key that another party owns must not be written again.
+func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
+	pool, t := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName()), termsOf(old.txn, was.GetOrigin())
+	if t != nil && (pool != nil || PoolID(was) == 0) && w.key(was.GetPubkey()) == nil {
+		if terms, no := w.termsID(t.GetCredentials(), t.GetAmountGwei(), true); no == nil {
+			w.addOffered(was.GetPubkey(), was.GetIndex(), pool.GetId(), terms)
+		}
+	}
+	if k := copyKey(w.key(was.GetPubkey())); k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && was.GetRetiredReason() != "" {
+		k.Adopted = was.GetAdopted()
+		w.retire(newRetirement(), k, was.GetRetiredReason(), was.GetRetiredDetail())
 	}
 }
 
@@ -379,7 +414,7 @@ func (c *checker) checkPools() {
 		case !retired && id != 0 && !IsUnplaced(k) && (p == nil || p.GetDeleted()), k.GetOrigin()&maxTerms != 0 && t == nil,
 			k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED && k.GetOrigin() != 0:
 			c.failf("key %x is %v with the origin %x", k.GetPubkey(), k.GetState(), k.GetOrigin())
-		case d != nil && (t.GetExternal() || IsOfferedIndex(k)):
+		case d != nil && (t.GetExternal() || IsOfferedIndex(k) && k.GetIndex() >= c.meta.GetNextIndex()):
 			c.failf("key %x was offered, and has a deposit of the cluster", k.GetPubkey())
 		case t != nil && len(d.GetAttempts()) > 0 && !hasTerms(t, d.GetCredentials(), d.GetAmountGwei()):
 			c.failf("key %x was paid for with %d gwei to %x, against its record", k.GetPubkey(), d.GetAmountGwei(), d.GetCredentials())

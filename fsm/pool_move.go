@@ -42,7 +42,7 @@ func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 	for _, p := range holders {
 		a := copyAllocation(w.allocation(p))
 		stays := slices.ContainsFunc(a.GetKeys(), func(pubkey []byte) bool { return !moving[string(pubkey)] })
-		if stays || pool != nil && !AllowsNamespace(pool, p.GetNamespace()) {
+		if stays || pool != nil && !AllowsNamespace(pool, p.GetNamespace()) || (&View{txn: w.txn}).PoolPod(p) != nil {
 			freed = append(freed, w.takeBack(a, moving)...)
 			continue
 		}
@@ -94,10 +94,11 @@ func (w *entryTxn) takeBack(a *fsmpb.Allocation, gone map[string]bool) (keys []*
 	return keys
 }
 
-// shrink takes the last keys of a pod back, if it has more than it asks for.
+// shrink takes the last keys of a pod back, if it has more than it asks for, and lowers its pending request.
 func (w *entryTxn) shrink(c keyRequest) *Refusal {
 	a := ifOf(c.GetPod().GetUid(), w.allocation(c.GetPod()))
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || size(a.GetKeys()) <= c.GetKeys() {
+		w.lowerRequest(c, size(a.GetKeys()))
 		return nil
 	}
 	gone := make(map[string]bool)
@@ -116,4 +117,22 @@ func (w *entryTxn) shrink(c keyRequest) *Refusal {
 	}
 	w.free(w.takeBack(a, gone))
 	return nil
+}
+
+// lowerRequest keeps the cluster from paying for keys that the pod no longer asks for.
+func (w *entryTxn) lowerRequest(c keyRequest, has uint32) {
+	switch r := ifOf(c.GetPod().GetUid(), w.request(c.GetPod())); {
+	case r.GetKeys() <= c.GetKeys():
+	case has == c.GetKeys():
+		w.withdraw(r)
+	default:
+		r = copyRequest(r)
+		r.Keys, r.Want = c.GetKeys(), c.GetKeys()-has
+		mustInsert(w.txn, tableRequests, r)
+		w.touch(r.GetPool())
+		w.trim(r)
+		w.record("allocation.request", podName(c.GetPod()), plural(int(c.GetKeys()), "key")+", UID "+c.GetPod().GetUid())
+		w.grantIfReady(w.request(c.GetPod()))
+		w.assignKeys()
+	}
 }

@@ -35,9 +35,12 @@ func IsOfferedIndex(k *fsmpb.Key) bool { return k.GetIndex() >= FirstOfferedInde
 
 // awaitsDeposit includes keys that an operator has retired: their deposit data is still valid.
 func awaitsDeposit(k *fsmpb.Key) bool {
-	return IsOfferedIndex(k) && k.GetAdopted() == nil &&
+	return IsOfferedIndex(k) && k.GetOrigin()&maxTerms != 0 && k.GetAdopted() == nil &&
 		(k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED || k.GetRetiredReason() == RetiredOperator)
 }
+
+// wasTaken reports whether the first deposit of an offered key had other credentials.
+func wasTaken(k *fsmpb.Key) bool { return IsOfferedIndex(k) && k.GetRetiredReason() == RetiredForeign }
 
 // AwaitedKeys iterates over the keys whose deposit data has left the cluster, and for which no deposit was found.
 func (v *View) AwaitedKeys() iter.Seq[*fsmpb.Key] {
@@ -86,6 +89,12 @@ func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	if no := w.checkOffer(c, pool, o); no != nil {
 		return Result{Refusal: no}
 	}
+	from := c.GetFirstIndex() + uint64(c.GetFrom())
+	for i, pubkey := range c.GetPubkeys() {
+		if k := w.key(pubkey); k != nil && !k.GetImported() && k.GetIndex() != from+uint64(i) {
+			return Result{Refusal: refuseKeyIndexDiffers(pubkey, k.GetIndex(), from+uint64(i))}
+		}
+	}
 	if o == nil {
 		s := pool.GetSettings()
 		terms, no := w.termsID(CredentialsOf(s), cmp.Or(c.GetAmountGwei(), s.GetAmountGwei()), true)
@@ -96,7 +105,6 @@ func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 		mustInsert(w.txn, tableOffers, o)
 		w.useOffered(o.GetFirstIndex() + uint64(o.GetCount()) - 1)
 	}
-	from := o.GetFirstIndex() + uint64(c.GetFrom())
 	for i, pubkey := range c.GetPubkeys() {
 		if w.key(pubkey) == nil {
 			w.addOffered(pubkey, from+uint64(i), o.GetPool(), o.GetTerms())
@@ -176,7 +184,8 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		k = copyKey(k)
 		k.Origin = pool.GetId()<<termsBits | terms
 		w.putKey(k)
-		if w.count(pool.GetId(), 1); !bytes.Equal(k.GetAdopted().GetCredentials(), f.GetStake().GetCredentials()) {
+		w.count(pool.GetId(), 1)
+		if k.GetRetiredReason() == "" && !bytes.Equal(k.GetAdopted().GetCredentials(), f.GetStake().GetCredentials()) {
 			w.retireOffered(k, k.GetAdopted())
 		}
 	}
@@ -198,9 +207,7 @@ func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	for _, f := range c.GetFound() {
 		switch k := w.key(f.GetPubkey()); {
 		case k == nil:
-			w.adopt(f)
-			w.useOffered(f.GetIndex())
-			w.changeOffers().Unknown = true
+			w.adoptOffered(f)
 		case !awaitsDeposit(k):
 		case !bytes.Equal(f.GetStake().GetCredentials(), termsOf(w.txn, k.GetOrigin()).GetCredentials()):
 			w.retireOffered(k, f.GetStake())
@@ -214,6 +221,18 @@ func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	}
 	w.free(freed)
 	return Result{}
+}
+
+// adoptOffered adopts an unknown key at an offered index. It was of a named pool, and further keys may have been offered with it.
+func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
+	if !w.adopt(f) {
+		return
+	}
+	k := copyKey(w.key(f.GetPubkey()))
+	setPool(k, unplaced)
+	w.putKey(k)
+	w.useOffered(f.GetIndex())
+	w.changeOffers().Unknown = true
 }
 
 // acceptDeposit returns the key if it is to be freed. A deposit from before the last search of the seed may have been seen by a lost

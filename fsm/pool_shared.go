@@ -20,9 +20,7 @@ const tablePoolPods = "pool_pods"
 
 func poolPodTable() *memdb.TableSchema {
 	return table(tablePoolPods, func(m *fsmpb.PoolPod) []byte { return poolPodKey(m.GetPod()) },
-		partial(indexName, nil, func(m *fsmpb.PoolPod) []byte {
-			return []byte(podName(m.GetPod()) + "\x00" + m.GetPod().GetUid() + "\x00")
-		}),
+		partial(indexName, nil, func(m *fsmpb.PoolPod) []byte { return []byte(podName(m.GetPod()) + "\x00" + m.GetPod().GetUid() + "\x00") }),
 		partial(indexOfPool, nil, func(m *fsmpb.PoolPod) []byte { return append(poolKey(m.GetPool()), poolPodKey(m.GetPod())...) }))
 }
 
@@ -87,18 +85,20 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		return Result{Refusal: no}
 	}
 	p, old := asked.GetPod(), first[*fsmpb.PoolPod](w.txn, tablePoolPods, poolPodKey(asked.GetPod()))
-	no = (&View{txn: w.txn}).RefusePoolPod(cmp.Or(pool.GetName(), DefaultPool), p)
-	switch leaves := !known(fsmpb.PoolPod_State_name, int32(asked.GetState())); {
-	case leaves && old == nil:
+	switch {
+	case old != nil && old.GetPool() != pool.GetId():
+		return Result{Refusal: refusePoolDiffers(podName(p), (&View{txn: w.txn}).PoolName(old.GetPool()))}
+	case !known(fsmpb.PoolPod_State_name, int32(asked.GetState())):
+		if old != nil {
+			mustDelete(w.txn, tablePoolPods, old)
+			w.record("pool.leave", podName(p), pool.GetName()+", UID "+p.GetUid())
+		}
 		return Result{}
-	case no != nil:
-		return Result{Refusal: no}
-	case leaves:
-		mustDelete(w.txn, tablePoolPods, old)
-		w.record("pool.leave", podName(p), pool.GetName()+", UID "+p.GetUid())
-		return Result{}
-	case old == nil && countWith(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId()), MaxPoolPods) >= MaxPoolPods:
-		return Result{Refusal: refuseTooManyPoolPods(pool.GetName(), MaxPoolPods)}
+	case old == nil:
+		// Only a ready pod joins: a late report of silence must not bring back one that has left.
+		if no := w.checkJoin(p, pool); no != nil || asked.GetState() != fsmpb.PoolPod_STATE_READY {
+			return Result{Refusal: no}
+		}
 	}
 	if old.GetState() == asked.GetState() {
 		return Result{}
@@ -121,15 +121,24 @@ func (v *View) RefusePoolPod(name string, p *fsmpb.Pod) *Refusal {
 	switch pool, m := v.Pool(name), v.PoolPod(p); {
 	case pool == nil && name != DefaultPool:
 		return refusePoolUnknown(truncate(name))
-	case m != nil && m.GetPool() != pool.GetId():
+	case m == nil:
+		return (&entryTxn{txn: v.txn, meta: v.Meta()}).checkJoin(p, pool)
+	case m.GetPool() != pool.GetId():
 		return refusePoolDiffers(podName(p), v.PoolName(m.GetPool()))
-	case m != nil:
-	case pool.GetSettings().GetCopies() == 0:
-		return refusePoolNotShared(name)
-	case !AllowsNamespace(pool, p.GetNamespace()):
-		return refusePoolNamespace(name, p.GetNamespace())
 	}
 	return nil
+}
+
+func (w *entryTxn) checkJoin(p *fsmpb.Pod, pool *fsmpb.Pool) *Refusal {
+	switch {
+	case pool.GetSettings().GetCopies() == 0:
+		return refusePoolNotShared(cmp.Or(pool.GetName(), DefaultPool))
+	case !AllowsNamespace(pool, p.GetNamespace()):
+		return refusePoolNamespace(pool.GetName(), p.GetNamespace())
+	case countWith(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId()), MaxPoolPods) >= MaxPoolPods:
+		return refuseTooManyPoolPods(pool.GetName(), MaxPoolPods)
+	}
+	return cmp.Or(w.checkCustody(keyRequest{Allocate: &fsmpb.Allocate{Pod: p}, remote: true}), w.checkOnePool(p, pool.GetId()))
 }
 
 // PoolPodState is ready, leaving or silent.
