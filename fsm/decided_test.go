@@ -86,6 +86,7 @@ func writeDecided(t *testing.T) {
 	for seed := range *decide / 6 {
 		require.NoError(t, out.Encode(withHashes(t, rapid.Custom(anySigning).Example(seed).log)))
 		require.NoError(t, out.Encode(withHashes(t, rapid.Custom(anyStakeChanges).Example(seed).log)))
+		require.NoError(t, out.Encode(withHashes(t, rapid.Custom(anyPools).Example(seed).log)))
 		require.NoError(t, out.Encode(rapid.Custom(anyCloudSequence).Example(seed).taken))
 	}
 	require.NoError(t, zipped.Close())
