@@ -124,9 +124,10 @@ func (c *census) countUnconfirmedKeys(view *fsm.View) {
 				c.returned = append(c.returned, k)
 			}
 		}
-		if fsm.IsUnplaced(k) {
-			c.unplaced++
-		}
+	}
+	for range view.UnplacedKeys() {
+		c.rows++
+		c.unplaced++
 	}
 }
 

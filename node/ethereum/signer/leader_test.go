@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,7 +33,7 @@ func TestNodeThatMissedRestoreAllowsOthersNothing(t *testing.T) {
 	s := &Signer{leader: &leader{node: n, http: link.Client(0), chain: Chain{SecondsPerSlot: 12, SlotsPerEpoch: 32}}}
 	for path, handler := range s.Handlers() {
 		answer := httptest.NewRecorder()
-		handler.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, path, http.NoBody))
+		handler.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, path, strings.NewReader(map[string]string{SharePath: "{}"}[path])))
 		require.Equal(t, http.StatusServiceUnavailable, answer.Code, path)
 		require.Contains(t, answer.Body.String(), node.ErrMissedRestore.Error(), path)
 	}

@@ -50,11 +50,11 @@ const exitAction = "key.exit"
 
 // record runs on the leader.
 func (l *leader) record(ctx context.Context, cmd *fsmpb.Command) (got answer, err error) {
-	if cmd.GetApproveDeposit() == nil && cmd.GetRecordAct().GetAction() != exitAction {
-		return got, errors.New("the command is no operation")
-	}
 	if err := l.node.MissedRestore(); err != nil {
 		return got, err
+	}
+	if cmd.GetApproveDeposit() == nil && cmd.GetRecordAct().GetAction() != exitAction {
+		return got, errors.New("the command is no operation")
 	}
 	_, err = l.node.Propose(ctx, &fsmpb.Command{Caller: cmd.GetCaller(), Body: cmd.GetBody()})
 	if no := finalRefusal(err); no != nil {

@@ -89,6 +89,9 @@ func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, err
 }
 
 func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareAnswer, err error) {
+	if err := s.leader.node.MissedRestore(); err != nil {
+		return got, err
+	}
 	got.Share, err = s.shares.Report(ctx, r)
 	if no := finalRefusal(err); no != nil {
 		return shareAnswer{Refused: &refused{no.Code, no.Detail}}, nil

@@ -1,0 +1,146 @@
+//go:build !quick
+
+package local
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ethereum/go-ethereum/common/hexutil"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/cluster/duties"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const poolRecipient = "0x00000000000000000000000000000000000000fe"
+
+// call repeats a request of the admin at every node until one answers with the status.
+func (p *signingPod) call(method, path string, body any, status int) (answer []byte) {
+	p.t.Helper()
+	require.EventuallyWithT(p.t, func(c *assert.CollectT) {
+		var got int
+		for _, node := range p.file.Nodes {
+			if got, answer = ask(p.t, method, node.API+path, p.file.AdminTokenFile, asJSON, body); got != http.StatusTemporaryRedirect {
+				break
+			}
+		}
+		require.Equal(c, status, got, "%s %s: %s", method, path, answer)
+	}, patience, 50*time.Millisecond)
+	return answer
+}
+
+// named is another pod with the same token.
+func (p *signingPod) named(name string) *signingPod {
+	other := *p
+	other.name, other.user = name, defaultNamespace+"/"+name+"/uid-"+name
+	return &other
+}
+
+func (p *signingPod) report(node int, r wire.PoolPodReport) (status int, share wire.PoolShare, text string) {
+	target, err := url.Parse(p.file.Nodes[node].Signer + "/keysteward/v1/share")
+	require.NoError(p.t, err)
+	target.User = url.UserPassword(p.user, p.token)
+	status, body := ask(p.t, http.MethodPost, target.String(), "", asJSON, r)
+	_ = json.Unmarshal(body, &share) // else it is an error
+	return status, share, string(body)
+}
+
+func TestSignerServesPools(t *testing.T) {
+	t.Parallel()
+	l := newLauncher(t, 3, func(l *launcher) { l.options.TLS, l.options.NodeFlags = true, []string{"--signer-operations"} })
+	require.NoError(t, l.startNodes(t.Context()))
+	require.NoError(t, l.initSeed(t.Context()))
+	admin := l.signingPod(t, "fixed")
+	admin.requireShares()
+	admin.requireOperations()
+}
+
+func (p *signingPod) requireShares() {
+	t, chain, up := p.t, p.file.Beacon, wire.PoolPodReport{Pool: "ours", State: wire.PoolPodReportStateClientUp}
+	first, second := p.named("first"), p.named("second")
+	status, _, text := first.report(1, up)
+	require.Equal(t, http.StatusNotFound, status, text)
+	p.call(http.MethodPut, "/v1/pools/ours", wire.PoolSpec{
+		Namespaces: []string{defaultNamespace}, Payer: wire.PoolSpecPayerPayerCluster, WithdrawalAddress: WithdrawalAddress,
+		FeeRecipient: poolRecipient, Shared: wire.PoolSharing{Copies: 1, Keys: 16},
+	}, http.StatusOK)
+	var all wire.PoolShare
+	require.Eventually(t, func() bool { _, all, _ = first.report(0, up); return len(all.Keys) == 16 }, patience, 100*time.Millisecond)
+	require.True(t, strings.EqualFold(poolRecipient, all.FeeRecipient))
+	for node := range 3 {
+		first.signs(node, all.Keys[0], chain.SyncMessage(chain.Slot(time.Now())))
+	}
+	first.report(1, up)
+	_, half, text := second.report(2, up)
+	require.NotEmpty(t, half.Keys, text)
+	moved, stays := half.Keys[0], all.Keys[slices.IndexFunc(all.Keys, func(key string) bool { return !slices.Contains(half.Keys, key) })]
+	slot := chain.Slot(time.Now())
+	for node := range 3 {
+		first.report(node, up)
+		second.report(node, up)
+		second.signs(node, moved, chain.Attestation(slot, 0))
+		first.signs(node, moved, chain.Attestation(slot, 0))
+		require.Contains(t, first.refused(node, moved, chain.Attestation(slot, 1), http.StatusPreconditionFailed), "lost race")
+		require.Contains(t, second.refused(node, stays, chain.Attestation(slot, 0), http.StatusPreconditionFailed), "share of other pods")
+		p.refused(node, moved, chain.Attestation(slot, 0), http.StatusPreconditionFailed)
+		second.refused(node, p.keys[0], chain.Attestation(slot, 0), http.StatusNotFound)
+	}
+	require.Contains(t, second.refused(0, moved, duties.Registration(moved, WithdrawalAddress), http.StatusPreconditionFailed), "fee recipient")
+	client := second.client(1)
+	defer client.Close()
+	_, err := client.Sign(t.Context(), moved, duties.Registration(moved, poolRecipient))
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		return strings.Contains(string(p.call(http.MethodGet, "/v1/attention", nil, http.StatusOK)), `"fee-recipient"`)
+	}, patience, 100*time.Millisecond)
+	second.report(0, wire.PoolPodReport{Pool: "ours", State: wire.PoolPodReportStatePodLeft})
+	second.refused(0, moved, chain.Block(chain.Slot(time.Now()), 0), http.StatusPreconditionFailed)
+}
+
+func (p *signingPod) requireOperations() {
+	t, owner := p.t, [20]byte{19: 7}
+	p.call(http.MethodPut, "/v1/pools/theirs", wire.PoolSpec{
+		Namespaces: []string{"*"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: validator.FormatAddress(owner),
+	}, http.StatusOK)
+	var offer wire.DepositDataPage
+	require.NoError(t, json.Unmarshal(p.call(http.MethodPost, "/v1/pools/theirs/offers", wire.OfferRequest{ID: "a", Count: 1}, http.StatusOK), &offer))
+	d := offer.Deposits[0]
+	deposit := func(credentials string) json.RawMessage {
+		return fmt.Appendf(nil, `{"type":"DEPOSIT","deposit":{"pubkey":%q,"withdrawal_credentials":%q,"amount":32000000000,"genesis_fork_version":%q}}`,
+			d.Pubkey, credentials, offer.ForkVersion)
+	}
+	genesis := p.file.Beacon.GenesisValidatorsRoot
+	exit := fmt.Appendf(nil, `{"type":"VOLUNTARY_EXIT","fork_info":{"fork":{"current_version":"0x03000000"},"genesis_validators_root":%q},`+
+		`"voluntary_exit":{"epoch":1,"validator_index":"9"}}`, genesis)
+	for i, node := range p.file.Nodes {
+		sign := func(body json.RawMessage) (int, string) {
+			status, answer := ask(t, http.MethodPost, node.Signer+"/api/v1/eth2/sign/"+d.Pubkey, p.file.AdminTokenFile, "text/plain", body)
+			return status, string(answer)
+		}
+		_, signature := sign(deposit(d.WithdrawalCredentials))
+		require.Equal(t, d.Signature, signature)
+		status, text := sign(deposit(validator.AddressCredentials([20]byte{1}).String()))
+		require.Equal(t, http.StatusPreconditionFailed, status, text)
+		status, signature = sign(exit)
+		require.Equal(t, http.StatusOK, status, signature)
+		require.True(t, validator.Signature(hexutil.MustDecode(signature)).Verify(validator.PublicKey(hexutil.MustDecode(d.Pubkey)),
+			validator.ExitSigningRoot(1, 9, [4]byte{3}, [32]byte(hexutil.MustDecode(genesis)))))
+		status, _ = sign(p.file.Beacon.SyncMessage(1))
+		require.Equal(t, http.StatusUnauthorized, status, "a tool does no duties")
+		p.refused(i, p.keys[0], exit, http.StatusBadRequest)
+		_, list := ask(t, http.MethodGet, node.Signer+"/api/v1/eth2/publicKeys", p.file.AdminTokenFile, asJSON, nil)
+		require.Contains(t, string(list), d.Pubkey)
+	}
+	audit := string(p.call(http.MethodGet, "/v1/events", nil, http.StatusOK))
+	require.Contains(t, audit, "validator 9 from epoch 1")
+	require.Contains(t, audit, "key.sign-deposit")
+}

@@ -1,0 +1,110 @@
+package shares
+
+import (
+	"crypto/sha512"
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+func testKeys(n int) [][]byte {
+	keys := make([][]byte, n)
+	for i := range keys {
+		sum := sha512.Sum384(fmt.Append(nil, i))
+		keys[i] = sum[:]
+	}
+	return keys
+}
+
+func testPods(n, nodes int, limit uint32) (pods []*fsmpb.PoolPod) {
+	for i := range n {
+		name := fmt.Sprint("pod-", i)
+		pods = append(pods, &fsmpb.PoolPod{Pod: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}, Node: fmt.Sprint(i % nodes), MaxKeys: limit})
+	}
+	return pods
+}
+
+func TestEveryKeyHasItsCopies(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		keys, copies := testKeys(rapid.IntRange(0, 60).Draw(t, "keys")), rapid.IntRange(1, fsm.MaxCopies).Draw(t, "copies")
+		n, nodes := rapid.IntRange(0, 7).Draw(t, "pods"), rapid.IntRange(1, 4).Draw(t, "nodes")
+		limit := rapid.Uint32Range(0, 20).Draw(t, "limit")
+		table, unserved := divide(keys, testPods(n, nodes, limit), copies), 0
+		for _, key := range keys {
+			pods, machines := map[podID]bool{}, map[string]bool{}
+			for _, owner := range table.owners[validator.PublicKey(key)] {
+				if owner > 0 {
+					m := table.ready[owner-1]
+					require.False(t, pods[idOf(m.GetPod())], "twice on one pod")
+					require.Contains(t, table.shares[idOf(m.GetPod())], key)
+					pods[idOf(m.GetPod())], machines[m.GetNode()] = true, true
+				}
+			}
+			if len(pods) == 0 {
+				unserved++
+			}
+			if limit == 0 {
+				require.Len(t, pods, min(copies, n))
+				require.Len(t, machines, min(copies, n, nodes))
+			}
+		}
+		for _, share := range table.shares {
+			require.True(t, limit == 0 || len(share) <= int(limit))
+		}
+		if limit > 0 {
+			require.Equal(t, max(0, len(keys)-n*int(limit)), unserved, "first copies come before second ones")
+		}
+	})
+}
+
+func TestSharesAreEvenAndMoveLittle(t *testing.T) {
+	t.Parallel()
+	const pods = 100
+	keys := testKeys(100_000)
+	for copies := 1; copies <= 2; copies++ {
+		all := testPods(pods+1, 10, 0)
+		before, after := divide(keys, all[:pods], copies), divide(keys, all, copies)
+		mean, moved, farthest := float64(copies*len(keys))/pods, 0, 0.0
+		for id, share := range after.shares {
+			if old := before.shares[id]; old != nil {
+				farthest = max(farthest, math.Abs(float64(len(old))/mean-1))
+			}
+			for _, key := range share {
+				if !before.owns(id, validator.PublicKey(key)) {
+					moved++
+				}
+			}
+		}
+		necessary := float64(copies*len(keys)) / (pods + 1)
+		t.Logf("%d copies: shares differ by up to %.1f %%, %.2f times the necessary keys move", copies, 100*farthest, float64(moved)/necessary)
+		require.Less(t, farthest, 0.15)
+		require.Less(t, float64(moved), 1.5*necessary)
+	}
+}
+
+// Members of different versions must compute the same shares.
+func TestSharesAreAsEver(t *testing.T) {
+	t.Parallel()
+	keys := testKeys(12)
+	table, got := divide(keys, testPods(5, 3, 6), 2), ""
+	for _, key := range keys {
+		owners := table.owners[validator.PublicKey(key)]
+		got += fmt.Sprintf("%d%d ", owners[0], owners[1])
+	}
+	require.Equal(t, "GOLDEN", got)
+}
+
+func BenchmarkDivide(b *testing.B) {
+	keys, pods := testKeys(100_000), testPods(100, 10, 0)
+	for b.Loop() {
+		divide(keys, pods, 2)
+	}
+}
