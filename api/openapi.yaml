@@ -3277,7 +3277,7 @@ components:
         `feature-level` (a member runs an older version).
 
         Validator keys: `stale-fence`, `key-in-use`, `only-copy`, `seed-exists`,
-        `stale-recipient`, `stale-stop`, `pool-short` (deposits are off and the pool has too
+        `stale-recipient`, `stale-stop`, `offers-unknown`, `not-ready`, `pool-short` (deposits are off and the pool has too
         few free keys), `custody-fixed` (the pod asked for keystores before and now for keys
         with the remote signer, or the reverse), `leases-off`, `not-the-holder` (of a lease), `no-watermarks` (the
         servers do not know the chain), `other-chain` (of a slashing protection file),
@@ -3479,7 +3479,7 @@ components:
           type: string
           description: |
             `depositing`, `generating`, `other-uid` (the keys of an earlier UID of the pod
-            are still held or quarantined), `recently-signed` (the remote signer used the
+            are still held or quarantined), `pool-empty` (the cluster pays for no more keys of the pool), `recently-signed` (the remote signer used the
             keys in this epoch or the one before; no wait with `slashingProtection`),
             `quarantine` (keys will be free by time alone, so none are paid for),
             `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.

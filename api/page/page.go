@@ -86,7 +86,7 @@ func (s *Service) anyFormat(c *httpserver.Call) (httpserver.Answer, error) {
 		return s.show(c, "assignments")
 	}
 	for _, name := range viewParameters {
-		if c.Query.Has(name) {
+		if c.Query.Has(name) && name != "pool" {
 			return httpserver.Answer{}, problem.BadField(name, "only for Accept: text/html")
 		}
 	}

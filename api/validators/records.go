@@ -48,7 +48,8 @@ func keyOf(view *fsm.View, k *fsmpb.Key) wire.Key {
 		Pubkey: httpserver.Hex(k.GetPubkey()), State: wire.KeyState(keyState(k.GetState())),
 		Index: httpserver.Int(k.GetIndex()), Path: pathOf(k),
 		Fence: httpserver.Int(k.GetFence()), ReservedBy: k.GetReservedBy(),
-		Pool: namedPool(view.PoolOf(k)), External: terms.GetExternal(), WithdrawalCredentials: httpserver.Hex(terms.GetCredentials()),
+		Pool: namedPool(view.PoolOf(k)), External: terms.GetExternal() || fsm.IsOfferedIndex(k),
+		WithdrawalCredentials: httpserver.Hex(terms.GetCredentials()),
 	}
 	showImported(&w, k)
 	w.RetiredReason, w.RetiredDetail = k.GetRetiredReason(), k.GetRetiredDetail()
