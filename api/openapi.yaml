@@ -108,6 +108,7 @@ paths:
       description: "Contains no secrets. Roles: admin, operator, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
+        - &pool {name: pool, in: query, schema: {type: string}, description: "Only those of this pool."}
       responses:
         "200":
           description: The allocations.
@@ -231,7 +232,7 @@ paths:
           schema: {type: string, enum: [linearizable, stale], default: stale}
         - &pageQ {name: q, in: query, schema: {type: string}, description: "Search text. For the web page only."}
         - &pageNs {name: ns, in: query, schema: {type: string}, description: "Namespace. For the web page only."}
-        - &pool {name: pool, in: query, schema: {type: string}, description: "Only those of this pool."}
+        - *pool
         - &pageState {name: state, in: query, schema: {type: string}, description: "State. For the web page only."}
         - &pageBy {name: by, in: query, schema: {type: string}, description: "`key` lists keys instead of pods. For the web page only."}
         - &pageArea {name: area, in: query, schema: {type: string}, description: "Area of events. For the web page only."}
@@ -3071,7 +3072,7 @@ paths:
       tags: [page]
       summary: Show a view of the web page
       description: "Roles: admin, operator, viewer."
-      parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pageState, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
+      parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pool, *pageState, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
       responses: &pageResponses
         "200":
           description: HTML for people. Its structure can change with any version.

@@ -126,11 +126,11 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 	fill := strings.NewReplacer("/v1/events", "/v1/events?follow=false", "{view}", "overview", "{action}", "release?object=default/web-0",
 		"{namespace}", "default", "{pod}", "web-0", "{pubkey}", a.Keys[0], "{profile}", "heap",
 		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}", "one", "{permission}", "view",
-		"{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync")
+		"{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync", "{pool}", "default")
 	for _, r := range routes() {
 		// In tests of their own.
 		if r.Method != http.MethodGet || r.Path == "/" || r.Path == "/v1/snapshot" || strings.Contains(r.Path, "/oidc") ||
-			r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" {
+			r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" || strings.HasSuffix(r.Path, "/deposit-data") {
 			continue
 		}
 		status, want := ask(http.MethodGet, fill.Replace(r.Path))

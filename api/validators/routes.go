@@ -40,6 +40,7 @@ func (s *Service) Routes() []httpserver.Route {
 	poolAdmins, importers := httpserver.Access{Rule: access.Admins, Object: poolOfPath}, httpserver.Access{
 		Rule: access.Admins, Object: poolOfImport,
 	}
+	anyPoolAdmins := httpserver.Access{Rule: access.Admins, Object: anyPool}
 	return []httpserver.Route{
 		op(get, "/v1/pools", ownReaders, reads, s.listPools),
 		op(get, "/v1/pools/{pool}", httpserver.Access{Rule: access.Readers, Object: poolOfPath}, reads, s.getPool),
@@ -58,7 +59,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/v1/keys", ownReaders, reads, ofKnownPool(listKeys), "pool", "state", "cursor", "limit"),
 		op(get, "/v1/keys/{pubkey}", allReaders, reads, getKey),
 		op(post, "/v1/keys/import", importers, onLeader, httpserver.WithBody(s.importKeys)),
-		op(post, "/v1/keys/missing-deposits", admins, onLeader, httpserver.WithBody(s.missingDeposits)),
+		op(post, "/v1/keys/missing-deposits", anyPoolAdmins, onLeader, httpserver.WithBody(s.missingDeposits)),
 		op(post, "/v1/keys/export", admins, onLeader, httpserver.WithBody(s.exportKeys)),
 		op(post, "/v1/keys/import-history", changers, onLeader, s.importHistory, "time"),
 		op(post, "/v1/keys/export-history", changers, onLeader, httpserver.WithBody(s.exportHistory)),
@@ -73,7 +74,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/v1/stake-changes/{id}", ownReaders, reads, getStakeChange),
 		op(put, "/v1/stake-changes/{id}", admins, onLeader, httpserver.WithBody(s.changeStake)),
 		op(post, "/v1/stake-preview", changers, onLeader, httpserver.WithBody(s.previewStake)),
-		op(get, "/v1/seed", httpserver.Access{Rule: access.Admins, Object: anyPool}, onLeader, s.getSeed),
+		op(get, "/v1/seed", anyPoolAdmins, onLeader, s.getSeed),
 		op(put, "/v1/seed", admins, onLeader, httpserver.WithBody(s.putSeed)),
 	}
 }

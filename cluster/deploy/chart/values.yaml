@@ -42,6 +42,8 @@ allowedNamespaces: []
 # Remote signer for validator clients (Web3Signer's API), on port 9000. Needs network.name.
 signer:
   enabled: false
+  # Also sign exits and deposits for the tools of staking protocols (docs/pools.md).
+  operations: false
 # Audience of the pods' projected tokens.
 podTokenAudience: keysteward
 # Maximum keys per pod, unless `pods` sets another one.
@@ -90,7 +92,8 @@ network:
 beaconApi: ""
 
 deposits:
-  # false: no new deposits; requests that the pool cannot fill are rejected.
+  # false: no new deposits, and no need for withdrawal credentials or a funding account. Requests beyond the free keys are
+  # rejected. With executionRpc the cluster still sees the stakes that others pay.
   enabled: true
   # JSON-RPC URLs of execution clients. Without one, no deposits are made and the values below have no effect.
   executionRpc: []
@@ -119,7 +122,7 @@ deposits:
   # docs/deposits.md before you set it.
   startBlock: 0
   seedUnusedBeforeStartBlock: false
-  # Owners whose validators can get top-ups, besides withdrawalAddress. Empty: any owner of an imported key.
+  # Owners for whom pools can pay deposits and top-ups, besides withdrawalAddress. Empty: only top-ups of imported keys.
   allowedWithdrawalAddresses: []
   # Key indexes from which to search for existing deposits, besides 0 and round numbers.
   seedStartIndexes: []

@@ -23,13 +23,14 @@
 {{- if not $.Values.network.name -}}
 {{- fail "deposits.executionRpc needs network.name, so that no deposits are made on another network" -}}
 {{- end -}}
-{{- if eq .blsWithdrawal (ne .withdrawalAddress "") -}}
+{{- $pays := or .enabled .funding.secret .funding.signer -}}
+{{- if and $pays (eq .blsWithdrawal (ne .withdrawalAddress "")) -}}
 {{- fail "deposits: set either deposits.withdrawalAddress or deposits.blsWithdrawal" -}}
 {{- end -}}
 {{- if and .blsWithdrawal .compounding -}}
 {{- fail "deposits.compounding needs deposits.withdrawalAddress" -}}
 {{- end -}}
-{{- if eq (ne .funding.secret "") (ne .funding.signer "") -}}
+{{- if and $pays (eq (ne .funding.secret "") (ne .funding.signer "")) -}}
 {{- fail "deposits.funding: set either deposits.funding.secret or deposits.funding.signer" -}}
 {{- end -}}
 {{- if and .funding.signer (not .funding.address) -}}
@@ -39,6 +40,9 @@
 {{- end -}}
 {{- if and $.Values.signer.enabled (not $.Values.network.name) -}}
 {{- fail "signer.enabled needs network.name: slashing protection depends on the chain's clock" -}}
+{{- end -}}
+{{- if and $.Values.signer.operations (not $.Values.signer.enabled) -}}
+{{- fail "signer.operations needs signer.enabled" -}}
 {{- end -}}
 {{- if and $.Values.beaconApi (not .Values.network.name) -}}
 {{- fail "beaconApi needs network.name" -}}

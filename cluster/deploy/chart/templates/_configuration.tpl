@@ -29,6 +29,9 @@ KEYSTEWARD_LEASE_DURATION: {{ .Values.witness.leaseDuration | quote }}
 {{- end }}
 {{- if .Values.signer.enabled }}
 KEYSTEWARD_SIGNER_ADDR: ":9000"
+{{- if .Values.signer.operations }}
+KEYSTEWARD_SIGNER_OPERATIONS: "true"
+{{- end }}
 {{- end }}
 {{- with .Values.auditFile }}
 KEYSTEWARD_AUDIT_FILE: {{ . | quote }}
@@ -67,7 +70,7 @@ KEYSTEWARD_DEPOSITS: {{ ternary "on" "off" .Values.deposits.enabled | quote }}
 KEYSTEWARD_EXECUTION_RPC: {{ join "," .executionRpc | quote }}
 {{- if .blsWithdrawal }}
 KEYSTEWARD_BLS_WITHDRAWAL: "true"
-{{- else }}
+{{- else if .withdrawalAddress }}
 KEYSTEWARD_WITHDRAWAL_ADDRESS: {{ .withdrawalAddress | quote }}
 {{- if .compounding }}
 KEYSTEWARD_COMPOUNDING: "true"
@@ -96,7 +99,7 @@ KEYSTEWARD_SEED_UNUSED_BEFORE_START_BLOCK: "true"
 {{- if .funding.secret }}
 KEYSTEWARD_FUNDING_KEYSTORE: {{ printf "/var/run/keysteward/funding/%s" .funding.keystoreKey | quote }}
 KEYSTEWARD_FUNDING_PASSWORD_FILE: {{ printf "/var/run/keysteward/funding/%s" .funding.passwordKey | quote }}
-{{- else }}
+{{- else if .funding.signer }}
 KEYSTEWARD_FUNDING_SIGNER: {{ .funding.signer | quote }}
 KEYSTEWARD_FUNDING_ADDRESS: {{ .funding.address | quote }}
 {{- end }}
