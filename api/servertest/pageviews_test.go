@@ -114,7 +114,7 @@ func TestPageSearch(t *testing.T) {
 	}
 	require.Equal(t, []string{free.Keys[0][2:18]}, h.pageRows("key", "/assignments?q="+free.Keys[0]), "a key without a pod")
 	_, lines, _ := strings.Cut(h.get("/assignments.csv?q=4711").Body.String(), "\n")
-	require.Equal(t, key+",assigned,default,teku,'=Worker(),4711,active_ongoing,32000000000,\n", lines)
+	require.Equal(t, key+",assigned,default,teku,'=Worker(),4711,active_ongoing,32000000000,,default\n", lines)
 	for _, target := range []string{
 		"/assignments?q=teku", "/ui/activity?after=-1", "/ui/assignments?by=key&after=x", "/ui/clouds?q=" + strings.Repeat("a", 9000),
 	} {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -76,6 +77,15 @@ var (
 func TestDocumentationLinksExist(t *testing.T) {
 	t.Parallel()
 	texts := documentation(t)
+	for _, pattern := range []string{"*/DESIGN.md", "*/*/DESIGN.md"} {
+		pages, err := fs.Glob(os.DirFS(filepath.Join("..", "..")), pattern)
+		require.NoError(t, err)
+		for _, page := range pages {
+			text, err := os.ReadFile(filepath.Join("..", "..", page))
+			require.NoError(t, err)
+			texts[page] = string(text)
+		}
+	}
 	anchors := make(map[string]bool)
 	for page, text := range texts {
 		for _, m := range heading.FindAllStringSubmatch(text, -1) {

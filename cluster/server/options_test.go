@@ -198,7 +198,7 @@ func TestNodeBesideFoundersContinuesTheirSeries(t *testing.T) {
 		"a further one":     {"ks-4", "ks-4.p:1", ""},
 		"at another place":  {"ks-4", "ks-4.q:1", "ks-4 at ks-4.q:1 does not match their pattern (name-N)"},
 		"of another kind":   {"other", "other.p:1", "--peers does not include this node: other at"},
-		"where it listens":  {"ks-4", "", "ks-4 at 127.0.0.1:8300 does not continue"},
+		"where it listens":  {"ks-4", "", "ks-4 at 127.0.0.1:8300 does not match their pattern"},
 		"ordinal of no one": {"ks-04", "ks-04.p:1", "does not include this node"},
 	} {
 		t.Run(name, func(t *testing.T) {
