@@ -99,7 +99,7 @@ func TestSharesAreAsEver(t *testing.T) {
 		owners := table.owners[validator.PublicKey(key)]
 		got += fmt.Sprintf("%d%d ", owners[0], owners[1])
 	}
-	require.Equal(t, "GOLDEN", got)
+	require.Equal(t, "21 13 51 43 51 13 53 24 13 43 24 54 ", got)
 }
 
 func BenchmarkDivide(b *testing.B) {
