@@ -140,7 +140,7 @@ func (p *signingPod) requireOperations() {
 		_, list := ask(t, http.MethodGet, node.Signer+"/api/v1/eth2/publicKeys", p.file.AdminTokenFile, asJSON, nil)
 		require.Contains(t, string(list), d.Pubkey)
 	}
-	audit := string(p.call(http.MethodGet, "/v1/events", nil, http.StatusOK))
+	audit := string(p.call(http.MethodGet, "/v1/audit", nil, http.StatusOK))
 	require.Contains(t, audit, "validator 9 from epoch 1")
 	require.Contains(t, audit, "key.sign-deposit")
 }

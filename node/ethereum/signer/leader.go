@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/link"
@@ -39,9 +40,10 @@ const (
 
 // leader asks the leader, which may be this node.
 type leader struct {
-	node  *node.Node
-	chain Chain
-	http  *http.Client
+	node   *node.Node
+	chain  Chain
+	http   *http.Client
+	shares *shares.Shares
 }
 
 // refused is a decision in an answer between members.
@@ -138,7 +140,7 @@ func (l *leader) withoutEarly(
 	return rest, keys
 }
 
-// checkHolder confirms by the leader's state that the pod holds the key.
+// checkHolder confirms by the leader's state that the pod holds the key, or has it in its share.
 func (l *leader) checkHolder(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -199,7 +201,11 @@ func (l *leader) holder(ctx context.Context, k *fsmpb.KeysOfPod) (answer, error)
 	view := l.node.View()
 	got := answer{Keys: len(k.GetPubkeys()), Index: view.Meta().GetAppliedIndex()}
 	for i, pubkey := range k.GetPubkeys() {
-		got.refuse(i, view.RefuseSigner(k.GetPod(), pubkey))
+		no := view.RefuseSigner(k.GetPod(), pubkey)
+		if no == nil {
+			no = l.refuseShare(view, k.GetPod(), pubkey)
+		}
+		got.refuse(i, no)
 	}
 	return got, nil
 }

@@ -38,15 +38,17 @@ func (s *Signer) checkShare(ctx context.Context, p *fsmpb.Pod, pubkey validator.
 	if s.shares.MaySign(member, pubkey) {
 		return nil
 	}
-	if err := s.retry(ctx, s.leader.update); err != nil { // the leader may have given it the key just now
-		return err
-	}
-	if member = s.node.View().PoolPod(p); member == nil || s.shares.MaySign(member, pubkey) {
+	// This node may lag, or may have missed a share that lasted only a moment.
+	return s.retry(ctx, func(ctx context.Context) error { return s.leader.checkHolder(ctx, p, pubkey) })
+}
+
+// refuseShare runs on the leader, for a pod that the state machine lets sign with the key.
+func (l *leader) refuseShare(view *fsm.View, p *fsmpb.Pod, pubkey []byte) *fsm.Refusal {
+	member := view.PoolPod(p)
+	if member == nil || proto.Equal(view.Key(pubkey).GetHolder(), p) || l.shares.MaySign(member, validator.PublicKey(pubkey)) {
 		return nil
 	}
-	return refusal(&fsm.Refusal{
-		Code: NotInShare, Detail: fmt.Sprintf("key %s is in the share of other pods: remove it from the client", pubkey),
-	})
+	return &fsm.Refusal{Code: NotInShare, Detail: fmt.Sprintf("key 0x%x is in the share of other pods: remove it from the client", pubkey)}
 }
 
 func checkFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m *message.Message) error {

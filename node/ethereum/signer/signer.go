@@ -67,7 +67,7 @@ func New(cfg Config) (*Signer, error) {
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
 		Now: failpoint.Now,
 	})
-	s.duties.byPod = s.metrics.byPod
+	s.duties.byPod, s.leader.shares = s.metrics.byPod, s.shares
 	if s.timeout == 0 {
 		s.timeout = answerWithin
 	}
@@ -117,7 +117,7 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 		return validator.Signature{}, err
 	}
 	if err := s.checkShare(ctx, p, pubkey, m); err != nil {
-		return validator.Signature{}, err
+		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
 	if err := s.permit(ctx, p, pubkey, m); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
