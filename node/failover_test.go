@@ -2,8 +2,8 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"net"
+	"strconv"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -30,7 +30,7 @@ func withoutTimeouts(t *testing.T, size int) (*testCluster, *member) {
 func TestEndedLeaderIsReplacedWithoutATimeout(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{3, 5} {
-		t.Run(fmt.Sprint(size), func(t *testing.T) {
+		t.Run(strconv.Itoa(size), func(t *testing.T) {
 			t.Parallel()
 			c, old := withoutTimeouts(t, size)
 			term := old.raft.CurrentTerm()

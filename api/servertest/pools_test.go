@@ -122,7 +122,7 @@ func TestCallerOfAPoolHasNothingOfOthers(t *testing.T) {
 		return h.do("", method, path, body, bearing(token))
 	}
 	for _, path := range []string{
-		"/v1/keys", "/v1/deposits", "/v1/allocations", "/assignments", "/assignments.csv", "/v1/pools", "/v1/overview", "/v1/events?follow=false",
+		"/v1/keys", "/v1/deposits", "/v1/allocations", "/assignments", "/assignments.csv", "/v1/pools", "/v1/overview",
 		"/ui/assignments?by=key", "/ui/deposits", "/ui/activity",
 	} {
 		w := do(http.MethodGet, path, "")

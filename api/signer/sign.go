@@ -58,7 +58,7 @@ func (s *Server) operate(w http.ResponseWriter, r *http.Request, tool access.Hol
 		}
 		return tool.RequirePod()
 	}
-	op, err := message.ParseOperation(body, s.cfg.Network, func() (message.ExitDomain, error) { return s.cfg.ExitDomain(r.Context()) })
+	op, err := message.ParseOperation(r.Context(), body, s.cfg.Network, s.cfg.ExitDomain)
 	if err != nil {
 		return err
 	}

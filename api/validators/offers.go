@@ -114,7 +114,7 @@ func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error 
 func (s *Service) derive(ctx context.Context, first uint64, n int) (secrets []*validator.SecretKey, pubkeys [][]byte, err error) {
 	list := make([]*fsmpb.Key, n)
 	for i := range list {
-		list[i] = &fsmpb.Key{Index: first + uint64(i)} //nolint:gosec // not negative
+		list[i] = &fsmpb.Key{Index: first + uint64(i)}
 	}
 	if secrets, err = s.cfg.Sealer.Secrets(ctx, list); err != nil {
 		return nil, nil, err
@@ -275,7 +275,7 @@ func (s *Service) findIndexes(ctx context.Context, view *fsm.View, wanted []*fsm
 			return 0, err
 		}
 		for i, pubkey := range pubkeys {
-			o.indexes[validator.PublicKey(pubkey)] = fsm.FirstOfferedIndex + searched + uint64(i) //nolint:gosec // not negative
+			o.indexes[validator.PublicKey(pubkey)] = fsm.FirstOfferedIndex + searched + uint64(i)
 		}
 	}
 }

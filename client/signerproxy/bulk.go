@@ -28,7 +28,7 @@ func (p *Proxy) admit(ctx context.Context, body []byte) (leave func(), err error
 	}
 	if !bytes.Contains(body, []byte(`"aggregation_slot"`)) && !bytes.Contains(body, []byte(`"validator_registration"`)) ||
 		json.Unmarshal(body, &request) != nil {
-		return func() {}, nil //nolint:nilerr // the node says what is wrong with it
+		return func() {}, nil // the node says what is wrong with it
 	}
 	ctx, cancel := context.WithTimeout(ctx, bulkWait)
 	defer cancel()

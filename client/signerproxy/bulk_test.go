@@ -3,6 +3,7 @@ package signerproxy
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"testing"
 	"testing/synctest"
 
@@ -24,7 +25,7 @@ func TestBulkRequestsWaitAndTheEarliestSlotGoesFirst(t *testing.T) {
 			synctest.Wait()
 		}
 		selection := func(ctx context.Context, slot int) {
-			ask(ctx, fmt.Sprint(slot), fmt.Sprintf(`{"type":"AGGREGATION_SLOT","aggregation_slot":{"slot":"%d"}}`, slot))
+			ask(ctx, strconv.Itoa(slot), fmt.Sprintf(`{"type":"AGGREGATION_SLOT","aggregation_slot":{"slot":"%d"}}`, slot))
 		}
 		for range bulkAtOnce {
 			selection(t.Context(), 50)

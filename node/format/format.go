@@ -8,7 +8,10 @@ import (
 )
 
 // Decimal places of wei in ETH, and of wei in gwei or gwei in ETH.
-const ETHDigits, GweiDigits = 18, 9
+const (
+	ETHDigits  = 18
+	GweiDigits = 9
+)
 
 // Plural counts a noun whose plural ends with s.
 func Plural[N int | int64 | uint32 | uint64](n N, noun string) string {

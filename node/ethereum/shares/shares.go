@@ -177,5 +177,5 @@ func (s *Shares) PodsOf(k *fsmpb.Key) (pods []*fsmpb.Pod) {
 }
 
 func (s *Shares) epochAt(now time.Time) uint64 {
-	return uint64(max(0, now.Sub(s.cfg.GenesisTime)/s.epoch)) //nolint:gosec // not negative
+	return uint64(max(0, now.Sub(s.cfg.GenesisTime)/s.epoch))
 }

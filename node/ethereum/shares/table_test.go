@@ -4,6 +4,7 @@ import (
 	"crypto/sha512"
 	"fmt"
 	"math"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,7 +27,7 @@ func testKeys(n int) [][]byte {
 func testPods(n, nodes int, limit uint32) (pods []*fsmpb.PoolPod) {
 	for i := range n {
 		name := fmt.Sprint("pod-", i)
-		pods = append(pods, &fsmpb.PoolPod{Pod: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}, Node: fmt.Sprint(i % nodes), MaxKeys: limit})
+		pods = append(pods, &fsmpb.PoolPod{Pod: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}, Node: strconv.Itoa(i % nodes), MaxKeys: limit})
 	}
 	return pods
 }
@@ -94,12 +95,12 @@ func TestSharesAreEvenAndMoveLittle(t *testing.T) {
 func TestSharesAreAsEver(t *testing.T) {
 	t.Parallel()
 	keys := testKeys(12)
-	table, got := divide(keys, testPods(5, 3, 6), 2), ""
+	table, got := divide(keys, testPods(5, 3, 6), 2), []byte(nil)
 	for _, key := range keys {
 		owners := table.owners[validator.PublicKey(key)]
-		got += fmt.Sprintf("%d%d ", owners[0], owners[1])
+		got = fmt.Appendf(got, "%d%d ", owners[0], owners[1])
 	}
-	require.Equal(t, "21 13 51 43 51 13 53 24 13 43 24 54 ", got)
+	require.Equal(t, "21 13 51 43 51 13 53 24 13 43 24 54 ", string(got))
 }
 
 func BenchmarkDivide(b *testing.B) {

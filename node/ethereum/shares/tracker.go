@@ -32,8 +32,10 @@ var ErrNotLeading = errors.New("this node does not keep track of pods")
 
 // States of a [Report].
 const (
-	Down, Up      = "down", "up"
-	Leaving, Left = "leaving", "left"
+	Down    = "down"
+	Up      = "up"
+	Leaving = "leaving"
+	Left    = "left"
 )
 
 // Report is a pod's PoolPodReport (openapi.yaml), and what the node that received it knows of the pod.

@@ -103,8 +103,8 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 
 // finalRefusal returns the refusal in an error, unless another leader may decide otherwise.
 func finalRefusal(err error) (no *fsm.Refusal) {
-	if !errors.As(err, &no) || no.Code == fsm.StaleSession {
-		return nil
+	if errors.As(err, &no) && no.Code != fsm.StaleSession {
+		return no
 	}
-	return no
+	return nil
 }

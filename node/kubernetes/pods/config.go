@@ -52,7 +52,7 @@ func (c Config) complete() (Config, error) {
 	case c.Kubernetes == nil:
 		return c, errors.Join(ErrConfig, errors.New("no Kubernetes client"))
 	case c.View == nil:
-		return c, errors.Join(ErrConfig, errors.New("View is missing"))
+		return c, errors.Join(ErrConfig, errors.New("no source of the state"))
 	case c.RestAfterProof < 0:
 		return c, errors.Join(ErrConfig, errors.New("RestAfterProof is negative"))
 	}

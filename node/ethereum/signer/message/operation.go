@@ -3,6 +3,7 @@ package message
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -66,18 +67,18 @@ type ExitDomain struct {
 }
 
 // ParseOperation reads a request for an exit or a deposit. It returns nil for other types.
-func ParseOperation(body []byte, network Network, domain func() (ExitDomain, error)) (*Operation, error) {
+func ParseOperation(ctx context.Context, body []byte, network Network, domain func(context.Context) (ExitDomain, error)) (*Operation, error) {
 	var r operationRequest
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, malformed("%.200s", err.Error())
 	}
 	op := &Operation{Type: Type(strings.ToUpper(r.Type))}
 	var wrong *Error
-	switch op.Type { //nolint:exhaustive // the others are duties
+	switch op.Type {
 	case TypeDeposit:
 		wrong = r.deposit(op, network)
 	case TypeVoluntaryExit:
-		d, err := domain()
+		d, err := domain(ctx)
 		if err != nil {
 			return nil, err
 		}
