@@ -23,6 +23,10 @@ type AllocateOptions struct {
 	Namespace, Pod, PodUID string
 	// Keys is the total number of keys for the pod.
 	Keys int64
+	// Pool has the keys; [DefaultPool] if empty.
+	Pool string
+	// Shrink, for AllocateToSigner, lets a pod that holds more than Keys give back the last ones.
+	Shrink bool
 	// KEM is the HPKE suite: ML-KEM-768 with X25519 if zero.
 	KEM wire.RecipientKem
 	// ClusterID, if set, rejects answers of other clusters.
@@ -112,7 +116,7 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 // returns no secrets, and ignores KEM, Has and SlashingProtection of the options.
 func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, progress func(Progress)) (*wire.Allocation, error) {
 	request := options.request()
-	request.RemoteSigner = true
+	request.RemoteSigner, request.Shrink = true, options.Shrink
 	if err := checkRequest(request); err != nil {
 		return nil, refused{err}
 	}
@@ -136,7 +140,7 @@ func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, 
 }
 
 func (o AllocateOptions) request() wire.AllocationRequest {
-	return wire.AllocationRequest{Namespace: o.Namespace, Pod: o.Pod, PodUID: o.PodUID, Keys: o.Keys}
+	return wire.AllocationRequest{Namespace: o.Namespace, Pod: o.Pod, PodUID: o.PodUID, Keys: o.Keys, Pool: poolField(o.Pool)}
 }
 
 // patiently prepares requests that are repeated until ctx ends, with one request ID for all.

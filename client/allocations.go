@@ -166,9 +166,14 @@ func (c *Client) podStatus(ctx context.Context, namespace, pod string, retryOpti
 // Assignments returns the keys of each pod, sorted by namespace and pod. Stale answers
 // come from any node and include their age.
 func (c *Client) Assignments(ctx context.Context, consistency wire.Consistency) (wire.Assignments, error) {
-	q := call{method: http.MethodGet, path: pathAssignments, limit: maxList}
-	q.query = url.Values{"consistency": {string(consistency)}}
-	assignments, err := get[wire.Assignments](ctx, c, q)
+	return c.Pool("").Assignments(ctx, consistency)
+}
+
+// Assignments is [Client.Assignments] for the pool.
+func (p Pool) Assignments(ctx context.Context, consistency wire.Consistency) (wire.Assignments, error) {
+	q := p.listCall(pathAssignments, "consistency", string(consistency))
+	q.limit = maxList
+	assignments, err := get[wire.Assignments](ctx, p.c, q)
 	if err != nil {
 		return assignments, fmt.Errorf("assignments: %w", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strconv"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -31,6 +32,15 @@ func (c *Client) ExitValidator(ctx context.Context, pubkey validator.PublicKey, 
 		return exit, fmt.Errorf("exit of key %s: %w", pubkey, err)
 	}
 	return exit, nil
+}
+
+// RequestExit is the webhook of Lido's ejector: it submits an exit unless the validator already exits.
+func (c *Client) RequestExit(ctx context.Context, pubkey validator.PublicKey, index int64) error {
+	request := wire.EjectorRequest{ValidatorIndex: strconv.FormatInt(index, 10), ValidatorPubkey: pubkey.String()}
+	if _, err := c.do(ctx, call{method: http.MethodPost, path: "/v1/exit-requests", json: request}); err != nil {
+		return fmt.Errorf("exit of key %s: %w", pubkey, err)
+	}
+	return nil
 }
 
 func exitPath(pubkey validator.PublicKey) string { return pathKeys + "/" + pubkey.String() + "/exit" }

@@ -22,10 +22,15 @@ const (
 // Known keys do not change, so repeating is safe. With an error it returns the results so
 // far. Progress may be nil. The caller zeroes the secrets.
 func (c *Client) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, progress func(done int)) ([]wire.ImportedKey, error) {
+	return c.Pool("").ImportKeys(ctx, secrets, progress)
+}
+
+// ImportKeys is [Client.ImportKeys] into the pool. Known keys stay in theirs.
+func (p Pool) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, progress func(done int)) ([]wire.ImportedKey, error) {
 	done := make([]wire.ImportedKey, 0, len(secrets))
 	for len(done) < len(secrets) {
 		batch := secrets[len(done):min(len(done)+importBatch, len(secrets))]
-		results, err := c.importBatch(ctx, batch)
+		results, err := p.c.importBatch(ctx, poolField(p.name), batch)
 		if err != nil {
 			return done, fmt.Errorf("import keys %d to %d of %d: %w", len(done)+1, len(done)+len(batch), len(secrets), err)
 		}
@@ -38,20 +43,22 @@ func (c *Client) ImportKeys(ctx context.Context, secrets []*validator.SecretKey,
 }
 
 // importBatch imports some keys, and starts over if the leader changes.
-func (c *Client) importBatch(ctx context.Context, secrets []*validator.SecretKey) ([]wire.ImportedKey, error) {
+func (c *Client) importBatch(ctx context.Context, pool string, secrets []*validator.SecretKey) ([]wire.ImportedKey, error) {
 	for try := 1; ; try++ {
 		status, err := c.Seed(ctx)
 		if err != nil {
 			return nil, err
 		}
-		results, err := c.submitKeys(ctx, status, secrets)
+		results, err := c.submitKeys(ctx, status, pool, secrets)
 		if err == nil || try == maxSealings || !IsType(err, TypeStaleRecipient) {
 			return results, err
 		}
 	}
 }
 
-func (c *Client) submitKeys(ctx context.Context, status wire.SeedStatus, secrets []*validator.SecretKey) ([]wire.ImportedKey, error) {
+func (c *Client) submitKeys(
+	ctx context.Context, status wire.SeedStatus, pool string, secrets []*validator.SecretKey,
+) ([]wire.ImportedKey, error) {
 	if status.ClusterID == "" {
 		return nil, errNotBootstrapped
 	}
@@ -76,7 +83,7 @@ func (c *Client) submitKeys(ctx context.Context, status wire.SeedStatus, secrets
 		return nil, fmt.Errorf("encrypt keys for the leader: %w", err)
 	}
 	answer, err := get[wire.ImportedKeys](ctx, c,
-		call{method: http.MethodPost, path: pathImport, json: wire.SealedKeys{Recipient: status.Recipient, Sealed: sealed}})
+		call{method: http.MethodPost, path: pathImport, json: wire.SealedKeys{Recipient: status.Recipient, Sealed: sealed, Pool: pool}})
 	if err != nil {
 		return nil, err
 	}

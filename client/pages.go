@@ -6,6 +6,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -28,7 +29,12 @@ func (c *Client) Key(ctx context.Context, pubkey validator.PublicKey) (wire.Key,
 // KeyPage returns the page of keys after a cursor, or the first page. An empty state
 // matches all.
 func (c *Client) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (wire.KeyPage, error) {
-	page, err := get[wire.KeyPage](ctx, c, pageCall(pathKeys, string(state), cursor))
+	return c.Pool("").KeyPage(ctx, state, cursor)
+}
+
+// KeyPage is [Client.KeyPage] for the pool.
+func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (wire.KeyPage, error) {
+	page, err := get[wire.KeyPage](ctx, p.c, p.listCall(pathKeys, "state", string(state), "cursor", cursor))
 	if err != nil {
 		return page, fmt.Errorf("keys: %w", err)
 	}
@@ -37,8 +43,13 @@ func (c *Client) KeyPage(ctx context.Context, state wire.KeyState, cursor string
 
 // Keys iterates over all keys, or those in one state, by public key, until an error.
 func (c *Client) Keys(ctx context.Context, state wire.KeyState) iter.Seq2[wire.Key, error] {
+	return c.Pool("").Keys(ctx, state)
+}
+
+// Keys is [Client.Keys] for the pool.
+func (p Pool) Keys(ctx context.Context, state wire.KeyState) iter.Seq2[wire.Key, error] {
 	return through(func(cursor string) ([]wire.Key, string, error) {
-		page, err := c.KeyPage(ctx, state, cursor)
+		page, err := p.KeyPage(ctx, state, cursor)
 		return page.Keys, page.NextCursor, err
 	})
 }
@@ -55,7 +66,12 @@ func (c *Client) Deposit(ctx context.Context, pubkey validator.PublicKey) (wire.
 // DepositPage returns the page of deposits after a cursor, or the first page. An empty
 // state matches all.
 func (c *Client) DepositPage(ctx context.Context, state wire.DepositState, cursor string) (wire.DepositPage, error) {
-	page, err := get[wire.DepositPage](ctx, c, pageCall(pathDeposits, string(state), cursor))
+	return c.Pool("").DepositPage(ctx, state, cursor)
+}
+
+// DepositPage is [Client.DepositPage] for the pool.
+func (p Pool) DepositPage(ctx context.Context, state wire.DepositState, cursor string) (wire.DepositPage, error) {
+	page, err := get[wire.DepositPage](ctx, p.c, p.listCall(pathDeposits, "state", string(state), "cursor", cursor))
 	if err != nil {
 		return page, fmt.Errorf("deposits: %w", err)
 	}
@@ -65,19 +81,24 @@ func (c *Client) DepositPage(ctx context.Context, state wire.DepositState, curso
 // Deposits iterates over all deposits, or those in one state, by public key, until an
 // error.
 func (c *Client) Deposits(ctx context.Context, state wire.DepositState) iter.Seq2[wire.Deposit, error] {
+	return c.Pool("").Deposits(ctx, state)
+}
+
+// Deposits is [Client.Deposits] for the pool.
+func (p Pool) Deposits(ctx context.Context, state wire.DepositState) iter.Seq2[wire.Deposit, error] {
 	return through(func(cursor string) ([]wire.Deposit, string, error) {
-		page, err := c.DepositPage(ctx, state, cursor)
+		page, err := p.DepositPage(ctx, state, cursor)
 		return page.Deposits, page.NextCursor, err
 	})
 }
 
-func pageCall(path, state, cursor string) call {
+// listCall takes pairs of a parameter and its value, and leaves out empty ones.
+func (p Pool) listCall(path string, pairs ...string) call {
 	query := url.Values{}
-	if state != "" {
-		query.Set("state", state)
-	}
-	if cursor != "" {
-		query.Set("cursor", cursor)
+	for pair := range slices.Chunk(append(pairs, "pool", p.name), 2) {
+		if pair[1] != "" {
+			query.Set(pair[0], pair[1])
+		}
 	}
 	return call{method: http.MethodGet, path: path, query: query}
 }

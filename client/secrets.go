@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/hpke"
 	"fmt"
 	"regexp"
@@ -42,6 +43,8 @@ func checkAllocation(clusterID string, asked wire.AllocationRequest, minFence in
 	case a.Namespace != asked.Namespace || a.Pod != asked.Pod || a.PodUID != asked.PodUID:
 		return fmt.Errorf("%w: for pod %s/%s with UID %q, expected %s/%s with UID %q",
 			ErrAnswer, a.Namespace, a.Pod, a.PodUID, asked.Namespace, asked.Pod, asked.PodUID)
+	case poolField(a.Pool) != asked.Pool:
+		return fmt.Errorf("%w: keys of pool %q, expected %q", ErrAnswer, cmp.Or(a.Pool, DefaultPool), cmp.Or(asked.Pool, DefaultPool))
 	case a.State != wire.AllocationStateHeld:
 		return fmt.Errorf("%w: allocation in state %s, expected %s", ErrAnswer, a.State, wire.AllocationStateHeld)
 	case int64(len(a.Keys)) < asked.Keys:

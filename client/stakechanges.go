@@ -31,7 +31,7 @@ func (c *Client) StakeChange(ctx context.Context, id string) (wire.StakeChange, 
 // StakeChanges iterates over all top-ups, withdrawals and consolidations by ID, until an error.
 func (c *Client) StakeChanges(ctx context.Context) iter.Seq2[wire.StakeChange, error] {
 	return through(func(cursor string) ([]wire.StakeChange, string, error) {
-		page, err := get[wire.StakeChangePage](ctx, c, pageCall(pathStakeChanges, "", cursor))
+		page, err := get[wire.StakeChangePage](ctx, c, c.Pool("").listCall(pathStakeChanges, "cursor", cursor))
 		return page.Changes, page.NextCursor, err
 	})
 }

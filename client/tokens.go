@@ -38,6 +38,8 @@ type TokenGrant struct {
 	Role wire.TokenRole
 	// Namespaces and Projects limit the caller; the whole cluster if both are empty.
 	Namespaces, Projects []string
+	// Pools limit the caller to their keys.
+	Pools []string
 	// Cloud, of the only project, and User limit the role user. Without User it is the cloud's
 	// default user; without Cloud, the token's first request for a kubeconfig decides.
 	Cloud, User string
@@ -61,7 +63,7 @@ func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (w
 	}
 	made, err := get[wire.Token](ctx, c, call{method: http.MethodPost, path: path, json: wire.NewToken{
 		Name: to.Name, Role: to.Role, Namespaces: to.Namespaces, Projects: to.Projects, Cloud: to.Cloud, User: to.User,
-		Pod: to.Pod, MaxKeys: to.MaxKeys, Expires: to.Expires, Sha256: hex.EncodeToString(hash[:]),
+		Pod: to.Pod, MaxKeys: to.MaxKeys, Pools: to.Pools, Expires: to.Expires, Sha256: hex.EncodeToString(hash[:]),
 	}})
 	if err != nil {
 		return made, fmt.Errorf("create token %s: %w", to.Name, err)

@@ -47,6 +47,8 @@ func getCommand(a *kit.App) *cobra.Command {
 	add("key", keyGroup, "show")
 	add("deposits", depositGroup, "list")
 	add("deposit", depositGroup, "show")
+	add("pools", keys.PoolsCommand(a), "list")
+	add("pool", keys.PoolsCommand(a), "get")
 	add("members", admin.ClusterCommand(a), "status", "nodes")
 	add("tokens", admin.TokensCommand(a), "list")
 	add("projects", cloudGroup, "projects list")

@@ -27,6 +27,7 @@ var completers = map[string]kit.Completer{
 	"UID": keys.PodCandidates(func(a wire.Allocation, l kit.CommandLine) (string, bool) {
 		return a.PodUID, l.Allows("NAMESPACE", a.Namespace) && l.Names["POD"] == a.Pod
 	}),
+	"POOL":       keys.PoolCandidates,
 	"PROJECT":    clouds.ObjectCandidates(clouds.ProjectKind),
 	"PROVIDER":   clouds.ObjectCandidates(clouds.ProviderKind),
 	"CLUSTER":    clouds.ObjectCandidates(clouds.KubernetesClusterKind),
@@ -50,10 +51,10 @@ var (
 	// groupSubjects say what NAME and ID mean in a group of commands.
 	groupSubjects = map[string]string{
 		"tokens": "TOKEN", "seal": "KEK", "projects": "PROJECT", "providers": "PROVIDER", "clusters": "CLUSTER", "clouds": "CLOUD",
-		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV",
+		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV", "pools": "POOL",
 	}
 	flagSubjects = map[string]string{
-		kit.FlagContext: "CONTEXT", "pod": "POD", "namespace": "NAMESPACE", "pod-uid": "UID", "into": "PUBLICKEY",
+		kit.FlagContext: "CONTEXT", "pod": "POD", "namespace": "NAMESPACE", "pod-uid": "UID", "into": "PUBLICKEY", "pool": "POOL",
 		"project": "PROJECT", "cloud": "CLOUD", "ref": "REFERENCE", "provider": "PROVIDER", "cluster": "CLUSTER",
 	}
 )
@@ -76,7 +77,7 @@ func addCompletion(a *kit.App, cmd *cobra.Command) {
 			at = min(at, last)
 		}
 		switch {
-		case at > last, at == last && slices.Contains([]string{"create", "add", "register"}, cmd.Name()) && subjects[at] != "KEK":
+		case at > last, at == last && slices.Contains([]string{"create", "add", "register"}, cmd.Name()) && subjects[at] != "KEK" && !repeats:
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		case pathWord.MatchString(subjects[at]):
 			return nil, cobra.ShellCompDirectiveDefault

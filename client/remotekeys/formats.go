@@ -44,11 +44,7 @@ func lighthouse(dir, url string, keys []validator.PublicKey) (map[string][]byte,
 	file.Root.Content = nil
 	for _, key := range keys {
 		if entries[key] == nil {
-			entry := &yaml.Node{Kind: yaml.MappingNode}
-			clientconfig.Set(entry, "enabled", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
-			clientconfig.Set(entry, "voting_public_key", clientconfig.Text(key.String()))
-			clientconfig.Set(entry, "type", clientconfig.Text(web3signer))
-			entries[key] = []*yaml.Node{entry}
+			entries[key] = []*yaml.Node{clientconfig.NewDefinition(key, web3signer)}
 		}
 		for _, entry := range entries[key] {
 			clientconfig.Set(entry, "url", clientconfig.Text(url))

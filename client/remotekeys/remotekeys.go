@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/keysteward/keysteward/client/internal/clientconfig"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -24,7 +25,7 @@ import (
 var ErrKeystores = errors.New("the folder has keystores")
 
 // configFile has the options of clients that read no file with keys.
-const configFile = "remote-signer.yaml"
+const configFile = clientconfig.RemoteSignerFile
 
 // encoders return the content of files, by name below the destination. before is the folder,
 // for settings that stay.

@@ -6,7 +6,8 @@
 //
 //   - every key that can be allocated has exactly one deposit on the chain, with the
 //     recorded amount, credentials, signature, transaction, account, nonce and block,
-//   - the cluster knows every DepositEvent for its keys,
+//   - or, if another party pays for it, a first valid deposit with the recorded credentials,
+//   - the cluster knows every DepositEvent for the keys that it pays for,
 //   - every nonce of a funding account, from its first deposit on, belongs to one deposit or
 //     was skipped, and the chain has no further ones,
 //   - the contract's deposit count equals the number of events, so none is missing.

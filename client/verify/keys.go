@@ -1,6 +1,8 @@
 package verify
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -10,7 +12,7 @@ import (
 // key compares a key without a deposit of the cluster on this chain.
 func (c *comparison) key(key validator.PublicKey, k wire.Key) {
 	d, ours := c.books.Deposits[key]
-	usable := k.State == wire.KeyStateFree || k.State == wire.KeyStateHeld || k.State == wire.KeyStateResting
+	usable := inUse(k) || k.State == wire.KeyStateResting
 	events := c.events(key)
 	switch {
 	case ours && !onChain(d, c.chain):
@@ -22,6 +24,13 @@ func (c *comparison) key(key validator.PublicKey, k wire.Key) {
 		if usable && d.State != wire.DepositStateFinal {
 			c.differ(NotPaid, key, "the key is %s, but its deposit is %s", k.State, d.State)
 		}
+		if k.WithdrawalCredentials != "" && d.WithdrawalCredentials != "" &&
+			!strings.EqualFold(k.WithdrawalCredentials, d.WithdrawalCredentials) {
+			c.differ(OtherDeposit, key, "the key has the withdrawal credentials %s, its deposit %s",
+				k.WithdrawalCredentials, d.WithdrawalCredentials)
+		}
+	case k.External && k.RetiredReason != retiredForeign:
+		c.external(key, k, events)
 	case k.Adopted != (wire.Stake{}):
 		c.adopted(key, k, events)
 	case k.Imported && len(events) == 0:
@@ -35,6 +44,29 @@ func (c *comparison) key(key validator.PublicKey, k wire.Key) {
 		c.differ(NotPaid, key, "the key is %s, but the cluster has no deposit for it", k.State)
 	default:
 		c.foreign(key, events, false)
+	}
+}
+
+// inUse reports whether pods have the key, or can get it now.
+func inUse(k wire.Key) bool {
+	return k.State == wire.KeyStateFree || k.State == wire.KeyStateHeld || k.State == wire.KeyStateShared
+}
+
+// external compares a key that another party pays for. Its first valid deposit decides the owner; later ones are top-ups.
+func (c *comparison) external(key validator.PublicKey, k wire.Key, events []Event) {
+	c.foreign(key, events, true)
+	credentials := cmp.Or(k.WithdrawalCredentials, k.Adopted.WithdrawalCredentials)
+	first := slices.IndexFunc(events, func(e Event) bool { return c.fork == nil || e.Verify(*c.fork) == nil })
+	switch {
+	case first >= 0 && !strings.EqualFold(credentials, events[first].Credentials.String()):
+		e := events[first]
+		c.differ(OtherDeposit, key, "recorded withdrawal credentials %s, but the first deposit has %s, in transaction %s, block %d",
+			credentials, e.Credentials, e.TxHash, e.BlockNumber)
+	case first >= 0 || c.chain.mayPrecedeEvents(k):
+	case len(events) > 0:
+		c.differ(InvalidSignature, key, "none of the %d deposits for the key is valid, so their ETH is lost", len(events))
+	case inUse(k) && !k.NoDeposit || k.State == wire.KeyStateResting && !k.Imported:
+		c.differ(NotPaid, key, "the key is %s, but its payer has made no deposit", k.State)
 	}
 }
 

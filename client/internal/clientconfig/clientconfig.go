@@ -77,6 +77,15 @@ type Definition struct {
 	Type      string
 }
 
+// NewDefinition returns an enabled entry of a type.
+func NewDefinition(key validator.PublicKey, kind string) *yaml.Node {
+	entry := &yaml.Node{Kind: yaml.MappingNode}
+	Set(entry, "enabled", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
+	Set(entry, "voting_public_key", Text(key.String()))
+	Set(entry, "type", Text(kind))
+	return entry
+}
+
 // ReadDefinitions reads DefinitionsFile in Lighthouse's data folder.
 func ReadDefinitions(dir string) (*File, []Definition, error) {
 	f, err := Read(filepath.Join(dir, DefinitionsFile), yaml.SequenceNode)

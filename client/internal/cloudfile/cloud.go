@@ -1,5 +1,5 @@
-// Package cloudfile reads and writes a logical cloud as one YAML document, and makes a cluster match
-// it (docs/logical-clouds.md). A document has all fields of [wire.LogicalCloud] under the same names,
+// Package cloudfile reads and writes a logical cloud or a pool as one YAML document, and makes a cluster match
+// it (docs/logical-clouds.md, docs/pools.md). A cloud has all fields of [wire.LogicalCloud] under the same names,
 // because "clouds get -o yaml" printed these first.
 package cloudfile
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,7 +20,13 @@ const maxValues = 1_000_000
 
 // decoder fills types by their JSON names. A conversion to JSON would lose the line numbers, and
 // change texts such as "no" and "1.10".
-type decoder struct{ values int }
+type decoder struct {
+	values int
+	// digitsOnly refuses numbers that YAML would change: 60.000 to 60, and 0100 to 64.
+	digitsOnly bool
+}
+
+var wholeNumber = regexp.MustCompile(`^-?(0|[1-9][0-9_]*)$`)
 
 func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error {
 	if node.Kind == yaml.AliasNode {
@@ -38,7 +45,7 @@ func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error 
 		return nil
 	case to.Kind() == reflect.Struct, to.Kind() == reflect.Map:
 		return d.mapping(node, to, field)
-	case node.Decode(target) != nil:
+	case node.Decode(target) != nil, d.digitsOnly && to.Kind() == reflect.Int64 && !wholeNumber.MatchString(node.Value):
 		expected := map[reflect.Kind]string{reflect.String: "a single value", reflect.Bool: "true or false", reflect.Int64: "a whole number"}
 		return fmt.Errorf("line %d: %s: expected %s", node.Line, field, expected[to.Kind()])
 	}

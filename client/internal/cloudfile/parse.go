@@ -12,47 +12,62 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Parse reads YAML or JSON documents, each a cloud or a list of clouds, and fills in their defaults.
-// A file without a cloud is an error. Errors name the line.
-func Parse(raw []byte) ([]*Cloud, error) {
+// Documents are the content of files.
+type Documents struct {
+	Clouds []*Cloud
+	Pools  []*Pool
+}
+
+// Parse reads YAML or JSON documents, each a cloud, a pool or a list of them, and fills in the defaults of clouds.
+// An empty file is an error. Errors name the line.
+func Parse(raw []byte) (*Documents, error) {
 	text, err := textfile.Document(raw)
 	if err != nil {
 		return nil, err
 	}
-	var clouds []*Cloud
+	all := &Documents{}
 	documents, d := yaml.NewDecoder(bytes.NewReader(text)), &decoder{}
 	for {
 		var document yaml.Node
 		switch err := documents.Decode(&document); {
-		case errors.Is(err, io.EOF) && len(clouds) == 0:
-			return nil, errors.New("no logical cloud in it: see keysteward apply --help for an example")
+		case errors.Is(err, io.EOF) && len(all.Clouds)+len(all.Pools) == 0:
+			return nil, errors.New("no logical cloud or pool in it: see keysteward apply --help for an example")
 		case errors.Is(err, io.EOF):
-			return clouds, nil
+			return all, nil
 		case err != nil:
 			return nil, fmt.Errorf("%w%s", textfile.YAMLError(err), textfile.PasteHint(text))
 		}
 		for _, node := range items(document.Content[0]) {
-			cloud, err := d.cloud(node)
-			if err != nil {
+			if err := d.document(node, all); err != nil {
 				return nil, err
 			}
-			clouds = append(clouds, cloud)
 		}
 	}
 }
 
-func (d *decoder) cloud(node *yaml.Node) (*Cloud, error) {
+func (d *decoder) document(node *yaml.Node, to *Documents) error {
 	var head struct {
 		APIVersion string `yaml:"apiVersion"`
 		Kind       string `yaml:"kind"`
 	}
 	if err := node.Decode(&head); err != nil && node.Kind == yaml.MappingNode {
-		return nil, fmt.Errorf(`%w; separate clouds by a line "---"`, textfile.YAMLError(err))
+		return fmt.Errorf(`%w; separate clouds and pools by a line "---"`, textfile.YAMLError(err))
 	}
-	if head.APIVersion != apiVersion || head.Kind != kindCloud {
-		return nil, fmt.Errorf(`line %d: expected "apiVersion: %s" and "kind: %s", as from keysteward clouds get -o yaml`,
-			node.Line, apiVersion, kindCloud)
+	if head.APIVersion != apiVersion || head.Kind != kindCloud && head.Kind != kindPool {
+		return fmt.Errorf(`line %d: expected "apiVersion: %s" and "kind: %s" or "kind: %s": see keysteward apply --help`,
+			node.Line, apiVersion, kindCloud, kindPool)
 	}
+	if head.Kind == kindPool {
+		pool, err := d.pool(node)
+		to.Pools = append(to.Pools, pool)
+		return err
+	}
+	cloud, err := d.cloud(node)
+	to.Clouds = append(to.Clouds, cloud)
+	return err
+}
+
+func (d *decoder) cloud(node *yaml.Node) (*Cloud, error) {
 	cloud := &Cloud{}
 	if err := d.decode(node, reflect.ValueOf(cloud).Elem(), "the cloud"); err != nil {
 		return nil, err

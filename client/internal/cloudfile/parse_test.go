@@ -21,10 +21,10 @@ const sample = "---\n" + head + `  labels: {country: no, version: 1.10, agent: 0
 func TestValuesStayAsWritten(t *testing.T) {
 	t.Parallel()
 	for form, text := range texttest.Forms(t, sample) {
-		clouds, err := Parse([]byte(text))
+		file, err := Parse([]byte(text))
 		require.NoError(t, err, form)
-		require.Len(t, clouds, 1)
-		s := clouds[0].Spec
+		require.Len(t, file.Clouds, 1)
+		s := file.Clouds[0].Spec
 		require.Equal(t, []string{"zoë"}, Users(s.LogicalCloudSpec))
 		require.Equal(t, map[string]string{"country": "no", "version": "1.10", "agent": "007"}, s.Labels)
 		require.Equal(t, "eu", s.Clusters[0].Name)
@@ -41,7 +41,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		"a:\u00a0b\n" + head:                             "line 1 has a no-break",
 		"# nothing":                                      "no logical cloud",
 		"apiVersion: v1\nkind: Pod":                      "kind: LogicalCloud",
-		head + head:                                      `separate clouds by a line "---"`,
+		head + head:                                      `separate clouds and pools by a line "---"`,
 		head + "  user: bob":                             "duplicate key",
 		head + "  users: bob, eve":                       "line 7: users: expected a list",
 		head + "  labels: [a=b]":                         "line 7: labels: expected fields",
@@ -67,7 +67,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(sample)
 	f.Add(head + "  keyValues: &a [{name: k, kv: *a}]")
 	f.Fuzz(func(t *testing.T, text string) {
-		clouds, err := Parse([]byte(text))
-		require.Equal(t, err == nil, len(clouds) > 0)
+		file, err := Parse([]byte(text))
+		require.Equal(t, err == nil, file != nil && len(file.Clouds)+len(file.Pools) > 0)
 	})
 }

@@ -28,10 +28,11 @@ type Change struct {
 	send func(context.Context) error // nil if there is nothing to send
 }
 
-// Plan is what makes one cloud match its document.
+// Plan is what makes one cloud, or one pool, match its document.
 type Plan struct {
-	Project string   `json:"project"`
-	Cloud   string   `json:"cloud"`
+	Project string   `json:"project,omitempty"`
+	Cloud   string   `json:"cloud,omitempty"`
+	Pool    string   `json:"pool,omitempty"`
 	Changes []Change `json:"changes"`
 	// Action follows the changes; it is empty if the Kubernetes clusters need none.
 	Action client.CloudAction `json:"action,omitempty"`
@@ -39,6 +40,14 @@ type Plan struct {
 	client      *client.Client
 	old, wanted *Cloud
 	state       wire.CloudState // empty if the cloud does not exist
+}
+
+// Name is PROJECT/CLOUD, or that of the pool.
+func (p *Plan) Name() string {
+	if p.Pool != "" {
+		return "pool " + p.Pool
+	}
+	return p.Project + "/" + p.Cloud
 }
 
 // NewPlan compares a document with the cluster and changes nothing. Without prune, the cloud stays

@@ -38,6 +38,7 @@ type tokensCreateFlags struct {
 	maxKeys              int
 	cloud                cloudName
 	namespaces, projects []string
+	pools                []string
 	expiresIn            string
 	out                  string
 }
@@ -52,9 +53,9 @@ with --out written to a new file that only you can read. The cluster receives on
 SHA-256 hash.
 
 Roles: an admin may do everything, an operator may allocate and release keys, a viewer
-may read. With --namespace or --project the token is valid only for these, and not for
-requests about the whole cluster. Pods in Kubernetes need no access token: they authenticate
-with their projected service-account token.
+may read. With --namespace, --pool or --project the token is valid only for these, and not
+for requests about the whole cluster. Pods in Kubernetes need no access token: they
+authenticate with their projected service-account token.
 
 Elsewhere a validator gets the role pod (--pod, --max-keys): it may request and release
 that pod's keys with the remote signer, sign with them, and nothing else.
@@ -73,6 +74,7 @@ the holder chooses: the first cloud that they request becomes the token's only o
 	flags.StringVar(&f.role, "role", "", strings.Join(tokenRoles, ", ")+" (required)")
 	flags.StringSliceVarP(&f.namespaces, "namespace", "n", nil, "limit the token to these pod namespaces")
 	flags.StringSliceVar(&f.projects, "project", nil, "limit the token to these projects of logical clouds")
+	flags.StringSliceVar(&f.pools, "pool", nil, "limit the token to the keys of these pools (repeatable)")
 	flags.Var(&f.cloud, "cloud", "for the role user, which it implies: the logical cloud")
 	flags.StringVar(&f.user, "user", "", "with --cloud: user of the cloud (default: its first one)")
 	flags.StringVar(&f.pod, "pod", "", "for the role pod, which it implies: the pod's name, in --namespace or else in default")
@@ -84,6 +86,7 @@ the holder chooses: the first cloud that they request becomes the token's only o
 	kit.WithoutVariable(cmd, "cloud")
 	kit.WithoutVariable(cmd, "user")
 	kit.WithoutVariable(cmd, "pod")
+	kit.WithoutVariable(cmd, "pool")
 	return cmd
 }
 
@@ -113,8 +116,8 @@ func (f *tokensCreateFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 	if f.Form == kit.OutputTable {
 		if !f.Quiet {
 			fmt.Fprintln(cmd.ErrOrStderr(),
-				kit.OneLine(fmt.Sprintf("token %s of %s with the role %s%s; %s",
-					created.ID, created.Name, created.Role, limitsOf(created), kit.ExpiryOf(created))))
+				kit.OneLine(fmt.Sprintf("token %s of %s with the role %s%s%s; %s",
+					created.ID, created.Name, created.Role, limitsOf(created), poolLimitOf(created), kit.ExpiryOf(created))))
 		}
 		return nil
 	}
@@ -134,7 +137,7 @@ type CreatedToken struct {
 
 // grant checks the flags before the first request.
 func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.TokenGrant, error) {
-	grant := client.TokenGrant{Name: name, Role: wire.TokenRole(f.role), Namespaces: f.namespaces, Projects: f.projects}
+	grant := client.TokenGrant{Name: name, Role: wire.TokenRole(f.role), Namespaces: f.namespaces, Projects: f.projects, Pools: f.pools}
 	limit := f.limitToCloud
 	if f.pod != "" || f.maxKeys != 0 || grant.Role == wire.TokenRolePod {
 		limit = f.limitToPod
@@ -145,7 +148,7 @@ func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.Token
 	if !slices.Contains(tokenRoles, string(grant.Role)) {
 		return grant, kit.Usagef("--role %q: choose one of %s", f.role, strings.Join(tokenRoles, ", "))
 	}
-	for flag, list := range map[string][]string{"namespace": f.namespaces, "project": f.projects} {
+	for flag, list := range map[string][]string{"namespace": f.namespaces, "project": f.projects, "pool": f.pools} {
 		if slices.Contains(list, "") || len(list) == 0 && cmd.Flags().Changed(flag) {
 			return grant, kit.Usagef("--%s is empty: omit it for no limit", flag)
 		}
@@ -190,9 +193,11 @@ func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client
 		return !l.HasState(tokenState(t)) || l.OnlyNamespace != "" && !slices.Contains(t.Namespaces, l.OnlyNamespace)
 	})
 	return l.Print(cmd.OutOrStdout(), wire.TokenList{Tokens: list}, func(g *kit.Grid) {
-		g.Header("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY")
+		g.Header("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY", "POOLS")
+		g.OmitIfAll("POOLS", "")
 		for _, t := range list {
-			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiry(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy)
+			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiry(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy,
+				strings.Join(t.Pools, ","))
 		}
 		g.Note("%s, without those of the servers' --token-hashes", format.Plural(len(list), "token"))
 	})
@@ -239,6 +244,13 @@ func limitsOf(t wire.Token) string {
 		text += ", limited to the projects " + strings.Join(t.Projects, ", ")
 	}
 	return text
+}
+
+func poolLimitOf(t wire.Token) string {
+	if len(t.Pools) == 0 {
+		return ""
+	}
+	return ", limited to the pools " + strings.Join(t.Pools, ", ")
 }
 
 type tokensRevokeFlags struct {

@@ -34,6 +34,18 @@ clouds get PROJECT CLOUD -o yaml" writes such a file:
 Users, permissions and quotas that a file does not name are removed. Leaving a cluster
 DELETES the namespace there with its content, if Keysteward created it, so it needs --prune.
 
+The files can also have pools of validator keys, as from "keysteward pools get NAME -o yaml".
+Settings that a file does not name are removed. Pools are never pruned.
+
+  apiVersion: keysteward.io/v1
+  kind: KeyPool
+  metadata: {name: acme}
+  spec:
+    namespaces: [acme]
+    payer: external
+    withdrawalAddress: "0x…"
+    feeRecipient: "0x…"
+
 `
 
 type applyFlags struct {
@@ -46,7 +58,8 @@ type applyFlags struct {
 func ApplyCommand(a *kit.App) *cobra.Command {
 	f := &applyFlags{}
 	cmd := &cobra.Command{
-		Use: "apply -f FILE", Short: "Create or change logical clouds from files", Long: applyHelp + kit.ExitHelp, Args: kit.NoArguments,
+		Use: "apply -f FILE", Short: "Create or change logical clouds and pools from files", Long: applyHelp + kit.ExitHelp,
+		Args:    kit.NoArguments,
 		Example: "  keysteward apply -f cloud.yaml\n  keysteward apply -f clouds/ --prune --all --dry-run",
 		RunE: f.Checked(f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 			return f.run(ctx, cmd, a, c)
@@ -56,7 +69,7 @@ func ApplyCommand(a *kit.App) *cobra.Command {
 	f.Output.AddTo(cmd)
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.files, "file", "f", nil,
-		"YAML or JSON file with clouds, or a folder of them; -: standard input; repeat for more (required)")
+		"YAML or JSON file with clouds and pools, or a folder of them; -: standard input; repeat for more (required)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show the differences and change nothing")
 	flags.BoolVar(&f.prune, "prune", false, "remove the clouds from clusters that they no longer name")
 	flags.BoolVar(&f.all, "all", false, "with --prune: terminate and delete all other clouds of the same projects")
@@ -71,22 +84,31 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 	if f.all && !f.prune {
 		return kit.Usagef("--all needs --prune")
 	}
-	clouds, err := readCloudFiles(cmd, f.files)
+	files, err := readCloudFiles(cmd, f.files)
 	if err != nil {
 		return err
 	}
 	r := &applyRun{flags: f, out: cmd.OutOrStdout(), plans: []*cloudfile.Plan{}}
+	for _, pool := range files.Pools {
+		plan, err := cloudfile.NewPoolPlan(ctx, c, pool)
+		if r.failed = errors.Join(r.failed, err); err == nil {
+			r.start(ctx, plan)
+		}
+		if endsRun(ctx, err) {
+			return errors.Join(r.failed, ctx.Err())
+		}
+	}
 	var started []*cloudfile.Plan
-	for _, cloud := range clouds {
+	for _, cloud := range files.Clouds {
 		plan, err := cloudfile.NewPlan(ctx, c, cloud, f.prune)
 		if r.failed = errors.Join(r.failed, err); err == nil && r.start(ctx, plan) && f.wait {
 			started = append(started, plan)
 		}
-		if ctx.Err() != nil || errors.Is(err, client.ErrUnavailable) || client.IsType(err, client.TypeUnauthenticated) {
+		if endsRun(ctx, err) {
 			return errors.Join(r.failed, ctx.Err())
 		}
 	}
-	r.pruneOthers(ctx, cmd, c, clouds)
+	r.pruneOthers(ctx, cmd, c, files.Clouds)
 	for _, plan := range started {
 		status, err := awaitCloud(ctx, a, cmd, c, plan.Project, plan.Cloud, client.Update, f.Quiet || plan.Action == "")
 		if r.failed = errors.Join(r.failed, err); err == nil && plan.Action != "" {
@@ -96,7 +118,11 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 	return r.end()
 }
 
-// applyRun continues with the other clouds after one has failed.
+func endsRun(ctx context.Context, err error) bool {
+	return ctx.Err() != nil || errors.Is(err, client.ErrUnavailable) || client.IsType(err, client.TypeUnauthenticated)
+}
+
+// applyRun continues with the other documents after one has failed.
 type applyRun struct {
 	flags  *applyFlags
 	out    io.Writer
@@ -108,9 +134,11 @@ type applyRun struct {
 func (r *applyRun) start(ctx context.Context, plan *cloudfile.Plan) bool {
 	r.plans = append(r.plans, plan)
 	if len(plan.Changes) == 0 && plan.Action == "" {
-		r.say("%s/%s: unchanged", plan.Project, plan.Cloud)
+		r.say("%s: unchanged", plan.Name())
+	} else if plan.Pool == "" {
+		r.say("%s: %s", plan.Name(), plan.Action)
 	} else {
-		r.say("%s/%s: %s", plan.Project, plan.Cloud, plan.Action)
+		r.say("%s:", plan.Name())
 	}
 	signs := map[string]string{cloudfile.Add: "+", cloudfile.Modify: "~", cloudfile.Remove: "-", cloudfile.Keep: "! kept:"}
 	for _, change := range plan.Changes {
@@ -124,7 +152,7 @@ func (r *applyRun) start(ctx context.Context, plan *cloudfile.Plan) bool {
 
 func (r *applyRun) succeeded(plan *cloudfile.Plan, err error) bool {
 	if err != nil {
-		r.failed = errors.Join(r.failed, fmt.Errorf("%s/%s: %w", plan.Project, plan.Cloud, err))
+		r.failed = errors.Join(r.failed, fmt.Errorf("%s: %w", plan.Name(), err))
 	}
 	return err == nil
 }

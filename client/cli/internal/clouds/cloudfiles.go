@@ -14,7 +14,7 @@ import (
 )
 
 // readCloudFiles reads all files before anything is sent.
-func readCloudFiles(cmd *cobra.Command, paths []string) ([]*cloudfile.Cloud, error) {
+func readCloudFiles(cmd *cobra.Command, paths []string) (*cloudfile.Documents, error) {
 	if err := kit.RequireFlags(cmd, "file"); err != nil {
 		return nil, err
 	}
@@ -22,24 +22,27 @@ func readCloudFiles(cmd *cobra.Command, paths []string) ([]*cloudfile.Cloud, err
 	if err != nil {
 		return nil, kit.Usagef("--file: %w", err)
 	}
-	var all []*cloudfile.Cloud
+	all := &cloudfile.Documents{}
 	source := map[string]string{}
 	for _, name := range names {
 		text, err := readInput(cmd, name)
 		if err != nil {
 			return nil, kit.Usagef("--file: %w", err)
 		}
-		clouds, err := cloudfile.Parse(text)
+		file, err := cloudfile.Parse(text)
 		if err != nil {
 			return nil, kit.Usagef("--file %s: %w", name, err)
 		}
-		for _, cloud := range clouds {
-			if other, found := source[cloud.Path()]; found {
-				return nil, kit.Usagef("duplicate logical cloud %s, in %s and %s: remove one", cloud.Path(), other, name)
+		for _, object := range slices.Concat(
+			kit.Each(file.Clouds, func(c *cloudfile.Cloud) string { return "logical cloud " + c.Path() }),
+			kit.Each(file.Pools, func(p *cloudfile.Pool) string { return "pool " + p.Metadata.Name }),
+		) {
+			if other, found := source[object]; found {
+				return nil, kit.Usagef("duplicate %s, in %s and %s: remove one", object, other, name)
 			}
-			source[cloud.Path()] = name
+			source[object] = name
 		}
-		all = append(all, clouds...)
+		all.Clouds, all.Pools = append(all.Clouds, file.Clouds...), append(all.Pools, file.Pools...)
 	}
 	return all, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/interchange"
+	"github.com/keysteward/keysteward/client/internal/clientconfig"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
@@ -29,7 +30,8 @@ type allocateFlags struct {
 	out, layout, kdf       string
 	passwordFile, kem      string
 	slashingProtection     string
-	remoteSigner           bool
+	pool                   string
+	remoteSigner, shrink   bool
 	signerURL              string
 }
 
@@ -60,7 +62,11 @@ configuration with which the validator client requests signatures at --signer-ur
 uses either keystores or the remote signer.
 
 Without --pod-uid, a UID is generated and kept in DIR, so that a repeated command counts
-as the same pod. A pod that already holds more than --keys gets all of its keys.
+as the same pod. A pod that already holds more than --keys gets all of its keys,
+unless it uses the remote signer and --shrink.
+
+The keys come from --pool, whose fee recipient and gas limit are written into the client's
+configuration. With keystores, give Teku, Prysm and Lodestar the file DIR/proposer.yaml.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward allocate --pod validator-0 --keys 4 --out ./keys --layout lighthouse",
@@ -78,6 +84,8 @@ func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
 	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: from a projected token, or generated and kept in --out)")
 	flags.Int64Var(&f.keys, "keys", 0, "total number of keys for the pod")
+	kit.AddPodsPoolFlag(cmd, &f.pool, "pool of the keys (default: the pool default)")
+	flags.BoolVar(&f.shrink, "shrink", false, "give back the pod's last keys if it holds more than --keys (needs --remote-signer)")
 	flags.StringVar(&f.out, "out", "", "output folder; created if missing")
 	flags.StringVar(&f.layout, "layout", "", "validator client that reads the folder: "+strings.Join(LayoutNames(), ", "))
 	flags.StringVar(&f.kdf, "kdf", string(keystore.PBKDF2), "key derivation of the keystores: pbkdf2 or scrypt (stronger, slower)")
@@ -206,6 +214,9 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if cmd.Flags().Changed("signer-url") {
 		return kit.Usagef("--signer-url needs --remote-signer")
 	}
+	if f.shrink {
+		return kit.Usagef("--shrink needs --remote-signer: a pod could still sign with its keystores")
+	}
 	p, err := f.plan(cmd)
 	if err != nil {
 		return err
@@ -237,10 +248,12 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if err == nil && f.importsIntoPrysm() {
 		err = preparePrysmData(f.out)
 	}
+	if m.Close(); err == nil {
+		err = f.writeProposer(cmd.OutOrStdout(), set.Allocation)
+	}
 	if err != nil {
 		return err
 	}
-	m.Close()
 	if !f.Quiet {
 		f.report(cmd.OutOrStdout(), set.Allocation, result)
 	}
@@ -282,6 +295,7 @@ func (f *allocateFlags) ask(
 func (f *allocateFlags) options(folder *Claimed, m *kit.Meter) client.AllocateOptions {
 	o := client.AllocateOptions{
 		Namespace: f.namespace, Pod: f.pod, PodUID: folder.PodUID, Keys: f.keys, ClusterID: folder.Cluster, MinFence: folder.Fence,
+		Pool: f.pool, Shrink: f.shrink,
 	}
 	if m.Terminal {
 		o.Hold = time.Second // a bar is to move
@@ -330,6 +344,24 @@ func (p plan) write(ctx context.Context, a *kit.App, dir string, set *client.Key
 	})
 }
 
+// writeProposer adds the pool's fee recipient and gas limit to the folder with the keys.
+func (f *allocateFlags) writeProposer(w io.Writer, held wire.Allocation) error {
+	keys, err := publicKeys(held.Keys)
+	if err != nil {
+		return err
+	}
+	file, err := clientconfig.Proposer{FeeRecipient: held.FeeRecipient, GasLimit: held.GasLimit}.Write(f.out, f.layout, f.remoteSigner, keys)
+	if file != "" && !f.Quiet {
+		flag := "--config-file"
+		if f.layout == string(keystore.Lodestar) {
+			flag = "--rcConfig"
+		}
+		fmt.Fprintf(w, "start %s with %s=%s, and without flags for fee recipient and gas limit, which would replace the pool's\n",
+			f.layout, flag, file)
+	}
+	return err
+}
+
 // mustNotSign adds what to do about keys that the pod lost. With another folder, a validator would
 // continue to sign with them.
 func (f *allocateFlags) mustNotSign(err error) error {
@@ -358,6 +390,9 @@ func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p plan, podUID st
 
 func (f *allocateFlags) heldText(a wire.Allocation) string {
 	held := fmt.Sprintf("pod %s/%s holds %s, fence %d", a.Namespace, a.Pod, format.Plural(len(a.Keys), "key"), a.Fence)
+	if a.Pool != "" {
+		held = kit.OneLine(held + ", pool " + a.Pool)
+	}
 	if int64(len(a.Keys)) > f.keys {
 		held += fmt.Sprintf(" (%d requested: a pod gets all keys that it holds)", f.keys)
 	}

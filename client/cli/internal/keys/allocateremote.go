@@ -14,7 +14,6 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/client/remotekeys"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // defaultSignerURL is where keysteward signer-proxy listens.
@@ -40,16 +39,17 @@ func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 	if err != nil {
 		return err
 	}
-	keys := make([]validator.PublicKey, len(held.Keys))
-	for i, text := range held.Keys {
-		if keys[i], err = validator.ParsePublicKey(text); err != nil {
-			return fmt.Errorf("%w: %w", client.ErrAnswer, err)
-		}
+	keys, err := publicKeys(held.Keys)
+	if err != nil {
+		return err
 	}
 	if err := remotekeys.Write(f.out, keystore.Layout(f.layout), f.signerURL, keys); err != nil {
 		return err
 	}
 	m.Close()
+	if err := f.writeProposer(cmd.OutOrStdout(), *held); err != nil {
+		return err
+	}
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s with the remote signer; %s has the configuration for %s\n", f.heldText(*held), f.out, f.layout)
 	}

@@ -1,7 +1,9 @@
 package keys
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -12,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -19,16 +22,19 @@ import (
 type exitFlags struct {
 	kit.Connection
 
-	yes            bool
-	print          bool
-	validatorIndex int64
-	capellaVersion string
+	yes               bool
+	print             bool
+	validatorIndex    int64
+	capellaVersion    string
+	pool              string
+	count             int
+	out, passwordFile string
 }
 
 func exitValidatorCommand(a *kit.App) *cobra.Command {
 	f := &exitFlags{}
 	cmd := &cobra.Command{
-		Use:   "exit PUBLICKEY…",
+		Use:   "exit (PUBLICKEY… | --pool NAME)",
 		Short: "Exit validators permanently and withdraw their stake",
 		Long: `Exit validators permanently and withdraw their stake (voluntary exit). This cannot be
 undone. The command shows balance, status and the earliest withdrawal, and asks for
@@ -39,96 +45,200 @@ they do not sign. Their keys are retired once the exit is final.
 
 --print prints the signed exits instead, one JSON object per line, as the Beacon API accepts
 them. Whoever has a signed exit can submit it at any time. Without a beacon node on the
-servers this needs --validator-index.
+servers this needs --validator-index. An exit is signed for every validator that has an
+index, however young; the column OBSTACLE says from when it is valid.
+
+--out writes each signed exit to a file instead, as Lido's ejector reads them. Existing
+files are kept, so repeating the command adds only the missing ones.
+
+--pool without public keys takes all of the pool's validators that do not exit yet.
 
 ` + kit.ExitHelp,
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := f.Open(cmd, a)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return f.run(cmd, c, args)
-	}
+	cmd.RunE = func(cmd *cobra.Command, keys []string) error { return f.run(cmd, a, keys) }
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.print, "print", false, "print the signed exits instead of submitting them")
-	flags.Int64Var(&f.validatorIndex, "validator-index", 0, "index of the validator on the beacon chain, for one key (needs --print)")
+	flags.Int64Var(&f.validatorIndex, "validator-index", 0, "index of the validator on the beacon chain, for one key (needs --print or --out)")
 	flags.StringVar(&f.capellaVersion,
 		"capella-fork-version", "", "Capella fork version of a custom network (default: that of the servers' beacon node)")
+	kit.AddPoolFlag(cmd, &f.pool, "take the validators of this pool; with public keys, refuse those of other pools")
+	flags.IntVar(&f.count, "count", 0, "take only this many validators of --pool, lowest index first (needs --print or --out)")
+	flags.StringVar(&f.out, "out", "", "write the signed exits to this folder instead of submitting them")
+	flags.StringVar(&f.passwordFile, "password-file", "", "file with a password that encrypts the files of --out (EIP-2335)")
+	for _, name := range []string{"count", "out", "password-file"} { // set for other commands
+		kit.WithoutVariable(cmd, name)
+	}
+	_ = cmd.MarkFlagDirname("out")
+	_ = cmd.MarkFlagFilename("password-file")
 	return takeKeys(a, cmd, severalKeys)
 }
 
-func (f *exitFlags) run(cmd *cobra.Command, c *client.Client, args []string) error {
-	keys, err := publicKeys(args)
-	if err != nil {
-		return err
-	}
-	request := wire.ExitRequest{Submit: !f.print, CapellaForkVersion: f.capellaVersion}
-	if cmd.Flags().Changed("validator-index") {
-		request.ValidatorIndex = &f.validatorIndex
-	}
-	switch {
-	case len(keys) == 0:
-		return kit.Usagef("keys exit needs public keys, got none")
-	case request.ValidatorIndex != nil && (!f.print || len(keys) > 1):
-		return kit.Usagef("--validator-index needs --print and one public key")
+func (f *exitFlags) signsOnly() bool { return f.print || f.out != "" }
+
+func (f *exitFlags) check(cmd *cobra.Command, keys []string) error {
+	switch given := cmd.Flags().Changed; {
+	case len(keys) == 0 && f.pool == "":
+		return kit.Usagef("keys exit needs public keys or --pool, got none")
+	case given("out") && (f.out == "" || f.print): // an unset shell variable must not submit exits
+		return kit.Usagef("--out needs the name of a folder, and no --print")
+	case given("password-file") && (f.out == "" || f.passwordFile == ""):
+		return kit.Usagef("--password-file needs the name of a file, and --out")
+	case given("count") && (f.count < 1 || len(keys) > 0):
+		return kit.Usagef("--count must be at least 1, and needs --pool without public keys")
+	case given("count") && !f.signsOnly():
+		return kit.Usagef("--count needs --print or --out: repeating the command would submit the exits of further validators")
+	case given("validator-index") && (!f.signsOnly() || len(keys) != 1):
+		return kit.Usagef("--validator-index needs --print or --out, and one public key")
 	case f.validatorIndex < 0:
 		return kit.Usagef("--validator-index %d is negative", f.validatorIndex)
-	}
-	if err := f.preview(cmd, c, keys); err != nil {
-		return err
-	}
-	if !f.yes {
-		const warning = "An exit cannot be undone. Keep the validator running until it takes effect."
-		if err := kit.ConfirmByWord(cmd, warning, "exit", format.Plural(len(keys), "validator")); err != nil {
-			return fmt.Errorf("%w: nothing was signed", err)
-		}
-	}
-	return f.exit(cmd, c, keys, request)
-}
-
-// exit has its own time limit: waiting for the confirmation does not count.
-func (f *exitFlags) exit(cmd *cobra.Command, c *client.Client, keys []validator.PublicKey, request wire.ExitRequest) error {
-	ctx, cancel := f.Limit(cmd.Context())
-	defer cancel()
-	for i, key := range keys {
-		exit, err := c.ExitValidator(ctx, key, request)
-		if err == nil {
-			err = f.show(cmd.OutOrStdout(), exit)
-		}
-		if err != nil {
-			return fmt.Errorf("%d of %d exits signed: %w", i, len(keys), err)
-		}
 	}
 	return nil
 }
 
-// preview prints what the exits mean. Without a beacon node nothing is known.
-func (f *exitFlags) preview(cmd *cobra.Command, c *client.Client, keys []validator.PublicKey) error {
-	ctx, cancel := f.Limit(cmd.Context())
-	defer cancel()
-	g := kit.NewGrid(cmd.ErrOrStderr())
-	var obstacles, locked int
-	for i, key := range keys {
-		p, err := c.PreviewExit(ctx, key)
-		if f.print && cmd.Flags().Changed("validator-index") && client.IsType(err, client.TypeNoBeaconNode) {
-			g.Note("validator %d, key %s: the servers have no beacon node, so its status is unknown", f.validatorIndex, key)
-			break
+// exitRun limits the time of each request: waiting for the confirmation does not count.
+type exitRun struct {
+	*exitFlags
+
+	cmd     *cobra.Command
+	client  *client.Client
+	meter   *kit.Meter
+	request wire.ExitRequest
+	folder  exitFolder
+	skipped []error
+}
+
+func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err error) {
+	if err := f.check(cmd, keys); err != nil {
+		return err
+	}
+	r := &exitRun{
+		exitFlags: f, cmd: cmd, meter: a.Meter(cmd.ErrOrStderr(), f.Quiet),
+		request: wire.ExitRequest{Submit: !f.signsOnly(), CapellaForkVersion: f.capellaVersion},
+		folder:  exitFolder{path: f.out, encrypted: f.passwordFile != "", random: a.Random},
+	}
+	defer r.meter.Close()
+	if cmd.Flags().Changed("validator-index") {
+		r.request.ValidatorIndex = &f.validatorIndex
+	}
+	if r.folder.password, err = readPassword(f.passwordFile); err != nil {
+		return err
+	}
+	defer r.folder.password.Zero()
+	if r.client, err = f.Open(cmd, a); err != nil {
+		return err
+	}
+	defer r.client.Close()
+	var validators []wire.ExitPreview
+	if len(keys) > 0 {
+		validators, err = r.listed(keys)
+	} else {
+		validators, err = r.ofPool()
+	}
+	if err == nil {
+		err = r.exitAll(validators)
+	}
+	if len(r.skipped) > 0 {
+		err = errors.Join(err, fmt.Errorf("no exit was signed for %s: %w", format.Plural(len(r.skipped), "key"), errors.Join(r.skipped...)))
+	}
+	return err
+}
+
+// skips notes an error that concerns one key only, if exits are only signed.
+func (r *exitRun) skips(err error) bool {
+	skip := r.signsOnly() && (client.IsType(err, client.TypeWrongState) || client.IsType(err, client.TypeNotFound))
+	if skip {
+		r.skipped = append(r.skipped, err)
+	}
+	return skip
+}
+
+func (r *exitRun) exitAll(all []wire.ExitPreview) error {
+	if len(all) == 0 && len(r.skipped) == 0 {
+		return fmt.Errorf("pool %s has no validator that can exit: nothing was signed", r.pool)
+	}
+	wanted, err := r.withoutFile(all)
+	if err == nil && len(wanted) > 0 {
+		err = r.confirm(wanted)
+	}
+	if err != nil {
+		return err
+	}
+	signed := 0
+	for i, v := range wanted {
+		if err := r.exit(v); err == nil {
+			signed++
+		} else if !r.skips(err) {
+			return fmt.Errorf("%d of %d exits signed: %w", signed, len(wanted), err)
 		}
-		if err != nil {
-			return err
+		if r.out != "" {
+			r.meter.Show("exits signed", i+1, len(wanted))
 		}
-		if i == 0 {
-			g.Header("PUBLIC KEY", "INDEX", "STATUS", "BALANCE", "WITHDRAWABLE", "OBSTACLE")
+	}
+	if r.meter.Close(); r.out != "" && !r.Quiet {
+		fmt.Fprintf(r.cmd.OutOrStdout(), "%s written to %s, %d kept\n", format.Plural(signed, "signed exit"), r.out, len(all)-len(wanted))
+	}
+	return nil
+}
+
+// withoutFile creates the folder of --out, and returns the validators whose exit it lacks.
+func (r *exitRun) withoutFile(all []wire.ExitPreview) (wanted []wire.ExitPreview, _ error) {
+	if r.out == "" {
+		return all, nil
+	}
+	if _, err := atomicfile.MakeFolder(r.out); err != nil {
+		return nil, fmt.Errorf("--out: %w", err)
+	}
+	for _, v := range all {
+		has, err := r.folder.has(v)
+		if err = cmp.Or(err, r.cmd.Context().Err()); err != nil {
+			return nil, err
 		}
-		g.Row(p.Pubkey, p.ValidatorIndex, p.Status, gweiAsETH(p.BalanceGwei)+" ETH", day(p.WithdrawableAt), p.Obstacle)
-		if p.Obstacle != "" {
+		if !has {
+			wanted = append(wanted, v)
+		}
+	}
+	return wanted, nil
+}
+
+// confirm prints what the exits mean, and asks.
+func (r *exitRun) confirm(validators []wire.ExitPreview) error {
+	obstacles, count := showExits(r.cmd.ErrOrStderr(), validators), format.Plural(len(validators), "validator")
+	warning := "An exit cannot be undone. Keep the validator running until it takes effect."
+	if r.signsOnly() {
+		warning = "Anyone who has a signed exit can submit it at any time, and that cannot be undone."
+	}
+	if obstacles > 0 && !r.signsOnly() {
+		return fmt.Errorf("%d of %s cannot exit now: nothing was signed", obstacles, count)
+	}
+	if obstacles > 0 {
+		r.meter.Say(fmt.Sprintf("%d of %s cannot exit now: a signed exit is valid from the end of its obstacle, and does not expire "+
+			"(a new validator must be active for 256 epochs on public networks, about 27 hours)", obstacles, count))
+	}
+	if r.yes {
+		return nil
+	}
+	if err := kit.ConfirmByWord(r.cmd, warning, "exit", count); err != nil {
+		return fmt.Errorf("%w: nothing was signed", err)
+	}
+	return nil
+}
+
+func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
+	g := kit.NewGrid(w)
+	if v := validators[0]; v.Status == "" {
+		g.Note("validator %d, key %s: the servers have no beacon node, so its status is unknown", v.ValidatorIndex, v.Pubkey)
+		return 0
+	}
+	g.Header("PUBLIC KEY", "INDEX", "STATUS", "BALANCE", "WITHDRAWABLE", "OBSTACLE")
+	locked := 0
+	for _, v := range validators {
+		g.Row(v.Pubkey, v.ValidatorIndex, v.Status, gweiAsETH(v.BalanceGwei)+" ETH", day(v.WithdrawableAt), v.Obstacle)
+		if v.Obstacle != "" {
 			obstacles++
 		}
-		if strings.HasPrefix(p.WithdrawalCredentials, "0x00") {
+		if strings.HasPrefix(v.WithdrawalCredentials, "0x00") {
 			locked++
 		}
 	}
@@ -137,10 +247,7 @@ func (f *exitFlags) preview(cmd *cobra.Command, c *client.Client, keys []validat
 		g.Note("%s with BLS withdrawal credentials (0x00): the stake is not paid out until they are changed to an address",
 			format.Plural(locked, "validator"))
 	}
-	if obstacles > 0 {
-		return fmt.Errorf("%d of %s cannot exit now: nothing was signed", obstacles, format.Plural(len(keys), "validator"))
-	}
-	return nil
+	return obstacles
 }
 
 // day is the earliest time; other exits can delay it.
@@ -160,14 +267,26 @@ type SignedExit struct {
 	Signature string `json:"signature"`
 }
 
-func (f *exitFlags) show(w io.Writer, exit wire.SignedExit) error {
-	if f.print {
-		signed := SignedExit{Signature: exit.Signature}
-		signed.Message.Epoch, signed.Message.ValidatorIndex = exit.Epoch, exit.ValidatorIndex
-		return json.NewEncoder(w).Encode(signed)
+func (r *exitRun) exit(v wire.ExitPreview) error {
+	key, err := validator.ParsePublicKey(v.Pubkey)
+	if err != nil {
+		return fmt.Errorf("%w: %w", client.ErrAnswer, err)
 	}
-	if !f.Quiet {
-		fmt.Fprintln(w, kit.OneLine(fmt.Sprintf("exit of validator %d (%s) submitted", exit.ValidatorIndex, exit.Pubkey)))
+	ctx, cancel := r.Limit(r.cmd.Context())
+	defer cancel()
+	exit, err := r.client.ExitValidator(ctx, key, r.request)
+	if err != nil {
+		return err
+	}
+	signed := SignedExit{Signature: exit.Signature}
+	signed.Message.Epoch, signed.Message.ValidatorIndex = exit.Epoch, exit.ValidatorIndex
+	switch {
+	case r.out != "":
+		return r.folder.write(key.String(), signed)
+	case r.print:
+		return json.NewEncoder(r.cmd.OutOrStdout()).Encode(signed)
+	case !r.Quiet:
+		fmt.Fprintln(r.cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("exit of validator %d (%s) submitted", exit.ValidatorIndex, exit.Pubkey)))
 	}
 	return nil
 }

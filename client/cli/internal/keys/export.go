@@ -23,13 +23,15 @@ var sentStates = []wire.DepositState{wire.DepositStateSent, wire.DepositStateMin
 type exportFlags struct {
 	kit.Connection
 
+	app         *kit.App
 	networkName string
 	forkVersion string
 	outputFile  string
+	pool        string
 }
 
 func exportCommand(a *kit.App) *cobra.Command {
-	f := &exportFlags{}
+	f := &exportFlags{app: a}
 	cmd := &cobra.Command{
 		Use:   "export",
 		Short: "Print submitted deposits as deposit_data.json",
@@ -38,6 +40,10 @@ tools, ordered by public key. Every signature is verified before anything is pri
 
 Planned deposits are omitted, and so are signed ones that may not have been sent; their
 number is printed on stderr.
+
+With --pool of a pool whose payer is external, it prints the deposit data of the keys that
+are still offered instead, in the order in which they were generated. That includes keys
+whose deposit is not final yet: paying for such a key again only adds to its stake.
 
 ` + kit.ExitHelp,
 		Args: kit.NoArguments,
@@ -48,15 +54,44 @@ number is printed on stderr.
 	flags.StringVar(&f.networkName, "network", "", "network_name in the file (default: the public network with the deposits' chain ID)")
 	flags.StringVar(&f.forkVersion, "fork-version", "", "genesis fork version of a private network")
 	flags.StringVar(&f.outputFile, "output-file", "", "write to this new file instead of stdout")
+	kit.AddPoolFlag(cmd, &f.pool, "print only the deposits of this pool")
 	kit.RenameToOut(cmd, "output-file")
 	kit.Complete(cmd, "network", validator.NetworkNames()...)
 	return cmd
 }
 
 func (f *exportFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	if f.pool == "" {
+		return f.submitted(ctx, cmd, c)
+	}
+	pool, err := c.Pool(f.pool).Get(ctx)
+	if err != nil {
+		return err
+	}
+	if pool.Spec.Payer != wire.PoolSpecPayerPayerExternal {
+		return f.submitted(ctx, cmd, c)
+	}
+	total := int(pool.Keys[string(wire.KeyStateOffered)])
+	if !cmd.Flags().Changed("timeout") { // a large pool takes longer than one request
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(cmd.Context(), offerTimeout)
+		defer cancel()
+	}
+	m := f.app.Meter(cmd.ErrOrStderr(), f.Quiet || total < manyFiles)
+	defer m.Close()
+	file := offeredFile{networkName: f.networkName, progress: func(done int) { m.Show("deposits signed", done, max(done, total)) }}
+	content, err := file.build(c.Pool(f.pool).OfferedDepositData(ctx))
+	if err != nil {
+		return err
+	}
+	m.Close()
+	return writeDepositData(cmd, f.outputFile, content)
+}
+
+func (f *exportFlags) submitted(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	var deposits []validator.DepositData
 	signed, chain := 0, int64(0)
-	for d, err := range c.Deposits(ctx, "") {
+	for d, err := range c.Pool(f.pool).Deposits(ctx, "") {
 		if err != nil {
 			return err
 		}
@@ -70,9 +105,11 @@ func (f *exportFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 			return fmt.Errorf("%w: deposits on different chains, %d and %d", client.ErrAnswer, chain, d.ChainID)
 		}
 		chain = d.ChainID
-		data, err := depositDataOf(d)
+		data, err := parseDepositData(wire.DepositData{
+			Pubkey: d.Pubkey, WithdrawalCredentials: d.WithdrawalCredentials, AmountGwei: d.AmountGwei, Signature: d.Signature,
+		})
 		if err != nil {
-			return err
+			return fmt.Errorf("%w: %w", client.ErrAnswer, err)
 		}
 		deposits = append(deposits, data)
 	}
@@ -107,10 +144,10 @@ func (f *exportFlags) network(chainID int64) (validator.Network, error) {
 	return networkOf("custom", f.forkVersion)
 }
 
-func depositDataOf(d wire.Deposit) (validator.DepositData, error) {
+func parseDepositData(d wire.DepositData) (validator.DepositData, error) {
 	key, err := validator.ParsePublicKey(d.Pubkey)
 	if err != nil {
-		return validator.DepositData{}, fmt.Errorf("%w: %w", client.ErrAnswer, err)
+		return validator.DepositData{}, err
 	}
 	data := validator.DepositData{PublicKey: key, AmountGwei: uint64(d.AmountGwei)} //nolint:gosec // not negative
 	for _, part := range []struct {
@@ -119,7 +156,7 @@ func depositDataOf(d wire.Deposit) (validator.DepositData, error) {
 	}{{data.Credentials[:], d.WithdrawalCredentials}, {data.Signature[:], d.Signature}} {
 		raw, err := hex.DecodeString(strings.TrimPrefix(part.text, "0x"))
 		if err != nil || len(raw) != len(part.into) {
-			return data, fmt.Errorf("%w: deposit for %s: %q, expected %d bytes", client.ErrAnswer, key, part.text, len(part.into))
+			return data, fmt.Errorf("deposit for %s: %.200q, expected %d bytes", key, part.text, len(part.into))
 		}
 		copy(part.into, raw)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type importFlags struct {
@@ -17,6 +18,7 @@ type importFlags struct {
 
 	passwordFile string
 	protection   string
+	pool         string
 	dryRun       bool
 }
 
@@ -58,6 +60,7 @@ func importCommand(a *kit.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.protection,
 		"slashing-protection", "", "slashing protection file of the old validators (default: those in the folder)")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "decrypt and compare without importing")
+	kit.AddPoolFlag(cmd, &f.pool, "pool that gets the new keys (default: the pool default)")
 	_ = cmd.MarkFlagFilename("password-file")
 	_ = cmd.MarkFlagFilename("slashing-protection")
 	return cmd
@@ -105,7 +108,21 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: until you confirm the imported keys, the cluster pays deposits for new ones if pods or "+
 			"--spare-keys need more than are free: confirm them before you start pods")
 	}
+	if n := r.inOtherPools(f.pool); n > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the cluster already had %s in another pool than %s: see keysteward keys move\n",
+			format.Plural(n, "key"), f.pool)
+	}
 	return errors.Join(printed, err, r.historyFailure(), r.refusal(path))
+}
+
+// inOtherPools counts the keys of the files that stay outside the pool that was named.
+func (r *importRows) inOtherPools(pool string) (n int) {
+	for key := range r.first {
+		if k, known := r.known[key]; known && pool != "" && !k.reimportable && kit.PoolName(k.pool) != pool {
+			n++
+		}
+	}
+	return n
 }
 
 // readExistingPassword is readPassword for keystores of other programs.

@@ -20,7 +20,7 @@ const ReasonShare = "share of a distributed validator's key: it cannot validate 
 // knownKey is what an import needs of a wire.Key.
 type knownKey struct {
 	state                             wire.KeyState
-	retiredReason                     string
+	retiredReason, pool               string
 	imported, reimportable, noDeposit bool
 }
 

@@ -35,6 +35,11 @@ func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]know
 	if _, err := r.client.Seed(ctx); err != nil {
 		return nil, err
 	}
+	if pool := r.flags.pool; pool != "" { // before anything is decrypted
+		if _, err := r.client.Pool(pool).Get(ctx); err != nil {
+			return nil, err
+		}
+	}
 	known := map[validator.PublicKey]knownKey{}
 	for key, err := range r.client.Keys(ctx, "") {
 		if err != nil {
@@ -46,6 +51,7 @@ func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]know
 		}
 		known[public] = knownKey{
 			state: key.State, retiredReason: key.RetiredReason, imported: key.Imported, reimportable: key.Reimportable, noDeposit: key.NoDeposit,
+			pool: key.Pool,
 		}
 	}
 	return known, nil
@@ -154,7 +160,7 @@ func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
 	for i, key := range keys {
 		secrets[i] = key.secret
 	}
-	results, err := r.client.ImportKeys(ctx, secrets, nil)
+	results, err := r.client.Pool(r.flags.pool).ImportKeys(ctx, secrets, nil)
 	r.sent, r.stored = r.sent+len(keys), r.stored+len(results)
 	for i, result := range results {
 		row := &r.rows[keys[i].row]

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 )
@@ -24,12 +25,29 @@ type Grid struct {
 
 	titles []string
 	rows   [][]string
+	usual  [][2]string // title and value of columns that can be omitted
 }
 
 func NewGrid(w io.Writer) *Grid { return &Grid{w: bufio.NewWriter(w), NameCells: 1} }
 
 // Header sets the titles of the next rows. Rows without titles are pairs of a name and a value.
 func (g *Grid) Header(titles ...any) { g.titles = cellTexts(titles) }
+
+// OmitIfAll leaves a column out of the table if all of its cells have this value.
+func (g *Grid) OmitIfAll(title, value string) {
+	g.usual = append(g.usual, [2]string{title, cmp.Or(value, "-")})
+}
+
+func (g *Grid) omitColumns() {
+	for _, column := range g.usual {
+		i := slices.Index(g.titles, column[0])
+		if i < 0 || slices.ContainsFunc(g.rows, func(row []string) bool { return row[i] != column[1] }) {
+			continue
+		}
+		g.titles = slices.Delete(g.titles, i, i+1)
+		g.rows = Each(g.rows, func(row []string) []string { return slices.Delete(row, i, i+1) })
+	}
+}
 
 func (g *Grid) Row(cells ...any) {
 	if g.visit != nil {
@@ -54,6 +72,7 @@ func (g *Grid) Note(format string, args ...any) {
 
 // Flush prints the table. It also returns the errors of earlier writes.
 func (g *Grid) Flush() error {
+	g.omitColumns()
 	titles, rows := g.titles, g.rows
 	g.titles, g.rows = nil, nil
 	switch {

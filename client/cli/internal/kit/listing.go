@@ -18,6 +18,7 @@ type Listing struct {
 	State                  string
 	states                 []string
 	OnlyNamespace, OnlyPod string
+	OnlyPool               string
 
 	Watching bool
 	perKey   bool             // the list grows with the number of keys
@@ -113,8 +114,8 @@ func (l *Listing) HasKey(key wire.Key) bool {
 
 var (
 	KeyStates = []string{
-		string(wire.KeyStateGenerated), string(wire.KeyStateDepositing), string(wire.KeyStateFree),
-		string(wire.KeyStateHeld), string(wire.KeyStateResting), string(wire.KeyStateRetired),
+		string(wire.KeyStateGenerated), string(wire.KeyStateOffered), string(wire.KeyStateDepositing), string(wire.KeyStateFree),
+		string(wire.KeyStateHeld), string(wire.KeyStateShared), string(wire.KeyStateResting), string(wire.KeyStateRetired),
 	}
 	DepositStates = []string{
 		string(wire.DepositStatePlanned), string(wire.DepositStateSigned), string(wire.DepositStateSent),

@@ -1,0 +1,72 @@
+package keys
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/atomicfile"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// exitFolder has one signed exit per file, as Lido's ejector reads them.
+type exitFolder struct {
+	path      string
+	encrypted bool
+	password  keystore.Password
+	random    io.Reader
+}
+
+func (f exitFolder) file(pubkey string) string { return filepath.Join(f.path, pubkey+".json") }
+
+// has reports whether an earlier run wrote the exit. A file that this run would not write is an error: a reader has
+// one password for the folder.
+func (f exitFolder) has(v wire.ExitPreview) (bool, error) {
+	text, err := textfile.ReadDocument(f.file(v.Pubkey))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err == nil {
+		text, err = f.decrypt(text)
+	}
+	var exit SignedExit
+	if err == nil && (json.Unmarshal(text, &exit) != nil || exit.Signature == "" || exit.Message.ValidatorIndex != v.ValidatorIndex) {
+		err = fmt.Errorf("it is no exit of validator %d", v.ValidatorIndex)
+	}
+	if err != nil {
+		return false, fmt.Errorf("existing file %s: %w: move it away, or name another folder", f.file(v.Pubkey), err)
+	}
+	return true, nil
+}
+
+func (f exitFolder) decrypt(text []byte) ([]byte, error) {
+	store, err := keystore.Parse(text)
+	switch {
+	case err == nil && f.encrypted:
+		return keystore.DecryptMessage(store, f.password)
+	case err == nil:
+		return nil, errors.New("it is encrypted, but --password-file is not given")
+	case f.encrypted:
+		return nil, errors.New("it is not encrypted")
+	}
+	return text, nil
+}
+
+func (f exitFolder) write(pubkey string, exit SignedExit) error {
+	text, err := json.Marshal(exit)
+	if err == nil && f.encrypted {
+		var store keystore.Keystore
+		if store, err = keystore.EncryptMessage(text, f.password, f.random); err == nil {
+			text, err = json.Marshal(store)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(f.file(pubkey), append(text, '\n'))
+}

@@ -1,0 +1,227 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// offerTimeout includes the leader's search of the chain.
+const offerTimeout = 10 * time.Minute
+
+type generateFlags struct {
+	kit.Connection
+
+	pool, out, amount string
+	count             int64
+	earlier           []string
+	noEarlier         bool
+}
+
+func generateCommand(a *kit.App) *cobra.Command {
+	f := &generateFlags{}
+	cmd := &cobra.Command{
+		Use:   "generate --pool NAME --count N --out FILE",
+		Short: "Generate keys that another party pays for, and write their deposit data",
+		Long: `Generate keys in a pool whose payer is external, and write their deposit_data.json in the
+format of the deposit command line tools. Signatures, credentials and amounts are verified
+first. No secret leaves the cluster, and it never pays for these keys: they are offered
+until their deposit is final. Keep every file: a restore needs them.
+
+FILE.batch names the batch until FILE is written, so repeating an interrupted command
+continues with the same keys. An existing FILE is never replaced.
+
+After a restore, or with a used seed, the cluster may not know all files that were written.
+It would offer their keys a second time, perhaps to another owner. So it first needs your
+confirmation that it knows all files of all pools: --earlier with the remaining files of
+this pool, or --no-earlier-files. For those of other pools, see keysteward keys register.
+
+` + kit.ExitHelp,
+		Example: "  keysteward keys generate --pool lido --count 100 --out deposit_data.json",
+		Args:    kit.NoArguments,
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+			m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
+			defer m.Close()
+			return f.run(ctx, cmd, c, m)
+		}),
+	}
+	f.AddTo(cmd, offerTimeout)
+	kit.AddPoolFlag(cmd, &f.pool, "pool that gets the keys (required)")
+	flags := cmd.Flags()
+	flags.Int64Var(&f.count, "count", 0, "number of keys, 1 to 10000 (required)")
+	flags.StringVar(&f.out, "out", "", "new file for the deposit data (required)")
+	flags.StringVar(&f.amount, "amount-eth", "", "ETH of each deposit (default: the pool's amount)")
+	flags.StringArrayVar(&f.earlier, "earlier", nil,
+		"register this earlier deposit_data.json, and confirm that no other is missing (repeatable)")
+	flags.BoolVar(&f.noEarlier, "no-earlier-files", false, "confirm that the cluster knows all deposit data ever generated from its seed")
+	for _, name := range []string{"out", "count", "amount-eth", "earlier", "no-earlier-files"} {
+		kit.WithoutVariable(cmd, name)
+	}
+	_ = cmd.MarkFlagFilename("out")
+	_ = cmd.MarkFlagFilename("earlier")
+	return cmd
+}
+
+// batch is the file that lets a repeated command continue.
+type batch struct {
+	wire.OfferRequest
+
+	Pool string `json:"pool"`
+}
+
+func (f *generateFlags) batchFile() string { return f.out + ".batch" }
+
+func (f *generateFlags) checkFlags() (b batch, err error) {
+	b.Pool, b.Count = f.pool, f.count
+	switch {
+	case f.count < 1 || f.count > client.MaxOffer:
+		return b, kit.Usagef("--count %d: must be 1 to %d", f.count, client.MaxOffer)
+	case f.out == "" || f.out == "-":
+		return b, kit.Usagef("--out is required: name a new file for the deposit data")
+	case f.noEarlier && len(f.earlier) > 0:
+		return b, kit.Usagef("give either --earlier or --no-earlier-files")
+	case f.amount != "":
+		b.AmountGwei, err = parseETH(f.amount)
+	}
+	return b, cmp.Or(requirePool(f.pool), err, f.checkOut())
+}
+
+func (f *generateFlags) checkOut() error {
+	if _, err := os.Lstat(f.out); err != nil {
+		return nil //nolint:nilerr // creating the batch file reports an unusable folder
+	}
+	if _, err := os.Lstat(f.batchFile()); err == nil {
+		return fmt.Errorf("--out %s exists, but may be incomplete: move it away and repeat the command, which writes the same keys", f.out)
+	}
+	return fmt.Errorf("--out %s exists: nothing was generated; for more keys, name a new file", f.out)
+}
+
+// claim stores a new batch, or returns that of an interrupted run.
+func (f *generateFlags) claim(wanted batch) (_ batch, fresh bool, _ error) {
+	name := f.batchFile()
+	text, err := textfile.ReadDocument(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		wanted.ID = rand.Text()
+		if text, err = json.Marshal(wanted); err == nil {
+			err = kit.CreateFile(name, text, 0o600)
+		}
+		return wanted, true, err
+	}
+	var stored batch
+	if err == nil {
+		err = json.Unmarshal(text, &stored)
+	}
+	if wanted.ID = stored.ID; err == nil && stored != wanted {
+		flags := fmt.Sprintf("--pool %s --count %d", stored.Pool, stored.Count)
+		if stored.AmountGwei != 0 {
+			flags += " --amount-eth " + gweiAsETH(stored.AmountGwei)
+		}
+		err = fmt.Errorf("it belongs to an interrupted command with %s: repeat that one, or name another file", flags)
+	}
+	if err != nil {
+		return stored, false, fmt.Errorf("read %s: %w", name, err)
+	}
+	return stored, false, nil
+}
+
+func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, m *kit.Meter) error {
+	wanted, err := f.checkFlags()
+	if err != nil {
+		return err
+	}
+	earlier, err := readDepositFiles(f.earlier)
+	if err != nil {
+		return err
+	}
+	pool, err := c.Pool(f.pool).Get(ctx)
+	if err != nil {
+		return err
+	}
+	if f.noEarlier || len(f.earlier) > 0 {
+		if err := earlier.checkOwner(pool); err != nil {
+			return err
+		}
+		if err := earlier.register(ctx, c.Pool(f.pool), m); err != nil {
+			return err
+		}
+		if err := c.Pool(f.pool).CompleteRegistration(ctx); err != nil {
+			return err
+		}
+	}
+	content, err := f.offer(ctx, c, pool, wanted, m)
+	if err != nil {
+		return err
+	}
+	if err := writeDepositData(cmd, f.out, content); err != nil {
+		return err
+	}
+	if err := os.Remove(f.batchFile()); err != nil {
+		return fmt.Errorf("%s is complete: %w: delete that file, or the next batch with this name has the same keys", f.out, err)
+	}
+	if m.Close(); !f.Quiet {
+		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("%s offered in pool %s, with withdrawal address %s; %s has the deposit data",
+			format.Plural(int(f.count), "key"), f.pool, pool.Spec.WithdrawalAddress, f.out)))
+	}
+	return nil
+}
+
+// offer returns the verified deposit data of the batch.
+func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.Pool, wanted batch, m *kit.Meter) ([]byte, error) {
+	b, fresh, err := f.claim(wanted)
+	if err != nil {
+		return nil, err
+	}
+	if !fresh {
+		m.Say("continuing the batch in " + f.batchFile())
+	}
+	file := offeredFile{
+		check:    f.termsCheck(pool.Spec, b.AmountGwei),
+		progress: func(done int) { m.Show("keys generated", done, int(f.count)) },
+	}
+	content, err := file.build(c.Pool(f.pool).Offer(ctx, b.OfferRequest))
+	if fresh && len(file.keys) == 0 && errors.Is(err, client.ErrRefused) {
+		_ = os.Remove(f.batchFile())
+	}
+	switch {
+	case client.IsType(err, client.TypeOffersUnknown):
+		return nil, fmt.Errorf("%w; repeat with --earlier FILE for each file, or with --no-earlier-files: see --help", err)
+	case err == nil && int64(len(file.keys)) != f.count:
+		return nil, fmt.Errorf("%w: deposit data for %d keys, expected %d", client.ErrAnswer, len(file.keys), f.count)
+	case err != nil && len(file.keys) > 0:
+		return nil, fmt.Errorf("%s was not written: %w; repeating the command continues with the same keys", f.out, err)
+	}
+	return content, err
+}
+
+// termsCheck compares deposits with the pool's settings: wrong credentials give the stake to another party.
+func (f *generateFlags) termsCheck(spec wire.PoolSpec, amountGwei int64) func(validator.DepositData) error {
+	address, invalid := validator.ParseAddress(spec.WithdrawalAddress)
+	credentials := validator.AddressCredentials(address)
+	if spec.Compounding {
+		credentials = validator.CompoundingCredentials(address)
+	}
+	amount := cmp.Or(uint64(amountGwei), uint64(spec.AmountGwei), validator.ActivationGwei) //nolint:gosec // not negative
+	return func(d validator.DepositData) error {
+		if invalid == nil && d.Credentials == credentials && d.AmountGwei == amount {
+			return nil
+		}
+		return fmt.Errorf("%w: key %s has credentials %s and %d gwei, expected %s and %d; if pool %s was changed during the batch, "+
+			"change it back, or retire the batch's keys and delete %s",
+			client.ErrAnswer, d.PublicKey, d.Credentials, d.AmountGwei, credentials, amount, f.pool, f.batchFile())
+	}
+}

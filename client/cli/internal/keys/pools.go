@@ -1,0 +1,151 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/cloudfile"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+func PoolsCommand(a *kit.App) *cobra.Command {
+	list, show, remove := &listing{}, &listing{}, &listing{}
+	return kit.Group("pools", "List, show and delete pools of keys; keysteward apply creates them",
+		list.List(a, "list", "List pools", kit.NoArguments, list.pools),
+		show.Command(a, "get NAME", "Show a pool; -o yaml prints its file for keysteward apply", kit.OneArgument("pool"), show.pool),
+		remove.Command(a, "delete NAME", "Delete a pool that has only retired keys", kit.OneArgument("pool"), remove.deletePool))
+}
+
+func (l *listing) pools(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	pools, err := c.Pools(ctx)
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), kit.Each(pools, cloudfile.ExportPool), func(g *kit.Grid) {
+		g.Header("NAME", "PAYER", "NAMESPACES", "WITHDRAWAL ADDRESS", "KEYS")
+		for _, p := range pools {
+			g.Row(p.Name, p.Spec.Payer, strings.Join(p.Spec.Namespaces, ","), p.Spec.WithdrawalAddress, kit.Counts(p.Keys, kit.KeyStates))
+		}
+	})
+}
+
+func (l *listing) pool(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	p, err := c.Pool(args[0]).Get(ctx)
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), cloudfile.ExportPool(p), func(g *kit.Grid) {
+		s := p.Spec
+		g.Row("name", p.Name)
+		g.Row("namespaces", strings.Join(s.Namespaces, ", "))
+		g.Row("payer", s.Payer)
+		g.Row("withdrawal address", s.WithdrawalAddress)
+		g.Row("compounding", kit.YesNo(s.Compounding))
+		g.Row("amount in gwei", number(s.AmountGwei))
+		g.Row("fee recipient", s.FeeRecipient)
+		g.Row("gas limit", number(s.GasLimit))
+		g.Row("pause on slashing", kit.YesNo(s.PauseOnSlashing))
+		g.Row("keys", kit.Counts(p.Keys, kit.KeyStates))
+		g.Row("counted keys", p.CountedKeys)
+		g.Row("maximum keys", number(s.MaxKeys))
+		if s.Shared.Copies > 0 {
+			sharing(g, p)
+		}
+	})
+}
+
+func sharing(g *kit.Grid, p wire.Pool) {
+	g.Row("copies", p.Spec.Shared.Copies)
+	g.Row("keys to pay for", number(p.Spec.Shared.Keys))
+	g.Row("keys without a client", p.UnservedKeys)
+	g.Row("keys with too few copies", p.KeysLackingCopies)
+	g.Note("")
+	g.Header("NAMESPACE", "POD", "NODE", "STATE", "SHARE", "LOADED")
+	for _, pod := range p.Pods {
+		g.Row(pod.Namespace, pod.Pod, pod.Node, pod.State, pod.Share, pod.Loaded)
+	}
+}
+
+func (l *listing) deletePool(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	if err := c.Pool(args[0]).Delete(ctx); err != nil {
+		return err
+	}
+	return l.PrintResult(cmd.OutOrStdout(), map[string]string{"deleted": args[0]}, "pool "+args[0]+" deleted")
+}
+
+func PoolCandidates(ctx context.Context, c *client.Client, _ kit.CommandLine) (kit.Candidates, error) {
+	pools, err := c.Pools(ctx)
+	return kit.CandidatesOf(pools, func(p wire.Pool) (string, string) { return p.Name, kit.Counts(p.Keys, kit.KeyStates) }), err
+}
+
+// poolRows adds what keys show prints for a key outside the default pool, or with another payer.
+func poolRows(g *kit.Grid, key wire.Key) {
+	if key.Pool != "" {
+		g.Row("pool", key.Pool)
+	}
+	if key.External {
+		g.Row("payer", wire.PoolSpecPayerPayerExternal)
+	}
+	if key.WithdrawalCredentials != "" && !isAdopted(key) {
+		g.Row("withdrawal credentials", key.WithdrawalCredentials)
+	}
+}
+
+// requirePool is [kit.RequireFlags] for --pool, which has no variable.
+func requirePool(name string) error {
+	if name == "" {
+		return kit.Usagef("--pool is required: see keysteward pools list")
+	}
+	return nil
+}
+
+type moveFlags struct {
+	kit.Connection
+
+	pool string
+}
+
+func moveCommand(a *kit.App) *cobra.Command {
+	f := &moveFlags{}
+	cmd := &cobra.Command{
+		Use:   "move PUBLICKEY… --pool NAME",
+		Short: "Move keys to another pool",
+		Long: `Move keys to another pool. Its pods then get them, and its fee recipient gets their
+fees. Withdrawal credentials do not change. A key that a pod holds or requests, or that is
+being paid for, is refused. Each 1,000 keys move together, or not at all.
+
+` + kit.ExitHelp,
+		Example: "  keysteward keys list --pool '(none)' -o name | keysteward keys move - --pool acme",
+		RunE:    f.With(a, f.run),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	kit.AddPoolFlag(cmd, &f.pool, "pool that gets the keys (required)")
+	return takeKeys(a, cmd, severalKeys)
+}
+
+func (f *moveFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, keys []string) error {
+	if len(keys) == 0 {
+		return kit.Usagef("keys move needs public keys, got none")
+	}
+	if err := requirePool(f.pool); err != nil {
+		return err
+	}
+	moved := 0
+	for batch := range slices.Chunk(keys, client.MaxMovedKeys) {
+		if err := c.Pool(f.pool).MoveKeys(ctx, batch); err != nil {
+			return fmt.Errorf("%d of %s moved: %w", moved, format.Plural(len(keys), "key"), err)
+		}
+		moved += len(batch)
+	}
+	if !f.Quiet {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s moved to pool %s\n", format.Plural(moved, "key"), f.pool)
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+package clientconfig
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/keysteward/keysteward/node/atomicfile"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// Files with the options of Teku, Prysm and Lodestar, which read only one.
+const (
+	RemoteSignerFile = "remote-signer.yaml"
+	ProposerFile     = "proposer.yaml" // beside keystores
+)
+
+// Proposer has a pool's settings for blocks. An empty field leaves the operator's setting as it is.
+type Proposer struct {
+	FeeRecipient string
+	GasLimit     int64
+}
+
+// proposerNames are a client's names for the fields of Proposer.
+type proposerNames struct {
+	feeRecipient, gasLimit string
+	gasAsText              bool
+}
+
+var proposerOptions = map[string]proposerNames{
+	"teku":     {"validators-proposer-default-fee-recipient", "validators-builder-registration-default-gas-limit", false},
+	"prysm":    {"suggested-fee-recipient", "suggested-gas-limit", true},
+	"lodestar": {"suggestedFeeRecipient", "defaultGasLimit", false},
+}
+
+// Write adds the settings to a folder that has these keys in a layout, as keystores or for the remote signer. It
+// returns the path of the file with options, which the client must be given; empty if the client finds them itself.
+func (p Proposer) Write(dir, layout string, remote bool, keys []validator.PublicKey) (options string, err error) {
+	switch {
+	case p == Proposer{}:
+	case layout == "lighthouse":
+		err = p.lighthouse(dir, keys)
+	case layout == "nimbus":
+		err = p.nimbus(dir, keys)
+	default:
+		if options = filepath.Join(dir, ProposerFile); remote {
+			options = filepath.Join(dir, RemoteSignerFile)
+		}
+		err = p.options(options, layout)
+	}
+	if err != nil {
+		return "", fmt.Errorf("write the pool's fee recipient and gas limit: %w", err)
+	}
+	return options, nil
+}
+
+func (p Proposer) set(mapping *yaml.Node, names proposerNames) {
+	if p.FeeRecipient != "" {
+		Set(mapping, names.feeRecipient, Text(p.FeeRecipient))
+	}
+	if p.GasLimit != 0 {
+		limit := Text(strconv.FormatInt(p.GasLimit, 10))
+		if !names.gasAsText {
+			limit.Tag = "!!int"
+		}
+		Set(mapping, names.gasLimit, limit)
+	}
+}
+
+func (p Proposer) options(path, layout string) error {
+	file, err := Read(path, yaml.MappingNode)
+	if err != nil {
+		return err
+	}
+	for other, names := range proposerOptions {
+		if other != layout { // the folder was for another client
+			Delete(file.Root, names.feeRecipient)
+			Delete(file.Root, names.gasLimit)
+		}
+	}
+	p.set(file.Root, proposerOptions[layout])
+	return file.write()
+}
+
+// lighthouse adds the entries that Lighthouse would for keystores. It reads relative paths from its working directory.
+func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) error {
+	file, all, err := ReadDefinitions(dir)
+	if err != nil {
+		return err
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	entries := map[validator.PublicKey][]*yaml.Node{}
+	for _, d := range all {
+		entries[d.PublicKey] = append(entries[d.PublicKey], d.Node)
+	}
+	for _, key := range keys {
+		if entries[key] == nil {
+			entry := NewDefinition(key, "local_keystore")
+			Set(entry, "voting_keystore_path", Text(filepath.Join(dir, "validators", key.String(), "voting-keystore.json")))
+			Set(entry, "voting_keystore_password_path", Text(filepath.Join(dir, "secrets", key.String())))
+			entries[key], file.Root.Content = []*yaml.Node{entry}, append(file.Root.Content, entry)
+		}
+		for _, entry := range entries[key] {
+			p.set(entry, proposerNames{feeRecipient: "suggested_fee_recipient", gasLimit: "gas_limit"})
+		}
+	}
+	return file.write()
+}
+
+func (p Proposer) nimbus(dir string, keys []validator.PublicKey) error {
+	files := map[string]string{}
+	if p.FeeRecipient != "" {
+		files["suggested_fee_recipient.hex"] = p.FeeRecipient
+	}
+	if p.GasLimit != 0 {
+		files["suggested_gas_limit.json"] = strconv.FormatInt(p.GasLimit, 10)
+	}
+	for _, key := range keys {
+		for name, text := range files {
+			if err := writeChanged(filepath.Join(dir, "validators", key.String(), name), []byte(text+"\n")); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (f *File) write() error {
+	data, err := f.Encode()
+	if err != nil {
+		return err
+	}
+	return writeChanged(f.path, data)
+}
+
+// writeChanged saves two syncs per file at each restart of a pod.
+func writeChanged(path string, data []byte) error {
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
+		return nil
+	}
+	return atomicfile.Write(path, data)
+}

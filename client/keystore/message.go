@@ -1,0 +1,27 @@
+package keystore
+
+import (
+	"encoding/hex"
+	"io"
+)
+
+// EncryptMessage encrypts any bytes in the format of EIP-2335, as Lido's ejector reads signed exits: with PBKDF2,
+// and with an empty public key and path.
+func EncryptMessage(message []byte, password Password, random io.Reader) (Keystore, error) {
+	params, err := standardParams(PBKDF2)
+	if err != nil {
+		return Keystore{}, err
+	}
+	drawn, err := draw(random)
+	if err != nil {
+		return Keystore{}, err
+	}
+	params.Salt = hex.EncodeToString(drawn.salt[:])
+	crypto, err := conceal(message, password, kdfModule{Function: PBKDF2, Params: params}, drawn.iv)
+	return Keystore{Crypto: crypto, UUID: drawn.uuid.String(), Version: version}, err
+}
+
+// DecryptMessage is the reverse of EncryptMessage. Errors wrap ErrPassword or ErrKeystore.
+func DecryptMessage(keystore Keystore, password Password) ([]byte, error) {
+	return keystore.Crypto.reveal(password)
+}

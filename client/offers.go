@@ -1,0 +1,105 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// TypeOffersUnknown is the type of a [Problem]: deposit data may exist that the cluster does not know. See
+// [Pool.Register] and [Pool.CompleteRegistration].
+const TypeOffersUnknown = "offers-unknown"
+
+const (
+	// MaxOffer is the largest batch of [Pool.Offer].
+	MaxOffer = 10_000
+
+	registrationBatch = 100
+	// derivationTime is how long a server that derives keys does not count as silent.
+	derivationTime = 20 * time.Second
+)
+
+// Offer generates a batch of keys that another party pays for, and yields their deposit data, which it does not
+// verify. Repeating it with the same ID yields the same keys. An error of the first page wraps [ErrRefused] if
+// this call certainly generated nothing.
+func (p Pool) Offer(ctx context.Context, request wire.OfferRequest) iter.Seq2[wire.DepositDataPage, error] {
+	return p.depositData(ctx, "generate keys of", func(from int64) call {
+		request.From = from
+		return call{method: http.MethodPost, path: "/offers", json: request}
+	})
+}
+
+// OfferedDepositData yields the deposit data of the keys that are still offered, which it does not verify.
+func (p Pool) OfferedDepositData(ctx context.Context) iter.Seq2[wire.DepositDataPage, error] {
+	return p.depositData(ctx, "deposit data of", func(from int64) call {
+		return call{method: http.MethodGet, path: "/deposit-data", query: url.Values{"from": {strconv.FormatInt(from, 10)}}}
+	})
+}
+
+func (p Pool) depositData(ctx context.Context, what string, page func(from int64) call) iter.Seq2[wire.DepositDataPage, error] {
+	return func(yield func(wire.DepositDataPage, error) bool) {
+		for from := int64(0); ; {
+			q := page(from)
+			q.wait = derivationTime
+			answer, err := askPool[wire.DepositDataPage](ctx, p, what, q)
+			if err == nil {
+				err = checkNext(from, answer.Next)
+			}
+			if !yield(answer, err) || err != nil || answer.Next == 0 {
+				return
+			}
+			from = answer.Next
+		}
+	}
+}
+
+func checkNext(from, next int64) error {
+	if next != 0 && next <= from {
+		return fmt.Errorf("%w: its pages repeat", ErrAnswer)
+	}
+	return nil
+}
+
+// Register adds the keys of earlier deposit data to the pool; known keys do not change. It stops at the first
+// keys that are not of the cluster's seed, and returns them. Progress may be nil.
+func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progress func(done int)) (missing []string, err error) {
+	done := 0
+	for batch := range slices.Chunk(deposits, registrationBatch) {
+		for request := (wire.Registration{Deposits: batch}); ; {
+			answer, err := p.register(ctx, request)
+			if err != nil {
+				return nil, err
+			}
+			if len(answer.Missing) == 0 {
+				break
+			}
+			if err := checkNext(request.From, answer.Next); err != nil || answer.Next == 0 {
+				return answer.Missing, err
+			}
+			request.From = answer.Next
+		}
+		if done += len(batch); progress != nil {
+			progress(done)
+		}
+	}
+	return nil, nil
+}
+
+// CompleteRegistration confirms that all deposit data that was ever generated from the cluster's seed, for any
+// pool, is registered. Keys of a forgotten file would be offered a second time.
+func (p Pool) CompleteRegistration(ctx context.Context) error {
+	_, err := p.register(ctx, wire.Registration{Complete: true})
+	return err
+}
+
+func (p Pool) register(ctx context.Context, request wire.Registration) (wire.Registered, error) {
+	return askPool[wire.Registered](ctx, p, "register deposit data in",
+		call{method: http.MethodPost, path: "/registrations", json: request, wait: derivationTime})
+}

@@ -1,0 +1,99 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+const pathPools = "/v1/pools"
+
+// DefaultPool has the keys for which no pool was named. Its settings are the servers' flags.
+const DefaultPool = "default"
+
+// MaxMovedKeys is the limit of [Pool.MoveKeys].
+const MaxMovedKeys = 1000
+
+// Pool sends the requests about one pool.
+type Pool struct {
+	c    *Client
+	name string
+}
+
+// Pool sends nothing. With an empty name, lists have all pools, and imports go to [DefaultPool].
+func (c *Client) Pool(name string) Pool { return Pool{c, name} }
+
+// Pools returns the pools that the caller may see: [DefaultPool], then the others by name.
+func (c *Client) Pools(ctx context.Context) ([]wire.Pool, error) {
+	list, err := get[wire.PoolList](ctx, c, call{method: http.MethodGet, path: pathPools, limit: maxList})
+	if err != nil {
+		return nil, fmt.Errorf("pools: %w", err)
+	}
+	return list.Pools, nil
+}
+
+// Get returns the pool's settings and counts.
+func (p Pool) Get(ctx context.Context) (wire.Pool, error) {
+	return askPool[wire.Pool](ctx, p, "read", call{method: http.MethodGet})
+}
+
+// Put creates the pool or replaces its settings.
+func (p Pool) Put(ctx context.Context, spec wire.PoolSpec) (wire.Pool, error) {
+	return askPool[wire.Pool](ctx, p, "apply", call{method: http.MethodPut, json: spec})
+}
+
+// Check returns what Put would, and stores nothing.
+func (p Pool) Check(ctx context.Context, spec wire.PoolSpec) (wire.Pool, error) {
+	return askPool[wire.Pool](ctx, p, "check", call{method: http.MethodPut, json: spec, query: url.Values{"dryRun": {"true"}}})
+}
+
+// Delete deletes a pool that has only retired keys.
+func (p Pool) Delete(ctx context.Context) error {
+	r, err := p.do(ctx, "delete", call{method: http.MethodDelete})
+	if r.uncertain && IsType(err, TypeNotFound) { // an earlier attempt succeeded
+		return nil
+	}
+	return err
+}
+
+// MoveKeys moves at most [MaxMovedKeys] keys ("0x…") into the pool, all or none.
+func (p Pool) MoveKeys(ctx context.Context, pubkeys []string) error {
+	move := wire.KeyMove{Pool: p.name, Pubkeys: pubkeys}
+	if _, err := p.c.do(ctx, call{method: http.MethodPost, path: pathKeys + "/move", json: move}); err != nil {
+		return fmt.Errorf("move keys to pool %s: %w", p.name, err)
+	}
+	return nil
+}
+
+// do sends a call whose path is below that of the pool. The pool's name completes what in errors.
+func (p Pool) do(ctx context.Context, what string, q call) (reply, error) {
+	if !object.MatchString(p.name) {
+		return reply{}, refused{fmt.Errorf("%w: pool %.80q: expected lower-case letters, digits and dashes", ErrRequest, p.name)}
+	}
+	q.path = pathPools + "/" + p.name + q.path
+	r, err := p.c.do(ctx, q)
+	if err != nil {
+		return r, ifRefused(fmt.Errorf("%s pool %s: %w", what, p.name, err), r.uncertain)
+	}
+	return r, nil
+}
+
+func askPool[T any](ctx context.Context, p Pool, what string, q call) (T, error) {
+	r, err := p.do(ctx, what, q)
+	if err != nil {
+		var none T
+		return none, err
+	}
+	return decode[T](r)
+}
+
+// poolField leaves out the default pool, which older servers do not know by name.
+func poolField(name string) string {
+	if name == DefaultPool {
+		return ""
+	}
+	return name
+}
