@@ -2,6 +2,8 @@ package cli
 
 import (
 	"encoding/json"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,6 +11,9 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // staking has a key whose validator is active.
@@ -86,4 +91,65 @@ func TestKeysExitChecksArgumentsFirst(t *testing.T) {
 		require.Equal(t, ExitUsage, got.code, "%v: %s", args, got.err)
 	}
 	require.Empty(t, cluster.Requests())
+}
+
+// poolOfValidators returns the keys of the pool acme: one that exits, three by index, of which the last is queued, and one
+// without a validator.
+func poolOfValidators(t *testing.T) (*clienttest.Cluster, shell, []string) {
+	t.Helper()
+	cluster, sh := withPool(t)
+	list := paidKeys(t, cluster, 5)
+	slices.Reverse(list)
+	cluster.Beacon.Change = func(key validator.PublicKey, v *beacon.Validator) *beacon.Validator {
+		v.Index = uint64(slices.Index(list, key.String()))
+		switch v.Index {
+		case 0:
+			v.Status, v.ExitEpoch = "active_exiting", 5
+		case 3:
+			v.Status, v.ActivationEpoch = "pending_queued", beacon.NotScheduled
+		case 4:
+			return nil
+		}
+		return v
+	}
+	return cluster, sh, list
+}
+
+func TestExitsAreSignedInAdvance(t *testing.T) {
+	t.Parallel()
+	cluster, sh, list := poolOfValidators(t)
+	got := sh.run(t, "keys", "exit", "--print", "--yes", list[4], list[3], list[1])
+	require.Equal(t, ExitFailure, got.code)
+	require.Regexp(t, `^.*"validator_index":"3".*\n.*"validator_index":"1".*\n$`, got.out)
+	require.Contains(t, got.err, "no exit was signed for 1 key")
+	require.Contains(t, got.err, "1 of 2 validators cannot exit now: a signed exit is valid from")
+
+	sh.rejects(t, "keys exit --yes --pool acme", ExitFailure, "1 of 3 validators cannot exit now: nothing was signed")
+	sh.rejects(t, "keys exit --yes --pool default "+list[1], ExitFailure, "is not in pool default")
+	sh.rejects(t, "keys exit --yes --pool acme --count 1", ExitUsage, "--count needs --print or --out")
+	require.Equal(t, ExitUsage, sh.run(t, "keys", "exit", "--yes", list[1], "--out", "").code)
+	require.Empty(t, cluster.Beacon.Submitted())
+}
+
+func TestExitsAreWrittenToAFolder(t *testing.T) {
+	t.Parallel()
+	cluster, sh, list := poolOfValidators(t)
+	dir, password := filepath.Join(t.TempDir(), "exits"), passwordFile(t)
+	line := "keys exit --yes --pool acme --out " + dir
+	require.Equal(t, "1 signed exit written to "+dir+", 0 kept\n", sh.prints(t, line+" --count 1 --password-file "+password))
+	oldest := contentOf(t, filepath.Join(dir, list[1]+".json"))
+	sh.rejects(t, line, ExitFailure, "it is encrypted")
+	sh.rejects(t, line+" --password-file "+writeFile(t, "another"), ExitFailure, "password")
+	require.Equal(t, "2 signed exits written to "+dir+", 1 kept\n", sh.prints(t, line+" --password-file "+password))
+	require.Equal(t, oldest, contentOf(t, filepath.Join(dir, list[1]+".json")))
+	require.Empty(t, cluster.Beacon.Submitted())
+
+	require.Regexp(t, `"function":"pbkdf2".*"pubkey":"","path":""`, oldest, "the ejector requires these")
+	store, err := keystore.Parse([]byte(oldest))
+	require.NoError(t, err)
+	secret, err := keystore.ReadPassword(password)
+	require.NoError(t, err)
+	message, err := keystore.DecryptMessage(store, secret)
+	require.NoError(t, err)
+	require.Regexp(t, `^{"message":{"epoch":"\d+","validator_index":"1"},"signature":"0x[0-9a-f]{192}"}$`, string(message))
 }

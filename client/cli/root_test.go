@@ -36,7 +36,7 @@ func TestUsageErrors(t *testing.T) {
 		{"keys list --quiet=perhaps", `--quiet "perhaps": expected true or false`},
 		{"allocate --keys many", `--keys "many": expected a whole number`},
 		{"allocate --keys many", "keysteward: see keysteward allocate --help"},
-		{"keys", "needs a subcommand: check, confirm-stopped, exit, export, history, import, list, retire, show"},
+		{"keys", "needs a subcommand: check, confirm-stopped, exit, export, generate, history, import, list, move, register, retire, show"},
 		{"keys frob", `unknown command "frob" for "keysteward keys"`},
 		{"keys list --state lost --server SERVER", "choose one of generated"},
 		{"keys list --frob", "unknown flag: --frob"},
@@ -129,7 +129,7 @@ func TestCompletion(t *testing.T) {
 	tests := map[string]string{
 		"allocate --layout ":  "lighthouse\nlodestar\nnimbus\nteku\nprysm\n",
 		"allocate --kdf ":     "pbkdf2\nscrypt\n",
-		"keys list --state ":  "generated\ndepositing\nfree\nheld\nresting\nretired\n",
+		"keys list --state ":  "generated\noffered\ndepositing\nfree\nheld\nshared\nresting\nretired\n",
 		"keys list --output ": "table\njson\nyaml\n",
 		"deposits list -o ":   "table\njson\nyaml\n",
 	}

@@ -10,6 +10,9 @@ import (
 
 // BeaconNode is a beacon node on which every key has an active validator with index 7.
 type BeaconNode struct {
+	// Change, if set, returns another validator for a key, or nil for none.
+	Change func(validator.PublicKey, *beacon.Validator) *beacon.Validator
+
 	mu    sync.Mutex
 	exits []beacon.Exit
 }
@@ -29,7 +32,7 @@ func (b *BeaconNode) Submitted() (exits []string) {
 }
 
 // Validator implements [validators.BeaconNode]. It exits once an exit was submitted.
-func (b *BeaconNode) Validator(context.Context, validator.PublicKey) (*beacon.Validator, error) {
+func (b *BeaconNode) Validator(_ context.Context, key validator.PublicKey) (*beacon.Validator, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	v := &beacon.Validator{
@@ -37,6 +40,9 @@ func (b *BeaconNode) Validator(context.Context, validator.PublicKey) (*beacon.Va
 	}
 	if len(b.exits) > 0 {
 		v.Status, v.ExitEpoch, v.WithdrawableEpoch = "active_exiting", 1_000_000, 1_000_256
+	}
+	if b.Change != nil {
+		v = b.Change(key, v)
 	}
 	return v, nil
 }

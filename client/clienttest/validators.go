@@ -73,6 +73,23 @@ func (c *Cluster) deposit() {
 	c.state.ObserveDeposits(fsmpb.Observation_KIND_FINAL, paid...)
 }
 
+// PayOffers makes the deposits of all offered keys final.
+func (c *Cluster) PayOffers() {
+	view, paid := c.state.View(), &fsmpb.ObserveOffers{}
+	for k := range view.AwaitedKeys() {
+		terms := view.TermsOf(k)
+		paid.Found = append(paid.Found, &fsmpb.FoundKey{Pubkey: k.GetPubkey(), Index: k.GetIndex(), Stake: &fsmpb.Stake{
+			Credentials: terms.GetCredentials(), AmountGwei: terms.GetAmountGwei(), BlockNumber: 1 << 20, TxHash: k.GetPubkey()[:32],
+		}})
+	}
+	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: paid}})
+}
+
+// SetSeed sets the fixed seed, as if the leader had found no deposit for it.
+func (c *Cluster) SetSeed() {
+	c.needSeed()
+}
+
 // needSeed sets a seed if there is none.
 func (c *Cluster) needSeed() {
 	if c.SeedFingerprint() != "" {
