@@ -49,8 +49,8 @@ func (p Pool) depositData(ctx context.Context, what string, page func(from int64
 			q := page(from)
 			q.wait = derivationTime
 			answer, err := askPool[wire.DepositDataPage](ctx, p, what, q)
-			if err == nil {
-				err = checkNext(from, answer.Next)
+			if answer.Next != 0 && answer.Next <= from {
+				err = fmt.Errorf("%w: its pages repeat", ErrAnswer)
 			}
 			if !yield(answer, err) || err != nil || answer.Next == 0 {
 				return
@@ -58,13 +58,6 @@ func (p Pool) depositData(ctx context.Context, what string, page func(from int64
 			from = answer.Next
 		}
 	}
-}
-
-func checkNext(from, next int64) error {
-	if next != 0 && next <= from {
-		return fmt.Errorf("%w: its pages repeat", ErrAnswer)
-	}
-	return nil
 }
 
 // Register adds the keys of earlier deposit data to the pool; known keys do not change. It stops at the first
@@ -80,10 +73,10 @@ func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progres
 			if len(answer.Missing) == 0 {
 				break
 			}
-			if err := checkNext(request.From, answer.Next); err != nil || answer.Next == 0 {
-				return answer.Missing, err
+			if answer.Next == 0 {
+				return answer.Missing, nil
 			}
-			request.From = answer.Next
+			request.From = answer.Next // a new leader begins again
 		}
 		if done += len(batch); progress != nil {
 			progress(done)

@@ -98,8 +98,7 @@ func TestEarlierFilesAreRegistered(t *testing.T) {
 	lost.prints(t, "keys generate --pool acme --count 2 --out "+first)
 	lost.prints(t, "keys generate --pool acme --count 1 --amount-eth 1 --out "+second)
 
-	cluster, sh := withPool(t) // with the same seed
-	cluster.Adopt(0)
+	_, sh := withPool(t, 0) // with the same seed
 	line := "keys generate --pool acme --count 1 --out " + filepath.Join(dir, "3.json")
 	sh.rejects(t, line, ExitFailure, "or with --no-earlier-files")
 	sh.prints(t, applyPool(t, "acme", "other", owner, fees))

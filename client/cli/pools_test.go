@@ -27,12 +27,15 @@ func applyPool(t *testing.T, replacements ...string) string {
 }
 
 // withPool has a seed and the pool acme.
-func withPool(t *testing.T) (*clienttest.Cluster, shell) {
+func withPool(t *testing.T, adopted ...uint64) (*clienttest.Cluster, shell) {
 	t.Helper()
 	cluster := clienttest.Start(t, 1)
 	cluster.Beacon = &clienttest.BeaconNode{}
 	cluster.RaiseFeatureLevel()
-	cluster.SetSeed()
+	for _, index := range adopted {
+		cluster.Adopt(index)
+	}
+	cluster.AllowOffers()
 	sh := at(cluster)
 	sh.prints(t, applyPool(t))
 	return cluster, sh

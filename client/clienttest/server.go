@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ethereum/go-ethereum/common/hexutil"
+
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/apitest"
@@ -16,6 +18,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/stake"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/seal"
 )
 
@@ -27,6 +31,7 @@ type settings struct {
 	quarantine bool
 	lease      time.Duration
 	recipients int
+	offers     bool
 }
 
 // server is the API's server of one node.
@@ -39,7 +44,7 @@ type server struct {
 func (m member) serve(w http.ResponseWriter, r *http.Request) {
 	c := m.c
 	c.mu.Lock()
-	now := settings{c.RestOnRelease, c.LeaseDuration, c.recipients}
+	now := settings{c.RestOnRelease, c.LeaseDuration, c.recipients, c.state.View().Meta().GetOffers().GetSearchDone()}
 	c.mu.Unlock()
 	c.starting.Lock()
 	s := &c.apis[m.self]
@@ -72,6 +77,10 @@ func (m member) newServer(s settings) (*httpserver.Server, error) {
 		Operation: operation.Config{
 			Seal: seal.NewSealer(nil), DepositEvents: func() wire.DepositEvents { return m.c.DepositEvents[m.self] },
 		},
+	}
+	if s.offers {
+		cfg.Validators.Stakes = &stake.Planner{}
+		cfg.Validators.Stakes.Network = validator.Network{Name: "custom", ChainID: ChainID, ForkVersion: [4]byte(hexutil.MustDecode(ForkVersion))}
 	}
 	if m.c.Beacon != nil {
 		cfg.Validators.Beacon = m.c.Beacon

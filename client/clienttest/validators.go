@@ -85,9 +85,18 @@ func (c *Cluster) PayOffers() {
 	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: paid}})
 }
 
-// SetSeed sets the fixed seed, as if the leader had found no deposit for it.
-func (c *Cluster) SetSeed() {
+// AllowOffers sets the fixed seed, and ends the leader's searches for its deposits. The seed counts as used after
+// [Cluster.Adopt].
+func (c *Cluster) AllowOffers() {
 	c.needSeed()
+	if !c.state.View().Meta().GetSeedSearch().GetDone() {
+		c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: &fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
+			ChainId: ChainID, GenesisHash: BlockHash(0).Bytes(), Contract: hexutil.MustDecode(Contract), NextIndex: 20, Done: true,
+		}}}})
+	}
+	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{
+		ObserveOffers: &fsmpb.ObserveOffers{SearchedTo: fsm.FirstOfferedIndex, SearchDone: true},
+	}})
 }
 
 // needSeed sets a seed if there is none.

@@ -152,7 +152,7 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err != nil {
 		return err
 	}
-	if f.noEarlier || len(f.earlier) > 0 {
+	if (f.noEarlier || len(f.earlier) > 0) && pool.Spec.Payer == wire.PoolSpecPayerPayerExternal { // else the offer is refused
 		if err := earlier.checkOwner(pool); err != nil {
 			return err
 		}
