@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/verify"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -62,14 +63,17 @@ spec: {namespaces: [default], payer: external, withdrawalAddress: "0x%s", feeRec
 	w.awaitStake(t, paid[0], "the exit", 5, func(s Stake) bool { return strings.HasPrefix(s.Status, "exited") })
 	w.assertDuties(t, w.EpochOf(from), max(w.EpochOf(from)+1, w.EpochOf(w.Now())-2))
 	assertNoRefusal(t, w, p)
-	w.logf(t, "%s", w.keysteward(t, "deposits", "verify", "--execution-rpc", w.ExecutionRPC, "--deposit-contract", depositContract.Hex(),
-		"--fork-version", "0x10000038"))
-	deposits, err := w.client.DepositPage(t.Context(), "", "")
+	report, err := verify.Run(t.Context(), verify.Config{
+		Client: w.client, ExecutionRPC: w.ExecutionRPC, Contract: depositContract, ForkVersion: &[4]byte{0x10, 0, 0, 0x38},
+	})
 	require.NoError(t, err)
-	require.Empty(t, deposits.Deposits, "the cluster paid")
+	require.Equal(t, p.count, report.Events)
+	require.Empty(t, report.Deposits, "the cluster paid")
+	require.Len(t, report.Differences, 1)
+	require.Equal(t, verify.ForeignTransaction, report.Differences[0].Kind, "only that of newAccount")
 }
 
-// newAccount gets 1,000 ETH from the only account of the genesis block.
+// newAccount gets 1,000 ETH from the funding account, the only one of the genesis block.
 func (w *world) newAccount(t *testing.T, execution *ethclient.Client) *ecdsa.PrivateKey {
 	t.Helper()
 	file, err := os.ReadFile(w.Path("funding", "keystore.json"))
