@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,7 +13,6 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -100,13 +100,13 @@ func poolOfValidators(t *testing.T) (*clienttest.Cluster, shell, []string) {
 	cluster, sh := withPool(t)
 	list := paidKeys(t, cluster, 5)
 	slices.Reverse(list)
-	cluster.Beacon.Change = func(key validator.PublicKey, v *beacon.Validator) *beacon.Validator {
+	cluster.Beacon.Change = func(key validator.PublicKey, v *clienttest.Validator) *clienttest.Validator {
 		v.Index = uint64(slices.Index(list, key.String()))
 		switch v.Index {
 		case 0:
 			v.Status, v.ExitEpoch = "active_exiting", 5
 		case 3:
-			v.Status, v.ActivationEpoch = "pending_queued", beacon.NotScheduled
+			v.Status, v.ActivationEpoch = "pending_queued", math.MaxUint64
 		case 4:
 			return nil
 		}

@@ -8,10 +8,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
+// Validator is what a [BeaconNode] knows of a key.
+type Validator = beacon.Validator
+
 // BeaconNode is a beacon node on which every key has an active validator with index 7.
 type BeaconNode struct {
 	// Change, if set, returns another validator for a key, or nil for none.
-	Change func(validator.PublicKey, *beacon.Validator) *beacon.Validator
+	Change func(validator.PublicKey, *Validator) *Validator
 
 	mu    sync.Mutex
 	exits []beacon.Exit

@@ -133,11 +133,12 @@ type applyRun struct {
 // start shows a plan and reports whether it was applied.
 func (r *applyRun) start(ctx context.Context, plan *cloudfile.Plan) bool {
 	r.plans = append(r.plans, plan)
-	if len(plan.Changes) == 0 && plan.Action == "" {
+	switch {
+	case len(plan.Changes) == 0 && plan.Action == "":
 		r.say("%s: unchanged", plan.Name())
-	} else if plan.Pool == "" {
+	case plan.Pool == "":
 		r.say("%s: %s", plan.Name(), plan.Action)
-	} else {
+	default:
 		r.say("%s:", plan.Name())
 	}
 	signs := map[string]string{cloudfile.Add: "+", cloudfile.Modify: "~", cloudfile.Remove: "-", cloudfile.Keep: "! kept:"}

@@ -60,6 +60,7 @@ whose deposit is not final yet: paying for such a key again only adds to its sta
 	return cmd
 }
 
+//nolint:contextcheck // the command's context, with another limit
 func (f *exportFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	if f.pool == "" {
 		return f.submitted(ctx, cmd, c)
