@@ -23,7 +23,12 @@ func TestSignerProxyFlags(t *testing.T) {
 		"--pod-uid is required":    append(signer, "--token-file", token),
 		"could sign with the pod":  append(signer, "--token-file", token, "--pod-uid", "u", "--listen", ":0"),
 		"expected HOST:PORT":       append(signer, "--token-file", token, "--pod-uid", "u", "--listen", "9000"),
-		"given together":           append(signer, "--client-cert", "a.crt"),
+		"--pod is required":        append(signer, "--token-file", token, "--pool", "lido"),
+		"is for tools":             append(signer, "--token-file", token, "--pod-uid", "u", "--operations"),
+		"--keymanager-url and":     append(signer, "--token-file", token, "--pod-uid", "u", "--keymanager-url", cluster.URLs()[0]),
+		"keymanager URL": append(signer, "--token-file", token,
+			"--pod-uid", "u", "--keymanager-url", "5062", "--keymanager-token-file", token),
+		"given together": append(signer, "--client-cert", "a.crt"),
 	} {
 		got := sh.run(t, args...)
 		require.Equal(t, 2, got.code, want+got.err)

@@ -3,6 +3,7 @@ package signerproxy
 import (
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"sync"
 	"time"
@@ -61,5 +62,26 @@ func (p *Proxy) logFailure(r *http.Request, status int, reason string) {
 	if due {
 		p.cfg.Logger.Warn("request failed", "status", status, "count", count.total,
 			"path", fmt.Sprintf("%.128s", r.URL.Path), "reason", fmt.Sprintf("%.1000s", reason))
+	}
+}
+
+// fault is the state of something that is tried again and again.
+type fault struct {
+	what   string
+	err    error
+	logged time.Time
+	text   string // that was logged
+}
+
+// set logs a new error at once, and a changed one after a pause.
+func (f *fault) set(log *slog.Logger, err error) {
+	f.err = err
+	switch {
+	case err == nil && f.text != "":
+		f.text = ""
+		log.Info(f.what + " recovered")
+	case err != nil && (f.text == "" || err.Error() != f.text && time.Since(f.logged) >= logEvery):
+		f.text, f.logged = err.Error(), time.Now()
+		log.Warn(f.what+" failed", "error", err)
 	}
 }

@@ -6,6 +6,7 @@
 package signerproxy
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -57,6 +58,8 @@ type Config struct {
 	// Namespace and Pod tell pods with one UID apart. They are optional.
 	Namespace, Pod string
 	Logger         *slog.Logger
+	// Share is nil if the client's keys are fixed.
+	Share *ShareConfig
 }
 
 // Proxy is a handler for a validator client.
@@ -67,6 +70,7 @@ type Proxy struct {
 	mux       *http.ServeMux
 	current   atomic.Int64 // index of the node that answered last
 	failures  failures
+	sharer    *sharer // nil without Config.Share
 
 	selections, registrations lane
 
@@ -81,11 +85,22 @@ func New(cfg Config) (*Proxy, error) {
 		return nil, err
 	}
 	p := &Proxy{cfg: cfg, nodes: nodes, transport: transport, mux: http.NewServeMux(), totalTime: totalTime, tryTime: tryTime}
-	for _, route := range []string{
-		"POST /api/v1/eth2/sign/{identifier}", "GET /api/v1/eth2/publicKeys", "GET /upcheck", "GET /healthcheck",
-	} {
+	for _, route := range []string{"POST /api/v1/eth2/sign/{identifier}", "GET /upcheck", "GET /healthcheck"} {
 		p.mux.HandleFunc(route, p.forward)
 	}
+	publicKeys := p.forward
+	if cfg.Share != nil {
+		if p.sharer, err = newSharer(p, *cfg.Share); err != nil {
+			return nil, err
+		}
+		if p.sharer.keymanager == nil {
+			publicKeys = p.sharer.publicKeys
+		}
+		if cfg.Share.Pool != "" {
+			p.mux.HandleFunc("POST "+LeavePath, p.sharer.leave)
+		}
+	}
+	p.mux.HandleFunc("GET /api/v1/eth2/publicKeys", publicKeys)
 	p.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		p.fail(w, r, http.StatusNotFound, errors.New("no such path or method: the signer's URL must have no path"))
 	})
@@ -95,17 +110,18 @@ func New(cfg Config) (*Proxy, error) {
 // ServeHTTP implements [http.Handler].
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) { p.mux.ServeHTTP(w, r) }
 
-// Serve answers until the context ends, and closes the listener.
+// Serve answers until the context ends, and closes the listener. A pod of a shared pool first leaves it, which can take three epochs.
 func (p *Proxy) Serve(ctx context.Context, ln net.Listener) error {
 	defer p.transport.CloseIdleConnections()
 	server := &http.Server{Handler: p, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout}
 	served := make(chan error, 1)
-	go func() { served <- server.Serve(ln) }()
-	select {
-	case err := <-served:
-		return fmt.Errorf("serve validator clients on %s: %w", ln.Addr(), err)
-	case <-ctx.Done():
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() { served <- server.Serve(ln); stop() }()
+	if p.sharer != nil {
+		p.sharer.run(ctx)
 	}
+	<-ctx.Done()
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
 	if err := server.Shutdown(drain); err != nil {
@@ -136,11 +152,17 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), p.totalTime)
 	defer cancel()
 	a, err := p.ask(ctx, r, body)
+	lostRace := err == nil && a.status == http.StatusPreconditionFailed && bytes.Contains(a.body, []byte("lost race"))
+	if p.sharer != nil && r.Method == http.MethodPost {
+		p.sharer.sawRequest(r.PathValue("identifier"), body, lostRace || err == nil && a.status == http.StatusOK)
+	}
 	if err != nil {
 		p.fail(w, r, http.StatusInternalServerError, fmt.Errorf("no signer answered: %w", err))
 		return
 	}
-	if a.status != http.StatusOK {
+	if lostRace {
+		p.cfg.Logger.Debug("another pod signed first", "reason", reasonIn(a.body))
+	} else if a.status != http.StatusOK {
 		p.logFailure(r, a.status, reasonIn(a.body))
 	}
 	for _, name := range passedBack {

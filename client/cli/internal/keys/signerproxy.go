@@ -1,9 +1,14 @@
 package keys
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
+	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,6 +24,10 @@ type signerProxyFlags struct {
 	namespace, pod string
 	anyAddress     bool
 	verbose        bool
+
+	share             signerproxy.ShareConfig
+	health            string
+	operations, leave bool
 }
 
 // defaultSignerListen is the address of the proxy, where configurations of validator clients expect it.
@@ -42,19 +51,27 @@ access token for this pod (keysteward tokens create --pod), or a client certific
 the --pod-uid that requested the keys. Every answer but 200 is logged with its reason, at
 most once in 10 s for each status.
 
+With --pool the pod joins a shared pool, and the proxy keeps the client's keys, fee
+recipient and gas limit equal to its share through --keymanager-url. Without that URL the
+client must poll its public keys. Without --pool the share is the pod's allocation. When it
+is stopped, a pod of a pool signs until other pods serve its keys, at most for three
+epochs: stop the client after the proxy. A second signal ends the proxy at once.
+
 Whoever reaches --listen can sign with the pod's keys. So it must be a loopback address,
 unless you give --listen-any-address.`,
-		Example: "  keysteward signer-proxy --signer https://keysteward:9000 --token-file /var/run/secrets/keysteward/token --ca-file ca.crt",
-		Args:    kit.NoArguments,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+		Example: `  keysteward signer-proxy --signer https://keysteward:9000 --token-file /var/run/secrets/keysteward/token --ca-file ca.crt
+  keysteward signer-proxy --signer https://keysteward:9000 --token-file token --pool lido --pod validator-1 \
+    --keymanager-url http://127.0.0.1:5062 --keymanager-token-file api-token.txt`,
+		Args: kit.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.Servers, "signer", nil,
 		"URLs of the nodes' --signer-addr, separated by commas; the next one is used if one fails (required)")
 	flags.StringVar(&f.TokenFile, "token-file", "", "file with the pod's service-account token, or with an access token")
 	flags.StringVar(&f.podUID, "pod-uid", "",
-		"UID of the pod that holds the keys (needed unless --token-file is that pod's service-account token)")
-	flags.StringVar(&f.pod, "pod", "", "name of that pod, if others have the same --pod-uid")
+		"UID of the pod that holds the keys (not needed with that pod's service-account token, or with --pool)")
+	flags.StringVar(&f.pod, "pod", "", "name of that pod, for --pool outside Kubernetes or if others have the same --pod-uid")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
 	kit.WithoutVariable(cmd, "pod") // released sidecars may have the variables of other commands
 	flags.StringVar(&f.CAFile, "ca-file", "", "PEM file with the CAs of the nodes' certificates (default: the system's)")
@@ -64,7 +81,8 @@ unless you give --listen-any-address.`,
 	flags.BoolVar(&f.anyAddress, "listen-any-address", false,
 		"accept a --listen address other than loopback: everyone who can reach it can sign with the pod's keys")
 	flags.BoolVarP(&f.verbose, "verbose", "v", false, "log every failed attempt")
-	for _, name := range []string{"token-file", "ca-file", "client-cert", "client-key"} {
+	f.addShareFlags(cmd)
+	for _, name := range []string{"token-file", "ca-file", "client-cert", "client-key", "keymanager-token-file"} {
 		_ = cmd.MarkFlagFilename(name)
 	}
 	return cmd
@@ -90,23 +108,54 @@ func (f *signerProxyFlags) check(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	if f.TokenFile == "" {
-		if f.CertFile == "" {
-			return kit.Usagef("--token-file is required, unless there is a --client-cert")
+	if info, err := os.Stat(f.share.KeymanagerTokenFile); err == nil && info.Size() > 0 { // else the client will write it
+		if _, err := client.ReadToken(f.share.KeymanagerTokenFile); err != nil {
+			return fmt.Errorf("--keymanager-token-file: %w", err)
 		}
+	}
+	if (f.share.KeymanagerURL == "") != (f.share.KeymanagerTokenFile == "") {
+		return kit.Usagef("--keymanager-url and --keymanager-token-file must be given together")
+	}
+	if f.TokenFile == "" && f.CertFile == "" {
+		return kit.Usagef("--token-file is required, unless there is a --client-cert")
+	}
+	return f.identify(cmd)
+}
+
+// identify decides for which pod the proxy asks.
+func (f *signerProxyFlags) identify(cmd *cobra.Command) (err error) {
+	var token client.Token
+	if f.TokenFile != "" {
+		if token, err = client.ReadToken(f.TokenFile); err != nil {
+			return err
+		}
+	}
+	switch _, ofPod := client.PodOfToken(token); {
+	case f.operations:
+		if ofPod || f.podUID+f.pod+f.share.Pool+f.share.KeymanagerURL != "" {
+			return kit.Usagef("--operations is for tools, not pods: use an access token, and omit --pod, --pod-uid, --pool and --keymanager-url")
+		}
+	case ofPod:
+		f.share.Node = cmp.Or(f.share.Node, nodeOfToken(token))
+	case f.share.Pool != "":
+		if f.pod == "" {
+			return kit.Usagef("--pod is required with --pool, unless --token-file is the service-account token of a pod")
+		}
+		// The same at each start, so that a restarted proxy has the same share.
+		f.podUID = cmp.Or(f.podUID, fmt.Sprintf("%.16x", sha256.Sum256([]byte(f.share.Pool+"/"+f.namespace+"/"+f.pod))))
+		return client.CheckPod(f.namespace, f.pod)
+	case f.TokenFile == "":
 		return kit.RequireFlags(cmd, "pod-uid")
-	}
-	token, err := client.ReadToken(f.TokenFile)
-	if err != nil {
-		return err
-	}
-	if _, ofPod := client.PodOfToken(token); !ofPod && f.podUID == "" {
+	case f.podUID == "":
 		return kit.Usagef("--pod-uid is required, because %s is not the service-account token of a pod", f.TokenFile)
 	}
 	return nil
 }
 
 func (f *signerProxyFlags) run(cmd *cobra.Command, _ *kit.App) error {
+	if f.leave {
+		return f.askToLeave(cmd)
+	}
 	if err := f.check(cmd); err != nil {
 		return err
 	}
@@ -115,9 +164,23 @@ func (f *signerProxyFlags) run(cmd *cobra.Command, _ *kit.App) error {
 		level = slog.LevelDebug
 	}
 	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: level}))
-	proxy, err := signerproxy.New(signerproxy.Config{Client: f.Config, PodUID: f.podUID, Namespace: f.namespace, Pod: f.pod, Logger: log})
+	config := signerproxy.Config{Client: f.Config, PodUID: f.podUID, Namespace: f.namespace, Pod: f.pod, Logger: log}
+	if f.share.Pool != "" || f.share.KeymanagerURL != "" {
+		f.share.SignerURL = cmp.Or(f.share.SignerURL, f.localURL())
+		config.Share = &f.share
+	}
+	proxy, err := signerproxy.New(config)
 	if err != nil {
 		return err
+	}
+	if f.health != "" {
+		listener, err := new(net.ListenConfig).Listen(cmd.Context(), "tcp", f.health)
+		if err != nil {
+			return fmt.Errorf("--health: %w", err)
+		}
+		health := &http.Server{Handler: proxy.Health(), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute}
+		go func() { _ = health.Serve(listener) }()
+		defer func() { _ = health.Close() }()
 	}
 	listener, err := new(net.ListenConfig).Listen(cmd.Context(), "tcp", f.listen)
 	if err != nil {

@@ -1,0 +1,70 @@
+package keys
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/signerproxy"
+)
+
+func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.share.Pool, "pool", "", "shared pool to join")
+	flags.StringVar(&f.share.Node, "node", "", "machine of the pod; copies of a key are on different ones (default: from the pod's token)")
+	flags.StringVar(&f.share.KeymanagerURL, "keymanager-url", "", "URL of the validator client's keymanager API, to add and remove its keys")
+	flags.StringVar(&f.share.KeymanagerTokenFile, "keymanager-token-file", "", "file with the token of that API; it may appear later")
+	flags.StringVar(&f.share.SignerURL, "signer-url", "", "URL at which the validator client reaches this proxy (default: from --listen)")
+	flags.StringVar(&f.health, "health", "", "listen address for GET /readyz and GET /covered, which change nothing")
+	flags.BoolVar(&f.leave, "leave", false, "make the proxy at --listen leave its pool, and wait until the validator client may stop")
+	flags.BoolVar(&f.operations, "operations", false,
+		"ask for no pod, so that tools can sign exits and deposits (needs --signer-operations on the servers)")
+	for _, name := range []string{"pool", "leave", "operations"} { // KEYSTEWARD_POOL is also for pools that are not shared
+		kit.WithoutVariable(cmd, name)
+	}
+}
+
+// localURL is that of the proxy for programs on the same machine.
+func (f *signerProxyFlags) localURL() string {
+	host, port, _ := net.SplitHostPort(f.listen)
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	return "http://" + net.JoinHostPort(host, port)
+}
+
+// askToLeave is for a preStop hook: the image has no other program that could send the request.
+func (f *signerProxyFlags) askToLeave(cmd *cobra.Command) error {
+	request, err := http.NewRequestWithContext(cmd.Context(), http.MethodPost, f.localURL()+signerproxy.LeavePath, nil)
+	if err != nil {
+		return kit.Usagef("--listen %q: expected HOST:PORT", f.listen)
+	}
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return fmt.Errorf("no proxy answers at --listen %s: %w", f.listen, err)
+	}
+	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("the proxy at %s answered %s: it was started without --pool", f.listen, response.Status)
+	}
+	_, err = io.Copy(cmd.OutOrStdout(), response.Body)
+	return err
+}
+
+// nodeOfToken returns the Kubernetes node in a pod's service-account token, if it names one.
+func nodeOfToken(token client.Token) string {
+	var claims struct {
+		Kubernetes struct{ Node struct{ Name string } } `json:"kubernetes.io"`
+	}
+	payload, _ := base64.RawURLEncoding.DecodeString(strings.Split(string(token), ".")[1])
+	_ = json.Unmarshal(payload, &claims)
+	return claims.Kubernetes.Node.Name
+}

@@ -1,0 +1,67 @@
+package signerproxy
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+// LeavePath is where a POST makes the pod leave its pool. The answer comes when the validator client may stop.
+const LeavePath = "/keysteward/v1/leave"
+
+// hookGap is how long /covered waits for the pod to begin leaving: Kubernetes runs the hooks of its containers at the same time.
+const hookGap = 10 * time.Second
+
+// Health returns a handler that changes nothing, so that it can listen on the pod's address. GET /readyz says whether the client
+// serves its share. GET /covered waits as [LeavePath] does, if the pod is leaving.
+func (p *Proxy) Health() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		if reason := p.sharer.notReady(); reason != "" {
+			http.Error(w, reason, http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "ready")
+	})
+	mux.HandleFunc("GET /covered", func(w http.ResponseWriter, r *http.Request) {
+		if p.sharer == nil || sleep.UnlessCalled(r.Context(), hookGap, p.sharer.leaving.c) {
+			fmt.Fprintln(w, "the pod is not leaving a pool")
+			return
+		}
+		p.sharer.awaitDone(w, r)
+	})
+	return mux
+}
+
+func (s *sharer) leave(w http.ResponseWriter, r *http.Request) {
+	s.leaving.set()
+	s.awaitDone(w, r)
+}
+
+func (s *sharer) awaitDone(w http.ResponseWriter, r *http.Request) {
+	select {
+	case <-s.done.c:
+		fmt.Fprintln(w, "the validator client may stop")
+	case <-r.Context().Done():
+	}
+}
+
+func (s *sharer) notReady() (reason string) {
+	if s == nil {
+		return ""
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch err := cmp.Or(s.answerFault.err, s.clientFault.err); {
+	case err != nil:
+		return err.Error()
+	case s.leaving.isSet():
+		return "the pod is leaving"
+	case !s.share.Ready:
+		return cmp.Or(s.share.Reason, "the client does not serve its share yet")
+	}
+	return ""
+}
