@@ -25,7 +25,7 @@ help: ## list the targets
 
 .PHONY: run
 run: build ## start three nodes and a development chain until Ctrl-C; ARGS="--api-port 0" adds flags
-	@exec bin/keysteward-local --dir .local --context local --examples 2 --validators 2 $(ARGS)
+	@exec bin/keysteward-local --dir .local --context local --examples 2 --validators 2 --shared 3 $(ARGS)
 
 .PHONY: demo
 demo: build ## like run, but in a temporary folder, and stop when done; exit code 0 if successful
@@ -143,7 +143,7 @@ devnet: setup ## start geth, Prysm and three nodes until Ctrl-C; CLIENTS=folder 
 
 .PHONY: devnet-test
 devnet-test: setup ## walk a stake's life there, and judge the duties that the beacon chain saw; same variables
-	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run TestLife
+	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run 'TestLife|TestShared'
 
 .PHONY: setup
 setup: ## check the required programs

@@ -79,6 +79,7 @@ func bind(cmd *cobra.Command, o *Options) {
 		"initial balance of a new cluster's funding account in ETH (default: plenty); 'keysteward-local fund' adds to it")
 	f.IntVar(&o.Examples, "examples", 0, "number of example pods that get two keys each")
 	f.IntVar(&o.Validators, "validators", 0, "number of example validators that sign through the cluster, with two keys each")
+	f.IntVar(&o.Shared, "shared", 0, "number of example validators that divide the six keys of a shared pool, with two copies of each")
 	f.BoolVar(&o.TLS, "tls", false, "use TLS on both ports, with generated certificates; cannot be disabled later")
 	f.StringArrayVar(&o.NodeFlags, "node-flag", nil,
 		"flag of 'keysteward server' for every node, such as --node-flag=--spare-keys=4; overrides the launcher's; can be repeated")

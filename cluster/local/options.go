@@ -44,6 +44,8 @@ type Options struct {
 	Examples int
 	// Validators is the number of example validators that use the remote signer.
 	Validators int
+	// Shared is the number of example validators that divide the keys of a shared pool.
+	Shared int
 	// TLS on both ports, with generated certificates. It cannot be disabled for an existing folder.
 	TLS bool
 	// Context names the context to save for the command line; empty for none.
@@ -74,6 +76,9 @@ func (o Options) check() error {
 	}
 	if o.Validators < 0 || o.Validators > 1000 {
 		return fmt.Errorf("%w: --validators %d: expected 0 to 1000", ErrUsage, o.Validators)
+	}
+	if o.Shared < 0 || o.Shared > 100 {
+		return fmt.Errorf("%w: --shared %d: expected 0 to 100", ErrUsage, o.Shared)
 	}
 	if err := contexts.CheckName(o.Context); err != nil && o.Context != "" {
 		return fmt.Errorf("%w: --context: %w", ErrUsage, err)

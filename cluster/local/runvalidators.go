@@ -1,6 +1,7 @@
 package local
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,12 +16,12 @@ import (
 type runningValidator struct {
 	*process
 
-	log string
+	log    string
+	shared bool
 }
 
-// startValidator starts an example validator and waits until it has its keys.
-func (l *launcher) startValidator(ctx context.Context, i int) error {
-	name := fmt.Sprintf("signer-%d", i)
+// startValidator starts an example validator and waits until it has its keys. The pool is empty or shared.
+func (l *launcher) startValidator(ctx context.Context, name, pool string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("start %s: %w", name, err)
@@ -34,23 +35,31 @@ func (l *launcher) startValidator(ctx context.Context, i int) error {
 		return err
 	}
 	defer log.Close() // the child has its own descriptor
-	p, err := startProcess(ctx, l.spawner, name, self, []string{"validator", name, "--dir", l.folder.path}, nil, log)
+	before, _ := os.ReadFile(path)
+	p, err := startProcess(ctx, l.spawner, name, self, []string{"validator", name, "--dir", l.folder.path, "--pool", pool}, nil, log)
 	if err != nil {
 		return err
 	}
-	l.validators = append(l.validators, runningValidator{p, path})
+	l.validators = append(l.validators, runningValidator{p, path, pool != ""})
 	return await.Poll(ctx, func() (bool, error) {
 		if !p.running() {
 			return false, fmt.Errorf("%s stopped: see %s", name, path)
+		}
+		if pool != "" {
+			text, err := os.ReadFile(path)
+			return bytes.Count(text, joined) > bytes.Count(before, joined), err
 		}
 		return exists(l.folder.in("validators", name+".json")), nil
 	})
 }
 
-// stopValidators stops the example validators that still run.
+// joined is in the log of a pod that has got a share.
+var joined = []byte("share changed")
+
+// stopValidators kills the example validators that still run: no pod remains that could take the keys of a shared pool.
 func (l *launcher) stopValidators() (err error) {
 	for _, v := range l.validators {
-		err = errors.Join(err, v.signal(syscall.SIGTERM))
+		err = errors.Join(err, v.signal(syscall.SIGKILL))
 	}
 	for _, v := range l.validators {
 		<-v.done

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -48,6 +49,7 @@ func (s summary) String() string {
 	s.try(&b, "see what the cluster is doing", quote(s.Binary)+" status --watch "+s.access())
 	s.try(&b, "keys for another pod", s.allocate())
 	s.try(&b, "kill the leader; the others continue", fmt.Sprintf("kill -9 %d", leader.PID))
+	s.sharePool(&b)
 	s.moveKeys(&b)
 	s.try(&b, "compare the deposits with the chain", s.verify())
 	s.try(&b, "show the status page as text", s.showPage(page))
@@ -57,14 +59,28 @@ func (s summary) String() string {
 	return b.String()
 }
 
-// moveKeys shows how keys with the remote signer move to another pod.
-func (s summary) moveKeys(b *strings.Builder) {
-	if len(s.Validators) == 0 {
+// sharePool shows how the pods of a shared pool come and go.
+func (s summary) sharePool(b *strings.Builder) {
+	i := slices.IndexFunc(s.Validators, func(v runningValidator) bool { return v.shared })
+	if i < 0 {
 		return
 	}
-	v := s.Validators[0]
-	launcher := quote(filepath.Join(filepath.Dir(s.Binary), "keysteward-local"))
-	start := launcher + " validator --dir " + quote(s.Dir) + " "
+	s.try(b, "add a validator to the shared pool; it takes a share, and returns it on Ctrl-C",
+		s.startValidator()+"--pool "+examplePool+" shared-new")
+	s.try(b, "kill "+s.Validators[i].name+"; the other validators of the pool sign for its keys",
+		fmt.Sprintf("kill -9 %d", s.Validators[i].pid()))
+}
+
+func (s summary) startValidator() string {
+	return quote(filepath.Join(filepath.Dir(s.Binary), "keysteward-local")) + " validator --dir " + quote(s.Dir) + " "
+}
+
+// moveKeys shows how keys with the remote signer move to another pod.
+func (s summary) moveKeys(b *strings.Builder) {
+	if len(s.Validators) == 0 || s.Validators[0].shared {
+		return
+	}
+	v, start := s.Validators[0], s.startValidator()
 	s.try(b, "follow a validator that signs through the cluster", "tail -f "+quote(v.log))
 	s.try(b, "stop it and give its keys to another one, which signs at once",
 		fmt.Sprintf("kill %d; %s release %s --pod %s; %s", v.pid(), quote(s.Binary), s.access(), v.name, start+"signer-new"))

@@ -23,10 +23,11 @@ func (l *launcher) up(ctx context.Context, count int) error {
 	if err := l.remember(count); err != nil {
 		return err
 	}
-	steps := []struct {
+	type step struct {
 		name string
 		do   func(context.Context) error
-	}{
+	}
+	steps := []step{
 		{"accounts and tokens", l.openSecrets},
 		{"chain", l.startChain},
 		{nodesStep(count), l.startNodes},
@@ -34,16 +35,18 @@ func (l *launcher) up(ctx context.Context, count int) error {
 	}
 	for i := range l.options.Examples {
 		pod, _ := l.site.example(i)
-		steps = append(steps, struct {
-			name string
-			do   func(context.Context) error
-		}{"pod " + pod, func(ctx context.Context) error { return l.allocate(ctx, i) }})
+		steps = append(steps, step{"pod " + pod, func(ctx context.Context) error { return l.allocate(ctx, i) }})
 	}
-	for i := range l.options.Validators {
-		steps = append(steps, struct {
-			name string
-			do   func(context.Context) error
-		}{fmt.Sprintf("validator signer-%d", i), func(ctx context.Context) error { return l.startValidator(ctx, i) }})
+	validators := func(prefix, pool string, count int) {
+		for i := range count {
+			name := fmt.Sprint(prefix, i)
+			steps = append(steps, step{"validator " + name, func(ctx context.Context) error { return l.startValidator(ctx, name, pool) }})
+		}
+	}
+	validators("signer-", "", l.options.Validators)
+	if l.options.Shared > 0 {
+		steps = append(steps, step{"shared pool " + examplePool, l.createPool})
+		validators("shared-", examplePool, l.options.Shared)
 	}
 	for _, step := range steps {
 		if err := context.Cause(ctx); err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"strings"
@@ -29,10 +30,13 @@ const validatorHelp = `Simulate a validator whose keys stay in the cluster: in e
 signs its attestations. There is no beacon node, so the votes are for nothing.
 
 A new NAME gets keys first. One that was started before keeps its identity and does not
-ask for others, so you can see that the signer refuses it once its keys have moved.`
+ask for others, so you can see that the signer refuses it once its keys have moved.
+
+With --pool it joins a shared pool and signs with its share. When it is stopped, it first
+hands its keys to the other pods; a second signal ends it at once.`
 
 func validatorCommand(signals <-chan os.Signal) *cobra.Command {
-	dir := DefaultDir
+	dir, pool := DefaultDir, ""
 	cmd := &cobra.Command{
 		Use:   "validator NAME",
 		Short: "Simulate a validator that uses the remote signer",
@@ -41,24 +45,34 @@ func validatorCommand(signals <-chan os.Signal) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithCancel(cmd.Context())
 			defer cancel()
+			first, stop := context.WithCancel(ctx)
+			defer stop()
 			go func() {
-				defer cancel()
 				terminals := terminals()
 				for s := range signals { // until the program ends
 					if s != syscall.SIGHUP || hungUp(terminals) {
-						return
+						if first.Err() != nil {
+							cancel()
+						}
+						stop()
 					}
 				}
 			}()
-			v, err := openValidator(ctx, dir, args[0], cmd.OutOrStdout())
+			if pool != "" {
+				return runInPool(ctx, first, dir, pool, args[0], cmd.OutOrStdout())
+			}
+			v, err := openValidator(first, dir, args[0], cmd.OutOrStdout())
 			if err != nil {
 				return err
 			}
 			defer v.signer.Close()
-			return v.run(ctx)
+			fmt.Fprintf(v.out, "%s has the keys %s\n", v.Name, strings.Join(v.Keys, ", "))
+			v.run(first)
+			return nil
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", dir, "folder of the cluster")
+	cmd.Flags().StringVar(&pool, "pool", "", "shared pool to join")
 	return cmd
 }
 
@@ -69,6 +83,7 @@ type exampleValidator struct {
 	chain  duties.Chain
 	signer *duties.Client
 	out    io.Writer
+	polls  bool // for its keys
 }
 
 // ValidatorPod is what an example validator remembers.
@@ -109,11 +124,7 @@ func openValidator(ctx context.Context, dir, name string, out io.Writer) (*examp
 	if err != nil {
 		return nil, err
 	}
-	urls := make([]string, len(cluster.Nodes))
-	for i, n := range cluster.Nodes {
-		urls[i] = n.Signer
-	}
-	v.signer = duties.New(urls, defaultNamespace+"/"+v.Name+"/"+v.UID, strings.TrimSpace(string(token)), config)
+	v.signer = duties.New(cluster.signers(), defaultNamespace+"/"+v.Name+"/"+v.UID, strings.TrimSpace(string(token)), config)
 	return v, nil
 }
 
@@ -152,14 +163,18 @@ func newValidatorPod(ctx context.Context, cluster ClusterFile, name string) (Val
 }
 
 // run signs the attestations of each slot until the context ends.
-func (v *exampleValidator) run(ctx context.Context) error {
-	fmt.Fprintf(v.out, "%s has the keys %s\n", v.Name, strings.Join(v.Keys, ", "))
+func (v *exampleValidator) run(ctx context.Context) {
 	for slot := v.chain.Slot(time.Now()) + 1; ; slot++ {
-		if sleep.For(ctx, time.Until(v.chain.Start(slot))) != nil {
-			return nil
+		if v.polls {
+			if keys, err := v.signer.PublicKeys(ctx); err == nil { // the proxy logs failures
+				v.Keys = keys
+			}
 		}
-		for i, key := range v.Keys {
-			if slot%v.chain.SlotsPerEpoch == int64(i)%v.chain.SlotsPerEpoch {
+		if sleep.For(ctx, time.Until(v.chain.Start(slot))) != nil {
+			return
+		}
+		for _, key := range v.Keys {
+			if (slot+int64(crc32.ChecksumIEEE([]byte(key))))%v.chain.SlotsPerEpoch == 0 { // the same slot in every pod
 				v.attest(ctx, slot, key)
 			}
 		}

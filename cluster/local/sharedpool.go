@@ -1,0 +1,127 @@
+package local
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/signerproxy"
+	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/cluster/duties"
+)
+
+// The shared pool of the example validators.
+const (
+	examplePool     = "demo"
+	examplePoolKeys = 6
+)
+
+// CallAPI sends JSON to the leader, and decodes the answer unless that is nil.
+func CallAPI(ctx context.Context, cfg client.Config, method, path string, body, answer any) error {
+	servers, transport, err := cfg.Open()
+	if err != nil {
+		return err
+	}
+	defer transport.CloseIdleConnections()
+	token, err := client.ReadToken(cfg.TokenFile)
+	if err != nil {
+		return err
+	}
+	var content []byte
+	if body != nil {
+		if content, err = json.Marshal(body); err != nil {
+			return err
+		}
+	}
+	request, err := http.NewRequestWithContext(ctx, method, servers[0].String()+path, bytes.NewReader(content))
+	if err != nil {
+		return err
+	}
+	request.Header = http.Header{"Authorization": {"Bearer " + string(token)}, "Content-Type": {"application/json"}}
+	response, err := (&http.Client{Transport: transport}).Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err == nil && response.StatusCode >= http.StatusMultipleChoices {
+		return fmt.Errorf("%s %s: %s: %s", method, path, response.Status, text)
+	}
+	if err != nil || answer == nil {
+		return err
+	}
+	return json.Unmarshal(text, answer)
+}
+
+// createPool creates the pool unless it exists, and waits for its keys.
+func (l *launcher) createPool(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	admin := client.Config{Servers: l.site.apiURLs(), TokenFile: l.site.tokens.Admin, CAFile: l.site.tls.ca()}
+	spec := wire.PoolSpec{
+		Namespaces: []string{defaultNamespace}, Payer: wire.PoolSpecPayerPayerCluster, WithdrawalAddress: WithdrawalAddress,
+		Shared: wire.PoolSharing{Copies: 2, Keys: examplePoolKeys},
+	}
+	var last error
+	err := await.Poll(ctx, func() (bool, error) { // an upgraded cluster has pools once its members know each other's versions
+		var pool wire.Pool
+		if last = CallAPI(ctx, admin, http.MethodGet, "/v1/pools/"+examplePool, nil, &pool); last != nil {
+			last = CallAPI(ctx, admin, http.MethodPut, "/v1/pools/"+examplePool, spec, &pool)
+		}
+		return pool.CountedKeys > 0 && pool.Keys["generated"]+pool.Keys["depositing"] == 0, nil
+	})
+	if err != nil {
+		return errors.Join(err, last)
+	}
+	return nil
+}
+
+// runInPool simulates a pod of a shared pool: a proxy, and a client that polls it. The pod leaves when stop ends.
+func runInPool(ctx, stop context.Context, dir, pool, name string, out io.Writer) error {
+	cluster, err := ReadClusterFile(dir)
+	if err != nil {
+		return fmt.Errorf("%w: is the cluster running?", err)
+	}
+	proxy, err := signerproxy.New(signerproxy.Config{
+		Client:    client.Config{Servers: cluster.signers(), TokenFile: cluster.AdminTokenFile, CAFile: cluster.CAFile},
+		Namespace: defaultNamespace, Pod: name, PodUID: uuid.NewSHA1(uuid.Nil, []byte(pool+"/"+name)).String(),
+		Logger: slog.New(slog.NewTextHandler(out, nil)), Share: &signerproxy.ShareConfig{Pool: pool},
+	})
+	if err != nil {
+		return err
+	}
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address(0))
+	if err != nil {
+		return err
+	}
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	go func() { end(proxy.Serve(stop, listener)) }()
+	v := &exampleValidator{chain: cluster.Beacon, out: out, polls: true}
+	v.signer = duties.New([]string{"http://" + listener.Addr().String()}, "", "", nil)
+	defer v.signer.Close()
+	v.run(ctx)
+	if err := context.Cause(ctx); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+func (c ClusterFile) signers() []string {
+	urls := make([]string, len(c.Nodes))
+	for i, n := range c.Nodes {
+		urls[i] = n.Signer
+	}
+	return urls
+}
