@@ -1,0 +1,136 @@
+{{- $client := get .Values.clients .Values.client }}
+{{- if not $client }}
+{{- fail (printf "client %q: expected one of %s" .Values.client (keys .Values.clients | sortAlpha | join ", ")) }}
+{{- end }}
+{{- $pool := required "set pool to the name of a shared pool" .Values.pool }}
+{{- $_ := required "set beaconNode to the address of a beacon node" .Values.beaconNode }}
+{{- $_ := required "set feeRecipient to an address, in quotes" .Values.feeRecipient }}
+{{- $labels := dict "app.kubernetes.io/name" "validators" "app.kubernetes.io/instance" .Release.Name | toJson }}
+{{- if .Values.serviceAccount.create }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ .Values.serviceAccount.name | quote }}
+  labels: {{ $labels }}
+automountServiceAccountToken: false
+{{- end }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name | quote }}
+  labels: {{ $labels }}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {{ $labels }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name | quote }}
+  labels: {{ $labels }}
+spec:
+  replicas: {{ .Values.replicas }}
+  # A pod is ready when its client signs, so an update that cannot sign stops at its first pod.
+  strategy:
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  progressDeadlineSeconds: 1800
+  selector:
+    matchLabels: {{ $labels }}
+  template:
+    metadata:
+      labels: {{ $labels }}
+    spec:
+      serviceAccountName: {{ .Values.serviceAccount.name | quote }}
+      automountServiceAccountToken: false
+      enableServiceLinks: false # KEYSTEWARD_SERVICE_… would be read as flags
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          matchLabelKeys: [pod-template-hash]
+          labelSelector:
+            matchLabels: {{ $labels }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532 # both containers: the proxy reads the client's token
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      initContainers:
+        # A native sidecar, so that it stops after the client.
+        - name: signer-proxy
+          image: {{ .Values.keysteward.image | quote }}
+          restartPolicy: Always
+          args:
+            - signer-proxy
+            - --pool={{ $pool }}
+            - --signer={{ join "," .Values.keysteward.signers }}
+            - --token-file=/var/run/keysteward/token/token
+            - --ca-file=/var/run/keysteward/ca/ca.crt
+            - --keymanager-url=http://127.0.0.1:5062
+            - --keymanager-token-file={{ $client.tokenFile }}
+            - --health=:8210
+          readinessProbe:
+            httpGet: {path: /readyz, port: 8210}
+            periodSeconds: 5
+          # This hook begins the leaving, through loopback. The port that other pods can reach changes nothing.
+          lifecycle:
+            preStop:
+              exec:
+                command: [/keysteward, signer-proxy, --leave]
+          resources: {{ toJson .Values.keysteward.resources }}
+          securityContext: &restricted
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: token, mountPath: /var/run/keysteward/token, readOnly: true}
+            - {name: ca, mountPath: /var/run/keysteward/ca, readOnly: true}
+            - {name: data, mountPath: /data, readOnly: true}
+            - {name: pod, mountPath: /var/run/pod, readOnly: true}
+      containers:
+        - name: validator
+          image: {{ .Values.image | default $client.image | required (printf "set image to an image of %s" .Values.client) | quote }}
+          {{- with $client.command }}
+          command: {{ toJson . }}
+          {{- end }}
+          args:
+            {{- range $client.args }}
+            - {{ tpl . $ | quote }}
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          # Keeps the client running until other pods serve its keys.
+          lifecycle:
+            preStop:
+              httpGet: {path: /covered, port: 8210}
+          resources: {{ toJson .Values.resources }}
+          securityContext: *restricted
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
+            - {name: pod, mountPath: /var/run/pod, readOnly: true}
+      volumes:
+        # No secrets of validators, and nothing that must last: the cluster has the slashing protection.
+        - name: data
+          emptyDir: {}
+        - name: tmp
+          emptyDir: {}
+        - name: pod
+          downwardAPI:
+            items:
+              - {path: uid, fieldRef: {fieldPath: metadata.uid}}
+        # Authenticates the pod to Keysteward. It is not valid for the Kubernetes API.
+        - name: token
+          projected:
+            sources:
+              - serviceAccountToken: {audience: {{ .Values.keysteward.tokenAudience | quote }}, expirationSeconds: 3600, path: token}
+        - name: ca
+          configMap: {name: {{ .Values.keysteward.caConfigMap | quote }}}

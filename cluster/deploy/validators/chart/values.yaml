@@ -1,0 +1,111 @@
+# The shared pool to join. It must list this namespace. Required.
+pool: ""
+replicas: 3
+
+# One of `clients` below. To mix clients, install one release for each with the same pool.
+client: lighthouse
+# The client's image. Required unless `clients` has one.
+image: ""
+network: hoodi
+# URL of a beacon node; for Prysm the HOST:PORT of its gRPC API. Required.
+beaconNode: ""
+# Used for a key until the proxy has set the pool's, and if the pool has none. Required.
+feeRecipient: ""
+# More flags of the client. Leave its doppelganger check off: other pods sign with the same keys.
+extraArgs: []
+resources:
+  requests: {cpu: 250m, memory: 256Mi}
+  limits: {memory: 2Gi}
+nodeSelector: {}
+tolerations: []
+
+# More than three epochs: that long a stopping pod signs if no other pod takes its keys.
+terminationGracePeriodSeconds: 1200
+
+# The value `pods` of Keysteward's chart must allow this account. Only one release in a namespace can create it.
+serviceAccount: {name: validator, create: true}
+
+keysteward:
+  image: keysteward:dev
+  # Each node by its name, so that the proxy can switch from one that hangs to another.
+  signers:
+    - https://keysteward-0.keysteward-peers.keysteward.svc.cluster.local:9000
+    - https://keysteward-1.keysteward-peers.keysteward.svc.cluster.local:9000
+    - https://keysteward-2.keysteward-peers.keysteward.svc.cluster.local:9000
+  # Has the CA of their certificates as ca.crt.
+  caConfigMap: keysteward-ca
+  tokenAudience: keysteward
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+    limits: {memory: 256Mi}
+
+# How each client starts without keys, with its keymanager API on 127.0.0.1:5062. `args` are templates. `tokenFile` is where the
+# client writes that API's token.
+clients:
+  lighthouse:
+    image: sigp/lighthouse:v8.3.3
+    command: [lighthouse]
+    tokenFile: /data/validators/api-token.txt
+    args:
+      - --network={{ .Values.network }}
+      - vc
+      - --datadir=/data
+      - --init-slashing-protection
+      - --beacon-nodes={{ .Values.beaconNode }}
+      - --suggested-fee-recipient={{ .Values.feeRecipient }}
+      - --http
+      - --http-port=5062
+      - --logfile-max-number=0
+  teku:
+    image: consensys/teku:26.10.3
+    tokenFile: /data/keymanager/token
+    args:
+      - validator-client
+      - --network={{ .Values.network }}
+      - --data-path=/data/teku
+      - --beacon-node-api-endpoint={{ .Values.beaconNode }}
+      - --validators-proposer-default-fee-recipient={{ .Values.feeRecipient }}
+      - --validators-external-signer-url=http://127.0.0.1:9000 # else it imports no remote keys
+      - --doppelganger-detection-enabled=false
+      - --validator-api-enabled=true
+      - --validator-api-port=5062
+      - --validator-api-bearer-file=/data/keymanager/token
+      - --Xvalidator-api-ssl-enabled=false
+      - --log-destination=CONSOLE
+  prysm:
+    tokenFile: /data/keymanager/token
+    args:
+      - --{{ .Values.network }}
+      - --accept-terms-of-use
+      - --datadir=/data/prysm
+      - --wallet-dir=/data/wallet
+      - --beacon-rpc-provider={{ .Values.beaconNode }}
+      - --suggested-fee-recipient={{ .Values.feeRecipient }}
+      - --validators-external-signer-url=http://127.0.0.1:9000
+      - --rpc
+      - --http-host=127.0.0.1
+      - --http-port=5062
+      - --keymanager-token-file=/data/keymanager/token
+  nimbus:
+    # Nimbus writes no token, so it gets the pod's UID. Only the pod's containers reach the API.
+    tokenFile: /var/run/pod/uid
+    args:
+      - --data-dir=/data/nimbus
+      - --non-interactive
+      - --beacon-node={{ .Values.beaconNode }}
+      - --suggested-fee-recipient={{ .Values.feeRecipient }}
+      - --doppelganger-detection=off
+      - --keymanager
+      - --keymanager-port=5062
+      - --keymanager-token-file=/var/run/pod/uid
+  lodestar:
+    tokenFile: /data/token
+    args:
+      - validator
+      - --network={{ .Values.network }}
+      - --dataDir=/data/lodestar
+      - --beaconNodes={{ .Values.beaconNode }}
+      - --suggestedFeeRecipient={{ .Values.feeRecipient }}
+      - --keymanager
+      - --keymanager.port=5062
+      - --keymanager.tokenFile=/data/token
