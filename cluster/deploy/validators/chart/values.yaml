@@ -40,7 +40,7 @@ keysteward:
     limits: {memory: 256Mi}
 
 # How each client starts without keys, with its keymanager API on 127.0.0.1:5062. `args` are templates. `tokenFile` is where the
-# client writes that API's token.
+# client writes that API's token. A client without one must poll its public keys at http://127.0.0.1:9000.
 clients:
   lighthouse:
     image: sigp/lighthouse:v8.3.3

@@ -73,8 +73,10 @@ spec:
             - --signer={{ join "," .Values.keysteward.signers }}
             - --token-file=/var/run/keysteward/token/token
             - --ca-file=/var/run/keysteward/ca/ca.crt
+            {{- with $client.tokenFile }}
             - --keymanager-url=http://127.0.0.1:5062
-            - --keymanager-token-file={{ $client.tokenFile }}
+            - --keymanager-token-file={{ . }}
+            {{- end }}
             - --health=:8210
           readinessProbe:
             httpGet: {path: /readyz, port: 8210}
