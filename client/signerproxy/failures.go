@@ -79,9 +79,9 @@ func (f *fault) set(log *slog.Logger, err error) {
 	switch {
 	case err == nil && f.text != "":
 		f.text = ""
-		log.Info(f.what + " recovered")
+		log.Info("step recovered", "step", f.what)
 	case err != nil && (f.text == "" || err.Error() != f.text && time.Since(f.logged) >= logEvery):
 		f.text, f.logged = err.Error(), time.Now()
-		log.Warn(f.what+" failed", "error", err)
+		log.Warn("step failed", "step", f.what, "error", err)
 	}
 }

@@ -90,7 +90,7 @@ func (c *prysm) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fail(http.StatusInternalServerError, "Gas limit changes only apply when builder is enabled")
 		return
 	}
-	_ = json.NewEncoder(w).Encode(map[string]any{"data": data})
+	_ = json.NewEncoder(w).Encode(map[string]any{"data": data}) //nolint:errchkjson // the proxy disconnected
 }
 
 // leader gives one pod a share, unless its client is down.
@@ -132,7 +132,7 @@ func (l *leader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if share.ShareVersion = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, share.Keys))); share.ShareVersion == report.ShareVersion {
 		share.Keys = nil
 	}
-	_ = json.NewEncoder(w).Encode(share)
+	_ = json.NewEncoder(w).Encode(share) //nolint:errchkjson // the proxy disconnected
 }
 
 // pod is a proxy between these two.

@@ -69,7 +69,7 @@ func newSharer(p *Proxy, cfg ShareConfig) (s *sharer, err error) {
 		ShareConfig: cfg, proxy: p, log: p.cfg.Logger, every: time.Second,
 		reportNow: make(chan struct{}, 1), loadNow: make(chan struct{}, 1), joined: newLatch(), leaving: newLatch(), done: newLatch(),
 		share:       wire.PoolShare{SecondsPerSlot: 12, SlotsPerEpoch: 32},
-		clientFault: fault{what: "validator client", err: errNoPoll}, answerFault: fault{what: "share request", err: errNoAnswer},
+		clientFault: fault{what: "key loading", err: errNoPoll}, answerFault: fault{what: "share request", err: errNoAnswer},
 	}
 	if cfg.KeymanagerURL != "" {
 		s.keymanager, err = newKeymanager(cfg)
@@ -152,7 +152,8 @@ func (s *sharer) report(ctx context.Context) {
 	if s.leaving.isSet() && (down || answer.Covered || errors.Is(err, errRefused)) {
 		s.done.set()
 	}
-	s.current = err == nil && !down && answer.LoadedVersion == r.LoadedVersion
+	hasShare := !down && answer.ShareVersion != ""
+	s.current = hasShare && answer.LoadedVersion == r.LoadedVersion
 	if err != nil {
 		s.attested = s.attested || r.Attested
 		return
@@ -160,7 +161,7 @@ func (s *sharer) report(ctx context.Context) {
 	if s.toldOf = answer.LoadedVersion; s.toldOf != r.LoadedVersion && r.Loaded == nil && len(s.loaded) > 0 {
 		call(s.reportNow) // a new leader
 	}
-	if down || answer.ShareVersion == s.share.ShareVersion {
+	if !hasShare || answer.ShareVersion == s.share.ShareVersion {
 		answer.ShareVersion, answer.Keys = s.share.ShareVersion, s.share.Keys
 	} else {
 		slices.Sort(answer.Keys)
@@ -168,7 +169,7 @@ func (s *sharer) report(ctx context.Context) {
 		call(s.loadNow)
 	}
 	s.share = answer
-	if !down {
+	if hasShare {
 		s.joined.set()
 	}
 }

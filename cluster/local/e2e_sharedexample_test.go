@@ -1,0 +1,57 @@
+//go:build !quick
+
+package local
+
+import (
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/logtest"
+)
+
+func TestExampleValidatorsShareAPool(t *testing.T) {
+	t.Parallel()
+	takeSlot(t)
+	l := launch(t, t.TempDir(), "--shared", "3").up()
+	awaitLoaded := func(pods int) {
+		t.Helper()
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			var pool wire.Pool
+			admin := client.Config{Servers: []string{l.leader().API}, TokenFile: l.file().AdminTokenFile}
+			require.NoError(c, CallAPI(t.Context(), admin, http.MethodGet, "/v1/pools/"+examplePool, nil, &pool))
+			ready := slices.DeleteFunc(pool.Pods, func(p wire.PoolPod) bool { return p.State != "ready" })
+			require.Len(c, ready, pods)
+			var loaded int64
+			for _, p := range ready {
+				loaded += p.Loaded
+			}
+			require.EqualValues(c, 2*examplePoolKeys, loaded)
+		}, time.Minute, 100*time.Millisecond)
+	}
+	awaitLoaded(3)
+	runPrintedCommand(t, l.out.String(), "kill shared-0")
+	awaitLoaded(2)
+
+	_, launcher := binaries(t)
+	added, log := exec.CommandContext(t.Context(), launcher, "validator", "--dir", l.dir, "--pool", examplePool,
+		"shared-new"), new(logtest.Log)
+	require.Contains(t, l.out.String(), strings.Join(added.Args[1:], " "))
+	added.Stdout, added.Stderr = log, log
+	require.NoError(t, added.Start())
+	awaitLoaded(3)
+	require.NoError(t, added.Process.Signal(syscall.SIGINT))
+	require.NoError(t, added.Wait(), log)
+	require.Contains(t, log.String(), "left pool")
+	require.NotRegexp(t, "refused|did not take over", log.String())
+	awaitLoaded(2)
+}
