@@ -112,7 +112,7 @@ func (s *site) values(t *testing.T, chain *devchain.Chain) string {
 	require.NoError(t, err)
 	return strings.NewReplacer("@CHAIN_ID@", strconv.FormatUint(chain.ChainID(), 10), "@CONTRACT@", chain.DepositContract().Hex(),
 		"@FORK@", fmt.Sprintf("0x%x", devchain.ForkVersion), "@RPC@", chain.RPC(),
-		"@GENESIS@", strconv.FormatInt(time.Now().Add(-time.Hour).Unix(), 10)).Replace(string(template))
+		"@GENESIS@", strconv.FormatInt(s.beacon.GenesisTime, 10)).Replace(string(template))
 }
 
 func firstKeys(t *testing.T, s *site) {

@@ -17,6 +17,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/keysteward/keysteward/cluster/duties"
 )
 
 const (
@@ -33,6 +35,8 @@ type site struct {
 	root string     // of the repository
 	dir  string     // of the nodes
 	host string     // the address of this machine, as pods see it
+
+	beacon duties.Chain
 }
 
 func openSite(t *testing.T) *site {
@@ -41,7 +45,10 @@ func openSite(t *testing.T) *site {
 	require.NotEmpty(t, dir, "no nodes: run `make e2e`")
 	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
-	s := &site{life: t, root: root, dir: dir}
+	s := &site{life: t, root: root, dir: dir, beacon: duties.Chain{
+		GenesisTime: time.Now().Add(-time.Hour).Unix(), GenesisValidatorsRoot: "0x4b535744" + strings.Repeat("0", 56),
+		SecondsPerSlot: 2, SlotsPerEpoch: 4,
+	}}
 	number, err := os.ReadFile(filepath.Join(dir, "node", "number"))
 	require.NoError(t, err, "no nodes run from %s", dir)
 	s.host = "10.89." + strings.TrimSpace(string(number)) + ".1"
