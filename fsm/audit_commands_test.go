@@ -73,6 +73,9 @@ var onRecord = map[protoreflect.Name]string{
 	"allocate_to_signer": "",
 	"decide_signatures":  "each signature is a decision; refusals are recorded once for each pod and reason",
 	"import_history":     "",
+	"pause_signing":      "",
+	"resume_signing":     "",
+	"observe_activity":   "",
 
 	"adopt_more_keys": "",
 	"export_keys":     "",

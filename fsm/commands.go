@@ -85,6 +85,9 @@ var commands = commandTable(
 	// The remote signer
 	row((*entryTxn).decideSignatures, 3, afterRestore, nil),
 	row((*entryTxn).importHistory, 3, duringRestore, nil),
+	row((*entryTxn).pauseSigning, 5, duringRestore, func(*fsmpb.PauseSigning) subject { return subject{"signing.pause", ""} }),
+	row((*entryTxn).resumeSigning, 5, duringRestore, func(*fsmpb.ResumeSigning) subject { return subject{"signing.resume", ""} }),
+	row((*entryTxn).observeActivity, 5, afterRestore, nil),
 
 	// Deposits and stakes
 	row((*entryTxn).openAccount, 0, duringRestore, nil),

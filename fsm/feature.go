@@ -18,8 +18,11 @@ import (
 //   - 3: remote signing.
 //   - 4: exporting keys; imported keys without a deposit; stake changes; changes of live clouds.
 //   - 5: keys in quarantine are waited for; custody and quarantine outlast a release; histories are raised to the proof;
-//     tokens of pods; front-run keys; what the beacon chain did with a stake change; default requests and limits
-//     of clouds; remarks of removals; the former cluster of a changed reference; pools.
+//     pauses; keys that run elsewhere; tokens of pods; front-run keys; what the beacon chain did with a stake change; default
+//
+// requests and limits
+//
+//	of clouds; remarks of removals; the former cluster of a changed reference; pools.
 const FeatureLevel = 5
 
 // FeatureRefused means that the cluster's feature level is too low for the command.

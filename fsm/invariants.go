@@ -31,6 +31,7 @@ func (v *View) Check() error {
 	c.checkObjects()
 	c.checkRestore()
 	c.checkStaging()
+	c.checkPauses()
 	return errors.Join(c.found...)
 }
 
@@ -188,7 +189,10 @@ func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 	if WaitsForDeposit(k) && !IsQuarantinedWithoutPod(k) {
 		c.failf("key %x is %v without a deposit", k.GetPubkey(), k.GetState())
 	}
-	waits := WaitsForDeposit(k) || IsUnplaced(k) || quarantineEnds(k) && k.GetFreeAtMs() > c.meta.GetClusterTimeMs()
+	if WaitsForChain(k) && !IsQuarantinedSinceImport(k) {
+		c.failf("key %x is %v, but waits for the chain", k.GetPubkey(), k.GetState())
+	}
+	waits := WaitsForDeposit(k) || IsUnplaced(k) || quarantineEnds(k) && freeAt(k) > c.meta.GetClusterTimeMs()
 	if !waits && (k.GetProof() != nil || k.GetFreeAtMs() != 0 && k.GetHolder() == nil) {
 		c.failf("key %x (%v) is free at %d ms, it is %d, by the proof %v",
 			k.GetPubkey(), k.GetState(), k.GetFreeAtMs(), c.meta.GetClusterTimeMs(), k.GetProof())

@@ -81,7 +81,7 @@ func quarantineEnds(k *fsmpb.Key) bool {
 }
 
 // confirmStopped ends the quarantine since an import or adoption, once wait_ms of cluster time
-// have passed. The first proof counts; a repeat changes nothing. Keys in an allocation are
+// have passed. The first proof counts, except as [replacesProof] says. Keys in an allocation are
 // released with [fsmpb.Release].
 func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR {
@@ -97,13 +97,16 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 		return Result{Refusal: refuseKeyAllocated(hexName(c.GetPubkey()), podName(old.GetHolder()))}
 	case old.GetRestored() && old.GetProof() == nil:
 		return Result{Refusal: refuseKeyRestored(hexName(c.GetPubkey()))}
-	case !IsQuarantinedSinceImport(old) || old.GetProof() != nil:
+	case !IsQuarantinedSinceImport(old) || old.GetProof() != nil && !replacesProof(c, old):
 		return Result{}
 	}
 	k := copyKey(old)
 	k.Proof, k.FreeAtMs = c.GetProof(), w.meta.GetClusterTimeMs()+min(c.GetWaitMs(), maxWaitMS)
 	if w.atLevel(5) {
 		k.ProvenSecond, k.ProvenWallMs = w.second(), max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+		if c.GetCheckChain() {
+			k.Proof = withCheck(k.GetProof(), fsmpb.Proof_CHECK_AWAITED, 0)
+		}
 	}
 	w.putKey(k)
 	w.record("key.proof", hexName(k.GetPubkey()), k.GetProof().GetKind().String()+" by "+k.GetProof().GetBy())
@@ -115,7 +118,7 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 func (w *entryTxn) endQuarantinesWithoutPod() {
 	var freed []*fsmpb.Key
 	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexImportFreeAt) {
-		if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
+		if freeAt(k) > w.meta.GetClusterTimeMs() {
 			break
 		}
 		k = copyKey(k)

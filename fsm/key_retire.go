@@ -231,6 +231,7 @@ func (w *entryTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
 		if k.GetValidatorStatus() == "" {
 			k.ValidatorIndex, k.EffectiveBalanceGwei = 0, 0
 		}
+		w.pauseOnSlashing(old, k)
 		w.putKey(k)
 	}
 	return Result{}

@@ -17,6 +17,8 @@ type imported struct {
 	adopted   bool
 	confirmed bool
 	deadline  uint64
+	// unchecked: the chain has not shown it to be inactive; active: it has shown the opposite.
+	unchecked, active bool
 }
 
 func (l *ledger) importKeys(t rapid.TB, c *fsmpb.ImportKeys, res Result, before *stateCopy) {
@@ -55,7 +57,8 @@ func (l *ledger) confirmStopped(t rapid.TB, c *fsmpb.ConfirmStopped, before *sta
 	require.Equal(t, fsmpb.Proof_KIND_OPERATOR, c.GetProof().GetKind(), "only an operator can know")
 	require.Equal(t, before.keys[string(c.GetPubkey())].GetFence(), c.GetFence(), "confirmed for a key that has moved on")
 	require.Empty(t, before.holders(t)[string(c.GetPubkey())], "confirmed while a pod has the key")
-	if !k.confirmed {
+	if !k.confirmed || k.active || k.unchecked && !c.GetCheckChain() {
+		k.unchecked, k.active = c.GetCheckChain() && before.meta.GetFeatureLevel() >= 5, false
 		k.confirmed, k.deadline = true, l.clock+min(c.GetWaitMs(), 1<<50)
 	}
 }
@@ -77,7 +80,7 @@ func (l *ledger) checkImports(t rapid.TB, before, after *stateCopy) {
 			require.Greater(t, k.GetFence(), before.meta.GetFence(), "a new key at an old fence")
 		}
 		resting := k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetHolder() == nil
-		waits := !known.confirmed || l.clock < known.deadline
+		waits := !known.confirmed || known.unchecked || l.clock < known.deadline
 		require.Equal(t, waits && l.retired[pubkey] == "", resting, "key %x is %v of %v", pubkey, k.GetState(), k.GetHolder())
 	}
 }
@@ -116,7 +119,7 @@ func drawStopped(t *rapid.T, w *stateCopy) proto.Message {
 	}
 	key := rapid.SampledFrom(keys).Draw(t, "key")
 	c := &fsmpb.ConfirmStopped{
-		Pubkey: key, Fence: w.keys[string(key)].GetFence(), Proof: proof(),
+		Pubkey: key, Fence: w.keys[string(key)].GetFence(), Proof: proof(), CheckChain: oneIn(t, 3, "check"),
 		WaitMs: rapid.SampledFrom([]uint64{0, 0, 100, 60_000, 1 << 63}).Draw(t, "wait"),
 	}
 	if oneIn(t, 8, "otherFence") {

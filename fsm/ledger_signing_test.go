@@ -34,6 +34,9 @@ func (l *ledger) decideSignatures(t rapid.TB, c *fsmpb.DecideSignatures, res Res
 				holds := a.GetPod().GetUid() == s.GetPod().GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
 					slices.ContainsFunc(a.GetKeys(), func(b []byte) bool { return string(b) == string(key) })
 				require.Equal(t, !holds || !a.GetRemote(), no != nil && (no.Code == NotHolder || no.Code == NotFound), "%v: %v", s, no)
+				if no == nil {
+					requireUnpaused(t, before, s.GetPod(), key)
+				}
 			}
 		}
 	}

@@ -12,6 +12,8 @@ import (
 
 // stateCopy is a deep copy of the state, to find rows that are changed in place.
 type stateCopy struct {
+	poolOf      map[string]string
+	pauses      []string
 	digest      [32]byte
 	bare        [32]byte // the digest without the audit log
 	substance   [32]byte // digest of the audited state; see auditedState
@@ -30,6 +32,13 @@ func look(v *View) *stateCopy {
 		digest: digest(v), bare: digestWithoutAudit(v), substance: auditedState(v), keys: map[string]*fsmpb.Key{},
 		requests:    map[string]*fsmpb.Request{},
 		allocations: map[string]*fsmpb.Allocation{}, deposits: map[string]*fsmpb.Deposit{}, accounts: map[string]*fsmpb.Account{},
+	}
+	w.poolOf = map[string]string{}
+	for k := range v.Keys(nil) {
+		w.poolOf[string(k.GetPubkey())] = v.PoolOf(k)
+	}
+	for p := range v.Pauses() {
+		w.pauses = append(w.pauses, TargetName(p.GetTarget()))
 	}
 	w.seed = proto.CloneOf(v.Secret(SecretSeed))
 	w.meta, w.tokens = proto.CloneOf(v.Meta()), map[string]*fsmpb.Token{}
@@ -195,6 +204,8 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 		l.reseal(c.GetReseal(), before)
 	case c.GetConfirmStopped() != nil:
 		l.confirmStopped(t, c.GetConfirmStopped(), before)
+	case c.GetObserveActivity() != nil:
+		l.observeActivity(c.GetObserveActivity(), before)
 	case c.GetSetSpareKeys() != nil:
 		l.spares = int(c.GetSetSpareKeys().GetKeys())
 	case c.GetGenerateKeys() != nil:

@@ -175,6 +175,7 @@ func drawBody(t *rapid.T, w *stateCopy) proto.Message {
 		drawToken,
 		drawPods, drawPods, drawLease,
 		drawAllocateToSigner, drawDecide, drawDecide, drawHistory,
+		drawPause, drawActivity,
 	}
 	return rapid.SampledFrom(draws).Draw(t, "kind")(t, w)
 }

@@ -279,3 +279,11 @@ var (
 		"UID %s of pod %s holds nothing and waits for nothing: nothing to do")
 	refuseValidatorStatusInvalid = reason1(Invalid, "validator-status-invalid", "bytes", "a validator's status of %d bytes")
 )
+
+// Reasons about pauses.
+var (
+	refuseKeyRunsElsewhere   = reason1(WrongState, "key-runs-elsewhere", "key", "")
+	refusePauseInvalid       = reason2(Invalid, "pause-invalid", "targets max", "")
+	refusePauseTargetUnknown = reason1(NotFound, "pause-target-unknown", "target", "")
+	refuseSigningPaused      = reason2(Paused, "signing-paused", "key target", "")
+)

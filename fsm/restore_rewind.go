@@ -54,6 +54,7 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	w.recordRestore(c, old)
 	w.rewindHistories(old)
 	w.keepPools(old)
+	w.keepPauses(old)
 	w.keepExports(old)
 	w.rewindStakeChanges(old)
 	w.rewindClouds()
@@ -85,6 +86,9 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	case fsmpb.KeyState_KEY_STATE_HELD:
 		k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	case fsmpb.KeyState_KEY_STATE_RESTING:
+		if WaitsForChain(k) { // it needs a confirmation of its own again: that of the restore would free it unchecked
+			k.Proof, k.FreeAtMs, k.Fence = nil, 0, w.nextFence()
+		}
 		if k.GetHolder() == nil && k.GetProof() != nil { // it was confirmed, and may have been assigned since
 			w.quarantineWithoutPod(k)
 			return

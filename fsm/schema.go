@@ -65,6 +65,8 @@ func schema() *memdb.DBSchema {
 		tableRemotePods: table(tableRemotePods, func(r *fsmpb.RemotePod) []byte { return uidKey(r.GetPod()) },
 			partial(indexOrder, nil, func(r *fsmpb.RemotePod) []byte { return orderKey(r.GetSeq()) })),
 
+		tablePauses: table(tablePauses, func(p *fsmpb.Pause) []byte { return pauseKey(p.GetTarget()) }),
+
 		tableStaging: table(tableStaging, func(s *fsmpb.Staged) []byte { return orderKey(uint64(s.GetSequence())) }),
 
 		tableAccounts: table(tableAccounts, func(a *fsmpb.Account) []byte {
@@ -139,7 +141,7 @@ func keyTable() *memdb.TableSchema {
 		partial(indexSlashed, isSlashedAndInUse, (*fsmpb.Key).GetPubkey),
 		partial(indexDepositCheck, lacksDeposit, depositCheckKey),
 		partial(indexImportFreeAt, quarantineEnds, func(k *fsmpb.Key) []byte {
-			return append(orderKey(k.GetFreeAtMs()), ordinalKey(k)...)
+			return append(orderKey(freeAt(k)), ordinalKey(k)...)
 		}),
 	)
 }

@@ -59,6 +59,9 @@ func (w *entryTxn) decideForPod(
 			no = refuseSigner(w.txn, a, s.GetPod(), w.key(pubkey), pubkey)
 		}
 		if no == nil {
+			no = w.refusePaused(s.GetPod(), pubkey)
+		}
+		if no == nil {
 			no = w.decideSignature(c, r, pubkey)
 		}
 		if no != nil && no.Code != LostRace {
@@ -299,7 +302,7 @@ func (v *View) RefuseSigner(p *fsmpb.Pod, pubkey []byte) *Refusal {
 // first refusal of a pod and reason, which has to be recorded.
 func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest) (no *Refusal, final bool) {
 	h := v.SigningHistory(pubkey)
-	if holds := v.RefuseSigner(p, pubkey) == nil; h == nil || !holds {
+	if holds := v.RefuseSigner(p, pubkey) == nil; h == nil || !holds || pauseOf(v.txn, p, pubkey) != nil {
 		return nil, false
 	}
 	next, no := decideMessage(h, r)

@@ -181,6 +181,8 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 		return tableSigningHistory, r.SigningHistory
 	case *fsmpb.Record_SigningRefusal:
 		return tableSigningRefusals, r.SigningRefusal
+	case *fsmpb.Record_Pause:
+		return tablePauses, r.Pause
 	case *fsmpb.Record_RemotePod:
 		return tableRemotePods, r.RemotePod
 	case *fsmpb.Record_Pool:

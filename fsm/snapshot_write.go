@@ -100,6 +100,8 @@ func (v *View) eachLater(yield func(*fsmpb.Record) bool) bool {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningHistory{SigningHistory: h}}
 	}) && each(v, tableSigningRefusals, yield, func(r *fsmpb.SigningRefusal) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningRefusal{SigningRefusal: r}}
+	}) && each(v, tablePauses, yield, func(p *fsmpb.Pause) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_Pause{Pause: p}}
 	}) && each(v, tableRemotePods, yield, func(r *fsmpb.RemotePod) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_RemotePod{RemotePod: r}}
 	}) && each(v, tablePools, yield, func(p *fsmpb.Pool) *fsmpb.Record {

@@ -1,0 +1,99 @@
+package fsm
+
+import (
+	"fmt"
+	"math"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// WaitsForChain reports whether a confirmed key stays in quarantine because the beacon chain has not shown it to be
+// inactive. It still counts as due: a pod waits for it, and no stake is paid in its place.
+func WaitsForChain(k *fsmpb.Key) bool {
+	return k.GetProof().GetCheck() != fsmpb.Proof_CHECK_UNSPECIFIED
+}
+
+// IsContradicted reports whether a key in quarantine signed after an operator confirmed that it is stopped.
+func IsContradicted(k *fsmpb.Key) bool {
+	return k.GetProof().GetCheck() == fsmpb.Proof_CHECK_CONTRADICTED
+}
+
+// freeAt is the cluster time at which time alone ends a quarantine without a pod.
+func freeAt(k *fsmpb.Key) uint64 {
+	if WaitsForChain(k) {
+		return math.MaxUint64
+	}
+	return k.GetFreeAtMs()
+}
+
+// replacesProof reports whether a confirmation counts although the key has one: the chain contradicted the earlier one,
+// or this one waives the check.
+func replacesProof(c *fsmpb.ConfirmStopped, k *fsmpb.Key) bool {
+	return IsContradicted(k) || WaitsForChain(k) && !c.GetCheckChain()
+}
+
+func withCheck(p *fsmpb.Proof, check fsmpb.Proof_Check, activeEpoch uint64) *fsmpb.Proof {
+	p = proto.CloneOf(p)
+	p.Check, p.ActiveEpoch = check, activeEpoch
+	return p
+}
+
+// IsWithSigner reports whether pods use the key through the remote signer.
+func (v *View) IsWithSigner(k *fsmpb.Key) bool {
+	h := k.GetHolder()
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED ||
+		k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && v.Allocation(h.GetNamespace(), h.GetName()).GetRemote()
+}
+
+// SignedElsewhere reports whether another party must have made a key's attestation of the epoch, or its block if the
+// slot is not 0. The caller ensures that the epoch began after the key's last proof.
+func (v *View) SignedElsewhere(k *fsmpb.Key, epoch, blockSlot uint64) bool {
+	if !v.IsWithSigner(k) && k.GetState() != fsmpb.KeyState_KEY_STATE_FREE {
+		return false
+	}
+	h := v.SigningHistory(k.GetPubkey())
+	if blockSlot > 0 {
+		return h.GetBlock().GetSlot() < blockSlot
+	}
+	return h.GetAttestation().GetTarget() < epoch
+}
+
+// observeActivity ends or prolongs quarantines that wait for the chain, and pauses other keys that signed elsewhere.
+// Outdated findings are ignored. Its value is nil.
+func (w *entryTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
+	current := func(f *fsmpb.ObserveActivity_Finding) *fsmpb.Key {
+		if k := w.key(f.GetPubkey()); k.GetProvenWallMs() == f.GetProvenWallMs() {
+			return k
+		}
+		return nil
+	}
+	for _, f := range c.GetActive() {
+		detail := fmt.Sprintf("attested in epoch %d", c.GetEpoch())
+		if f.GetBlockSlot() > 0 {
+			detail = fmt.Sprintf("proposed the block of slot %d", f.GetBlockSlot())
+		}
+		switch k := current(f); {
+		case k.GetProof().GetCheck() == fsmpb.Proof_CHECK_AWAITED:
+			w.setCheck(k, fsmpb.Proof_CHECK_CONTRADICTED, c.GetEpoch())
+			w.record("key.active", hexName(k.GetPubkey()), detail)
+		case (&View{txn: w.txn}).SignedElsewhere(k, c.GetEpoch(), f.GetBlockSlot()):
+			w.pause(KeyTarget(k.GetPubkey()), fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, detail+" without a signature of this cluster")
+		}
+	}
+	for _, f := range c.GetQuiet() {
+		if k := current(f); k.GetProof().GetCheck() == fsmpb.Proof_CHECK_AWAITED {
+			w.setCheck(k, fsmpb.Proof_CHECK_UNSPECIFIED, 0)
+			w.record("key.inactive", hexName(k.GetPubkey()), fmt.Sprintf("in the two epochs up to %d", c.GetEpoch()))
+		}
+	}
+	w.endQuarantinesWithoutPod()
+	return Result{}
+}
+
+func (w *entryTxn) setCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch uint64) {
+	k := copyKey(old)
+	k.Proof = withCheck(k.GetProof(), check, activeEpoch)
+	w.putKey(k)
+}

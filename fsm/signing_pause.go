@@ -1,0 +1,198 @@
+package fsm
+
+import (
+	"encoding/hex"
+	"iter"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/memdb"
+)
+
+const tablePauses = "pauses"
+
+// MaxPauseTargets limits the targets of one command.
+const MaxPauseTargets = 1000
+
+// Paused means that signing with the key is paused.
+const Paused Code = "paused"
+
+// AllTarget is every key.
+func AllTarget() *fsmpb.PauseTarget { return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_ALL} }
+
+// PodTarget is every UID of a pod's name.
+func PodTarget(p *fsmpb.Pod) *fsmpb.PauseTarget {
+	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: podName(p)}
+}
+
+// PoolTarget is every key of a pool, whichever pod has it.
+func PoolTarget(name string) *fsmpb.PauseTarget {
+	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POOL, Name: name}
+}
+
+// KeyTarget is one key, whichever pod has it.
+func KeyTarget(pubkey []byte) *fsmpb.PauseTarget {
+	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_KEY, Name: hexName(pubkey)}
+}
+
+// TargetsOf returns the targets that include a pod's use of a key, the narrowest first.
+func (v *View) TargetsOf(p *fsmpb.Pod, k *fsmpb.Key) []*fsmpb.PauseTarget {
+	return []*fsmpb.PauseTarget{KeyTarget(k.GetPubkey()), PodTarget(p), PoolTarget(v.PoolOf(k)), AllTarget()}
+}
+
+// TargetName is "all", or scope and name, such as "pod ns/a". It is the object of audit records.
+func TargetName(t *fsmpb.PauseTarget) string {
+	scope := strings.ToLower(strings.TrimPrefix(t.GetScope().String(), "SCOPE_"))
+	return strings.TrimSuffix(scope+" "+t.GetName(), " ")
+}
+
+func pauseKey(t *fsmpb.PauseTarget) []byte {
+	return append([]byte{byte(t.GetScope())}, t.GetName()...) //nolint:gosec // there are few scopes
+}
+
+// Pauses iterates over all pauses, the widest scope first.
+func (v *View) Pauses() iter.Seq[*fsmpb.Pause] {
+	return lowerBound[*fsmpb.Pause](v.txn, tablePauses, nil)
+}
+
+// Pause returns the pause of exactly this target, nil if there is none.
+func (v *View) Pause(t *fsmpb.PauseTarget) *fsmpb.Pause {
+	return first[*fsmpb.Pause](v.txn, tablePauses, pauseKey(t))
+}
+
+// PauseOf returns the narrowest pause that keeps a pod, which may be nil, from signing with the key; nil if there is none.
+func (v *View) PauseOf(p *fsmpb.Pod, k *fsmpb.Key) *fsmpb.Pause {
+	return pauseOf(v.txn, p, k.GetPubkey())
+}
+
+func pauseOf(txn *memdb.Txn, p *fsmpb.Pod, pubkey []byte) *fsmpb.Pause {
+	if lowest[*fsmpb.Pause](txn, tablePauses, indexID) == nil {
+		return nil
+	}
+	v := &View{txn: txn}
+	for _, t := range v.TargetsOf(p, v.Key(pubkey)) {
+		if found := v.Pause(t); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// PausedKey returns the key that a target names, nil if it is unknown or the scope is another.
+func (v *View) PausedKey(t *fsmpb.PauseTarget) *fsmpb.Key {
+	pubkey, err := hex.DecodeString(strings.TrimPrefix(t.GetName(), "0x"))
+	if t.GetScope() != fsmpb.PauseTarget_SCOPE_KEY || err != nil || hexName(pubkey) != t.GetName() {
+		return nil
+	}
+	return v.Key(pubkey)
+}
+
+func (w *entryTxn) refusePaused(p *fsmpb.Pod, pubkey []byte) *Refusal {
+	if found := pauseOf(w.txn, p, pubkey); found != nil {
+		return refuseSigningPaused(hexName(pubkey), TargetName(found.GetTarget()))
+	}
+	return nil
+}
+
+// pauseSigning refuses targets that do not exist, so that a mistyped name does not look like a stop. A target that is
+// paused already keeps its reason. Its value is nil.
+func (w *entryTxn) pauseSigning(c *fsmpb.PauseSigning) Result {
+	if n := len(c.GetTargets()); n == 0 || n > MaxPauseTargets || c.GetReason() == "" {
+		return Result{Refusal: refusePauseInvalid(n, MaxPauseTargets)}
+	}
+	for _, t := range c.GetTargets() {
+		if !w.targetExists(t) {
+			return Result{Refusal: refusePauseTargetUnknown(truncate(TargetName(t)))}
+		}
+	}
+	for _, t := range c.GetTargets() {
+		w.pause(t, fsmpb.Pause_CAUSE_OPERATOR, c.GetReason())
+	}
+	return Result{}
+}
+
+func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
+	v := &View{txn: w.txn}
+	switch t.GetScope() {
+	case fsmpb.PauseTarget_SCOPE_ALL:
+		return t.GetName() == ""
+	case fsmpb.PauseTarget_SCOPE_POOL:
+		return t.GetName() == DefaultPool || v.Pool(t.GetName()) != nil
+	case fsmpb.PauseTarget_SCOPE_POD:
+		namespace, name, _ := strings.Cut(t.GetName(), "/")
+		return len(v.PoolsOfPod(namespace, name)) > 0 || v.Pause(t) != nil
+	default:
+		return v.PausedKey(t) != nil
+	}
+}
+
+// pause replaces an operator's pause by one with another cause, which may need a confirmation to end.
+func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
+	if old := (&View{txn: w.txn}).Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
+		return
+	}
+	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
+		Target: t, Cause: cause, Reason: truncate(reason), By: truncate(w.cmd.GetCaller().GetName()), WallMs: w.cmd.GetWallMs(),
+	})
+	w.record("signing.pause", TargetName(t), reason)
+}
+
+// pauseOnSlashing pauses a pool that asks for it, when a key in use changes from active to slashed. A key that came
+// slashed pauses nothing.
+func (w *entryTxn) pauseOnSlashing(old, k *fsmpb.Key) {
+	if !isSlashedAndInUse(k) || isSlashedAndInUse(old) || !strings.HasPrefix(old.GetValidatorStatus(), "active_") {
+		return
+	}
+	if pool := poolByID(w.txn, PoolID(k)); pool.GetSettings().GetPauseOnSlashing() {
+		w.pause(PoolTarget(pool.GetName()), fsmpb.Pause_CAUSE_SLASHING, "key "+hexName(k.GetPubkey())+" was slashed")
+	}
+}
+
+// resumeSigning ends the pauses of exactly these targets; wider and narrower ones stay. Its value is nil.
+func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
+	if n := len(c.GetTargets()); n == 0 || n > MaxPauseTargets {
+		return Result{Refusal: refusePauseInvalid(n, MaxPauseTargets)}
+	}
+	v := &View{txn: w.txn}
+	for _, t := range c.GetTargets() {
+		if v.Pause(t).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && !c.GetConfirmStopped() {
+			return Result{Refusal: refuseKeyRunsElsewhere(t.GetName())}
+		}
+	}
+	for _, t := range c.GetTargets() {
+		p, detail := v.Pause(t), ""
+		if p == nil {
+			continue
+		}
+		if k := v.PausedKey(t); k != nil && p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+			// The confirmation is a new proof: the other party may have signed until now.
+			k, detail = copyKey(k), "confirmed to be stopped elsewhere"
+			k.ProvenSecond, k.ProvenWallMs = w.second(), max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+			w.putKey(k)
+			w.markHistoryUnknown(k.GetPubkey())
+		}
+		mustDelete(w.txn, tablePauses, p)
+		w.record("signing.resume", TargetName(t), detail)
+	}
+	return Result{}
+}
+
+// keepPauses adds the pauses of the discarded state to those of the backup: a restore resumes nothing.
+func (w *entryTxn) keepPauses(old *entryTxn) {
+	for p := range lowerBound[*fsmpb.Pause](old.txn, tablePauses, nil) {
+		if (&View{txn: w.txn}).Pause(p.GetTarget()).GetCause() != fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+			mustInsert(w.txn, tablePauses, p)
+		}
+	}
+}
+
+func (c *checker) checkPauses() {
+	for p := range c.view.Pauses() {
+		scope, cause := p.GetTarget().GetScope(), p.GetCause()
+		if scope == fsmpb.PauseTarget_SCOPE_UNSPECIFIED || p.GetReason() == "" ||
+			cause == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && scope != fsmpb.PauseTarget_SCOPE_KEY ||
+			cause == fsmpb.Pause_CAUSE_SLASHING && scope != fsmpb.PauseTarget_SCOPE_POOL {
+			c.failf("the pause of %s has the cause %v and the reason %q", TargetName(p.GetTarget()), cause, p.GetReason())
+		}
+	}
+}
