@@ -19,6 +19,8 @@
 // The state has the effective balance, because the balance of every validator changes in every
 // epoch.
 //
+// [Watcher] is a second controller: it reads the validators' duties, and finds keys that run elsewhere.
+//
 // [Deposits] reads existing deposits from the finalized state, for the deposit index. [Exits] serves
 // voluntary exits and stake changes, and [Liveness] the confirmation of a restore.
 package beacon
