@@ -458,7 +458,8 @@ paths:
       summary: Confirm that no other validator uses an imported or adopted key
       description: |
         Ends the quarantine since the import or adoption, after the same wait as any proof
-        of termination. For keys that a pod held, release its allocation instead. 404 if the
+        of termination. With a beacon node the chain must also show two epochs without activity;
+        a key that signs meanwhile needs another confirmation. For keys that a pod held, release its allocation instead. 404 if the
         key was neither imported nor adopted, or is with a pod; 409 if the fence is old.
         Roles: admin, operator.
       requestBody:
@@ -471,6 +472,69 @@ paths:
           description: Done.
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/signing/pauses:
+    get:
+      operationId: listPauses
+      tags: [keys]
+      summary: List the pauses of the remote signer
+      description: |
+        Limited callers get those that can stop their keys. Roles: admin, operator, viewer.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The pauses.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Pauses"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/signing/pause:
+    post:
+      operationId: pauseSigning
+      tags: [keys]
+      summary: Stop the remote signer for keys, pods, pools or everything
+      description: |
+        After the answer, no further block or attestation of the targets is allowed. Pods with
+        keystores are not stopped; the answer counts their keys. A target that is paused keeps
+        its reason. 404 if a target does not exist; then nothing is paused. Callers that are
+        limited can pause their pods, and their pools with their keys. Roles: admin, operator.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PauseRequest"}
+      responses:
+        "200":
+          description: All pauses after the change.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Pauses"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/signing/resume:
+    post:
+      operationId: resumeSigning
+      tags: [keys]
+      summary: End pauses
+      description: |
+        Ends the pauses of exactly these targets; wider and narrower ones stay. 409 for a key
+        that ran elsewhere, without confirmStopped. Roles: admin, operator.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ResumeRequest"}
+      responses:
+        "200":
+          description: The pauses that remain.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Pauses"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/{pubkey}/exit:
     parameters:
@@ -3686,6 +3750,9 @@ components:
         returned: {type: boolean, description: "The key was retired, and imported again."}
         reimportable: {type: boolean, description: "The key is retired, and returns if its keystore is imported."}
         restsUntil: {type: string, description: "What ends the quarantine of an imported or adopted key."}
+        activeEpoch: {type: integer, format: int64, description: "The key signed in this epoch, after it was confirmed to be stopped. It stays in quarantine."}
+        pause: {$ref: "#/components/schemas/Pause"}
+        duties: {$ref: "#/components/schemas/KeyDuties"}
         holder: {$ref: "#/components/schemas/Pod"}
         reservedBy: {type: string, description: "namespace/pod of the request that reserves the key."}
         retiredReason: {type: string, description: "exited, slashed, withdrawn, foreign (third-party deposit), operator, exported, or restored (its deposit was lost after a restore)."}
@@ -4166,6 +4233,50 @@ components:
       properties:
         fence: {type: integer, format: int64, minimum: 1, description: Fencing token of the key.}
         withoutDeposit: {type: boolean, description: Allocate an imported key even if no deposit is found for it.}
+        withoutChainCheck: {type: boolean, description: Do not wait until the chain shows two epochs without activity.}
+    PauseTargets:
+      type: object
+      additionalProperties: false
+      description: "At least one, and at most 1,000."
+      properties:
+        all: {type: boolean}
+        pools: {type: array, items: {type: string}}
+        pods: {type: array, items: {type: string}, description: "NAMESPACE/POD, with any UID."}
+        pubkeys: {type: array, items: {type: string}}
+    PauseRequest:
+      type: object
+      additionalProperties: false
+      required: [targets, reason]
+      properties:
+        targets: {$ref: "#/components/schemas/PauseTargets"}
+        reason: {type: string, minLength: 1, maxLength: 256, description: "Stored with the pause and in the audit log."}
+    ResumeRequest:
+      type: object
+      additionalProperties: false
+      required: [targets]
+      properties:
+        targets: {$ref: "#/components/schemas/PauseTargets"}
+        confirmStopped: {type: boolean, description: "Keys that ran elsewhere are permanently stopped there."}
+    Pause:
+      type: object
+      additionalProperties: false
+      required: [scope, cause, reason, by, since]
+      properties:
+        scope: {type: string, description: "all, pool, pod or key."}
+        name: {type: string, description: "The pool, NAMESPACE/POD or the public key."}
+        cause: {type: string, description: "operator, runs-elsewhere or slashing."}
+        reason: {type: string}
+        by: {type: string}
+        since: {type: string, format: date-time}
+    Pauses:
+      type: object
+      additionalProperties: false
+      required: [pauses]
+      properties:
+        pauses: {type: array, items: {$ref: "#/components/schemas/Pause"}, description: "Up to 1,000, the widest scope first."}
+        more: {type: integer, description: "Pauses that are not listed."}
+        keystoreKeys: {type: integer, description: "After a pause: keys of its targets that are not stopped, because pods have their keystores."}
+        keystorePods: {type: array, items: {type: string}, description: "Up to 20 of these pods."}
     StakeOperation:
       type: object
       additionalProperties: false
@@ -5001,6 +5112,7 @@ components:
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}
         duties: {$ref: "#/components/schemas/Duties"}
+        chainDuties: {$ref: "#/components/schemas/ChainDuties"}
         signingRefusals: {type: array, items: {$ref: "#/components/schemas/SigningRefusals"}, description: "Most frequent first."}
         clouds: {$ref: "#/components/schemas/CloudFigures"}
         cluster: {$ref: "#/components/schemas/ClusterFigures"}
@@ -5054,6 +5166,7 @@ components:
       properties:
         signed: {type: integer, format: int64}
         missed: {type: integer, format: int64, description: "Requests without a signature."}
+        silentKeys: {type: integer, description: "Keys of the remote signer without an attestation in two epochs. Counted while the chain's duties are unknown."}
         hours: {type: array, items: {$ref: "#/components/schemas/DutyHour"}, description: "24 hours, oldest first."}
     SigningRefusals:
       type: object
@@ -5069,6 +5182,73 @@ components:
         count: {type: integer, format: int64}
         first: {type: string, format: date-time}
         last: {type: string, format: date-time}
+    DutyCounts:
+      type: object
+      additionalProperties: false
+      required: [attested, missedAttestations, proposed, missedProposals]
+      properties:
+        attested: {type: integer, format: int64, description: "Attestations that were included in time for a reward."}
+        missedAttestations: {type: integer, format: int64}
+        proposed: {type: integer, format: int64}
+        missedProposals: {type: integer, format: int64}
+    MissReason:
+      type: string
+      enum: [unassigned, paused, not-asked, refused, not-signed, late]
+      description: "Why attestations were missed; absent for keystores. not-signed, for a single key or a shared pool, is not-asked or refused. late: signed, but not included."
+    ChainDuties:
+      type: object
+      additionalProperties: false
+      required: [epoch, ended]
+      description: "Duties as the beacon chain recorded them. Absent without a beacon node. Limited callers get their pods and proposals."
+      properties:
+        epoch: {type: integer, format: int64, description: "The last epoch that was read."}
+        ended: {type: string, format: date-time, description: "Its end."}
+        day: {$ref: "#/components/schemas/DutyCounts"}
+        hours: {type: array, items: {$ref: "#/components/schemas/ChainHour"}, description: "The 24 hours that day sums up, oldest first."}
+        pools: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}, description: "In that epoch; absent if it ended more than four epochs ago."}
+        pods: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}, description: "Likewise; up to 200, the worst first. Without a pod: shared keys, and those that none held for the whole epoch."}
+        upcoming: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "In this epoch and the next."}
+        missedProposals: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "The last 64 within 24 hours."}
+    ChainHour:
+      type: object
+      additionalProperties: false
+      required: [start, counts]
+      properties:
+        start: {type: string, format: date-time}
+        counts: {$ref: "#/components/schemas/DutyCounts"}
+    DutyGroup:
+      type: object
+      additionalProperties: false
+      required: [pool, counts]
+      properties:
+        pool: {type: string}
+        namespace: {type: string}
+        pod: {type: string}
+        counts: {$ref: "#/components/schemas/DutyCounts"}
+        failing: {type: integer, format: int64, description: "Keys that also missed the epoch before, or all keys of a pod that stopped."}
+        why: {$ref: "#/components/schemas/MissReason"}
+    Proposal:
+      type: object
+      additionalProperties: false
+      required: [slot, at, pubkey, pool]
+      properties:
+        slot: {type: integer, format: int64}
+        at: {type: string, format: date-time}
+        pubkey: {type: string}
+        pool: {type: string}
+        namespace: {type: string}
+        pod: {type: string}
+    KeyDuties:
+      type: object
+      additionalProperties: false
+      required: [epoch, counts, missedInRow]
+      description: "What the chain recorded of a validator during the present leadership. Like pause, only in the answer about one key."
+      properties:
+        epoch: {type: integer, format: int64, description: "The last epoch that was read."}
+        counts: {$ref: "#/components/schemas/DutyCounts"}
+        missedInRow: {type: integer, format: int64, description: "Attestations missed in a row with the present holder, up to that epoch."}
+        why: {$ref: "#/components/schemas/MissReason"}
+        nextProposal: {type: string, format: date-time}
     DutyHour:
       type: object
       additionalProperties: false

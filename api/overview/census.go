@@ -35,6 +35,8 @@ type census struct {
 	// unplaced counts adopted keys without a pool, and returned are offered keys that got a deposit after their retirement.
 	unplaced int
 	returned []*fsmpb.Key
+	// contradicted are keys in quarantine that signed after their confirmation, by pool.
+	contradicted map[uint32][]*fsmpb.Key
 }
 
 type namespaceCounts struct {
@@ -53,7 +55,7 @@ func (c *census) outdated(view *fsm.View, now time.Time) bool {
 
 func takeCensus(view *fsm.View, now time.Time) *census {
 	c := &census{
-		taken: now, index: view.Meta().GetAppliedIndex(),
+		taken: now, index: view.Meta().GetAppliedIndex(), contradicted: make(map[uint32][]*fsmpb.Key),
 		namespaces: make(map[string]*namespaceCounts), projects: make(map[string]*wire.CloudFigures),
 	}
 	c.countAllocations(view)
@@ -123,6 +125,9 @@ func (c *census) countUnconfirmedKeys(view *fsm.View) {
 			if k.GetReturned() && fsm.IsOfferedIndex(k) {
 				c.returned = append(c.returned, k)
 			}
+		}
+		if fsm.IsContradicted(k) {
+			c.contradicted[fsm.PoolID(k)] = append(c.contradicted[fsm.PoolID(k)], k)
 		}
 	}
 	for range view.UnplacedKeys() {

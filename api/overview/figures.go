@@ -145,6 +145,7 @@ func (s *Service) money(f *fsmpb.Funds) wire.Money {
 
 func (s *snapshot) duties() (d wire.Duties) {
 	const hours = 24
+	d.SilentKeys = s.silent
 	first := s.at.UTC().Truncate(time.Hour).Add(-(hours - 1) * time.Hour)
 	for _, r := range s.reports {
 		for i := len(d.Hours); r.Signer && i < hours; i++ {

@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -29,6 +30,9 @@ type Config struct {
 	Reports   *Reports
 	// Pools lists a caller's pools.
 	Pools func(*fsm.View, access.Caller, *shares.Shares, []shares.Coverage) []wire.Pool
+	// Genesis and Epoch are the chain's clock.
+	Genesis time.Time
+	Epoch   time.Duration
 }
 
 // Service has the overview of one node.
@@ -40,6 +44,7 @@ type Service struct {
 	mu      sync.Mutex
 	last    *snapshot
 	history history
+	silence silence
 	seen    map[itemKey]time.Time // when items without a time of their own first appeared
 }
 
@@ -50,7 +55,9 @@ type snapshot struct {
 	nodeID  string
 	cluster wire.ClusterFigures
 	reports map[string]received
-	items   []item // besides those of the census
+	chain   *beacon.Summary // nil if no leader has read the chain
+	silent  int             // keys that asked for nothing, if the chain is not read
+	items   []item          // besides those of the census
 }
 
 // New also registers the metric of the attention list.
@@ -88,12 +95,14 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.census = takeCensus(view, now)
 	}
 	s.history.read(view, now)
+	watched := s.watchChain(next, view)
 	next.cluster = clusterFigures(view, status, next.reports)
 	next.cluster.Leaders = s.history.namedLeaders(view)
 	next.items = s.due(now, slices.Concat(
 		next.leaderItems(status), next.memberItems(), next.backupItems(), restoreItems(view),
 		next.depositItems(view), next.conflictItems(), next.refusalItems(), next.unconfirmedItems(), s.history.events,
 		next.poolItems(view), slashedItems(view), next.beaconItems(),
+		watched, next.dutyItems(view), next.contradictedItems(view), pauseItems(view),
 	))
 	s.last = next
 	return next
@@ -122,6 +131,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 		addPools(&o.Keys, view, &c, s.cfg.Pools(view, c, s.shares, last.coverage()))
 	}
 	o.SigningRefusals = slices.DeleteFunc(last.refusals(), func(r wire.SigningRefusals) bool { return !c.Sees(r.Namespace, r.Pod) })
+	o.ChainDuties = last.chainDuties(&c)
 	if c.Limited() {
 		o.Cluster = withoutDetails(o.Cluster)
 		return o

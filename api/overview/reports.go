@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -47,6 +48,8 @@ type Report struct {
 	// Only the leader checks its beacon nodes.
 	BeaconProblems []BeaconProblem `json:"beaconProblems,omitempty"`
 	BeaconUsable   int             `json:"beaconUsable,omitempty"`
+	// Chain is from the time when the member last led.
+	Chain *beacon.Summary `json:"chain,omitempty"`
 }
 
 // BeaconProblem is why a beacon node cannot be used.

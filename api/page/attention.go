@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/page/action"
 	"github.com/keysteward/keysteward/api/wire"
 )
 
@@ -43,7 +44,11 @@ var solvingDialogs = map[string]struct{ action, label string }{
 
 func (v *visit) needOf(item wire.AttentionItem) need {
 	n := need{AttentionItem: item}
+	isPause := (item.Code == "signing-paused" || item.Code == "key-runs-elsewhere") && item.Object != ""
 	switch d := solvingDialogs[item.Code]; {
+	case isPause && v.May("unpause") && action.MayPause(v.call.Caller, v.state, item.Object):
+		n.Label, n.Dialog = "Resume signing…", "/actions/unpause?object="+url.QueryEscape(item.Object)
+	case isPause:
 	case v.May(d.action):
 		n.Label, n.Dialog = d.label, "/actions/"+d.action+"?object="+url.QueryEscape(item.Object)
 	case item.Code == "funds-low" && item.Object != "":

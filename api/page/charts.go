@@ -21,9 +21,17 @@ func (v *visit) DutyChart() (string, error) {
 	return chartData(times, missed)
 }
 
-// SignedShare rounds down, so that 100 % means all.
-func (v *visit) SignedShare() string {
-	hundredths := v.Duties.Signed * 10_000 / max(1, v.Duties.Signed+v.Duties.Missed)
+func (v *visit) ChainChart() (string, error) {
+	var times, missed []float64
+	for _, h := range v.ChainDuties.Hours {
+		times, missed = append(times, float64(h.Start.Unix())), append(missed, float64(h.Counts.MissedAttestations+h.Counts.MissedProposals))
+	}
+	return chartData(times, missed)
+}
+
+// Share rounds down, so that 100 % means all.
+func (*visit) Share(done, missed int64) string {
+	hundredths := done * 10_000 / max(1, done+missed)
 	return strconv.FormatFloat(float64(hundredths)/100, 'f', -1, 64) + " %"
 }
 

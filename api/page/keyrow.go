@@ -15,7 +15,7 @@ type keyRow struct {
 	Pubkey, Pod, Pool, Detail                   string
 	Status                                      status
 	Index, Validator, Explorer, Balance, Signed string
-	MayRetire                                   bool
+	MayRetire, MayPause                         bool
 }
 
 var keyStates = [...]struct{ shape, filter string }{
@@ -40,6 +40,7 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 		Signed:    v.epochText(v.signedEpoch(k.GetPubkey())),
 		MayRetire: k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && v.May("retire"),
 	}
+	v.showPause(&row, k)
 	if row.Validator != "" {
 		row.Index = strconv.FormatUint(k.GetValidatorIndex(), 10)
 	}

@@ -29,6 +29,8 @@ type podRow struct {
 	More                    int
 	Holding, Waiting        string
 	MayRelease, MayWithdraw bool
+	Duties                  string
+	MayPause                bool
 }
 
 func (v *visit) podRow(s *search, p pod, open bool) podRow {
@@ -43,6 +45,7 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	if row.Pool = v.poolLabel(p.pool()); shares.IsShare(a) {
 		row.Status = poolPodStatus[v.state.PoolPod(p.Pod).GetState()]
 	}
+	v.showSigning(&row, p)
 	var balance uint64
 	epoch, statuses, all := int64(-1), make(map[string]int), s.namesPod(p)
 	for _, pubkey := range a.GetKeys() {

@@ -95,7 +95,8 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 	}
 	fence := uint64(body.Fence)
 	confirm := &fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
-		Pubkey: pubkey, Fence: fence,
+		Pubkey: pubkey, Fence: fence, CheckChain: s.cfg.KeyDuties != nil && !body.WithoutChainCheck &&
+			c.Node().View().Meta().GetFeatureLevel() >= 5,
 		Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name},
 		WaitMs: uint64(s.cfg.RestAfterProof.Milliseconds()), //nolint:gosec // not negative
 	}}}
@@ -126,7 +127,7 @@ func showImported(w *wire.Key, k *fsmpb.Key) {
 	if !fsm.IsQuarantinedWithoutPod(k) {
 		return
 	}
-	w.RestsUntil = quarantineEnd(k)
+	w.RestsUntil, w.ActiveEpoch = quarantineEnd(k), httpserver.Int(k.GetProof().GetActiveEpoch())
 	if fsm.IsUnplaced(k) {
 		w.RestsUntil += "; and until an admin names its pool with keysteward keys move"
 	}
@@ -144,6 +145,12 @@ func quarantineEnd(k *fsmpb.Key) string {
 		return "until the wait after the restore confirmation ends"
 	case k.GetProof() == nil:
 		return "until an operator confirms that no other validator uses it: run keysteward keys confirm-stopped"
+	case fsm.IsContradicted(k):
+		return fmt.Sprintf("until it is confirmed again, because it signed in epoch %d: stop the other validator client permanently, "+
+			"then run keysteward keys confirm-stopped", k.GetProof().GetActiveEpoch())
+	case fsm.WaitsForChain(k):
+		return fmt.Sprintf("until the wait after the confirmation by %s ends, and the chain has shown two epochs without activity",
+			k.GetProof().GetBy())
 	}
 	return fmt.Sprintf("until the wait after the confirmation by %s ends", k.GetProof().GetBy())
 }

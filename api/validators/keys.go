@@ -28,7 +28,7 @@ func listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.KeyPage{Keys: keys, Counts: reading{c}.keyCounts(), NextCursor: next}), nil
 }
 
-func getKey(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 	pubkey, err := pathPubkey(c)
 	if err != nil {
 		return httpserver.Answer{}, err
@@ -37,7 +37,9 @@ func getKey(c *httpserver.Call) (httpserver.Answer, error) {
 	if k == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
 	}
-	return httpserver.OK(keyOf(c.View, k)), nil
+	w := keyOf(c.View, k)
+	s.showSigning(&w, c.View, k)
+	return httpserver.OK(w), nil
 }
 
 func listDeposits(c *httpserver.Call) (httpserver.Answer, error) {

@@ -20,6 +20,7 @@ var (
 		Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod}}, Object: podOfPath,
 	}
 	ownReaders = httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
+	pausers    = httpserver.Access{Rule: access.Changers, Object: httpserver.OwnOnly}
 	allReaders = httpserver.Access{Rule: podReaders.Rule, Object: httpserver.OwnOnly}
 )
 
@@ -57,7 +58,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(del, "/v1/allocations/{namespace}/{pod}", releasers, onLeader, s.release, "fence", "podUid", "confirmStopped"),
 		op(post, "/v1/allocations/{namespace}/{pod}/lease", renewers, onLeader, s.renewLease, "podUid", "fence", "begin"),
 		op(get, "/v1/keys", ownReaders, reads, ofKnownPool(listKeys), "pool", "state", "cursor", "limit"),
-		op(get, "/v1/keys/{pubkey}", allReaders, reads, getKey),
+		op(get, "/v1/keys/{pubkey}", allReaders, reads, s.getKey),
 		op(post, "/v1/keys/import", importers, onLeader, httpserver.WithBody(s.importKeys)),
 		op(post, "/v1/keys/missing-deposits", anyPoolAdmins, onLeader, httpserver.WithBody(s.missingDeposits)),
 		op(post, "/v1/keys/export", admins, onLeader, httpserver.WithBody(s.exportKeys)),
@@ -68,6 +69,9 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/keys/{pubkey}/exit", keyChangers, onLeader, httpserver.WithBody(s.exitValidator)),
 		op(post, "/v1/keys/{pubkey}/retire", keyChangers, onLeader, httpserver.WithBody(retireKey)),
 		op(get, "/v1/deposits", ownReaders, reads, ofKnownPool(listDeposits), "pool", "state", "cursor", "limit"),
+		op(get, "/v1/signing/pauses", ownReaders, reads, listPauses),
+		op(post, "/v1/signing/pause", pausers, onLeader, httpserver.WithBody(pauseSigning)),
+		op(post, "/v1/signing/resume", pausers, onLeader, httpserver.WithBody(resumeSigning)),
 		op(get, "/v1/deposits/{pubkey}", ownReaders, reads, getDeposit),
 		op(post, "/v1/deposits/resume", changers, onLeader, httpserver.WithBody(resumeDeposits)),
 		op(get, "/v1/stake-changes", ownReaders, reads, listStakeChanges, "cursor", "limit"),

@@ -76,6 +76,9 @@ type Config struct {
 	Chain *Chain
 	// Beacon submits voluntary exits; nil without a beacon node.
 	Beacon BeaconNode
+	// KeyDuties returns what the chain saw of a validator. It is nil without a beacon node; else confirmed keys stay in
+	// quarantine until the chain shows no activity.
+	KeyDuties func(index uint64) (beacon.KeyDuties, bool)
 	// QueueObstacle returns why the beacon chain now ignores all requests of this kind, or "". It is
 	// nil without a beacon node.
 	QueueObstacle func(context.Context, *fsmpb.StakeOperation) (string, error)

@@ -320,6 +320,36 @@ func (e MemberState) Valid() bool {
 	}
 }
 
+// Defines values for MissReason.
+const (
+	MissReasonLate       MissReason = "late"
+	MissReasonNotAsked   MissReason = "not-asked"
+	MissReasonNotSigned  MissReason = "not-signed"
+	MissReasonPaused     MissReason = "paused"
+	MissReasonRefused    MissReason = "refused"
+	MissReasonUnassigned MissReason = "unassigned"
+)
+
+// Valid indicates whether the value is a known member of the MissReason enum.
+func (e MissReason) Valid() bool {
+	switch e {
+	case MissReasonLate:
+		return true
+	case MissReasonNotAsked:
+		return true
+	case MissReasonNotSigned:
+		return true
+	case MissReasonPaused:
+		return true
+	case MissReasonRefused:
+		return true
+	case MissReasonUnassigned:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for NodeRole.
 const (
 	NodeRoleNonvoter NodeRole = "nonvoter"
@@ -821,6 +851,24 @@ func (e RemoveSealKeyParamsForce) Valid() bool {
 	case RemoveSealKeyParamsForceFalse:
 		return true
 	case RemoveSealKeyParamsForceTrue:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for ListPausesParamsConsistency.
+const (
+	ListPausesParamsConsistencyLinearizable ListPausesParamsConsistency = "linearizable"
+	ListPausesParamsConsistencyStale        ListPausesParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListPausesParamsConsistency enum.
+func (e ListPausesParamsConsistency) Valid() bool {
+	switch e {
+	case ListPausesParamsConsistencyLinearizable:
+		return true
+	case ListPausesParamsConsistencyStale:
 		return true
 	default:
 		return false
@@ -1694,6 +1742,38 @@ type CertificateStatus struct {
 	State       CertificateState `json:"state"`
 }
 
+// ChainDuties Duties as the beacon chain recorded them. Absent without a beacon node. Limited callers get their pods and proposals.
+type ChainDuties struct {
+	Day DutyCounts `json:"day,omitempty,omitzero"`
+
+	// Ended Its end.
+	Ended time.Time `json:"ended"`
+
+	// Epoch The last epoch that was read.
+	Epoch int64 `json:"epoch"`
+
+	// Hours The 24 hours that day sums up, oldest first.
+	Hours []ChainHour `json:"hours,omitempty,omitzero"`
+
+	// MissedProposals The last 64 within 24 hours.
+	MissedProposals []Proposal `json:"missedProposals,omitempty,omitzero"`
+
+	// Pods Likewise; up to 200, the worst first. Without a pod: shared keys, and those that none held for the whole epoch.
+	Pods []DutyGroup `json:"pods,omitempty,omitzero"`
+
+	// Pools In that epoch; absent if it ended more than four epochs ago.
+	Pools []DutyGroup `json:"pools,omitempty,omitzero"`
+
+	// Upcoming In this epoch and the next.
+	Upcoming []Proposal `json:"upcoming,omitempty,omitzero"`
+}
+
+// ChainHour defines model for ChainHour.
+type ChainHour struct {
+	Counts DutyCounts `json:"counts"`
+	Start  time.Time  `json:"start"`
+}
+
 // CloudAction defines model for CloudAction.
 type CloudAction struct {
 	// Action instantiate, update, terminate, rotate-key or stop.
@@ -2102,6 +2182,32 @@ type Duties struct {
 	// Missed Requests without a signature.
 	Missed int64 `json:"missed"`
 	Signed int64 `json:"signed"`
+
+	// SilentKeys Keys of the remote signer without an attestation in two epochs. Counted while the chain's duties are unknown.
+	SilentKeys int `json:"silentKeys,omitempty,omitzero"`
+}
+
+// DutyCounts defines model for DutyCounts.
+type DutyCounts struct {
+	// Attested Attestations that were included in time for a reward.
+	Attested           int64 `json:"attested"`
+	MissedAttestations int64 `json:"missedAttestations"`
+	MissedProposals    int64 `json:"missedProposals"`
+	Proposed           int64 `json:"proposed"`
+}
+
+// DutyGroup defines model for DutyGroup.
+type DutyGroup struct {
+	Counts DutyCounts `json:"counts"`
+
+	// Failing Keys that also missed the epoch before, or all keys of a pod that stopped.
+	Failing   int64  `json:"failing,omitempty,omitzero"`
+	Namespace string `json:"namespace,omitempty,omitzero"`
+	Pod       string `json:"pod,omitempty,omitzero"`
+	Pool      string `json:"pool"`
+
+	// Why Why attestations were missed; absent for keystores. not-signed, for a single key or a shared pool, is not-asked or refused. late: signed, but not included.
+	Why MissReason `json:"why,omitempty,omitzero"`
 }
 
 // DutyHour defines model for DutyHour.
@@ -2302,11 +2408,17 @@ type ImportedKeys struct {
 
 // Key defines model for Key.
 type Key struct {
+	// ActiveEpoch The key signed in this epoch, after it was confirmed to be stopped. It stays in quarantine.
+	ActiveEpoch int64 `json:"activeEpoch,omitempty,omitzero"`
+
 	// Adopted The deposit that was found on the chain for an adopted key. The cluster did not
 	// make it, and makes none for this key. If it was found in the beacon state, `txHash` is
 	// all zeros, `blockNumber` is that of the state, and `amountGwei` is the effective balance
 	// once there is a validator.
 	Adopted Stake `json:"adopted,omitempty,omitzero"`
+
+	// Duties What the chain recorded of a validator during the present leadership. Like pause, only in the answer about one key.
+	Duties KeyDuties `json:"duties,omitempty,omitzero"`
 
 	// EffectiveBalanceGwei From the beacon chain, with validatorStatus.
 	EffectiveBalanceGwei int64 `json:"effectiveBalanceGwei,omitempty,omitzero"`
@@ -2326,7 +2438,8 @@ type Key struct {
 	NoDeposit bool `json:"noDeposit,omitempty,omitzero"`
 
 	// Path EIP-2334 path of the signing key; empty for an imported key.
-	Path string `json:"path"`
+	Path  string `json:"path"`
+	Pause Pause  `json:"pause,omitempty,omitzero"`
 
 	// Pool Absent for the pool `default`. `(none)` for an adopted key that waits for an admin to name its pool.
 	Pool   string `json:"pool,omitempty,omitzero"`
@@ -2363,6 +2476,21 @@ type Key struct {
 
 // KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share.
 type KeyAlgorithm string
+
+// KeyDuties What the chain recorded of a validator during the present leadership. Like pause, only in the answer about one key.
+type KeyDuties struct {
+	Counts DutyCounts `json:"counts"`
+
+	// Epoch The last epoch that was read.
+	Epoch int64 `json:"epoch"`
+
+	// MissedInRow Attestations missed in a row with the present holder, up to that epoch.
+	MissedInRow  int64     `json:"missedInRow"`
+	NextProposal time.Time `json:"nextProposal,omitempty,omitzero"`
+
+	// Why Why attestations were missed; absent for keystores. not-signed, for a single key or a shared pool, is not-asked or refused. late: signed, but not included.
+	Why MissReason `json:"why,omitempty,omitzero"`
+}
 
 // KeyExport defines model for KeyExport.
 type KeyExport struct {
@@ -2649,6 +2777,9 @@ type MemberFigures struct {
 // MemberState defines model for MemberState.
 type MemberState string
 
+// MissReason Why attestations were missed; absent for keystores. not-signed, for a single key or a shared pool, is not-asked or refused. late: signed, but not included.
+type MissReason string
+
 // Money The funding account, in wei. Absent for limited callers, and before the leader has seen the account.
 type Money struct {
 	Account     string    `json:"account"`
@@ -2792,11 +2923,14 @@ type Overview struct {
 	AgeMs int64 `json:"ageMs"`
 
 	// At Time of the figures.
-	At        time.Time      `json:"at"`
-	Attention Attention      `json:"attention"`
-	Clouds    CloudFigures   `json:"clouds"`
-	Cluster   ClusterFigures `json:"cluster"`
-	Deposits  DepositFigures `json:"deposits"`
+	At        time.Time `json:"at"`
+	Attention Attention `json:"attention"`
+
+	// ChainDuties Duties as the beacon chain recorded them. Absent without a beacon node. Limited callers get their pods and proposals.
+	ChainDuties ChainDuties    `json:"chainDuties,omitempty,omitzero"`
+	Clouds      CloudFigures   `json:"clouds"`
+	Cluster     ClusterFigures `json:"cluster"`
+	Deposits    DepositFigures `json:"deposits"`
 
 	// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. A member counts from its start. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
 	Duties Duties     `json:"duties,omitempty,omitzero"`
@@ -2828,6 +2962,56 @@ type Pace struct {
 
 	// SignedToday Deposits signed within the last 24 hours of cluster time.
 	SignedToday int64 `json:"signedToday"`
+}
+
+// Pause defines model for Pause.
+type Pause struct {
+	By string `json:"by"`
+
+	// Cause operator, runs-elsewhere or slashing.
+	Cause string `json:"cause"`
+
+	// Name The pool, NAMESPACE/POD or the public key.
+	Name   string `json:"name,omitempty,omitzero"`
+	Reason string `json:"reason"`
+
+	// Scope all, pool, pod or key.
+	Scope string    `json:"scope"`
+	Since time.Time `json:"since"`
+}
+
+// PauseRequest defines model for PauseRequest.
+type PauseRequest struct {
+	// Reason Stored with the pause and in the audit log.
+	Reason string `json:"reason"`
+
+	// Targets At least one, and at most 1,000.
+	Targets PauseTargets `json:"targets"`
+}
+
+// PauseTargets At least one, and at most 1,000.
+type PauseTargets struct {
+	All bool `json:"all,omitempty,omitzero"`
+
+	// Pods NAMESPACE/POD, with any UID.
+	Pods    []string `json:"pods,omitempty,omitzero"`
+	Pools   []string `json:"pools,omitempty,omitzero"`
+	Pubkeys []string `json:"pubkeys,omitempty,omitzero"`
+}
+
+// Pauses defines model for Pauses.
+type Pauses struct {
+	// KeystoreKeys After a pause: keys of its targets that are not stopped, because pods have their keystores.
+	KeystoreKeys int `json:"keystoreKeys,omitempty,omitzero"`
+
+	// KeystorePods Up to 20 of these pods.
+	KeystorePods []string `json:"keystorePods,omitempty,omitzero"`
+
+	// More Pauses that are not listed.
+	More int `json:"more,omitempty,omitzero"`
+
+	// Pauses Up to 1,000, the widest scope first.
+	Pauses []Pause `json:"pauses"`
 }
 
 // PendingAllocation defines model for PendingAllocation.
@@ -3058,6 +3242,16 @@ type Proof struct {
 // ProofKind defines model for Proof.Kind.
 type ProofKind string
 
+// Proposal defines model for Proposal.
+type Proposal struct {
+	At        time.Time `json:"at"`
+	Namespace string    `json:"namespace,omitempty,omitzero"`
+	Pod       string    `json:"pod,omitempty,omitzero"`
+	Pool      string    `json:"pool"`
+	Pubkey    string    `json:"pubkey"`
+	Slot      int64     `json:"slot"`
+}
+
 // PublicKeys defines model for PublicKeys.
 type PublicKeys struct {
 	Pubkeys []string `json:"pubkeys"`
@@ -3077,7 +3271,7 @@ type Readiness struct {
 // Reason Why something waits.
 type Reason struct {
 	// Code `depositing`, `generating`, `other-uid` (the keys of an earlier UID of the pod
-	// are still held or quarantined), `recently-signed` (the remote signer used the
+	// are still held or quarantined), `pool-empty` (the cluster pays for no more keys of the pool), `recently-signed` (the remote signer used the
 	// keys in this epoch or the one before; no wait with `slashingProtection`),
 	// `quarantine` (keys will be free by time alone, so none are paid for),
 	// `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
@@ -3207,6 +3401,15 @@ type RestoredBackup struct {
 
 	// ReplacedIndex Raft index of the replaced state.
 	ReplacedIndex int64 `json:"replacedIndex"`
+}
+
+// ResumeRequest defines model for ResumeRequest.
+type ResumeRequest struct {
+	// ConfirmStopped Keys that ran elsewhere are permanently stopped there.
+	ConfirmStopped bool `json:"confirmStopped,omitempty,omitzero"`
+
+	// Targets At least one, and at most 1,000.
+	Targets PauseTargets `json:"targets"`
 }
 
 // Retirement defines model for Retirement.
@@ -3560,6 +3763,9 @@ type Stop struct {
 type StoppedKey struct {
 	// Fence Fencing token of the key.
 	Fence int64 `json:"fence"`
+
+	// WithoutChainCheck Do not wait until the chain shows two epochs without activity.
+	WithoutChainCheck bool `json:"withoutChainCheck,omitempty,omitzero"`
 
 	// WithoutDeposit Allocate an imported key even if no deposit is found for it.
 	WithoutDeposit bool `json:"withoutDeposit,omitempty,omitzero"`
@@ -4020,6 +4226,14 @@ type StartOIDCParams struct {
 	// Next Path to open afterwards, of up to 1,000 characters; anything else means `/`.
 	Next string `form:"next,omitempty" json:"next,omitempty,omitzero"`
 }
+
+// ListPausesParams defines parameters for ListPauses.
+type ListPausesParams struct {
+	Consistency ListPausesParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListPausesParamsConsistency defines parameters for ListPauses.
+type ListPausesParamsConsistency string
 
 // GetSnapshotParams defines parameters for GetSnapshot.
 type GetSnapshotParams struct {
@@ -4511,6 +4725,12 @@ type AddSealKeyJSONRequestBody = SealKeyID
 
 // PutSeedJSONRequestBody defines body for PutSeed for application/json ContentType.
 type PutSeedJSONRequestBody = SealedSeed
+
+// PauseSigningJSONRequestBody defines body for PauseSigning for application/json ContentType.
+type PauseSigningJSONRequestBody = PauseRequest
+
+// ResumeSigningJSONRequestBody defines body for ResumeSigning for application/json ContentType.
+type ResumeSigningJSONRequestBody = ResumeRequest
 
 // ChangeStakeJSONRequestBody defines body for ChangeStake for application/json ContentType.
 type ChangeStakeJSONRequestBody = StakeOperation

@@ -58,6 +58,7 @@ type components struct {
 	sealer    *seal.Sealer
 	deposits  *deposits.Controller
 	beacon    *beacon.Controller // nil without --beacon-api
+	watcher   *beacon.Watcher    // likewise
 	secrets   *clouds.Secrets
 	clouds    *clouds.Controller
 	pods      *pods.Watcher        // nil without --witness kubernetes
@@ -165,6 +166,9 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 		return cli.UsageError(err)
 	}
 	o.addOverview(c, depositConfig)
+	if err := o.addWatcher(c, chain); err != nil {
+		return cli.UsageError(err)
+	}
 	c.cluster = membership.New(c.membership())
 	return o.addAPI(c, seeds, chain, callers, depositEvents(depositConfig, c.deposits.Index()))
 }
@@ -186,6 +190,9 @@ func (o *options) addAPI(
 	cfg.Validators.Stakes, cfg.Validators.DefaultPool = c.deposits.StakePlanner(), o.deposits.defaultPool()
 	if len(o.deposits.rpc) > 0 {
 		cfg.Validators.MissingDeposits = c.deposits.Index().Missing
+	}
+	if c.watcher != nil {
+		cfg.Validators.KeyDuties = c.watcher.Key
 	}
 	var holders *access.Holders
 	if c.api, holders, err = api.NewWithHolders(cfg); err != nil {

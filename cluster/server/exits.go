@@ -89,6 +89,9 @@ func (c *components) reportBeacon(r *overview.Report) {
 	if c.beacon == nil {
 		return
 	}
+	if c.watcher != nil {
+		r.Chain = c.watcher.Summary()
+	}
 	problems, usable := c.beacon.Problems()
 	for _, p := range problems {
 		r.BeaconProblems, r.BeaconUsable = append(r.BeaconProblems, overview.BeaconProblem(p)), usable

@@ -68,6 +68,8 @@ var actions = map[string]struct {
 	"withdraw": {withdraw, access.Changers, false, "/assignments", "The request was withdrawn."},
 	"retire":   {retire, access.Changers, true, "/assignments", "The key was retired."},
 	"resume":   {resume, access.Changers, true, "/ui/deposits", "Deposits were resumed."},
+	"pause":    {pause, access.Changers, false, "/ui/overview", "The remote signer was paused."},
+	"unpause":  {unpause, access.Changers, false, "/ui/overview", "The pause was ended."},
 	"update":   {update, access.Changers, false, "/ui/clouds", "The logical cloud is being updated."},
 	"transfer": {transfer, access.Admins, true, "/ui/cluster", "Leadership was transferred."},
 	"restore":  {restore, access.Admins, true, "/ui/cluster", "The restore was confirmed."},

@@ -56,7 +56,7 @@ func (f *fixture) Status() node.Status {
 	}}
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T, change ...func(*api.Config)) *fixture {
 	t.Helper()
 	f := &fixture{State: apitest.NewState("ks-0", "cluster-1", time.Now().Add(-time.Hour).UnixMilli())}
 	f.RaiseFeatureLevel()
@@ -64,11 +64,15 @@ func newFixture(t *testing.T) *fixture {
 	f.Must(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
 		Account: &fsmpb.Account{ChainId: apitest.ChainID, Address: apitest.Account[:], GenesisHash: make([]byte, 32)},
 	}}})
-	s, err := api.New(api.Config{
+	cfg := api.Config{
 		HTTP: httpserver.Config{Node: f}, Validators: validators.Config{Sealer: apitest.Sealer{}, Witness: validators.WitnessOperator},
 		Clouds: apitest.CloudSecrets{}, Clusters: apitest.NoClusters{}, Operation: operation.Config{Seal: seal.NewSealer(nil)},
 		Overview: overview.Config{Network: "hoodi"},
-	})
+	}
+	for _, apply := range change {
+		apply(&cfg)
+	}
+	s, err := api.New(cfg)
 	require.NoError(t, err)
 	server := httptest.NewServer(s.Handler())
 	t.Cleanup(func() { s.Stop(); server.Close() })

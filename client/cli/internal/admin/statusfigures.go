@@ -127,8 +127,13 @@ func (v *statusView) money() {
 }
 
 func (v *statusView) duties() {
+	v.chainDuties()
 	if d := v.Duties; len(d.Hours) > 0 {
-		v.figure("Duties", fmt.Sprintf("%d signed, %d missed within 24 hours", d.Signed, d.Missed))
+		silent := ""
+		if d.SilentKeys > 0 {
+			silent = format.Plural(d.SilentKeys, "key") + " without an attestation in two epochs"
+		}
+		v.figure("Signer", fmt.Sprintf("%d requests for duties signed, %d not signed within 24 hours", d.Signed, d.Missed), silent)
 	}
 	label := "Refused"
 	for i, r := range v.SigningRefusals {

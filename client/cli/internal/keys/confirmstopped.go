@@ -21,6 +21,7 @@ type confirmStoppedFlags struct {
 
 	allImported, allAdopted bool
 	withoutDeposit          bool
+	withoutChainCheck       bool
 }
 
 // atOnce is the number of parallel requests; the leader logs them together.
@@ -39,6 +40,11 @@ that used the keys permanently, and delete their keystores.
 The confirmation is recorded. After the usual wait the keys are free. An imported key also
 waits until its deposit is found on the chain, unless you give --without-deposit.
 
+If the servers have a beacon node, the keys also wait until the chain has shown two whole
+epochs without their activity, unless you give --without-chain-check. A key that signs
+meanwhile stays in quarantine, and keysteward status reports it: stop its validator, then
+repeat this command.
+
 --all-imported and --all-adopted include the keys in quarantine when the command starts.
 For the keys of a stopped pod use keysteward release --confirm-stopped.
 
@@ -51,6 +57,8 @@ For the keys of a stopped pod use keysteward release --confirm-stopped.
 	cmd.Flags().BoolVar(&f.allImported, "all-imported", false, "confirm all imported keys in quarantine")
 	cmd.Flags().BoolVar(&f.allAdopted, "all-adopted", false, "confirm all adopted keys in quarantine")
 	cmd.Flags().BoolVar(&f.withoutDeposit, "without-deposit", false, "allocate imported keys even if the chain has no deposit for them")
+	cmd.Flags().BoolVar(&f.withoutChainCheck, "without-chain-check", false, "do not wait until the chain shows the keys to be inactive")
+	kit.WithoutVariable(cmd, "without-chain-check")
 	return takeKeys(a, cmd, severalKeys)
 }
 
@@ -77,6 +85,11 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	}
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s confirmed; free after the usual wait\n", format.Plural(len(keys), "key"))
+	}
+	for _, key := range keys {
+		if key.ActiveEpoch > 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s signed in epoch %d, after its last confirmation\n", key.Pubkey, key.ActiveEpoch)
+		}
 	}
 	if waiting := slices.DeleteFunc(keys, func(k wire.Key) bool { return !k.NoDeposit }); len(waiting) > 0 && !f.withoutDeposit {
 		fmt.Fprintf(cmd.ErrOrStderr(),
@@ -127,10 +140,6 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 
 // confirmAll returns the number of confirmed keys, also with an error.
 func (f *confirmStoppedFlags) confirmAll(ctx context.Context, c *client.Client, keys []wire.Key, progress func(done int)) (int, error) {
-	confirm := c.ConfirmStopped
-	if f.withoutDeposit {
-		confirm = c.ConfirmStoppedWithoutDeposit
-	}
 	var mu sync.Mutex
 	done := 0
 	work, ctx := errgroup.WithContext(ctx)
@@ -144,7 +153,8 @@ func (f *confirmStoppedFlags) confirmAll(ctx context.Context, c *client.Client, 
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			if err := confirm(ctx, pubkey, key.Fence); err != nil {
+			stopped := wire.StoppedKey{Fence: key.Fence, WithoutDeposit: f.withoutDeposit, WithoutChainCheck: f.withoutChainCheck}
+			if err := c.ConfirmStoppedWith(ctx, pubkey, stopped); err != nil {
 				return err
 			}
 			mu.Lock()

@@ -131,6 +131,12 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 			g.Row("validator", fmt.Sprintf("%s, index %d", key.ValidatorStatus, *key.ValidatorIndex))
 			g.Row("effective balance in gwei", key.EffectiveBalanceGwei)
 		}
+		if key.Duties.Epoch > 0 {
+			g.Row("duties", dutiesText(key.Duties))
+		}
+		if key.Pause.Scope != "" {
+			g.Row("paused", pauseText(key.Pause))
+		}
 	})
 }
 

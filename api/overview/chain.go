@@ -1,0 +1,156 @@
+package overview
+
+import (
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+// Chain returns the newest summary that any member has reported, nil if there is none.
+func (r *Reports) Chain() (newest *beacon.Summary) {
+	for _, report := range r.all() {
+		if s := report.Chain; s != nil && (newest == nil || s.Epoch > newest.Epoch || s.Epoch == newest.Epoch && s.At.After(newest.At)) {
+			newest = s
+		}
+	}
+	return newest
+}
+
+// outdatedAfter is the number of epochs after its end at which an epoch no longer shows the present. Its successor is
+// read after two.
+const outdatedAfter = 4
+
+// silence has the pods whose keys asked for no attestation in two epochs. It needs a scan of all keys with the remote
+// signer, so it is taken once per epoch.
+type silence struct {
+	epoch uint64
+	keys  int
+	items []item
+}
+
+// watchChain gives the snapshot what the chain saw. If that is unknown, it returns items about what the signer saw.
+func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
+	next.chain = s.cfg.Reports.Chain()
+	if next.chain != nil && next.chain.Problem != "" {
+		items = append(items, item{
+			code: "duties-unknown", title: "Duties cannot be read from the chain", grace: s.cfg.Epoch,
+			text: withReason("Missed duties and keys that run elsewhere can go unnoticed, and imported keys can stay in quarantine",
+				next.chain.Problem),
+			action: "Check that the beacon node serves attestation rewards and proposer duties.",
+		})
+	}
+	if s.cfg.Epoch == 0 {
+		return items
+	}
+	if next.chain != nil && next.at.Sub(next.chain.Ended) < outdatedAfter*s.cfg.Epoch {
+		return items
+	}
+	if next.chain != nil { // the day's totals stay true
+		next.chain = &beacon.Summary{Epoch: next.chain.Epoch, Ended: next.chain.Ended, Hours: next.chain.Hours, Missed: next.chain.Missed}
+	}
+	if epoch := uint64(max(0, next.at.Sub(s.cfg.Genesis)/s.cfg.Epoch)); epoch != s.silence.epoch && epoch >= 2 {
+		s.silence = findSilence(view, epoch, s.cfg.Genesis.Add(time.Duration(epoch-2)*s.cfg.Epoch)) //nolint:gosec // the present
+	}
+	next.silent = s.silence.keys
+	return append(items, s.silence.items...)
+}
+
+// findSilence gets the start of the epoch before last. A new key that never signed is counted, but is no item: its
+// validator may wait for activation.
+func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
+	found := silence{epoch: epoch}
+	for a := range view.Allocations() {
+		if !a.GetRemote() || a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || a.GetSinceWallMs() > since.UnixMilli() {
+			continue
+		}
+		stopped := 0
+		for _, pubkey := range a.GetKeys() {
+			h := view.SigningHistory(pubkey)
+			if h.GetAttestation().GetTarget() >= epoch-2 {
+				continue
+			}
+			k := view.Key(pubkey)
+			if view.PauseOf(a.GetPod(), k) != nil {
+				continue
+			}
+			if found.keys++; h.GetAttestation() != nil || fsm.IsFromOutside(k) {
+				stopped++
+			}
+		}
+		if stopped > 0 {
+			found.items = append(found.items, silentItem(a, stopped))
+		}
+	}
+	return found
+}
+
+// why tells refused requests from none, which only the members that were asked know.
+func (s *snapshot) why(g beacon.Group, refusals []wire.SigningRefusals) wire.MissReason {
+	switch {
+	case g.Why != beacon.WhyNotSigned:
+		return wire.MissReason(g.Why)
+	case g.Pod == "":
+		return wire.MissReasonNotSigned
+	case slices.ContainsFunc(refusals, func(r wire.SigningRefusals) bool {
+		return r.Namespace == g.Namespace && r.Pod == g.Pod && r.First.Before(s.chain.Ended) && r.Last.After(s.chain.Began)
+	}):
+		return wire.MissReasonRefused
+	}
+	return wire.MissReasonNotAsked
+}
+
+func seesHolder(c *access.Caller, h beacon.Holder) bool {
+	return c.HasPool(h.Pool) || h.Pod != "" && c.InPool(h.Pool) && c.Sees(h.Namespace, h.Pod)
+}
+
+func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
+	if s.chain == nil || s.chain.Epoch == 0 {
+		return d
+	}
+	d.Epoch, d.Ended = httpserver.Int(s.chain.Epoch), s.chain.Ended
+	refusals := s.refusals()
+	groups := func(all []beacon.Group) (list []wire.DutyGroup) {
+		for _, g := range all {
+			if seesHolder(c, g.Holder) {
+				list = append(list, wire.DutyGroup{
+					Pool: g.Pool, Namespace: g.Namespace, Pod: g.Pod, Counts: wire.DutyCounts(g.Counts), Failing: g.Failing, Why: s.why(g, refusals),
+				})
+			}
+		}
+		return list
+	}
+	proposals := func(all []beacon.Proposal, after time.Time) (list []wire.Proposal) {
+		for _, p := range all {
+			if seesHolder(c, p.Holder) && p.At.After(after) {
+				list = append(list, wire.Proposal{
+					Pool: p.Pool, Namespace: p.Namespace, Pod: p.Pod, Slot: httpserver.Int(p.Slot), At: p.At, Pubkey: p.Pubkey,
+				})
+			}
+		}
+		return list
+	}
+	const hours = 24
+	first := s.at.UTC().Truncate(time.Hour).Add(-(hours - 1) * time.Hour)
+	d.Pools, d.Pods = groups(s.chain.Pools), groups(s.chain.Pods)
+	d.Upcoming, d.MissedProposals = proposals(s.chain.Upcoming, s.at), proposals(s.chain.Missed, first)
+	if c.Limited() {
+		return d
+	}
+	for i := range hours {
+		d.Hours = append(d.Hours, wire.ChainHour{Start: first.Add(time.Duration(i) * time.Hour)})
+	}
+	var day beacon.Counts
+	for _, h := range s.chain.Hours {
+		if i := int(h.Start.Sub(first) / time.Hour); i >= 0 && i < hours {
+			d.Hours[i].Counts, day = wire.DutyCounts(h.Counts), day.Plus(h.Counts)
+		}
+	}
+	d.Day = wire.DutyCounts(day)
+	return d
+}

@@ -1,0 +1,104 @@
+package action
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// parseTarget reads an object that is named as by [fsm.TargetName].
+func parseTarget(object string) (t *fsmpb.PauseTarget, named wire.PauseTargets) {
+	scope, name, _ := strings.Cut(object, " ")
+	t = &fsmpb.PauseTarget{Name: name}
+	switch scope {
+	case "all":
+		t.Scope, named.All = fsmpb.PauseTarget_SCOPE_ALL, true
+	case "pool":
+		t.Scope, named.Pools = fsmpb.PauseTarget_SCOPE_POOL, []string{name}
+	case "pod":
+		t.Scope, named.Pods = fsmpb.PauseTarget_SCOPE_POD, []string{name}
+	case "key":
+		t.Scope, named.Pubkeys = fsmpb.PauseTarget_SCOPE_KEY, []string{name}
+	}
+	return t, named
+}
+
+// MayPause reports whether the caller's limits allow it to pause and resume an object.
+func MayPause(c access.Caller, view *fsm.View, object string) bool {
+	t, _ := parseTarget(object)
+	return validators.MayPause(c, view, t)
+}
+
+func pauseTarget(r Request) (*fsmpb.PauseTarget, wire.PauseTargets, error) {
+	t, named := parseTarget(r.Object)
+	if t.GetScope() == fsmpb.PauseTarget_SCOPE_UNSPECIFIED {
+		return nil, named, problem.New(problem.NotFound, "no such key, pod or pool")
+	}
+	if !validators.MayPause(r.Caller, r.View, t) {
+		return nil, named, r.DenyAccess("this pause")
+	}
+	return t, named, nil
+}
+
+func targetTitle(t *fsmpb.PauseTarget) string {
+	switch t.GetScope() {
+	case fsmpb.PauseTarget_SCOPE_ALL:
+		return "all keys"
+	case fsmpb.PauseTarget_SCOPE_KEY:
+		return fmt.Sprintf("key %.10s…", t.GetName())
+	default:
+		return fsm.TargetName(t)
+	}
+}
+
+func pause(r Request) (*Dialog, error) {
+	t, named, err := pauseTarget(r)
+	if err != nil {
+		return nil, err
+	}
+	text := "The remote signer refuses every further block and attestation. The validators miss their duties until you resume."
+	keys, pods := validators.Unstoppable(r.View, t)
+	if keys > 0 {
+		text += fmt.Sprintf(" This cannot stop %s in keystores: stop the pods that have them, such as %s.", format.Plural(keys, "key"), pods[0])
+	}
+	return &Dialog{
+		Title: "Pause signing for " + targetTitle(t), Text: text, Button: "Pause signing", Reason: true,
+		run: func(form url.Values) error {
+			return r.Invoke(http.MethodPost, "/v1/signing/pause", wire.PauseRequest{Targets: named, Reason: form.Get("reason")}, nil)
+		},
+	}, nil
+}
+
+func unpause(r Request) (*Dialog, error) {
+	t, named, err := pauseTarget(r)
+	if err != nil {
+		return nil, err
+	}
+	p := r.View.Pause(t)
+	if p == nil {
+		return nil, problem.New(problem.NotFound, "signing is not paused for %s", targetTitle(t))
+	}
+	d := &Dialog{
+		Title: "Resume signing for " + targetTitle(t), Text: "Paused by " + p.GetBy() + ": " + p.GetReason(), Button: "Resume signing",
+		Seen: fmt.Sprint(p.GetCause(), p.GetWallMs()),
+	}
+	if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+		d.Danger = &Danger{
+			Title: "A key that signs in two places is slashed", Name: fmt.Sprintf("%.10s", t.GetName()), Button: d.Button,
+			Text: "You confirm that the other validator client is stopped permanently, and that its keystores are deleted.",
+		}
+	}
+	d.run = func(url.Values) error {
+		return r.Invoke(http.MethodPost, "/v1/signing/resume", wire.ResumeRequest{Targets: named, ConfirmStopped: d.Danger != nil}, nil)
+	}
+	return d, nil
+}

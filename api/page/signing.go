@@ -1,0 +1,55 @@
+package page
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// showSigning adds the pod's pause, and its duties as the chain saw them.
+func (v *visit) showSigning(row *podRow, p pod) {
+	if !v.SignedIn() || p.allocation.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD {
+		return
+	}
+	d := v.ChainDuties
+	for _, g := range d.Pods {
+		if g.Namespace != p.GetNamespace() || g.Pod != p.GetName() {
+			continue
+		}
+		row.Duties += fmt.Sprintf("Epoch %d on the chain: %d of %s. ", d.Epoch, g.Counts.Attested,
+			count(g.Counts.Attested+g.Counts.MissedAttestations, "attestation", "attestations"))
+		if g.Failing > 0 {
+			row.Status = status{"warn", "Misses duties"}
+		}
+	}
+	for _, next := range d.Upcoming {
+		if next.Namespace == p.GetNamespace() && next.Pod == p.GetName() {
+			row.Duties += fmt.Sprintf("It proposes a block at %s UTC: do not restart it before.", next.At.UTC().Format(time.TimeOnly))
+			break
+		}
+	}
+	if !p.allocation.GetRemote() || len(p.allocation.GetKeys()) == 0 { // a share can be empty
+		return
+	}
+	row.MayPause = v.May("pause")
+	for _, t := range v.state.TargetsOf(p.Pod, v.state.Key(p.allocation.GetKeys()[0]))[1:] { // all but that of the key
+		if v.state.Pause(t) != nil {
+			row.Status, row.MayPause = status{"warn", "Paused"}, false
+		}
+	}
+}
+
+func (v *visit) showPause(row *keyRow, k *fsmpb.Key) {
+	remote := v.state.IsWithSigner(k)
+	switch pause := v.state.PauseOf(k.GetHolder(), k); {
+	case !v.SignedIn(), k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED:
+	case fsm.IsContradicted(k), pause.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE:
+		row.Status = status{"bad", "Runs elsewhere"}
+	case remote && pause != nil:
+		row.Status = status{"warn", "Paused"}
+	default:
+		row.MayPause = remote && v.May("pause") && v.call.Caller.HasPool(v.state.PoolOf(k))
+	}
+}

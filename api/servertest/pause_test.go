@@ -1,0 +1,174 @@
+package servertest
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/apitest"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+func (h *harness) pause(targets string, options ...requestOption) *responseRecorder {
+	h.Helper()
+	return h.do(access.RoleOperator, http.MethodPost, "/v1/signing/pause", `{"reason":"migration","targets":`+targets+"}", options...)
+}
+
+func (h *harness) signedElsewhere(pubkey string) {
+	key := unhex(h.T, pubkey)
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveActivity{ObserveActivity: &fsmpb.ObserveActivity{
+		Epoch: 7, Active: []*fsmpb.ObserveActivity_Finding{{Pubkey: key, ProvenWallMs: h.node.View().Key(key).GetProvenWallMs()}},
+	}}})
+}
+
+func TestPauseIsRecordedShownAndLimited(t *testing.T) {
+	t.Parallel()
+	h := withSigner(t)
+	key := h.remoteKeys("web", "u1", 1).Keys[0]
+	h.held("files", "u2", 2)
+	own, other := h.limited(access.RoleOperator, []string{"default"}, nil), h.limited(access.RoleOperator, []string{"other"}, nil)
+	for targets, status := range map[string]int{
+		`{}`: 400, `{"pods":["web"]}`: 400, `{"pubkeys":["0x12"]}`: 400, `{"all":true,"pods":["default/typo"]}`: 404, `{"pools":["typo"]}`: 404,
+	} {
+		require.Equal(t, status, h.pause(targets).Code, targets)
+	}
+	for _, targets := range []string{`{"all":true}`, `{"pools":["default"]}`, `{"pubkeys":["` + key + `"]}`, `{"pods":["other/web"]}`} {
+		require.Equal(t, http.StatusForbidden, h.pause(targets, own).Code, targets)
+	}
+	h.needs("")
+
+	require.Zero(t, read[wire.Pauses](t, h.pause(`{"pods":["default/web"]}`, own)).KeystoreKeys)
+	last := lastAudit(h.node.View())
+	require.Equal(t, "signing.pause pod default/web migration", last.GetAction()+" "+last.GetObject()+" "+last.GetDetail())
+	require.Equal(t, "keysteward resume --pod default/web", h.needs("signing-paused", own)[0].Command)
+	require.Equal(t, "migration", read[wire.Key](t, h.get("/v1/keys/"+key)).Pause.Reason)
+	require.Empty(t, read[wire.Pauses](t, h.get("/v1/signing/pauses", other)).Pauses)
+	require.Equal(t, http.StatusForbidden, h.get("/actions/unpause?object=pod+default/web", other).Code)
+
+	all := read[wire.Pauses](t, h.pause(`{"pools":["default"]}`))
+	require.Equal(t, []any{2, []string{"default/files"}, 2}, []any{all.KeystoreKeys, all.KeystorePods, len(all.Pauses)})
+	require.Equal(t, http.StatusSeeOther, h.openDialog("/actions/unpause?object=pool+default")(""))
+	require.Len(t, h.needs("signing-paused"), 1, "the pod stays paused")
+}
+
+func TestNoPodGetsTheKeystoreOfAKeyThatRunsElsewhere(t *testing.T) {
+	t.Parallel()
+	h := withSigner(t)
+	a := h.remoteKeys("web", "u1", 1)
+	h.signedElsewhere(a.Keys[0])
+	require.Contains(t, h.needs("key-runs-elsewhere")[0].Text, "attested in epoch 7")
+	h.release("default", "web", a.Fence, "")
+	_, recipient := newRecipient(t, wire.KEMX25519)
+	keystores := wire.AllocationRequest{Namespace: "default", Pod: "files", PodUID: "u2", Keys: 1, Recipient: recipient}
+	refused := h.post(keystores, "")
+	require.Equal(t, http.StatusConflict, refused.Code)
+	require.Contains(t, refused.Body.String(), "no keystores were sent")
+
+	resume := fmt.Sprintf(`{"targets":{"pubkeys":[%q]}}`, a.Keys[0])
+	require.Equal(t, http.StatusConflict, h.do(access.RoleOperator, http.MethodPost, "/v1/signing/resume", resume).Code)
+	submit := h.openDialog("/actions/unpause?object=key+" + a.Keys[0])
+	require.Equal(t, http.StatusBadRequest, submit(""))
+	require.Equal(t, http.StatusSeeOther, submit("name="+a.Keys[0][:10]))
+	require.NotZero(t, read[wire.Allocation](t, h.post(keystores, "")).Secrets)
+}
+
+func TestCallerOfAPoolPausesOnlyThatPool(t *testing.T) {
+	t.Parallel()
+	h := withSigner(t)
+	key := h.remoteKeys("web", "u1", 1).Keys[0]
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "lido", Settings: &fsmpb.PoolSettings{
+		Namespaces: []string{"*"}, External: true, WithdrawalAddress: apitest.Account[:], AmountGwei: 32e9,
+	}}}})
+	token, _ := access.NewToken()
+	hash := sha256.Sum256([]byte(token))
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{
+		Token: &fsmpb.Token{Name: "lido", Role: "operator", Sha256: hash[:], Pools: []string{"lido"}},
+	}}})
+	for _, targets := range []string{`{"all":true}`, `{"pools":["default"]}`, `{"pubkeys":["` + key + `"]}`, `{"pods":["default/web"]}`} {
+		require.Equal(t, http.StatusForbidden, h.pause(targets, bearing(token)).Code, targets)
+	}
+	h.pause(`{"pools":["default"],"pods":["default/web"],"pubkeys":["` + key + `"]}`)
+	require.Len(t, read[wire.Pauses](t, h.pause(`{"pools":["lido"]}`, bearing(token))).Pauses, 1)
+	require.Len(t, h.needs("signing-paused", bearing(token)), 1)
+}
+
+func TestConfirmedKeyWaitsForTheChainIfThereIsABeaconNode(t *testing.T) {
+	t.Parallel()
+	h := withSigner(t, func(c *api.Config) {
+		c.Validators.KeyDuties = func(uint64) (beacon.KeyDuties, bool) { return beacon.KeyDuties{}, false }
+	})
+	secret := foreign(t, 1)[0]
+	h.imports(secret)
+	k := h.key(secret)
+	h.confirm(access.RoleOperator, k.Pubkey, k.Fence)
+	require.Contains(t, h.key(secret).RestsUntil, "two epochs without activity")
+	h.signedElsewhere(k.Pubkey)
+	require.Contains(t, h.needs("key-runs-elsewhere")[0].Text, k.Pubkey)
+	require.EqualValues(t, 7, h.key(secret).ActiveEpoch)
+
+	body := fmt.Sprintf(`{"fence":%d,"withoutChainCheck":true}`, k.Fence)
+	h.do(access.RoleOperator, http.MethodPost, "/v1/keys/"+k.Pubkey+"/confirm-stopped", body)
+	require.Equal(t, wire.KeyStateFree, h.key(secret).State)
+}
+
+func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		const epoch = 384 * time.Second
+		began := time.Now()
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+		h.signed(h.remoteKeys("web", "u1", 2), 100*32)
+		h.remoteKeys("new", "u2", 1)
+		var own atomic.Pointer[overview.Report]
+		own.Store(&overview.Report{ID: "node-a", Signer: true})
+		reports := overview.NewReports(func() overview.Report { return *own.Load() }, inProcess(http.NotFound))
+		h.change(func(c *api.Config) {
+			c.Overview = overview.Config{Reports: reports, Genesis: began.Add(-100 * epoch), Epoch: epoch}
+		})
+		go reports.Run(h.Context(), h.node.Status)
+		h.pass(3*epoch - time.Second)
+		h.needs("")
+		h.pass(2 * time.Second)
+		require.Len(h, h.needs("duties-missed"), 1, "the validator of the new key may not be active yet")
+		require.Equal(h, 3, h.overview().Duties.SilentKeys)
+
+		now, web := time.Now(), beacon.Holder{Pool: "default", Namespace: "default", Pod: "web"}
+		report := overview.Report{ID: "node-a", Signer: true, Chain: &beacon.Summary{
+			Epoch: 101, Began: now.Add(-2 * epoch), Ended: now.Add(-epoch),
+			Hours: []beacon.Hour{{Start: now.Truncate(time.Hour), Counts: beacon.Counts{Attested: 5}}},
+			Pods: []beacon.Group{
+				{Holder: web, Counts: beacon.Counts{MissedAttestations: 2}, Failing: 2, Why: beacon.WhyNotSigned},
+				{Holder: beacon.Holder{Pool: "default"}, Failing: 1, Why: beacon.WhyUnassigned},
+			},
+			Upcoming: []beacon.Proposal{{Holder: web, At: now}, {Holder: web, At: now.Add(time.Minute)}},
+		}}
+		refusing := report
+		own.Store(&report)
+		h.pass(5 * time.Second)
+		require.Contains(h, h.needs("duties-missed keys-idle")[0].Text+h.overview().Attention.Items[1].Text, "was not asked")
+		o := h.overview()
+		require.Equal(h, []any{int64(5), 1, 0}, []any{o.ChainDuties.Day.Attested, len(o.ChainDuties.Upcoming), o.Duties.SilentKeys})
+		require.Len(h, h.overview(h.limited(access.RoleViewer, []string{"default"}, nil)).ChainDuties.Pods, 1)
+		require.Equal(h, wire.ChainDuties{Epoch: 101, Ended: o.ChainDuties.Ended},
+			h.overview(h.limited(access.RoleViewer, []string{"other"}, nil)).ChainDuties)
+
+		refusing.Refusals = []wire.SigningRefusals{{Namespace: "default", Pod: "web", Reason: "unavailable", First: began, Last: now}}
+		own.Store(&refusing)
+		h.pass(5 * time.Second)
+		require.Equal(h, wire.MissReasonRefused, h.overview().ChainDuties.Pods[0].Why)
+		h.pass(3 * epoch)
+		require.Empty(h, h.overview().ChainDuties.Pods, "outdated")
+		require.Contains(h, h.needs("duties-missed")[0].Text, "in two epochs")
+	})
+}

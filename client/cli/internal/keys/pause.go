@@ -1,0 +1,193 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// keysPerPause is the servers' limit for one request.
+const keysPerPause = 1000
+
+type pauseFlags struct {
+	kit.Connection
+
+	all, list, confirmStopped bool
+	pools, pods               []string
+	namespace, reason         string
+}
+
+// PauseCommand returns keysteward pause.
+func PauseCommand(a *kit.App) *cobra.Command {
+	f := &pauseFlags{}
+	cmd := f.command(a, &cobra.Command{
+		Use:   "pause (PUBLICKEY… | --pod POD | --pool POOL | --all) --reason TEXT",
+		Short: "Stop the remote signer for keys, pods, pools or everything",
+		Long: `Stop the remote signer for keys, pods, pools or everything. When the command has returned, no
+further block or attestation is allowed for them, on any node. The keys stay with their
+pods, and their validators miss duties until you run keysteward resume.
+
+The pause of a pod applies to every UID of its name. The pause of a key follows the key
+to other pods.
+
+Pods with keystores sign without the cluster, so this cannot stop them. The command then
+names them and fails: stop these pods.
+
+` + kit.ExitHelp,
+		RunE: f.With(a, f.pause),
+	})
+	cmd.Flags().StringVar(&f.reason, "reason", "", "reason, shown by keysteward status and kept in the audit log (required)")
+	cmd.Flags().BoolVar(&f.list, "list", false, "list the pauses, and change nothing")
+	kit.WithoutVariable(cmd, "list")
+	return cmd
+}
+
+// ResumeCommand returns keysteward resume.
+func ResumeCommand(a *kit.App) *cobra.Command {
+	f := &pauseFlags{}
+	cmd := f.command(a, &cobra.Command{
+		Use:   "resume (PUBLICKEY… | --pod POD | --pool POOL | --all)",
+		Short: "End a pause of the remote signer",
+		Long: `End a pause of the remote signer. Name what was paused: --all ends only the pause of
+everything. The pauses that remain are listed.
+
+A key that was paused because it signed outside the cluster needs --confirm-stopped. If
+it signs in two places it is slashed: first stop the other validator client permanently,
+and delete its keystores.
+
+` + kit.ExitHelp,
+		RunE: f.With(a, f.resume),
+	})
+	cmd.Flags().BoolVar(&f.confirmStopped, "confirm-stopped", false, "confirm that the keys no longer run elsewhere")
+	kit.WithoutVariable(cmd, "confirm-stopped")
+	return cmd
+}
+
+func (f *pauseFlags) command(a *kit.App, cmd *cobra.Command) *cobra.Command {
+	f.AddTo(cmd, kit.DefaultTimeout)
+	cmd.Flags().BoolVar(&f.all, "all", false, "every key of the cluster")
+	cmd.Flags().StringSliceVar(&f.pods, "pod", nil, "pod: NAME or NAMESPACE/NAME (repeatable)")
+	cmd.Flags().StringSliceVar(&f.pools, "pool", nil, "pool (repeatable)")
+	cmd.Flags().StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
+	for _, flag := range []string{"all", "pod", "pool", "namespace"} {
+		kit.WithoutVariable(cmd, flag)
+	}
+	return takeKeys(a, cmd, severalKeys)
+}
+
+// targets has one element for each request.
+func (f *pauseFlags) targets(keys []string) (list []wire.PauseTargets, err error) {
+	wide := wire.PauseTargets{All: f.all, Pools: f.pools}
+	for _, pod := range f.pods {
+		if !strings.Contains(pod, "/") {
+			pod = f.namespace + "/" + pod
+		}
+		wide.Pods = append(wide.Pods, pod)
+	}
+	if wide.All || len(wide.Pools)+len(wide.Pods) > 0 {
+		list = append(list, wide)
+	}
+	for part := range slices.Chunk(keys, keysPerPause) {
+		list = append(list, wire.PauseTargets{Pubkeys: part})
+	}
+	if len(list) == 0 {
+		return nil, kit.Usagef("give public keys, --pod, --pool or --all")
+	}
+	return list, nil
+}
+
+func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	targets, err := f.targets(args)
+	switch {
+	case f.list && err == nil:
+		return kit.Usagef("--list takes no keys, --pod, --pool or --all")
+	case f.list:
+		pauses, err := c.Pauses(ctx)
+		if err == nil {
+			printPauses(cmd.OutOrStdout(), pauses)
+		}
+		return err
+	case err != nil:
+		return err
+	case strings.TrimSpace(f.reason) == "":
+		return kit.Usagef("give a --reason")
+	}
+	var sum wire.Pauses
+	for i, part := range targets {
+		answer, err := c.Pause(ctx, wire.PauseRequest{Targets: part, Reason: f.reason})
+		if err != nil && i > 0 {
+			return fmt.Errorf("%w; earlier targets are paused: see keysteward pause --list", err)
+		}
+		if err != nil {
+			return err
+		}
+		sum.Pauses, sum.More = answer.Pauses, answer.More
+		sum.KeystoreKeys, sum.KeystorePods = sum.KeystoreKeys+answer.KeystoreKeys, append(sum.KeystorePods, answer.KeystorePods...)
+	}
+	if !f.Quiet {
+		printPauses(cmd.OutOrStdout(), sum)
+	}
+	if sum.KeystoreKeys > 0 {
+		slices.Sort(sum.KeystorePods)
+		return fmt.Errorf("the remote signer is paused, but that cannot stop %s in keystores: stop the pods that have them, such as %s",
+			format.Plural(sum.KeystoreKeys, "key"), strings.Join(slices.Compact(sum.KeystorePods), ", "))
+	}
+	return nil
+}
+
+func (f *pauseFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	targets, err := f.targets(args)
+	if err != nil {
+		return err
+	}
+	var left wire.Pauses
+	for _, part := range targets {
+		if left, err = c.Resume(ctx, wire.ResumeRequest{Targets: part, ConfirmStopped: f.confirmStopped}); err != nil {
+			return err
+		}
+	}
+	if !f.Quiet {
+		printPauses(cmd.OutOrStdout(), left)
+	}
+	return nil
+}
+
+func printPauses(out io.Writer, list wire.Pauses) {
+	if len(list.Pauses) == 0 {
+		fmt.Fprintln(out, "nothing is paused")
+	}
+	for _, p := range list.Pauses {
+		fmt.Fprintln(out, kit.OneLine("paused: "+pauseText(p)))
+	}
+	if list.More > 0 {
+		fmt.Fprintf(out, "and %d more\n", list.More)
+	}
+}
+
+func pauseText(p wire.Pause) string {
+	return fmt.Sprintf("%s, since %s, by %s: %s", strings.TrimSpace(p.Scope+" "+p.Name), p.Since.Local().Format(time.DateTime), p.By, p.Reason)
+}
+
+func dutiesText(d wire.KeyDuties) string {
+	n := d.Counts
+	text := fmt.Sprintf("%d of %s and %d of %s on the chain, up to epoch %d",
+		n.Attested, format.Plural(int(n.Attested+n.MissedAttestations), "attestation"),
+		n.Proposed, format.Plural(int(n.Proposed+n.MissedProposals), "proposal"), d.Epoch)
+	if d.MissedInRow > 0 {
+		text += strings.TrimSuffix(fmt.Sprintf("; missed the last %d: %s", d.MissedInRow, d.Why), ": ")
+	}
+	if !d.NextProposal.IsZero() {
+		text += "; proposes at " + d.NextProposal.Local().Format(time.TimeOnly)
+	}
+	return text
+}

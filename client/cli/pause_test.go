@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/clienttest"
+)
+
+func TestPauseAndResume(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	cluster.RaiseFeatureLevel()
+	sh := at(cluster)
+	require.Zero(t, sh.run(t, allocateArgs(filepath.Join(t.TempDir(), "a"), "a", "1", "teku", "--remote-signer")...).code)
+	key := cluster.Key(0).PublicKey().String()
+	sh.rejects(t, "pause --all", ExitUsage, "--reason")
+	sh.rejects(t, "resume", ExitUsage, "--pool or --all")
+	sh.rejects(t, "pause --pod typo --reason x", ExitFailure, "nothing was paused")
+	require.Contains(t, sh.prints(t, "pause --pod a --reason upgrade "+key), "paused: pod default/a, since ")
+	require.Regexp(t, `paused +key 0x.*: upgrade`, sh.prints(t, "keys show "+key))
+	require.Contains(t, sh.prints(t, "resume --all"), "paused: key "+key, "other pauses stay")
+	require.Equal(t, "nothing is paused\n", sh.prints(t, "resume --pod default/a "+key))
+
+	require.Zero(t, sh.run(t, allocateArgs(filepath.Join(t.TempDir(), "b"), "b", "2", "teku")...).code)
+	got := sh.run(t, "pause", "--pool", "default", "--reason", "x")
+	require.Equal(t, ExitFailure, got.code)
+	require.Contains(t, got.err, "cannot stop 2 keys in keystores: stop the pods that have them, such as default/b")
+	require.Contains(t, sh.prints(t, "pause --list"), "paused: pool default")
+}
+
+func TestStatusShowsDutiesOfTheChain(t *testing.T) {
+	t.Parallel()
+	sh := at(withOverviews(t, wire.Overview{Cluster: wire.ClusterFigures{Leader: "a"}, ChainDuties: wire.ChainDuties{
+		Epoch: 9, Day: wire.DutyCounts{Attested: 96, MissedAttestations: 4, Proposed: 1}, Hours: make([]wire.ChainHour, 24),
+		Pods: []wire.DutyGroup{
+			{Namespace: "ns", Pod: "bad", Counts: wire.DutyCounts{MissedAttestations: 4}, Why: wire.MissReasonLate},
+			{Namespace: "ns", Pod: "good", Counts: wire.DutyCounts{Attested: 4}},
+		},
+		Upcoming: []wire.Proposal{{Namespace: "ns", Pod: "next", Slot: 377, At: time.Unix(1, 0)}},
+	}}))
+	out := sh.prints(t, "status")
+	for _, text := range []string{"96 of 100 attestations, 1 of 1 proposal", "0 of 4 attestations; late", "ns/next proposes in slot 377"} {
+		require.Contains(t, out, text)
+	}
+	require.NotContains(t, out, "ns/good")
+	require.Contains(t, sh.prints(t, "status -o wide"), "ns/good")
+}

@@ -1,0 +1,42 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// Pause stops the remote signer for the targets. It does not stop pods with keystores, whose keys the answer counts.
+func (c *Client) Pause(ctx context.Context, request wire.PauseRequest) (wire.Pauses, error) {
+	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/pause", json: request})
+	if err != nil {
+		return answer, fmt.Errorf("pause signing: %w", err)
+	}
+	return answer, nil
+}
+
+// Resume ends the pauses of exactly these targets, and returns those that remain.
+func (c *Client) Resume(ctx context.Context, request wire.ResumeRequest) (wire.Pauses, error) {
+	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/resume", json: request})
+	if err != nil {
+		return answer, fmt.Errorf("resume signing: %w", err)
+	}
+	return answer, nil
+}
+
+// Pauses lists the pauses, the widest first.
+func (c *Client) Pauses(ctx context.Context) (wire.Pauses, error) {
+	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodGet, path: "/v1/signing/pauses"})
+	if err != nil {
+		return answer, fmt.Errorf("list pauses: %w", err)
+	}
+	return answer, nil
+}
+
+// ConfirmStoppedWith is ConfirmStopped with all options.
+func (c *Client) ConfirmStoppedWith(ctx context.Context, pubkey validator.PublicKey, stopped wire.StoppedKey) error {
+	return c.confirmStopped(ctx, pubkey, stopped)
+}

@@ -1,0 +1,35 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+// addWatcher adds none without a beacon node, or if the chain's clock is unknown.
+func (o *options) addWatcher(c *components, chain *validators.Chain) error {
+	if chain == nil {
+		return nil
+	}
+	slot := time.Duration(chain.SecondsPerSlot) * time.Second
+	c.overview.Genesis, c.overview.Epoch = chain.GenesisTime, slot*time.Duration(chain.SlotsPerEpoch)
+	if o.beaconAPI == "" {
+		return nil
+	}
+	cfg, err := o.beaconConfig()
+	if err != nil {
+		return err
+	}
+	cfg.Logger, cfg.Metrics = c.log, c.metrics
+	if c.watcher, err = beacon.NewWatcher(cfg, chain.GenesisTime, slot, uint64(chain.SlotsPerEpoch)); err != nil { //nolint:gosec // positive
+		return fmt.Errorf("--beacon-api: %w", err)
+	}
+	c.optionalControllers = append(c.optionalControllers, node.ControllerFunc("watcher", func(ctx context.Context, s *node.Session) error {
+		return c.watcher.Run(ctx, s, c.overview.Reports.Chain())
+	}))
+	return nil
+}

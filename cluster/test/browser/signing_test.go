@@ -1,0 +1,97 @@
+//go:build !quick
+
+package browser
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+func chainSummary(now time.Time) *beacon.Summary {
+	stopped, working := beacon.Holder{Pool: "default", Namespace: "core", Pod: "remote-0"}, beacon.Holder{Namespace: "core", Pod: "files-0"}
+	s := &beacon.Summary{
+		Epoch: 41_230, Ended: now,
+		Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}, Counts: beacon.Counts{Attested: 4, MissedAttestations: 4}}},
+		Pods: []beacon.Group{
+			{Holder: stopped, Counts: beacon.Counts{MissedAttestations: 4}, Failing: 4, Why: beacon.WhyNotSigned},
+			{Holder: working, Counts: beacon.Counts{Attested: 4}},
+		},
+		Upcoming: []beacon.Proposal{{Holder: working, At: now.Add(time.Hour)}},
+	}
+	for hours, missed := range map[time.Duration]int64{0: 8, 1: 0, 7: 1} {
+		s.Hours = append(s.Hours, beacon.Hour{
+			Start: now.Truncate(time.Hour).Add(-hours * time.Hour), Counts: beacon.Counts{Attested: 600, MissedAttestations: missed, Proposed: 1},
+		})
+	}
+	return s
+}
+
+func TestMissedDutiesAndPauses(t *testing.T) {
+	t.Parallel()
+	report := overview.Report{ID: "ks-0", Signer: true, Chain: chainSummary(time.Now().UTC())}
+	reports := overview.NewReports(func() overview.Report { return report }, http.DefaultTransport)
+	f := newFixture(t, func(c *api.Config) { c.Overview.Reports = reports })
+	go reports.Run(t.Context(), func() node.Status { return node.Status{NodeID: "ks-0", Peers: []node.Peer{{ID: "ks-0"}}} })
+	f.assign("core", "files-0", "kube-1", 4)
+	f.assign("core", "earlier", "kube-1", 4)
+	f.Must(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+		Namespace: "core", Pod: "earlier", Fence: f.View().Allocation("core", "earlier").GetFence(),
+		Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+	}}})
+	pod := &fsmpb.Pod{Namespace: "core", Name: "remote-0", Uid: "r"}
+	f.Must(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{Pod: pod, Keys: 4}}})
+	b := newTab(t, f.url)
+	b.signIn(f.token("operator"))
+	b.open("/ui/overview")
+	b.sees("core/remote-0 misses duties", "99.5 %", "Not asked", "proposes at")
+	b.check("duties-missed")
+
+	b.open("/assignments?open=core/remote-0")
+	b.sees("Misses duties", "0 of 4 attestations")
+	b.check("duties-missed-pod")
+	b.click("Pause signing")
+	b.sees("Pause signing for pod core/remote-0")
+	b.click("Reason")
+	b.press("client upgrade\r")
+	b.sees("The remote signer was paused", "Signing is paused: pod core/remote-0")
+	require.Equal(t, "client upgrade", f.View().Pause(fsm.PodTarget(pod)).GetReason())
+	b.click("Pause all signing")
+	b.sees("cannot stop 4 keys in keystores")
+	b.check("pause-dialog")
+
+	imported := pubkey(1000)
+	f.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+		Keys: []*fsmpb.ImportedKey{{Pubkey: imported, Sealed: []byte("secret")}},
+	}}})
+	f.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		Pubkey: imported, Fence: f.View().Key(imported).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR}, CheckChain: true,
+	}}})
+	found := &fsmpb.ObserveActivity{Epoch: 41_230}
+	for _, key := range [][]byte{imported, pubkey(4)} {
+		found.Active = append(found.Active, &fsmpb.ObserveActivity_Finding{Pubkey: key, ProvenWallMs: f.View().Key(key).GetProvenWallMs()})
+	}
+	f.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveActivity{ObserveActivity: found}})
+	b.open("/assignments?by=key")
+	b.sees("Runs elsewhere", "Paused")
+	b.check("runs-elsewhere-keys")
+	b.open("/ui/overview")
+	b.sees("A key runs elsewhere", "Imported keys still run elsewhere")
+	b.check("runs-elsewhere")
+	b.click("Resume signing")
+	b.sees("A key that signs in two places is slashed")
+	b.click("Type")
+	b.press(fmt.Sprintf("0x%x\r", pubkey(4)[:4]))
+	b.sees("The pause was ended")
+	require.Nil(t, f.View().Pause(fsm.KeyTarget(pubkey(4))))
+}
