@@ -51,8 +51,8 @@ func TestLife(t *testing.T) {
 func moveIn(t *testing.T, w *world) {
 	t.Helper()
 	w.keysteward(t, "keys", "import", w.exportOutside(t))
-	w.keysteward(t, "keys", "confirm-stopped", "--all-imported")
-	w.killLeader(t) // deposits and quarantines are pending
+	w.keysteward(t, "keys", "confirm-stopped", "--all-imported", "--without-chain-check") // the pods must start before the fork
+	w.killLeader(t)                                                                       // deposits and quarantines are pending
 }
 
 // restartWithKeystores restarts a pod late in an epoch, when most of its keys have attested: Prysm disables a key for
@@ -159,7 +159,7 @@ func assertNoRefusal(t *testing.T, w *world, pods ...*pod) {
 // watchStatus collects the attention items of `keysteward status` in every slot, except those that the test causes.
 func (w *world) watchStatus(t *testing.T) (stop func() map[string]string) {
 	t.Helper()
-	caused := []string{"member-unreachable", "keys-unconfirmed"}
+	caused := []string{"member-unreachable", "keys-unconfirmed", "keys-idle"}
 	alarms := map[string]string{}
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup
