@@ -119,6 +119,26 @@ spec:
           annotations:
             summary: A validator was slashed
             description: "Find and stop the second validator client: it may have more of your keys. `keysteward status` names the key."
+        - alert: KeystewardKeyRunsElsewhere
+          expr: max by (namespace) (keysteward_attention{ {{- $own }},code="key-runs-elsewhere"}) > 0
+          labels: {severity: critical}
+          annotations:
+            summary: A validator key signs outside the cluster
+            description: "Find and stop the other validator client before the key signs here. `keysteward status` names the key."
+        - alert: KeystewardDutiesMissed
+          expr: max by (namespace, code) (keysteward_attention{ {{- $own }},code=~"duties-missed|keys-idle"}) > 0
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: Validators miss their attestations
+            description: "`keysteward status` names the pod or pool, and the reason if the signer knows it."
+        - alert: KeystewardSigningPaused
+          expr: max by (namespace) (keysteward_attention{ {{- $own }},code="signing-paused"}) > 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: Signing is paused
+            description: "Validators miss their duties until `keysteward resume`. `keysteward pause --list` says who paused what, and why."
         # Excludes unconfirmed imported keys, and keys whose quarantine has a known end.
         - alert: KeystewardKeysRest
           expr: max by (namespace, code) (keysteward_keys_resting{ {{- $own -}} }) > 0
@@ -268,7 +288,7 @@ spec:
         - alert: KeystewardNeedsAttention
           expr: >-
             max by (namespace, code, severity) (
-            keysteward_attention{ {{- $own }},code!~"no-leader|restore-unconfirmed|member-sealed|member-disk|member-check|certificate-expiring|funds-low|deposits-waiting|seed-missing|beacon-node|validator-slashed|signature-refused|pod-waiting|quarantine-unproven|kubernetes-cluster|kubernetes-credential"}
+            keysteward_attention{ {{- $own }},code!~"no-leader|restore-unconfirmed|member-sealed|member-disk|member-check|certificate-expiring|funds-low|deposits-waiting|seed-missing|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|signing-paused|signature-refused|pod-waiting|quarantine-unproven|kubernetes-cluster|kubernetes-credential"}
             and on (namespace, pod) (keysteward_leader{ {{- $own -}} } == 1)) > 0
           for: 5m
           annotations:
