@@ -147,6 +147,7 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 		report := overview.Report{ID: "node-a", Signer: true, Chain: &beacon.Summary{
 			Epoch: 101, Began: now.Add(-2 * epoch), Ended: now.Add(-epoch),
 			Hours: []beacon.Hour{{Start: now.Truncate(time.Hour), Counts: beacon.Counts{Attested: 5}}},
+			Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}}, {Holder: beacon.Holder{Pool: "lido"}}},
 			Pods: []beacon.Group{
 				{Holder: web, Counts: beacon.Counts{MissedAttestations: 2}, Failing: 2, Why: beacon.WhyNotSigned},
 				{Holder: beacon.Holder{Pool: "default"}, Failing: 1, Why: beacon.WhyUnassigned},
@@ -162,6 +163,10 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 		require.Len(h, h.overview(h.limited(access.RoleViewer, []string{"default"}, nil)).ChainDuties.Pods, 1)
 		require.Equal(h, wire.ChainDuties{Epoch: 101, Ended: o.ChainDuties.Ended},
 			h.overview(h.limited(access.RoleViewer, []string{"other"}, nil)).ChainDuties)
+
+		operator := bearing(h.tokens[access.RoleOperator])
+		require.Regexp(h, `(?s)100 %.*Pool default.*Not asked.*proposes at.*Pause all.*Pause pool lido`, h.pageText("/ui/overview", operator))
+		require.Regexp(h, `(?s)Misses duties.*Pause key.*0 of 2 attestations.*Pause signing`, h.pageText("/assignments?open=default/web", operator))
 
 		refusing.Refusals = []wire.SigningRefusals{{Namespace: "default", Pod: "web", Reason: "unavailable", First: began, Last: now}}
 		own.Store(&refusing)
