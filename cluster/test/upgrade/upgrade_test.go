@@ -265,6 +265,24 @@ func upgradeNodeByNode(t *testing.T, from release) {
 	require.Equal(t, held.Keys, again.Keys, "the same keys and fencing token")
 	require.Equal(t, held.Fence, again.Fence)
 	r.requireOneDepositPerKey()
+	r.requireDefaultPool()
+}
+
+// requireDefaultPool requires that a pool can be created, and that all earlier keys are in the pool default.
+func (r *rolling) requireDefaultPool() {
+	r.t.Helper()
+	spec := wire.PoolSpec{Namespaces: []string{"upgrade"}, Payer: "external", WithdrawalAddress: local.WithdrawalAddress}
+	_, err := r.client.Pool("new").Put(r.t.Context(), spec)
+	require.NoError(r.t, err)
+	pools, err := r.client.Pools(r.t.Context())
+	require.NoError(r.t, err)
+	require.Len(r.t, pools, 2)
+	require.Equal(r.t, "default", pools[0].Name)
+	require.GreaterOrEqual(r.t, pools[0].Keys["held"], int64(3))
+	for k, err := range r.client.Keys(r.t.Context(), "") {
+		require.NoError(r.t, err)
+		require.Empty(r.t, k.Pool, k.Pubkey)
+	}
 }
 
 // causeRefusal sends a request that is refused twice. The second refusal gets no audit record of its
