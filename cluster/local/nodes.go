@@ -209,3 +209,6 @@ func (n *Nodes) Close() error {
 	l.spawner.close()
 	return errors.Join(err, l.folder.close())
 }
+
+// MnemonicFile contains the mnemonic of the cluster's seed.
+func (n *Nodes) MnemonicFile() string { return n.launcher.site.mnemonic() }

@@ -9,8 +9,11 @@ import (
 
 // GethGenesis returns the genesis block as JSON for `geth init`. Its last fork is Prague, because geth
 // requires more settings for later ones. Deposits are the same.
-func GethGenesis(chainID uint64, funded common.Address) ([]byte, error) {
+func GethGenesis(chainID uint64, funded common.Address, alsoFunded ...common.Address) ([]byte, error) {
 	first := genesis(Config{ChainID: chainID, Funded: funded, FundedETH: plentyETH})
+	for _, account := range alsoFunded {
+		first.Alloc[account] = first.Alloc[funded]
+	}
 	config := *first.Config
 	config.OsakaTime, config.BPO1Time, config.BPO2Time = nil, nil, nil
 	config.BPO3Time, config.BPO4Time, config.BPO5Time = nil, nil, nil

@@ -25,6 +25,7 @@ type nodeState struct {
 	Deposits    []wire.Deposit
 	Accounts    []wire.FundingAccount
 	Allocations []wire.Allocation
+	Shares      []wire.Allocation // of the pods of shared pools
 	Changes     []wire.StakeChange
 }
 
@@ -136,7 +137,13 @@ func (a apiClient) state(ctx context.Context, api string) (nodeState, error) {
 	if err := a.ask(ctx, api, "/assignments", staleQuery(""), &assignments); err != nil {
 		return said, err
 	}
-	said.Allocations = assignments.Assignments
+	for _, a := range assignments.Assignments {
+		if a.Shared {
+			said.Shares = append(said.Shares, a)
+		} else {
+			said.Allocations = append(said.Allocations, a)
+		}
+	}
 	return said, nil
 }
 

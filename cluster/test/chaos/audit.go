@@ -39,11 +39,13 @@ func (p program) audit(ctx context.Context, out io.Writer, s *testCluster, w *wo
 	if err != nil {
 		return append([]string{err.Error()}, s.loggedErrors()...), nil
 	}
-	found, said := s.awaitConsistent(ctx, patience)
+	found, said := s.awaitConsistent(ctx, patience, w.owners.misjudged)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	found = slices.Concat(found, w.depositors.violations(said), w.stakers.violations(said))
+	found = append(w.poolViolations(ctx), found...)
+	fmt.Fprintf(out, "chaos: %s; %s\n", poolFigures(said), w.sharers.figures())
 	if w.clouds != nil {
 		found = append(found, w.clouds.violations(ctx)...)
 		w.clouds.close()
@@ -103,9 +105,9 @@ func dump(w *workload, dir string) []string {
 
 // awaitConsistent waits until all nodes have the same state and the chain agrees. It returns the
 // remaining differences and the state of the first node.
-func (s *testCluster) awaitConsistent(ctx context.Context, patience time.Duration) (found []string, said nodeState) {
+func (s *testCluster) awaitConsistent(ctx context.Context, patience time.Duration, more ...judge) (found []string, said nodeState) {
 	err := await.For(ctx, patience, errUnsettled, func() bool {
-		found, said = s.compareNodes(ctx)
+		found, said = s.compareNodes(ctx, more...)
 		return len(found) == 0
 	})
 	if err != nil && len(found) == 0 {
@@ -114,8 +116,11 @@ func (s *testCluster) awaitConsistent(ctx context.Context, patience time.Duratio
 	return found, said
 }
 
+// judge returns differences between the chain and a node.
+type judge func(*ledger.Ledger, nodeState) []string
+
 // compareNodes compares the nodes with each other, and with the chain.
-func (s *testCluster) compareNodes(ctx context.Context) (found []string, first nodeState) {
+func (s *testCluster) compareNodes(ctx context.Context, more ...judge) (found []string, first nodeState) {
 	for i, api := range s.Nodes.APIs() {
 		said, err := s.state(ctx, api)
 		if err != nil {
@@ -137,12 +142,15 @@ func (s *testCluster) compareNodes(ctx context.Context) (found []string, first n
 	if err != nil {
 		return append(found, err.Error()), first
 	}
+	for _, differences := range more {
+		found = append(found, differences(chain, first)...)
+	}
 	return append(found, ledger.Violations(chain, first.Deposits, first.Accounts, first.Changes...)...), first
 }
 
 // difference returns the first difference.
 func difference(a, b nodeState) string {
-	return cmp.Or(differs("keys", a.Keys, b.Keys), differs("deposits", a.Deposits, b.Deposits),
+	return cmp.Or(differs("keys", a.Keys, b.Keys), differs("deposits", a.Deposits, b.Deposits), differs("shares", a.Shares, b.Shares),
 		differs("allocations", a.Allocations, b.Allocations), differs("accounts", a.Accounts, b.Accounts), differs("stake changes",
 			a.Changes, b.Changes))
 }

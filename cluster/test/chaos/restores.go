@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,10 @@ const (
 	operatorGap = 250 * time.Millisecond
 )
 
-var errNotResumed = errors.New("validators that kept their keys get no new signatures")
+var (
+	errNotResumed = errors.New("validators that kept their keys get no new signatures")
+	errNoOffers   = errors.New("the cluster offers no keys")
+)
 
 // restoreRound restores one backup twice while validators sign: into its own cluster, and after all disks
 // were lost. A restore discards acknowledged changes, so it needs a cluster of its own, in which neither
@@ -55,7 +59,9 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 		return nil, err
 	}
 	defer x.operator.Close()
-	x.clients = startRestoreWorkload(ctx, s, p)
+	if x.clients, err = startRestoreWorkload(ctx, s, p); err != nil {
+		return nil, err
+	}
 	x.injector = newInjector(s, x.clients.seen, out)
 	x.watch = &supervisor{cluster: s, injector: x.injector}
 	err = x.run(ctx)
@@ -68,6 +74,7 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 	if err != nil {
 		found = append(found, err.Error())
 	}
+	found = append(found, x.auditPools(ctx, out)...)
 	more, err := s.auditRestored(ctx)
 	fmt.Fprintf(out, "chaos: restores with %d faults, %d depositors with keys; %s\n",
 		x.injector.injected, x.clients.depositors.served(), x.clients.validators.figures(x.clients.rec, nil))
@@ -86,6 +93,9 @@ func (x *restoreRound) run(ctx context.Context) error {
 	if err := x.clients.awaitSignatures(ctx); err != nil { // that the backup lacks
 		return fmt.Errorf("after the backup: %w", err)
 	}
+	if err := x.awaitOffer(ctx); err != nil {
+		return err
+	}
 	first := x.r.IntN(2) == 0
 	for _, lost := range []bool{first, !first} {
 		if lost {
@@ -96,8 +106,38 @@ func (x *restoreRound) run(ctx context.Context) error {
 		if err := x.restoreWithFaults(ctx); err != nil {
 			return err
 		}
+		x.clients.owners.restores.Add(1)
+		if err := x.repeat(ctx, "repair of pools", func() error { return x.clients.owners.repair(ctx, x.operator) }); err != nil {
+			return err
+		}
+		if err := x.awaitOffer(ctx); err != nil {
+			return err
+		}
 	}
-	return nil
+	return x.clients.sharers.awaitCopies(ctx)
+}
+
+// awaitOffer waits for one more batch of offered keys.
+func (x *restoreRound) awaitOffer(ctx context.Context) error {
+	before := len(x.clients.owners.offered())
+	return await.For(ctx, restoreStepTime, errNoOffers, func() bool { return len(x.clients.owners.offered()) > before })
+}
+
+// auditPools compares the pools with the chain. Keys that were paid for just before a confirmation may need one more repair.
+func (x *restoreRound) auditPools(ctx context.Context, out io.Writer) (found []string) {
+	var said nodeState
+	_ = await.For(ctx, workTime, errUnsettled, func() bool {
+		chain, err := x.cluster.ledger.Read(ctx)
+		if err = cmp.Or(err, x.clients.owners.placeAdopted(ctx, x.operator)); err == nil {
+			said, err = x.cluster.state(ctx, x.cluster.Nodes.APIs()[0])
+		}
+		if found = []string{fmt.Sprint(err)}; err == nil {
+			found = x.clients.owners.misjudged(chain, said)
+		}
+		return len(found) == 0
+	})
+	fmt.Fprintf(out, "chaos: %s; %s\n", poolFigures(said), x.clients.sharers.figures())
+	return append(found, x.clients.poolViolations(ctx)...)
 }
 
 // loseAllDisks leaves a new cluster, which does not know what was signed after the backup.

@@ -22,8 +22,11 @@ type restoreWorkload struct {
 	steady []string // keys
 }
 
-func startRestoreWorkload(ctx context.Context, s *testCluster, p program) *restoreWorkload {
-	w := &restoreWorkload{workload: newWorkload(s, p)}
+func startRestoreWorkload(ctx context.Context, s *testCluster, p program) (_ *restoreWorkload, err error) {
+	w := &restoreWorkload{}
+	if w.workload, err = newWorkload(ctx, s, p); err != nil {
+		return nil, err
+	}
 	ctx, w.cancel = context.WithCancel(ctx)
 	w.validators.revisit = true
 	w.startValidatorsAndDepositors(ctx)
@@ -32,7 +35,7 @@ func startRestoreWorkload(ctx context.Context, s *testCluster, p program) *resto
 		one.remote = true
 		w.running.Go(func() { w.runSteady(ctx, one) })
 	}
-	return w
+	return w, nil
 }
 
 func (w *restoreWorkload) runSteady(ctx context.Context, p *pod) {

@@ -178,6 +178,10 @@ func (p program) chaos(ctx context.Context, w *workload, t *injector, k *supervi
 	if err := await.For(ctx, workTime, errNoSignatures, func() bool { return w.validators.signed.Load() > signed+signerPods }); err != nil {
 		return []string{err.Error()}
 	}
-	_ = sleep.For(ctx, afterTime)
+	rest := time.Now().Add(afterTime)
+	if err := w.sharers.awaitCopies(ctx); err != nil {
+		return []string{err.Error()}
+	}
+	_ = sleep.For(ctx, time.Until(rest))
 	return nil
 }

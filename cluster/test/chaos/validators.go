@@ -108,14 +108,17 @@ type validatorClient struct {
 
 func (v *validators) newClient(p *pod, uid string, keys []string) *validatorClient {
 	//nolint:gosec // not a secret
-	return &validatorClient{validators: v, rec: p.rec, pod: p.name, uid: uid, keys: keys, r: rand.New(rand.NewPCG(p.r.Uint64(), 0))}
+	c := &validatorClient{validators: v, rec: p.rec, pod: p.name, uid: uid, keys: keys, r: rand.New(rand.NewPCG(p.r.Uint64(), 0))}
+	c.signer = duties.New(c.cluster.Nodes.Signers(), c.user(), c.cluster.token,
+		&tls.Config{RootCAs: c.cluster.authorities, MinVersion: tls.VersionTLS13})
+	return c
 }
+
+func (c *validatorClient) user() string { return namespace + "/" + c.pod + "/" + c.uid }
 
 func (c *validatorClient) run(ctx context.Context, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	c.signer = duties.New(c.cluster.Nodes.Signers(), namespace+"/"+c.pod+"/"+c.uid, c.cluster.token,
-		&tls.Config{RootCAs: c.cluster.authorities, MinVersion: tls.VersionTLS13})
 	defer c.signer.Close()
 	var asking errgroup.Group
 	asking.SetLimit(maxRequests)

@@ -26,23 +26,30 @@ type workload struct {
 	stakers    stakers
 	clouds     *clouds // nil without Kubernetes
 	validators *validators
+	owners     *owners
+	sharers    *sharers
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	callers int
 }
 
-func newWorkload(s *testCluster, p program) *workload {
+func newWorkload(ctx context.Context, s *testCluster, p program) (_ *workload, err error) {
 	w := &workload{
 		cluster: s, program: p, rec: history.NewRecorder(), signing: history.NewSigning(), seen: &observations{}, validators: newValidators(s),
 	}
 	w.depositors = &depositors{cluster: s, signing: w.signing, rec: w.rec}
+	w.sharers = &sharers{validators: w.validators, loaded: map[string][]string{}, gone: map[string]time.Duration{}}
 	w.seen.leader.Store(-1)
-	return w
+	w.owners, err = newOwners(ctx, s, w.seen)
+	return w, err
 }
 
 func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, error) {
-	w := newWorkload(s, p)
+	w, err := newWorkload(ctx, s, p)
+	if err != nil {
+		return nil, err
+	}
 	ctx, w.cancel = context.WithCancel(ctx)
 	for i := range pods {
 		one := w.newPod(podName(i), uint64(100+i))
@@ -55,7 +62,6 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 		w.running.Go(func() { one.read(ctx) })
 	}
 	if s.kubernetes != nil {
-		var err error
 		if w.clouds, err = newClouds(ctx, s); err != nil {
 			w.stop()
 			return nil, err
@@ -73,7 +79,22 @@ func (w *workload) startValidatorsAndDepositors(ctx context.Context) {
 		one.remote = true
 		w.running.Go(func() { w.validators.run(ctx, one) })
 	}
+	for i, name := range sharerNames() {
+		one := w.newPod(name, uint64(600+i))
+		w.running.Go(func() { w.sharers.run(ctx, one) })
+	}
 	w.running.Go(func() { w.depositors.run(ctx) })
+	w.running.Go(func() { w.owners.askForKeys(ctx) })
+	w.running.Go(func() { w.owners.pay(ctx, w.random(700)) })
+}
+
+// poolViolations returns those that waiting does not end.
+func (w *workload) poolViolations(ctx context.Context) []string {
+	chain, err := w.cluster.ledger.Read(ctx)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	return append(w.owners.overpaid(chain), w.sharers.violations(chain)...)
 }
 
 func (w *workload) newPod(name string, stream uint64) *pod {

@@ -93,8 +93,8 @@ func (a *audit) auditEvents() {
 		if e.gwei != stakeGwei {
 			a.note("%s has a deposit of %d gwei, not %d", e.pubkey, e.gwei, uint64(stakeGwei))
 		}
-		if e.credentials != a.ledger.withdrawals() {
-			a.note("%s was deposited with credentials %s, not %s", e.pubkey, e.credentials, a.ledger.withdrawals())
+		if a.ledger.poolWith(e.credentials) == "" {
+			a.note("%s was deposited with credentials %s, not those of a pool", e.pubkey, e.credentials)
 		}
 	}
 }

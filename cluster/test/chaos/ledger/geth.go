@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/ethereum/go-ethereum/common"
@@ -29,7 +31,7 @@ var errGeth = errors.New("geth failed")
 // StartGeth starts geth on a new chain with the deposit contract and a rich funding account, and waits
 // for the first block.
 func StartGeth(ctx context.Context, geth, dir string, nodes *local.Nodes) (*ethclient.Client, error) {
-	genesis, err := devchain.GethGenesis(devchain.DefaultChainID, nodes.FundedAddress())
+	genesis, err := devchain.GethGenesis(devchain.DefaultChainID, nodes.FundedAddress(), payerAddress())
 	if err != nil {
 		return nil, err
 	}
@@ -78,11 +80,16 @@ func ChainOf(nodes *local.Nodes) local.ClusterChain {
 }
 
 // Flags make validators compounding and the funding account their owner, so that it can make every stake change.
+// They allow payments for every pool, so that only the state machine keeps them from the external one.
 func Flags(nodes *local.Nodes) []string {
-	return []string{"--compounding", "--withdrawal-address", nodes.FundedAddress().Hex()}
+	flags := []string{"--compounding", "--withdrawal-address", nodes.FundedAddress().Hex()}
+	for _, name := range slices.Sorted(maps.Keys(Pools())) {
+		flags = append(flags, "--allowed-withdrawal-addresses", address(name).Hex())
+	}
+	return flags
 }
 
-// withdrawals returns the withdrawal credentials of every deposit.
+// withdrawals returns the withdrawal credentials of the pool default.
 func (l *Ledger) withdrawals() string {
 	return "0x020000000000000000000000" + common.Bytes2Hex(l.account[:])
 }

@@ -6,8 +6,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math/big"
 	"slices"
+	"sync"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/common/hexutil"
@@ -16,6 +18,7 @@ import (
 	"github.com/ethereum/go-ethereum/rpc"
 
 	"github.com/keysteward/keysteward/cluster/local/devchain"
+	"github.com/keysteward/keysteward/node/ethereum/chain"
 )
 
 // Ledger contains all transactions of the funding account and all deposits. It is read from blocks and
@@ -29,7 +32,11 @@ type Ledger struct {
 	// latest and pending are the account's next nonce without and with geth's pool.
 	latest, pending uint64
 	payments        []payment // of the account, in order
-	deposits        []deposited
+	// deposits and stake are without those of the other payer, who has sent othersGwei and may have more in geth's pool.
+	deposits   []deposited
+	othersGwei uint64
+	payerBusy  bool
+	owners     map[string]string // credentials of the first valid deposit, by public key
 }
 
 // payment is a transaction of the account.
@@ -53,6 +60,7 @@ type deposited struct {
 
 // Reader reads each block once, because this chain has no reorgs.
 type Reader struct {
+	mu      sync.Mutex
 	chain   *ethclient.Client
 	account common.Address
 	ledger  Ledger
@@ -64,11 +72,13 @@ func Open(ctx context.Context, chain *ethclient.Client, account common.Address) 
 	if err != nil {
 		return nil, fmt.Errorf("balance before the first deposit: %w", err)
 	}
-	return &Reader{chain: chain, account: account, ledger: Ledger{account: account, first: first}}, nil
+	return &Reader{chain: chain, account: account, ledger: Ledger{account: account, first: first, owners: map[string]string{}}}, nil
 }
 
 // Read goes on to the head. What it returns is not changed later.
 func (r *Reader) Read(ctx context.Context) (*Ledger, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	head, err := r.chain.BlockNumber(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("head: %w", err)
@@ -93,7 +103,14 @@ func (r *Reader) Read(ctx context.Context) (*Ledger, error) {
 	if l.pending, err = r.chain.PendingNonceAt(ctx, r.account); err != nil {
 		return nil, fmt.Errorf("pending nonce: %w", err)
 	}
+	mined, minedErr := r.chain.NonceAt(ctx, payerAddress(), at)
+	sent, err := r.chain.PendingNonceAt(ctx, payerAddress())
+	if err = cmp.Or(minedErr, err); err != nil {
+		return nil, fmt.Errorf("nonce of the other payer: %w", err)
+	}
+	l.stake.Sub(l.stake, chain.GweiToWei(l.othersGwei))
 	copied := *l
+	copied.owners, copied.payerBusy = maps.Clone(l.owners), sent > mined
 	copied.payments, copied.deposits = slices.Clone(l.payments), slices.Clone(l.deposits)
 	return &copied, nil
 }
@@ -141,6 +158,10 @@ func (r *Reader) add(tx *types.Transaction, receipt *types.Receipt) error {
 		var gwei uint64
 		for i := range 8 { // little endian
 			gwei |= uint64(event[80+i]) << (8 * i)
+		}
+		if r.ledger.noteOwner(event, gwei); from == payerAddress() {
+			r.ledger.othersGwei += gwei
+			continue
 		}
 		r.ledger.deposits = append(r.ledger.deposits, deposited{
 			pubkey: hexutil.Encode(event[:48]), credentials: hexutil.Encode(event[48:80]), gwei: gwei, tx: tx.Hash(),

@@ -144,4 +144,19 @@ func (s *Signatures) Foreign(periods func(pubkey string) []history.Period) (foun
 	return found
 }
 
+// Forbidden returns the signatures for which why has a reason. It gets the time at which any pod first asked for the message.
+func (s *Signatures) Forbidden(why func(g *Signature, first time.Duration) string) (found []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, list := range s.byKey {
+		for _, g := range list {
+			if reason := why(g, g.first); reason != "" {
+				found = append(found, fmt.Sprintf("%s signed for %s: %s", brief(key), reason, g))
+			}
+		}
+	}
+	slices.Sort(found)
+	return found
+}
+
 func brief(text string) string { return text[:min(len(text), 10)] }

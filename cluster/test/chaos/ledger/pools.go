@@ -1,0 +1,157 @@
+package ledger
+
+import (
+	"cmp"
+	"context"
+	"crypto/ecdsa"
+	"fmt"
+	"math/big"
+	"slices"
+
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/common/hexutil"
+	"github.com/ethereum/go-ethereum/core/types"
+	"github.com/ethereum/go-ethereum/crypto"
+	"github.com/ethereum/go-ethereum/ethclient"
+	"github.com/ethereum/go-ethereum/params"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/cluster/local/devchain"
+	"github.com/keysteward/keysteward/node/ethereum/chain"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// The pools of the test. Each has a withdrawal address of its own, so the chain says whose a key is.
+const (
+	Default   = "default"
+	Limited   = "limited"
+	External  = "external"
+	Shared    = "shared"
+	SharedToo = "shared-too"
+)
+
+// Pools returns the named pools.
+func Pools() map[string]wire.PoolSpec {
+	pools := map[string]wire.PoolSpec{
+		Limited:   {Payer: wire.PoolSpecPayerPayerCluster, MaxKeys: 7},
+		External:  {Payer: wire.PoolSpecPayerPayerExternal},
+		Shared:    {Payer: wire.PoolSpecPayerPayerCluster, Shared: wire.PoolSharing{Copies: 2, Keys: 8}},
+		SharedToo: {Payer: wire.PoolSpecPayerPayerCluster, Shared: wire.PoolSharing{Copies: 1, Keys: 2}},
+	}
+	for name, spec := range pools {
+		spec.Namespaces, spec.WithdrawalAddress = []string{"*"}, address(name).Hex()
+		pools[name] = spec
+	}
+	return pools
+}
+
+func address(pool string) common.Address { return common.BytesToAddress([]byte(pool)) }
+
+func (l *Ledger) poolWith(credentials string) string {
+	for name := range Pools() {
+		if credentials == "0x010000000000000000000000"+common.Bytes2Hex(address(name).Bytes()) {
+			return name
+		}
+	}
+	if credentials == l.withdrawals() {
+		return Default
+	}
+	return ""
+}
+
+// PoolOf returns the pool whose credentials the key's first valid deposit has, "" if they are another party's.
+func (l *Ledger) PoolOf(pubkey string) (pool string, paid bool) {
+	credentials, paid := l.owners[pubkey]
+	return l.poolWith(credentials), paid
+}
+
+// noteOwner follows the beacon chain, which ignores a first deposit with an invalid signature.
+func (l *Ledger) noteOwner(event []byte, gwei uint64) {
+	d := validator.DepositData{
+		PublicKey: validator.PublicKey(event[:48]), Credentials: validator.Credentials(event[48:80]), AmountGwei: gwei,
+		Signature: validator.Signature(event[88:184]),
+	}
+	if _, owned := l.owners[d.PublicKey.String()]; !owned && d.Verify(devchain.ForkVersion) == nil {
+		l.owners[d.PublicKey.String()] = hexutil.Encode(d.Credentials[:])
+	}
+}
+
+// Overpaid returns the payments of the funding account for offered keys, and beyond the limit of a pool. No later block undoes them.
+func (l *Ledger) Overpaid(offered []string) (found []string) {
+	keys := map[string]map[string]bool{}
+	for _, e := range l.deposits {
+		pool := l.poolWith(e.credentials)
+		if slices.Contains(offered, e.pubkey) || pool == External {
+			found = append(found, fmt.Sprintf("the funding account paid for offered key %s in transaction %s", e.pubkey, e.tx))
+		}
+		if keys[pool] == nil {
+			keys[pool] = map[string]bool{}
+		}
+		keys[pool][e.pubkey] = true
+	}
+	for name, spec := range Pools() {
+		if most := max(spec.MaxKeys, spec.Shared.Keys); most > 0 && int64(len(keys[name])) > most {
+			found = append(found, fmt.Sprintf("the funding account paid for %d keys of pool %s, which allows %d", len(keys[name]), name, most))
+		}
+	}
+	return found
+}
+
+// Misjudged returns the keys that a node has in another pool or state than the chain allows. Nothing may be pending.
+func (l *Ledger) Misjudged(keys []wire.Key, offered []string) (found []string) {
+	if l.payerBusy {
+		return []string{"the other payer has pending transactions"}
+	}
+	for _, k := range keys {
+		pool, paid := l.PoolOf(k.Pubkey)
+		want := []wire.KeyState{k.State}
+		switch {
+		case !slices.Contains(offered, k.Pubkey):
+		case !paid:
+			want = []wire.KeyState{wire.KeyStateOffered}
+		case pool == External:
+			want = []wire.KeyState{wire.KeyStateFree, wire.KeyStateHeld}
+		default:
+			want, pool = []wire.KeyState{wire.KeyStateRetired}, External
+		}
+		if !slices.Contains(want, k.State) || paid && pool != cmp.Or(k.Pool, Default) {
+			found = append(found, fmt.Sprintf("%s is %s in pool %q, by the chain it is %v in pool %q", k.Pubkey, k.State, k.Pool, want, pool))
+		}
+	}
+	for _, pubkey := range offered {
+		if !slices.ContainsFunc(keys, func(k wire.Key) bool { return k.Pubkey == pubkey }) {
+			found = append(found, pubkey+" was offered, but the cluster does not have the key")
+		}
+	}
+	return found
+}
+
+func payerKey() *ecdsa.PrivateKey {
+	return crypto.ToECDSAUnsafe(crypto.Keccak256([]byte("the other payer")))
+}
+
+func payerAddress() common.Address { return crypto.PubkeyToAddress(payerKey().PublicKey) }
+
+// Pay sends a deposit from another account than the funding account. The transaction may be sent although it fails.
+func Pay(ctx context.Context, client *ethclient.Client, d validator.DepositData) error {
+	data, wei, err := chain.DepositCall(d)
+	if err != nil {
+		return err
+	}
+	nonce, err := client.PendingNonceAt(ctx, payerAddress())
+	if err != nil {
+		return fmt.Errorf("nonce of the other payer: %w", err)
+	}
+	id, to := new(big.Int).SetUint64(devchain.DefaultChainID), devchain.DepositContract()
+	tx, err := types.SignNewTx(payerKey(), types.LatestSignerForChainID(id), &types.DynamicFeeTx{
+		ChainID: id, Nonce: nonce, To: &to, Value: wei, Data: data, Gas: 200_000,
+		GasFeeCap: big.NewInt(100 * params.GWei), GasTipCap: big.NewInt(params.GWei),
+	})
+	if err == nil {
+		err = client.SendTransaction(ctx, tx)
+	}
+	if err != nil {
+		return fmt.Errorf("deposit for %s: %w", d.PublicKey, err)
+	}
+	return nil
+}

@@ -1,0 +1,277 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/google/uuid"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/cluster/local/devchain"
+	"github.com/keysteward/keysteward/cluster/test/chaos/ledger"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+const (
+	// Each ownerGap a pod of each pool asks for a key. The pool `limited` reaches its limit around the time of a backup.
+	ownerGap, ownerPods = time.Second, 16
+	// batchGap is the time between batches of offered keys, latePayment the mean delay of a late payer.
+	batchGap, latePayment = 3 * time.Second, 8 * time.Second
+)
+
+// The fates of offered keys. Each batch has one key with each.
+const (
+	paidAtOnce = iota
+	paidLate
+	paidTwice
+	frontRun     // with other credentials, before the owner
+	badSignature // like frontRun, but the first deposit is invalid
+	paidAfterRestore
+	fates
+)
+
+// owners are pods of named pools, and a payer who gets deposit data from the cluster.
+type owners struct {
+	cluster *testCluster
+	seen    *observations
+	seed    *validator.Seed // with which a thief signs
+	// restores counts the confirmed ones.
+	restores atomic.Int64
+
+	mu    sync.Mutex
+	files []wire.DepositData
+	found []string
+}
+
+// newOwners creates the pools.
+func newOwners(ctx context.Context, s *testCluster, seen *observations) (*owners, error) {
+	o := &owners{cluster: s, seen: seen}
+	words, err := os.ReadFile(s.Nodes.MnemonicFile())
+	if err != nil {
+		return nil, fmt.Errorf("mnemonic: %w", err)
+	}
+	mnemonic, err := validator.ParseMnemonic(string(words))
+	if err != nil {
+		return nil, err
+	}
+	o.seed = mnemonic.Seed("")
+	for name, spec := range ledger.Pools() {
+		var last error
+		if err := await.For(ctx, workTime, errOperator, func() bool { // the feature level is raised first
+			last = o.toLeader(ctx, http.MethodPut, "/v1/pools/"+name, spec, nil)
+			return last == nil
+		}); err != nil {
+			return nil, errors.Join(err, last)
+		}
+	}
+	return o, nil
+}
+
+// toLeader tries each node once.
+func (o *owners) toLeader(ctx context.Context, method, path string, body, into any) (err error) {
+	encoded, _ := json.Marshal(body) //nolint:errchkjson // types of the API
+	apis, first := o.cluster.Nodes.APIs(), max(0, int(o.seen.leader.Load()))
+	for i := range apis {
+		failed := o.cluster.send(ctx, method, apis[(first+i)%len(apis)]+path, encoded, into)
+		if failed == nil {
+			return nil
+		}
+		err = errors.Join(err, failed)
+	}
+	return err
+}
+
+// askForKeys lets pods ask in turn. Their names begin with that of their pool, and they never release a key.
+func (o *owners) askForKeys(ctx context.Context) {
+	for n := 0; sleep.For(ctx, ownerGap) == nil; n++ {
+		for _, pool := range []string{ledger.Limited, ledger.External} {
+			name := fmt.Sprintf("%s.%d", pool, n%ownerPods)
+			_ = o.toLeader(ctx, http.MethodPost, "/v1/allocations", wire.AllocationRequest{
+				Namespace: namespace, Pod: name, PodUID: uuid.NewSHA1(uuid.Nil, []byte(name)).String(), Keys: 1, RemoteSigner: true, Pool: pool,
+			}, nil)
+		}
+	}
+}
+
+func poolOfPod(name string) string {
+	if pool, _, named := strings.Cut(name, "."); named {
+		return pool
+	}
+	return ledger.Default
+}
+
+type payment struct {
+	due      time.Time
+	restores int64 // that it waits for
+	data     validator.DepositData
+}
+
+// pay gets batches of deposit data, repeating each until it is answered, and pays.
+func (o *owners) pay(ctx context.Context, r *rand.Rand) {
+	var queue []payment
+	for batch, next := 0, time.Now(); sleep.For(ctx, operatorGap) == nil; {
+		var page wire.DepositDataPage
+		offer := wire.OfferRequest{ID: fmt.Sprint("batch-", batch), Count: fates}
+		if time.Now().After(next) && o.toLeader(ctx, http.MethodPost, "/v1/pools/"+ledger.External+"/offers", offer, &page) == nil {
+			batch, next = batch+1, time.Now().Add(batchGap)
+			for fate, d := range page.Deposits {
+				queue = append(queue, o.plan(d, fate, r)...)
+			}
+		}
+		failed := false // later payments wait: their order decides who owns a key
+		queue = slices.DeleteFunc(queue, func(p payment) bool {
+			if failed || time.Now().Before(p.due) || p.restores > o.restores.Load() {
+				return false
+			}
+			failed = ledger.Pay(ctx, o.cluster.chain, p.data) != nil
+			return !failed
+		})
+	}
+}
+
+func (o *owners) plan(file wire.DepositData, fate int, r *rand.Rand) []payment {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if slices.ContainsFunc(o.files, func(d wire.DepositData) bool { return d.Pubkey == file.Pubkey }) {
+		o.found = append(o.found, file.Pubkey+" was offered in two batches")
+	}
+	o.files = append(o.files, file)
+	d := validator.DepositData{
+		PublicKey: validator.PublicKey(common.FromHex(file.Pubkey)), Signature: validator.Signature(common.FromHex(file.Signature)),
+		//nolint:gosec // positive
+		Credentials: validator.Credentials(common.FromHex(file.WithdrawalCredentials)), AmountGwei: uint64(file.AmountGwei),
+	}
+	if d.Credentials != validator.AddressCredentials(common.HexToAddress(ledger.Pools()[ledger.External].WithdrawalAddress)) ||
+		d.Verify(devchain.ForkVersion) != nil {
+		o.found = append(o.found, fmt.Sprintf("wrong deposit data: %+v", file))
+	}
+	late, stolen := time.Now().Add(about(r, latePayment)), d
+	stolen.Credentials = validator.AddressCredentials([20]byte{6})
+	switch fate {
+	case paidLate:
+		return []payment{{data: d, due: late}}
+	case paidTwice:
+		return []payment{{data: d}, {data: d, due: late}}
+	case frontRun:
+		stolen.Signature = o.forge(stolen)
+		fallthrough
+	case badSignature:
+		return []payment{{data: stolen}, {data: d}}
+	case paidAfterRestore:
+		return []payment{{data: d, restores: o.restores.Load() + 1}}
+	}
+	return []payment{{data: d}}
+}
+
+// forge signs with the secret of a new key. Its index is near the number of known files, unless answers were lost.
+func (o *owners) forge(d validator.DepositData) validator.Signature {
+	for n := len(o.files) - 1; n < 2*len(o.files)+100; n++ {
+		//nolint:gosec // not negative
+		if secret, err := o.seed.SigningKey(fsm.FirstOfferedIndex + uint64(n)); err == nil && secret.PublicKey() == d.PublicKey {
+			return secret.Sign(d.SigningRoot(devchain.ForkVersion))
+		}
+	}
+	o.found = append(o.found, d.PublicKey.String()+" was offered, but has none of the seed's next offered indexes")
+	return d.Signature
+}
+
+func (o *owners) offered() (pubkeys []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, d := range o.files {
+		pubkeys = append(pubkeys, d.Pubkey)
+	}
+	return pubkeys
+}
+
+// repair is what an admin does after a restore: register all deposit data, name the pools of adopted keys by their credentials,
+// and confirm that they run nowhere else. It can be repeated.
+func (o *owners) repair(ctx context.Context, operator *client.Client) error {
+	o.mu.Lock()
+	files := slices.Clone(o.files)
+	o.mu.Unlock()
+	const path = "/v1/pools/" + ledger.External + "/registrations"
+	for chunk := range slices.Chunk(files, 100) {
+		var answer wire.Registered
+		if err := o.toLeader(ctx, http.MethodPost, path, wire.Registration{Deposits: chunk}, &answer); err != nil || len(answer.Missing) > 0 {
+			return cmp.Or(err, fmt.Errorf("not registered: %v", answer.Missing))
+		}
+	}
+	if err := o.toLeader(ctx, http.MethodPost, path, wire.Registration{Complete: true}, nil); err != nil {
+		return err
+	}
+	return o.placeAdopted(ctx, operator)
+}
+
+func (o *owners) placeAdopted(ctx context.Context, operator *client.Client) error {
+	chain, err := o.cluster.ledger.Read(ctx)
+	if err != nil {
+		return err
+	}
+	for k, err := range operator.Keys(ctx, "") {
+		pool, _ := chain.PoolOf(k.Pubkey)
+		if err == nil && k.Pool == fsm.NoPool {
+			err = o.toLeader(ctx, http.MethodPost, "/v1/keys/move", wire.KeyMove{Pubkeys: []string{k.Pubkey}, Pool: pool}, nil)
+		}
+		if err == nil && k.State == wire.KeyStateResting && k.Holder.Pod == "" && k.Adopted != (wire.Stake{}) {
+			err = operator.ConfirmStopped(ctx, validator.PublicKey(common.FromHex(k.Pubkey)), k.Fence)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// overpaid returns the violations that do not end by waiting.
+func (o *owners) overpaid(chain *ledger.Ledger) []string {
+	found := summary(chain.Overpaid(o.offered()))
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return append(found, summary(o.found)...)
+}
+
+// misjudged compares a node's keys, and the pods that have them, with the chain.
+func (o *owners) misjudged(chain *ledger.Ledger, said nodeState) []string {
+	var wrong []string
+	for _, a := range slices.Concat(said.Allocations, said.Shares) {
+		for _, key := range a.Keys {
+			if pool, _ := chain.PoolOf(key); pool != poolOfPod(a.Pod) {
+				wrong = append(wrong, fmt.Sprintf("pod %s has %s, which by the chain is of pool %q", a.Pod, key, pool))
+			}
+		}
+	}
+	return append(summary(wrong), summary(chain.Misjudged(said.Keys, o.offered()))...)
+}
+
+// poolFigures counts the keys of named pools by state.
+func poolFigures(said nodeState) string {
+	count := map[string]int{}
+	for _, k := range said.Keys {
+		if k.Pool != "" {
+			count[fmt.Sprintf("%s %s", k.Pool, k.State)]++
+		}
+	}
+	var parts []string
+	for _, what := range slices.Sorted(maps.Keys(count)) {
+		parts = append(parts, fmt.Sprintf("%s %d", what, count[what]))
+	}
+	return "keys in pools: " + strings.Join(parts, ", ")
+}

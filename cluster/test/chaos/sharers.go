@@ -1,0 +1,265 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/cluster/test/chaos/ledger"
+	"github.com/keysteward/keysteward/cluster/test/chaos/slashing"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+const (
+	reportGap = 400 * time.Millisecond
+	// moodTime is the mean time for which a pod works, hangs or lies. The leader suspects it after three seconds without a report.
+	moodTime = 4 * time.Second
+)
+
+var errCopies = errors.New("keys of shared pools lack copies, or do not sign, after all faults were healed")
+
+// sharers are the pods of shared pools: proxy and validator client in one.
+type sharers struct {
+	validators *validators
+	// calm makes all pods work from now on.
+	calm atomic.Bool
+
+	mu     sync.Mutex
+	loaded map[string][]string      // by the name of a pod that works
+	keys   []string                 // of all pools
+	gone   map[string]time.Duration // by UID: when the pod had certainly left
+	lives  int
+}
+
+// sharerNames has more pods than copies, so that keys move.
+func sharerNames() []string {
+	return []string{ledger.Shared + ".0", ledger.Shared + ".1", ledger.Shared + ".2", ledger.Shared + ".3", ledger.SharedToo + ".0"}
+}
+
+// sharer is one life of a pod.
+type sharer struct {
+	*validatorClient
+	all    *sharers
+	asking errgroup.Group
+	share  wire.PoolShare
+	known  string // version of the loaded keys that the leader has
+	turn   int
+	// unanswered is set after a report that may still arrive, and let the pod join again.
+	unanswered bool
+}
+
+func (s *sharers) run(ctx context.Context, p *pod) {
+	for ctx.Err() == nil {
+		one := &sharer{validatorClient: s.validators.newClient(p, p.newUID(), nil), all: s}
+		one.asking.SetLimit(maxRequests)
+		one.live(ctx)
+		_ = one.asking.Wait() // never fails
+		one.signer.Close()
+		s.mu.Lock()
+		s.lives++
+		delete(s.loaded, p.name)
+		s.mu.Unlock()
+	}
+}
+
+func (p *sharer) live(ctx context.Context) {
+	for ctx.Err() == nil {
+		p.spend(ctx, about(p.r, moodTime), wire.PoolPodReportStateClientUp, true)
+		if p.all.calm.Load() {
+			continue
+		}
+		switch p.r.IntN(6) {
+		case 0: // is killed
+			return
+		case 1: // its proxy hangs, and its client goes on
+			p.spend(ctx, about(p.r, moodTime), "", true)
+		case 2:
+			p.spend(ctx, about(p.r, moodTime), wire.PoolPodReportStateClientDown, false)
+		case 3: // claims to attest, for longer than the leader believes it
+			p.spend(ctx, 2*moodTime, wire.PoolPodReportStateClientUp, false)
+			p.leave(ctx)
+			return
+		default:
+			p.spend(ctx, about(p.r, lateTime), wire.PoolPodReportStatePodLeaving, true)
+			p.leave(ctx)
+			return
+		}
+	}
+}
+
+// leave leaves the pool, and goes on asking.
+func (p *sharer) leave(ctx context.Context) {
+	keys := p.keys
+	left := false
+	for tries := 0; tries < p.cluster.count && !left; tries++ {
+		left = p.report(ctx, wire.PoolPodReportStatePodLeft)
+	}
+	if left && !p.unanswered {
+		p.all.mu.Lock()
+		p.all.gone[p.uid] = p.rec.Now()
+		p.all.mu.Unlock()
+	}
+	p.keys = keys
+	p.spend(ctx, lateTime/2, "", true)
+}
+
+// spend reports a state, unless it is empty, and asks for signatures or not.
+func (p *sharer) spend(ctx context.Context, d time.Duration, state wire.PoolPodReportState, signs bool) {
+	for end := time.Now().Add(d); sleep.For(ctx, reportGap) == nil; {
+		if state != "" {
+			p.report(ctx, state)
+		}
+		works := state == wire.PoolPodReportStateClientUp && signs
+		p.all.mu.Lock()
+		if delete(p.all.loaded, p.pod); works {
+			p.all.loaded[p.pod] = p.keys
+		}
+		others := p.all.keys
+		p.all.mu.Unlock()
+		if signs && len(p.keys) > 0 {
+			p.ask(ctx, others)
+		}
+		if time.Now().After(end) || !works && p.all.calm.Load() {
+			return
+		}
+	}
+}
+
+// ask attests with the next key like a correct client. At times it also asks for conflicting messages, or with any pod's key.
+func (p *sharer) ask(ctx context.Context, others []string) {
+	p.turn++
+	key, node, slot := p.keys[p.turn%len(p.keys)], p.r.IntN(p.cluster.count), p.chain.Slot(time.Now())
+	message := p.chain.AttestationSince(slot/slotsPerEpoch-1, slot, 0)
+	switch p.r.IntN(4) {
+	case 0:
+		p.attempt(ctx, &p.asking)
+	case 1:
+		key, message = others[p.r.IntN(len(others))], p.chain.Block(slot, 0)
+	}
+	p.asking.TryGo(func() error {
+		p.sign(ctx, node, key, message)
+		return nil
+	})
+}
+
+// report loads the keys of the answer, and reports whether there was one.
+func (p *sharer) report(ctx context.Context, state wire.PoolPodReportState) bool {
+	r := wire.PoolPodReport{
+		Pool: poolOfPod(p.pod), Node: p.pod, State: state, ShareVersion: p.share.ShareVersion, LoadedVersion: p.share.ShareVersion,
+		Waiting: make([]byte, (len(p.keys)+7)/8), Attested: len(p.keys) > 0,
+	}
+	if len(p.keys) == 0 {
+		r.LoadedVersion = ""
+	} else if r.LoadedVersion != p.known {
+		r.Loaded = p.keys
+	}
+	var share wire.PoolShare
+	if status := p.post(ctx, r, &share); status != http.StatusOK {
+		p.unanswered = p.unanswered || state == wire.PoolPodReportStateClientUp && (status == 0 || status >= http.StatusInternalServerError)
+		return false
+	}
+	if share.ShareVersion != p.share.ShareVersion {
+		p.keys = share.Keys
+	}
+	p.share, p.known = share, share.LoadedVersion
+	p.all.mu.Lock()
+	defer p.all.mu.Unlock()
+	for _, key := range p.keys {
+		if !slices.Contains(p.all.keys, key) {
+			p.all.keys = append(p.all.keys, key)
+		}
+	}
+	return true
+}
+
+const neverSent = -1
+
+// post returns the status of any node's answer, neverSent, or 0 if the answer is missing.
+func (p *sharer) post(ctx context.Context, r wire.PoolPodReport, share *wire.PoolShare) int {
+	ctx, cancel := context.WithTimeout(ctx, shortTime)
+	defer cancel()
+	body, _ := json.Marshal(r) //nolint:errchkjson // a type of the API
+	signers := p.cluster.Nodes.Signers()
+	request, err := p.cluster.request(ctx, http.MethodPost, signers[p.r.IntN(len(signers))]+"/keysteward/v1/share", body)
+	if err != nil {
+		return 0
+	}
+	request.SetBasicAuth(p.user(), p.cluster.token)
+	response, err := p.cluster.http.Do(request)
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return neverSent
+	}
+	if err != nil {
+		return 0
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusOK && json.NewDecoder(response.Body).Decode(share) != nil {
+		return 0
+	}
+	return response.StatusCode
+}
+
+// awaitCopies calms the pods, and waits until each key is loaded by as many as its pool has copies, and has signed anew.
+func (s *sharers) awaitCopies(ctx context.Context) error {
+	s.calm.Store(true)
+	slot, lacks := s.validators.chain.Slot(time.Now())+1, ""
+	if err := await.For(ctx, healthTime, errCopies, func() bool { lacks = s.lacking(slot); return lacks == "" }); err != nil {
+		return fmt.Errorf("%w: %s", err, lacks)
+	}
+	return nil
+}
+
+func (s *sharers) lacking(slot int64) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for pool, spec := range ledger.Pools() {
+		copies := map[string]int64{}
+		for name, keys := range s.loaded {
+			for _, key := range keys {
+				if poolOfPod(name) == pool {
+					copies[key]++
+				}
+			}
+		}
+		for key, n := range copies {
+			if last := s.validators.received.LastSlot(key); n != spec.Shared.Copies || last <= slot {
+				return fmt.Sprintf("%s of pool %s is loaded by %d pods, and last signed in slot %d, not after %d", key, pool, n, last, slot)
+			}
+		}
+		if int64(len(copies)) != spec.Shared.Keys {
+			return fmt.Sprintf("the pods of pool %s have %d of %d keys", pool, len(copies), spec.Shared.Keys)
+		}
+	}
+	return ""
+}
+
+// violations returns the signatures for a pod of another pool, or for one that had left. A repeat of an earlier request is allowed
+// for the latter: its decision can be older.
+func (s *sharers) violations(chain *ledger.Ledger) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return summary(s.validators.received.Forbidden(func(g *slashing.Signature, first time.Duration) string {
+		if pool, _ := chain.PoolOf(g.Pubkey); pool != poolOfPod(g.Pod) {
+			return "a pod of another pool than " + pool
+		}
+		if left, gone := s.gone[g.UID]; gone && left < first {
+			return fmt.Sprint("a pod that had left its pool at ", left.Round(time.Millisecond))
+		}
+		return ""
+	}))
+}
+
+func (s *sharers) figures() string {
+	return fmt.Sprintf("%d pods of shared pools, of which %d asked after they had certainly left", s.lives, len(s.gone))
+}
