@@ -64,7 +64,7 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 	root.SetFlagErrorFunc(kit.FlagError)
 	root.AddCommand(
 		keys.InitCommand(a), keys.AllocateCommand(a), keys.HoldCommand(a), keys.SignerProxyCommand(a), keys.ReleaseCommand(a),
-		keys.AssignmentsCommand(a), keys.KeysCommand(a), keys.DepositsCommand(a), keys.DepositDataCommand(a),
+		keys.AssignmentsCommand(a), keys.KeysCommand(a), keys.PoolsCommand(a), keys.DepositsCommand(a), keys.DepositDataCommand(a),
 		keys.PauseCommand(a), keys.ResumeCommand(a),
 		clouds.CloudsCommand(a), clouds.ApplyCommand(a), clouds.KubeconfigCommand(a), clouds.CredentialCommand(a),
 		admin.StatusCommand(a), admin.LoginCommand(a), admin.ContextCommand(a), admin.ClusterCommand(a), admin.SealCommand(a),

@@ -24,7 +24,7 @@ func AssignmentsCommand(a *kit.App) *cobra.Command {
 			if !wire.Consistency(consistency).Valid() {
 				return kit.Usagef("--consistency %q: choose one of stale, linearizable", consistency)
 			}
-			list, err := c.Assignments(ctx, wire.Consistency(consistency))
+			list, err := c.Pool(l.OnlyPool).Assignments(ctx, wire.Consistency(consistency))
 			if err != nil {
 				return err
 			}
@@ -35,16 +35,13 @@ func AssignmentsCommand(a *kit.App) *cobra.Command {
 		})
 	cmd.Flags().StringVar(&consistency, "consistency", consistency, "stale (any node, the age is shown) or linearizable (leader)")
 	kit.Complete(cmd, "consistency", string(wire.ConsistencyStale), string(wire.ConsistencyLinearizable))
-	return l.ByState(l.ByPod(cmd), []string{string(wire.AllocationStateHeld), string(wire.AllocationStateResting)})
+	return l.ByState(l.ByPod(l.ByPool(cmd)), []string{string(wire.AllocationStateHeld), string(wire.AllocationStateResting)})
 }
 
 // assignmentsTable has the column SIGNER only if a pod uses the remote signer.
 func assignmentsTable(g *kit.Grid, list wire.Assignments) {
-	header := []any{"NAMESPACE", "POD", "UID", "STATE", "FENCE", "PUBLIC KEY"}
-	if slices.ContainsFunc(list.Assignments, func(a wire.Allocation) bool { return a.RemoteSigner }) {
-		header = append(header, "SIGNER")
-	}
-	g.Header(header...)
+	g.HeaderWithPool("NAMESPACE", "POD", "UID", "STATE", "FENCE", "PUBLIC KEY", "SIGNER")
+	g.OmitIfAll("SIGNER", "keystore")
 	g.NameCells = 2
 	keys := 0
 	for _, a := range list.Assignments {
@@ -53,7 +50,7 @@ func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 			signer = "remote"
 		}
 		for _, key := range a.Keys {
-			g.Row([]any{a.Namespace, a.Pod, a.PodUID, a.State, a.Fence, key, signer}[:len(header)]...)
+			g.Row(a.Namespace, a.Pod, a.PodUID, a.State, a.Fence, key, signer, kit.PoolName(a.Pool))
 		}
 		keys += len(a.Keys)
 	}
@@ -66,16 +63,16 @@ type listing struct{ kit.Listing }
 func KeysCommand(a *kit.App) *cobra.Command {
 	list, show := &listing{}, &listing{}
 	return kit.Group("keys", "Manage validator keys",
-		list.ByState(list.ByPod(list.List(a, "list", "List keys", kit.NoArguments, list.keys)), kit.KeyStates),
+		list.ByState(list.ByPod(list.ByPool(list.List(a, "list", "List keys", kit.NoArguments, list.keys))), kit.KeyStates),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its pod; its first digits are enough", nil, show.key), shownKey),
 		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
-		historyCommand(a))
+		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a))
 }
 
 func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	all := wire.KeyPage{Keys: []wire.Key{}}
 	err := pages(func(cursor string) (string, error) {
-		page, err := c.KeyPage(ctx, wire.KeyState(l.State), cursor)
+		page, err := c.Pool(l.OnlyPool).KeyPage(ctx, wire.KeyState(l.State), cursor)
 		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !l.HasKey(key) })
 		all.Keys, all.Counts = append(all.Keys, page.Keys...), page.Counts
 		return page.NextCursor, err
@@ -84,9 +81,9 @@ func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client
 		return err
 	}
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
-		g.Header("PUBLIC KEY", "STATE", "INDEX", "FENCE", "HOLDER", "VALIDATOR")
+		g.HeaderWithPool("PUBLIC KEY", "STATE", "INDEX", "FENCE", "HOLDER", "VALIDATOR")
 		for _, key := range all.Keys {
-			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, holder(key), key.ValidatorStatus)
+			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, holder(key), key.ValidatorStatus, kit.PoolName(key.Pool))
 		}
 		g.Note("%s; total: %s", format.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates))
 	})
@@ -108,6 +105,7 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 		g.Row("fence", key.Fence)
 		g.Row("holder", holder(key))
 		g.Row("reserved by", key.ReservedBy)
+		poolRows(g, key)
 		if s := key.Adopted; isAdopted(key) {
 			where := "transaction " + s.TxHash
 			if strings.Trim(s.TxHash, "0x") == "" {
@@ -173,8 +171,8 @@ func holder(key wire.Key) string {
 func DepositsCommand(a *kit.App) *cobra.Command {
 	list, show := &listing{}, &listing{}
 	return kit.Group("deposits", "List and verify deposits",
-		list.ByState(list.ByPod(list.List(a, "list", "List deposits, their cost, and what they wait for", kit.NoArguments, list.deposits)),
-			kit.DepositStates),
+		list.ByState(list.ByPod(list.ByPool(
+			list.List(a, "list", "List deposits, their cost, and what they wait for", kit.NoArguments, list.deposits))), kit.DepositStates),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show the deposit for a key", nil, show.deposit), shownKey),
 		exportCommand(a), verifyCommand(a), resumeCommand(a),
 		topUpCommand(a), withdrawCommand(a), consolidateCommand(a), compoundCommand(a), stakeChangesCommand(a))
@@ -183,7 +181,7 @@ func DepositsCommand(a *kit.App) *cobra.Command {
 func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	all := wire.DepositPage{Deposits: []wire.Deposit{}}
 	err := pages(func(cursor string) (string, error) {
-		page, err := c.DepositPage(ctx, wire.DepositState(l.State), cursor)
+		page, err := c.Pool(l.OnlyPool).DepositPage(ctx, wire.DepositState(l.State), cursor)
 		all.Deposits, all.Counts, all.Waiting = append(all.Deposits, page.Deposits...), page.Counts, page.Waiting
 		all.Funds, all.Pace, all.Spares = page.Funds, page.Pace, page.Spares
 		return page.NextCursor, err
@@ -196,9 +194,9 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	}
 	kit.WatchFor(cmd.OutOrStdout(), all.Waiting.Code)
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
-		g.Header("PUBLIC KEY", "STATE", "GWEI", "NONCE", "BLOCK", "TRANSACTION")
+		g.HeaderWithPool("PUBLIC KEY", "STATE", "GWEI", "NONCE", "BLOCK", "TRANSACTION")
 		for _, d := range all.Deposits {
-			g.Row(d.Pubkey, d.State, number(d.AmountGwei), nonce(d), number(d.BlockNumber), d.TxHash)
+			g.Row(d.Pubkey, d.State, number(d.AmountGwei), nonce(d), number(d.BlockNumber), d.TxHash, kit.PoolName(d.Pool))
 		}
 		g.Note("%s; total: %s", format.Plural(len(all.Deposits), "deposit"), kit.Counts(all.Counts, kit.DepositStates))
 		if all.Waiting.Code != "" {
