@@ -142,8 +142,8 @@ devnet: setup ## start geth, Prysm and three nodes until Ctrl-C; CLIENTS=folder 
 	@exec bin/keysteward-devnet
 
 .PHONY: devnet-test
-devnet-test: setup ## walk a stake's life there, and judge the duties that the beacon chain saw; same variables
-	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run 'TestLife|TestShared'
+devnet-test: setup ## walk a stake's life there, and judge the duties that the beacon chain saw; same variables, RUN=TestLife runs one
+	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run '$(or $(RUN),TestLife|TestPools|TestShared|TestWatching)'
 
 .PHONY: setup
 setup: ## check the required programs

@@ -4030,6 +4030,9 @@ type GetProfileParamsProfile string
 // ListAllocationsParams defines parameters for ListAllocations.
 type ListAllocationsParams struct {
 	Consistency ListAllocationsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+
+	// Pool Only those of this pool.
+	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
 }
 
 // ListAllocationsParamsConsistency defines parameters for ListAllocations.

@@ -55,7 +55,7 @@ func withdraw(r Request) (*Dialog, error) {
 	}
 	return &Dialog{
 		Title: "Withdraw the request of " + r.Object, Button: "Withdraw request", Seen: q.GetPod().GetUid(),
-		Text: "No further deposits are signed for it. Signed ones continue, and their keys go to the pool. A running pod can request keys again.",
+		Text: "No further deposits are signed for it. Signed ones continue, and their keys become free. A running pod can request keys again.",
 		run:  func(url.Values) error { return r.deleteAllocation(q.GetPod(), 0, false) },
 	}, nil
 }

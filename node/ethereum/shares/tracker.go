@@ -296,6 +296,7 @@ func attestedSince(view *fsm.View, key []byte, epoch uint64) bool {
 
 // isActive reports whether a key is expected to attest in every epoch.
 func (t *tracker) isActive(view *fsm.View, key []byte) bool {
-	epoch := t.epochAt(t.cfg.Now())
-	return strings.HasPrefix(view.Key(key).GetValidatorStatus(), "active") || attestedSince(view, key, epoch-min(epoch, benchEpochs))
+	k, epoch := view.Key(key), t.epochAt(t.cfg.Now())
+	return view.PauseOf(nil, k) == nil &&
+		(strings.HasPrefix(k.GetValidatorStatus(), "active") || attestedSince(view, key, epoch-min(epoch, benchEpochs)))
 }

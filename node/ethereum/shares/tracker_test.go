@@ -70,7 +70,9 @@ func newWorld(t *testing.T, copies uint32) *world {
 }
 
 func (w *world) newLeader() {
-	w.shares = New(Config{View: w.View, GenesisTime: time.Unix(0, 0), SecondsPerSlot: 4, SlotsPerEpoch: slotsPerEpoch, Now: func() time.Time { return w.now }})
+	w.shares = New(Config{
+		View: w.View, GenesisTime: time.Unix(0, 0), SecondsPerSlot: 4, SlotsPerEpoch: slotsPerEpoch, Now: func() time.Time { return w.now },
+	})
 	w.tracker = w.shares.lead(w.Begin())
 }
 
@@ -233,6 +235,19 @@ func TestPodThatLiesLosesItsShare(t *testing.T) {
 		}
 	}
 	require.Greater(t, refused, len(w.keys)/3, "keys that it never had")
+}
+
+func TestPausedPoolKeepsItsPods(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	w.Must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{
+		Targets: []*fsmpb.PauseTarget{fsm.PoolTarget("p")}, Reason: "test",
+	}}})
+	w.run(4)
+	require.Positive(t, w.missed)
+	for m := range w.View().AllPoolPods() {
+		require.True(t, isReady(m))
+	}
 }
 
 func TestOutageOfTheClusterDropsNoPod(t *testing.T) {

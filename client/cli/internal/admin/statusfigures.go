@@ -16,6 +16,7 @@ import (
 const (
 	labelWidth      = 10
 	shownNamespaces = 4
+	shownPools      = 8
 )
 
 func (v *statusView) figure(label string, parts ...string) {
@@ -84,6 +85,12 @@ func inStates(byState map[string]int64, states []string) string {
 func (v *statusView) keys() {
 	k, held := v.Keys, string(wire.KeyStateHeld)
 	assigned, waiting := "none assigned", ""
+	for _, p := range k.Pools {
+		k.Pods -= len(p.Pods) // those of shared pools hold no keys
+	}
+	if k.Counts[string(wire.KeyStateShared)] > 0 {
+		assigned = ""
+	}
 	if k.Counts[held] > 0 {
 		assigned = fmt.Sprintf("%d held by %s", k.Counts[held], format.Plural(k.Pods, "pod"))
 	}
@@ -98,6 +105,28 @@ func (v *statusView) keys() {
 	}
 	if len(namespaces) > 1 {
 		v.figure("", strings.Join(namespaces, ", "))
+	}
+	v.pools()
+}
+
+func (v *statusView) pools() {
+	label := "Pools"
+	for i, p := range v.Keys.Pools {
+		if i == shownPools && !v.all {
+			v.figure("", fmt.Sprintf("and %d more pools (--all)", len(v.Keys.Pools)-i))
+			break
+		}
+		parts := []string{p.Name + ": " + cmp.Or(inStates(p.Keys, kit.KeyStates), "no keys")}
+		if copies := p.Spec.Shared.Copies; copies > 0 {
+			parts = append(parts, format.Count(copies, "copy", "copies")+" on "+format.Plural(len(p.Pods), "pod"))
+		}
+		if p.UnservedKeys > 0 {
+			parts = append(parts, format.Plural(p.UnservedKeys, "key")+" in no client")
+		} else if p.KeysLackingCopies > 0 {
+			parts = append(parts, format.Plural(p.KeysLackingCopies, "key")+" with fewer copies")
+		}
+		v.figure(label, parts...)
+		label = ""
 	}
 }
 

@@ -132,6 +132,12 @@ spec:
           annotations:
             summary: Validators miss their attestations
             description: "`keysteward status` names the pod or pool, and the reason if the signer knows it."
+        - alert: KeystewardKeysUnserved
+          expr: max by (namespace, code, severity) (keysteward_attention{ {{- $own }},code=~"keys-unserved|keys-lack-copies"}) > 0
+          for: 1m
+          annotations:
+            summary: Keys of a shared pool lack validator clients
+            description: "`keysteward status` names the pool, and `keysteward pools get` its pods."
         - alert: KeystewardSigningPaused
           expr: max by (namespace) (keysteward_attention{ {{- $own }},code="signing-paused"}) > 0
           for: 5m
@@ -288,7 +294,7 @@ spec:
         - alert: KeystewardNeedsAttention
           expr: >-
             max by (namespace, code, severity) (
-            keysteward_attention{ {{- $own }},code!~"no-leader|restore-unconfirmed|member-sealed|member-disk|member-check|certificate-expiring|funds-low|deposits-waiting|seed-missing|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|signing-paused|signature-refused|pod-waiting|quarantine-unproven|kubernetes-cluster|kubernetes-credential"}
+            keysteward_attention{ {{- $own }},code!~"no-leader|restore-unconfirmed|member-sealed|member-disk|member-check|certificate-expiring|funds-low|deposits-waiting|seed-missing|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|signing-paused|keys-unserved|keys-lack-copies|signature-refused|pod-waiting|quarantine-unproven|kubernetes-cluster|kubernetes-credential"}
             and on (namespace, pod) (keysteward_leader{ {{- $own -}} } == 1)) > 0
           for: 5m
           annotations:
