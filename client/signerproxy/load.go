@@ -2,6 +2,7 @@ package signerproxy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -50,7 +51,9 @@ func (l *loader) round(ctx context.Context) bool {
 func (l *loader) list(ctx context.Context) (own []string, signers map[string]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, l.slot())
 	defer cancel()
-	signers, err = l.keymanager.list(ctx)
+	if signers, err = l.keymanager.list(ctx); errors.Is(err, context.Canceled) {
+		return nil, nil, err
+	}
 	configured := make(map[string]settings, len(signers)) // a client that has lost a key has lost its settings
 	for key, signer := range signers {
 		if l.keymanager.isProxy(signer) {
