@@ -50,7 +50,7 @@ func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule
 	case known:
 		return caller, g.checkToken(remote, expires, suspended)
 	case g.cfg.PodTokens == nil || !podtoken.IsJWT(token):
-		return Caller{}, g.wrongToken(remote, "unknown-token", "unknown token")
+		return Caller{}, g.wrongToken(remote, unknownToken, "unknown token")
 	}
 	if err := g.cfg.PodTokens.CheckClaims(token); err != nil {
 		return Caller{}, g.wrongToken(remote, "pod-token", err.Error())

@@ -175,6 +175,16 @@ type deniedRequest struct {
 // Unwrap returns the problem.
 func (r *deniedRequest) Unwrap() error { return r.Problem }
 
+const unknownToken = "unknown-token"
+
+// ErrUnknownToken matches the denial of a token that this node's state lacks, unless its sender has tried too many.
+var ErrUnknownToken = errors.New("unknown token")
+
+// Is implements the interface of errors.Is.
+func (r *deniedRequest) Is(target error) bool {
+	return target == ErrUnknownToken && r.reason == unknownToken
+}
+
 // Deny counts a denied request. The problem is logged when the request is answered.
 func (g *Gate) Deny(remote, reason string, p *problem.Problem) error {
 	g.denied.WithLabelValues(reason).Inc()

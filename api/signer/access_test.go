@@ -49,6 +49,20 @@ func bearer(token string) func(*http.Request) {
 	return func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+token) }
 }
 
+func TestNewTokenIsAcceptedByANodeThatLags(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	token, _ := access.NewToken()
+	require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
+	hash := sha256.Sum256([]byte(token))
+	h.signer.update = func() {
+		h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{
+			Token: &fsmpb.Token{Name: "t", Role: string(access.RoleOperator), Sha256: hash[:]},
+		}}})
+	}
+	require.Equal(t, http.StatusOK, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
+}
+
 func TestKnownPodDoesNotWaitForKubernetes(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, http.StatusOK, newHarness(t).do(http.MethodPost, signPath, syncMessage, bearer("eyJ.a.b")).Code)

@@ -3,6 +3,7 @@ package signer
 import (
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
@@ -22,7 +23,8 @@ func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.H
 	return func(w http.ResponseWriter, r *http.Request) {
 		var f signer.Failure
 		holder, err := s.cfg.Holders.Authenticate(r)
-		if err == nil && s.cfg.Signer.Stale() { // the token may be revoked, and the keys may have moved
+		// The token may be revoked and the keys may have moved, or the token may be newer than this node's state.
+		if err == nil && s.cfg.Signer.Stale() || errors.Is(err, access.ErrUnknownToken) {
 			if err = s.cfg.Signer.Update(r.Context()); err == nil {
 				holder, err = s.cfg.Holders.Authenticate(r)
 			}
@@ -51,7 +53,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, f signer.Failure, 
 		if f.Reason == string(fsm.NotFound) {
 			status = http.StatusNotFound
 		}
-		f.Reason = "no-share"
+		f.Reason, err = "no-share", errors.New(strings.TrimPrefix(err.Error(), signer.ErrRefused.Error()+": "))
 	}
 	if f.Type != shareRequest || status < http.StatusInternalServerError { // a report is repeated every second
 		s.cfg.Signer.Failed(f)

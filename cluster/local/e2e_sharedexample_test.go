@@ -3,7 +3,6 @@
 package local
 
 import (
-	"net/http"
 	"os/exec"
 	"slices"
 	"strings"
@@ -23,12 +22,18 @@ func TestExampleValidatorsShareAPool(t *testing.T) {
 	t.Parallel()
 	takeSlot(t)
 	l := launch(t, t.TempDir(), "--shared", "3").up()
+	config := client.Config{TokenFile: l.file().AdminTokenFile}
+	for _, n := range l.file().Nodes {
+		config.Servers = append(config.Servers, n.API)
+	}
+	admin, err := client.New(config)
+	require.NoError(t, err)
+	defer admin.Close()
 	awaitLoaded := func(pods int) {
 		t.Helper()
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			var pool wire.Pool
-			admin := client.Config{Servers: []string{l.leader().API}, TokenFile: l.file().AdminTokenFile}
-			require.NoError(c, CallAPI(t.Context(), admin, http.MethodGet, "/v1/pools/"+examplePool, nil, &pool))
+			pool, err := admin.Pool(examplePool).Get(t.Context())
+			require.NoError(c, err)
 			ready := slices.DeleteFunc(pool.Pods, func(p wire.PoolPod) bool { return p.State != "ready" })
 			require.Len(c, ready, pods)
 			var loaded int64

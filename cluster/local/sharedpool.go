@@ -1,15 +1,12 @@
 package local
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"time"
 
 	"github.com/google/uuid"
@@ -27,57 +24,24 @@ const (
 	examplePoolKeys = 6
 )
 
-// CallAPI sends JSON to the leader, and decodes the answer unless that is nil.
-func CallAPI(ctx context.Context, cfg client.Config, method, path string, body, answer any) error {
-	servers, transport, err := cfg.Open()
-	if err != nil {
-		return err
-	}
-	defer transport.CloseIdleConnections()
-	token, err := client.ReadToken(cfg.TokenFile)
-	if err != nil {
-		return err
-	}
-	var content []byte
-	if body != nil {
-		if content, err = json.Marshal(body); err != nil {
-			return err
-		}
-	}
-	request, err := http.NewRequestWithContext(ctx, method, servers[0].String()+path, bytes.NewReader(content))
-	if err != nil {
-		return err
-	}
-	request.Header = http.Header{"Authorization": {"Bearer " + string(token)}, "Content-Type": {"application/json"}}
-	response, err := (&http.Client{Transport: transport}).Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode >= http.StatusMultipleChoices {
-		return fmt.Errorf("%s %s: %s: %s", method, path, response.Status, text)
-	}
-	if err != nil || answer == nil {
-		return err
-	}
-	return json.Unmarshal(text, answer)
-}
-
 // createPool creates the pool unless it exists, and waits for its keys.
 func (l *launcher) createPool(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	admin := client.Config{Servers: l.site.apiURLs(), TokenFile: l.site.tokens.Admin, CAFile: l.site.tls.ca()}
+	admin, err := client.New(client.Config{Servers: l.site.apiURLs(), TokenFile: l.site.tokens.Admin, CAFile: l.site.tls.ca()})
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
 	spec := wire.PoolSpec{
 		Namespaces: []string{defaultNamespace}, Payer: wire.PoolSpecPayerPayerCluster, WithdrawalAddress: WithdrawalAddress,
 		Shared: wire.PoolSharing{Copies: 2, Keys: examplePoolKeys},
 	}
 	var last error
-	err := await.Poll(ctx, func() (bool, error) { // an upgraded cluster has pools once its members know each other's versions
+	err = await.Poll(ctx, func() (bool, error) { // an upgraded cluster has pools once its members know each other's versions
 		var pool wire.Pool
-		if last = CallAPI(ctx, admin, http.MethodGet, "/v1/pools/"+examplePool, nil, &pool); last != nil {
-			last = CallAPI(ctx, admin, http.MethodPut, "/v1/pools/"+examplePool, spec, &pool)
+		if pool, last = admin.Pool(examplePool).Get(ctx); last != nil {
+			pool, last = admin.Pool(examplePool).Put(ctx, spec)
 		}
 		return pool.CountedKeys > 0 && pool.Keys["generated"]+pool.Keys["depositing"] == 0, nil
 	})

@@ -21,8 +21,8 @@ import (
 // and go through the steps for pods meanwhile.
 //
 //nolint:thelper // together runs subtests
+//nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestLife(t *testing.T) {
-	t.Parallel()
 	w := newWorld(t)
 	alarms := w.watchStatus(t)
 	staker, files := w.pod("staker", 4), w.pod("files", 6)

@@ -20,7 +20,6 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
-	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -104,21 +103,17 @@ type sharedPool struct {
 	from         uint64   // first slot that no shift has
 }
 
-func (s *sharedPool) call(method, path string, body, answer any) error {
-	admin := client.Config{Servers: s.Nodes.APIs(), TokenFile: s.Nodes.AdminToken(), CAFile: s.Nodes.CA()}
-	return local.CallAPI(s.Context(), admin, method, path, body, answer)
-}
-
 func (s *sharedPool) configure(copies int64) {
 	s.copies = copies
-	require.NoError(s, s.call(http.MethodPut, "/v1/pools/"+poolName, wire.PoolSpec{
+	_, err := s.client.Pool(poolName).Put(s.Context(), wire.PoolSpec{
 		Namespaces: []string{"default"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: s.Nodes.FundedAddress().Hex(),
 		FeeRecipient: poolRecipient, GasLimit: 60_000_000, Shared: wire.PoolSharing{Copies: copies},
-	}, nil))
+	})
+	require.NoError(s, err)
 }
 
 func (s *sharedPool) add(keys []string) {
-	require.NoError(s, s.call(http.MethodPost, "/v1/keys/move", wire.KeyMove{Pool: poolName, Pubkeys: keys}, nil))
+	require.NoError(s, s.client.Pool(poolName).MoveKeys(s.Context(), keys))
 	s.keys, s.size = keys, s.size+int64(len(keys))
 }
 

@@ -15,8 +15,9 @@ import (
 
 // TestWatching imports keys of which half still run in their old validator client. Of the others, one is started
 // outside the cluster later, and the rest go to a pod whose client is stopped.
+//
+//nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestWatching(t *testing.T) {
-	t.Parallel()
 	w := newWorld(t)
 	const moved = OutsideKeys / 2
 	keystores := w.exportOutside(t)
