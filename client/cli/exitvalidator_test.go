@@ -134,8 +134,9 @@ func TestExitsAreSignedInAdvance(t *testing.T) {
 func TestExitsAreWrittenToAFolder(t *testing.T) {
 	t.Parallel()
 	cluster, sh, list := poolOfValidators(t)
-	dir, password := filepath.Join(t.TempDir(), "exits"), passwordFile(t)
+	dir, password := filepath.Join(t.TempDir(), "exits"), writeFile(t, "correct horse")
 	line := "keys exit --yes --pool acme --out " + dir
+	sh.rejects(t, line+" --password-file "+writeFile(t, "correct horse\n"), ExitUsage, "has a line end")
 	require.Equal(t, "1 signed exit written to "+dir+", 0 kept\n", sh.prints(t, line+" --count 1 --password-file "+password))
 	oldest := contentOf(t, filepath.Join(dir, list[1]+".json"))
 	sh.rejects(t, line, ExitFailure, "it is encrypted")

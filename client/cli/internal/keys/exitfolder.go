@@ -1,14 +1,17 @@
 package keys
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"path/filepath"
+	"unicode"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/textfile"
@@ -20,6 +23,28 @@ type exitFolder struct {
 	encrypted bool
 	password  keystore.Password
 	random    io.Reader
+}
+
+// readExitPassword refuses a file from which the ejector would take another password: it uses every byte, while
+// EIP-2335 drops control characters. It would then skip each exit with only a warning.
+func readExitPassword(file string) (keystore.Password, error) {
+	if file == "" {
+		return keystore.Password{}, nil
+	}
+	raw, err := textfile.Read(file)
+	if err != nil {
+		return keystore.Password{}, fmt.Errorf("--password-file: %w", err)
+	}
+	defer clear(raw)
+	if textfile.HasMark(raw) || bytes.ContainsFunc(raw, unicode.IsControl) {
+		return keystore.Password{}, kit.Usagef("--password-file %s has a line end, a byte-order mark or another control character, "+
+			"which Lido's ejector would take as part of the password: save only the password, in UTF-8, for example with printf %%s", file)
+	}
+	password, err := keystore.NewPassword(raw)
+	if err != nil {
+		return password, fmt.Errorf("--password-file %s: %w", file, err)
+	}
+	return password, nil
 }
 
 func (f exitFolder) file(pubkey string) string { return filepath.Join(f.path, pubkey+".json") }

@@ -66,7 +66,8 @@ files are kept, so repeating the command adds only the missing ones.
 	kit.AddPoolFlag(cmd, &f.pool, "take the validators of this pool; with public keys, refuse those of other pools")
 	flags.IntVar(&f.count, "count", 0, "take only this many validators of --pool, lowest index first (needs --print or --out)")
 	flags.StringVar(&f.out, "out", "", "write the signed exits to this folder instead of submitting them")
-	flags.StringVar(&f.passwordFile, "password-file", "", "file with a password that encrypts the files of --out (EIP-2335)")
+	flags.StringVar(&f.passwordFile, "password-file", "",
+		"file with a password, without a line end, that encrypts the files of --out (EIP-2335)")
 	for _, name := range []string{"count", "out", "password-file"} { // set for other commands
 		kit.WithoutVariable(cmd, name)
 	}
@@ -122,7 +123,7 @@ func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err erro
 	if cmd.Flags().Changed("validator-index") {
 		r.request.ValidatorIndex = &f.validatorIndex
 	}
-	if r.folder.password, err = readPassword(f.passwordFile); err != nil {
+	if r.folder.password, err = readExitPassword(f.passwordFile); err != nil {
 		return err
 	}
 	defer r.folder.password.Zero()
