@@ -21,7 +21,7 @@ var notSecret = map[string]string{
 	"mnemonic-out": "file", "funding-keystore": "file", "key-algorithm": "a name", "client-key": "file", "raft-tls-key": "file",
 	"tls-key": "file", "token-hashes": "file", "pod-token-audience": "a public name",
 	"max-keys-per-pod": "number", "max-keys": "number", "seed-start-indexes": "numbers", "spare-keys": "number", "keys": "number",
-	"seed-unused-before-start-block": "switch",
+	"seed-unused-before-start-block": "switch", "keymanager-url": "an address",
 }
 
 func TestNoFlagTakesASecret(t *testing.T) {

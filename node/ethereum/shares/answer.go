@@ -26,7 +26,7 @@ type Share struct {
 	SlotsPerEpoch  int64                 `json:"slotsPerEpoch"`
 }
 
-// answered is the last answer to a pod. It stays valid for a slot unless something changes.
+// answered is the last answer to a pod. Unless something changes, it stays valid for a quarter of an epoch.
 type answered struct {
 	at         time.Time
 	table      *table
@@ -93,7 +93,7 @@ func (t *tracker) answer(view *fsm.View, pool *fsmpb.Pool, r *Report) Share {
 		share.ShareVersion, share.Reason = r.ShareVersion, "a new leader asks which keys the validator client has"
 		return share
 	}
-	if a := p.answered; a.table != table || a.member != m || a.generation != t.generation || now.Sub(a.at) >= t.slot {
+	if a := p.answered; a.table != table || a.member != m || a.generation != t.generation || now.Sub(a.at) >= t.epoch/4 {
 		if p.answered = t.decide(view, table, m, p); p.answered.ownVersion != a.ownVersion {
 			p.worked = now
 		}

@@ -102,10 +102,3 @@ func TestSharesAreAsEver(t *testing.T) {
 	}
 	require.Equal(t, "21 13 51 43 51 13 53 24 13 43 24 54 ", string(got))
 }
-
-func BenchmarkDivide(b *testing.B) {
-	keys, pods := testKeys(100_000), testPods(100, 10, 0)
-	for b.Loop() {
-		divide(keys, pods, 2)
-	}
-}

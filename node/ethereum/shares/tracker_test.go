@@ -21,7 +21,7 @@ const slotsPerEpoch = 4
 
 // world is a shared pool with a clock that the test moves, and pods that report in every slot.
 type world struct {
-	*testing.T
+	testing.TB
 	*fsmtest.State
 
 	now     time.Time
@@ -46,7 +46,17 @@ type client struct {
 
 func newWorld(t *testing.T, copies uint32) *world {
 	t.Helper()
-	w := &world{T: t, State: fsmtest.New("c"), now: time.Unix(1_000_000, 0), keys: testKeys(24)}
+	w := newPool(t, 24, copies)
+	w.join()
+	w.join()
+	w.run(6)
+	w.missed = 0
+	return w
+}
+
+func newPool(tb testing.TB, keys int, copies uint32) *world {
+	tb.Helper()
+	w := &world{TB: tb, State: fsmtest.New("c"), now: time.Unix(1_000_000, 0), keys: testKeys(keys)}
 	w.Clock = func() int64 { return w.now.UnixMilli() }
 	w.RaiseFeatureLevel()
 	w.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
@@ -62,10 +72,6 @@ func newWorld(t *testing.T, copies uint32) *world {
 		}}})
 	}
 	w.newLeader()
-	w.join()
-	w.join()
-	w.run(6)
-	w.missed = 0
 	return w
 }
 
@@ -127,7 +133,7 @@ func (w *world) attest() map[*client]bool {
 
 func (w *world) report(c *client, attested bool) {
 	loaded := slices.SortedFunc(maps.Keys(c.from), func(a, b validator.PublicKey) int { return bytes.Compare(a[:], b[:]) })
-	r := &Report{Pool: "p", Pod: c.pod, State: c.state, ShareVersion: c.share.ShareVersion, Attested: attested, Waiting: make([]byte, 4)}
+	r := &Report{Pool: "p", Pod: c.pod, State: c.state, ShareVersion: c.share.ShareVersion, Attested: attested, Waiting: make([]byte, len(loaded)/8+1)}
 	if len(loaded) > 0 {
 		r.LoadedVersion = versionOf(loaded)
 	}
@@ -277,4 +283,43 @@ func TestOneShareForAName(t *testing.T) {
 	_, err = w.shares.Report(t.Context(), twin)
 	require.NoError(t, err)
 	require.Nil(t, w.View().PoolPod(w.pods[0].pod))
+}
+
+// BenchmarkLeader has 100,000 keys with two copies on 100 pods. An operation is a second of the leader's work, without HTTP.
+func BenchmarkLeader(b *testing.B) {
+	w := newPool(b, 100_000, 2)
+	w.shares.slot, w.shares.epoch = 12*time.Second, 384*time.Second
+	var reports []*Report
+	for range 100 {
+		reports = append(reports, &Report{Pool: "p", Pod: w.join().pod, State: Up})
+		w.Must(&fsmpb.Command{Body: &fsmpb.Command_SetPoolPod{SetPoolPod: &fsmpb.SetPoolPod{
+			Pool: "p", Pod: &fsmpb.PoolPod{Pod: reports[len(reports)-1].Pod, State: fsmpb.PoolPod_STATE_READY},
+		}}})
+	}
+	second := func() {
+		w.now = w.now.Add(time.Second)
+		w.tracker.check(b.Context())
+		for _, r := range reports {
+			share, err := w.shares.Report(b.Context(), r)
+			require.NoError(b, err)
+			if r.Loaded = share.Keys; share.Keys != nil {
+				r.ShareVersion, r.LoadedVersion = share.ShareVersion, share.ShareVersion
+			}
+		}
+		w.shares.Coverage()
+	}
+	for range leastSilence / time.Second {
+		second()
+	}
+	b.Run("at rest", func(b *testing.B) {
+		for b.Loop() {
+			second()
+		}
+	})
+	b.Run("a pod joins", func(b *testing.B) {
+		for b.Loop() {
+			reports = slices.Insert(reports, 0, &Report{Pool: "p", Pod: w.join().pod, State: Up})
+			second()
+		}
+	})
 }
