@@ -33,7 +33,7 @@ func (n *Connection) RetryReport(say func(line string)) func(error) {
 		switch {
 		case client.IsType(err, client.TypeBeaconUnavailable):
 			is = "the servers cannot use their beacon node"
-		case errors.Is(err, client.ErrSilent):
+		case errors.Is(err, client.ErrSilent), client.IsType(err, "not-ready"):
 			is = "still waiting"
 		case client.IsType(err, client.TypeNoLeader):
 			is = "no leader"
