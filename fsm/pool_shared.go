@@ -20,7 +20,9 @@ const tablePoolPods = "pool_pods"
 
 func poolPodTable() *memdb.TableSchema {
 	return table(tablePoolPods, func(m *fsmpb.PoolPod) []byte { return poolPodKey(m.GetPod()) },
-		partial(indexName, nil, func(m *fsmpb.PoolPod) []byte { return []byte(podName(m.GetPod()) + "\x00" + m.GetPod().GetUid() + "\x00") }),
+		partial(indexName, nil, func(m *fsmpb.PoolPod) []byte {
+			return []byte(podName(m.GetPod()) + "\x00" + m.GetPod().GetUid() + "\x00")
+		}),
 		partial(indexOfPool, nil, func(m *fsmpb.PoolPod) []byte { return append(poolKey(m.GetPool()), poolPodKey(m.GetPod())...) }))
 }
 

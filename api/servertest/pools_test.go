@@ -31,7 +31,9 @@ func withPools(t *testing.T) *harness {
 	h := withHistory(t)
 	h.node.RaiseFeatureLevel()
 	h.change(func(c *api.Config) {
-		c.Validators.Stakes = &stake.Planner{Network: validator.Network{Name: "custom"}, Allowed: []common.Address{common.HexToAddress(poolOwner)}}
+		c.Validators.Stakes = &stake.Planner{
+			Network: validator.Network{Name: "custom"}, Allowed: []common.Address{common.HexToAddress(poolOwner)},
+		}
 	})
 	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: &fsmpb.ObserveOffers{SearchedTo: 1, SearchDone: true}}})
 	return h
@@ -62,7 +64,8 @@ func TestInvalidPoolIsRefused(t *testing.T) {
 		require.NoError(t, err)
 		requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/pools/a", string(body)), http.StatusBadRequest, problem.InvalidField, field)
 	}
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/pools/default", external+"}"), http.StatusBadRequest, problem.InvalidField, "name")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/pools/default", external+"}"), http.StatusBadRequest,
+		problem.InvalidField, "name")
 	h.admin(http.MethodPut, "/v1/pools/a?dryRun=true", external+"}", http.StatusOK)
 	requireProblem(t, h.get("/v1/keys?pool=a"), http.StatusNotFound, problem.NotFound, "pool")
 	requireProblem(t, h.post(wire.AllocationRequest{Namespace: "default", Pod: "p", PodUID: "u", Keys: 1, Pool: "a"}, ""),
@@ -133,14 +136,20 @@ func TestCallerOfAPoolHasNothingOfOthers(t *testing.T) {
 	}
 	before, exit := h.node.proposals(), `{"validatorIndex":"77","validatorPubkey":"%s"}`
 	for _, r := range [][3]string{
-		{"GET", "/v1/pools/secret"}, {"GET", "/v1/keys?pool=secret"}, {"GET", "/v1/keys/" + keys["secret"]},
-		{"GET", "/v1/allocations/default/pod-secret"}, {"DELETE", "/v1/allocations/default/pod-secret?fence=1"},
+		{"GET", "/v1/pools/secret"},
+		{"GET", "/v1/keys?pool=secret"},
+		{"GET", "/v1/keys/" + keys["secret"]},
+		{"GET", "/v1/allocations/default/pod-secret"},
+		{"DELETE", "/v1/allocations/default/pod-secret?fence=1"},
 		{"POST", "/v1/allocations", `{"namespace":"default","pod":"x","podUid":"x","keys":1}`},
 		{"POST", "/v1/allocations", `{"namespace":"default","pod":"x","podUid":"x","keys":1,"pool":"secret"}`},
 		{"POST", "/v1/allocations", `{"namespace":"default","pod":"pod-secret","podUid":"x","keys":1,"pool":"mine"}`},
-		{"POST", "/v1/keys/" + keys["secret"] + "/exit", `{"submit":false}`}, {"POST", "/v1/exit-requests", fmt.Sprintf(exit, keys["secret"])},
-		{"POST", "/v1/keys/" + keys["secret"] + "/retire", `{"reason":"r"}`}, {"POST", "/v1/pools/secret/offers", `{"id":"a","count":1}`},
-		{"POST", "/v1/keys/move", `{"pool":"mine","pubkeys":["` + keys["secret"] + `"]}`}, {"PUT", "/v1/pools/mine", external + "}"},
+		{"POST", "/v1/keys/" + keys["secret"] + "/exit", `{"submit":false}`},
+		{"POST", "/v1/exit-requests", fmt.Sprintf(exit, keys["secret"])},
+		{"POST", "/v1/keys/" + keys["secret"] + "/retire", `{"reason":"r"}`},
+		{"POST", "/v1/pools/secret/offers", `{"id":"a","count":1}`},
+		{"POST", "/v1/keys/move", `{"pool":"mine","pubkeys":["` + keys["secret"] + `"]}`},
+		{"PUT", "/v1/pools/mine", external + "}"},
 	} {
 		require.Contains(t, []int{http.StatusForbidden, http.StatusNotFound}, do(r[0], r[1], r[2]).Code, r)
 	}

@@ -94,7 +94,8 @@ func (p *signingPod) requireShares() {
 		p.refused(node, moved, chain.Attestation(slot, 0), http.StatusPreconditionFailed)
 		second.refused(node, p.keys[0], chain.Attestation(slot, 0), http.StatusNotFound)
 	}
-	require.Contains(t, second.refused(0, moved, duties.Registration(moved, WithdrawalAddress), http.StatusPreconditionFailed), "fee recipient")
+	require.Contains(t, second.refused(0, moved, duties.Registration(moved, WithdrawalAddress), http.StatusPreconditionFailed),
+		"fee recipient")
 	client := second.client(1)
 	defer client.Close()
 	_, err := client.Sign(t.Context(), moved, duties.Registration(moved, poolRecipient))
@@ -112,10 +113,12 @@ func (p *signingPod) requireOperations() {
 		Namespaces: []string{"*"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: validator.FormatAddress(owner),
 	}, http.StatusOK)
 	var offer wire.DepositDataPage
-	require.NoError(t, json.Unmarshal(p.call(http.MethodPost, "/v1/pools/theirs/offers", wire.OfferRequest{ID: "a", Count: 1}, http.StatusOK), &offer))
+	require.NoError(t, json.Unmarshal(p.call(http.MethodPost, "/v1/pools/theirs/offers", wire.OfferRequest{ID: "a", Count: 1}, http.StatusOK),
+		&offer))
 	d := offer.Deposits[0]
 	deposit := func(credentials string) json.RawMessage {
-		return fmt.Appendf(nil, `{"type":"DEPOSIT","deposit":{"pubkey":%q,"withdrawal_credentials":%q,"amount":32000000000,"genesis_fork_version":%q}}`,
+		return fmt.Appendf(nil,
+			`{"type":"DEPOSIT","deposit":{"pubkey":%q,"withdrawal_credentials":%q,"amount":32000000000,"genesis_fork_version":%q}}`,
 			d.Pubkey, credentials, offer.ForkVersion)
 	}
 	genesis := p.file.Beacon.GenesisValidatorsRoot

@@ -27,7 +27,9 @@ func testKeys(n int) [][]byte {
 func testPods(n, nodes int, limit uint32) (pods []*fsmpb.PoolPod) {
 	for i := range n {
 		name := fmt.Sprint("pod-", i)
-		pods = append(pods, &fsmpb.PoolPod{Pod: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}, Node: strconv.Itoa(i % nodes), MaxKeys: limit})
+		pods = append(pods, &fsmpb.PoolPod{
+			Pod: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}, Node: strconv.Itoa(i % nodes), MaxKeys: limit,
+		})
 	}
 	return pods
 }

@@ -133,7 +133,9 @@ func (w *world) attest() map[*client]bool {
 
 func (w *world) report(c *client, attested bool) {
 	loaded := slices.SortedFunc(maps.Keys(c.from), func(a, b validator.PublicKey) int { return bytes.Compare(a[:], b[:]) })
-	r := &Report{Pool: "p", Pod: c.pod, State: c.state, ShareVersion: c.share.ShareVersion, Attested: attested, Waiting: make([]byte, len(loaded)/8+1)}
+	r := &Report{
+		Pool: "p", Pod: c.pod, State: c.state, ShareVersion: c.share.ShareVersion, Attested: attested, Waiting: make([]byte, len(loaded)/8+1),
+	}
 	if len(loaded) > 0 {
 		r.LoadedVersion = versionOf(loaded)
 	}
