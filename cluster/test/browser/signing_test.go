@@ -29,9 +29,10 @@ func chainSummary(now time.Time) *beacon.Summary {
 		},
 		Upcoming: []beacon.Proposal{{Holder: working, At: now.Add(time.Hour)}},
 	}
-	for hours, missed := range map[time.Duration]int64{0: 8, 1: 0, 7: 1} {
+	for hours, missed := range map[int]int64{0: 8, 1: 0, 7: 1} {
 		s.Hours = append(s.Hours, beacon.Hour{
-			Start: now.Truncate(time.Hour).Add(-hours * time.Hour), Counts: beacon.Counts{Attested: 600, MissedAttestations: missed, Proposed: 1},
+			Start:  now.Truncate(time.Hour).Add(-time.Duration(hours) * time.Hour),
+			Counts: beacon.Counts{Attested: 600, MissedAttestations: missed, Proposed: 1},
 		})
 	}
 	return s

@@ -96,7 +96,7 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 	}
 	got.Share, err = s.shares.Report(ctx, r)
 	if no := finalRefusal(err); no != nil {
-		return shareAnswer{Refused: &refused{no.Code, no.Detail}}, nil
+		return shareAnswer{Refused: &refused{no.Code, no.Detail}}, nil //nolint:nilerr // a refusal is an answer
 	}
 	return got, err
 }

@@ -67,7 +67,9 @@ type ExitDomain struct {
 }
 
 // ParseOperation reads a request for an exit or a deposit. It returns nil for other types.
-func ParseOperation(ctx context.Context, body []byte, network Network, domain func(context.Context) (ExitDomain, error)) (*Operation, error) {
+func ParseOperation(
+	ctx context.Context, body []byte, network Network, domain func(context.Context) (ExitDomain, error),
+) (*Operation, error) {
 	var r operationRequest
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, malformed("%.200s", err.Error())
