@@ -48,14 +48,13 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, f signer.Failure, 
 		s.cfg.Holders.LogDenied(err, r.Header.Get("X-Request-Id"), s.cfg.Logger)
 		err = errors.New(p.Detail)
 	}
-	f.Err = err
 	if f.Type == shareRequest && status == http.StatusPreconditionFailed {
 		if f.Reason == string(fsm.NotFound) {
 			status = http.StatusNotFound
 		}
 		f.Reason, err = "no-share", errors.New(strings.TrimPrefix(err.Error(), signer.ErrRefused.Error()+": "))
 	}
-	if f.Type != shareRequest || status < http.StatusInternalServerError { // a report is repeated every second
+	if f.Err = err; f.Type != shareRequest || status < http.StatusInternalServerError { // a report is repeated every second
 		s.cfg.Signer.Failed(f)
 	}
 	if status == http.StatusUnauthorized { // clients send a password only after this challenge

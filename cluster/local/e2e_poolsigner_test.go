@@ -56,7 +56,8 @@ func (p *signingPod) report(node int, r wire.PoolPodReport) (status int, share w
 
 func TestSignerServesPools(t *testing.T) {
 	t.Parallel()
-	l := newLauncher(t, 3, func(l *launcher) { l.options.TLS, l.options.NodeFlags = true, []string{"--signer-operations"} })
+	l := newLauncher(t, 3, func(l *launcher) { l.options.TLS = true })
+	l.site.more = func(int) []string { return []string{"--signer-operations"} }
 	require.NoError(t, l.startNodes(t.Context()))
 	require.NoError(t, l.initSeed(t.Context()))
 	admin := l.signingPod(t, "fixed")
@@ -96,6 +97,7 @@ func (p *signingPod) requireShares() {
 	}
 	require.Contains(t, second.refused(0, moved, duties.Registration(moved, WithdrawalAddress), http.StatusPreconditionFailed),
 		"fee recipient")
+	second.refused(0, moved, chain.Block(chain.Slot(time.Now())+chain.SlotsPerEpoch, 0), http.StatusPreconditionFailed) // too early
 	client := second.client(1)
 	defer client.Close()
 	_, err := client.Sign(t.Context(), moved, duties.Registration(moved, poolRecipient))
