@@ -117,7 +117,8 @@ func newFileBench(t *testing.T) *fileBench {
 		"backup-every": "1h", "backup-to": "s3://bucket", "pods": "*/*", "network": "hoodi", "bls-withdrawal": "true", "count": "1",
 		"yes":          "true",
 		"allocate pod": "p", "allocate pod-uid": "u", "allocate keys": "1", "allocate layout": "teku", "allocate out": t.TempDir(),
-		"signer-proxy pod-uid":   "u",
+		"signer-proxy pod-uid": "u",
+		"exit pool":            "p", "exit out": t.TempDir(), "generate pool": "p", "generate out": "new.json", "register pool": "p",
 		"init-secrets namespace": "n", "init-secrets kek": "kek", "cluster-id": "c0ffee",
 	}}
 	members := pkitest.NewAuthority(t, "members")
@@ -141,7 +142,7 @@ func (b *fileBench) arguments(in input, path string) []string {
 	args := strings.Fields(in.cmd.CommandPath())[1:]
 	for _, word := range strings.Fields(in.cmd.Use)[1:] {
 		switch folder := strings.HasPrefix(word, "DIR") || word == "FOLDER" || in.flag != "" && pathArgument.MatchString(word); {
-		case word[0] == '-' || word[0] == '[' || in.flag == "keys-file":
+		case word[0] == '-' || word[0] == '[' || in.flag == "keys-file" || in.cmd.Name() == "exit":
 			return append(args, b.flags(in, path)...)
 		case folder:
 			args = append(args, filepath.Dir(path))
