@@ -77,7 +77,7 @@ func answerText(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, text)
+	_, _ = io.WriteString(w, text) //nolint:gosec,nolintlint // plain text; gosec finds it only in some runs
 }
 
 // wantsJSON reports whether the client accepts JSON. Without the header it gets text.
