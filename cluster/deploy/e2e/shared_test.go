@@ -65,7 +65,7 @@ func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubern
 	b.awaitEpoch(t, b.epoch()+4)
 	deployment, err := read[appsv1.Deployment](t.Context(), s, "get", "deployment/shared", "-n", validators)
 	require.NoError(t, err)
-	require.EqualValues(t, []int32{1, 3}, []int32{deployment.Status.UpdatedReplicas, deployment.Status.ReadyReplicas}, "updated and ready")
+	require.Equal(t, []int32{1, 3}, []int32{deployment.Status.UpdatedReplicas, deployment.Status.ReadyReplicas}, "updated and ready")
 	helm("replicas=3,extraArgs={updated}")
 	step("update to a client that cannot sign", 3)
 

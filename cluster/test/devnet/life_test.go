@@ -20,8 +20,7 @@ import (
 // TestLife is `make devnet-test`. New keys need seven epochs to become active, so validators of the genesis state move in
 // and go through the steps for pods meanwhile.
 //
-//nolint:thelper // together runs subtests
-//nolint:paralleltest // the devnet's folder holds one chain at a time
+//nolint:thelper,paralleltest // together runs subtests; the devnet's folder holds one chain at a time
 func TestLife(t *testing.T) {
 	w := newWorld(t)
 	alarms := w.watchStatus(t)
