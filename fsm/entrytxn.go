@@ -244,3 +244,17 @@ func copySeal(s *fsmpb.SealState) *fsmpb.SealState {
 	}
 	return c
 }
+
+// firstWith returns the first row of an index with this prefix, nil if there is none.
+func firstWith[T any](txn *memdb.Txn, table, index string, prefix []byte) (row T) {
+	for row = range rows[T](txn, table, index, prefix...) {
+		break
+	}
+	return row
+}
+
+// countWith counts the rows of an index with this prefix, up to a maximum.
+func countWith(txn *memdb.Txn, table, index string, prefix []byte, most int) (n int) {
+	must(txn.Prefix(table, index, prefix, func(any) bool { n++; return n < most }))
+	return max(0, min(n, most))
+}

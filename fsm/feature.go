@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -71,4 +72,13 @@ func (w *entryTxn) requireLevel(level uint32) *Refusal {
 		return nil
 	}
 	return refuseFeatureLevelLow(level, w.meta.GetFeatureLevel())
+}
+
+// poolFieldsLevel is the feature level of the fields for pools in commands that are older.
+func poolFieldsLevel(c *fsmpb.Command) uint32 {
+	if cmp.Or(c.GetAllocate().GetPool(), c.GetAllocateToSigner().GetPool(), c.GetImportKeys().GetPool()) != "" ||
+		c.GetAllocateToSigner().GetShrink() || len(c.GetCreateToken().GetToken().GetPools()) > 0 {
+		return PoolLevel
+	}
+	return 0
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -56,14 +55,6 @@ func poolTable() *memdb.TableSchema {
 		partial(indexHungry, func(p *fsmpb.Pool) bool { return p.GetCounted() < uint64(p.GetSettings().GetSharedKeys()) }, id))
 }
 
-func termsTable() *memdb.TableSchema {
-	return table(tableTerms, func(t *fsmpb.DepositTerms) []byte { return poolKey(t.GetId()) }, partial(indexName, nil, termsKey))
-}
-
-func termsKey(t *fsmpb.DepositTerms) []byte {
-	return fmt.Appendf(nil, "%x %d %t ", t.GetCredentials(), t.GetAmountGwei(), t.GetExternal())
-}
-
 // poolKey is the prefix of a pool in indexes.
 func poolKey(id uint32) []byte { return []byte{byte(id >> 8), byte(id)} } //nolint:gosec // IDs have 16 bits
 
@@ -81,20 +72,6 @@ func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrig
 // IsUnplaced reports whether an admin has yet to name the pool of an adopted key. It stays in quarantine until then. A retired
 // one needs a pool too, which would otherwise pay again for a validator that has exited.
 func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplaced }
-
-// firstWith returns the first row of an index with this prefix, nil if there is none.
-func firstWith[T any](txn *memdb.Txn, table, index string, prefix []byte) (row T) {
-	for row = range rows[T](txn, table, index, prefix...) {
-		break
-	}
-	return row
-}
-
-// countWith counts the rows of an index with this prefix, up to a maximum.
-func countWith(txn *memdb.Txn, table, index string, prefix []byte, most int) (n int) {
-	must(txn.Prefix(table, index, prefix, func(any) bool { n++; return n < most }))
-	return max(0, min(n, most))
-}
 
 func hasPools(txn *memdb.Txn) bool { return lowest[*fsmpb.Pool](txn, tablePools, indexID) != nil }
 
@@ -145,20 +122,10 @@ func (v *View) PoolName(id uint32) string {
 // PoolOf returns the name of a key's pool.
 func (v *View) PoolOf(k *fsmpb.Key) string { return v.PoolName(PoolID(k)) }
 
-// TermsOf returns what the key's deposit must have, nil if the leader's settings decide.
-func (v *View) TermsOf(k *fsmpb.Key) *fsmpb.DepositTerms { return termsOf(v.txn, k.GetOrigin()) }
-
-func termsOf(txn *memdb.Txn, origin uint32) *fsmpb.DepositTerms {
-	return first[*fsmpb.DepositTerms](txn, tableTerms, poolKey(origin&maxTerms))
-}
-
 // UnplacedKeys iterates over the keys for which [IsUnplaced] is true.
 func (v *View) UnplacedKeys() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexPlace, poolKey(unplaced)...)
 }
-
-// WatchPools returns changes of pools and their pods.
-func (v *View) WatchPools() Changes { return v.watch(tablePools, tablePoolPods) }
 
 // requirePool returns the pool that a command names, nil for the default one.
 func (w *entryTxn) requirePool(name string) (*fsmpb.Pool, *Refusal) {
@@ -212,39 +179,6 @@ func isValidPool(name string, s *fsmpb.PoolSettings) bool {
 		len(s.GetNamespaces()) <= MaxTokenLimits && len(s.GetWithdrawalAddress()) == addressLength && s.GetAmountGwei() > 0 &&
 		(len(s.GetFeeRecipient()) == 0 || len(s.GetFeeRecipient()) == addressLength) && s.GetCopies() <= MaxCopies &&
 		(s.GetSharedKeys() == 0 || s.GetCopies() > 0 && !s.GetExternal())
-}
-
-// CredentialsOf returns the withdrawal credentials of a pool's new keys.
-func CredentialsOf(s *fsmpb.PoolSettings) []byte {
-	prefix := [rootLength - addressLength]byte{1}
-	if s.GetCompounding() {
-		prefix[0] = 2
-	}
-	return append(prefix[:], s.GetWithdrawalAddress()...)
-}
-
-// termsID stores terms unless they are known. If it does not refuse, it may have written.
-func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool) (uint32, *Refusal) {
-	t := &fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: external}
-	if known := firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, termsKey(t)); known != nil {
-		return known.GetId(), nil
-	}
-	if no := w.checkRoomForTerms(1); no != nil {
-		return 0, no
-	}
-	n, err := w.txn.Len(tableTerms, indexID)
-	must(err)
-	t.Id = uint32(n) + 1 //nolint:gosec // at most maxTerms
-	mustInsert(w.txn, tableTerms, t)
-	return t.GetId(), nil
-}
-
-func (w *entryTxn) checkRoomForTerms(more int) *Refusal {
-	n, err := w.txn.Len(tableTerms, indexID)
-	if must(err); n+more > maxTerms {
-		return refuseTooManyTerms(maxTerms)
-	}
-	return nil
 }
 
 // deletePool marks a pool as deleted. Its value is nil.
@@ -342,64 +276,6 @@ func (w *entryTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
 	return nil
 }
 
-// keepPools adds to a restored state the pools and the offered keys that the discarded state of the same cluster had beyond it.
-// Such a pool has lost the keys that were imported or moved into it, so it does not keep its number of shared keys: it would pay for
-// them.
-func (w *entryTxn) keepPools(old *entryTxn) {
-	for _, m := range gather(lowerBound[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
-		mustDelete(w.txn, tablePoolPods, m)
-	}
-	if !w.atLevel(PoolLevel) {
-		return
-	}
-	w.meta.Offers = &fsmpb.Offers{Used: w.meta.GetOffers().GetUsed(), Unknown: true}
-	if mine := w.secret(SecretSeed); mine == nil || mine.GetFingerprint() != old.secret(SecretSeed).GetFingerprint() {
-		return
-	}
-	w.meta.Offers.Used = max(w.meta.GetOffers().GetUsed(), old.meta.GetOffers().GetUsed())
-	var deleted []string
-	for p := range lowerBound[*fsmpb.Pool](old.txn, tablePools, nil) {
-		s := proto.CloneOf(p.GetSettings())
-		s.SharedKeys = 0
-		// Beyond the limits a pool is lost like other changes.
-		if poolByName(w.txn, p.GetName()) == nil && w.storePool(p.GetName(), s) == nil && p.GetDeleted() {
-			deleted = append(deleted, p.GetName())
-		}
-	}
-	for k := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
-		if IsOfferedIndex(k) {
-			w.keepOffered(old, k)
-		}
-	}
-	for _, name := range deleted {
-		w.markDeleted(poolByName(w.txn, name))
-	}
-}
-
-// keepOffered offers a key of the discarded state again, so that its deposit is judged again, unless it was retired: the deposit
-// data of a key that another party owns must not be written again.
-func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
-	pool, t := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName()), termsOf(old.txn, was.GetOrigin())
-	if t != nil && (pool != nil || PoolID(was) == 0) && w.key(was.GetPubkey()) == nil {
-		if terms, no := w.termsID(t.GetCredentials(), t.GetAmountGwei(), true); no == nil {
-			w.addOffered(was.GetPubkey(), was.GetIndex(), pool.GetId(), terms)
-		}
-	}
-	if k := copyKey(w.key(was.GetPubkey())); k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && was.GetRetiredReason() != "" {
-		k.Adopted = was.GetAdopted()
-		w.retire(newRetirement(), k, was.GetRetiredReason(), was.GetRetiredDetail())
-	}
-}
-
-// poolFieldsLevel is the feature level of the fields for pools in commands that are older.
-func poolFieldsLevel(c *fsmpb.Command) uint32 {
-	if cmp.Or(c.GetAllocate().GetPool(), c.GetAllocateToSigner().GetPool(), c.GetImportKeys().GetPool()) != "" ||
-		c.GetAllocateToSigner().GetShrink() || len(c.GetCreateToken().GetToken().GetPools()) > 0 {
-		return PoolLevel
-	}
-	return 0
-}
-
 // checkPools checks that every key, request and allocation is in one pool, that the cluster pays only by a key's record, and that it
 // never pays for an offered key.
 func (c *checker) checkPools() {
@@ -432,8 +308,4 @@ func (c *checker) checkPools() {
 			c.failf("pool %s has %d keys, and counts %d", p.GetName(), have[p.GetId()], p.GetCounted())
 		}
 	}
-}
-
-func hasTerms(t *fsmpb.DepositTerms, credentials []byte, amountGwei uint64) bool {
-	return bytes.Equal(t.GetCredentials(), credentials) && t.GetAmountGwei() == amountGwei
 }
