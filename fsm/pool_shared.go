@@ -52,9 +52,9 @@ func (v *View) PoolPods(pool uint32) iter.Seq[*fsmpb.PoolPod] {
 	return rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexOfPool, poolKey(pool)...)
 }
 
-// AllPoolPods iterates over the pods of all pools by UID.
+// AllPoolPods iterates over the pods of all pools by namespace and name.
 func (v *View) AllPoolPods() iter.Seq[*fsmpb.PoolPod] {
-	return lowerBound[*fsmpb.PoolPod](v.txn, tablePoolPods, nil)
+	return rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexName)
 }
 
 // SharedKeys iterates over the keys that the pods of a shared pool divide.
