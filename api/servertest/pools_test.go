@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -102,6 +103,28 @@ func TestOffersAreRepeatableAndCanBeRegistered(t *testing.T) {
 	require.NotContains(t, all, offer(successor, `{"id":"x","count":1}`).Deposits[0])
 	all[1].AmountGwei--
 	register(all[1], http.StatusBadRequest)
+}
+
+// Deposit data leaves the cluster only for keys that the log has, and a repeat offers no further ones.
+func TestOfferOfALeaderThatDies(t *testing.T) {
+	t.Parallel()
+	for _, logged := range []bool{false, true} {
+		h := withPools(t)
+		h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK)
+		h.node.onPropose = func(apply func() (any, error)) (any, error) {
+			if logged {
+				_, _ = apply()
+			}
+			return nil, node.ErrUnknownOutcome
+		}
+		w := h.do(access.RoleAdmin, http.MethodPost, "/v1/pools/a/offers", `{"id":"x","count":2}`)
+		requireProblem(t, w, http.StatusServiceUnavailable, problem.OutcomeUnknown, "")
+		h.node.onPropose = nil
+		h.change() // the next leader remembers nothing
+		page := read[wire.DepositDataPage](t, h.admin(http.MethodPost, "/v1/pools/a/offers", `{"id":"x","count":2}`, http.StatusOK))
+		require.Len(t, page.Deposits, 2)
+		require.Len(t, slices.Collect(h.node.View().AwaitedKeys()), 2)
+	}
 }
 
 func TestCallerOfAPoolHasNothingOfOthers(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -272,6 +273,36 @@ func TestOutageOfTheClusterDropsNoPod(t *testing.T) {
 		require.Len(t, c.from, had)
 	}
 	require.Equal(t, before, w.Index)
+}
+
+func TestPodsKeepTheirKeysWhenThePoolIsNoLongerShared(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	settings := proto.CloneOf(w.View().Pool("p").GetSettings())
+	settings.Copies = 0
+	w.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "p", Settings: settings}}})
+	w.run(3)
+	w.newLeader()
+	w.run(benchEpochs)
+	require.Zero(t, w.missed)
+}
+
+// A leader that was paused for an hour finds every pod silent.
+func TestFormerLeaderChangesNoPod(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	former := w.tracker
+	w.now = w.now.Add(time.Hour)
+	w.newLeader()
+	for range 2 * leastSilence / checkEvery {
+		w.now = w.now.Add(checkEvery)
+		former.check(t.Context())
+	}
+	for _, c := range w.pods {
+		require.True(t, isReady(w.View().PoolPod(c.pod)))
+	}
+	_, err := former.Report(t.Context(), &Report{Pool: "p", State: Up, Pod: w.join().pod})
+	require.ErrorIs(t, err, fsm.Refused(fsm.StaleSession))
 }
 
 func TestOneShareForAName(t *testing.T) {
