@@ -80,7 +80,8 @@ func TestWrongRefusalDeposesNoLeader(t *testing.T) {
 	c.wires.set(leader.address, refused.address, false)
 	c.done("after")
 	c.agree()
-	require.False(t, refused.trans.refusals.refused(term))
+	// A connection that ended late can cause one more refusal, which the leader's next request ends.
+	eventually(t, "the leader is heard", func() bool { return !refused.trans.refusals.refused(term) })
 	require.Equal(t, term, c.leader().raft.CurrentTerm())
 }
 

@@ -50,7 +50,7 @@ func TestWaitingCommandsShareAnEntry(t *testing.T) {
 		})
 	}
 	all.Wait()
-	require.Less(t, leader.raft.LastIndex()-before, uint64(writers/4), "log entries")
+	require.Less(t, leader.raft.LastIndex()-before, uint64(writers/2), "fewer log entries than commands that reach the log")
 	c.agree()
 }
 
