@@ -139,7 +139,11 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 		ctx, cancel = context.WithTimeout(asked, laterWithin)
 		defer cancel()
 	}
-	leave, err := s.turns.enter(ctx, p.GetUid(), u, slot)
+	var rest time.Duration
+	if u == later && s.chain.dutiesAreDue(failpoint.Now()) {
+		rest = laterRest
+	}
+	leave, err := s.turns.enter(ctx, p.GetUid(), u, slot, rest)
 	if err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}

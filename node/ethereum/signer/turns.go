@@ -6,13 +6,17 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"time"
 )
 
 // turns divides the processors: by urgency, and within one urgency among the pods that wait, one after the other. A pod has only so
 // many urgent turns in a slot, so one that floods the signer waits for itself.
 type turns struct {
-	mu     sync.Mutex
-	free   int
+	mu   sync.Mutex
+	free int
+	// bulk is how many more selection proofs and signatures for later may run. They come by the thousand, and leave half of the
+	// processors to Raft and to requests that have not been read yet.
+	bulk   int
 	queues [urgencies]queue
 	slot   uint64
 	used   map[string]*[urgencies]int // in that slot, by UID
@@ -25,23 +29,32 @@ type queue struct {
 }
 
 func newTurns() *turns {
-	t := &turns{free: runtime.GOMAXPROCS(0), used: make(map[string]*[urgencies]int)}
+	t := &turns{free: runtime.GOMAXPROCS(0), bulk: max(1, runtime.GOMAXPROCS(0)/2), used: make(map[string]*[urgencies]int)}
 	for i := range t.queues {
 		t.queues[i].pods = make(map[string]*list.List)
 	}
 	return t
 }
 
-// enter waits for the pod's turn in the present slot. leave ends it.
-func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (leave func(), err error) {
+// enter waits for the pod's turn in the present slot. leave ends it; after bulk work, its place stays taken for the rest.
+func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64, rest time.Duration) (leave func(), err error) {
+	leave = func() {
+		if rest == 0 {
+			t.release(1, u.bulk())
+			return
+		}
+		t.release(1, 0)
+		time.AfterFunc(rest, func() { t.release(0, u.bulk()) })
+	}
 	t.mu.Lock()
-	if t.free > 0 {
-		t.free--
+	if t.open(u) {
+		t.free, t.bulk = t.free-1, t.bulk-u.bulk()
 		t.mu.Unlock()
-		return t.leave, nil
+		return leave, nil
 	}
 	turn := make(chan struct{})
-	q := &t.queues[t.allowed(uid, u, slot)]
+	u = t.allowed(uid, u, slot)
+	q := &t.queues[u]
 	waiting := q.pods[uid]
 	if waiting == nil {
 		waiting = list.New()
@@ -52,14 +65,14 @@ func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (
 	t.mu.Unlock()
 	select {
 	case <-turn:
-		return t.leave, nil
+		return leave, nil
 	case <-ctx.Done():
 	}
 	t.mu.Lock()
 	select {
 	case <-turn: // meanwhile
 		t.mu.Unlock()
-		t.leave()
+		leave()
 	default:
 		waiting.Remove(place) // pass skips pods without waiting signatures
 		t.mu.Unlock()
@@ -82,15 +95,18 @@ func (t *turns) allowed(uid string, u urgency, slot uint64) urgency {
 	return u
 }
 
-func (t *turns) leave() {
+// open reports whether a signature can begin.
+func (t *turns) open(u urgency) bool { return t.free > 0 && t.bulk >= u.bulk() }
+
+func (t *turns) release(free, bulk int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for i := range t.queues {
-		if t.queues[i].pass() {
-			return
+	t.free, t.bulk = t.free+free, t.bulk+bulk
+	for u := range urgencies {
+		for t.open(u) && t.queues[u].pass() {
+			t.free, t.bulk = t.free-1, t.bulk-u.bulk()
 		}
 	}
-	t.free++
 }
 
 // pass gives the turn to the next pod, and reports whether one was waiting.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,7 +20,7 @@ func TestPodsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
-		leave, err := turns.enter(t.Context(), "first", vote, 0)
+		leave, err := turns.enter(t.Context(), "first", vote, 0, 0)
 		require.NoError(t, err)
 		order := make(chan string, 100)
 		for i := range 50 {
@@ -43,7 +44,7 @@ func TestPodsTakeTurns(t *testing.T) {
 
 func sign(t *testing.T, turns *turns, order chan<- string, uid string, u urgency, i int) {
 	t.Helper()
-	leave, err := turns.enter(t.Context(), uid, u, 0)
+	leave, err := turns.enter(t.Context(), uid, u, 0, 0)
 	if err == nil {
 		order <- fmt.Sprint(uid, " ", i)
 		leave()
@@ -55,13 +56,13 @@ func TestCanceledSignaturesLoseTheirTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
-		leave, err := turns.enter(t.Context(), "a", vote, 0)
+		leave, err := turns.enter(t.Context(), "a", vote, 0, 0)
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		for range 3 {
 			go func() {
-				_, err := turns.enter(ctx, "b", vote, 0)
+				_, err := turns.enter(ctx, "b", vote, 0, 0)
 				done <- err
 			}()
 		}
@@ -81,7 +82,7 @@ func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
-		leave, err := turns.enter(t.Context(), "first", vote, 0)
+		leave, err := turns.enter(t.Context(), "first", vote, 0, 0)
 		require.NoError(t, err)
 		order, allowed := make(chan string, 100), turnsPerSlot[proposal]
 		wait := func(uid string, u urgency, i int) {
@@ -104,6 +105,35 @@ func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 		require.Equal(t, []string{"flood 0", "a 3"}, list[:2])
 		require.Equal(t, []string{"b 2", "a 1", "a 0", "flood 32", "flood 33"}, list[allowed+1:])
 	})
+}
+
+func TestBulkWorkLeavesAProcessorAndRests(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		turns := newTurns()
+		turns.free, turns.bulk = 2, 1
+		leave, err := turns.enter(t.Context(), "a", later, 0, laterRest)
+		require.NoError(t, err)
+		order := make(chan string, 3)
+		for i, u := range []urgency{later, selection, vote} {
+			go sign(t, turns, order, "a", u, i)
+			synctest.Wait()
+		}
+		require.Equal(t, "a 2", <-order)
+		left := time.Now()
+		leave()
+		require.Equal(t, []string{"a 1", "a 0"}, []string{<-order, <-order})
+		require.Equal(t, laterRest, time.Since(left))
+		synctest.Wait()
+		require.Equal(t, []int{2, 1}, []int{turns.free, turns.bulk})
+	})
+}
+
+func TestWhenDutiesAreDue(t *testing.T) {
+	t.Parallel()
+	for second, want := range map[int64]bool{0: true, 4: true, 5: false, 11: false, 12: true} {
+		require.Equal(t, want, Chain{GenesisTime: time.Unix(1000, 0), SecondsPerSlot: 12}.dutiesAreDue(time.Unix(1000+second, 0)), second)
+	}
 }
 
 func TestUrgencyOfMessages(t *testing.T) {

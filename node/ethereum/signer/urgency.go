@@ -27,6 +27,26 @@ var turnsPerSlot = [urgencies]int{proposal: 32, selection: 2048, vote: 4096}
 // laterWithin bounds the wait of a signature that is not urgent.
 const laterWithin = time.Minute
 
+// bulk is 1 for what clients ask for by the thousand, else 0.
+func (u urgency) bulk() int {
+	if u == selection || u == later {
+		return 1
+	}
+	return 0
+}
+
+// laterRest follows each signature that is not urgent while blocks and attestations are due. On processors that are never idle, each
+// step of those waits for the scheduler.
+const laterRest = 5 * time.Millisecond
+
+// dutiesAreDue is true from just before a slot, when its block is asked for, until a second after its first third, when
+// attestations are due at the latest.
+func (c Chain) dutiesAreDue(now time.Time) bool {
+	const ahead = 250 * time.Millisecond // in which the bulk requests on their way are answered
+	length := time.Duration(c.SecondsPerSlot) * time.Second
+	return (now.Sub(c.GenesisTime)+ahead)%length < ahead+length/3+time.Second
+}
+
 func urgencyOf(m *message.Message, presentSlot uint64) urgency {
 	switch m.Type {
 	case message.TypeBlock, message.TypeBlockV2, message.TypeRandaoReveal, message.TypeExecutionPayloadEnvelope,
