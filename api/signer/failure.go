@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
@@ -21,6 +22,7 @@ var (
 // handle authenticates the caller. Every failure is counted with what the handler has noted about it.
 func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.Holder, *signer.Failure) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(wire.SignerBatchHeader, "1")
 		var f signer.Failure
 		holder, err := s.cfg.Holders.Authenticate(r)
 		// The token may be revoked and the keys may have moved, or the token may be newer than this node's state.
@@ -33,15 +35,15 @@ func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.H
 			err = answer(w, r, holder, &f)
 		}
 		if err != nil {
-			if f.Pod == nil {
-				f.Pod = holder.Named()
-			}
-			s.fail(w, r, f, err)
+			s.fail(w, r, holder, f, err)
 		}
 	}
 }
 
-func (s *Server) fail(w http.ResponseWriter, r *http.Request, f signer.Failure, err error) {
+func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Holder, f signer.Failure, err error) {
+	if f.Pod == nil {
+		f.Pod = holder.Named()
+	}
 	var status int
 	status, f.Reason = classify(r, err)
 	if p := (*problem.Problem)(nil); errors.As(err, &p) {

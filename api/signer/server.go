@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
@@ -76,11 +77,12 @@ func New(cfg Config) *Server {
 	s := &Server{cfg: cfg}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /api/v1/eth2/sign/{identifier}", s.handle(s.sign))
+	mux.HandleFunc("POST "+wire.SignerBatchPath, s.handle(s.signBatch))
 	mux.HandleFunc("GET /api/v1/eth2/publicKeys", s.handle(s.publicKeys))
 	mux.HandleFunc("POST /keysteward/v1/share", s.handle(s.share))
 	mux.HandleFunc("GET /upcheck", upcheck)
 	mux.HandleFunc("GET /healthcheck", s.healthcheck)
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { s.fail(w, r, signer.Failure{}, errPath) })
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { s.fail(w, r, access.Holder{}, signer.Failure{}, errPath) })
 	s.handler = mux
 	return s
 }

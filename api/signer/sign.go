@@ -15,15 +15,19 @@ import (
 )
 
 func (s *Server) sign(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {
-	pubkey, err := parseKey(r.PathValue("identifier"))
-	if err != nil {
-		return err
-	}
-	f.Key = r.PathValue("identifier")
 	body, err := s.readBody(w, r, holder)
 	if err != nil {
 		return err
 	}
+	return s.signWith(w, r, holder, f, r.PathValue("identifier"), body)
+}
+
+func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure, key string, body []byte) error {
+	pubkey, err := parseKey(key)
+	if err != nil {
+		return err
+	}
+	f.Key = key
 	if holder.IsTool() {
 		return s.operate(w, r, holder, pubkey, body)
 	}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"syscall"
 
@@ -73,8 +75,22 @@ func Main(root *cobra.Command) int {
 	context.AfterFunc(ctx, stop)
 	cmd, _, _ := root.Find(os.Args[1:])
 	handleHangups(ctx, isService(cmd), stop)
+	if cmd != nil && cmd.Name() == "signer-proxy" {
+		tuneForProxy()
+	}
 	// The caller's trace, in OpenTelemetry's variable.
 	return Run(propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": os.Getenv("TRACEPARENT")}), root)
+}
+
+// tuneForProxy suits a process with little data and little work between system calls. With more threads, and a collection
+// after every 4 MiB, it needs more processor time for each request. The environment takes precedence.
+func tuneForProxy() {
+	if os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(1)
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400)
+	}
 }
 
 // Run runs a root command, prints its error to its stderr, and returns its exit code.

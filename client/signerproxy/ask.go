@@ -3,13 +3,17 @@ package signerproxy
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"time"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -26,10 +30,23 @@ type answer struct {
 	body   []byte
 }
 
-// ask repeats a request until a node answers or ctx ends.
-func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte) (*answer, error) {
+// newPost returns a request of the proxy itself.
+func newPost(ctx context.Context, path string, content any) (r *http.Request, body []byte, err error) {
+	if body, err = json.Marshal(content); err != nil {
+		return nil, nil, err
+	}
+	if r, err = http.NewRequestWithContext(ctx, http.MethodPost, path, nil); err != nil {
+		return nil, nil, err
+	}
+	r.Header.Set("Content-Type", "application/json")
+	return r, body, nil
+}
+
+// ask repeats a request until a node answers or ctx ends. Only attestations are batched: they all wait for the leader, and
+// other messages must not wait with them.
+func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, attestation bool) (*answer, error) {
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		a, err := p.askAll(ctx, r, body)
+		a, err := p.askAll(ctx, r, body, attestation && len(body) <= maxBatched && len(r.RequestURI) <= maxBatched/8)
 		if err == nil {
 			return a, nil
 		}
@@ -41,13 +58,13 @@ func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte) (*answer,
 
 // askAll returns the first answer below 500, beginning with the node that answered last, or else
 // the last answer. The error has that of each node.
-func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte) (*answer, error) {
+func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batched bool) (*answer, error) {
 	first := p.current.Load()
 	var failed *answer
 	var failures error
 	for i := range int64(len(p.nodes)) {
 		n := (first + i) % int64(len(p.nodes))
-		a, err := p.askNode(ctx, p.nodes[n], r, body)
+		a, err := p.attempt(ctx, n, r, body, batched)
 		switch {
 		case err != nil:
 			failures = errors.Join(failures, err)
@@ -67,12 +84,23 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte) (*answ
 	return nil, failures
 }
 
-func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, body []byte) (*answer, error) {
-	if len(p.nodes) > 1 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, p.tryTime)
-		defer cancel()
+func (p *Proxy) attempt(ctx context.Context, n int64, r *http.Request, body []byte, batched bool) (*answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.attemptTime())
+	defer cancel()
+	if batched && p.mayBatch.Load() {
+		return p.batchers[n].ask(ctx, r, body)
 	}
+	return p.askNode(ctx, p.nodes[n], r, body)
+}
+
+func (p *Proxy) attemptTime() time.Duration {
+	if len(p.nodes) > 1 {
+		return p.tryTime
+	}
+	return p.totalTime
+}
+
+func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, body []byte) (*answer, error) {
 	target := node.JoinPath(r.URL.EscapedPath())
 	target.RawQuery = r.URL.RawQuery
 	//nolint:gosec // to a configured node, and only paths of the routes
@@ -93,6 +121,9 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 		return nil, fmt.Errorf("%s: %w", node.Host, err)
 	}
 	defer func() { _ = response.Body.Close() }()
+	if r.Method == http.MethodPost {
+		p.mayBatch.Store(response.Header.Get(wire.SignerBatchHeader) != "")
+	}
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
 	switch {
 	case err != nil:
@@ -103,22 +134,36 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 	return &answer{status: response.StatusCode, header: response.Header, body: text}, nil
 }
 
-// authenticate adds the token, which is read each time because Kubernetes replaces it.
-func (p *Proxy) authenticate(r *http.Request) error {
-	var token client.Token
-	if p.cfg.Client.TokenFile != "" {
-		var err error
-		if token, err = client.ReadToken(p.cfg.Client.TokenFile); err != nil {
+// authenticate adds the token. Its file need not exist before the first request, and Kubernetes replaces it.
+func (p *Proxy) authenticate(r *http.Request) (err error) {
+	header := p.authorization.Load()
+	if header == nil {
+		if header, err = reload.Watch("token", p.cfg.Logger, p.cfg.authorization); err != nil {
 			return err
 		}
+		p.authorization.Store(header)
 	}
+	if value := header.Current(); value != "" {
+		r.Header.Set("Authorization", value)
+	}
+	return nil
+}
+
+func (c Config) authorization(files *reload.Files) (_ string, err error) {
+	var token client.Token
+	if files.Add(c.Client.TokenFile); c.Client.TokenFile != "" {
+		if token, err = client.ReadToken(c.Client.TokenFile); err != nil {
+			return "", err
+		}
+	}
+	r := http.Request{Header: http.Header{}}
 	switch {
-	case p.cfg.PodUID != "" && p.cfg.Pod != "":
-		r.SetBasicAuth(p.cfg.Namespace+"/"+p.cfg.Pod+"/"+p.cfg.PodUID, string(token))
-	case p.cfg.PodUID != "":
-		r.SetBasicAuth(p.cfg.PodUID, string(token))
+	case c.PodUID != "" && c.Pod != "":
+		r.SetBasicAuth(c.Namespace+"/"+c.Pod+"/"+c.PodUID, string(token))
+	case c.PodUID != "":
+		r.SetBasicAuth(c.PodUID, string(token))
 	case token != "":
 		r.Header.Set("Authorization", "Bearer "+string(token))
 	}
-	return nil
+	return r.Header.Get("Authorization"), nil
 }

@@ -1,7 +1,6 @@
 package signerproxy
 
 import (
-	"bytes"
 	"container/heap"
 	"context"
 	"encoding/json"
@@ -18,25 +17,34 @@ const (
 	bulkWait = time.Minute
 )
 
-// admit holds back bulk requests. The caller calls leave when the request is answered.
-func (p *Proxy) admit(ctx context.Context, body []byte) (leave func(), err error) {
-	var request struct {
-		Type      string `json:"type"`
-		Selection struct {
-			Slot json.Number `json:"slot"`
-		} `json:"aggregation_slot"`
+// summary is what the proxy needs to know of a signing request.
+type summary struct {
+	Type      string `json:"type"`
+	Selection struct {
+		Slot json.Number `json:"slot"`
+	} `json:"aggregation_slot"`
+}
+
+// peek does not read long requests, which are blocks, and leaves it to the node to say what is wrong with one.
+func peek(body []byte) (m summary) {
+	if len(body) > 16<<10 || json.Unmarshal(body, &m) != nil {
+		return summary{}
 	}
-	if !bytes.Contains(body, []byte(`"aggregation_slot"`)) && !bytes.Contains(body, []byte(`"validator_registration"`)) ||
-		json.Unmarshal(body, &request) != nil {
-		return func() {}, nil // the node says what is wrong with it
+	return m
+}
+
+// admit holds back bulk requests. The caller calls leave when the request is answered.
+func (p *Proxy) admit(ctx context.Context, m summary) (leave func(), err error) {
+	l := &p.selections
+	if strings.EqualFold(m.Type, "VALIDATOR_REGISTRATION") {
+		l = &p.registrations
+	} else if m.Selection.Slot == "" {
+		return func() {}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, bulkWait)
 	defer cancel()
-	if strings.EqualFold(request.Type, "VALIDATOR_REGISTRATION") {
-		return p.registrations.enter(ctx, 0)
-	}
-	slot, _ := request.Selection.Slot.Int64()
-	return p.selections.enter(ctx, slot)
+	slot, _ := m.Selection.Slot.Int64()
+	return l.enter(ctx, slot)
 }
 
 // lane lets bulkAtOnce requests pass at a time, those of the earliest slot first.

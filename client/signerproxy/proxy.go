@@ -15,10 +15,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/reload"
 )
 
 // MaxRequest is the maximum length of a request in bytes. Longer ones are answered 400.
@@ -64,13 +66,16 @@ type Config struct {
 
 // Proxy is a handler for a validator client.
 type Proxy struct {
-	cfg       Config
-	nodes     []*url.URL
-	transport client.Transport
-	mux       *http.ServeMux
-	current   atomic.Int64 // index of the node that answered last
-	failures  failures
-	sharer    *sharer // nil without Config.Share
+	cfg           Config
+	nodes         []*url.URL
+	transport     client.Transport
+	authorization atomic.Pointer[reload.Value[string]]
+	batchers      []batcher   // of each node
+	mayBatch      atomic.Bool // the node that answered last takes batches
+	mux           *http.ServeMux
+	current       atomic.Int64 // index of the node that answered last
+	failures      failures
+	sharer        *sharer // nil without Config.Share
 
 	selections, registrations lane
 
@@ -85,6 +90,10 @@ func New(cfg Config) (*Proxy, error) {
 		return nil, err
 	}
 	p := &Proxy{cfg: cfg, nodes: nodes, transport: transport, mux: http.NewServeMux(), totalTime: totalTime, tryTime: tryTime}
+	p.batchers = make([]batcher, len(nodes))
+	for i, node := range nodes {
+		p.batchers[i].proxy, p.batchers[i].node = p, node
+	}
 	for _, route := range []string{"POST /api/v1/eth2/sign/{identifier}", "GET /upcheck", "GET /healthcheck"} {
 		p.mux.HandleFunc(route, p.forward)
 	}
@@ -143,7 +152,9 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 		p.fail(w, r, http.StatusBadRequest, fmt.Errorf("read the request: %w", err))
 		return
 	}
-	leave, err := p.admit(r.Context(), body)
+	m := peek(body)
+	attestation := r.Method == http.MethodPost && strings.EqualFold(m.Type, "ATTESTATION")
+	leave, err := p.admit(r.Context(), m)
 	if err != nil {
 		p.fail(w, r, http.StatusInternalServerError, fmt.Errorf("too many selection proofs or registrations are waiting: %w", err))
 		return
@@ -151,10 +162,10 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	defer leave()
 	ctx, cancel := context.WithTimeout(r.Context(), p.totalTime)
 	defer cancel()
-	a, err := p.ask(ctx, r, body)
+	a, err := p.ask(ctx, r, body, attestation)
 	lostRace := err == nil && a.status == http.StatusPreconditionFailed && bytes.Contains(a.body, []byte("lost race"))
 	if p.sharer != nil && r.Method == http.MethodPost {
-		p.sharer.sawRequest(r.PathValue("identifier"), body, lostRace || err == nil && a.status == http.StatusOK)
+		p.sharer.sawRequest(r.PathValue("identifier"), attestation, lostRace || err == nil && a.status == http.StatusOK)
 	}
 	if err != nil {
 		p.fail(w, r, http.StatusInternalServerError, fmt.Errorf("no signer answered: %w", err))

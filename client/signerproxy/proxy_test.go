@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/reload"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -118,6 +119,7 @@ func TestRequestAndAnswerPassUnchanged(t *testing.T) {
 	require.Equal(t, `POST `+signPath+` application/json Bearer token-1 {"type":"BLOCK_V2"}`, w.Body.String())
 
 	require.NoError(t, os.WriteFile(p.cfg.Client.TokenFile, []byte("token-2"), 0o600))
+	reload.All()
 	require.Contains(t, send(p, http.MethodGet, "/upcheck", "").Body.String(), "GET /upcheck  Bearer token-2", "Kubernetes replaces it")
 	require.Equal(t, http.StatusNotFound, send(p, http.MethodGet, "/v1/allocations", "").Code)
 }

@@ -1,7 +1,6 @@
 package signerproxy
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -206,18 +205,13 @@ var errRefused = errors.New("the cluster refuses this pod")
 
 func (s *sharer) post(ctx context.Context, report wire.PoolPodReport) (share wire.PoolShare, err error) {
 	report.Pool, report.Node = s.Pool, s.Node
-	body, err := json.Marshal(report)
-	if err != nil {
-		return share, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, s.proxy.totalTime)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, sharePath, nil)
+	r, body, err := newPost(ctx, sharePath, report)
 	if err != nil {
 		return share, err
 	}
-	r.Header.Set("Content-Type", "application/json")
-	a, err := s.proxy.ask(ctx, r, body)
+	a, err := s.proxy.ask(ctx, r, body, false)
 	switch {
 	case err != nil:
 		return share, fmt.Errorf("no signer answered: %w", err)
@@ -259,10 +253,7 @@ func (s *sharer) setClientFault(err error) {
 }
 
 // sawRequest notes a signing request. A key is served once its attestation is signed, for this pod or for one that was faster.
-func (s *sharer) sawRequest(key string, body []byte, served bool) {
-	var request struct{ Type string }
-	attestation := bytes.Contains(body, []byte(`"attestation"`)) && json.Unmarshal(body, &request) == nil &&
-		strings.EqualFold(request.Type, "ATTESTATION")
+func (s *sharer) sawRequest(key string, attestation, served bool) {
 	key = "0x" + strings.TrimPrefix(strings.ToLower(key), "0x")
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -278,7 +269,7 @@ func (s *sharer) sawRequest(key string, body []byte, served bool) {
 
 // publicKeys answers a client that polls. Its first request joins the pool.
 func (s *sharer) publicKeys(w http.ResponseWriter, r *http.Request) {
-	s.sawRequest("", nil, false)
+	s.sawRequest("", false, false)
 	if !s.joined.isSet() {
 		sleep.UnlessCalled(r.Context(), s.proxy.totalTime, s.joined.c)
 	}

@@ -1,0 +1,71 @@
+package signer
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"sync"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
+)
+
+// maxBatchBody is the maximum length of a batch in bytes.
+const maxBatchBody = wire.MaxSignerBatch * 4 << 10
+
+// signBatch answers each request of a batch as if it had come alone.
+func (s *Server) signBatch(w http.ResponseWriter, r *http.Request, holder access.Holder, _ *signer.Failure) error {
+	r.Body = http.MaxBytesReader(w, r.Body, maxBatchBody)
+	body, err := s.readBody(w, r, holder)
+	if err != nil {
+		return err
+	}
+	var requests []wire.BatchedRequest
+	if json.Unmarshal(body, &requests) != nil || len(requests) > wire.MaxSignerBatch {
+		return &message.Error{Kind: message.Malformed, Detail: fmt.Sprintf("expected a list of at most %d requests", wire.MaxSignerBatch)}
+	}
+	answers := make([]wire.BatchedAnswer, len(requests))
+	var all sync.WaitGroup
+	for i, q := range requests {
+		all.Go(func() { answers[i] = s.signBatched(r.Clone(r.Context()), holder, q) })
+	}
+	all.Wait()
+	answerJSON(w, http.StatusOK, answers)
+	return nil
+}
+
+func (s *Server) signBatched(r *http.Request, holder access.Holder, q wire.BatchedRequest) (answer wire.BatchedAnswer) {
+	r.Header.Set("Accept", q.Accept)
+	w := &recorder{BatchedAnswer: &answer, header: http.Header{}}
+	var f signer.Failure
+	var err error
+	defer func() {
+		if cause := recover(); cause != nil { // net/http does this only in its own goroutine
+			err = fmt.Errorf("internal error: %v", cause)
+		}
+		if err != nil {
+			s.fail(w, r, holder, f, err)
+		}
+		answer.Status, answer.ContentType = cmp.Or(answer.Status, http.StatusOK), w.header.Get("Content-Type")
+	}()
+	err = s.signWith(w, r, holder, &f, q.Key, q.Body)
+	return answer
+}
+
+// recorder is the http.ResponseWriter of a request in a batch.
+type recorder struct {
+	*wire.BatchedAnswer
+
+	header http.Header
+}
+
+func (r *recorder) Header() http.Header    { return r.header }
+func (r *recorder) WriteHeader(status int) { r.Status = status }
+
+func (r *recorder) Write(text []byte) (int, error) {
+	r.Body = append(r.Body, text...)
+	return len(text), nil
+}

@@ -1,0 +1,110 @@
+package signerproxy
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// batchingNodes answer with the key of a request, once they are let go. Key 2 is refused.
+type batchingNodes struct {
+	letGo chan struct{}
+	// first replaces the answers of node "first" to batches.
+	first http.HandlerFunc
+
+	mu    sync.Mutex
+	sizes []int
+}
+
+func (*batchingNodes) CloseIdleConnections() {}
+
+func (n *batchingNodes) RoundTrip(r *http.Request) (*http.Response, error) {
+	body, _ := io.ReadAll(r.Body)
+	w, batched := httptest.NewRecorder(), r.URL.Path == wire.SignerBatchPath
+	requests := []wire.BatchedRequest{{Key: path.Base(r.URL.Path)}}
+	if batched {
+		_ = json.Unmarshal(body, &requests)
+	}
+	n.mu.Lock()
+	n.sizes = append(n.sizes, len(requests))
+	n.mu.Unlock()
+	<-n.letGo
+	answers := make([]wire.BatchedAnswer, len(requests))
+	for i, q := range requests {
+		answers[i] = wire.BatchedAnswer{Status: statusOfKey(q.Key), Body: []byte(q.Key)}
+	}
+	w.Header().Set(wire.SignerBatchHeader, "1")
+	switch {
+	case !batched:
+		status(answers[0].Status, requests[0].Key)(w, r)
+	case n.first != nil && r.URL.Hostname() == "first":
+		n.first(w, r)
+	default:
+		_ = json.NewEncoder(w).Encode(answers) //nolint:errchkjson // into memory
+	}
+	return w.Result(), nil
+}
+
+func statusOfKey(key string) int {
+	if key == "2" {
+		return http.StatusPreconditionFailed
+	}
+	return http.StatusOK
+}
+
+func TestWaitingAttestationsGoTogether(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		message  string
+		count    int
+		oldNodes bool
+		first    http.HandlerFunc
+		held     []int // sizes of the requests that are sent while the node answers none
+		total    int
+	}{
+		"one batch":           {message: "ATTESTATION", count: 10, held: []int{1}, total: 2},
+		"a full one at once":  {message: "ATTESTATION", count: wire.MaxSignerBatch + 3, held: []int{1, wire.MaxSignerBatch}, total: 3},
+		"no blocks":           {message: "BLOCK_V2", count: 3, held: []int{1, 1, 1}, total: 3},
+		"not for older nodes": {message: "ATTESTATION", count: 3, oldNodes: true, held: []int{1, 1, 1}, total: 3},
+		"the node is older":   {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusNotFound, "no such path")},
+		"the node fails":      {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusInternalServerError, "sealed")},
+		"too few answers":     {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusOK, "[]")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				p, nodes := newProxy(t, "", "token", "https://first", "https://second"), &batchingNodes{letGo: make(chan struct{}), first: c.first}
+				p.transport = nodes
+				p.mayBatch.Store(!c.oldNodes)
+				var all sync.WaitGroup
+				for i := range c.count {
+					key := strconv.Itoa(i)
+					all.Go(func() {
+						w := send(p, http.MethodPost, "/api/v1/eth2/sign/"+key, fmt.Sprintf(`{"type":%q}`, c.message))
+						assert.Equal(t, statusOfKey(key), w.Code)
+						assert.Equal(t, key, w.Body.String())
+					})
+					synctest.Wait()
+				}
+				assert.Equal(t, c.held, nodes.sizes)
+				close(nodes.letGo)
+				all.Wait()
+				if c.first == nil {
+					require.Len(t, nodes.sizes, c.total)
+				}
+			})
+		})
+	}
+}
