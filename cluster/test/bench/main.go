@@ -124,7 +124,7 @@ func printTable(out io.Writer, figures []figure) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	_, _ = fmt.Fprintln(w, "what\tvalue\tunit\tp50 ms\tp99 ms\tof etcd's\t")
 	for _, f := range figures {
-		_, _ = fmt.Fprintf(w, "%s\t%.2f\t%s\t%s\t%s\t%s\t\n", f.Name, f.Value, f.Unit, optional(f.P50ms), optional(f.P99ms), optional(f.OfEtcd))
+		_, _ = fmt.Fprintf(w, "%s\t%.3f\t%s\t%s\t%s\t%s\t\n", f.Name, f.Value, f.Unit, optional(f.P50ms), optional(f.P99ms), optional(f.OfEtcd))
 	}
 	_ = w.Flush()
 }
@@ -149,7 +149,7 @@ func rounded(v float64) string {
 	if v >= 100 {
 		return fmt.Sprintf("%.0f", v)
 	}
-	return fmt.Sprintf("%.2f", v)
+	return fmt.Sprintf("%.3g", v)
 }
 
 func optional(v float64) string {

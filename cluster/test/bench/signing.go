@@ -79,8 +79,10 @@ func measureSigning(ctx context.Context, b *bench) (err error) {
 	}
 	defer peer.stop()
 	direct := &signerConns{only: peer.address}
-	if err := b.add(s.rates(ctx, peer, direct, secrets)); err != nil {
-		return err
+	for _, workers := range []int{signingWorkers, slotDuties} {
+		if err := b.add(s.rates(ctx, peer, direct, secrets, workers)); err != nil {
+			return err
+		}
 	}
 	for _, measure := range []func(context.Context) ([]figure, error){s.failovers, s.starts} {
 		if err := b.add(measure(ctx)); err != nil {
@@ -116,7 +118,7 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 	for i, key := range s.votes.keys {
 		list[i] = duty{validatorKey: key, message: s.votes.chain.SyncMessage(1)}
 	}
-	first, err := s.conns.attestAll(ctx, list, startTimeout)
+	first, err := s.conns.attestAll(ctx, list, signingWorkers, startTimeout)
 	if err != nil {
 		return err
 	}
@@ -297,9 +299,9 @@ type contender struct {
 // rates measures the highest rates in turns, so that other work on the machine affects all. The
 // figures are the means of all rounds.
 func (s *signingBench) rates(
-	ctx context.Context, peer *postgresSigner, direct *signerConns, secrets []*validator.SecretKey,
+	ctx context.Context, peer *postgresSigner, direct *signerConns, secrets []*validator.SecretKey, workers int,
 ) ([]figure, error) {
-	const part = 4 // of the keys, in each round: they attest once per epoch
+	const part = 6 // of the keys, in each round: they attest once per epoch
 	f, err := s.cluster.file()
 	if err != nil {
 		return nil, err
@@ -319,10 +321,10 @@ func (s *signingBench) rates(
 			return signaturesAlone(secrets, s.duration), nil
 		}},
 		{"attestations", nodes, func(list []duty) (figure, error) {
-			return s.conns.attestAll(ctx, list, s.duration)
+			return s.conns.attestAll(ctx, list, workers, s.duration)
 		}},
 		{"attestations with PostgreSQL", others, func(list []duty) (figure, error) {
-			return direct.attestAll(ctx, list, s.duration)
+			return direct.attestAll(ctx, list, workers, s.duration)
 		}},
 	}
 	rates, costs := make([]figure, len(all)), make([]figure, len(all))
@@ -340,10 +342,14 @@ func (s *signingBench) rates(
 			costs[i] = figure{Name: cost.Name, Unit: cost.Unit, Value: costs[i].Value + cost.Value/float64(s.rounds), Runs: s.rounds}
 		}
 	}
-	return append(slices.Concat(rates, costs),
+	figures := append(slices.Concat(rates, costs),
 		figure{Name: "attestations: multiple of the rate with PostgreSQL", Unit: "times", Value: rates[1].Value / rates[2].Value, Runs: s.rounds},
 		figure{
 			Name: "attestations: part of the rate of BLS signatures alone", Unit: "%", Value: 100 * rates[1].Value / rates[0].Value, Runs: s.rounds,
 		},
-	), nil
+	)
+	for i := range figures {
+		figures[i].Name = fmt.Sprintf("%d requests at a time: %s", workers, figures[i].Name)
+	}
+	return figures, nil
 }

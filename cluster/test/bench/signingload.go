@@ -84,12 +84,12 @@ func (p *signerConns) attest(ctx context.Context, list []duty) (latencies []time
 }
 
 // attestAll has every worker ask for one signature after the other, until the time or the list ends.
-func (p *signerConns) attestAll(ctx context.Context, list []duty, duration time.Duration) (figure, error) {
+func (p *signerConns) attestAll(ctx context.Context, list []duty, workers int, duration time.Duration) (figure, error) {
 	var next atomic.Int64
-	latencies, failures := make([][]time.Duration, signingWorkers), make([]error, signingWorkers)
+	latencies, failures := make([][]time.Duration, workers), make([]error, workers)
 	begin := time.Now()
 	var all sync.WaitGroup
-	for worker := range signingWorkers {
+	for worker := range workers {
 		all.Go(func() {
 			var err error
 			for i := next.Add(1) - 1; err == nil && i < int64(len(list)) && time.Since(begin) < duration; i = next.Add(1) - 1 {
