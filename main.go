@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 
+	"k8s.io/klog/v2"
+
 	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/cluster/server"
 	"github.com/keysteward/keysteward/node/harden"
@@ -19,6 +21,8 @@ func main() {
 	if err := harden.Process(); err != nil {
 		fmt.Fprintln(os.Stderr, "keysteward: warning:", err)
 	}
+	// client-go would log to standard error. This is not safe once other goroutines use it.
+	klog.SetLogger(klog.Logger{})
 	version := cli.ProgramVersion(version)
 	root := cli.New(version)
 	server.AddCommands(root, version)

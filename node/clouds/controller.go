@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/klog/v2"
-
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/sleep"
@@ -42,9 +40,6 @@ func clusterOf(row *fsmpb.Certificate) clusterKey {
 
 func (k clusterKey) String() string { return k.provider + "/" + k.name }
 
-// quiet stops client-go from logging to standard error.
-var quiet = sync.OnceFunc(func() { klog.SetLogger(klog.Logger{}) })
-
 // New returns a controller that has not connected yet. Errors wrap [ErrConfig] or are about
 // registering metrics.
 func New(cfg Config) (*Controller, error) {
@@ -52,7 +47,6 @@ func New(cfg Config) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	quiet()
 	c := &Controller{cfg: cfg, log: cfg.Logger, workers: make(map[clusterKey]*worker)}
 	c.metrics, err = newMetrics(cfg.Metrics, c)
 	return c, err

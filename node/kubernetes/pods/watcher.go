@@ -6,16 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/klog/v2"
-
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
 // forgetEvery is the time between two cleanups of remembered pods.
 const forgetEvery = time.Minute
-
-// quiet stops client-go from logging to standard error.
-var quiet = sync.OnceFunc(func() { klog.SetLogger(klog.Logger{}) })
 
 // Watcher watches the pods and nodes of a Kubernetes cluster, on every node.
 type Watcher struct {
@@ -48,7 +43,6 @@ func New(cfg Config) (*Watcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	quiet()
 	w := &Watcher{
 		cfg: cfg, log: cfg.Logger, pods: make(map[podName]*podproof.PodStatus), nodeStatuses: make(map[string]podproof.NodeStatus),
 		pastPods: make(map[string]*pastPod), absent: make(map[string]absence), confirmedOff: make(map[string]confirmation),
