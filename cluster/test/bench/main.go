@@ -75,7 +75,7 @@ func main() {
 	flag.IntVar(&o.apiServers, "api-servers", 10, "Kubernetes API servers of many-clouds; each takes 500 MB")
 	flag.IntVar(&o.pods, "pods", 5000, "watched pods")
 	flag.IntVar(&o.holders, "holders", 300, "pods that hold a key and are deleted to measure the proof of termination")
-	flag.IntVar(&o.signingKeys, "signing-keys", 20_000, "keys that use the remote signer")
+	flag.IntVar(&o.signingKeys, "signing-keys", 20_000, "keys that use the remote signer; with more, only rates are measured")
 	flag.IntVar(&o.pageKeys, "page-keys", 100_000, "keys on the web page, 50 per pod")
 	flag.StringVar(&o.postgresql, "postgresql", "scripts/postgresql", "script that prints the folder of PostgreSQL's programs")
 	flag.Parse()

@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -26,6 +27,7 @@ const (
 	// slotDuties is the number of attestations that 20,000 validators owe in a slot.
 	slotDuties     = 625
 	signingWorkers = 64
+	signingPods    = 20
 	lockedKeyBytes = 32 // of a secret, outside the heap
 	secondsPerSlot = 3  // shorter than usual: each key attests once per epoch
 	slotsPerEpoch  = 32
@@ -54,6 +56,7 @@ func measureSigning(ctx context.Context, b *bench) (err error) {
 	}
 	defer func() { err = errors.Join(err, k.Close(ctx)) }()
 	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, "signing"), true, "--kubernetes="+k.KubeconfigFile(), "--pods=*/*",
+		fmt.Sprintf("--max-keys-per-pod=%d", fsm.MaxKeysPerPod),
 		fmt.Sprintf("--seconds-per-slot=%d", secondsPerSlot), fmt.Sprintf("--slots-per-epoch=%d", slotsPerEpoch))
 	if err != nil {
 		return err
@@ -71,8 +74,14 @@ func measureSigning(ctx context.Context, b *bench) (err error) {
 	if err := s.prepare(ctx, k, secrets); err != nil {
 		return err
 	}
+	// With more keys, epochs of short slots need more processors than the loads that they stand for.
+	onlyRates := b.signingKeys > slotDuties*slotsPerEpoch
 	logProgress("  an epoch")
-	b.figures = append(b.figures, s.votes.measureEpoch(ctx, "Keysteward", &s.conns)...)
+	if !onlyRates {
+		b.figures = append(b.figures, s.votes.measureEpoch(ctx, "Keysteward", &s.conns)...)
+	} else if err := s.attestOnce(ctx); err != nil {
+		return err
+	}
 	peer, err := startPostgresSigner(ctx, b, b.signingKeys)
 	if err != nil {
 		return err
@@ -83,6 +92,9 @@ func measureSigning(ctx context.Context, b *bench) (err error) {
 		if err := b.add(s.rates(ctx, peer, direct, secrets, workers)); err != nil {
 			return err
 		}
+	}
+	if onlyRates {
+		return nil
 	}
 	for _, measure := range []func(context.Context) ([]figure, error){s.failovers, s.starts} {
 		if err := b.add(measure(ctx)); err != nil {
@@ -128,6 +140,16 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 		Name: fmt.Sprintf("memory of a node per key with the remote signer, beyond a free key, %d keys", s.signingKeys), Unit: "B",
 		Value: (after-before)/float64(s.signingKeys) + lockedKeyBytes,
 	}}, err)
+}
+
+// attestOnce gives each key a signing history.
+func (s *signingBench) attestOnce(ctx context.Context) error {
+	s.votes.epoch, s.votes.used = s.votes.chain.Slot(time.Now())/slotsPerEpoch+1, 0
+	list, err := s.votes.take(ctx, len(s.votes.keys))
+	if err == nil {
+		_, err = s.conns.attestAll(ctx, list, slotDuties, time.Hour)
+	}
+	return err
 }
 
 var heapAlloc = regexp.MustCompile(`(?m)^# HeapAlloc = ([0-9]+)$`)

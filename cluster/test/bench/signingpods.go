@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/fsm"
 )
 
 // startPods creates pods in a real API server, gives them all free keys, and starts a signer-proxy with the token of each. Keys of
@@ -27,7 +28,7 @@ func (s *signingBench) startPods(ctx context.Context, k *local.Kubernetes, api *
 	if err != nil {
 		return nil, err
 	}
-	pods := (s.signingKeys + keysPerSigner - 1) / keysPerSigner
+	pods := max(min(signingPods, s.signingKeys), (s.signingKeys+fsm.MaxKeysPerPod-1)/fsm.MaxKeysPerPod)
 	uids, err := (&podBench{kubernetes: kube}).createPods(ctx, pods)
 	if err != nil {
 		return nil, err
