@@ -21,7 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-const poolKeys = 12
+// poolKeys are so many that no pod's share is empty by chance: such a pod is ready without having signed.
+const poolKeys = 40
 
 // TestSharedPool installs the validators' chart. Whatever happens to its pods, every key must attest in every epoch.
 func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
