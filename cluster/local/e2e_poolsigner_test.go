@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -62,7 +63,7 @@ func TestSignerServesPools(t *testing.T) {
 	require.NoError(t, l.initSeed(t.Context()))
 	admin := l.signingPod(t, "fixed")
 	admin.requireShares()
-	admin.requireOperations()
+	admin.requireOperations(l)
 }
 
 func (p *signingPod) requireShares() {
@@ -109,7 +110,7 @@ func (p *signingPod) requireShares() {
 	second.refused(0, moved, chain.Block(chain.Slot(time.Now()), 0), http.StatusPreconditionFailed)
 }
 
-func (p *signingPod) requireOperations() {
+func (p *signingPod) requireOperations(l *launcher) {
 	t, owner := p.t, [20]byte{19: 7}
 	p.call(http.MethodPut, "/v1/pools/theirs", wire.PoolSpec{
 		Namespaces: []string{"*"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: validator.FormatAddress(owner),
@@ -145,7 +146,24 @@ func (p *signingPod) requireOperations() {
 		_, list := ask(t, http.MethodGet, node.Signer+"/api/v1/eth2/publicKeys", p.file.AdminTokenFile, asJSON, nil)
 		require.Contains(t, string(list), d.Pubkey)
 	}
+	// One of the three is the leader. Whatever was signed has its record, although the node that signed it is killed next.
+	for i := range p.file.Nodes {
+		l.stopNode(t, i, syscall.SIGKILL)
+		target := p.file.Nodes[(i+1)%3].Signer + "/api/v1/eth2/sign/" + d.Pubkey
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			_, signature := ask(t, http.MethodPost, target, p.file.AdminTokenFile, "text/plain", deposit(d.WithdrawalCredentials))
+			require.Equal(c, d.Signature, string(signature))
+			another := json.RawMessage(strings.Replace(string(exit), `"9"`, fmt.Sprintf(`"1%d"`, i), 1))
+			status, answer := ask(t, http.MethodPost, target, p.file.AdminTokenFile, "text/plain", another)
+			require.Equal(c, http.StatusOK, status, "%s", answer)
+		}, patience, 50*time.Millisecond)
+		l.startNode(t, i)
+		p.awaitHealth(i, "UP")
+	}
 	audit := string(p.call(http.MethodGet, "/v1/audit", nil, http.StatusOK))
+	for i := range p.file.Nodes {
+		require.Contains(t, audit, fmt.Sprintf("validator 1%d from epoch 1", i))
+	}
 	require.Contains(t, audit, "validator 9 from epoch 1")
 	require.Contains(t, audit, "key.sign-deposit")
 }

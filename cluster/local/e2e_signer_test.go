@@ -3,21 +3,30 @@
 package local
 
 import (
+	"bytes"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
+	"path"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/ethereum/go-ethereum/common/hexutil"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/signerproxy"
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -150,6 +159,47 @@ func TestRemoteSignerMovesKeysAndStopsWithoutMajority(t *testing.T) {
 		}
 	}
 	next.requireMajority(l)
+	next.requireProxied(next.epoch(1))
+}
+
+// requireProxied sends many attestations at once through a proxy, which combines them.
+func (p *signingPod) requireProxied(slot int64) {
+	proxy, err := signerproxy.New(signerproxy.Config{
+		Client:    client.Config{Servers: p.file.signers(), TokenFile: p.file.AdminTokenFile, CAFile: p.file.CAFile},
+		Namespace: defaultNamespace, Pod: p.name, PodUID: path.Base(p.user), Logger: slog.New(slog.DiscardHandler),
+	})
+	require.NoError(p.t, err)
+	listener, err := new(net.ListenConfig).Listen(p.t.Context(), "tcp", address(0))
+	require.NoError(p.t, err)
+	var serving sync.WaitGroup
+	p.t.Cleanup(serving.Wait)
+	serving.Go(func() { assert.NoError(p.t, proxy.Serve(p.t.Context(), listener)) })
+	vote, other := p.file.Beacon.Attestation(slot, 0), p.file.Beacon.Attestation(slot, 1)
+	kinds := []struct {
+		key     string
+		request []byte
+	}{{p.keys[0], vote}, {p.keys[1], vote}, {p.keys[0], other}}
+	answers := make([]*httptest.ResponseRecorder, 150)
+	var all sync.WaitGroup
+	for i := range answers {
+		answers[i] = httptest.NewRecorder()
+		all.Go(func() {
+			k := kinds[i%3]
+			proxy.ServeHTTP(answers[i],
+				httptest.NewRequestWithContext(p.t.Context(), http.MethodPost, "/api/v1/eth2/sign/"+k.key, bytes.NewReader(k.request)))
+		})
+		if i == 0 { // its answer says that the node takes batches
+			all.Wait()
+		}
+	}
+	all.Wait()
+	for i, w := range answers {
+		if k := kinds[i%3]; i%3 < 2 {
+			requireSignature(p.t, k.key, k.request, w.Body.String())
+		} else {
+			require.Equal(p.t, http.StatusPreconditionFailed, w.Code, w.Body)
+		}
+	}
 }
 
 // requireChallenged asks like Teku: with TLS 1.2, and with the password only after a challenge.
