@@ -31,7 +31,7 @@ func testDriftCheck(t *testing.T, s *scene) {
 	old := s.user("c", 0)
 	stop()
 	s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)
-	s.lead(frequentDriftChecks)
+	_, stop = s.lead(frequentDriftChecks)
 	s.awaitUp("c")
 	for i := range list {
 		require.NoError(t, list[i].apply(t.Context(), c))
@@ -42,11 +42,13 @@ func testDriftCheck(t *testing.T, s *scene) {
 
 	s.terminate("c")
 	s.awaitTerminated("c")
+	stop() // or a drift check could delete the namespace before the objects are in it
 	late := &worker{controller: &Controller{}, key: clusterKey{provider, "k0"}, session: s, namespaceLocks: make(map[string]*sync.Mutex)}
 	must(late.prepareNamespace(t.Context(), c, cloud))(t)
 	for i := range list {
 		require.NoError(t, list[i].apply(t.Context(), c))
 	}
+	s.lead(frequentDriftChecks)
 	s.requireNothing(0)
 }
 
