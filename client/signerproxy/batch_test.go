@@ -23,6 +23,8 @@ type batchingNodes struct {
 	letGo chan struct{}
 	// first replaces the answers of node "first" to batches.
 	first http.HandlerFunc
+	// dies makes node "first" end the connection of a batch without an answer.
+	dies bool
 
 	mu    sync.Mutex
 	sizes []int
@@ -49,6 +51,8 @@ func (n *batchingNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case !batched:
 		status(answers[0].Status, requests[0].Key)(w, r)
+	case n.dies && r.URL.Hostname() == "first":
+		return nil, io.ErrUnexpectedEOF
 	case n.first != nil && r.URL.Hostname() == "first":
 		n.first(w, r)
 	default:
@@ -70,6 +74,7 @@ func TestWaitingAttestationsGoTogether(t *testing.T) {
 		message  string
 		count    int
 		oldNodes bool
+		dies     bool
 		first    http.HandlerFunc
 		held     []int // sizes of the requests that are sent while the node answers none
 		total    int
@@ -80,13 +85,14 @@ func TestWaitingAttestationsGoTogether(t *testing.T) {
 		"not for older nodes": {message: "ATTESTATION", count: 3, oldNodes: true, held: []int{1, 1, 1}, total: 3},
 		"the node is older":   {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusNotFound, "no such path")},
 		"the node fails":      {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusInternalServerError, "sealed")},
+		"the node dies":       {message: "ATTESTATION", count: 10, held: []int{1}, dies: true},
 		"too few answers":     {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusOK, "[]")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				p, nodes := newProxy(t, "", "token", "https://first", "https://second"), &batchingNodes{letGo: make(chan struct{}), first: c.first}
-				p.transport = nodes
+				p.transport, nodes.dies = nodes, c.dies
 				p.mayBatch.Store(!c.oldNodes)
 				var all sync.WaitGroup
 				for i := range c.count {
@@ -101,7 +107,7 @@ func TestWaitingAttestationsGoTogether(t *testing.T) {
 				assert.Equal(t, c.held, nodes.sizes)
 				close(nodes.letGo)
 				all.Wait()
-				if c.first == nil {
+				if c.total > 0 {
 					require.Len(t, nodes.sizes, c.total)
 				}
 			})
