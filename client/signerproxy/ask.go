@@ -46,7 +46,7 @@ func newPost(ctx context.Context, path string, content any) (r *http.Request, bo
 // other messages must not wait with them.
 func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, attestation bool) (*answer, error) {
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		a, err := p.askAll(ctx, r, body, attestation && len(body) <= maxBatched && len(r.RequestURI) <= maxBatched/8)
+		a, err := p.askAll(ctx, r, body, attestation && len(body) <= maxBatchedBody && len(r.RequestURI) <= maxBatchedURI)
 		if err == nil {
 			return a, nil
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// maxBatched is the length in bytes of the longest request in a batch. An attestation has about 700.
-const maxBatched = 2 << 10
+// Longer requests go alone, so that a full batch stays within the node's limit. An attestation has about 700 bytes.
+const maxBatchedBody, maxBatchedURI = 2 << 10, 256
 
 // batcher sends attestations to one node. Those that come while the node is working on others go together in the next request,
 // because a request costs more than its signature.
