@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
@@ -23,7 +24,9 @@ const keysPath = "/api/v1/eth2/publicKeys"
 
 var signPath = "/api/v1/eth2/sign/" + heldKey
 
-// hangingKubernetes has accepted every token before, as that of pod ns/p.
+const unseenToken = "eyJ.new.one"
+
+// hangingKubernetes has accepted every other token before, as that of pod ns/p.
 type hangingKubernetes struct{}
 
 func (hangingKubernetes) CheckClaims(string) error        { return nil }
@@ -33,8 +36,8 @@ func (hangingKubernetes) Review(context.Context, string) (podtoken.Pod, error) {
 	panic("the request waits for Kubernetes")
 }
 
-func (hangingKubernetes) Recall(string) (podtoken.Pod, bool) {
-	return podtoken.Pod{Namespace: "ns", Name: "p", UID: "1"}, true
+func (hangingKubernetes) Recall(token string) (podtoken.Pod, bool) {
+	return podtoken.Pod{Namespace: "ns", Name: "p", UID: "1"}, token != unseenToken
 }
 
 func (h *harness) token(t *fsmpb.Token) string {
@@ -66,6 +69,16 @@ func TestNewTokenIsAcceptedByANodeThatLags(t *testing.T) {
 func TestKnownPodDoesNotWaitForKubernetes(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, http.StatusOK, newHarness(t).do(http.MethodPost, signPath, syncMessage, bearer("eyJ.a.b")).Code)
+}
+
+func TestGreetingHasATokenVerifiedAndTellsNothing(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	const greeting = "/upcheck?" + wire.SignerGreeting
+	require.Equal(t, "OK", h.do(http.MethodGet, greeting, "", bearer("wrong")).Body.String())
+	require.Empty(t, h.signer.failed)
+	require.Equal(t, "OK", h.do(http.MethodGet, "/upcheck", "", bearer(unseenToken)).Body.String())
+	require.Panics(t, func() { h.do(http.MethodGet, greeting, "", bearer(unseenToken)) }, "Kubernetes is asked")
 }
 
 func TestPodsWithOneUIDAreToldApart(t *testing.T) {

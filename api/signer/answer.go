@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 )
 
@@ -41,7 +42,12 @@ func (s *Server) keysOf(holder access.Holder) ([]string, error) {
 	return list, err
 }
 
-func upcheck(w http.ResponseWriter, _ *http.Request) { answerText(w, http.StatusOK, "OK") }
+func (s *Server) upcheck(w http.ResponseWriter, r *http.Request) {
+	if r.URL.RawQuery == wire.SignerGreeting {
+		_, _ = s.cfg.Holders.Authenticate(r)
+	}
+	answerText(w, http.StatusOK, "OK")
+}
 
 type health struct {
 	Status  string        `json:"status"`

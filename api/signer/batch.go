@@ -30,6 +30,10 @@ func (s *Server) signBatch(w http.ResponseWriter, r *http.Request, holder access
 	answers := make([]wire.BatchedAnswer, len(requests))
 	var all sync.WaitGroup
 	for i, q := range requests {
+		if q.Body == nil && i > 0 {
+			q.Body = requests[i-1].Body
+			requests[i] = q
+		}
 		all.Go(func() { answers[i] = s.signBatched(r.Clone(r.Context()), holder, q) })
 	}
 	all.Wait()

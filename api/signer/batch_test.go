@@ -3,6 +3,7 @@ package signer
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -74,6 +75,26 @@ func TestRequestsInABatchAreAnsweredAsIfAlone(t *testing.T) {
 		require.Equal(t, wire.BatchedAnswer{Status: w.Code, ContentType: w.Header().Get("Content-Type"), Body: w.Body.Bytes()}, answers[i])
 	}
 	require.ElementsMatch(t, h.signer.failed[:4], h.signer.failed[4:])
+}
+
+func TestEachKeySignsItsOwnVote(t *testing.T) {
+	t.Parallel()
+	fork, _, _ := strings.Cut(strings.Replace(syncMessage, "SYNC_COMMITTEE_MESSAGE", "ATTESTATION", 1), `"sync_committee_message"`)
+	vote := func(digits string) []byte {
+		return fmt.Appendf(nil, `%s"attestation":{"slot":"32","index":"0","beacon_block_root":"0x%[2]s",`+
+			`"source":{"epoch":"0","root":"0x%[2]s"},"target":{"epoch":"1","root":"0x%[2]s"}}}`, fork, strings.Repeat(digits, 32))
+	}
+	var requests []wire.BatchedRequest
+	for _, body := range [][]byte{nil, vote("11"), nil, nil, vote("22"), nil, vote("11"), vote("11")} {
+		requests = append(requests, wire.BatchedRequest{Key: heldKey, Body: body})
+	}
+	_, answers := newHarness(t).batch(requests)
+	require.Equal(t, http.StatusBadRequest, answers[0].Status)
+	for i, digits := range []string{"11", "11", "11", "22", "22", "11", "11"} {
+		alone := newHarness(t).do(http.MethodPost, signPath, string(vote(digits)))
+		require.Equal(t, http.StatusOK, alone.Code)
+		require.Equal(t, alone.Body.String(), string(answers[i+1].Body), i+1)
+	}
 }
 
 func TestLimitsOfABatch(t *testing.T) {

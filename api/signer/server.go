@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -70,6 +71,8 @@ type Server struct {
 	cfg     Config
 	handler http.Handler
 	large   largeBodies
+
+	attestation atomic.Pointer[parsed]
 }
 
 // New does not listen yet.
@@ -80,7 +83,7 @@ func New(cfg Config) *Server {
 	mux.HandleFunc("POST "+wire.SignerBatchPath, s.handle(s.signBatch))
 	mux.HandleFunc("GET /api/v1/eth2/publicKeys", s.handle(s.publicKeys))
 	mux.HandleFunc("POST /keysteward/v1/share", s.handle(s.share))
-	mux.HandleFunc("GET /upcheck", upcheck)
+	mux.HandleFunc("GET /upcheck", s.upcheck)
 	mux.HandleFunc("GET /healthcheck", s.healthcheck)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { s.fail(w, r, access.Holder{}, signer.Failure{}, errPath) })
 	s.handler = mux

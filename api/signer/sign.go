@@ -1,6 +1,7 @@
 package signer
 
 import (
+	"bytes"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -31,7 +32,7 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 	if holder.IsTool() {
 		return s.operate(w, r, holder, pubkey, body)
 	}
-	m, err := message.Parse(body, s.cfg.Network)
+	m, err := s.parse(body)
 	if err != nil {
 		f.Type = message.TypeOf(body)
 		return err
@@ -51,6 +52,24 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 	}
 	answerSignature(w, r, signature)
 	return nil
+}
+
+// parsed is a request's body and its message, which nobody changes.
+type parsed struct {
+	body    []byte
+	message *message.Message
+}
+
+// parse remembers the last attestation, because validators that vote alike send the same.
+func (s *Server) parse(body []byte) (*message.Message, error) {
+	if last := s.attestation.Load(); last != nil && bytes.Equal(last.body, body) {
+		return last.message, nil
+	}
+	m, err := message.Parse(body, s.cfg.Network)
+	if err == nil && m.Attestation != nil && len(body) <= largeBody {
+		s.attestation.Store(&parsed{body, m})
+	}
+	return m, err
 }
 
 // operate signs an exit or a deposit. Callers that name a pod get neither: their proxies may carry an operator's token.

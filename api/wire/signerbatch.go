@@ -10,11 +10,16 @@ const (
 	MaxSignerBatch = 64
 )
 
+// SignerGreeting is a query of /upcheck at the signer's port. The node then verifies the caller's token ahead of its signing
+// requests, and does not tell the result.
+const SignerGreeting = "verify-token"
+
 // BatchedRequest stands for a POST to /api/v1/eth2/sign/KEY.
 type BatchedRequest struct {
 	Key    string `json:"key"`
 	Accept string `json:"accept"`
-	Body   []byte `json:"body"`
+	// Body is left out if it is that of the request before: validators that vote alike send the same.
+	Body []byte `json:"body,omitempty"`
 }
 
 // BatchedAnswer is what that request would have been answered.

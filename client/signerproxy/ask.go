@@ -56,8 +56,7 @@ func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, attestati
 	}
 }
 
-// askAll returns the first answer below 500, beginning with the node that answered last, or else
-// the last answer. The error has that of each node.
+// askAll returns the first answer below 500, or else the last answer. The error has that of each node.
 func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batched bool) (*answer, error) {
 	first := p.current.Load()
 	var failed *answer
@@ -68,11 +67,14 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batche
 		switch {
 		case err != nil:
 			failures = errors.Join(failures, err)
+			if ctx.Err() == nil { // the next node may answer only after an election, and no other request is to try this one meanwhile
+				p.current.CompareAndSwap(n, (n+1)%int64(len(p.nodes)))
+			}
 		case a.status >= http.StatusInternalServerError:
 			failed = a
 			p.cfg.Logger.Debug("signer failed", "signer", p.nodes[n].Host, "status", a.status, "answer", string(a.body))
 		default:
-			if i > 0 && p.current.CompareAndSwap(first, n) {
+			if p.current.CompareAndSwap(first, n); p.current.Load() == n && p.answered.Swap(n) != n {
 				p.cfg.Logger.Info("using another signer", "signer", p.nodes[n].Host, "failures", failures)
 			}
 			return a, nil

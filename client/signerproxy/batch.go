@@ -1,6 +1,7 @@
 package signerproxy
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -27,6 +28,7 @@ type batcher struct {
 
 type pendingBatch struct {
 	requests []wire.BatchedRequest
+	body     []byte        // of the last one
 	done     chan struct{} // closed when the fields below are set
 	answers  []*answer
 	err      error
@@ -44,7 +46,11 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte) (*answe
 		b.waiting = &pendingBatch{done: make(chan struct{})}
 	}
 	own, place := b.waiting, len(b.waiting.requests)
-	own.requests = append(own.requests, wire.BatchedRequest{Key: r.PathValue("identifier"), Accept: r.Header.Get("Accept"), Body: body})
+	request := wire.BatchedRequest{Key: r.PathValue("identifier"), Accept: r.Header.Get("Accept")}
+	if !bytes.Equal(body, own.body) {
+		request.Body, own.body = body, body
+	}
+	own.requests = append(own.requests, request)
 	if len(own.requests) == wire.MaxSignerBatch {
 		b.flush(ctx)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// batchingNodes answer with the key of a request, once they are let go. Key 2 is refused.
+// batchingNodes answer with the key and the body of a request, once they are let go. Key 2 is refused.
 type batchingNodes struct {
 	letGo chan struct{}
 	// first replaces the answers of node "first" to batches.
@@ -35,8 +35,9 @@ func (*batchingNodes) CloseIdleConnections() {}
 func (n *batchingNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 	body, _ := io.ReadAll(r.Body)
 	w, batched := httptest.NewRecorder(), r.URL.Path == wire.SignerBatchPath
-	requests := []wire.BatchedRequest{{Key: path.Base(r.URL.Path)}}
+	requests := []wire.BatchedRequest{{Key: path.Base(r.URL.Path), Body: body}}
 	if batched {
+		requests = nil
 		_ = json.Unmarshal(body, &requests)
 	}
 	n.mu.Lock()
@@ -45,12 +46,15 @@ func (n *batchingNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 	<-n.letGo
 	answers := make([]wire.BatchedAnswer, len(requests))
 	for i, q := range requests {
-		answers[i] = wire.BatchedAnswer{Status: statusOfKey(q.Key), Body: []byte(q.Key)}
+		if q.Body != nil {
+			body = q.Body
+		}
+		answers[i] = wire.BatchedAnswer{Status: statusOfKey(q.Key), Body: append([]byte(q.Key), body...)}
 	}
 	w.Header().Set(wire.SignerBatchHeader, "1")
 	switch {
 	case !batched:
-		status(answers[0].Status, requests[0].Key)(w, r)
+		status(answers[0].Status, string(answers[0].Body))(w, r)
 	case n.dies && r.URL.Hostname() == "first":
 		return nil, io.ErrUnexpectedEOF
 	case n.first != nil && r.URL.Hostname() == "first":
@@ -96,11 +100,11 @@ func TestWaitingAttestationsGoTogether(t *testing.T) {
 				p.mayBatch.Store(!c.oldNodes)
 				var all sync.WaitGroup
 				for i := range c.count {
-					key := strconv.Itoa(i)
+					key, body := strconv.Itoa(i), fmt.Sprintf(`{"type":%q,"vote":%d}`, c.message, i/3%2)
 					all.Go(func() {
-						w := send(p, http.MethodPost, "/api/v1/eth2/sign/"+key, fmt.Sprintf(`{"type":%q}`, c.message))
+						w := send(p, http.MethodPost, "/api/v1/eth2/sign/"+key, body)
 						assert.Equal(t, statusOfKey(key), w.Code)
-						assert.Equal(t, key, w.Body.String())
+						assert.Equal(t, key+body, w.Body.String())
 					})
 					synctest.Wait()
 				}

@@ -1,6 +1,7 @@
 package signerproxy
 
 import (
+	"bytes"
 	"container/heap"
 	"context"
 	"encoding/json"
@@ -23,13 +24,20 @@ type summary struct {
 	Selection struct {
 		Slot json.Number `json:"slot"`
 	} `json:"aggregation_slot"`
+
+	body []byte
 }
 
 // peek does not read long requests, which are blocks, and leaves it to the node to say what is wrong with one.
-func peek(body []byte) (m summary) {
+func (p *Proxy) peek(body []byte) (m summary) {
+	if last := p.peeked.Load(); last != nil && bytes.Equal(last.body, body) { // many keys sign the same
+		return *last
+	}
 	if len(body) > 16<<10 || json.Unmarshal(body, &m) != nil {
 		return summary{}
 	}
+	m.body = body
+	p.peeked.Store(&m)
 	return m
 }
 

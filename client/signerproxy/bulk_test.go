@@ -17,7 +17,7 @@ func TestBulkRequestsWaitAndTheEarliestSlotGoesFirst(t *testing.T) {
 		var leaves []func()
 		ask := func(ctx context.Context, name, body string) {
 			go func() {
-				if leave, err := p.admit(ctx, peek([]byte(body))); err == nil {
+				if leave, err := p.admit(ctx, p.peek([]byte(body))); err == nil {
 					leaves = append(leaves, leave)
 					passed <- name
 				}

@@ -108,6 +108,9 @@ type leader struct {
 func (l *leader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if r.URL.RawQuery == wire.SignerGreeting {
+		return
+	}
 	if r.URL.Path != sharePath {
 		l.signature(w, r)
 		return

@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -73,11 +74,13 @@ type Proxy struct {
 	batchers      []batcher   // of each node
 	mayBatch      atomic.Bool // the node that answered last takes batches
 	mux           *http.ServeMux
-	current       atomic.Int64 // index of the node that answered last
+	current       atomic.Int64 // index of the node that is asked first
+	answered      atomic.Int64 // index of the node that answered last
 	failures      failures
 	sharer        *sharer // nil without Config.Share
 
 	selections, registrations lane
+	peeked                    atomic.Pointer[summary]
 
 	totalTime, tryTime time.Duration // shorter in tests
 }
@@ -124,6 +127,11 @@ func (p *Proxy) Serve(ctx context.Context, ln net.Listener) error {
 	defer p.transport.CloseIdleConnections()
 	server := &http.Server{Handler: p, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout}
 	served := make(chan error, 1)
+	standing, stand := context.WithCancel(context.WithoutCancel(ctx)) // a pod that is leaving its pool still signs
+	var standby sync.WaitGroup
+	defer standby.Wait()
+	defer stand()
+	standby.Go(func() { p.standBy(standing) })
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() { served <- server.Serve(ln); stop() }()
@@ -152,7 +160,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 		p.fail(w, r, http.StatusBadRequest, fmt.Errorf("read the request: %w", err))
 		return
 	}
-	m := peek(body)
+	m := p.peek(body)
 	attestation := r.Method == http.MethodPost && strings.EqualFold(m.Type, "ATTESTATION")
 	leave, err := p.admit(r.Context(), m)
 	if err != nil {

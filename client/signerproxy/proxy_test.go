@@ -11,10 +11,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -153,6 +155,23 @@ func TestAnotherNodeIsAsked(t *testing.T) {
 			require.Equal(t, int64(3), second.requests.Load())
 		})
 	}
+}
+
+func TestDeadNodeIsLeftBeforeTheNextAnswers(t *testing.T) {
+	t.Parallel()
+	asked, elected := make(chan struct{}, 2), make(chan struct{})
+	dead := start(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	next := start(t, func(http.ResponseWriter, *http.Request) { asked <- struct{}{}; <-elected })
+	p := newProxy(t, "", "token", dead.URL, next.URL)
+	p.tryTime, p.totalTime = time.Minute, time.Minute
+	var all sync.WaitGroup
+	for range 2 {
+		all.Go(func() { assert.Equal(t, http.StatusOK, send(p, http.MethodPost, signPath, "{}").Code) })
+		<-asked
+	}
+	close(elected)
+	all.Wait()
+	require.Equal(t, int64(1), dead.requests.Load())
 }
 
 func TestRefusalIsFinal(t *testing.T) {

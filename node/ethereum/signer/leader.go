@@ -44,6 +44,7 @@ type leader struct {
 	chain  Chain
 	http   *http.Client
 	shares *shares.Shares
+	demand *demand
 }
 
 // refused is a decision in an answer between members.
@@ -87,6 +88,9 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 		return nil, err
 	}
 	now := failpoint.Now()
+	if r := c.GetRequests(); len(r) > 0 && r[0].GetBlock() != nil { // also one that another node was asked for
+		defer l.demand.note(proposal, now)()
+	}
 	c.PresentSlot, c.SlotsPerEpoch = l.chain.slot(now), uint64(l.chain.SlotsPerEpoch) //nolint:gosec // positive
 	early := make(map[int]*fsm.Refusal)
 	c, keys := l.withoutEarly(c, now, early)

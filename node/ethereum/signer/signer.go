@@ -49,6 +49,7 @@ type Signer struct {
 	// A block does not wait for a command that is full of attestations.
 	blocks, votes *batches
 	turns         *turns
+	demand        demand
 	registered    registrations
 	timeout       time.Duration
 	metrics       *metrics
@@ -67,7 +68,7 @@ func New(cfg Config) (*Signer, error) {
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
 		Now: failpoint.Now,
 	})
-	s.duties.byPod, s.leader.shares = s.metrics.byPod, s.shares
+	s.duties.byPod, s.leader.shares, s.leader.demand = s.metrics.byPod, s.shares, &s.demand
 	if s.timeout == 0 {
 		s.timeout = answerWithin
 	}
@@ -116,6 +117,7 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 	if err := s.chain.check(m, failpoint.Now()); err != nil {
 		return validator.Signature{}, err
 	}
+	defer s.demand.note(urgencyOf(m, s.chain.slot(failpoint.Now())), failpoint.Now())()
 	if err := s.checkShare(ctx, p, pubkey, m); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
@@ -139,15 +141,11 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 		ctx, cancel = context.WithTimeout(asked, laterWithin)
 		defer cancel()
 	}
-	var rest time.Duration
-	if u == later && s.chain.dutiesAreDue(failpoint.Now()) {
-		rest = laterRest
-	}
-	leave, err := s.turns.enter(ctx, p.GetUid(), u, slot, rest)
+	leave, err := s.turns.enter(ctx, p.GetUid(), u, slot)
 	if err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}
-	defer leave()
+	defer func() { leave(s.demand.pauseAfter(u, failpoint.Now(), s.chain)) }()
 	if err := s.checkRestore(); err != nil { // again: the request may have waited for seconds
 		return validator.Signature{}, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,7 +21,12 @@ type turns struct {
 	queues [urgencies]queue
 	slot   uint64
 	used   map[string]*[urgencies]int // in that slot, by UID
+
+	waiting [urgencies]atomic.Int64
 }
+
+// allPauses bounds the pauses for which a signature waits: signer-proxy gives a node one second.
+const allPauses = 500 * time.Millisecond
 
 // queue has the waiting signatures of one urgency.
 type queue struct {
@@ -36,15 +42,16 @@ func newTurns() *turns {
 	return t
 }
 
-// enter waits for the pod's turn in the present slot. leave ends it; after bulk work, its place stays taken for the rest.
-func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64, rest time.Duration) (leave func(), err error) {
-	leave = func() {
-		if rest == 0 {
+// enter waits for the pod's turn in the present slot. leave ends it: it frees the processor at once, and the place of bulk work
+// after a pause.
+func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (leave func(pause time.Duration), err error) {
+	leave = func(pause time.Duration) {
+		if pause == 0 {
 			t.release(1, u.bulk())
 			return
 		}
 		t.release(1, 0)
-		time.AfterFunc(rest, func() { t.release(0, u.bulk()) })
+		time.AfterFunc(min(pause, allPauses/time.Duration(1+t.waiting[later].Load())), func() { t.release(0, u.bulk()) })
 	}
 	t.mu.Lock()
 	if t.open(u) {
@@ -62,6 +69,8 @@ func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64, r
 		q.next.PushBack(uid)
 	}
 	place := waiting.PushBack(turn)
+	t.waiting[u].Add(1)
+	defer t.waiting[u].Add(-1)
 	t.mu.Unlock()
 	select {
 	case <-turn:
@@ -72,7 +81,7 @@ func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64, r
 	select {
 	case <-turn: // meanwhile
 		t.mu.Unlock()
-		leave()
+		leave(0)
 	default:
 		waiting.Remove(place) // pass skips pods without waiting signatures
 		t.mu.Unlock()

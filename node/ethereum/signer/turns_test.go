@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,7 +23,7 @@ func TestPodsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
-		leave, err := turns.enter(t.Context(), "first", vote, 0, 0)
+		leave, err := turns.enter(t.Context(), "first", vote, 0)
 		require.NoError(t, err)
 		order := make(chan string, 100)
 		for i := range 50 {
@@ -29,7 +32,7 @@ func TestPodsTakeTurns(t *testing.T) {
 		}
 		go sign(t, turns, order, "other", vote, 0)
 		synctest.Wait()
-		leave()
+		leave(0)
 		synctest.Wait()
 		require.Len(t, order, 51)
 		var list []string
@@ -44,10 +47,10 @@ func TestPodsTakeTurns(t *testing.T) {
 
 func sign(t *testing.T, turns *turns, order chan<- string, uid string, u urgency, i int) {
 	t.Helper()
-	leave, err := turns.enter(t.Context(), uid, u, 0, 0)
+	leave, err := turns.enter(t.Context(), uid, u, 0)
 	if err == nil {
 		order <- fmt.Sprint(uid, " ", i)
-		leave()
+		leave(0)
 	}
 }
 
@@ -56,13 +59,13 @@ func TestCanceledSignaturesLoseTheirTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
-		leave, err := turns.enter(t.Context(), "a", vote, 0, 0)
+		leave, err := turns.enter(t.Context(), "a", vote, 0)
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		for range 3 {
 			go func() {
-				_, err := turns.enter(ctx, "b", vote, 0, 0)
+				_, err := turns.enter(ctx, "b", vote, 0)
 				done <- err
 			}()
 		}
@@ -71,7 +74,7 @@ func TestCanceledSignaturesLoseTheirTurn(t *testing.T) {
 		for range 3 {
 			require.ErrorIs(t, <-done, context.Canceled)
 		}
-		leave()
+		leave(0)
 		require.Equal(t, 1, turns.free)
 		require.Empty(t, turns.queues[vote].pods)
 	})
@@ -82,7 +85,7 @@ func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
-		leave, err := turns.enter(t.Context(), "first", vote, 0, 0)
+		leave, err := turns.enter(t.Context(), "first", vote, 0)
 		require.NoError(t, err)
 		order, allowed := make(chan string, 100), turnsPerSlot[proposal]
 		wait := func(uid string, u urgency, i int) {
@@ -96,7 +99,7 @@ func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 			wait("flood", proposal, i)
 		}
 		wait("a", proposal, 3)
-		leave()
+		leave(0)
 		synctest.Wait()
 		var list []string
 		for len(order) > 0 {
@@ -107,12 +110,12 @@ func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 	})
 }
 
-func TestBulkWorkLeavesAProcessorAndRests(t *testing.T) {
+func TestBulkWorkLeavesAProcessorAndPauses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free, turns.bulk = 2, 1
-		leave, err := turns.enter(t.Context(), "a", later, 0, laterRest)
+		leave, err := turns.enter(t.Context(), "a", later, 0)
 		require.NoError(t, err)
 		order := make(chan string, 3)
 		for i, u := range []urgency{later, selection, vote} {
@@ -121,12 +124,62 @@ func TestBulkWorkLeavesAProcessorAndRests(t *testing.T) {
 		}
 		require.Equal(t, "a 2", <-order)
 		left := time.Now()
-		leave()
+		leave(shortPause)
 		require.Equal(t, []string{"a 1", "a 0"}, []string{<-order, <-order})
-		require.Equal(t, laterRest, time.Since(left))
+		require.Equal(t, shortPause, time.Since(left))
 		synctest.Wait()
 		require.Equal(t, []int{2, 1}, []int{turns.free, turns.bulk})
 	})
+}
+
+func TestPausesDoNotAddUpToATimeout(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const pods = 1000
+		turns, longest := newTurns(), make([]time.Duration, pods)
+		turns.free, turns.bulk = 2, 1
+		var all sync.WaitGroup
+		var answered atomic.Int64
+		for pod := range pods {
+			all.Go(func() {
+				for answered.Load() < 3*pods {
+					asked, steady := time.Now(), answered.Load() < 2*pods
+					if leave, err := turns.enter(t.Context(), strconv.Itoa(pod), later, 0); err == nil {
+						answered.Add(1)
+						leave(longPause)
+					}
+					if steady {
+						longest[pod] = max(longest[pod], time.Since(asked))
+					}
+				}
+			})
+		}
+		all.Wait()
+		require.Less(t, slices.Max(longest), time.Second)
+		<-time.After(longPause)
+	})
+}
+
+func TestWhenBulkWorkPauses(t *testing.T) {
+	t.Parallel()
+	slot := time.Unix(1000, 0)
+	chain, d := Chain{GenesisTime: slot, SecondsPerSlot: 12}, &demand{}
+	pauses := func(at time.Duration) (list []time.Duration) {
+		for u := range urgencies {
+			list = append(list, d.pauseAfter(u, slot.Add(at), chain))
+		}
+		return list
+	}
+	require.Equal(t, []time.Duration{0, 0, 0, shortPause}, pauses(0))
+	end := d.note(proposal, slot)
+	require.Equal(t, []time.Duration{0, shortPause, 0, shortPause}, pauses(0))
+	end()
+	d.note(vote, slot.Add(4*time.Second))()
+	require.Equal(t, []time.Duration{0, 0, 0, longPause}, pauses(4*time.Second+longPause))
+	require.Equal(t, []time.Duration{0, 0, 0, shortPause}, pauses(4*time.Second+5*longPause))
+	d.note(vote, slot.Add(8*time.Second))()
+	defer d.note(proposal, slot.Add(8*time.Second))()
+	require.Equal(t, []time.Duration{0, 0, 0, 0}, pauses(8*time.Second), "a pod that keeps asking cannot hold up the others")
 }
 
 func TestWhenDutiesAreDue(t *testing.T) {

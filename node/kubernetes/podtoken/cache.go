@@ -59,7 +59,8 @@ func (c *Cache) Recall(token string) (Pod, bool) {
 	return v.pod, known && failpoint.Now().Before(v.expires)
 }
 
-// Refresh begins the review of a recalled token if one is due. The review ends within its own time limit.
+// Refresh has a recalled token reviewed if that is due, within a second: all pods ask at the same moment of a slot, when their
+// signatures need the processors. The review ends within its own time limit.
 func (c *Cache) Refresh(ctx context.Context, token string) {
 	key, now := sha256.Sum256([]byte(token)), failpoint.Now()
 	c.mu.Lock()
@@ -67,7 +68,7 @@ func (c *Cache) Refresh(ctx context.Context, token string) {
 	if v, known := c.accepted[key]; known && !now.Before(v.refresh) {
 		v.refresh = now.Add(reviewTimeout) // if this one fails
 		c.accepted[key] = v
-		go func() { _, _ = c.Review(context.WithoutCancel(ctx), token) }()
+		time.AfterFunc(time.Duration(key[0])*time.Second/256, func() { _, _ = c.Review(context.WithoutCancel(ctx), token) })
 	}
 }
 

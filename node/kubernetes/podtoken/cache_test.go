@@ -52,6 +52,7 @@ func TestRecalledTokenIsReviewedInTheBackground(t *testing.T) {
 				cache.Refresh(t.Context(), token)
 			}
 			require.Equal(t, began, time.Now(), "it does not wait")
+			<-time.After(time.Second)
 			synctest.Wait()
 			_, known := cache.Recall(token)
 			return known

@@ -1,0 +1,70 @@
+package signerproxy
+
+import (
+	"context"
+	"encoding/pem"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+)
+
+// greetedNode speaks HTTP/2 with TLS, and reports the connections of greetings and of other requests.
+type greetedNode struct {
+	*httptest.Server
+
+	greeted, asked chan string
+}
+
+func startGreeted(t *testing.T) *greetedNode {
+	t.Helper()
+	n := &greetedNode{greeted: make(chan string, 100), asked: make(chan string, 100)}
+	n.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		assert.Equal(t, "Bearer token", r.Header.Get("Authorization"))
+		if r.URL.RawQuery == wire.SignerGreeting {
+			n.greeted <- r.RemoteAddr
+		} else {
+			n.asked <- r.RemoteAddr
+		}
+	}))
+	n.EnableHTTP2 = true
+	n.StartTLS()
+	t.Cleanup(n.Close)
+	return n
+}
+
+func TestNextNodeHasAConnectionAndTheTokenBeforeItIsNeeded(t *testing.T) {
+	t.Parallel()
+	first, second, third := startGreeted(t), startGreeted(t), startGreeted(t)
+	p, err := New(Config{Logger: slog.New(slog.DiscardHandler), Client: client.Config{
+		Servers: []string{first.URL, second.URL, third.URL}, TokenFile: tokenFile(t, "token"),
+		CA: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: first.Certificate().Raw}),
+	}})
+	require.NoError(t, err)
+	defer p.transport.CloseIdleConnections()
+	ctx, stop := context.WithCancel(t.Context())
+	var standby sync.WaitGroup
+	defer standby.Wait()
+	defer stop()
+	standby.Go(func() { p.standBy(ctx) })
+
+	<-first.greeted
+	lost := <-second.greeted
+	second.CloseClientConnections() // as in a restart
+	ready := <-second.greeted
+	require.NotEqual(t, lost, ready)
+	require.Empty(t, first.greeted, "its connection holds")
+	require.Empty(t, third.greeted)
+
+	first.Close()
+	require.Equal(t, http.StatusOK, send(p, http.MethodPost, signPath, "{}").Code)
+	require.Equal(t, ready, <-second.asked)
+	<-third.greeted
+}
