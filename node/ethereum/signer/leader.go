@@ -44,7 +44,7 @@ type leader struct {
 	chain  Chain
 	http   *http.Client
 	shares *shares.Shares
-	demand *demand
+	pauses *pauses
 }
 
 // refused is a decision in an answer between members.
@@ -89,7 +89,7 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 	}
 	now := failpoint.Now()
 	if r := c.GetRequests(); len(r) > 0 && r[0].GetBlock() != nil { // also one that another node was asked for
-		defer l.demand.note(proposal, now)()
+		l.pauses.note(proposal, now)
 	}
 	c.PresentSlot, c.SlotsPerEpoch = l.chain.slot(now), uint64(l.chain.SlotsPerEpoch) //nolint:gosec // positive
 	early := make(map[int]*fsm.Refusal)

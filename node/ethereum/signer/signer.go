@@ -49,7 +49,7 @@ type Signer struct {
 	// A block does not wait for a command that is full of attestations.
 	blocks, votes *batches
 	turns         *turns
-	demand        demand
+	pauses        *pauses
 	registered    registrations
 	timeout       time.Duration
 	metrics       *metrics
@@ -60,7 +60,7 @@ type Signer struct {
 // New needs an open node. Decisions need [Signer.Run].
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
-		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys),
+		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), pauses: &pauses{chain: cfg.Chain},
 		leader: &leader{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout)},
 		turns:  newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
@@ -68,7 +68,7 @@ func New(cfg Config) (*Signer, error) {
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
 		Now: failpoint.Now,
 	})
-	s.duties.byPod, s.leader.shares, s.leader.demand = s.metrics.byPod, s.shares, &s.demand
+	s.duties.byPod, s.leader.shares, s.leader.pauses = s.metrics.byPod, s.shares, s.pauses
 	if s.timeout == 0 {
 		s.timeout = answerWithin
 	}
@@ -117,7 +117,7 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 	if err := s.chain.check(m, failpoint.Now()); err != nil {
 		return validator.Signature{}, err
 	}
-	defer s.demand.note(urgencyOf(m, s.chain.slot(failpoint.Now())), failpoint.Now())()
+	s.pauses.note(urgencyOf(m, s.chain.slot(failpoint.Now())), failpoint.Now())
 	if err := s.checkShare(ctx, p, pubkey, m); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
@@ -145,7 +145,7 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 	if err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}
-	defer func() { leave(s.demand.pauseAfter(u, failpoint.Now(), s.chain)) }()
+	defer func() { leave(s.pauses.after(u, failpoint.Now())) }()
 	if err := s.checkRestore(); err != nil { // again: the request may have waited for seconds
 		return validator.Signature{}, err
 	}

@@ -163,23 +163,30 @@ func TestPausesDoNotAddUpToATimeout(t *testing.T) {
 func TestWhenBulkWorkPauses(t *testing.T) {
 	t.Parallel()
 	slot := time.Unix(1000, 0)
-	chain, d := Chain{GenesisTime: slot, SecondsPerSlot: 12}, &demand{}
-	pauses := func(at time.Duration) (list []time.Duration) {
-		for u := range urgencies {
-			list = append(list, d.pauseAfter(u, slot.Add(at), chain))
+	p := &pauses{chain: Chain{GenesisTime: slot.Add(-time.Hour), SecondsPerSlot: 12}}
+	check := func(at, ofSelection, ofLater time.Duration) {
+		t.Helper()
+		for u, want := range []time.Duration{proposal: 0, selection: ofSelection, vote: 0, later: ofLater} {
+			require.Equal(t, want, p.after(urgency(u), slot.Add(at)), "urgency %d", u)
 		}
-		return list
 	}
-	require.Equal(t, []time.Duration{0, 0, 0, shortPause}, pauses(0))
-	end := d.note(proposal, slot)
-	require.Equal(t, []time.Duration{0, shortPause, 0, shortPause}, pauses(0))
-	end()
-	d.note(vote, slot.Add(4*time.Second))()
-	require.Equal(t, []time.Duration{0, 0, 0, longPause}, pauses(4*time.Second+longPause))
-	require.Equal(t, []time.Duration{0, 0, 0, shortPause}, pauses(4*time.Second+5*longPause))
-	d.note(vote, slot.Add(8*time.Second))()
-	defer d.note(proposal, slot.Add(8*time.Second))()
-	require.Equal(t, []time.Duration{0, 0, 0, 0}, pauses(8*time.Second), "a pod that keeps asking cannot hold up the others")
+	check(0, 0, shortPause)
+	p.note(proposal, slot)
+	check(longPause/2, longPause/2, longPause/2)
+	check(longPause, 0, shortPause)
+	p.note(vote, slot.Add(4*time.Second))
+	check(4*time.Second+longPause, 0, longPause)
+	check(4*time.Second+5*longPause, 0, shortPause)
+
+	// A pod that keeps asking does not hold up the others for the rest of the slot.
+	for range proposalsPerSlot {
+		p.note(proposal, slot.Add(7*time.Second))
+	}
+	p.note(proposal, slot.Add(8*time.Second))
+	p.note(vote, slot.Add(8*time.Second))
+	check(8*time.Second, 0, 0)
+	p.note(proposal, slot.Add(12*time.Second))
+	check(12*time.Second, longPause, longPause)
 }
 
 func TestWhenDutiesAreDue(t *testing.T) {
