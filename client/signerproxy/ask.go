@@ -73,8 +73,10 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batche
 		case a.status >= http.StatusInternalServerError:
 			failed = a
 			p.cfg.Logger.Debug("signer failed", "signer", p.nodes[n].Host, "status", a.status, "answer", string(a.body))
+		case i == 0:
+			return a, nil
 		default:
-			if p.current.CompareAndSwap(first, n); p.current.Load() == n && p.answered.Swap(n) != n {
+			if p.current.CompareAndSwap(first, n); p.announced.Swap(n) != n {
 				p.cfg.Logger.Info("using another signer", "signer", p.nodes[n].Host, "failures", failures)
 			}
 			return a, nil

@@ -75,7 +75,7 @@ type Proxy struct {
 	mayBatch      atomic.Bool // the node that answered last takes batches
 	mux           *http.ServeMux
 	current       atomic.Int64 // index of the node that is asked first
-	answered      atomic.Int64 // index of the node that answered last
+	announced     atomic.Int64 // index of the node that the log last named as the one in use
 	failures      failures
 	sharer        *sharer // nil without Config.Share
 
