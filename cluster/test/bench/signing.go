@@ -121,7 +121,9 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 	}
 	s.votes = &attestations{chain: f.Beacon}
 	s.votes.chain.SecondsPerSlot, s.votes.chain.SlotsPerEpoch = secondsPerSlot, slotsPerEpoch
-	// Imported keys sign from the epoch after their confirmation, which the signer dates two slots later.
+	// Imported keys sign from the epoch after their confirmation, which the signer dates two slots later. It counts back from the
+	// slot of the first request, which is an epoch ahead here, so these slots must have passed by then.
+	defer func(at time.Time) { time.Sleep(time.Until(at)) }(time.Now().Add(3 * secondsPerSlot * time.Second))
 	s.votes.epoch = (s.votes.chain.Slot(time.Now()) + 3) / slotsPerEpoch
 	if s.votes.keys, err = s.startPods(ctx, k, s.api); err != nil {
 		return fmt.Errorf("start pods: %w", err)
