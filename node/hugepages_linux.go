@@ -21,7 +21,7 @@ const (
 // askForHugePages matters where Linux gives transparent huge pages only on request. The kernel frees the memory of a killed process
 // page by page before it closes the connections, and only then can the followers know.
 //
-// Go has no setting for this. But it keeps the addresses of freed memory, with the advice, and uses the lowest first.
+// Go has no setting for this. But it keeps freed heap memory mapped, with MADV_HUGEPAGE still set, and reuses the lowest addresses first.
 func askForHugePages() {
 	mode, _ := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
 	if !strings.Contains(string(mode), "[madvise]") || strings.Contains(os.Getenv("GODEBUG"), "disablethp=1") {

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A version of Go that maps freed memory anew would lose the advice.
+// This fails if a Go release remaps freed heap memory, which clears MADV_HUGEPAGE.
 //
 //nolint:paralleltest // other tests would change the memory of the process
 func TestHugePagesTakeNoMemoryAndTheHeapKeepsThem(t *testing.T) {

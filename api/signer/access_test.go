@@ -26,7 +26,7 @@ var signPath = "/api/v1/eth2/sign/" + heldKey
 
 const unseenToken = "eyJ.new.one"
 
-// hangingKubernetes has accepted every other token before, as that of pod ns/p.
+// hangingKubernetes has accepted all tokens except unseenToken before, as that of pod ns/p.
 type hangingKubernetes struct{}
 
 func (hangingKubernetes) CheckClaims(string) error        { return nil }

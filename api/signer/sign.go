@@ -54,13 +54,13 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 	return nil
 }
 
-// parsed is a request's body and its message, which nobody changes.
+// parsed caches the message of a request body. Requests share it, so it is read-only.
 type parsed struct {
 	body    []byte
 	message *message.Message
 }
 
-// parse remembers the last attestation, because validators that vote alike send the same.
+// parse caches the last attestation, because validators with the same vote send identical bodies.
 func (s *Server) parse(body []byte) (*message.Message, error) {
 	if last := s.attestation.Load(); last != nil && bytes.Equal(last.body, body) {
 		return last.message, nil

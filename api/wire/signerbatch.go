@@ -18,7 +18,7 @@ const SignerGreeting = "verify-token"
 type BatchedRequest struct {
 	Key    string `json:"key"`
 	Accept string `json:"accept"`
-	// Body is left out if it is that of the request before: validators that vote alike send the same.
+	// Body is omitted if it equals the body of the previous request in the batch.
 	Body []byte `json:"body,omitempty"`
 }
 

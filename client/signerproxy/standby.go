@@ -38,12 +38,12 @@ type greeting struct {
 	conn net.Conn
 }
 
-// holds relies on the transport, which closes a connection as soon as the node has.
+// holds reports whether the greeting is recent and its connection is open. Setting a deadline fails on a closed connection.
 func (g greeting) holds() bool {
 	return time.Since(g.at) < greetEvery && g.conn.SetReadDeadline(time.Time{}) == nil
 }
 
-// greet reports no failure: signing requests do, if they meet it.
+// greet ignores errors. Signing requests that fail for the same reason log them.
 func (p *Proxy) greet(ctx context.Context, n int64) (g greeting) {
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { g.conn = got.Conn }})
 	if r, err := http.NewRequestWithContext(ctx, http.MethodGet, "/upcheck?"+wire.SignerGreeting, nil); err == nil {

@@ -8,8 +8,8 @@ import (
 const (
 	shortPause = 5 * time.Millisecond
 	longPause  = 20 * time.Millisecond
-	// proposalsPerSlot hold up bulk work, so that no pod can stop the selection proofs of others. A proposer asks for about four
-	// signatures, and the leader sees its block twice.
+	// proposalsPerSlot limits how many requests pause bulk work in a slot, so that no pod can block the selection proofs of others.
+	// A proposer asks for about four signatures, and the leader counts a block twice if it was asked directly.
 	proposalsPerSlot = 8
 )
 

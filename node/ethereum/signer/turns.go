@@ -25,7 +25,7 @@ type turns struct {
 	waiting [urgencies]atomic.Int64
 }
 
-// allPauses bounds the pauses for which a signature waits: signer-proxy gives a node one second.
+// allPauses limits the total time that pauses add to a queued signature: signer-proxy gives a node one second.
 const allPauses = 500 * time.Millisecond
 
 // queue has the waiting signatures of one urgency.
