@@ -9,6 +9,7 @@ security:
 tags:
   - name: allocations
   - name: keys
+  - name: pools
   - name: deposits
   - name: clouds
   - name: page
@@ -50,6 +51,7 @@ paths:
       tags: [allocations]
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
+        - &pool {name: pool, in: query, schema: {type: string}}
       responses:
         "200":
           headers: &readHeaders
@@ -130,6 +132,7 @@ paths:
           schema: {type: string, enum: [linearizable, stale], default: stale}
         - &pageQ {name: q, in: query, schema: {type: string}}
         - &pageNs {name: ns, in: query, schema: {type: string}}
+        - *pool
         - &pageState {name: state, in: query, schema: {type: string}}
         - &pageBy {name: by, in: query, schema: {type: string}}
         - &pageArea {name: area, in: query, schema: {type: string}}
@@ -163,7 +166,7 @@ paths:
     get:
       operationId: assignmentsCSV
       tags: [allocations]
-      parameters: [*pageQ, *pageNs, *pageState]
+      parameters: [*pageQ, *pageNs, *pool, *pageState]
       responses:
         "200":
           content: {text/csv: {schema: {type: string}}}
@@ -177,6 +180,7 @@ paths:
         - name: state
           in: query
           schema: {$ref: "#/components/schemas/KeyState"}
+        - *pool
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}
         - {$ref: "#/components/parameters/Consistency"}
@@ -307,6 +311,53 @@ paths:
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/signing/pauses:
+    get:
+      operationId: listPauses
+      tags: [keys]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Pauses"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/signing/pause:
+    post:
+      operationId: pauseSigning
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PauseRequest"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Pauses"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/signing/resume:
+    post:
+      operationId: resumeSigning
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ResumeRequest"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Pauses"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/keys/{pubkey}/exit:
     parameters:
       - {$ref: "#/components/parameters/Pubkey"}
@@ -356,6 +407,121 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Key"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/move:
+    post:
+      operationId: moveKeys
+      tags: [pools]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyMove"}
+      responses:
+        "204": {}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/exit-requests:
+    post:
+      operationId: requestExit
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/EjectorRequest"}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EjectorRequest"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pools:
+    get:
+      operationId: listPools
+      tags: [pools]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PoolList"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pools/{pool}:
+    parameters:
+      - &poolName {name: pool, in: path, required: true, schema: {type: string}}
+    get:
+      operationId: getPool
+      tags: [pools]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": &pooled
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Pool"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putPool
+      tags: [pools]
+      parameters:
+        - {name: dryRun, in: query, schema: {type: boolean}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PoolSpec"}
+      responses:
+        "200": *pooled
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deletePool
+      tags: [pools]
+      responses:
+        "204": {}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pools/{pool}/offers:
+    parameters: [*poolName]
+    post:
+      operationId: offerKeys
+      tags: [pools]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/OfferRequest"}
+      responses:
+        "200": &depositData
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DepositDataPage"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pools/{pool}/deposit-data:
+    parameters: [*poolName]
+    get:
+      operationId: offeredDepositData
+      tags: [pools]
+      parameters:
+        - {name: from, in: query, schema: {type: integer, format: int64}}
+      responses:
+        "200": *depositData
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pools/{pool}/registrations:
+    parameters: [*poolName]
+    post:
+      operationId: registerOffers
+      tags: [pools]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Registration"}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Registered"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/deposits:
     get:
       operationId: listDeposits
@@ -364,6 +530,7 @@ paths:
         - name: state
           in: query
           schema: {$ref: "#/components/schemas/DepositState"}
+        - *pool
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}
         - {$ref: "#/components/parameters/Consistency"}
@@ -1425,6 +1592,78 @@ paths:
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
+  /v2/clm-controllers:
+    post:
+      operationId: createClusterController
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: listClusterControllers
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/clm-controllers/{controller}:
+    parameters:
+      - {$ref: "#/components/parameters/ControllerName"}
+    get:
+      operationId: getClusterController
+      tags: [clouds]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putClusterController
+      tags: [clouds]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Controller"}
+      responses:
+        "201":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Controller"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteClusterController
+      tags: [clouds]
+      responses:
+        "204":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
   /v2/projects/{project}/logical-clouds:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
@@ -2094,7 +2333,7 @@ paths:
     get:
       operationId: pageView
       tags: [page]
-      parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pageState, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
+      parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pool, *pageState, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
       responses: &pageResponses
         "200":
           content: {text/html: {schema: {type: string}}}
@@ -2284,6 +2523,8 @@ components:
         pod: {type: string, maxLength: 253}
         podUid: {type: string, maxLength: 128}
         keys: {type: integer, format: int64, minimum: 1}
+        pool: {type: string}
+        shrink: {type: boolean}
         recipient: {$ref: "#/components/schemas/Recipient"}
         slashingProtection:
           type: boolean
@@ -2311,6 +2552,10 @@ components:
       additionalProperties: false
       required: [clusterId, namespace, pod, podUid, state, fence, keys, since]
       properties:
+        pool: {type: string}
+        feeRecipient: {type: string}
+        gasLimit: {type: integer, format: int64}
+        shared: {type: boolean}
         clusterId: {type: string}
         namespace: {type: string}
         pod: {type: string}
@@ -2420,12 +2665,155 @@ components:
           items: {$ref: "#/components/schemas/Allocation"}
     KeyState:
       type: string
-      enum: [generated, depositing, free, held, resting, retired]
+      enum: [generated, depositing, free, held, resting, retired, offered, shared]
+    PoolSpec:
+      type: object
+      additionalProperties: false
+      required: [namespaces, payer]
+      properties:
+        namespaces: {type: array, items: {type: string}}
+        payer: {type: string, enum: [cluster, external], x-enum-varnames: [PayerCluster, PayerExternal]}
+        withdrawalAddress: {type: string}
+        compounding: {type: boolean}
+        amountGwei: {type: integer, format: int64}
+        feeRecipient: {type: string}
+        gasLimit: {type: integer, format: int64}
+        maxKeys: {type: integer, format: int64}
+        shared: {$ref: "#/components/schemas/PoolSharing"}
+        pauseOnSlashing: {type: boolean}
+    PoolSharing:
+      type: object
+      additionalProperties: false
+      required: [copies]
+      properties:
+        copies: {type: integer, format: int64}
+        keys: {type: integer, format: int64}
+    Pool:
+      type: object
+      additionalProperties: false
+      required: [name, spec, keys, countedKeys]
+      properties:
+        name: {type: string}
+        spec: {$ref: "#/components/schemas/PoolSpec"}
+        keys: {type: object, additionalProperties: {type: integer, format: int64}}
+        countedKeys: {type: integer, format: int64}
+        pods: {type: array, items: {$ref: "#/components/schemas/PoolPod"}}
+        unservedKeys: {type: integer, format: int64}
+        keysLackingCopies: {type: integer, format: int64}
+    PoolPod:
+      type: object
+      additionalProperties: false
+      required: [namespace, pod, podUid, state, share]
+      properties:
+        namespace: {type: string}
+        pod: {type: string}
+        podUid: {type: string}
+        node: {type: string}
+        state: {type: string}
+        share: {type: integer, format: int64}
+        loaded: {type: integer, format: int64}
+    PoolList:
+      type: object
+      additionalProperties: false
+      required: [pools]
+      properties:
+        pools: {type: array, items: {$ref: "#/components/schemas/Pool"}}
+    KeyMove:
+      type: object
+      additionalProperties: false
+      required: [pubkeys, pool]
+      properties:
+        pubkeys: {type: array, items: {type: string}}
+        pool: {type: string}
+    OfferRequest:
+      type: object
+      additionalProperties: false
+      required: [id, count]
+      properties:
+        id: {type: string}
+        count: {type: integer, format: int64}
+        amountGwei: {type: integer, format: int64}
+        from: {type: integer, format: int64}
+    DepositData:
+      type: object
+      additionalProperties: false
+      required: [pubkey, withdrawalCredentials, amountGwei]
+      properties:
+        pubkey: {type: string}
+        withdrawalCredentials: {type: string}
+        amountGwei: {type: integer, format: int64}
+        signature: {type: string}
+    DepositDataPage:
+      type: object
+      additionalProperties: false
+      required: [network, forkVersion, deposits]
+      properties:
+        network: {type: string}
+        forkVersion: {type: string}
+        deposits: {type: array, items: {$ref: "#/components/schemas/DepositData"}}
+        next: {type: integer, format: int64}
+    Registration:
+      type: object
+      additionalProperties: false
+      properties:
+        deposits: {type: array, items: {$ref: "#/components/schemas/DepositData"}}
+        from: {type: integer, format: int64}
+        complete:
+          type: boolean
+    Registered:
+      type: object
+      additionalProperties: false
+      required: [missing]
+      properties:
+        missing: {type: array, items: {type: string}}
+        next: {type: integer, format: int64}
+    EjectorRequest:
+      type: object
+      additionalProperties: false
+      required: [validatorIndex, validatorPubkey]
+      properties:
+        validatorIndex: {type: string}
+        validatorPubkey: {type: string}
+    PoolPodReport:
+      type: object
+      additionalProperties: false
+      properties:
+        pool: {type: string}
+        node: {type: string}
+        state:
+          type: string
+          enum: [down, up, leaving, left]
+          x-enum-varnames: [ClientDown, ClientUp, PodLeaving, PodLeft]
+        shareVersion: {type: string}
+        loadedVersion: {type: string}
+        loaded: {type: array, items: {type: string}}
+        waiting:
+          type: string
+          format: byte
+        attested: {type: boolean}
+    PoolShare:
+      type: object
+      additionalProperties: false
+      required: [shareVersion, secondsPerSlot, slotsPerEpoch]
+      properties:
+        shareVersion: {type: string}
+        keys: {type: array, items: {type: string}}
+        loadedVersion: {type: string}
+        feeRecipient: {type: string}
+        gasLimit: {type: integer, format: int64}
+        ready: {type: boolean}
+        reason: {type: string}
+        covered: {type: boolean}
+        secondsPerSlot: {type: integer, format: int64}
+        slotsPerEpoch: {type: integer, format: int64}
     Key:
       type: object
       additionalProperties: false
       required: [pubkey, state, index, path, fence]
       properties:
+        pool: {type: string}
+        external: {type: boolean}
+        withdrawalCredentials: {type: string}
         pubkey: {type: string}
         state: {$ref: "#/components/schemas/KeyState"}
         index: {type: integer, format: int64}
@@ -2437,6 +2825,9 @@ components:
         returned: {type: boolean}
         reimportable: {type: boolean}
         restsUntil: {type: string}
+        activeEpoch: {type: integer, format: int64}
+        pause: {$ref: "#/components/schemas/Pause"}
+        duties: {$ref: "#/components/schemas/KeyDuties"}
         holder: {$ref: "#/components/schemas/Pod"}
         reservedBy: {type: string}
         retiredReason: {type: string}
@@ -2455,12 +2846,13 @@ components:
         amountGwei: {type: integer, format: int64}
     TokenRole:
       type: string
-      enum: [admin, operator, viewer, user]
+      enum: [admin, operator, viewer, user, pod]
     NewToken:
       type: object
       additionalProperties: false
       required: [name, role, sha256]
       properties:
+        pools: {type: array, maxItems: 100, items: {type: string}}
         name: {type: string, maxLength: 128}
         role: {$ref: "#/components/schemas/TokenRole"}
         namespaces:
@@ -2473,6 +2865,8 @@ components:
           items: {type: string}
         cloud: {type: string}
         user: {type: string}
+        pod: {type: string}
+        maxKeys: {type: integer}
         sha256: {type: string}
         expires: {type: string, format: date-time}
     Token:
@@ -2480,6 +2874,7 @@ components:
       additionalProperties: false
       required: [id, name, role, created, createdBy]
       properties:
+        pools: {type: array, items: {type: string}}
         id: {type: string}
         name: {type: string}
         role: {$ref: "#/components/schemas/TokenRole"}
@@ -2494,6 +2889,8 @@ components:
         expires: {type: string, format: date-time}
         cloud: {type: string}
         user: {type: string}
+        pod: {type: string}
+        maxKeys: {type: integer}
         expired: {type: boolean}
         suspended: {type: boolean}
     Restore:
@@ -2614,6 +3011,7 @@ components:
       additionalProperties: false
       required: [pubkey, state, attempts]
       properties:
+        pool: {type: string}
         pubkey: {type: string}
         state: {$ref: "#/components/schemas/DepositState"}
         amountGwei: {type: integer, format: int64}
@@ -2752,6 +3150,7 @@ components:
       additionalProperties: false
       required: [recipient, sealed]
       properties:
+        pool: {type: string}
         recipient: {$ref: "#/components/schemas/Recipient"}
         sealed: {$ref: "#/components/schemas/Sealed"}
     ImportedKeys:
@@ -2836,6 +3235,7 @@ components:
           type: array
           items: {type: string}
         force: {type: boolean}
+        exportId: {type: string}
     ExitPreview:
       type: object
       additionalProperties: false
@@ -2861,6 +3261,7 @@ components:
       additionalProperties: false
       required: [pubkey, validatorIndex, epoch, signature, submitted]
       properties:
+        obstacle: {type: string}
         pubkey: {type: string}
         validatorIndex: {type: integer, format: int64}
         epoch: {type: integer, format: int64}
@@ -2873,6 +3274,49 @@ components:
       properties:
         fence: {type: integer, format: int64, minimum: 1}
         withoutDeposit: {type: boolean}
+        withoutChainCheck: {type: boolean}
+    PauseTargets:
+      type: object
+      additionalProperties: false
+      properties:
+        all: {type: boolean}
+        pools: {type: array, items: {type: string}}
+        pods: {type: array, items: {type: string}}
+        pubkeys: {type: array, items: {type: string}}
+    PauseRequest:
+      type: object
+      additionalProperties: false
+      required: [targets, reason]
+      properties:
+        targets: {$ref: "#/components/schemas/PauseTargets"}
+        reason: {type: string, minLength: 1, maxLength: 256}
+    ResumeRequest:
+      type: object
+      additionalProperties: false
+      required: [targets]
+      properties:
+        targets: {$ref: "#/components/schemas/PauseTargets"}
+        confirmStopped: {type: boolean}
+    Pause:
+      type: object
+      additionalProperties: false
+      required: [scope, cause, reason, by, since]
+      properties:
+        scope: {type: string}
+        name: {type: string}
+        cause: {type: string}
+        reason: {type: string}
+        by: {type: string}
+        since: {type: string, format: date-time}
+    Pauses:
+      type: object
+      additionalProperties: false
+      required: [pauses]
+      properties:
+        pauses: {type: array, items: {$ref: "#/components/schemas/Pause"}}
+        more: {type: integer}
+        keystoreKeys: {type: integer}
+        keystorePods: {type: array, items: {type: string}}
     StakeOperation:
       type: object
       additionalProperties: false
@@ -2892,6 +3336,8 @@ components:
         state:
           type: string
           enum: [planned, pending, final, failed, unknown]
+        beaconChain:
+          type: string
         reason: {type: string}
         chainId: {type: integer, format: int64}
         account: {type: string}
@@ -3285,6 +3731,12 @@ components:
           type: array
           maxItems: 64
           items: {$ref: "#/components/schemas/CloudClusterRole"}
+        defaultRequests:
+          type: object
+          additionalProperties: {type: string}
+        defaultLimits:
+          type: object
+          additionalProperties: {type: string}
         keyAlgorithm: {$ref: "#/components/schemas/KeyAlgorithm"}
         expirationSeconds:
           type: integer
@@ -3639,6 +4091,8 @@ components:
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}
         duties: {$ref: "#/components/schemas/Duties"}
+        chainDuties: {$ref: "#/components/schemas/ChainDuties"}
+        signingRefusals: {type: array, items: {$ref: "#/components/schemas/SigningRefusals"}}
         clouds: {$ref: "#/components/schemas/CloudFigures"}
         cluster: {$ref: "#/components/schemas/ClusterFigures"}
     KeyFigures:
@@ -3646,6 +4100,7 @@ components:
       additionalProperties: false
       required: [counts, pods, waitingPods, namespaces]
       properties:
+        pools: {type: array, items: {$ref: "#/components/schemas/Pool"}}
         counts: {type: object, additionalProperties: {type: integer, format: int64}}
         pods: {type: integer}
         waitingPods: {type: integer}
@@ -3688,7 +4143,85 @@ components:
       properties:
         signed: {type: integer, format: int64}
         missed: {type: integer, format: int64}
+        silentKeys: {type: integer}
         hours: {type: array, items: {$ref: "#/components/schemas/DutyHour"}}
+    SigningRefusals:
+      type: object
+      additionalProperties: false
+      required: [reason, detail, count, first, last]
+      properties:
+        namespace: {type: string}
+        pod: {type: string}
+        podUid: {type: string}
+        reason: {type: string}
+        detail: {type: string}
+        count: {type: integer, format: int64}
+        first: {type: string, format: date-time}
+        last: {type: string, format: date-time}
+    DutyCounts:
+      type: object
+      additionalProperties: false
+      required: [attested, missedAttestations, proposed, missedProposals]
+      properties:
+        attested: {type: integer, format: int64}
+        missedAttestations: {type: integer, format: int64}
+        proposed: {type: integer, format: int64}
+        missedProposals: {type: integer, format: int64}
+    MissReason:
+      type: string
+      enum: [unassigned, paused, not-asked, refused, not-signed, late]
+    ChainDuties:
+      type: object
+      additionalProperties: false
+      required: [epoch, ended]
+      properties:
+        epoch: {type: integer, format: int64}
+        ended: {type: string, format: date-time}
+        day: {$ref: "#/components/schemas/DutyCounts"}
+        hours: {type: array, items: {$ref: "#/components/schemas/ChainHour"}}
+        pools: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}}
+        pods: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}}
+        upcoming: {type: array, items: {$ref: "#/components/schemas/Proposal"}}
+        missedProposals: {type: array, items: {$ref: "#/components/schemas/Proposal"}}
+    ChainHour:
+      type: object
+      additionalProperties: false
+      required: [start, counts]
+      properties:
+        start: {type: string, format: date-time}
+        counts: {$ref: "#/components/schemas/DutyCounts"}
+    DutyGroup:
+      type: object
+      additionalProperties: false
+      required: [pool, counts]
+      properties:
+        pool: {type: string}
+        namespace: {type: string}
+        pod: {type: string}
+        counts: {$ref: "#/components/schemas/DutyCounts"}
+        failing: {type: integer, format: int64}
+        why: {$ref: "#/components/schemas/MissReason"}
+    Proposal:
+      type: object
+      additionalProperties: false
+      required: [slot, at, pubkey, pool]
+      properties:
+        slot: {type: integer, format: int64}
+        at: {type: string, format: date-time}
+        pubkey: {type: string}
+        pool: {type: string}
+        namespace: {type: string}
+        pod: {type: string}
+    KeyDuties:
+      type: object
+      additionalProperties: false
+      required: [epoch, counts, missedInRow]
+      properties:
+        epoch: {type: integer, format: int64}
+        counts: {$ref: "#/components/schemas/DutyCounts"}
+        missedInRow: {type: integer, format: int64}
+        why: {$ref: "#/components/schemas/MissReason"}
+        nextProposal: {type: string, format: date-time}
     DutyHour:
       type: object
       additionalProperties: false
@@ -3789,4 +4322,5 @@ components:
         method: {type: string}
         namespaces: {type: array, items: {type: string}}
         projects: {type: array, items: {type: string}}
+        pools: {type: array, items: {type: string}}
         expires: {type: string, format: date-time}
