@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -12,6 +13,8 @@ import (
 
 	"github.com/keysteward/keysteward/cluster/test/upgrade/interfaces"
 )
+
+var deploy = filepath.Join("..", "..", "..", "deploy")
 
 // schema has the keywords of JSON Schema that the chart's schema uses.
 type schema struct {
@@ -25,11 +28,25 @@ type schema struct {
 
 func TestReleasedChartValuesStay(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile(filepath.Join("..", "..", "..", "deploy", "chart", "values.schema.json"))
+	for list, chart := range map[string]string{"chart.txt": "chart", "validators-chart.txt": filepath.Join("validators", "chart")} {
+		raw, err := os.ReadFile(filepath.Join(deploy, chart, "values.schema.json"))
+		require.NoError(t, err)
+		var values schema
+		require.NoError(t, json.Unmarshal(raw, &values))
+		interfaces.Check(t, list, values.lines(""))
+	}
+}
+
+// Users route and silence alerts by their names.
+func TestReleasedAlertsStay(t *testing.T) {
+	t.Parallel()
+	rules, err := os.ReadFile(filepath.Join(deploy, "chart", "templates", "monitoring.yaml"))
 	require.NoError(t, err)
-	var values schema
-	require.NoError(t, json.Unmarshal(raw, &values))
-	interfaces.Check(t, "chart.txt", values.lines(""))
+	var names []string
+	for _, match := range regexp.MustCompile(`(?m)^ +- alert: (\w+)$`).FindAllStringSubmatch(string(rules), -1) {
+		names = append(names, match[1])
+	}
+	interfaces.Check(t, "alerts.txt", names)
 }
 
 // lines describe the values below a path: type, allowed values, and whether they are optional.

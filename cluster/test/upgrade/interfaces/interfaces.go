@@ -1,6 +1,6 @@
 // Package interfaces protects released interfaces: commands and flags, environment variables, metrics,
-// chart values, the HTTP API, and the exported Go API of client and api/wire. Each has a file here that
-// lists it. Tests fail if the present code lacks a line.
+// alert names, the values of both charts, the HTTP API, and the exported Go API of client and api/wire. Each has a
+// file here that lists it. Tests fail if the present code lacks a line.
 //
 // `make freeze` adds the lines of a commit that is being released; until then an interface may change. No line is ever removed.
 package interfaces
