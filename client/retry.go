@@ -9,8 +9,11 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
+	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 )
 
@@ -40,6 +43,10 @@ type callState struct {
 	last       error
 	beacon     error   // the last answer that the servers' beacon node is unavailable
 	failures   []error // of this round, with their servers
+	// previous are the failures of the round before. The timeout can end a round before it has any of its own.
+	previous []error
+	// reasons has the last failure of each origin.
+	reasons map[string]error
 }
 
 // do sends a request to the servers in turn until one gives a final answer. The package
@@ -82,15 +89,24 @@ func (c *Client) failureReporter(q call) func(error) {
 
 // round sends the request to every server once. Done means that the result is final.
 func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, err error) {
+	t.previous = t.failures
 	t.retryAfter, t.failures, t.leaderGone = 0, nil, false
 	servers := t.order(c.candidates())
 	for _, server := range servers {
 		q := t.q
 		q.skipSilent, q.silent = len(servers) > 1 && !q.once && q.stream == nil, t.silent
-		r, err := c.attempt(ctx, server, q)
+		var connected atomic.Bool
+		traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+		began := c.config.Clock.Now()
+		r, err := c.attempt(traced, server, q)
 		if err == nil {
 			c.setLeader(r.from)
 			return r, true, nil
+		}
+		brief := c.config.Clock.Now().Sub(began) < c.silentAfter
+		if brief && endedByTimeout(ctx, err) && t.keepReason(origin(server), connected.Load()) {
+			c.setLeader(nil)
+			return r, true, t.timeout(ctx.Err())
 		}
 		if t.record(origin(server), r, err) {
 			return r, true, t.last
@@ -105,6 +121,30 @@ func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, e
 		c.config.Logger.DebugContext(ctx, "try again", "method", t.q.method, "path", t.q.path, "reason", err.Error())
 	}
 	return r, len(t.order(c.candidates())) == 0, t.withOutcome(t.last)
+}
+
+// endedByTimeout reports whether an attempt failed only because the caller's time was up.
+func endedByTimeout(ctx context.Context, err error) bool {
+	return errors.Is(ctx.Err(), context.DeadlineExceeded) && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
+}
+
+// keepReason handles an attempt that the caller's timeout ended soon after its start. Such an attempt says nothing about
+// the server, so the server's earlier failure stays the reason of the call. It reports false if no such reason applies.
+func (t *callState) keepReason(server string, connected bool) bool {
+	reason := t.reasons[server]
+	if reason == nil {
+		return false
+	}
+	if connected {
+		// A failure to connect is outdated now. A request that is sent only once reports its own outcome.
+		if _, answered := errors.AsType[*Problem](reason); !answered || t.q.once {
+			return false
+		}
+		t.uncertain = t.uncertain || t.q.method != http.MethodGet
+	}
+	t.last = reason
+	t.failures = slices.Concat(t.failures, t.previous)
+	return true
 }
 
 // order returns the servers to ask in a round: silent ones last, skipped ones not at all.
@@ -125,6 +165,10 @@ func (t *callState) order(servers []*url.URL) []*url.URL {
 // record records a failed attempt and reports whether its error is final.
 func (t *callState) record(server string, r reply, err error) (final bool) {
 	t.last, t.leaderGone = err, t.leaderGone || r.leaderGone
+	if t.reasons == nil {
+		t.reasons = map[string]error{}
+	}
+	t.reasons[server] = err
 	if _, ok := errors.AsType[*Problem](err); ok {
 		err = fmt.Errorf("%s: %w", server, err)
 	}
