@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
 )
 
 // answers are the decoded JSON answers of the API by request path.
@@ -38,11 +40,15 @@ func readAll(t *testing.T, api, tokenFile string) answers {
 		a[path] = get(t, api+path+query, tokenFile)
 		return a[path]
 	}
-	for _, path := range []string{"/v1/seed", "/v1/seal", "/v1/cluster"} {
+	for _, path := range []string{"/v1/seed", "/v1/seal", "/v1/cluster", "/v1/signing/pauses"} {
 		a[path] = get(t, api+path, tokenFile)
 	}
 	for _, path := range slices.Concat(paged, []string{"/v1/allocations", "/v1/tokens", "/v1/restore", "/v1/stake-changes"}) {
 		read(path)
+	}
+	for _, pool := range externalPools(t, read("/v1/pools")) {
+		path := "/v1/pools/" + pool + "/deposit-data"
+		a[path] = get(t, api+path, tokenFile)
 	}
 	for _, provider := range names(t, read("/v2/cluster-providers")) {
 		read("/v2/cluster-providers/" + provider + "/clusters")
@@ -56,6 +62,21 @@ func readAll(t *testing.T, api, tokenFile string) answers {
 		}
 	}
 	return a
+}
+
+// externalPools returns the names of the pools in a list that offer keys.
+func externalPools(t *testing.T, list any) (found []string) {
+	t.Helper()
+	text, err := json.Marshal(list)
+	require.NoError(t, err)
+	var pools wire.PoolList
+	require.NoError(t, json.Unmarshal(text, &pools))
+	for _, pool := range pools.Pools {
+		if pool.Spec.Payer == wire.PoolSpecPayerPayerExternal {
+			found = append(found, pool.Name)
+		}
+	}
+	return found
 }
 
 // names returns the names of the objects in a list.

@@ -33,6 +33,7 @@ type release struct {
 var releases = []release{
 	{"df348246a76814e2671d210e84f63735dcb2a44f", 1, "193"},
 	{"2d4149089f3d23be603b0a9edb2348e309322984", 4, "194"},
+	{"9b7ab5f54d799660966e1cce5a6ad76f7bf8961f", 5, "195"},
 }
 
 func (r release) name() string { return r.commit[:7] }
@@ -40,6 +41,8 @@ func (r release) name() string { return r.commit[:7] }
 func (r release) file(name string) string { return filepath.Join("testdata", r.name(), name) }
 
 func (r release) hasSigner() bool { return r.level >= 3 }
+
+func (r release) hasPools() bool { return r.level >= 5 }
 
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Helper()
@@ -103,12 +106,16 @@ func openCluster(t *testing.T, from release, dir, program string) *cluster {
 func (c *cluster) startChain() {
 	t := c.t
 	t.Helper()
+	config := devchain.Config{
+		Dir: filepath.Join(c.dir, "chain"), RPCAddr: c.nodes.ChainAddress(), Funded: c.nodes.FundedAddress(), Period: 200 * time.Millisecond,
+	}
+	if c.from.hasPools() {
+		config.Faucet = customerAccount()
+	}
 	// Processes that another test is just starting can still hold the port after that test closed it.
 	require.Eventually(t, func() bool {
 		var err error
-		c.chain, err = devchain.Start(t.Context(), devchain.Config{
-			Dir: filepath.Join(c.dir, "chain"), RPCAddr: c.nodes.ChainAddress(), Funded: c.nodes.FundedAddress(), Period: 200 * time.Millisecond,
-		})
+		c.chain, err = devchain.Start(t.Context(), config)
 		if !errors.Is(err, syscall.EADDRINUSE) {
 			require.NoError(t, err)
 		}
@@ -130,12 +137,17 @@ func (c *cluster) start(env ...string) {
 		ForkVersion: fmt.Sprintf("0x%x", devchain.ForkVersion), FundedAddress: c.nodes.FundedAddress().Hex(),
 	}
 	require.NoError(c.t, c.nodes.Start(c.t.Context(), chain, func(int) []string { return flags }, env))
-	var err error
-	c.client, err = client.New(client.Config{
-		Servers: c.nodes.APIs(), TokenFile: c.nodes.AdminToken(), RetryFor: patience, RequestTimeout: 10 * time.Second,
+	c.client = c.clientWith(c.nodes.AdminToken())
+}
+
+func (c *cluster) clientWith(tokenFile string) *client.Client {
+	c.t.Helper()
+	created, err := client.New(client.Config{
+		Servers: c.nodes.APIs(), TokenFile: tokenFile, RetryFor: patience, RequestTimeout: 10 * time.Second,
 	})
 	require.NoError(c.t, err)
-	c.t.Cleanup(c.client.Close)
+	c.t.Cleanup(created.Close)
+	return created
 }
 
 // must runs a client command as an admin, and requires its success.
@@ -176,12 +188,20 @@ func allocateRemote(t *testing.T, nodes *local.Nodes, c *client.Client, pod stri
 	t.Helper()
 	a, err := c.AllocateToSigner(t.Context(), client.AllocateOptions{Namespace: "upgrade", Pod: pod, PodUID: pod + "-uid", Keys: 1}, nil)
 	require.NoError(t, err)
+	return a.Keys[0], signerOf(t, nodes, pod)
+}
+
+// signerOf returns a pod's client of the remote signer.
+func signerOf(t *testing.T, nodes *local.Nodes, pod string) *duties.Client {
+	t.Helper()
 	token, err := os.ReadFile(nodes.AdminToken())
 	require.NoError(t, err)
-	signer := duties.New(nodes.Signers(), "upgrade/"+pod+"/"+a.PodUID, strings.TrimSpace(string(token)), nil)
+	signer := duties.New(nodes.Signers(), signerUser(pod), strings.TrimSpace(string(token)), nil)
 	t.Cleanup(signer.Close)
-	return a.Keys[0], signer
+	return signer
 }
+
+func signerUser(pod string) string { return "upgrade/" + pod + "/" + pod + "-uid" }
 
 // signedSlot is the slot of the block and the attestation in the recorded data.
 const signedSlot = 1000

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -38,11 +39,21 @@ func TestRecord(t *testing.T) {
 	r.createTokens()
 	r.sign(signedSlot - 100)
 	r.exportAndTopUp()
+	r.createPools()
+	r.createPauses()
+	r.createPoolTokens("-suspended")
 	r.createKeys()
 	r.createClouds()
 	r.must("seal", "rotate")
+	r.createBackup()
+	r.allocate("after-the-backup", 4)
 	r.restoreBackup()
 	r.writeAnswers(restoredFile)
+	r.restoreOverOffers()
+	r.allocateFrom("treasury", "treasury", 2)
+	r.allocateFrom("customer", "customer", 1)
+	r.createPoolTokens("")
+	signWithSharedKey(t, r.nodes)
 	r.allocate("held", 2)
 	r.lease(r.allocate("leased", 1))
 	r.endUnknownHistory()
@@ -65,8 +76,8 @@ type recording struct {
 	program string
 }
 
-// awaitIdle waits until the state no longer changes: every deposit is final, the cloud waits for
-// Kubernetes, and all members have announced their key-encryption keys.
+// awaitIdle waits until the state no longer changes: every deposit is final, the cloud waits for Kubernetes,
+// the pod of the shared pool is silent, and all members have announced their key-encryption keys.
 func (r *recording) awaitIdle() {
 	r.t.Helper()
 	r.await("no pending work", func() bool {
@@ -76,6 +87,10 @@ func (r *recording) awaitIdle() {
 		}
 		cloud, err := r.client.CloudStatus(r.t.Context(), "shop", "waiting")
 		if err != nil || cloud.Clusters[0].Reason.Code == "" {
+			return false
+		}
+		shared, err := r.client.Pool("shared").Get(r.t.Context())
+		if err != nil || slices.ContainsFunc(shared.Pods, func(p wire.PoolPod) bool { return p.State != "silent" }) {
 			return false
 		}
 		of, err := r.client.Seal(r.t.Context())
@@ -119,15 +134,17 @@ func (r *recording) release(a *wire.Allocation, confirm bool) {
 	}))
 }
 
-// restoreBackup creates the backup and restores it. This suspends tokens, and adopts keys whose
-// deposits are newer than the backup.
-func (r *recording) restoreBackup() {
+func (r *recording) createBackup() {
 	r.t.Helper()
 	file := r.from.file(backupFile)
 	require.NoError(r.t, os.RemoveAll(file))
 	r.must("backup", "--output", file)
-	r.allocate("after-the-backup", 4)
-	r.must("restore", file, "--force-older", "--yes")
+}
+
+// restoreBackup suspends tokens, and adopts keys whose deposits are newer than the backup.
+func (r *recording) restoreBackup() {
+	r.t.Helper()
+	r.must("restore", r.from.file(backupFile), "--force-older", "--yes")
 	r.confirmRestore()
 }
 
@@ -253,6 +270,7 @@ func (r *recording) createCloud(cloud, cluster string) {
 	t.Helper()
 	_, err := c.LogicalClouds("shop").Create(ctx, wire.LogicalCloud{Metadata: named(cloud), Spec: wire.LogicalCloudSpec{
 		Namespace: cloud, Labels: map[string]string{"team": cloud}, User: wire.CloudUser{UserName: "alice"}, ExpirationSeconds: 315360000,
+		DefaultRequests: map[string]string{"cpu": "100m"}, DefaultLimits: map[string]string{"cpu": "500m", "memory": "512Mi"},
 	}})
 	require.NoError(t, err)
 	_, err = c.References("shop", cloud).Create(ctx, wire.ClusterReference{

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -21,8 +22,9 @@ import (
 var (
 	// growingLists match lists that get new elements while a cluster runs.
 	growingLists = regexp.MustCompile(`^\./v1/(audit\.records|seal\.keys\[\d+\]\.nodes)$`)
-	// runtimeValues match values that change with every start, with time or with new blocks.
+	// runtimeValues match values that change with every start, with time or with new blocks, or that only the leader knows.
 	runtimeValues = regexp.MustCompile(`\.(appliedIndex|ageMs|leaseEndsInMs|recipient|leader|lag|api|depositEvents)$` +
+		`|^\./v1/pools\.pools\[\d+\]\.(keysLackingCopies|unservedKeys)$` +
 		`|^\./v1/(audit\.head|cluster\.(term|featureLevel)|cluster\.nodes\[\d\]\.(sealed|silent)|deposits\.funds|seal\.node)$`)
 	// waitReason matches the reason for which the cloud waits: its Kubernetes no longer exists.
 	waitReason = regexp.MustCompile(`/status\.clusters\[0\]\.reason$`)
@@ -46,6 +48,12 @@ func TestReleasedFoldersOpen(t *testing.T) {
 		c.requireSecrets()
 		if from.hasSigner() {
 			c.requireSigningHistory()
+		}
+		if from.hasPools() {
+			c.requirePauses()
+			c.requireTokenLimits()
+			c.requireNewOffers()
+			signWithSharedKey(t, c.nodes)
 		}
 	})
 }
@@ -143,7 +151,7 @@ func (c *cluster) requireSameAnswers(api, file string, except ...*regexp.Regexp)
 	t.Fatalf("answers of %s differ from the released version:\n%s", api, strings.Join(differences, "\n"))
 }
 
-// requireSecrets allocates all keys that are not retired. It requires that each secret matches its
+// requireSecrets allocates all keys that pods can get as keystores. It requires that each secret matches its
 // public key, and that this needs no new deposits.
 func (c *cluster) requireSecrets() {
 	t := c.t
@@ -153,38 +161,62 @@ func (c *cluster) requireSecrets() {
 	require.NoError(t, err)
 	var have []string
 	for _, a := range assignments.Assignments {
-		if a.Pod == "resting" {
+		switch {
+		case a.Pool == "shared":
+		case a.Pod == "resting":
 			require.NoError(t, c.client.Release(t.Context(),
 				client.ReleaseOptions{Namespace: a.Namespace, Pod: a.Pod, PodUID: a.PodUID, Fence: a.Fence, ConfirmStopped: true}))
-			continue
-		}
-		if a.Pod == "remote" {
+		case strings.HasPrefix(a.Pod, "remote"):
 			have = append(have, a.Keys...)
-			continue
+		default:
+			have = append(have, c.secrets(a.Pool, a.Pod, a.PodUID, len(a.Keys))...)
 		}
-		have = append(have, c.secrets(a.Pod, a.PodUID, len(a.Keys))...)
 	}
-	have = append(have, c.secrets("resting", "its-next-uid", 1)...)
+	have = append(have, c.secrets("", "resting", "its-next-uid", 1)...)
+	if c.from.hasPools() {
+		c.placeAdoptedKeys()
+	}
 	c.must("keys", "confirm-stopped", "--all-adopted")
 	c.must("keys", "confirm-stopped", "--all-imported", "--without-deposit")
 	var all []string
+	others := map[string]int{} // The number of keys without a pod, by pool.
 	for key, err := range c.client.Keys(t.Context(), "") {
 		require.NoError(t, err)
-		if key.State != wire.KeyStateRetired {
-			all = append(all, key.Pubkey)
+		if key.State == wire.KeyStateRetired || key.State == wire.KeyStateOffered || key.Pool == "shared" {
+			continue
+		}
+		all = append(all, key.Pubkey)
+		if !slices.Contains(have, key.Pubkey) {
+			others[key.Pool]++
 		}
 	}
-	have = append(have, c.secrets("all-others", "its-uid", len(all)-len(have))...)
+	for pool, n := range others {
+		pod := "all-others-of-" + cmp.Or(pool, client.DefaultPool)
+		have = append(have, c.secrets(pool, pod, pod+"-uid", n)...)
+	}
 	slices.Sort(have)
 	slices.Sort(all)
 	require.Equal(t, all, have)
 	require.Equal(t, deposits, c.deposits(), "no new deposits")
 }
 
-// secrets returns the public keys of the secrets that a pod gets.
-func (c *cluster) secrets(pod, uid string, n int) (public []string) {
+// placeAdoptedKeys moves the keys that the restore found on the chain into the pool default, which paid for them.
+func (c *cluster) placeAdoptedKeys() {
 	c.t.Helper()
-	set, err := c.client.AllocateKeys(c.t.Context(), client.AllocateOptions{Namespace: "upgrade", Pod: pod, PodUID: uid, Keys: int64(n)}, nil)
+	for key, err := range c.client.Keys(c.t.Context(), "") {
+		require.NoError(c.t, err)
+		if key.Pool != "(none)" {
+			continue
+		}
+		require.NoError(c.t, c.client.Pool(client.DefaultPool).MoveKeys(c.t.Context(), []string{key.Pubkey}))
+	}
+}
+
+// secrets returns the public keys of the secrets that a pod gets.
+func (c *cluster) secrets(pool, pod, uid string, n int) (public []string) {
+	c.t.Helper()
+	options := client.AllocateOptions{Namespace: "upgrade", Pod: pod, PodUID: uid, Keys: int64(n), Pool: pool}
+	set, err := c.client.AllocateKeys(c.t.Context(), options, nil)
 	require.NoError(c.t, err)
 	defer set.Zero()
 	for _, key := range set.Keys {

@@ -72,6 +72,8 @@ type rolling struct {
 	client *client.Client
 	// refusals are the ends of the details that their audit records must have.
 	refusals []string
+	// pools is what the older version answered, if it has pools.
+	pools *poolAnswers
 }
 
 func (r *rolling) newClient() *client.Client {
@@ -227,6 +229,9 @@ func upgradeNodeByNode(t *testing.T, from release) {
 	if from.hasSigner() {
 		r.signUnderLoad(l)
 	}
+	if from.hasPools() {
+		r.createPools()
+	}
 	r.awaitAllocations(l)
 
 	r.nodes.Use(r.newer)
@@ -234,10 +239,12 @@ func upgradeNodeByNode(t *testing.T, from release) {
 		require.Equal(t, r.older, r.level(), "%d nodes still have the old version", i+1)
 		r.causeRefusal(refusal)
 		r.requireRefusals()
+		r.usePools()
 		r.restart(i)
 		r.awaitAllocations(l)
 		if i == 1 {
 			r.makeNewVersionLead(0)
+			r.usePools()
 			r.causeRefusal(refusal)
 			r.requireRefusals()
 			r.requireSameHash()
@@ -265,10 +272,55 @@ func upgradeNodeByNode(t *testing.T, from release) {
 	require.Equal(t, held.Keys, again.Keys, "the same keys and fencing token")
 	require.Equal(t, held.Fence, again.Fence)
 	r.requireOneDepositPerKey()
+	r.usePools()
 	r.requireDefaultPool()
 }
 
-// requireDefaultPool requires that a pool can be created, and that all earlier keys are in the pool default.
+// poolAnswers must not change during an upgrade.
+type poolAnswers struct {
+	offered []wire.DepositData
+	shared  []string
+	pauses  []wire.Pause
+}
+
+// createPools creates a pool with offered keys, a shared pool and a pause with the older version.
+func (r *rolling) createPools() {
+	t := r.t
+	t.Helper()
+	for name, spec := range map[string]wire.PoolSpec{"customer": externalPool(), "shared": sharedPool()} {
+		_, err := r.client.Pool(name).Put(t.Context(), spec)
+		require.NoError(t, err)
+	}
+	paused, err := r.client.Pause(t.Context(), wire.PauseRequest{Targets: wire.PauseTargets{Pools: []string{"customer"}}, Reason: "upgrade"})
+	require.NoError(t, err)
+	r.pools = &poolAnswers{offered: offer(t, r.client, firstBatch), shared: signWithSharedKey(t, r.nodes), pauses: paused.Pauses}
+}
+
+// usePools requires that the pools of the older version are unchanged. It also adds commands about pools to the log, which
+// members of both versions must decide alike.
+func (r *rolling) usePools() {
+	t := r.t
+	t.Helper()
+	if r.pools == nil {
+		return
+	}
+	require.Equal(t, r.pools.offered, offer(t, r.client, firstBatch))
+	require.ElementsMatch(t, r.pools.shared, signWithSharedKey(t, r.nodes))
+
+	name := fmt.Sprint("step-", len(r.refusals))
+	offer(t, r.client, wire.OfferRequest{ID: name, Count: 1})
+	_, err := r.client.Pool(name).Put(t.Context(), externalPool())
+	require.NoError(t, err)
+	targets := wire.PauseTargets{Pools: []string{name}}
+	_, err = r.client.Pause(t.Context(), wire.PauseRequest{Targets: targets, Reason: "upgrade"})
+	require.NoError(t, err)
+	remaining, err := r.client.Resume(t.Context(), wire.ResumeRequest{Targets: targets})
+	require.NoError(t, err)
+	require.Equal(t, r.pools.pauses, remaining.Pauses)
+	require.NoError(t, r.client.Pool(name).Delete(t.Context()))
+}
+
+// requireDefaultPool requires that a pool can be created, and that keys without a named pool are in the pool default.
 func (r *rolling) requireDefaultPool() {
 	r.t.Helper()
 	spec := wire.PoolSpec{Namespaces: []string{"upgrade"}, Payer: "external", WithdrawalAddress: local.WithdrawalAddress}
@@ -276,12 +328,19 @@ func (r *rolling) requireDefaultPool() {
 	require.NoError(r.t, err)
 	pools, err := r.client.Pools(r.t.Context())
 	require.NoError(r.t, err)
-	require.Len(r.t, pools, 2)
+	var earlier, names []string
+	if r.pools != nil {
+		earlier = []string{"customer", "shared"}
+	}
+	for _, pool := range pools[1:] {
+		names = append(names, pool.Name)
+	}
+	require.ElementsMatch(r.t, append([]string{"new"}, earlier...), names)
 	require.Equal(r.t, "default", pools[0].Name)
 	require.GreaterOrEqual(r.t, pools[0].Keys["held"], int64(3))
 	for k, err := range r.client.Keys(r.t.Context(), "") {
 		require.NoError(r.t, err)
-		require.Empty(r.t, k.Pool, k.Pubkey)
+		require.True(r.t, k.Pool == "" || slices.Contains(earlier, k.Pool), "%s is in the pool %s", k.Pubkey, k.Pool)
 	}
 }
 
