@@ -28,6 +28,7 @@ var update = flag.Bool("update", false, "update golden files")
 
 func TestMain(m *testing.M) {
 	runAsPlugin()
+	clienttest.ClearEnvironment()
 	goleak.VerifyTestMain(m)
 }
 

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/keysteward/keysteward/client/clienttest"
 )
 
 // TestMain is also the main function of child processes; their first argument selects the behavior.
@@ -17,6 +19,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-test.") {
 		os.Exit(runFakeChild(os.Args[1:]))
 	}
+	clienttest.ClearEnvironment()
 	os.Exit(m.Run())
 }
 
