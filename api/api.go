@@ -81,6 +81,8 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 		return nil, nil, err
 	}
 	cfg.Overview.Pools = validators.Pools
+	cfg.Overview.BroadGrants = gate.BroadGrants
+	cfg.Overview.MaxExitsPerDay = cfg.Validators.MaxExitsPerDay
 	overview, err := overview.New(cfg.Overview, cfg.HTTP)
 	if err != nil {
 		return nil, nil, err

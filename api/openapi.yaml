@@ -611,14 +611,60 @@ paths:
       operationId: moveKeys
       tags: [pools]
       summary: Move keys to another pool
-      description: "All or none, at most 1,000. Refused for a key that a pod has as a keystore or requests, or that is being paid for. Role: admin."
+      description: |
+        All or none, at most 1,000. Refused for a key that a pod has as a keystore or requests,
+        that is being paid for, that is offered with other withdrawal credentials than the new
+        pool's, or that would leave a pool without keystores for one that allows them. Role: admin.
+      parameters:
+        - {name: dryRun, in: query, schema: {type: boolean}, description: "Check the move, and change nothing."}
       requestBody:
         required: true
         content:
           application/json:
             schema: {$ref: "#/components/schemas/KeyMove"}
       responses:
+        "200":
+          description: What the move would do, with `dryRun`.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MoveEffects"}
         "204": {description: The keys are in the pool.}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/exit-previews:
+    post:
+      operationId: previewExits
+      tags: [keys]
+      summary: Show what the voluntary exits of several validators mean
+      description: "As `GET /v1/keys/{pubkey}/exit`, for up to 500 keys, with few requests to the beacon node. Roles: admin, operator."
+      requestBody: &exitBatch
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ExitBatch"}
+      responses:
+        "200":
+          description: The validators, and the keys without one.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ExitPreviews"}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/signed-exits:
+    post:
+      operationId: signExits
+      tags: [keys]
+      summary: Sign the voluntary exits of several validators
+      description: |
+        Signs up to 500 exits, all or none, and submits nothing. Whoever has a signed exit can
+        submit it at any time. Repeating is safe. Roles: admin, operator.
+      requestBody: *exitBatch
+      responses:
+        "200":
+          description: The signed exits, in the order of the keys.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SignedExits"}
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/exit-requests:
@@ -626,7 +672,10 @@ paths:
       operationId: requestExit
       tags: [keys]
       summary: Exit a validator for Lido's ejector
-      description: "The ejector's webhook. It signs and submits the exit; a validator that already exits is answered 200. Roles: admin, operator."
+      description: |
+        The ejector's webhook. It signs and submits the exit; a validator that already exits is
+        answered 200. Unknown fields are ignored. A follower does not redirect, but fetches the
+        leader's answer. A refused request is an attention item. Roles: admin, operator.
       requestBody:
         required: true
         content:
@@ -3346,7 +3395,8 @@ components:
         few free keys), `custody-fixed` (the pod asked for keystores before and now for keys
         with the remote signer, or the reverse), `leases-off`, `not-the-holder` (of a lease), `no-watermarks` (the
         servers do not know the chain), `other-chain` (of a slashing protection file),
-        `no-beacon-node`, `beacon-unavailable` (503), `exit-rejected` (by the beacon node).
+        `no-beacon-node`, `beacon-unavailable` (503), `exit-rejected` (by the beacon node),
+        `exit-limit` (the pool has reached --max-exits-per-day), `no-keystores` (the pool forbids them).
 
         Logical clouds: `exists`, `in-use` (another object needs it), `wrong-state`,
         `incomplete` (400), `too-many`, `stale-generation` (the cloud has changed: repeat),
@@ -3546,6 +3596,7 @@ components:
             `depositing`, `generating`, `other-uid` (the keys of an earlier UID of the pod
             are still held or quarantined), `pool-empty` (the cluster pays for no more keys of the pool), `recently-signed` (the remote signer used the
             keys in this epoch or the one before; no wait with `slashingProtection`),
+            `paused` (a pause withholds the keystores, or covers the only free keys),
             `quarantine` (keys will be free by time alone, so none are paid for),
             `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
         detail: {type: string}
@@ -3586,6 +3637,7 @@ components:
         maxKeys: {type: integer, format: int64, description: "The cluster pays for no key once `countedKeys` has reached this."}
         shared: {$ref: "#/components/schemas/PoolSharing"}
         pauseOnSlashing: {type: boolean, description: "Pause the pool when one of its keys is slashed."}
+        keystores: {type: boolean, x-go-type-skip-optional-pointer: false, description: "With false no secret leaves the cluster, by allocation, export or a move to another pool. True if absent."}
 
     PoolSharing:
       type: object
@@ -3608,6 +3660,8 @@ components:
         pods: {type: array, items: {$ref: "#/components/schemas/PoolPod"}, description: "Of a shared pool."}
         unservedKeys: {type: integer, format: int64, description: "Keys of a shared pool that no client has loaded. Only the leader knows."}
         keysLackingCopies: {type: integer, format: int64, description: "Keys that fewer clients have loaded than `copies`. Only the leader knows."}
+        exitsToday: {type: integer, description: "Validators that count toward the servers' --max-exits-per-day."}
+        warnings: {type: array, items: {type: string}, description: "Settings that are valid, but can be mistakes. After `PUT`, also such effects of the change."}
 
     PoolPod:
       type: object
@@ -3666,6 +3720,15 @@ components:
         forkVersion: {type: string}
         deposits: {type: array, items: {$ref: "#/components/schemas/DepositData"}}
         next: {type: integer, format: int64, description: "`from` of the next call; absent after the last one."}
+        leftOut: {type: array, items: {$ref: "#/components/schemas/LeftOutOffer"}, description: "Offered keys with other withdrawal credentials than the pool has now."}
+
+    LeftOutOffer:
+      type: object
+      additionalProperties: false
+      required: [pubkey, withdrawalCredentials]
+      properties:
+        pubkey: {type: string}
+        withdrawalCredentials: {type: string}
 
     Registration:
       type: object
@@ -3685,9 +3748,40 @@ components:
         missing: {type: array, items: {type: string}, description: "Public keys that were not found so far."}
         next: {type: integer, format: int64, description: "Absent if the search has ended: missing keys are not of this seed."}
 
-    EjectorRequest:
+    ExitBatch:
       type: object
       additionalProperties: false
+      required: [pubkeys]
+      properties:
+        pubkeys: {type: array, items: {type: string}}
+        capellaForkVersion: {type: string, description: "0x and 8 hex digits: replaces the beacon node's on a custom network."}
+
+    ExitPreviews:
+      type: object
+      additionalProperties: false
+      required: [validators]
+      properties:
+        validators: {type: array, items: {$ref: "#/components/schemas/ExitPreview"}}
+        unknownKeys: {type: array, items: {type: string}, description: "Keys that do not exist, or not in the caller's pools."}
+        keysWithoutValidator: {type: array, items: {type: string}, description: "Keys that the beacon chain does not know."}
+
+    SignedExits:
+      type: object
+      additionalProperties: false
+      required: [exits]
+      properties:
+        exits: {type: array, items: {$ref: "#/components/schemas/SignedExit"}}
+
+    MoveEffects:
+      type: object
+      additionalProperties: false
+      properties:
+        podsLosingKeys: {type: object, additionalProperties: {type: integer}, description: "The number of keys that each pod loses, by NAMESPACE/POD."}
+        sharedPoolsLosingKeys: {type: object, additionalProperties: {type: integer}, description: "The number of keys that the pods of each shared pool lose."}
+        pausedPoolsLosingKeys: {type: object, additionalProperties: {type: integer}, description: "The number of keys that leave the pause of each pool."}
+
+    EjectorRequest:
+      type: object
       required: [validatorIndex, validatorPubkey]
       properties:
         validatorIndex: {type: string}
@@ -3995,6 +4089,8 @@ components:
       additionalProperties: false
       required: [deposits, counts]
       properties:
+        network: {type: string, description: "The network of the servers' deposits, such as mainnet, hoodi or custom."}
+        forkVersion: {type: string, description: "Its genesis fork version."}
         deposits:
           type: array
           items: {$ref: "#/components/schemas/Deposit"}
@@ -4264,6 +4360,7 @@ components:
       properties:
         scope: {type: string, description: "all, pool, pod or key."}
         name: {type: string, description: "The pool, NAMESPACE/POD or the public key."}
+        pool: {type: string, description: "Set if a caller that is limited to pools has paused a pod: only its keys of this pool are paused."}
         cause: {type: string, description: "operator, runs-elsewhere or slashing."}
         reason: {type: string}
         by: {type: string}
@@ -4362,6 +4459,7 @@ components:
       required: [secrets]
       properties:
         secrets: {$ref: "#/components/schemas/Sealed"}
+        pauses: {type: array, items: {$ref: "#/components/schemas/Pause"}, description: "The pauses that cover exported keys. They cannot stop the exported copies."}
     SealedSeed:
       type: object
       additionalProperties: false

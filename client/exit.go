@@ -16,6 +16,9 @@ const TypeNoBeaconNode = "no-beacon-node"
 // TypeBeaconUnavailable is the type of a [Problem]: the servers answer, but cannot use their beacon node.
 const TypeBeaconUnavailable = "beacon-unavailable"
 
+// TypeExitLimit is the type of a [Problem]: the pool has reached the servers' daily limit of exits.
+const TypeExitLimit = "exit-limit"
+
 // PreviewExit returns what a voluntary exit of the key's validator means.
 func (c *Client) PreviewExit(ctx context.Context, pubkey validator.PublicKey) (wire.ExitPreview, error) {
 	preview, err := get[wire.ExitPreview](ctx, c, call{method: http.MethodGet, path: exitPath(pubkey)})
@@ -44,3 +47,28 @@ func (c *Client) RequestExit(ctx context.Context, pubkey validator.PublicKey, in
 }
 
 func exitPath(pubkey validator.PublicKey) string { return pathKeys + "/" + pubkey.String() + "/exit" }
+
+// MaxExitBatch is the maximum number of keys for [Client.PreviewExits] and [Client.SignExits].
+const MaxExitBatch = 500
+
+// PreviewExits is [Client.PreviewExit] for several keys, with few requests to the servers' beacon node. Servers that
+// lack this operation answer with a [Problem] of [TypeNotFound].
+func (c *Client) PreviewExits(ctx context.Context, batch wire.ExitBatch) (wire.ExitPreviews, error) {
+	previews, err := get[wire.ExitPreviews](ctx, c, call{method: http.MethodPost, path: "/v1/exit-previews", json: batch})
+	if err != nil {
+		return previews, fmt.Errorf("look up validators: %w", err)
+	}
+	return previews, nil
+}
+
+// SignExits signs the voluntary exits of all keys or of none, and submits nothing. The exits are in the order of the keys.
+func (c *Client) SignExits(ctx context.Context, batch wire.ExitBatch) ([]wire.SignedExit, error) {
+	signed, err := get[wire.SignedExits](ctx, c, call{method: http.MethodPost, path: "/v1/signed-exits", json: batch, wait: derivationTime})
+	if err == nil && len(signed.Exits) != len(batch.Pubkeys) {
+		err = fmt.Errorf("%w: %d exits for %d keys", ErrAnswer, len(signed.Exits), len(batch.Pubkeys))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("sign exits: %w", err)
+	}
+	return signed.Exits, nil
+}

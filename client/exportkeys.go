@@ -42,5 +42,10 @@ func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, opt
 	if err != nil {
 		return nil, fmt.Errorf("export keys: %w", err)
 	}
-	return openKeys(private, wire.ExportInfo(clusterID, options.ID), answer.Secrets, request.Pubkeys, 0)
+	set, err := openKeys(private, wire.ExportInfo(clusterID, options.ID), answer.Secrets, request.Pubkeys, 0)
+	if err != nil {
+		return nil, err
+	}
+	set.Pauses = answer.Pauses
+	return set, nil
 }

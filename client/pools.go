@@ -14,6 +14,9 @@ const pathPools = "/v1/pools"
 // DefaultPool has the keys for which no pool was named. Its settings are the servers' flags.
 const DefaultPool = "default"
 
+// TypeNoKeystores is the type of a [Problem]: the pool lets no secret leave the cluster.
+const TypeNoKeystores = "no-keystores"
+
 // MaxMovedKeys is the limit of [Pool.MoveKeys].
 const MaxMovedKeys = 1000
 
@@ -66,6 +69,18 @@ func (p Pool) MoveKeys(ctx context.Context, pubkeys []string) error {
 		return fmt.Errorf("move keys to pool %s: %w", p.name, err)
 	}
 	return nil
+}
+
+// CheckMove returns what [Pool.MoveKeys] would do, and changes nothing.
+func (p Pool) CheckMove(ctx context.Context, pubkeys []string) (wire.MoveEffects, error) {
+	effects, err := get[wire.MoveEffects](ctx, p.c, call{
+		method: http.MethodPost, path: pathKeys + "/move", query: url.Values{"dryRun": {"true"}},
+		json: wire.KeyMove{Pool: p.name, Pubkeys: pubkeys},
+	})
+	if err != nil {
+		return effects, fmt.Errorf("move keys to pool %s: %w", p.name, err)
+	}
+	return effects, nil
 }
 
 // do sends a call whose path is below that of the pool. The pool's name completes what in errors.

@@ -18,6 +18,8 @@ type KeySet struct {
 	Keys []ValidatorKey
 	// Retired are those keys of AllocateOptions.Has that were retired.
 	Retired Retired
+	// Pauses are those that cover exported keys. They cannot stop the exported copies.
+	Pauses []wire.Pause
 }
 
 // ValidatorKey is a validator key. It prints without its secret.

@@ -45,7 +45,7 @@ func (w *entryTxn) recordRefusal(no *Refusal) {
 }
 
 // recordsReasons reports whether records have reasons with arguments, and not texts.
-func (w *entryTxn) recordsReasons() bool { return w.meta.GetFeatureLevel() >= 2 }
+func (w *entryTxn) recordsReasons() bool { return w.atLevel(RefusalCodeLevel) }
 
 func (w *entryTxn) recordedDetail(no *Refusal) string {
 	if w.recordsReasons() {

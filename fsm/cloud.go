@@ -312,23 +312,16 @@ func planWithSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudPlan {
 	return p
 }
 
-const (
-	liveChangesLevel = 4
-	// cloudDefaultsLevel brought default requests and limits, remarks of removals, and rows for the
-	// former cluster of a changed reference.
-	cloudDefaultsLevel = 5
-)
-
 // LiveChanges reports whether the feature level allows to change users, labels and references of
 // live clouds, and to record the health of Kubernetes clusters.
-func LiveChanges(m *fsmpb.Meta) bool { return m.GetFeatureLevel() >= liveChangesLevel }
+func LiveChanges(m *fsmpb.Meta) bool { return m.GetFeatureLevel() >= ExportLevel }
 
 // cloudFieldsLevel is the feature level that the fields of an older command need.
 func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
 	o := cmd.GetPutObject().GetObject()
 	c, p := o.GetCloud(), o.GetPermission()
 	if len(c.GetDefaultRequests())+len(c.GetDefaultLimits()) > 0 {
-		return cloudDefaultsLevel
+		return PoolLevel
 	}
 	set := len(c.GetUsers()) + len(c.GetGroups()) + len(c.GetClusterRoles()) +
 		len(p.GetResourceNames()) + len(p.GetUsers()) + len(p.GetGroups()) + len(o.GetCluster().GetUserEndpoint())
@@ -336,7 +329,7 @@ func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
 		func(o *fsmpb.CertificateObservation) bool {
 			return o.GetKind() == fsmpb.CertificateObservation_KIND_REJECTED || o.GetRenewWallMs() != 0 || len(o.GetRemarks()) > 0
 		}) {
-		return liveChangesLevel
+		return ExportLevel
 	}
 	return 0
 }

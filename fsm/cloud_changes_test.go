@@ -71,7 +71,7 @@ func TestCloudFromBeforeAnUpgradeGetsUsers(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
-	r.ok(&fsmpb.RaiseFeatureLevel{Level: liveChangesLevel - 1})
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: ExportLevel - 1})
 	r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
 	r.describe("p", "c", "r")
 	generation := r.act(instantiate, "p", "c").GetGeneration()
@@ -81,7 +81,7 @@ func TestCloudFromBeforeAnUpgradeGetsUsers(t *testing.T) {
 	r.refused(WrongState, &fsmpb.PutObject{Object: withUsers(testCloud("p", "c"), "new"), Replace: true})
 	r.refused(WrongState, &fsmpb.DeleteObject{Object: testReference("p", "c", "r")})
 
-	r.ok(&fsmpb.RaiseFeatureLevel{Level: liveChangesLevel})
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: ExportLevel})
 	r.ok(change)
 	r.act(update, "p", "c")
 	require.Equal(t, "u", r.View().CloudFor("p", "c", generation).GetUser())

@@ -111,7 +111,7 @@ func (w *entryTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	if via == nil && !o.GetCluster().GetMonitor() {
 		return nil
 	}
-	if no := w.requireLevel(liveChangesLevel); no != nil || via == nil {
+	if no := w.requireLevel(ExportLevel); no != nil || via == nil {
 		return no
 	}
 	name := o.GetProvider().GetMetadata().GetName()

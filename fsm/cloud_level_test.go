@@ -24,7 +24,7 @@ func TestDefaultsWaitForTheFeatureLevel(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
-	r.ok(&fsmpb.RaiseFeatureLevel{Level: cloudDefaultsLevel - 1})
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: PoolLevel - 1})
 	r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
 	r.describe("p", "c", "r")
 	change := &fsmpb.PutObject{Object: testCloud("p", "c"), Replace: true}
@@ -36,7 +36,7 @@ func TestDefaultsWaitForTheFeatureLevel(t *testing.T) {
 	r.removeWithRemark("r")
 	require.Empty(t, r.View().Certificate("p", "c", "r").GetRemarks(), "nodes of the version before ignore them")
 
-	r.ok(&fsmpb.RaiseFeatureLevel{Level: cloudDefaultsLevel})
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: PoolLevel})
 	r.ok(change)
 	require.Equal(t, "1", PlannedSettings(r.act(instantiate, "p", "c")).GetDefaultLimits()["cpu"])
 }

@@ -123,7 +123,7 @@ func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location
 
 // continueRow returns a copy of a row, or a new one if the cloud is new in that cluster. If the
 // reference named another cluster before, the cloud leaves that one under a name that no reference can
-// have; below [cloudDefaultsLevel] only the drift check removes it from there.
+// have; below [PoolLevel] only the drift check removes it from there.
 func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at location, generation uint64) *fsmpb.Certificate {
 	row := &fsmpb.Certificate{
 		Project: c.GetProject(), Cloud: c.GetMetadata().GetName(), Reference: reference, Provider: at.GetProvider(), Cluster: at.GetCluster(),
@@ -133,7 +133,7 @@ func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at locat
 	if old != nil && !old.GetRemoving() && sameLocation(old, at) {
 		return proto.CloneOf(old)
 	}
-	if old != nil && !old.GetUserOnly() && !old.GetRemoved() && !sameLocation(old, at) && w.meta.GetFeatureLevel() >= cloudDefaultsLevel {
+	if old != nil && !old.GetUserOnly() && !old.GetRemoved() && !sameLocation(old, at) && w.atLevel(PoolLevel) {
 		former := proto.CloneOf(old)
 		former.Reference += "@" + old.GetProvider() + "+" + old.GetCluster()
 		w.removeRow(former)

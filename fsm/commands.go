@@ -25,8 +25,8 @@ var commands = commandTable(
 	row((*entryTxn).setMember, 0, duringRestore, nil),
 	row((*entryTxn).removeMember, 0, duringRestore, nil),
 	row((*entryTxn).raiseFeatureLevel, 0, duringRestore, nil),
-	row((*entryTxn).checkpoint, 1, duringRestore, nil),
-	row((*entryTxn).recordAct, 1, duringRestore, nil),
+	row((*entryTxn).checkpoint, RestoreLevel, duringRestore, nil),
+	row((*entryTxn).recordAct, RestoreLevel, duringRestore, nil),
 
 	// Encryption and access
 	row((*entryTxn).installKeyring, 0, duringRestore, nil),
@@ -39,18 +39,18 @@ var commands = commandTable(
 	row((*entryTxn).revokeToken, 0, duringRestore, func(c *fsmpb.RevokeToken) subject { return subject{"token.revoke", c.GetId()} }),
 
 	// Restores
-	row((*entryTxn).stageRestore, 1, duringRestore, nil),
-	row((*entryTxn).abandonRestore, 1, duringRestore, nil),
-	row((*entryTxn).finishRestore, 1, duringRestore, func(c *fsmpb.FinishRestore) subject {
+	row((*entryTxn).stageRestore, RestoreLevel, duringRestore, nil),
+	row((*entryTxn).abandonRestore, RestoreLevel, duringRestore, nil),
+	row((*entryTxn).finishRestore, RestoreLevel, duringRestore, func(c *fsmpb.FinishRestore) subject {
 		return subject{"restore.finish", c.GetClusterId()}
 	}),
-	row((*entryTxn).settleAccount, 1, duringRestore, nil),
-	row((*entryTxn).confirmRestore, 1, duringRestore, func(*fsmpb.ConfirmRestore) subject { return subject{"restore.confirm", ""} }),
-	row((*entryTxn).confirmToken, 1, duringRestore, func(c *fsmpb.ConfirmToken) subject { return subject{"token.confirm", c.GetId()} }),
+	row((*entryTxn).settleAccount, RestoreLevel, duringRestore, nil),
+	row((*entryTxn).confirmRestore, RestoreLevel, duringRestore, func(*fsmpb.ConfirmRestore) subject { return subject{"restore.confirm", ""} }),
+	row((*entryTxn).confirmToken, RestoreLevel, duringRestore, func(c *fsmpb.ConfirmToken) subject { return subject{"token.confirm", c.GetId()} }),
 
 	// Allocations
 	row((*entryTxn).allocate, 0, afterRestore, requestSubject[*fsmpb.Allocate]),
-	row((*entryTxn).allocateToSigner, 3, afterRestore, requestSubject[*fsmpb.AllocateToSigner]),
+	row((*entryTxn).allocateToSigner, SignerLevel, afterRestore, requestSubject[*fsmpb.AllocateToSigner]),
 	row((*entryTxn).release, 0, duringRestore, func(c *fsmpb.Release) subject {
 		return subject{"allocation.release", c.GetNamespace() + "/" + c.GetPod()}
 	}),
@@ -61,14 +61,14 @@ var commands = commandTable(
 	row((*entryTxn).generateKeys, 0, afterRestore, nil),
 	row((*entryTxn).setSpareKeys, 0, duringRestore, nil),
 	row((*entryTxn).adoptKeys, 0, duringRestore, nil),
-	row((*entryTxn).adoptMoreKeys, 4, duringRestore, nil),
+	row((*entryTxn).adoptMoreKeys, ExportLevel, duringRestore, nil),
 	row((*entryTxn).importKeys, 0, duringRestore, func(*fsmpb.ImportKeys) subject { return subject{"key.import", ""} }),
-	row((*entryTxn).observeImports, 4, duringRestore, nil),
-	row((*entryTxn).waiveDeposit, 4, duringRestore, keySubject[*fsmpb.WaiveDeposit]("key.waive-deposit")),
+	row((*entryTxn).observeImports, ExportLevel, duringRestore, nil),
+	row((*entryTxn).waiveDeposit, ExportLevel, duringRestore, keySubject[*fsmpb.WaiveDeposit]("key.waive-deposit")),
 	row((*entryTxn).confirmStopped, 0, duringRestore, keySubject[*fsmpb.ConfirmStopped]("key.proof")),
 	row((*entryTxn).observeValidators, 0, duringRestore, nil),
 	row((*entryTxn).retireKeys, 0, duringRestore, keysSubject[*fsmpb.RetireKeys]("key.retire")),
-	row((*entryTxn).exportKeys, 4, afterRestore, keysSubject[*fsmpb.ExportKeys]("key.export")),
+	row((*entryTxn).exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys]("key.export")),
 
 	// Pools. Their fields in older commands have that level too: see poolFieldsLevel.
 	row((*entryTxn).putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) subject { return subject{"pool.put", c.GetName()} }),
@@ -83,11 +83,11 @@ var commands = commandTable(
 	}),
 
 	// The remote signer
-	row((*entryTxn).decideSignatures, 3, afterRestore, nil),
-	row((*entryTxn).importHistory, 3, duringRestore, nil),
-	row((*entryTxn).pauseSigning, 5, duringRestore, func(*fsmpb.PauseSigning) subject { return subject{"signing.pause", ""} }),
-	row((*entryTxn).resumeSigning, 5, duringRestore, func(*fsmpb.ResumeSigning) subject { return subject{"signing.resume", ""} }),
-	row((*entryTxn).observeActivity, 5, afterRestore, nil),
+	row((*entryTxn).decideSignatures, SignerLevel, afterRestore, nil),
+	row((*entryTxn).importHistory, SignerLevel, duringRestore, nil),
+	row((*entryTxn).pauseSigning, PoolLevel, duringRestore, func(*fsmpb.PauseSigning) subject { return subject{"signing.pause", ""} }),
+	row((*entryTxn).resumeSigning, PoolLevel, duringRestore, func(*fsmpb.ResumeSigning) subject { return subject{"signing.resume", ""} }),
+	row((*entryTxn).observeActivity, PoolLevel, afterRestore, nil),
 
 	// Deposits and stakes
 	row((*entryTxn).openAccount, 0, duringRestore, nil),
@@ -101,11 +101,12 @@ var commands = commandTable(
 	row((*entryTxn).signDeposits, 0, afterRestore, nil),
 	row((*entryTxn).replaceDeposit, 0, duringRestore, nil),
 	row((*entryTxn).observeDeposits, 0, duringRestore, nil),
-	row((*entryTxn).planStakeChange, 4, afterRestore, func(c *fsmpb.PlanStakeChange) subject {
+	row((*entryTxn).allowExits, SafeguardLevel, afterRestore, exitsSubject),
+	row((*entryTxn).planStakeChange, ExportLevel, afterRestore, func(c *fsmpb.PlanStakeChange) subject {
 		return subject{"stake.plan", hexName(c.GetOperation().GetPubkey())}
 	}),
-	row((*entryTxn).signStakeChange, 4, duringRestore, nil),
-	row((*entryTxn).finishStakeChange, 4, duringRestore, nil),
+	row((*entryTxn).signStakeChange, ExportLevel, duringRestore, nil),
+	row((*entryTxn).finishStakeChange, ExportLevel, duringRestore, nil),
 
 	// Logical clouds. Later fields have levels of their own: see cloudFieldsLevel.
 	row(revokingFormerUsers((*entryTxn).createOrReplace), 0, duringRestore, func(c *fsmpb.PutObject) subject {
@@ -124,7 +125,7 @@ var commands = commandTable(
 	row((*entryTxn).requestCertificates, 0, afterRestore, nil),
 	row((*entryTxn).observeCertificates, 0, duringRestore, nil),
 	row((*entryTxn).identifyCluster, 0, duringRestore, nil),
-	row((*entryTxn).observeCluster, 4, duringRestore, nil),
+	row((*entryTxn).observeCluster, ExportLevel, duringRestore, nil),
 	row((*entryTxn).discloseKubeconfig, 0, afterRestore, func(c *fsmpb.DiscloseKubeconfig) subject {
 		return subject{"kubeconfig.disclose", c.GetProject() + "/" + c.GetCloud()}
 	}),

@@ -263,7 +263,7 @@ func lastDay[T any](v *View, table, index string) iter.Seq[T] {
 // recordStepTime stores when a changed deposit reached its state, and deletes the times of steps that
 // a reorg or a loss has undone. old is nil for a new deposit.
 func (w *entryTxn) recordStepTime(old, d *fsmpb.Deposit) {
-	if w.meta.GetFeatureLevel() < 4 {
+	if !w.atLevel(ExportLevel) {
 		return
 	}
 	now := w.cmd.GetWallMs()

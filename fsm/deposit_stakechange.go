@@ -12,9 +12,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// VerdictLevel is the feature level from which the state has what the beacon chain did with a request.
-const VerdictLevel = 5
-
 // planStakeChange adds a top-up, withdrawal or consolidation. An ID is signed for at most once, so
 // repeating is safe. Its value is the [*fsmpb.StakeChange].
 func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
@@ -41,11 +38,16 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	if _, no := w.signingAccount(c.GetChainId(), c.GetAccount()); no != nil {
 		return Result{Refusal: no}
 	}
+	if w.atLevel(SafeguardLevel) && EndsValidator(op) {
+		if refusal := w.countExits([][]byte{op.GetPubkey()}, c.GetMaxExitsPerDay()); refusal != nil {
+			return Result{Refusal: refusal}
+		}
+	}
 	s := &fsmpb.StakeChange{
 		Id: c.GetId(), Operation: op, State: fsmpb.StakeChange_STATE_PLANNED, ChainId: c.GetChainId(), Account: c.GetAccount(),
 		Credentials: c.GetCredentials(), PlannedAtMs: w.meta.GetClusterTimeMs(), PlannedWallMs: w.cmd.GetWallMs(),
 	}
-	if w.meta.GetFeatureLevel() >= VerdictLevel {
+	if w.atLevel(PoolLevel) {
 		s.Earlier = c.GetEarlier()
 	}
 	w.putStakeChange(s, "stake.plan", fmt.Sprintf("%v gwei=%d target=%x", op.GetKind(), op.GetAmountGwei(), op.GetTarget()))
@@ -123,7 +125,7 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	}
 	s = proto.CloneOf(s)
 	s.State, s.TxHash, s.BlockNumber, s.Reason = c.GetTo(), c.GetTxHash(), c.GetBlockNumber(), truncate(c.GetReason())
-	if w.meta.GetFeatureLevel() >= VerdictLevel && c.GetTo() == fsmpb.StakeChange_STATE_FINAL &&
+	if w.atLevel(PoolLevel) && c.GetTo() == fsmpb.StakeChange_STATE_FINAL &&
 		c.GetVerdict() == fsmpb.Verdict_VERDICT_AWAITED {
 		s.Verdict = fsmpb.Verdict_VERDICT_AWAITED
 	}

@@ -48,6 +48,9 @@ func (w *entryTxn) commit() {
 // abort does nothing after a commit.
 func (w *entryTxn) abort() { w.txn.Abort() }
 
+// view reads the tables as this entry has changed them. Its counters are those from before the entry: use w.meta.
+func (w *entryTxn) view() *View { return &View{txn: w.txn} }
+
 func (w *entryTxn) nextFence() uint64 {
 	w.meta.Fence++
 	return w.meta.GetFence()
@@ -64,7 +67,8 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	if old != nil {
 		w.meta.KeyCounts[old.GetState()]--
 	}
-	w.dueChanged = w.dueChanged || quarantineEnds(k)
+	k.Paused = w.hasOwnPause(k)
+	w.dueChanged = w.dueChanged || quarantineEnds(k) || k.GetPaused() || old.GetPaused()
 	w.countCiphertext(old.GetSealed(), k.GetSealed())
 	for int(k.GetState()) >= len(w.meta.GetKeyCounts()) { // the counts are hashed, so they grow only with a key in a newer state
 		w.meta.KeyCounts = append(w.meta.KeyCounts, 0)
@@ -180,6 +184,7 @@ func copyKey(k *fsmpb.Key) *fsmpb.Key {
 		ValidatorStatus: k.GetValidatorStatus(), ValidatorIndex: k.GetValidatorIndex(), EffectiveBalanceGwei: k.GetEffectiveBalanceGwei(),
 		Adopted: k.GetAdopted(), ProvenWallMs: k.GetProvenWallMs(), Restored: k.GetRestored(),
 		Returned: k.GetReturned(), DepositCheck: k.GetDepositCheck(), ProvenSecond: k.GetProvenSecond(), Origin: k.GetOrigin(),
+		Paused: k.GetPaused(),
 	}
 }
 
@@ -197,6 +202,14 @@ func copyAllocation(a *fsmpb.Allocation) *fsmpb.Allocation {
 		SinceWallMs: a.GetSinceWallMs(), Proof: a.GetProof(), FreeAtMs: a.GetFreeAtMs(),
 		Node: a.GetNode(), NodeUid: a.GetNodeUid(), KubernetesUid: a.GetKubernetesUid(), Code: a.GetCode(), Detail: a.GetDetail(),
 		LeaseUntilMs: a.GetLeaseUntilMs(), LeaseWaitMs: a.GetLeaseWaitMs(), Remote: a.GetRemote(), Pool: a.GetPool(),
+		WithheldUntilMs: a.GetWithheldUntilMs(),
+	}
+}
+
+func copyPool(p *fsmpb.Pool) *fsmpb.Pool {
+	return &fsmpb.Pool{
+		Id: p.GetId(), Name: p.GetName(), Settings: p.GetSettings(), Counted: p.GetCounted(), Deleted: p.GetDeleted(), Terms: p.GetTerms(),
+		AddedTerms: p.GetAddedTerms(), KeystoresAllowedBy: p.GetKeystoresAllowedBy(), KeystoresAllowedWallMs: p.GetKeystoresAllowedWallMs(),
 	}
 }
 

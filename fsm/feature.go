@@ -3,28 +3,33 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// FeatureLevel is the highest feature level that this code knows. The cluster's own
-// level ([fsmpb.Meta]) is raised to it by a command once the programs of all members
-// know it; until then no command that the level brought is accepted, so that a node of
-// the version before can read every entry while nodes are upgraded one by one.
-//
-//   - 0: everything before there were levels.
-//   - 1: the running hash and checkpoints; restoring a backup.
-//   - 2: audit records have the reason of a refusal with arguments, not its text.
-//   - 3: remote signing.
-//   - 4: exporting keys; imported keys without a deposit; stake changes; changes of live clouds.
-//   - 5: keys in quarantine are waited for; custody and quarantine outlast a release; histories are raised to the proof;
-//     pauses; keys that run elsewhere; tokens of pods; front-run keys; what the beacon chain did with a stake change; default
-//
-// requests and limits
-//
-//	of clouds; remarks of removals; the former cluster of a changed reference; pools.
-const FeatureLevel = 5
+// A feature level names a set of commands and decisions. The cluster raises its level once the programs of all members
+// support it. Until then it accepts no command of that level, so that a node of the previous version can read every entry
+// while the nodes are upgraded one by one. Each constant is named after the most prominent feature of its level, and
+// docs/development.md lists them all.
+const (
+	// RestoreLevel added restores, the running hash and checkpoints.
+	RestoreLevel = 1
+	// RefusalCodeLevel made audit records store the reason of a refusal with its arguments, instead of its text.
+	RefusalCodeLevel = 2
+	// SignerLevel added the remote signer.
+	SignerLevel = 3
+	// ExportLevel added exports, stake changes, the search for deposits of imported keys, and changes and users of live clouds.
+	ExportLevel = 4
+	// PoolLevel added pools, pauses, tokens of pods, and waiting for keys in quarantine.
+	PoolLevel = 5
+	// SafeguardLevel added pools without keystores, the daily limit of exits, and pauses that withhold keystores.
+	SafeguardLevel = 6
+
+	// FeatureLevel is the highest level that this program supports.
+	FeatureLevel = SafeguardLevel
+)
 
 // FeatureRefused means that the cluster's feature level is too low for the command.
 const FeatureRefused Code = "feature-level"
@@ -45,7 +50,7 @@ func (v *View) Accepts(c *fsmpb.Command) error {
 		return nil
 	}
 	_, _, row := commandOf(c)
-	if level := max(row.level, cloudFieldsLevel(c), poolFieldsLevel(c)); v.Meta().GetFeatureLevel() < level {
+	if level := max(row.level, cloudFieldsLevel(c), poolFieldsLevel(c), safeguardFieldsLevel(c)); v.Meta().GetFeatureLevel() < level {
 		return refuseFeatureLevelLow(level, v.Meta().GetFeatureLevel())
 	}
 	return nil
@@ -59,6 +64,7 @@ func (w *entryTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	w.meta.FeatureLevel = b.GetLevel()
 	w.beginRunning()
 	w.dueChanged = true
+	w.markPausedKeys()
 	w.record("feature-level.raise", strconv.FormatUint(uint64(b.GetLevel()), 10), "")
 	return Result{}
 }
@@ -79,6 +85,17 @@ func poolFieldsLevel(c *fsmpb.Command) uint32 {
 	if cmp.Or(c.GetAllocate().GetPool(), c.GetAllocateToSigner().GetPool(), c.GetImportKeys().GetPool()) != "" ||
 		c.GetAllocateToSigner().GetShrink() || len(c.GetCreateToken().GetToken().GetPools()) > 0 {
 		return PoolLevel
+	}
+	return 0
+}
+
+// safeguardFieldsLevel returns [SafeguardLevel] for an older command with a field that an older program would ignore.
+func safeguardFieldsLevel(c *fsmpb.Command) uint32 {
+	limitedToPool := func(t *fsmpb.PauseTarget) bool { return t.GetPool() != "" }
+	if c.GetPutPool().GetSettings().GetNoKeystores() || c.GetPlanStakeChange().GetMaxExitsPerDay() > 0 ||
+		slices.ContainsFunc(c.GetPauseSigning().GetTargets(), limitedToPool) ||
+		slices.ContainsFunc(c.GetResumeSigning().GetTargets(), limitedToPool) {
+		return SafeguardLevel
 	}
 	return 0
 }

@@ -32,6 +32,8 @@ func (v *View) Check() error {
 	c.checkRestore()
 	c.checkStaging()
 	c.checkPauses()
+	c.checkKeystoreRequests()
+	c.checkCountedExits()
 	return errors.Join(c.found...)
 }
 
@@ -193,7 +195,8 @@ func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 		c.failf("key %x is %v, but waits for the chain", k.GetPubkey(), k.GetState())
 	}
 	waits := WaitsForDeposit(k) || IsUnplaced(k) || quarantineEnds(k) && freeAt(k) > c.meta.GetClusterTimeMs()
-	if !waits && (k.GetProof() != nil || k.GetFreeAtMs() != 0 && k.GetHolder() == nil) {
+	inUse := k.GetHolder() != nil || k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED
+	if !waits && (k.GetProof() != nil || k.GetFreeAtMs() != 0 && !inUse) {
 		c.failf("key %x (%v) is free at %d ms, it is %d, by the proof %v",
 			k.GetPubkey(), k.GetState(), k.GetFreeAtMs(), c.meta.GetClusterTimeMs(), k.GetProof())
 	}

@@ -97,3 +97,55 @@ func (w *entryTxn) setCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch
 	k.Proof = withCheck(k.GetProof(), check, activeEpoch)
 	w.putKey(k)
 }
+
+// confirmStoppedElsewhere takes an operator's confirmation that a key no longer runs elsewhere as a new proof: the other
+// party may have signed until now. The remote signer is safe at once, because the key's history becomes unknown. A keystore
+// has no such protection, so from [SafeguardLevel] nobody gets one before the usual wait has ended.
+func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning) {
+	k.ProvenSecond = w.second()
+	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+	w.markHistoryUnknown(k.GetPubkey())
+	if !w.atLevel(SafeguardLevel) {
+		w.putKey(k)
+		return
+	}
+	until := max(k.GetFreeAtMs(), w.meta.GetClusterTimeMs()+min(c.GetWaitMs(), maxWaitMS))
+	switch {
+	case k.GetState() == fsmpb.KeyState_KEY_STATE_FREE:
+		w.takeFromRequest(k)
+		w.quarantineAfterOtherSigner(k, until, c.GetCheckChain())
+	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED:
+		k.FreeAtMs = until
+	case k.GetHolder() != nil:
+		k.FreeAtMs = until
+		w.prolongWait(copyAllocation(w.allocation(k.GetHolder())), until)
+	case k.GetProof() != nil: // A key in quarantine without a proof gets its wait with the proof.
+		k.FreeAtMs = until
+	}
+	w.putKey(k)
+}
+
+// quarantineAfterOtherSigner starts the quarantine of a key that no pod holds. The caller stores the key.
+func (w *entryTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, checkChain bool) {
+	k.State = fsmpb.KeyState_KEY_STATE_RESTING
+	k.Fence = w.nextFence()
+	k.ProofFence = 0
+	k.FreeAtMs = untilMS
+	k.Proof = &fsmpb.Proof{
+		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(w.cmd.GetCaller().GetName()), WallMs: k.GetProvenWallMs(), RanElsewhere: true,
+	}
+	if checkChain {
+		k.Proof.Check = fsmpb.Proof_CHECK_AWAITED
+	}
+}
+
+// prolongWait keeps the keystores of an allocation from its holder, and from the next one, until a cluster time.
+func (w *entryTxn) prolongWait(a *fsmpb.Allocation, untilMS uint64) {
+	if !a.GetRemote() {
+		a.WithheldUntilMs = max(a.GetWithheldUntilMs(), untilMS)
+	}
+	if a.GetProof() != nil {
+		a.FreeAtMs = max(a.GetFreeAtMs(), untilMS)
+	}
+	mustInsert(w.txn, tableAllocations, a)
+}

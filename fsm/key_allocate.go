@@ -16,6 +16,8 @@ type Allocated struct {
 	Allocation *fsmpb.Allocation
 	// Request of this UID, nil if the pod has all keys that it asked for.
 	Request *fsmpb.Request
+	// Withheld is why the pod does not get the secrets of its keys, although it holds them. No disclosure was recorded.
+	Withheld *Refusal
 }
 
 // allocate gives the pod at least the number of keys that it asks for, or requests them. Its
@@ -61,7 +63,13 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 	if r := w.request(p); r.GetPod().GetUid() == p.GetUid() { // a later UID's request may be pending
 		answer.Request = r
 	}
-	if c.GetDisclose() && answer.Request == nil {
+	if !c.GetDisclose() || answer.Request != nil {
+		return Result{Value: answer}
+	}
+	if w.atLevel(SafeguardLevel) {
+		answer.Withheld = withholdsKeystores(w.view(), answer.Allocation, w.meta.GetClusterTimeMs())
+	}
+	if answer.Withheld == nil {
 		w.record("key.disclose", podName(p), plural(len(answer.Allocation.GetKeys()), "key")+w.holderText(answer.Allocation))
 	}
 	return Result{Value: answer}
@@ -72,7 +80,8 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
 	p, keys := c.GetPod(), c.GetKeys()
 	old := w.request(p)
-	if old.GetBlocked() || old != nil && old.GetPool() != c.pool {
+	reservesPaused := old.GetRemote() && !c.remote && w.anyPaused(old.GetReserved())
+	if old.GetBlocked() || old != nil && old.GetPool() != c.pool || reservesPaused {
 		w.withdraw(old)
 		old = nil
 	}
@@ -160,7 +169,7 @@ func (w *entryTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) 
 		if size(r.GetReserved()) >= n || held.GetPool() != c.pool {
 			break
 		}
-		if k := w.key(pubkey); k.GetReservedBy() == "" {
+		if k := w.key(pubkey); k.GetReservedBy() == "" && PoolID(k) == c.pool {
 			k = copyKey(k)
 			k.ReservedBy = podName(p)
 			w.putKey(k)

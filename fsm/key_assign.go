@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -89,6 +90,26 @@ func (w *entryTxn) fillRequests(pool uint32) {
 	if firstUnfilled(w.txn, pool) != nil {
 		w.reserveForAll(pool)
 	}
+	w.replacePlannedDeposits(pool)
+	w.reservePausedKeys(pool)
+}
+
+// reservePausedKeys gives paused keys to the requests for the remote signer that still lack keys. The signer refuses these
+// keys, but the pod signs with its others, which would all miss their duties if it waited.
+func (w *entryTxn) reservePausedKeys(pool uint32) {
+	nextPaused := func(pool uint32) *fsmpb.Key { return w.firstKey(indexPaused, pool) }
+	if nextPaused(pool) == nil {
+		return
+	}
+	for _, r := range gather(rows[*fsmpb.Request](w.txn, tableRequests, indexUnfilled, poolKey(pool)...)) {
+		if r.GetRemote() && !w.reserveKeys(copyRequest(r), nextPaused) {
+			return
+		}
+	}
+}
+
+// replacePlannedDeposits drops the deposits that were never signed, as far as paid or due keys can take their place.
+func (w *entryTxn) replacePlannedDeposits(pool uint32) {
 	for d := w.firstUnpaidDeposit(pool); d != nil; d = w.firstUnpaidDeposit(pool) {
 		k := w.firstPaidKey(pool)
 		if k == nil {
@@ -217,13 +238,17 @@ func (w *entryTxn) trim(r *fsmpb.Request) {
 
 // withdraw deletes a request and assigns its reserved keys to others.
 func (w *entryTxn) withdraw(r *fsmpb.Request) {
+	w.deleteRequest(r)
+	w.assignKeys()
+}
+
+func (w *entryTxn) deleteRequest(r *fsmpb.Request) {
 	mustDelete(w.txn, tableRequests, r)
 	w.touch(r.GetPool())
 	for _, pubkey := range r.GetReserved() {
 		w.unreserve(copyKey(w.key(pubkey)))
 	}
 	w.record("allocation.withdraw", podName(r.GetPod()), plural(int(r.GetWant()), "key")+w.textIfAudited(", UID %s", r.GetPod().GetUid()))
-	w.assignKeys()
 }
 
 // free makes keys available to the requests that reserve them, else to the pool. Before a
@@ -238,7 +263,11 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 	ready := make(map[string]uint32)
 	var waiting []*fsmpb.Request
 	for _, k := range keys {
-		k.State, k.Restored = fsmpb.KeyState_KEY_STATE_FREE, false
+		k.State = fsmpb.KeyState_KEY_STATE_FREE
+		k.Restored = false
+		if k.GetPaused() && !w.requestOf(k).GetRemote() {
+			w.leaveRequest(k)
+		}
 		w.putKey(k)
 		if r := w.requestOf(k); r != nil {
 			if ready[k.GetReservedBy()]++; ready[k.GetReservedBy()] == 1 {
@@ -256,9 +285,10 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 }
 
 // dueKeys counts the keys in quarantine that will be free for any request by time alone. From feature level 5,
-// requests wait for them, and no deposit is planned in their place.
+// requests wait for them, and no deposit is planned in their place. From level 6 the same holds for free keys that are
+// paused, because a pause can end, and a stake cannot be taken back.
 func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
-	if meta.GetFeatureLevel() < 5 {
+	if meta.GetFeatureLevel() < PoolLevel {
 		return 0
 	}
 	due, err := txn.Len(tableKeys, indexImportFreeAt)
@@ -270,7 +300,20 @@ func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 		_, n := dueKeysOf(txn, a)
 		due += n
 	}
-	return due
+	return due + pausedFreeKeys(txn, pool)
+}
+
+func pausedFreeKeys(txn *memdb.Txn, pool uint32) int {
+	return countWith(txn, tableKeys, indexPaused, poolKey(pool), math.MaxInt)
+}
+
+// AwaitedPause returns the pause of a free key that the requests of a pool wait for, or nil if other keys will suffice.
+func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
+	k := firstWith[*fsmpb.Key](v.txn, tableKeys, indexPaused, poolKey(pool))
+	if k == nil || lackingKeys(v.txn, pool) <= dueKeys(v.txn, v.Meta(), pool)-pausedFreeKeys(v.txn, pool) {
+		return nil
+	}
+	return v.Pause(KeyTarget(k.GetPubkey()))
 }
 
 // isDue reports whether the allocation is in quarantine with a proof, or with a lease, whose end is one.
@@ -310,7 +353,7 @@ func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 
 // followDueKeys plans or drops deposits after a command that changed the number of due keys, or a named pool.
 func (w *entryTxn) followDueKeys() {
-	if w.dueChanged && w.atLevel(5) && !isRestoreOpen(w.meta) || len(w.touched) > 0 || w.spared && hasPools(w.txn) {
+	if w.dueChanged && w.atLevel(PoolLevel) && !isRestoreOpen(w.meta) || len(w.touched) > 0 || w.spared && hasPools(w.txn) {
 		w.assignKeys()
 	}
 	w.dueChanged, w.spared = false, false

@@ -38,6 +38,9 @@ func (w *entryTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
 // checkExport refuses a key of which another copy may sign.
 func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 	k := w.key(pubkey)
+	if refusal := refuseKeystoresOf(poolByID(w.txn, PoolID(k))); refusal != nil {
+		return refusal
+	}
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_UNSPECIFIED:
 		return refuseKeyUnknown(hexName(pubkey))
@@ -59,7 +62,7 @@ func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 			return refuseKeyWithSigner(hexName(pubkey), podName(k.GetHolder()))
 		}
 	case fsmpb.KeyState_KEY_STATE_RESTING: // allowed if only its deposit is missing
-		if k.GetProof() == nil || k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
+		if k.GetProof() == nil || k.GetProof().GetRanElsewhere() || k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 			return w.refuseInUse(k)
 		}
 	case fsmpb.KeyState_KEY_STATE_FREE:
@@ -103,12 +106,15 @@ func CanReturn(k *fsmpb.Key) bool {
 // returnKey quarantines a retired key like a newly imported one, and reports whether it did.
 func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
 	d := w.deposit(old.GetPubkey())
-	if w.meta.GetFeatureLevel() < 4 || !CanReturn(old) || d != nil && isOpen(d) { // an open one could be signed again
+	if !w.atLevel(ExportLevel) || !CanReturn(old) || d != nil && isOpen(d) { // an open one could be signed again
 		return false
 	}
 	k := copyKey(old)
 	k.State, k.Returned, k.RetiredReason, k.RetiredDetail = fsmpb.KeyState_KEY_STATE_RESTING, true, "", ""
 	k.Fence, k.ProofFence = w.nextFence(), 0
+	if PoolID(old) != pool {
+		w.noteMove(k)
+	}
 	setPool(k, pool)
 	w.count(pool, 1)
 	if d == nil && k.GetAdopted() == nil {

@@ -3,6 +3,8 @@ package fsm
 import (
 	"iter"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -54,9 +56,11 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 // one for it.
 func IsImportedOrAdopted(k *fsmpb.Key) bool { return k.GetImported() || k.GetAdopted() != nil }
 
-// IsFromOutside reports whether the key was imported, adopted, or has returned after its retirement.
-// Only an operator knows whether another validator uses it.
-func IsFromOutside(k *fsmpb.Key) bool { return IsImportedOrAdopted(k) || k.GetReturned() }
+// IsFromOutside reports whether the key was imported, adopted, has returned after its retirement, or is in quarantine because
+// it ran elsewhere. Only an operator knows whether another validator uses it.
+func IsFromOutside(k *fsmpb.Key) bool {
+	return IsImportedOrAdopted(k) || k.GetReturned() || k.GetProof().GetRanElsewhere()
+}
 
 // IsQuarantinedWithoutPod reports whether the key is quarantined without an allocation: since
 // its import or adoption, or since a restore.
@@ -102,11 +106,15 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	}
 	k := copyKey(old)
 	k.Proof, k.FreeAtMs = c.GetProof(), w.meta.GetClusterTimeMs()+min(c.GetWaitMs(), maxWaitMS)
-	if w.atLevel(5) {
+	if w.atLevel(PoolLevel) {
 		k.ProvenSecond, k.ProvenWallMs = w.second(), max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 		if c.GetCheckChain() {
 			k.Proof = withCheck(k.GetProof(), fsmpb.Proof_CHECK_AWAITED, 0)
 		}
+	}
+	if old.GetProof().GetRanElsewhere() {
+		k.Proof = proto.CloneOf(k.GetProof())
+		k.Proof.RanElsewhere = true
 	}
 	w.putKey(k)
 	w.record("key.proof", hexName(k.GetPubkey()), k.GetProof().GetKind().String()+" by "+k.GetProof().GetBy())
@@ -160,7 +168,7 @@ func WaitsForDeposit(k *fsmpb.Key) bool {
 // read the chain.
 func (w *entryTxn) firstDepositCheck() fsmpb.DepositCheck {
 	for m := range lowerBound[*fsmpb.Member](w.txn, tableMembers, nil) {
-		if m.GetDepositSettings() != "" && w.meta.GetFeatureLevel() >= 4 {
+		if m.GetDepositSettings() != "" && w.atLevel(ExportLevel) {
 			return fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 		}
 	}

@@ -136,12 +136,15 @@ func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 // remote signer, where their history is unknown. No other pod can get one of them without that.
 func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	r, n := w.request(a.GetPod()), size(a.GetKeys())
-	return r.GetBlocked() && (r.GetSlashingProtection() || r.GetRemote()) && r.GetWant() == n && size(r.GetReserved()) == n
+	if !r.GetBlocked() || r.GetWant() != n || size(r.GetReserved()) != n {
+		return false
+	}
+	return r.GetRemote() || r.GetSlashingProtection() && !w.anyPaused(a.GetKeys())
 }
 
 // second is the present second of cluster time, counted from 1. It is 0 below feature level 5.
 func (w *entryTxn) second() uint32 {
-	if !w.atLevel(5) {
+	if !w.atLevel(PoolLevel) {
 		return 0
 	}
 	return uint32(min(w.meta.GetClusterTimeMs()/1000+1, math.MaxUint32))
@@ -154,6 +157,7 @@ const maxWaitMS = 1 << 50
 // unblocks a request of the pod's next UID.
 func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 	mustDelete(w.txn, tableAllocations, a)
+	w.touch(a.GetPool())
 	w.unblock(a.GetPod())
 	keys := make([]*fsmpb.Key, len(a.GetKeys()))
 	for i, pubkey := range a.GetKeys() {
@@ -162,7 +166,7 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 		if !a.GetRemote() {
 			k.ProvenSecond = a.GetProof().GetSecond()
 		}
-		if k.FreeAtMs = 0; w.atLevel(5) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // the successor takes it early
+		if k.FreeAtMs = 0; w.atLevel(PoolLevel) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // the successor takes it early
 			k.FreeAtMs = a.GetFreeAtMs()
 		}
 		keys[i] = k

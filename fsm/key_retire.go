@@ -46,7 +46,7 @@ func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 // checkRetirement refuses an operator's command that affects a key in use, unless it is
 // forced.
 func (w *entryTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
-	frontRun := c.GetReason() == RetiredForeign && w.meta.GetFeatureLevel() >= frontRunLevel
+	frontRun := c.GetReason() == RetiredForeign && w.atLevel(PoolLevel)
 	if !frontRun && !slices.Contains([]string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator}, c.GetReason()) {
 		return refuseRetireReasonInvalid(truncate(c.GetReason()))
 	}
@@ -185,8 +185,6 @@ func (w *entryTxn) dropHeld(p *fsmpb.Pod, gone map[string]bool) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-const frontRunLevel = 5
-
 // FrontRun begins the detail of a retirement, and the reason of an account's stop, after a valid
 // deposit with other withdrawal credentials was included before the cluster's own.
 const FrontRun = "front-run: "
@@ -195,7 +193,7 @@ const FrontRun = "front-run: "
 // for it, so there it counts as an operator's.
 func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	c := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: RetiredForeign, Detail: FrontRun + detail}
-	if v.Meta().GetFeatureLevel() < frontRunLevel {
+	if v.Meta().GetFeatureLevel() < PoolLevel {
 		c.Reason, c.Force = RetiredOperator, true
 	}
 	return &fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: c}}

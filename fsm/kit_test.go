@@ -32,9 +32,14 @@ type replica struct {
 // newReplica returns a replica with a session, a seed and a funding account.
 func newReplica(t rapid.TB) *replica {
 	t.Helper()
+	return newReplicaAt(t, FeatureLevel)
+}
+
+func newReplicaAt(t rapid.TB, level uint32) *replica {
+	t.Helper()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
-	r.ok(&fsmpb.RaiseFeatureLevel{Level: FeatureLevel})
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: level})
 	r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
 	r.ok(&fsmpb.InstallSeed{Sealed: under(1, "sealed"), Fingerprint: "f"})
 	r.ok(&fsmpb.OpenAccount{Account: testAccount(1)})
@@ -309,7 +314,7 @@ func (r *replica) holder(pubkey []byte) string { return r.View().Key(pubkey).Get
 func TestCommandWrapsEveryKind(t *testing.T) {
 	t.Parallel()
 	fields := (&fsmpb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
-	require.Equal(t, 69, fields.Len(), "a new kind of command: add it to the property test")
+	require.Equal(t, 70, fields.Len(), "a new kind of command: add it to the property test")
 }
 
 func sumOf(b []byte) []byte {
@@ -333,6 +338,7 @@ func sameResult(t rapid.TB, want, got Result) {
 	}
 	b, ok := got.Value.(Allocated)
 	require.True(t, ok)
+	require.Equal(t, a.Withheld, b.Withheld)
 	require.True(t, proto.Equal(a.Allocation, b.Allocation) && proto.Equal(a.Request, b.Request), "%v\n%v", want, got)
 }
 

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
@@ -98,6 +99,9 @@ func (w *stateCopy) due(without string) (n int) {
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetReservedBy() == "" && ends && (a == nil || podName(a.GetPod()) != without) {
 			n++
 		}
+		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == "" && w.isSetAside(k) {
+			n++
+		}
 	}
 	for _, r := range w.requests {
 		if !r.GetBlocked() {
@@ -105,6 +109,11 @@ func (w *stateCopy) due(without string) (n int) {
 		}
 	}
 	return max(0, n)
+}
+
+// isSetAside reports whether requests for keystores must leave a free key alone, because it is paused.
+func (w *stateCopy) isSetAside(k *fsmpb.Key) bool {
+	return w.meta.GetFeatureLevel() >= SafeguardLevel && slices.Contains(w.pauses, "key "+hexName(k.GetPubkey()))
 }
 
 // ledger follows the accepted commands with plain maps, and checks the state after each of
@@ -472,7 +481,7 @@ func checkRequests(t rapid.TB, after *stateCopy) {
 	for pubkey, k := range after.keys {
 		require.Equal(t, reserved[pubkey], k.GetReservedBy())
 		d := after.deposits[pubkey]
-		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && reserved[pubkey] == "" {
+		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && reserved[pubkey] == "" && !after.isSetAside(k) {
 			require.Zero(t, after.planned(), "a deposit is planned while the pool has a key")
 		}
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING && reserved[pubkey] == "" &&

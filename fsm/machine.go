@@ -163,10 +163,10 @@ func (w *entryTxn) admit(c *fsmpb.Command, row commandRow) *Refusal {
 		return refuseRestoreUnconfirmed(w.meta.GetRestore().GetNumber())
 	}
 	// Released versions checked the levels 1 and 3 on the way to later commands, and the refusal is hashed.
-	for _, level := range [...]uint32{1, 3} {
+	for _, level := range [...]uint32{RestoreLevel, SignerLevel} {
 		if level < row.level && !w.atLevel(level) && c.GetObserveCluster() == nil {
 			return w.requireLevel(level)
 		}
 	}
-	return w.requireLevel(row.level)
+	return w.requireLevel(max(row.level, safeguardFieldsLevel(c)))
 }

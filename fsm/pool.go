@@ -15,9 +15,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// PoolLevel is the feature level of pools.
-const PoolLevel = 5
-
 // Names that no pool can have.
 const (
 	// DefaultPool has the keys for which no pool was named. Its settings are the servers' flags.
@@ -150,10 +147,17 @@ func (w *entryTxn) putPool(c *fsmpb.PutPool) Result {
 	if no := w.storePool(c.GetName(), s); no != nil {
 		return Result{Refusal: no}
 	}
-	w.record("pool.put", c.GetName(), truncate(fmt.Sprintf(
+	detail := fmt.Sprintf(
 		"external=%t credentials=%x gwei=%d fee-recipient=%x gas-limit=%d max-keys=%d copies=%d keys=%d pause-on-slashing=%t namespaces=%s",
 		s.GetExternal(), CredentialsOf(s), s.GetAmountGwei(), s.GetFeeRecipient(), s.GetGasLimit(), s.GetMaxKeys(), s.GetCopies(),
-		s.GetSharedKeys(), s.GetPauseOnSlashing(), strings.Join(s.GetNamespaces(), ","))))
+		s.GetSharedKeys(), s.GetPauseOnSlashing(), strings.Join(s.GetNamespaces(), ","))
+	if s.GetNoKeystores() || old.GetSettings().GetNoKeystores() {
+		detail = fmt.Sprintf("keystores=%t %s", !s.GetNoKeystores(), detail)
+	}
+	w.record("pool.put", c.GetName(), truncate(detail))
+	if s.GetNoKeystores() {
+		w.withdrawKeystoreRequests(poolByName(w.txn, c.GetName()).GetId())
+	}
 	return Result{}
 }
 
@@ -168,9 +172,18 @@ func (w *entryTxn) storePool(name string, s *fsmpb.PoolSettings) *Refusal {
 	if no != nil {
 		return no
 	}
-	id := cmp.Or(old.GetId(), uint32(n)+1) //nolint:gosec // at most MaxPools
-	mustInsert(w.txn, tablePools, &fsmpb.Pool{Id: id, Name: name, Settings: s, Counted: old.GetCounted(), Terms: terms})
-	w.touch(id)
+	p := copyPool(old)
+	p.Id = cmp.Or(old.GetId(), uint32(n)+1) //nolint:gosec // at most MaxPools
+	p.Name = name
+	p.Settings = s
+	p.Terms = terms
+	p.Deleted = false
+	if old.GetSettings().GetNoKeystores() && !s.GetNoKeystores() {
+		p.KeystoresAllowedBy = truncate(w.cmd.GetCaller().GetName())
+		p.KeystoresAllowedWallMs = w.cmd.GetWallMs()
+	}
+	mustInsert(w.txn, tablePools, p)
+	w.touch(p.GetId())
 	return nil
 }
 
@@ -215,10 +228,10 @@ func (w *entryTxn) markDeleted(p *fsmpb.Pool) {
 // count changes the number of keys that a pool ever had. A deleted pool returns with a key.
 func (w *entryTxn) count(pool uint32, by int) {
 	if p := poolByID(w.txn, pool); p != nil {
-		mustInsert(w.txn, tablePools, &fsmpb.Pool{
-			Id: pool, Name: p.GetName(), Settings: p.GetSettings(), Terms: p.GetTerms(),
-			Counted: uint64(int64(p.GetCounted()) + int64(by)), //nolint:gosec // only what was added is subtracted
-		})
+		p = copyPool(p)
+		p.Counted = uint64(int64(p.GetCounted()) + int64(by)) //nolint:gosec // only what was added is subtracted
+		p.Deleted = false
+		mustInsert(w.txn, tablePools, p)
 	}
 }
 
@@ -256,6 +269,8 @@ func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 		return refusePoolNamespace(pool.GetName(), p.GetNamespace())
 	case pool.GetSettings().GetCopies() > 0 && c.GetKeys() > size(ifOf(p.GetUid(), w.allocation(p)).GetKeys()):
 		return refusePoolShared(pool.GetName())
+	case !c.remote:
+		return refuseKeystoresOf(pool)
 	}
 	return nil
 }
@@ -296,7 +311,7 @@ func (c *checker) checkPools() {
 			c.failf("key %x was paid for with %d gwei to %x, against its record", k.GetPubkey(), d.GetAmountGwei(), d.GetCredentials())
 		case isUnpaid(d) && (d.GetPool() != id || room(txn, id) < 0):
 			c.failf("a deposit for %x is planned for pool %d, which has room for %d", k.GetPubkey(), d.GetPool(), room(txn, id))
-		case k.GetHolder() != nil && c.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName()).GetPool() != id,
+		case c.isWithOtherPool(k),
 			k.GetReservedBy() != "" && (&entryTxn{txn: txn}).requestOf(k).GetPool() != id:
 			c.failf("key %x of pool %d is with a pod of another pool", k.GetPubkey(), id)
 		}
@@ -308,4 +323,14 @@ func (c *checker) checkPools() {
 			c.failf("pool %s has %d keys, and counts %d", p.GetName(), have[p.GetId()], p.GetCounted())
 		}
 	}
+}
+
+// isWithOtherPool reports whether a pod of another pool holds the key. That is allowed only for a keystore that a restore moved.
+func (c *checker) isWithOtherPool(k *fsmpb.Key) bool {
+	h := k.GetHolder()
+	if h == nil {
+		return false
+	}
+	a := c.view.Allocation(h.GetNamespace(), h.GetName())
+	return a.GetPool() != PoolID(k) && (a.GetRemote() || c.meta.GetRestore() == nil)
 }

@@ -7,51 +7,161 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// moveKeys moves keys to another pool, all or none. Keys with the remote signer leave their pod, unless all its keys move to a pool
-// that it may use. Its value is nil.
+const tableLastMoves = "last_moves"
+
+// moveKeys moves keys to another pool, all or none. Its value is nil.
 func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
-	pool, no := w.requirePool(c.GetPool())
-	if no != nil {
-		return Result{Refusal: no}
+	keys, pool, refusal := w.checkMoves(c)
+	if refusal != nil {
+		return Result{Refusal: refusal}
+	}
+	w.move(keys, pool)
+	return Result{}
+}
+
+// checkMoves returns the keys that are not in the new pool yet, and that pool, which is nil for [DefaultPool].
+func (w *entryTxn) checkMoves(c *fsmpb.MoveKeys) ([]*fsmpb.Key, *fsmpb.Pool, *Refusal) {
+	pool, refusal := w.requirePool(c.GetPool())
+	if refusal != nil {
+		return nil, nil, refusal
 	}
 	var keys []*fsmpb.Key
-	var holders []*fsmpb.Pod
-	moving := make(map[string]bool)
+	seen := make(map[string]bool)
 	for _, pubkey := range c.GetPubkeys() {
 		k := w.key(pubkey)
-		if k != nil && PoolID(k) == pool.GetId() || moving[string(pubkey)] {
+		if k != nil && PoolID(k) == pool.GetId() || seen[string(pubkey)] {
 			continue
 		}
-		if no := w.checkMove(k, pubkey); no != nil {
-			return Result{Refusal: no}
+		if refusal := cmp.Or(w.checkMove(k, pubkey), w.checkNewPool(k, pool)); refusal != nil {
+			return nil, nil, refusal
 		}
-		if moving[string(pubkey)], keys = true, append(keys, k); k.GetHolder() != nil {
-			holders = addPod(holders, k.GetHolder())
+		seen[string(pubkey)] = true
+		keys = append(keys, k)
+	}
+	return keys, pool, nil
+}
+
+// MoveEffects is what a move does besides changing the pool of keys.
+type MoveEffects struct {
+	// Losses has the number of keys that each pod loses, by "namespace/name".
+	Losses map[string]int
+	// Shared has the number of keys that the pods of each shared pool lose.
+	Shared map[string]int
+	// Unpaused has the number of keys that leave the pause of each pool.
+	Unpaused map[string]int
+}
+
+// ForeseeMove returns what the command would do, or its refusal.
+func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
+	w := &entryTxn{txn: v.txn, meta: v.Meta()}
+	keys, pool, refusal := w.checkMoves(c)
+	moving := keySet(keys)
+	effects := MoveEffects{Losses: map[string]int{}, Shared: map[string]int{}, Unpaused: map[string]int{}}
+	follows := make(map[string]bool)
+	for _, p := range holdersOf(keys) {
+		follows[podName(p)] = w.followsKeys(w.allocation(p), moving, pool)
+	}
+	for _, k := range keys {
+		if h := k.GetHolder(); h != nil && !follows[podName(h)] {
+			effects.Losses[podName(h)]++
+		}
+		if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
+			effects.Shared[v.PoolOf(k)]++
+		}
+		if v.Pause(PoolTarget(v.PoolOf(k))) != nil {
+			effects.Unpaused[v.PoolOf(k)]++
 		}
 	}
+	return effects, refusal
+}
+
+// move changes the pool of keys. A pod with the remote signer loses them, unless it can follow them. Only a restore moves
+// a key that a pod may have as a keystore. Such a key stays in that allocation until there is proof of termination.
+func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool) {
 	var freed []*fsmpb.Key
-	for _, k := range keys {
-		w.record("key.move", hexName(k.GetPubkey()), (&View{txn: w.txn}).PoolOf(k)+" to "+cmp.Or(pool.GetName(), DefaultPool))
-		k = copyKey(k)
+	for _, old := range keys {
+		w.record("key.move", hexName(old.GetPubkey()), w.view().PoolOf(old)+" to "+cmp.Or(pool.GetName(), DefaultPool))
+		k := copyKey(w.key(old.GetPubkey()))
 		setPool(k, pool.GetId())
 		w.putKey(k)
-		if w.count(pool.GetId(), 1); k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
-			freed = append(freed, copyKey(k))
+		w.noteMove(k)
+		w.count(pool.GetId(), 1)
+		if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
+			k = copyKey(k)
+			k.FreeAtMs = 0
+			freed = append(freed, k)
 		}
 	}
-	for _, p := range holders {
+	moving := keySet(keys)
+	for _, p := range holdersOf(keys) {
 		a := copyAllocation(w.allocation(p))
-		stays := slices.ContainsFunc(a.GetKeys(), func(pubkey []byte) bool { return !moving[string(pubkey)] })
-		if stays || pool != nil && !AllowsNamespace(pool, p.GetNamespace()) || (&View{txn: w.txn}).PoolPod(p) != nil {
+		switch {
+		case !a.GetRemote():
+		case w.followsKeys(a, moving, pool):
+			a.Pool = pool.GetId()
+			a.Fence = w.nextFence()
+			a.SinceWallMs = w.cmd.GetWallMs()
+			mustInsert(w.txn, tableAllocations, a)
+		default:
 			freed = append(freed, w.takeBack(a, moving)...)
-			continue
 		}
-		a.Pool, a.Fence, a.SinceWallMs = pool.GetId(), w.nextFence(), w.cmd.GetWallMs()
-		mustInsert(w.txn, tableAllocations, a)
 	}
 	w.free(freed)
 	w.endQuarantinesWithoutPod()
-	return Result{}
+}
+
+// followsKeys reports whether a pod changes its pool together with its keys. All of them must move, to a pool that it may use.
+func (w *entryTxn) followsKeys(a *fsmpb.Allocation, moving map[string]bool, pool *fsmpb.Pool) bool {
+	someStay := slices.ContainsFunc(a.GetKeys(), func(pubkey []byte) bool { return !moving[string(pubkey)] })
+	allowed := pool == nil || AllowsNamespace(pool, a.GetPod().GetNamespace())
+	return !someStay && allowed && w.view().PoolPod(a.GetPod()) == nil
+}
+
+func keySet(keys []*fsmpb.Key) map[string]bool {
+	set := make(map[string]bool, len(keys))
+	for _, k := range keys {
+		set[string(k.GetPubkey())] = true
+	}
+	return set
+}
+
+func holdersOf(keys []*fsmpb.Key) []*fsmpb.Pod {
+	var holders []*fsmpb.Pod
+	seen := make(map[string]bool)
+	for _, k := range keys {
+		if h := k.GetHolder(); h != nil && !seen[podName(h)] {
+			seen[podName(h)] = true
+			holders = append(holders, h)
+		}
+	}
+	return holders
+}
+
+// noteMove records that a key has changed its pool.
+func (w *entryTxn) noteMove(k *fsmpb.Key) {
+	if w.atLevel(SafeguardLevel) {
+		mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: w.nextFence()})
+	}
+}
+
+func (w *entryTxn) lastMove(k *fsmpb.Key) *fsmpb.LastMove {
+	return first[*fsmpb.LastMove](w.txn, tableLastMoves, k.GetPubkey())
+}
+
+// checkNewPool refuses a move that would lift a ban on keystores, or give a pool deposit data that pays another owner.
+func (w *entryTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
+	if !w.atLevel(SafeguardLevel) {
+		return nil
+	}
+	name := cmp.Or(pool.GetName(), DefaultPool)
+	from := poolByID(w.txn, PoolID(k))
+	if from.GetSettings().GetNoKeystores() && !pool.GetSettings().GetNoKeystores() {
+		return refuseMoveAllowsKeystores(hexName(k.GetPubkey()), from.GetName(), name)
+	}
+	if w.view().OfferDiffers(k, pool) {
+		return refuseOfferedToOther(hexName(k.GetPubkey()), w.view().TermsOf(k).GetCredentials(), name)
+	}
+	return nil
 }
 
 func (w *entryTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
@@ -62,6 +172,8 @@ func (w *entryTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 		return refuseKeyNotDeposited(hexName(pubkey))
 	case k.GetReservedBy() != "":
 		return refuseKeyRequested(hexName(pubkey), k.GetReservedBy())
+	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED:
+		return w.refuseSpared(k)
 	case h == nil:
 		return nil
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_HELD || !w.allocation(h).GetRemote():

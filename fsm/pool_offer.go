@@ -57,6 +57,31 @@ func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 	}
 }
 
+// OfferDiffers reports whether the key is offered with other withdrawal credentials than those of the pool, which is nil for
+// [DefaultPool]. Its deposit data would then pay another owner than the pool names.
+func (v *View) OfferDiffers(k *fsmpb.Key, pool *fsmpb.Pool) bool {
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && !bytes.Equal(v.TermsOf(k).GetCredentials(), CredentialsOf(pool.GetSettings()))
+}
+
+// UnpaidOffers returns how many indexes the batches of a pool have reserved that no deposit was found for. It reads all keys.
+func (v *View) UnpaidOffers(pool uint32) int {
+	n := 0
+	for o := range rows[*fsmpb.Offer](v.txn, tableOffers, indexID, poolKey(pool)...) {
+		n += int(o.GetCount())
+	}
+	for k := range v.Keys(nil) {
+		if PoolID(k) == pool && IsOfferedIndex(k) && k.GetAdopted() != nil {
+			n--
+		}
+	}
+	return max(0, n)
+}
+
+// HasOffer reports whether the pool has a batch with this ID.
+func (v *View) HasOffer(pool uint32, id string) bool {
+	return first[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)) != nil
+}
+
 // OfferStart returns the first index of a batch, which need not exist yet.
 func (v *View) OfferStart(pool uint32, id string) uint64 {
 	return cmp.Or(first[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)).GetFirstIndex(), nextOffer(v.Meta()))
@@ -97,7 +122,7 @@ func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	}
 	if o == nil {
 		s := pool.GetSettings()
-		terms, no := w.termsID(CredentialsOf(s), cmp.Or(c.GetAmountGwei(), s.GetAmountGwei()), true)
+		terms, no := w.termsOfPool(pool.GetId(), CredentialsOf(s), cmp.Or(c.GetAmountGwei(), s.GetAmountGwei()))
 		if no != nil {
 			return Result{Refusal: no}
 		}
@@ -184,6 +209,7 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		k = copyKey(k)
 		k.Origin = pool.GetId()<<termsBits | terms
 		w.putKey(k)
+		w.noteMove(k)
 		w.count(pool.GetId(), 1)
 		if k.GetRetiredReason() == "" && !bytes.Equal(k.GetAdopted().GetCredentials(), f.GetStake().GetCredentials()) {
 			w.retireOffered(k, k.GetAdopted())
@@ -277,8 +303,10 @@ func (w *entryTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 		return Result{Refusal: refuseKeyNotOffered(hexName(c.GetPubkey()))}
 	case t != nil && !bytes.Equal(t.GetCredentials(), c.GetCredentials()):
 		return Result{Refusal: refuseCredentialsDiffer(hexName(c.GetPubkey()), t.GetCredentials(), c.GetCredentials())}
+	case w.atLevel(SafeguardLevel) && w.view().OfferDiffers(k, w.view().PoolByID(PoolID(k))):
+		return Result{Refusal: refuseOfferedToOther(hexName(c.GetPubkey()), t.GetCredentials(), w.view().PoolOf(k))}
 	case t == nil:
-		terms, no := w.termsID(c.GetCredentials(), c.GetAmountGwei(), true)
+		terms, no := w.termsOfPool(PoolID(k), c.GetCredentials(), c.GetAmountGwei())
 		if no != nil {
 			return Result{Refusal: no}
 		}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -123,10 +124,11 @@ func TestRestoreKeepsOffers(t *testing.T) {
 	r := restored(t, func(r *replica) { r.offering(1) }, func(r *replica) {
 		r.ok(offerOf("second", 1, 4))
 		r.payOffers(8, hash32(6), 0)
-		r.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{offered(4)}})
+		r.putPool("y", external)
+		r.ok(&fsmpb.MoveKeys{Pool: "y", Pubkeys: [][]byte{offered(4)}})
 	})
 	require.Equal(t, RetiredForeign, r.View().Key(offered(0)).GetRetiredReason(), "its deposit data must not be written again")
-	r.requireKeys(DefaultPool, stateOffered, offered(4))
+	r.requireKeys("y", stateOffered, offered(4))
 	r.payOffers(5, ownersCredentials, 1)
 	r.requireKeys("x", stateResting, offered(1))
 	r.settled(5)
@@ -176,4 +178,39 @@ func TestDepositIsApprovedOnlyWithTheRecordedCredentials(t *testing.T) {
 	r.ok(&fsmpb.ObserveImports{Missing: pubkeys(900, 1)})
 	r.ok(approve(pubkey(900), hash32(6)))
 	r.refused(WrongState, approve(pubkey(900), ownersCredentials))
+}
+
+func TestOfferedKeyPaysOnlyTheOwnerOfItsPool(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.putPool("ann", external)
+	r.putPool("same", external)
+	r.ok(&fsmpb.PutPool{Name: "bob", Settings: poolSettings(2, external)})
+	offer := offerOf("batch", 0, 1)
+	offer.Pool = "ann"
+	r.ok(offer)
+	r.refused(WrongState, &fsmpb.MoveKeys{Pool: "bob", Pubkeys: offer.GetPubkeys()})
+	r.refused(WrongState, &fsmpb.MoveKeys{Pubkeys: offer.GetPubkeys()})
+	r.ok(&fsmpb.MoveKeys{Pool: "same", Pubkeys: offer.GetPubkeys()})
+
+	r.ok(&fsmpb.PutPool{Name: "same", Settings: poolSettings(3, external)})
+	r.refused(WrongState, &fsmpb.ApproveDeposit{Pubkey: offered(0), Credentials: CredentialsOf(poolSettings(1)), AmountGwei: 32e9})
+}
+
+func TestOnePoolCannotUseUpAllTerms(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.putPool("greedy", external)
+	r.putPool("other", external)
+	offer := func(pool string, n uint64) *fsmpb.OfferKeys {
+		c := offerOf(strconv.FormatUint(n, 10), n, 1)
+		c.Pool = pool
+		c.AmountGwei = 1e9 + n
+		return c
+	}
+	for n := range uint64(maxTermsOfPool) {
+		require.Nil(t, r.do(offer("greedy", n)).Refusal)
+	}
+	r.refused(TooMany, offer("greedy", maxTermsOfPool))
+	r.ok(offer("other", maxTermsOfPool))
 }

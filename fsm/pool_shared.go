@@ -158,6 +158,11 @@ func (w *entryTxn) share(pool uint32) {
 		w.beginCustody(k, true)
 		k = copyKey(k)
 		k.State = state
+		if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // It ran elsewhere a short time ago.
+			w.quarantineAfterOtherSigner(k, k.GetFreeAtMs(), false)
+		} else {
+			k.FreeAtMs = 0
+		}
 		w.putKey(k)
 	}
 }

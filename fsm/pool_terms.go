@@ -48,6 +48,26 @@ func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool)
 	return t.GetId(), nil
 }
 
+// maxTermsOfPool keeps the owner of one pool from using up the terms of all.
+const maxTermsOfPool = 1000
+
+// termsOfPool is termsID for the deposit data that a pool's own admin can ask for.
+func (w *entryTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (uint32, *Refusal) {
+	pool := poolByID(w.txn, id)
+	key := termsKey(&fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: true})
+	counts := w.atLevel(SafeguardLevel) && pool != nil && firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, key) == nil
+	if counts && pool.GetAddedTerms() >= maxTermsOfPool {
+		return 0, refuseTooManyPoolTerms(pool.GetName(), maxTermsOfPool)
+	}
+	terms, refusal := w.termsID(credentials, amountGwei, true)
+	if counts && refusal == nil {
+		pool = copyPool(pool)
+		pool.AddedTerms++
+		mustInsert(w.txn, tablePools, pool)
+	}
+	return terms, refusal
+}
+
 func (w *entryTxn) checkRoomForTerms(more int) *Refusal {
 	n, err := w.txn.Len(tableTerms, indexID)
 	if must(err); n+more > maxTerms {

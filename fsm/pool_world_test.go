@@ -41,6 +41,8 @@ type owners struct {
 	owner    map[string]string // public key → pool
 	asked    map[string]string // UID → the pool that it last asked for
 	joined   map[string]string // UID → shared pool
+	// stoppedAt has the cluster time from which a key that ran elsewhere may become a keystore.
+	stoppedAt map[string]uint64
 }
 
 type depositFile struct {
@@ -64,6 +66,7 @@ func anyPools(t *rapid.T) *replica {
 		o.change, o.change, o.remove, o.ask, o.ask, o.ask, o.release, o.tick, o.spares, o.pay, o.pay, o.pay, o.generate, o.sign, o.observe,
 		o.offer, o.offer, o.payOffered, o.payOffered, o.judge, o.judge, o.register, o.approve, o.topUp, o.bring, o.stopped, o.move, o.move,
 		o.place, o.retire, o.export, o.join, o.join, o.decide, o.decide, o.backup, o.restore, o.confirm, o.confirm, o.restart,
+		o.pause, o.pause, o.resume, o.runElsewhere, o.exit,
 	}
 	// rapid prefers small numbers, and the first steps with them.
 	steps = rapid.Permutation(steps).Draw(t, "order")
@@ -80,6 +83,7 @@ func (o *owners) view() *View { return o.r.View() }
 func (o *owners) reload() {
 	o.settings, o.planned, o.owner = map[string]*fsmpb.PoolSettings{}, map[string][]byte{}, map[string]string{}
 	o.joined = map[string]string{}
+	o.stoppedAt = map[string]uint64{}
 	for p := range o.view().Pools() {
 		o.settings[p.GetName()] = p.GetSettings()
 	}
@@ -167,6 +171,7 @@ func (o *owners) change() {
 		if s.GetCopies() > 0 && !s.GetExternal() {
 			s.SharedKeys = o.number(6, "shared keys")
 		}
+		s.NoKeystores = oneIn(o.t, 4, "no keystores")
 		if oneIn(o.t, 12, "other namespace") {
 			s.Namespaces = []string{"other"}
 		}
@@ -189,8 +194,62 @@ func (o *owners) ask() {
 	o.try(c, func(value any) {
 		o.asked[p.GetUid()] = pool
 		require.Equal(o.t, cmp.Or(o.joined[p.GetUid()], pool), pool, "a pod of two pools")
+		if got := value.(Allocated); got.Request == nil && got.Withheld == nil && !got.Allocation.GetRemote() {
+			o.checkDisclosure(got.Allocation)
+		}
 		if r := value.(Allocated).Request; shrink && r != nil {
 			require.Equal(o.t, n, r.GetKeys(), "the pod waits for keys that it no longer asks for")
+		}
+	})
+}
+
+// checkDisclosure compares keystores that a pod got with the pauses, the bans and the keys that ran elsewhere.
+func (o *owners) checkDisclosure(a *fsmpb.Allocation) {
+	for _, key := range a.GetKeys() {
+		pool := o.owner[string(key)]
+		require.False(o.t, o.settings[pool].GetNoKeystores(), "a keystore of pool %s", pool)
+		require.GreaterOrEqual(o.t, o.view().Meta().GetClusterTimeMs(), o.stoppedAt[string(key)], "key %x has just run elsewhere", key)
+		covering := []string{"all", "pool " + pool, "pod " + podName(a.GetPod()), "key " + hexName(key)}
+		covering = append(covering, "pod "+podName(a.GetPod())+" in pool "+pool)
+		for p := range o.view().Pauses() {
+			require.NotContains(o.t, covering, TargetName(p.GetTarget()), "a keystore of paused key %x", key)
+		}
+	}
+}
+
+func (o *owners) pause() {
+	choices := targets(KeyTarget(o.key()), KeyTarget(o.key()), KeyTarget(o.key()), PoolTarget(o.pool()), PodTarget(o.pod()),
+		PodInPoolTarget(o.pod(), o.pool()))
+	o.try(&fsmpb.PauseSigning{Targets: targets(rapid.SampledFrom(choices).Draw(o.t, "target")), Reason: "why"}, nil)
+}
+
+func (o *owners) runElsewhere() {
+	o.try(&fsmpb.ObserveActivity{Epoch: 1 << 20, Active: o.r.finding(o.key())}, nil)
+}
+
+func (o *owners) resume() {
+	for _, p := range slices.Collect(o.view().Pauses()) {
+		if oneIn(o.t, 3, "stays paused") {
+			continue
+		}
+		k := o.view().PausedKey(p.GetTarget())
+		c := &fsmpb.ResumeSigning{Targets: targets(p.GetTarget()), ConfirmStopped: true, WaitMs: 100}
+		o.try(c, func(any) {
+			if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && k.GetState() == stateFree {
+				o.stoppedAt[string(k.GetPubkey())] = o.view().Meta().GetClusterTimeMs() + c.GetWaitMs()
+			}
+		})
+	}
+}
+
+func (o *owners) exit() {
+	const most = 2
+	c := &fsmpb.AllowExits{MaxPerDay: most, Exits: []*fsmpb.AllowExits_Exit{{Pubkey: o.key()}, {Pubkey: o.key()}}}
+	before := o.view()
+	o.try(c, func(any) {
+		for _, exit := range c.GetExits() {
+			pool := PoolID(before.Key(exit.GetPubkey()))
+			require.LessOrEqual(o.t, o.view().ExitsToday(pool), max(most, before.ExitsToday(pool)))
 		}
 	})
 }
@@ -425,7 +484,10 @@ func (o *owners) retire() {
 }
 
 func (o *owners) export() {
-	o.try(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{o.key()}, Force: rapid.Bool().Draw(o.t, "force")}, nil)
+	key := o.key()
+	o.try(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}, Force: rapid.Bool().Draw(o.t, "force")}, func(any) {
+		require.False(o.t, o.settings[o.owner[string(key)]].GetNoKeystores(), "key %x was exported", key)
+	})
 }
 
 func (o *owners) join() {
@@ -500,9 +562,32 @@ func (o *owners) restore() {
 	if oneIn(o.t, 2, "into an empty cluster") { // because the later backups are lost
 		o.r, o.backups = newReplica(o.t), o.backups[:n+1]
 	}
+	before := o.view()
 	o.r.restoreBackup(fmt.Sprint("r", o.staged), o.backups[n], MaxStagePart)
 	o.r.ok(&fsmpb.BeginSession{NodeId: "n1"})
+	for was := range before.Keys(nil) {
+		if k := o.view().Key(was.GetPubkey()); k != nil && !IsUnplaced(k) && o.movedSince(before, was, o.backups[n]) {
+			require.Equal(o.t, before.PoolOf(was), o.view().PoolOf(k), "the restore undid the move of key %x", k.GetPubkey())
+		}
+	}
+	for p := range before.Pools() {
+		if p.GetSettings().GetNoKeystores() {
+			require.True(o.t, o.view().Pool(p.GetName()).GetSettings().GetNoKeystores(), "the restore allowed keystores in %s", p.GetName())
+		}
+	}
 	o.reload()
+}
+
+// movedSince reports whether an admin has moved the key in the present history, after the backup was made.
+func (o *owners) movedSince(present *View, k *fsmpb.Key, backup []byte) bool {
+	m := New()
+	require.NoError(o.t, m.Restore(bytes.NewReader(backup)))
+	for a := range present.Audit(m.View().Meta().GetNextAudit() + 1) {
+		if a.GetAction() == "key.move" && a.GetObject() == hexName(k.GetPubkey()) {
+			return true
+		}
+	}
+	return false
 }
 
 func (o *owners) search() {

@@ -1,6 +1,9 @@
 package fsm
 
 import (
+	"maps"
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -9,7 +12,7 @@ import (
 // keepPools adds to a restored state the pools and the offered keys that the discarded state of the same cluster had beyond it.
 // Such a pool has lost the keys that were imported or moved into it, so it does not keep its number of shared keys: it would pay for
 // them.
-func (w *entryTxn) keepPools(old *entryTxn) {
+func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 	for _, m := range gather(lowerBound[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
 		mustDelete(w.txn, tablePoolPods, m)
 	}
@@ -17,22 +20,32 @@ func (w *entryTxn) keepPools(old *entryTxn) {
 		return
 	}
 	w.meta.Offers = &fsmpb.Offers{Used: w.meta.GetOffers().GetUsed(), Unknown: true}
-	if mine := w.secret(SecretSeed); mine == nil || mine.GetFingerprint() != old.secret(SecretSeed).GetFingerprint() {
+	seed := w.secret(SecretSeed)
+	sameSeed := seed != nil && seed.GetFingerprint() == old.secret(SecretSeed).GetFingerprint()
+	if !sameSeed && (!sameCluster || !w.atLevel(SafeguardLevel)) {
 		return
 	}
-	w.meta.Offers.Used = max(w.meta.GetOffers().GetUsed(), old.meta.GetOffers().GetUsed())
 	var deleted []string
 	for p := range lowerBound[*fsmpb.Pool](old.txn, tablePools, nil) {
+		kept := poolByName(w.txn, p.GetName())
+		recreated := w.atLevel(SafeguardLevel) && kept.GetDeleted() && !p.GetDeleted()
+		if kept != nil && !recreated {
+			continue
+		}
 		s := proto.CloneOf(p.GetSettings())
 		s.SharedKeys = 0
-		// Beyond the limits a pool is lost like other changes.
-		if poolByName(w.txn, p.GetName()) == nil && w.storePool(p.GetName(), s) == nil && p.GetDeleted() {
+		s.NoKeystores = s.GetNoKeystores() || kept.GetSettings().GetNoKeystores()
+		refusal := w.storePool(p.GetName(), s) // Beyond the limits, a pool is lost like other changes.
+		if refusal == nil && p.GetDeleted() {
 			deleted = append(deleted, p.GetName())
 		}
 	}
-	for k := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
-		if IsOfferedIndex(k) {
-			w.keepOffered(old, k)
+	if sameSeed {
+		w.meta.Offers.Used = max(w.meta.GetOffers().GetUsed(), old.meta.GetOffers().GetUsed())
+		for k := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
+			if IsOfferedIndex(k) {
+				w.keepOffered(old, k)
+			}
 		}
 	}
 	for _, name := range deleted {
@@ -52,5 +65,60 @@ func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	if k := copyKey(w.key(was.GetPubkey())); k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && was.GetRetiredReason() != "" {
 		k.Adopted = was.GetAdopted()
 		w.retire(newRetirement(), k, was.GetRetiredReason(), was.GetRetiredDetail())
+	}
+}
+
+// samePool returns the ID that a pool of the discarded state has in the restored one.
+func (w *entryTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
+	if id == 0 || id == unplaced {
+		return id, true
+	}
+	pool := poolByName(w.txn, poolByID(old.txn, id).GetName())
+	return pool.GetId(), pool != nil
+}
+
+// keepKeystoreBans keeps an older backup from lifting a ban on keystores, or from hiding that one was lifted.
+func (w *entryTxn) keepKeystoreBans(old *entryTxn) {
+	for was := range lowerBound[*fsmpb.Pool](old.txn, tablePools, nil) {
+		kept := poolByName(w.txn, was.GetName())
+		if kept == nil {
+			continue
+		}
+		p := proto.CloneOf(kept)
+		p.Settings.NoKeystores = p.GetSettings().GetNoKeystores() || was.GetSettings().GetNoKeystores()
+		if was.GetKeystoresAllowedWallMs() > p.GetKeystoresAllowedWallMs() {
+			p.KeystoresAllowedBy = was.GetKeystoresAllowedBy()
+			p.KeystoresAllowedWallMs = was.GetKeystoresAllowedWallMs()
+		}
+		mustInsert(w.txn, tablePools, p)
+	}
+}
+
+// keepMoves repeats the moves that are later than the backup, so that no key returns to its former owner. The discarded
+// state can also be the older one, after a restore of an older backup. Then the fences of the moves decide.
+func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
+	moved := make(map[uint32][]*fsmpb.Key)
+	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
+		k := w.key(was.GetPubkey())
+		pool, exists := w.samePool(old, PoolID(was))
+		if k == nil || !exists || IsUnplaced(was) {
+			continue
+		}
+		if IsUnplaced(k) && IsOfferedIndex(k) { // Only its deposit data can show whether its deposit has the right owner.
+			continue
+		}
+		lastMove := old.lastMove(was)
+		movedLater := lastMove.GetFence() > w.lastMove(k).GetFence()
+		if movedLater {
+			mustInsert(w.txn, tableLastMoves, lastMove)
+		}
+		// A move below SafeguardLevel has left no fence.
+		movedUnnoted := noRestoreSince && lastMove == nil && w.lastMove(k) == nil
+		if pool != PoolID(k) && (movedLater || movedUnnoted) {
+			moved[pool] = append(moved[pool], k)
+		}
+	}
+	for _, pool := range slices.Sorted(maps.Keys(moved)) {
+		w.move(moved[pool], w.view().PoolByID(pool))
 	}
 }

@@ -21,10 +21,13 @@ const CodeRestored = "restored"
 //     and keys with a pending deposit once it is final.
 //   - Keys that the discarded state exported stay retired.
 //   - Its pools and offered keys are kept, and nothing more is offered until an operator has named earlier deposit data.
+//   - Its moves of keys, bans on keystores, pauses and counted exits are kept.
 //   - Tokens are suspended, the accounts' next nonces are unknown, and the search for
 //     deposits starts again.
 //   - Logical clouds that are up get another generation.
 func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
+	sameCluster := w.meta.GetClusterId() == old.meta.GetClusterId()
+	noRestoreSince := w.meta.GetRestore().GetId() == old.meta.GetRestore().GetId()
 	w.beginRestore(c, old)
 	if no := w.skipUsedNumbers(old); no != nil {
 		return no
@@ -53,7 +56,12 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	w.meta.SeedSearch = nil
 	w.recordRestore(c, old)
 	w.rewindHistories(old)
-	w.keepPools(old)
+	w.keepPools(old, sameCluster)
+	if sameCluster && w.atLevel(SafeguardLevel) {
+		w.keepKeystoreBans(old)
+		w.keepMoves(old, noRestoreSince)
+		w.keepCountedExits(old)
+	}
 	w.keepPauses(old)
 	w.keepExports(old)
 	w.rewindStakeChanges(old)
@@ -86,6 +94,14 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	case fsmpb.KeyState_KEY_STATE_HELD:
 		k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	case fsmpb.KeyState_KEY_STATE_RESTING:
+		if WaitsForChain(k) && k.GetProof().GetRanElsewhere() { // The pause asks for another confirmation, and another check.
+			w.quarantineWithoutPod(k)
+			mustInsert(w.txn, tablePauses, &fsmpb.Pause{
+				Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(),
+				Reason: "ran elsewhere, and a restore interrupted the check that it has stopped",
+			})
+			return
+		}
 		if WaitsForChain(k) { // it needs a confirmation of its own again: that of the restore would free it unchecked
 			k.Proof, k.FreeAtMs, k.Fence = nil, 0, w.nextFence()
 		}

@@ -30,7 +30,8 @@ const (
 // Indexes besides "id". All are partial: a row that does not qualify is absent.
 const (
 	indexID       = memdb.IDIndex
-	indexFree     = "free"     // keys: free and unreserved, by pool, oldest first
+	indexFree     = "free"     // keys: free, unreserved and not paused, by pool, oldest first
+	indexPaused   = "paused"   // keys: free, unreserved and paused, by pool, oldest first
 	indexUnpaid   = "unpaid"   // deposits that were never signed, by pool, oldest first
 	indexLoose    = "loose"    // keys: deposit pending, unreserved, by pool
 	indexSpare    = "spare"    // keys: generated, without a deposit, oldest first
@@ -74,6 +75,9 @@ func schema() *memdb.DBSchema {
 		}),
 		tablePools: poolTable(), tableTerms: termsTable(), tablePoolPods: poolPodTable(),
 		tableOffers: table(tableOffers, func(o *fsmpb.Offer) []byte { return offerKey(o.GetPool(), o.GetId()) }),
+
+		tableLastMoves:    table(tableLastMoves, (*fsmpb.LastMove).GetPubkey),
+		tableCountedExits: countedExitTable(),
 
 		tableKeys: keyTable(),
 		tableRequests: rowsWatched(table(
@@ -128,6 +132,7 @@ func keyTable() *memdb.TableSchema {
 		tableKeys,
 		func(k *fsmpb.Key) []byte { return k.GetPubkey() },
 		partial(indexFree, isUnreservedFree, poolOrdinalKey),
+		partial(indexPaused, isPausedAndFree, poolOrdinalKey),
 		partial(indexLoose, isLoose, poolOrdinalKey),
 		partial(indexDue, quarantineEnds, poolOrdinalKey),
 		partial(indexPlace, func(k *fsmpb.Key) bool { return IsUnplaced(k) || k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED }, poolOrdinalKey),
@@ -147,7 +152,11 @@ func keyTable() *memdb.TableSchema {
 }
 
 func isUnreservedFree(k *fsmpb.Key) bool {
-	return k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == ""
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == "" && !k.GetPaused()
+}
+
+func isPausedAndFree(k *fsmpb.Key) bool {
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == "" && k.GetPaused()
 }
 
 func isLoose(k *fsmpb.Key) bool {

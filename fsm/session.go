@@ -27,6 +27,7 @@ func (w *entryTxn) beginSession(b *fsmpb.BeginSession) Result {
 // tick advances cluster time and ends the leases and quarantines that are due.
 func (w *entryTxn) tick(t *fsmpb.Tick) Result {
 	w.meta.ClusterTimeMs += min(t.GetElapsedMs(), MaxTickMS)
+	w.expireCountedExits()
 	w.endLeases()
 	for {
 		a := lowest[*fsmpb.Allocation](w.txn, tableAllocations, indexFreeAt)

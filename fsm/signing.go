@@ -107,11 +107,11 @@ func (w *entryTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRe
 	next, no := decideMessage(h, r)
 	switch {
 	case next == nil && no == nil: // a repeat
-	case h.GetUnknown() && w.atLevel(5):
+	case h.GetUnknown() && w.atLevel(PoolLevel):
 		next, no = w.decideAfterOthers(h, r, c)
 	case h.GetUnknown():
 		next, no = decideUnknown(h, r, c.GetPresentSlot(), c.GetSlotsPerEpoch())
-	case w.atLevel(5):
+	case w.atLevel(PoolLevel):
 		no = explainRace(w.txn, h, r, explainWatermark(h, r, no))
 	}
 	if next != nil {
@@ -312,7 +312,7 @@ func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningReq
 	if h.GetUnknown() || no.Code != Slashable {
 		return no, false
 	}
-	if v.Meta().GetFeatureLevel() >= 5 {
+	if v.Meta().GetFeatureLevel() >= PoolLevel {
 		no = explainRace(v.txn, h, r, explainWatermark(h, r, no))
 	}
 	recorded := signingRefusalKey(&fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(no.Code)})

@@ -29,7 +29,7 @@ func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
 	if !c.remote && first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(c.GetPod())) != nil {
 		return refuseCustodyWasRemote(podName(c.GetPod()), c.GetPod().GetUid())
 	}
-	if c.remote && w.atLevel(5) {
+	if c.remote && w.atLevel(PoolLevel) {
 		sameNamespace := func(p *fsmpb.Pod) bool { return p.GetNamespace() == c.GetPod().GetNamespace() }
 		return (&View{txn: w.txn}).RefuseSharedUID(c.GetPod(), sameNamespace)
 	}
@@ -59,7 +59,7 @@ const maxRemotePods = 100_000
 
 // rememberRemote lets the custody of a pod outlast its allocation.
 func (w *entryTxn) rememberRemote(a *fsmpb.Allocation) {
-	if !a.GetRemote() || !w.atLevel(5) || first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
+	if !a.GetRemote() || !w.atLevel(PoolLevel) || first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
 		return
 	}
 	w.meta.NextRemotePod++
@@ -109,7 +109,7 @@ func (w *entryTxn) resumeRemote(waitMS uint64) {
 			continue
 		}
 		for _, pubkey := range w.resumeHolding(a).GetKeys() {
-			if k := copyKey(w.key(pubkey)); w.atLevel(5) {
+			if k := copyKey(w.key(pubkey)); w.atLevel(PoolLevel) {
 				k.FreeAtMs, k.ProvenWallMs = w.meta.GetClusterTimeMs()+waitMS, max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 				w.putKey(k)
 			}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/hex"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -25,6 +26,11 @@ func PodTarget(p *fsmpb.Pod) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: podName(p)}
 }
 
+// PodInPoolTarget is [PodTarget], but only for the keys of one pool.
+func PodInPoolTarget(p *fsmpb.Pod, pool string) *fsmpb.PauseTarget {
+	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: podName(p), Pool: pool}
+}
+
 // PoolTarget is every key of a pool, whichever pod has it.
 func PoolTarget(name string) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POOL, Name: name}
@@ -37,17 +43,39 @@ func KeyTarget(pubkey []byte) *fsmpb.PauseTarget {
 
 // TargetsOf returns the targets that include a pod's use of a key, the narrowest first.
 func (v *View) TargetsOf(p *fsmpb.Pod, k *fsmpb.Key) []*fsmpb.PauseTarget {
-	return []*fsmpb.PauseTarget{KeyTarget(k.GetPubkey()), PodTarget(p), PoolTarget(v.PoolOf(k)), AllTarget()}
+	return append([]*fsmpb.PauseTarget{KeyTarget(k.GetPubkey())}, TargetsOfPod(p, v.PoolOf(k))...)
 }
 
-// TargetName is "all", or scope and name, such as "pod ns/a". It is the object of audit records.
+// TargetsOfPod returns the targets that include all keys of a pool that a pod uses, the narrowest first.
+func TargetsOfPod(p *fsmpb.Pod, pool string) []*fsmpb.PauseTarget {
+	return []*fsmpb.PauseTarget{PodInPoolTarget(p, pool), PodTarget(p), PoolTarget(pool), AllTarget()}
+}
+
+// FirstPause returns the pause of the first target that has one, or nil.
+func (v *View) FirstPause(targets []*fsmpb.PauseTarget) *fsmpb.Pause {
+	for _, t := range targets {
+		if found := v.Pause(t); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// TargetName is "all", or scope and name, such as "pod ns/a" or "pod ns/a in pool b". It is the object of audit records.
 func TargetName(t *fsmpb.PauseTarget) string {
 	scope := strings.ToLower(strings.TrimPrefix(t.GetScope().String(), "SCOPE_"))
+	if t.GetPool() != "" {
+		return scope + " " + t.GetName() + " in pool " + t.GetPool()
+	}
 	return strings.TrimSuffix(scope+" "+t.GetName(), " ")
 }
 
 func pauseKey(t *fsmpb.PauseTarget) []byte {
-	return append([]byte{byte(t.GetScope())}, t.GetName()...) //nolint:gosec // there are few scopes
+	key := append([]byte{byte(t.GetScope())}, t.GetName()...) //nolint:gosec // there are few scopes
+	if t.GetPool() != "" {
+		key = append(key, "\x00"+t.GetPool()...)
+	}
+	return key
 }
 
 // Pauses iterates over all pauses, the widest scope first.
@@ -70,12 +98,7 @@ func pauseOf(txn *memdb.Txn, p *fsmpb.Pod, pubkey []byte) *fsmpb.Pause {
 		return nil
 	}
 	v := &View{txn: txn}
-	for _, t := range v.TargetsOf(p, v.Key(pubkey)) {
-		if found := v.Pause(t); found != nil {
-			return found
-		}
-	}
-	return nil
+	return v.FirstPause(v.TargetsOf(p, v.Key(pubkey)))
 }
 
 // PausedKey returns the key that a target names, nil if it is unknown or the scope is another.
@@ -113,6 +136,9 @@ func (w *entryTxn) pauseSigning(c *fsmpb.PauseSigning) Result {
 
 func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 	v := &View{txn: w.txn}
+	if t.GetPool() != "" && t.GetScope() != fsmpb.PauseTarget_SCOPE_POD {
+		return false
+	}
 	switch t.GetScope() {
 	case fsmpb.PauseTarget_SCOPE_ALL:
 		return t.GetName() == ""
@@ -120,7 +146,8 @@ func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 		return t.GetName() == DefaultPool || v.Pool(t.GetName()) != nil
 	case fsmpb.PauseTarget_SCOPE_POD:
 		namespace, name, _ := strings.Cut(t.GetName(), "/")
-		return len(v.PoolsOfPod(namespace, name)) > 0 || v.Pause(t) != nil
+		pools := v.PoolsOfPod(namespace, name)
+		return t.GetPool() == "" && len(pools) > 0 || slices.Contains(pools, t.GetPool()) || v.Pause(t) != nil
 	default:
 		return v.PausedKey(t) != nil
 	}
@@ -135,6 +162,43 @@ func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason s
 		Target: t, Cause: cause, Reason: truncate(reason), By: truncate(w.cmd.GetCaller().GetName()), WallMs: w.cmd.GetWallMs(),
 	})
 	w.record("signing.pause", TargetName(t), reason)
+	w.markPausedKey(t)
+}
+
+// hasOwnPause returns the value of a key's field Paused.
+func (w *entryTxn) hasOwnPause(k *fsmpb.Key) bool {
+	return w.atLevel(SafeguardLevel) && w.any(tablePauses) && w.view().Pause(KeyTarget(k.GetPubkey())) != nil
+}
+
+// markPausedKey updates the key that a target names, if it names one, after its pause began or ended. A request for
+// keystores gives up a free key that is paused, and takes another.
+func (w *entryTxn) markPausedKey(t *fsmpb.PauseTarget) {
+	old := w.view().PausedKey(t)
+	if old == nil || old.GetPaused() == w.hasOwnPause(old) {
+		return
+	}
+	k := copyKey(old)
+	if !old.GetPaused() && k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && !w.requestOf(k).GetRemote() {
+		w.takeFromRequest(k)
+	}
+	w.putKey(k)
+}
+
+// markPausedKeys marks the keys whose pauses are older than [SafeguardLevel], or come from another state.
+func (w *entryTxn) markPausedKeys() {
+	for _, p := range gather(w.view().Pauses()) {
+		w.markPausedKey(p.GetTarget())
+	}
+}
+
+// takeFromRequest ends the reservation of a free key, if it has one. The caller stores the key.
+func (w *entryTxn) takeFromRequest(k *fsmpb.Key) {
+	if r := w.requestOf(k); r != nil {
+		r = copyRequest(r)
+		r.Ready--
+		mustInsert(w.txn, tableRequests, r)
+	}
+	w.leaveRequest(k)
 }
 
 // pauseOnSlashing pauses a pool that asks for it, when a key in use changes from active to slashed. A key that came
@@ -160,19 +224,21 @@ func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 		}
 	}
 	for _, t := range c.GetTargets() {
-		p, detail := v.Pause(t), ""
+		p := v.Pause(t)
 		if p == nil {
 			continue
 		}
-		if k := v.PausedKey(t); k != nil && p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
-			// The confirmation is a new proof: the other party may have signed until now.
-			k, detail = copyKey(k), "confirmed to be stopped elsewhere"
-			k.ProvenSecond, k.ProvenWallMs = w.second(), max(k.GetProvenWallMs(), w.cmd.GetWallMs())
-			w.putKey(k)
-			w.markHistoryUnknown(k.GetPubkey())
-		}
 		mustDelete(w.txn, tablePauses, p)
+		detail := ""
+		if k := v.PausedKey(t); k != nil && p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+			detail = "confirmed to be stopped elsewhere"
+			w.confirmStoppedElsewhere(copyKey(k), c)
+		}
+		w.markPausedKey(t)
 		w.record("signing.resume", TargetName(t), detail)
+	}
+	if w.atLevel(SafeguardLevel) {
+		w.endQuarantinesWithoutPod()
 	}
 	return Result{}
 }
@@ -184,9 +250,16 @@ func (w *entryTxn) keepPauses(old *entryTxn) {
 			mustInsert(w.txn, tablePauses, p)
 		}
 	}
+	w.markPausedKeys()
 }
 
 func (c *checker) checkPauses() {
+	w := &entryTxn{txn: c.view.txn, meta: c.meta}
+	for k := range c.view.Keys(nil) {
+		if k.GetPaused() != w.hasOwnPause(k) {
+			c.failf("key %x is marked as paused: %t, against the table of pauses", k.GetPubkey(), k.GetPaused())
+		}
+	}
 	for p := range c.view.Pauses() {
 		scope, cause := p.GetTarget().GetScope(), p.GetCause()
 		if scope == fsmpb.PauseTarget_SCOPE_UNSPECIFIED || p.GetReason() == "" ||

@@ -195,6 +195,10 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 		return tablePoolPods, r.PoolPod
 	case *fsmpb.Record_StakeChange:
 		return tableStakeChanges, r.StakeChange
+	case *fsmpb.Record_LastMove:
+		return tableLastMoves, r.LastMove
+	case *fsmpb.Record_CountedExit:
+		return tableCountedExits, r.CountedExit
 	}
 	return "", nil
 }

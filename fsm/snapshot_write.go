@@ -114,6 +114,10 @@ func (v *View) eachLater(yield func(*fsmpb.Record) bool) bool {
 		return &fsmpb.Record{Record: &fsmpb.Record_PoolPod{PoolPod: p}}
 	}) && each(v, tableStakeChanges, yield, func(s *fsmpb.StakeChange) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_StakeChange{StakeChange: s}}
+	}) && each(v, tableLastMoves, yield, func(m *fsmpb.LastMove) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_LastMove{LastMove: m}}
+	}) && each(v, tableCountedExits, yield, func(e *fsmpb.CountedExit) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_CountedExit{CountedExit: e}}
 	})
 }
 

@@ -24,11 +24,8 @@ const (
 	maxTokenName   = 128
 )
 
-// PodTokenLevel is the feature level of tokens with the role pod.
-const PodTokenLevel = 5
-
 func isPodToken(t *fsmpb.Token, level uint32) bool {
-	return level >= PodTokenLevel && t.GetRole() == "pod" && len(t.GetNamespaces()) == 1 && len(t.GetProjects()) == 0 &&
+	return level >= PoolLevel && t.GetRole() == "pod" && len(t.GetNamespaces()) == 1 && len(t.GetProjects()) == 0 &&
 		t.GetPod() != "" && len(t.GetPod()) <= maxName && t.GetMaxKeys() > 0
 }
 
@@ -220,8 +217,6 @@ func (c *checker) checkTokens() {
 }
 
 const (
-	// UserTokenLevel is the feature level of tokens with the role user.
-	UserTokenLevel = 4
 	// MaxUserTokens is how many tokens one user of a cloud keeps. Scripts create one with every
 	// kubeconfig, so another one replaces the oldest.
 	MaxUserTokens = 32
@@ -237,7 +232,7 @@ func IsTokenOf(t *fsmpb.Token, project, cloud string) bool {
 }
 
 func isUserToken(t *fsmpb.Token, level uint32) bool {
-	return level >= UserTokenLevel && t.GetRole() == roleUser && len(t.GetProjects()) == 1 && len(t.GetNamespaces()) == 0
+	return level >= ExportLevel && t.GetRole() == roleUser && len(t.GetProjects()) == 1 && len(t.GetNamespaces()) == 0
 }
 
 func namesUser(cloud *fsmpb.LogicalCloud, user string) bool {

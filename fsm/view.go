@@ -191,9 +191,9 @@ func (v *View) WatchPod(namespace, name string) Changes {
 }
 
 // WatchWaiting returns changes that concern a pod waiting for keys: its allocation or request,
-// why deposits wait, the seed.
+// why deposits wait, the seed, pauses.
 func (v *View) WatchWaiting(namespace, name string) Changes {
-	c := v.watch(tableStatus, tableSecrets)
+	c := v.watch(tableStatus, tableSecrets, tablePauses)
 	c.chans = append(c.chans, v.WatchPod(namespace, name).chans...)
 	return c
 }

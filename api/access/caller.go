@@ -102,6 +102,11 @@ func (c Caller) mayUse(namespace, pod string) bool {
 		!slices.ContainsFunc(c.state().PoolsOfPod(namespace, pod), func(pool string) bool { return !c.InPool(pool) }))
 }
 
+// SeesInPool reports whether the caller has access to what a pod does with the keys of a pool.
+func (c Caller) SeesInPool(namespace, pod, pool string) bool {
+	return c.hasName(namespace, pod) && c.InPool(pool)
+}
+
 // InPool reports whether the caller's limit to pools, if it has one, allows this one.
 func (c Caller) InPool(name string) bool {
 	return len(c.Pools) == 0 || slices.Contains(c.Pools, cmp.Or(name, fsm.DefaultPool))

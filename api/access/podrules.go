@@ -25,41 +25,61 @@ type PodRules []podRule
 type podRule struct {
 	namespace, account string // or anyName
 	keys               int
-	remoteOnly         bool // no keystores
+	remoteOnly         bool     // The pods get no keystores.
+	pools              []string // The pods may use only these; empty allows every pool that lists their namespace.
 }
 
-// remoteSuffix ends a rule for pods that use keys through the remote signer only.
-const remoteSuffix = ":remote"
+// podRuleSyntax is the form of a rule.
+const podRuleSyntax = "NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME]"
 
-// ParsePodRules reads entries of the form NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote]. An asterisk as
-// either name matches all. MAXKEYS limits the keys of one pod: 1 to most, by default most. With
-// :remote the pods get no keystores. The first matching entry counts. Errors wrap [ErrPodRules].
+// ParsePodRules reads entries of the form NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME]. An asterisk as either
+// name matches all. MAXKEYS limits the keys of one pod: 1 to most, by default most. With :remote the pods get no keystores.
+// With :pool, which can be repeated, they may use only these pools. The first matching entry counts. Errors wrap
+// [ErrPodRules].
 func ParsePodRules(entries []string, most int) (PodRules, error) {
 	var rules PodRules
 	for _, entry := range entries {
-		rule, remoteOnly := strings.CutSuffix(entry, remoteSuffix)
-		names, number, limited := strings.Cut(rule, "=")
-		namespace, account, both := strings.Cut(names, "/")
-		r := podRule{namespace: namespace, account: account, keys: most, remoteOnly: remoteOnly}
-		switch {
-		case !both, namespace != anyName && !naming.IsLabel(namespace),
-			account != anyName && !naming.IsSubdomain(account):
-			return nil, fmt.Errorf("%w: %q: expected NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote]; * can only replace a whole name",
-				ErrPodRules, entry)
-		case slices.ContainsFunc(rules, func(o podRule) bool { return o.namespace == namespace && o.account == account }):
-			return nil, fmt.Errorf("%w: %q: duplicate %s", ErrPodRules, entry, names)
+		r, err := parsePodRule(entry, most)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %q: %w", ErrPodRules, entry, err)
 		}
-		if limited {
-			n, err := strconv.Atoi(number)
-			if err != nil || n < 1 || n > most {
-				return nil, fmt.Errorf("%w: %q: expected 1 to %d keys", ErrPodRules, entry, most)
-			}
-			r.keys = n
+		if slices.ContainsFunc(rules, func(earlier podRule) bool { return earlier.name() == r.name() }) {
+			return nil, fmt.Errorf("%w: %q: duplicate %s", ErrPodRules, entry, r.name())
 		}
 		rules = append(rules, r)
 	}
 	return rules, nil
 }
+
+func parsePodRule(entry string, most int) (podRule, error) {
+	parts := strings.Split(entry, ":")
+	names, number, limited := strings.Cut(parts[0], "=")
+	namespace, account, both := strings.Cut(names, "/")
+	r := podRule{namespace: namespace, account: account, keys: most}
+	if !both || namespace != anyName && !naming.IsLabel(namespace) || account != anyName && !naming.IsSubdomain(account) {
+		return r, fmt.Errorf("expected %s; * can only replace a whole name", podRuleSyntax)
+	}
+	if limited {
+		n, err := strconv.Atoi(number)
+		if err != nil || n < 1 || n > most {
+			return r, fmt.Errorf("expected 1 to %d keys", most)
+		}
+		r.keys = n
+	}
+	for _, option := range parts[1:] {
+		switch pool, isPool := strings.CutPrefix(option, "pool="); {
+		case option == "remote" && !r.remoteOnly:
+			r.remoteOnly = true
+		case isPool && naming.IsLabel(pool):
+			r.pools = append(r.pools, pool)
+		default:
+			return r, fmt.Errorf("invalid option %q: expected %s, with one :pool=NAME for each pool", option, podRuleSyntax)
+		}
+	}
+	return r, nil
+}
+
+func (r podRule) name() string { return r.namespace + "/" + r.account }
 
 // ruleFor returns the rule that applies to a pod, and whether there is one.
 func (r PodRules) ruleFor(p podtoken.Pod) (podRule, bool) {
@@ -80,6 +100,6 @@ func (r PodRules) podCaller(p podtoken.Pod) (Caller, *problem.Problem) {
 	}
 	return Caller{
 		Name: p.Namespace + "/" + p.Name, Role: RolePod, Method: byPodToken, Pod: &p, MaxKeys: rule.keys, RemoteKeysOnly: rule.remoteOnly,
-		Credential: p.UID + " of system:serviceaccount:" + p.Namespace + ":" + p.ServiceAccount,
+		Pools: rule.pools, Credential: p.UID + " of system:serviceaccount:" + p.Namespace + ":" + p.ServiceAccount,
 	}, nil
 }

@@ -32,6 +32,7 @@ func TestInvalidPodRulesAreRejected(t *testing.T) {
 	for _, entry := range []string{
 		"", "a", "/", "a/", "/b", "a/b/c", "*", "a*/b", "a/b*", "A/b", "a/B", "a/b=", "a/b=0", "a/b=-1", "a/b=11", "a/b=x",
 		"a/b=1=2", "a,b", "a.b/c", "a/b:", "a/b:local", "a/b:remote=1", "a/b:remote:remote",
+		"a/b:pool", "a/b:pool=", "a/b:pool=A", "a/b:pool=x+y", "a/b:pools=x",
 	} {
 		_, err := ParsePodRules([]string{entry}, 10)
 		require.ErrorIs(t, err, ErrPodRules, entry)

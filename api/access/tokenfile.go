@@ -76,11 +76,15 @@ func (t *Tokens) Lookup(token string) (Caller, bool) {
 
 // lookup returns the caller by the hash of its token.
 func (t *Tokens) lookup(hash [sha256.Size]byte) (c Caller, expires time.Time, found bool) {
-	if t == nil {
-		return Caller{}, time.Time{}, false
-	}
-	entry, found := t.file.current()[hash]
+	entry, found := t.all()[hash]
 	return entry.caller, entry.expires, found
+}
+
+func (t *Tokens) all() map[[sha256.Size]byte]fileToken {
+	if t == nil {
+		return nil
+	}
+	return t.file.current()
 }
 
 // decodeFile rejects unknown fields: a typing error must not remove a limit.

@@ -57,6 +57,7 @@ func refusalProblem(r *fsm.Refusal) *problem.Problem {
 		fsm.FeatureRefused:     problem.FeatureLevel,
 		fsm.RestoreUnconfirmed: problem.RestoreUnconfirmed, fsm.RestoreIncomplete: problem.RestoreIncomplete,
 		fsm.DamagedBackup: problem.DamagedBackup, fsm.OffersUnknown: problem.OffersUnknown,
+		fsm.NoKeystores: problem.NoKeystores, fsm.ExitLimit: problem.ExitLimit,
 	}
 	if k, ok := known[r.Code]; ok {
 		p := problem.New(k, "%s", refusaltext.Of(r.Detail))

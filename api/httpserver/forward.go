@@ -31,7 +31,10 @@ const (
 // forwards reports whether the leader's answer is fetched for the caller. A browser cannot follow a
 // redirect to the leader: that has another origin, and is often unreachable from outside.
 func (c *Call) forwards() bool {
-	return c.server.cfg.Members != nil && !access.IsDelegated(c.Request()) && (c.Context().Value(invokedKey{}) != nil || c.inSession())
+	if c.server.cfg.Members == nil || access.IsDelegated(c.Request()) {
+		return false
+	}
+	return c.route.forwarded || c.Context().Value(invokedKey{}) != nil || c.inSession()
 }
 
 // forward answers with the leader's answer.

@@ -23,6 +23,8 @@ type Route struct {
 	lists    []string
 	handle   func(*Call) (Answer, error)
 	onError  func(*Call, *problem.Problem) (Answer, error)
+	// forwarded routes are never redirected.
+	forwarded bool
 }
 
 // NewRoute adds the parameter `consistency` to reads.
@@ -36,6 +38,12 @@ func NewRoute(method, path string, who Access, by servedBy, handle func(*Call) (
 // WithLists adds query parameters that can be repeated.
 func (r Route) WithLists(names ...string) Route {
 	r.Query, r.lists = slices.Concat(r.Query, names), names
+	return r
+}
+
+// Forwarded makes a follower fetch the leader's answer, for callers that cannot follow a redirect.
+func (r Route) Forwarded() Route {
+	r.forwarded = true
 	return r
 }
 

@@ -75,9 +75,9 @@ func checkPodToken(c *httpserver.Call, body wire.NewToken) error {
 		return problem.BadField("namespaces", "the role pod needs exactly one namespace, and no projects")
 	case body.MaxKeys < 1 || body.MaxKeys > fsm.MaxKeysPerPod:
 		return problem.BadField("maxKeys", "%d is not between 1 and %d", body.MaxKeys, fsm.MaxKeysPerPod)
-	case level < fsm.PodTokenLevel:
+	case level < fsm.PoolLevel:
 		return problem.New(problem.FeatureLevel, "the role pod needs feature level %d, the cluster has %d: upgrade all members",
-			fsm.PodTokenLevel, level)
+			fsm.PoolLevel, level)
 	}
 	return naming.CheckPod(body.Namespaces[0], body.Pod)
 }

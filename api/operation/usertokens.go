@@ -76,9 +76,9 @@ func checkUserToken(c *httpserver.Call, body wire.NewToken) error {
 		return problem.BadField("projects", "the role user needs exactly one project, and no namespaces")
 	case body.Cloud+body.User != "" && !naming.Object.MatchString(body.Cloud):
 		return problem.BadField("cloud", "invalid name %s", problem.Quote(body.Cloud))
-	case level < fsm.UserTokenLevel:
+	case level < fsm.ExportLevel:
 		return problem.New(problem.FeatureLevel, "the role user needs feature level %d, the cluster has %d: upgrade all members",
-			fsm.UserTokenLevel, level)
+			fsm.ExportLevel, level)
 	}
 	return nil
 }

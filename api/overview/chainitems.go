@@ -1,14 +1,11 @@
 package overview
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -69,15 +66,26 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 			items = append(items, missingItem(&fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, s.missedText(g, why)))
 		}
 	}
-	if n := s.chain.Elsewhere; n > 0 {
-		items = append(items, item{
-			code: "key-runs-elsewhere", title: "Many keys seem to run elsewhere", command: "keysteward pause --all --reason 'keys run elsewhere'",
-			text: fmt.Sprintf("%d keys signed in epoch %d, but not through this cluster. None was paused: the beacon node can be wrong.",
-				n, s.chain.Epoch),
-			action: "Check them with another beacon node. If they do sign, pause signing and stop the other validator client.",
-		})
+	for pool, n := range s.chain.ElsewhereByPool {
+		it := manyElsewhereItem(n, s.chain.Epoch, "--pool", pool)
+		it.title += " in pool " + pool
+		it.concerns = hasPool(pool)
+		items = append(items, it)
+	}
+	if s.chain.Elsewhere > 0 && len(s.chain.ElsewhereByPool) == 0 { // The leader has an older version.
+		items = append(items, manyElsewhereItem(s.chain.Elsewhere, s.chain.Epoch, "--all"))
 	}
 	return items
+}
+
+func manyElsewhereItem(keys int, epoch uint64, target ...string) item {
+	return item{
+		code: "key-runs-elsewhere", title: "Many keys seem to run elsewhere",
+		text: fmt.Sprintf("%d keys signed in epoch %d, but not through this cluster. None was paused: the beacon node can be wrong.",
+			keys, epoch),
+		action:  "Check them with another beacon node. If they do sign, pause signing and stop the other validator client.",
+		command: "keysteward pause " + shell(target...) + " --reason 'keys run elsewhere'",
+	}
 }
 
 // contradictedItems has one item for each pool.
@@ -100,57 +108,4 @@ func contradictedItem(pool string, keys []*fsmpb.Key) item {
 			key, k.GetProof().GetActiveEpoch(), more),
 		action: stopOther + "Then run keysteward keys confirm-stopped again.",
 	}
-}
-
-// pauseItems has one item for the keys that operators paused, if they are many. Its object, like that of the others, is a target's name.
-func pauseItems(view *fsm.View) (items []item) {
-	var keys []item
-	more := 0
-	for p := range view.Pauses() {
-		t := p.GetTarget()
-		if len(keys) > maxPerCode && t.GetScope() == fsmpb.PauseTarget_SCOPE_KEY && p.GetCause() == fsmpb.Pause_CAUSE_OPERATOR {
-			more++
-			continue
-		}
-		it := item{
-			code: "signing-paused", object: fsm.TargetName(t), since: httpserver.Time(p.GetWallMs()),
-			title:  "Signing is paused: " + fsm.TargetName(t),
-			text:   withReason("Paused by "+cmp.Or(p.GetBy(), "the cluster"), p.GetReason()),
-			action: "The validators miss their duties until you resume.",
-		}
-		switch t.GetScope() {
-		case fsmpb.PauseTarget_SCOPE_POD:
-			namespace, pod, _ := strings.Cut(t.GetName(), "/")
-			it.command, it.concerns = "keysteward resume "+shell("--pod", t.GetName()), seesPod(namespace, pod)
-		case fsmpb.PauseTarget_SCOPE_POOL:
-			it.command, it.concerns = "keysteward resume "+shell("--pool", t.GetName()), hasPool(t.GetName())
-			if p.GetCause() == fsmpb.Pause_CAUSE_SLASHING {
-				it.text, it.action = withReason("The pool paused itself", p.GetReason()), "Find the cause of the slashing. "+it.action
-			}
-		case fsmpb.PauseTarget_SCOPE_KEY:
-			k := view.PausedKey(t)
-			if k == nil || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
-				continue
-			}
-			it.command, it.concerns = "keysteward resume "+t.GetName(), func(c *access.Caller) bool { return c.SeesKey(k) }
-			if p.GetCause() == fsmpb.Pause_CAUSE_OPERATOR {
-				it.title = "Signing is paused for a key"
-				keys = append(keys, it)
-				continue
-			}
-			it.code, it.title, it.command = "key-runs-elsewhere", "A key runs elsewhere", it.command+" --confirm-stopped"
-			it.text = "Key " + t.GetName() + " " + p.GetReason() + ". It is paused."
-			it.action = stopOther + "Then resume. If it still runs, the key is slashed."
-		default:
-			it.command, it.concerns = "keysteward resume --all", everybody
-		}
-		items = append(items, it)
-	}
-	if len(keys) > maxPerCode {
-		keys = []item{{
-			code: "signing-paused", title: fmt.Sprintf("Signing is paused for %d keys", len(keys)+more), text: keys[0].text, action: keys[0].action,
-			command: "keysteward pause --list",
-		}}
-	}
-	return append(items, keys...)
 }

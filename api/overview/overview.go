@@ -30,6 +30,10 @@ type Config struct {
 	Reports   *Reports
 	// Pools lists a caller's pools.
 	Pools func(*fsm.View, access.Caller, *shares.Shares, []shares.Coverage) []wire.Pool
+	// BroadGrants lists the credentials that reach the keys of several owners.
+	BroadGrants func(*fsm.View, time.Time) []access.BroadGrant
+	// MaxExitsPerDay is the limit for each pool; 0 is no limit.
+	MaxExitsPerDay uint32
 	// Genesis and Epoch are the chain's clock.
 	Genesis time.Time
 	Epoch   time.Duration
@@ -103,6 +107,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.depositItems(view), next.conflictItems(), next.refusalItems(), next.unconfirmedItems(), s.history.events,
 		next.poolItems(view), slashedItems(view), next.beaconItems(),
 		watched, next.dutyItems(view), next.contradictedItems(view), pauseItems(view),
+		s.ownerItems(view, now), next.refusedExitItems(),
 	))
 	s.last = next
 	return next

@@ -45,6 +45,8 @@ type Report struct {
 	Duties    []wire.DutyHour        `json:"duties,omitempty"`
 	Conflicts []Conflict             `json:"conflicts,omitempty"`
 	Refusals  []wire.SigningRefusals `json:"refusals,omitempty"`
+	// RefusedExits are requests to the ejector's webhook.
+	RefusedExits []RefusedExit `json:"refusedExits,omitempty"`
 	// Only the leader checks its beacon nodes.
 	BeaconProblems []BeaconProblem `json:"beaconProblems,omitempty"`
 	BeaconUsable   int             `json:"beaconUsable,omitempty"`
@@ -57,6 +59,16 @@ type BeaconProblem struct {
 	Host    string `json:"host"`
 	Detail  string `json:"detail"`
 	Syncing bool   `json:"syncing,omitempty"`
+}
+
+// RefusedExit sums up the refused requests for the exit of one validator. Key is empty if the validator is unknown.
+type RefusedExit struct {
+	Key    string    `json:"key,omitempty"`
+	Pool   string    `json:"pool,omitempty"`
+	Detail string    `json:"detail"`
+	Count  int       `json:"count"`
+	First  time.Time `json:"first"`
+	Last   time.Time `json:"last"`
 }
 
 // Conflict is a pod that asks for a slashable signature, or with a key that it does not hold.

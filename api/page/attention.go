@@ -46,7 +46,7 @@ func (v *visit) needOf(item wire.AttentionItem) need {
 	n := need{AttentionItem: item}
 	isPause := (item.Code == "signing-paused" || item.Code == "key-runs-elsewhere") && item.Object != ""
 	switch d := solvingDialogs[item.Code]; {
-	case isPause && v.May("unpause") && action.MayPause(v.call.Caller, v.state, item.Object):
+	case isPause && v.May("unpause") && action.MayResume(v.call.Caller, v.state, item.Object):
 		n.Label, n.Dialog = "Resume signing…", "/actions/unpause?object="+url.QueryEscape(item.Object)
 	case isPause:
 	case v.May(d.action):

@@ -52,6 +52,8 @@ var (
 	SeedExists            = newKind("seed-exists", http.StatusConflict, "Cluster has a different seed")
 	StaleRecipient        = newKind("stale-recipient", http.StatusConflict, "Encrypted for another leader")
 	PoolShort             = newKind("pool-short", http.StatusConflict, "Not enough free keys and deposits are disabled")
+	NoKeystores           = newKind("no-keystores", http.StatusConflict, "The pool allows no keystores")
+	ExitLimit             = newKind("exit-limit", http.StatusConflict, "Daily limit of exits reached")
 	OffersUnknown         = newKind("offers-unknown", http.StatusConflict, "Earlier deposit data may exist")
 	NotReady              = newKind("not-ready", http.StatusServiceUnavailable, "The leader searches the chain")
 	CustodyFixed          = newKind("custody-fixed", http.StatusConflict, "Pod uses keystores or the remote signer, not both")

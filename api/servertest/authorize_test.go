@@ -73,6 +73,8 @@ var routeRights = map[string]rights{
 	"GET /v1/pools/{pool}/deposit-data":            {"admin", nothing, nothing},
 	"POST /v1/pools/{pool}/registrations":          {"admin", nothing, nothing},
 	"POST /v1/keys/move":                           {"admin", nothing, nothing},
+	"POST /v1/exit-previews":                       {"admin operator", nothing, nothing},
+	"POST /v1/signed-exits":                        {"admin operator", nothing, nothing},
 	"POST /v1/exit-requests":                       {"admin operator", nothing, nothing},
 	"GET /v1/signing/pauses":                       {"admin operator viewer", shown, nothing},
 	"POST /v1/signing/pause":                       {"admin operator", shown, nothing},

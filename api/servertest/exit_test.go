@@ -31,6 +31,14 @@ func (b *fakeBeacon) Validator(context.Context, validator.PublicKey) (*beacon.Va
 	return b.validator, b.err
 }
 
+func (b *fakeBeacon) Validators(_ context.Context, keys []validator.PublicKey) (map[validator.PublicKey]*beacon.Validator, error) {
+	found := make(map[validator.PublicKey]*beacon.Validator)
+	for _, key := range keys {
+		found[key] = b.validator
+	}
+	return found, b.err
+}
+
 func (b *fakeBeacon) Rules(context.Context) (beacon.Rules, error) {
 	return beacon.Rules{CapellaForkVersion: [4]byte{4, 1}, MinActiveEpochs: 10, ExitDelay: 5, WithdrawalDelay: 20}, b.err
 }

@@ -64,7 +64,7 @@ func TestPauseIsRecordedShownAndLimited(t *testing.T) {
 
 func TestNoPodGetsTheKeystoreOfAKeyThatRunsElsewhere(t *testing.T) {
 	t.Parallel()
-	h := withSigner(t)
+	h := withSigner(t, func(c *api.Config) { c.Validators.RestAfterProof = time.Minute })
 	a := h.remoteKeys("web", "u1", 1)
 	h.signedElsewhere(a.Keys[0])
 	require.Contains(t, h.needs("key-runs-elsewhere")[0].Text, "attested in epoch 7")
@@ -72,15 +72,81 @@ func TestNoPodGetsTheKeystoreOfAKeyThatRunsElsewhere(t *testing.T) {
 	_, recipient := newRecipient(t, wire.KEMX25519)
 	keystores := wire.AllocationRequest{Namespace: "default", Pod: "files", PodUID: "u2", Keys: 1, Recipient: recipient}
 	refused := h.post(keystores, "")
-	require.Equal(t, http.StatusConflict, refused.Code)
-	require.Contains(t, refused.Body.String(), "no keystores were sent")
+	require.Equal(t, "paused", read[wire.PendingAllocation](t, refused).Reason.Code)
+	require.Contains(t, refused.Body.String(), a.Keys[0]+" runs elsewhere")
 
 	resume := fmt.Sprintf(`{"targets":{"pubkeys":[%q]}}`, a.Keys[0])
 	require.Equal(t, http.StatusConflict, h.do(access.RoleOperator, http.MethodPost, "/v1/signing/resume", resume).Code)
 	submit := h.openDialog("/actions/unpause?object=key+" + a.Keys[0])
 	require.Equal(t, http.StatusBadRequest, submit(""))
 	require.Equal(t, http.StatusSeeOther, submit("name="+a.Keys[0][:10]))
+	require.Equal(t, "quarantine", read[wire.PendingAllocation](t, h.post(keystores, "")).Reason.Code)
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 60_000}}})
 	require.NotZero(t, read[wire.Allocation](t, h.post(keystores, "")).Secrets)
+}
+
+func TestNoPodGetsKeystoresDuringAPause(t *testing.T) {
+	t.Parallel()
+	for _, level := range []uint32{fsm.PoolLevel, fsm.SafeguardLevel} {
+		h := withHistory(t)
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: level}}})
+		key := h.held("files", "u1", 1).Keys[0]
+		_, recipient := newRecipient(t, wire.KEMX25519)
+		ask := func(pod string) *responseRecorder {
+			return h.post(wire.AllocationRequest{Namespace: "default", Pod: pod, PodUID: "u1", Keys: 1, Recipient: recipient}, "")
+		}
+		for targets, pods := range map[string][]string{
+			`{"all":true}`: {"files", "new"}, `{"pools":["default"]}`: {"files", "new"},
+			`{"pods":["default/files"]}`: {"files"}, `{"pubkeys":["` + key + `"]}`: {"files"},
+		} {
+			h.pause(targets)
+			before := h.node.proposals()
+			for _, pod := range pods {
+				require.Equal(t, "paused", read[wire.PendingAllocation](t, ask(pod)).Reason.Code, targets)
+			}
+			require.Equal(t, before, h.node.proposals(), "a pod that waits takes no keys")
+			h.admin(http.MethodPost, "/v1/signing/resume", `{"targets":`+targets+"}", http.StatusOK)
+			require.NotZero(t, read[wire.Allocation](t, ask("files")).Secrets)
+		}
+
+		h.node.onPropose = func(apply func() (any, error)) (any, error) {
+			h.node.onPropose = nil
+			defer h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{
+				Targets: []*fsmpb.PauseTarget{fsm.AllTarget()}, Reason: "just after the command",
+			}}})
+			return apply()
+		}
+		require.Equal(t, http.StatusAccepted, ask("files").Code)
+	}
+}
+
+func TestPauseOfAPodByOneOwnerSparesTheNext(t *testing.T) {
+	t.Parallel()
+	h := withPools(t)
+	a := h.remoteKeys("web", "u1", 1)
+	h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK)
+	h.admin(http.MethodPost, "/v1/keys/move", `{"pool":"a","pubkeys":["`+a.Keys[0]+`"]}`, http.StatusNoContent)
+	owner := h.ofPool("a")
+	const pod = `{"pods":["default/web"]}`
+	resume := func(as requestOption) int {
+		return h.do(access.RoleOperator, http.MethodPost, "/v1/signing/resume", `{"targets":`+pod+"}", as).Code
+	}
+	require.Equal(t, "a", read[wire.Pauses](t, h.pause(pod, owner)).Pauses[0].Pool)
+	require.NotZero(t, read[wire.Key](t, h.get("/v1/keys/"+a.Keys[0])).Pause)
+	h.pause(pod)
+	require.Equal(t, http.StatusOK, resume(owner))
+	require.Len(t, h.needs("signing-paused"), 1, "the operator's pause applies to every pool, so the owner cannot end it")
+	require.Equal(t, http.StatusForbidden, resume(owner))
+	h.pause(pod, owner)
+	require.Equal(t, http.StatusOK, resume(bearing(h.tokens[access.RoleOperator])))
+	h.needs("")
+
+	h.pause(pod, owner)
+	h.release("default", "web", read[wire.Allocation](t, h.get("/v1/allocations/default/web")).Fence, "")
+	next := h.remoteKeys("web", "u2", 1)
+	require.Zero(t, read[wire.Key](t, h.get("/v1/keys/"+next.Keys[0])).Pause, "the pod's next UID is in the pool default")
+	require.Equal(t, http.StatusOK, resume(owner))
+	h.needs("")
 }
 
 func TestCallerOfAPoolPausesOnlyThatPool(t *testing.T) {

@@ -57,7 +57,9 @@ func TestInvalidPoolIsRefused(t *testing.T) {
 		`"withdrawalAddress":"0x0000000000000000000000000000000000000000"`:                   "withdrawalAddress",
 		`"payer":"cluster","withdrawalAddress":"0x0000000000000000000000000000000000000002"`: "withdrawalAddress",
 		`"feeRecipient":"0x12"`: "feeRecipient", `"gasLimit":60`: "gasLimit", `"maxKeys":-1`: "maxKeys", `"shared":{"copies":4}`: "shared.copies",
-		`"shared":{"copies":1,"keys":5}`: "shared.keys",
+		`"shared":{"copies":1,"keys":5}`:                                   "shared.keys",
+		`"withdrawalAddress":"0x00000000219ab540356cBB839Cbe05303d7705Fa"`: "withdrawalAddress",
+		`"feeRecipient":"0x00000000219ab540356cbb839cbe05303d7705fa"`:      "feeRecipient",
 	} {
 		var spec map[string]any
 		require.NoError(t, json.Unmarshal([]byte(external+","+more+"}"), &spec))
@@ -168,6 +170,7 @@ func TestCallerOfAPoolHasNothingOfOthers(t *testing.T) {
 		{"POST", "/v1/allocations", `{"namespace":"default","pod":"x","podUid":"x","keys":1,"pool":"secret"}`},
 		{"POST", "/v1/allocations", `{"namespace":"default","pod":"pod-secret","podUid":"x","keys":1,"pool":"mine"}`},
 		{"POST", "/v1/keys/" + keys["secret"] + "/exit", `{"submit":false}`},
+		{"POST", "/v1/signed-exits", `{"pubkeys":["` + keys["mine"] + `","` + keys["secret"] + `"]}`},
 		{"POST", "/v1/exit-requests", fmt.Sprintf(exit, keys["secret"])},
 		{"POST", "/v1/keys/" + keys["secret"] + "/retire", `{"reason":"r"}`},
 		{"POST", "/v1/pools/secret/offers", `{"id":"a","count":1}`},

@@ -2,12 +2,10 @@ package validators
 
 import (
 	"cmp"
-	"net/http"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
-	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -64,8 +62,12 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 func (s *Service) request(
 	c *httpserver.Call, view *fsm.View, body allocationBody, held bool,
 ) (answer httpserver.Answer, done bool, err error) {
+	if refusal := withheldKeystores(view, body); refusal != nil {
+		answer, err = answerWithheld(view, body, refusal)
+		return answer, true, err
+	}
 	if a := heldAllocation(view, body); s.signedRecently(view, body, a) {
-		return recentlySigned(view, a), true, nil
+		return waitForKeystores(view, body, recentlySigned), true, nil
 	}
 	if err := s.checkAgain(c, view, body, held); err != nil {
 		return answer, true, err
@@ -74,7 +76,7 @@ func (s *Service) request(
 	if err != nil || !granted(got, body) {
 		return answer, err != nil, err
 	}
-	answer, err = s.answerGranted(c, body, got.Allocation)
+	answer, err = s.answerGranted(c, body, got)
 	return answer, true, err
 }
 
@@ -154,24 +156,10 @@ func (s *Service) ask(c *httpserver.Call, body allocationBody) (fsm.Allocated, e
 	}}})
 }
 
-// recentlySigned answers 202 for keys that the pod holds, but whose secrets it gets later.
-func recentlySigned(view *fsm.View, a *fsmpb.Allocation) httpserver.Answer {
-	n := len(a.GetKeys())
-	p := wire.PendingAllocation{
-		ClusterID: view.Meta().GetClusterId(),
-		Namespace: a.GetPod().GetNamespace(), Pod: a.GetPod().GetName(), PodUID: a.GetPod().GetUid(),
-		Keys: n, Held: n, Since: httpserver.Time(a.GetSinceWallMs()),
-		Reason: wire.Reason{
-			Code:   reasonRecentlySigned,
-			Detail: "the remote signer used these keys in this epoch or the one before: wait, or request slashing protection",
-		},
-	}
-	return httpserver.Pending(p, retryAfter(p))
-}
-
 // answerGranted answers 200, or 202 for secrets that the pod must not have yet.
-func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, a *fsmpb.Allocation) (httpserver.Answer, error) {
+func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm.Allocated) (httpserver.Answer, error) {
 	view := c.Node().View()
+	a := got.Allocation
 	granted := new(allocationOf(view, a))
 	if body.SlashingProtection {
 		granted.SlashingProtection = s.watermarks(c.Context(), view, a)
@@ -180,11 +168,20 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, a *fsmp
 		return httpserver.OK(granted), nil
 	}
 	if s.signedRecently(view, body, a) {
-		return recentlySigned(view, a), nil
+		return waitForKeystores(view, body, recentlySigned), nil
 	}
-	var err error
-	if granted.Secrets, err = s.disclose(c.Context(), view, *body.Recipient, a); err != nil {
+	if got.Withheld != nil {
+		return answerWithheld(view, body, got.Withheld)
+	}
+	secrets, err := s.disclose(c.Context(), view, *body.Recipient, a)
+	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: granted}, nil
+	// A pause may have begun since the command. Below fsm.SafeguardLevel, the state machine has not checked for one at all.
+	latest := c.Node().View()
+	if refusal := latest.WithholdsKeystores(a); refusal != nil {
+		return answerWithheld(latest, body, refusal)
+	}
+	granted.Secrets = secrets
+	return uncached(granted), nil
 }

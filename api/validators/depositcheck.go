@@ -16,7 +16,7 @@ import (
 // missingDeposits looks up keys that are not imported yet.
 func (s *Service) missingDeposits(c *httpserver.Call, body wire.PublicKeys) (httpserver.Answer, error) {
 	answer := wire.PublicKeys{Pubkeys: []string{}}
-	pubkeys, err := pubkeyList(body.Pubkeys)
+	pubkeys, err := pubkeyList(body.Pubkeys, maxExportedKeys)
 	if err != nil || s.cfg.MissingDeposits == nil {
 		return httpserver.OK(answer), err
 	}

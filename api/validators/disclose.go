@@ -14,9 +14,6 @@ import (
 // disclose encrypts the secrets of an allocation for the recipient. The disclosure must have been
 // recorded.
 func (s *Service) disclose(ctx context.Context, view *fsm.View, to wire.Recipient, a *fsmpb.Allocation) (wire.Sealed, error) {
-	if err := refuseRunningKeys(view, a.GetKeys()); err != nil {
-		return wire.Sealed{}, err
-	}
 	p := a.GetPod()
 	info := wire.AllocationInfo(view.Meta().GetClusterId(), p.GetNamespace(), p.GetName(), p.GetUid())
 	return s.encryptKeys(ctx, view, to, info, a.GetKeys(), a.GetFence())

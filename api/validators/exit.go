@@ -2,20 +2,20 @@ package validators
 
 import (
 	"cmp"
-	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/keys"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -83,21 +83,33 @@ func (s *Service) planExit(c *httpserver.Call, chain *Chain, pubkey validator.Pu
 		return wire.ExitPreview{}, exitTerms{}, beaconProblem(err)
 	}
 	if v == nil {
-		return wire.ExitPreview{}, exitTerms{}, problem.New(problem.WrongState, "the beacon chain has no validator with key %s", pubkey)
+		return wire.ExitPreview{}, exitTerms{}, errNoValidator(pubkey.String())
 	}
 	rules, err := s.cfg.Beacon.Rules(c.Context())
 	if err != nil {
 		return wire.ExitPreview{}, exitTerms{}, beaconProblem(err)
 	}
+	preview, terms := chain.foreseeExit(c.Node().View(), pubkey, v, rules)
+	return preview, terms, nil
+}
+
+func errNoValidator(pubkey string) error {
+	return problem.New(problem.WrongState, "the beacon chain has no validator with key %s", pubkey)
+}
+
+// foreseeExit returns what the exit of a validator means, and what its signature must cover.
+func (c Chain) foreseeExit(
+	view *fsm.View, pubkey validator.PublicKey, v *beacon.Validator, rules beacon.Rules,
+) (wire.ExitPreview, exitTerms) {
 	p := wire.ExitPreview{
 		Pubkey: pubkey.String(), ValidatorIndex: httpserver.Int(v.Index), Status: v.Status, BalanceGwei: httpserver.Int(v.BalanceGwei),
 		WithdrawalCredentials: httpserver.Hex(v.WithdrawalCredentials[:]),
 	}
 	now := time.Now()
-	terms := exitTerms{epoch: chain.exitEpoch(now), index: v.Index, version: rules.CapellaForkVersion}
-	present, reached := chain.epochAt(now), chain.epochAt(now)
+	terms := exitTerms{epoch: c.exitEpoch(now), index: v.Index, version: rules.CapellaForkVersion}
+	present, reached := c.epochAt(now), c.epochAt(now)
 	if v.HeadSlot > 0 {
-		reached = min(reached, v.HeadSlot/uint64(chain.SlotsPerEpoch)) //nolint:gosec // positive
+		reached = min(reached, v.HeadSlot/uint64(c.SlotsPerEpoch)) //nolint:gosec // positive
 		terms.epoch = min(terms.epoch, reached)
 	}
 	exit, withdrawable := v.ExitEpoch, v.WithdrawableEpoch
@@ -108,15 +120,16 @@ func (s *Service) planExit(c *httpserver.Call, chain *Chain, pubkey validator.Pu
 		p.Obstacle = "the validator is not active yet"
 	default:
 		possible := v.ActivationEpoch + rules.MinActiveEpochs
-		p.Obstacle = stakeOnChain(c.Node().View(), pubkey, v).ExitObstacle()
+		p.Obstacle = stakeOnChain(view, pubkey, v).ExitObstacle()
 		if possible > reached {
-			p.Obstacle = "the validator was activated recently: it can exit from " + chain.startOf(possible).Format(time.RFC3339)
+			p.Obstacle = "the validator was activated recently: it can exit from " + c.startOf(possible).Format(time.RFC3339)
 		}
 		exit = max(present, possible, v.LastPendingEpoch) + rules.ExitDelay
 		withdrawable = exit + rules.WithdrawalDelay
 	}
-	p.ExitsAt, p.WithdrawableAt = chain.startOf(exit), chain.startOf(withdrawable)
-	return p, terms, nil
+	p.ExitsAt, p.WithdrawableAt = c.startOf(exit), c.startOf(withdrawable)
+	terms.obstacle = p.Obstacle
+	return p, terms
 }
 
 // startOf is zero for epochs beyond any schedule.
@@ -139,21 +152,9 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 	return s.signExit(c, c.Param("pubkey"), body)
 }
 
-// requestExit is the webhook of Lido's ejector, which repeats it for as long as it sees the validator active.
-func (s *Service) requestExit(c *httpserver.Call, body wire.EjectorRequest) (httpserver.Answer, error) {
-	index, err := strconv.ParseInt(body.ValidatorIndex, 10, 64)
-	if err != nil {
-		return httpserver.Answer{}, problem.BadField("validatorIndex", "%s is not a number", problem.Quote(body.ValidatorIndex))
-	}
-	if _, err = s.signExit(c, body.ValidatorPubkey, wire.ExitRequest{Submit: true, ValidatorIndex: &index}); errors.Is(err, errExiting) {
-		err = nil
-	}
-	return httpserver.OK(body), err
-}
-
 var errExiting = errors.New("the validator already exits, or has exited")
 
-// signExit signs a voluntary exit. The record comes first, so no exit is signed without one.
+// signExit signs one voluntary exit, and submits it if the request says so.
 func (s *Service) signExit(c *httpserver.Call, pubkey string, body wire.ExitRequest) (httpserver.Answer, error) {
 	if err := c.RequireUnsealed(); err != nil {
 		return httpserver.Answer{}, err
@@ -169,56 +170,90 @@ func (s *Service) signExit(c *httpserver.Call, pubkey string, body wire.ExitRequ
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	index := terms.index
-	exit := beacon.Exit{Epoch: terms.epoch, ValidatorIndex: index}
-	record := &fsmpb.RecordAct{
-		Action: "key.exit", Object: httpserver.Hex(key.GetPubkey()),
-		Detail: fmt.Sprintf("validator %d from epoch %d, signed only", index, exit.Epoch),
-	}
-	if body.Submit {
-		record.Detail = fmt.Sprintf("validator %d from epoch %d", index, exit.Epoch)
-	}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: record}}); err != nil {
+	exits := []plannedExit{{key: key, exitTerms: terms, submit: body.Submit}}
+	if err := s.sign(c, chain, exits); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if exit.Signature, err = s.signRoot(c.Context(), key, validator.ExitSigningRoot(exit.Epoch, index, terms.version,
-		chain.GenesisValidatorsRoot)); err != nil {
-		return httpserver.Answer{}, err
-	}
-	if body.Submit {
-		if err := s.cfg.Beacon.Submit(c.Context(), exit); err != nil {
-			s.recordFailedExit(c, record, err)
+	if exit := exits[0]; body.Submit {
+		err := s.cfg.Beacon.Submit(c.Context(), beacon.Exit{Epoch: exit.epoch, ValidatorIndex: exit.index, Signature: exit.signature})
+		if err != nil {
+			recordFailedExit(c, exit, err)
 			return httpserver.Answer{}, beaconProblem(err)
 		}
+		s.cfg.RefusedExits.forget(exit.pubkey().String())
 	}
-	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: wire.SignedExit{
-		Pubkey: record.GetObject(), ValidatorIndex: httpserver.Int(index), Epoch: httpserver.Int(exit.Epoch), Signature: exit.Signature.String(),
-		Submitted: body.Submit, Obstacle: terms.obstacle,
-	}}, nil
+	return uncached(exits[0].signed()), nil
 }
 
-func (s *Service) signRoot(ctx context.Context, key *fsmpb.Key, root [32]byte) (validator.Signature, error) {
-	secrets, err := s.cfg.Sealer.Secrets(ctx, []*fsmpb.Key{key})
+func uncached(body any) httpserver.Answer {
+	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: body}
+}
+
+// plannedExit is an exit that is about to be signed.
+type plannedExit struct {
+	exitTerms
+
+	key       *fsmpb.Key
+	submit    bool
+	signature validator.Signature
+}
+
+func (x plannedExit) pubkey() validator.PublicKey { return validator.PublicKey(x.key.GetPubkey()) }
+
+// detail is that of the audit record.
+func (x plannedExit) detail() string {
+	detail := fmt.Sprintf("validator %d from epoch %d", x.index, x.epoch)
+	if !x.submit {
+		detail += ", signed only"
+	}
+	return detail
+}
+
+func (x plannedExit) signed() wire.SignedExit {
+	return wire.SignedExit{
+		Pubkey: x.pubkey().String(), ValidatorIndex: httpserver.Int(x.index), Epoch: httpserver.Int(x.epoch), Signature: x.signature.String(),
+		Submitted: x.submit, Obstacle: x.obstacle,
+	}
+}
+
+// sign adds the signatures to exits. The state machine counts and records them first, so none is signed without that.
+func (s *Service) sign(c *httpserver.Call, chain *Chain, exits []plannedExit) error {
+	allow := &fsmpb.AllowExits{MaxPerDay: s.cfg.MaxExitsPerDay}
+	exiting := make([]*fsmpb.Key, len(exits))
+	for i, exit := range exits {
+		exiting[i] = exit.key
+		allow.Exits = append(allow.Exits, &fsmpb.AllowExits_Exit{Pubkey: exit.key.GetPubkey(), Detail: exit.detail()})
+	}
+	for _, cmd := range c.Node().View().ExitCommands(allow) {
+		if _, err := c.Propose(cmd); err != nil {
+			return err
+		}
+	}
+	secrets, err := s.cfg.Sealer.Secrets(c.Context(), exiting)
 	if err != nil {
-		return validator.Signature{}, err
+		return err
 	}
-	defer secrets[0].Zero()
-	signature := secrets[0].Sign(root)
-	if pubkey := validator.PublicKey(key.GetPubkey()); !signature.Verify(pubkey, root) {
-		return signature, fmt.Errorf("the secret of key %s belongs to another key", pubkey)
-	}
-	return signature, nil
+	defer zeroAll(secrets)
+	return keys.OnAllCores(c.Context(), len(exits), func(i int) error {
+		exit := &exits[i]
+		root := validator.ExitSigningRoot(exit.epoch, exit.index, exit.version, chain.GenesisValidatorsRoot)
+		exit.signature = secrets[i].Sign(root)
+		if !exit.signature.Verify(exit.pubkey(), root) {
+			return fmt.Errorf("the secret of key %s belongs to another key", exit.pubkey())
+		}
+		return nil
+	})
 }
 
-func (s *Service) recordFailedExit(c *httpserver.Call, record *fsmpb.RecordAct, reason error) {
+func recordFailedExit(c *httpserver.Call, exit plannedExit, reason error) {
 	failed := &fsmpb.RecordAct{
-		Action: record.GetAction(), Object: record.GetObject(), Detail: record.GetDetail() + ": " + reason.Error(), Failed: "outcome-unknown",
+		Action: fsm.ExitAction, Object: exit.pubkey().String(), Detail: exit.detail() + ": " + reason.Error(), Failed: "outcome-unknown",
 	}
 	if errors.Is(reason, beacon.ErrExitRejected) {
 		failed.Failed = problem.ExitRejected.Name
 	}
 	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: failed}}); err != nil {
-		c.Log().Warn("cannot record failed exit", "pubkey", record.GetObject(), "reason", reason, "error", err)
+		c.Log().Warn("cannot record failed exit", "pubkey", failed.GetObject(), "reason", reason, "error", err)
 	}
 }
 
@@ -256,7 +291,7 @@ func (s *Service) termsOfExit(
 		}
 		return terms, err
 	}
-	terms.version, terms.obstacle = cmp.Or(given, terms.version), preview.Obstacle
+	terms.version = cmp.Or(given, terms.version)
 	return terms, nil
 }
 

@@ -1,8 +1,6 @@
 package validators
 
 import (
-	"net/http"
-
 	"github.com/google/uuid"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -13,7 +11,7 @@ import (
 
 // exportKeys discloses secrets only after the state machine has retired their keys and recorded it.
 func (s *Service) exportKeys(c *httpserver.Call, body wire.KeyExport) (httpserver.Answer, error) {
-	pubkeys, err := pubkeyList(body.Pubkeys)
+	pubkeys, err := pubkeyList(body.Pubkeys, maxExportedKeys)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -33,15 +31,13 @@ func (s *Service) exportKeys(c *httpserver.Call, body wire.KeyExport) (httpserve
 	}
 	view := c.Node().View()
 	secrets, err := s.encryptKeys(c.Context(), view, body.Recipient, wire.ExportInfo(view.Meta().GetClusterId(), body.ExportID), pubkeys, 0)
-	return httpserver.Answer{
-		Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: wire.ExportedKeys{Secrets: secrets},
-	}, err
+	return uncached(wire.ExportedKeys{Secrets: secrets, Pauses: pausesOf(view, pubkeys)}), err
 }
 
 // pubkeyList parses the field pubkeys of a request.
-func pubkeyList(texts []string) (pubkeys [][]byte, err error) {
-	if n := len(texts); n < 1 || n > maxExportedKeys {
-		return nil, problem.BadField("pubkeys", "%d public keys: expected 1 to %d", n, maxExportedKeys)
+func pubkeyList(texts []string, most int) (pubkeys [][]byte, err error) {
+	if n := len(texts); n < 1 || n > most {
+		return nil, problem.BadField("pubkeys", "%d public keys: expected 1 to %d", n, most)
 	}
 	pubkeys = make([][]byte, len(texts))
 	for i, text := range texts {

@@ -140,7 +140,7 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	pubkeys, err := pubkeyList(body.Pubkeys)
+	pubkeys, err := pubkeyList(body.Pubkeys, maxExportedKeys)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}

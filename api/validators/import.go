@@ -38,6 +38,9 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	if err := checkReturningKeys(c, pubkeys); err != nil {
+		return httpserver.Answer{}, err
+	}
 	fresh, err := s.cfg.Sealer.ImportKeys(c.Context(), namedPool(body.Pool), secrets, c.Caller.Proto(), c.RequestID())
 	if err != nil {
 		return httpserver.Answer{}, err
@@ -54,6 +57,17 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 		}
 	}
 	return httpserver.OK(list), nil
+}
+
+// checkReturningKeys keeps a caller that is limited to pools from taking over a retired key of another pool.
+func checkReturningKeys(c *httpserver.Call, pubkeys []validator.PublicKey) error {
+	view := c.Node().View()
+	for _, pubkey := range pubkeys {
+		if k := view.Key(pubkey[:]); fsm.CanReturn(k) && !c.Caller.InPool(view.PoolOf(k)) {
+			return c.DenyAccess("key " + pubkey.String() + ", which was retired in another pool")
+		}
+	}
+	return nil
 }
 
 // readImport checks each secret key against its public key. The caller clears the returned secrets,
@@ -96,7 +110,7 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 	fence := uint64(body.Fence)
 	confirm := &fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
 		Pubkey: pubkey, Fence: fence, CheckChain: s.cfg.KeyDuties != nil && !body.WithoutChainCheck &&
-			c.Node().View().Meta().GetFeatureLevel() >= 5,
+			c.Node().View().Meta().GetFeatureLevel() >= fsm.PoolLevel,
 		Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name},
 		WaitMs: uint64(s.cfg.RestAfterProof.Milliseconds()), //nolint:gosec // not negative
 	}}}

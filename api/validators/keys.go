@@ -42,7 +42,7 @@ func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(w), nil
 }
 
-func listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 	state := wire.DepositState(c.Query.Get("state"))
 	if c.Query.Has("state") && !state.Valid() {
 		return httpserver.Answer{}, problem.BadField("state", "invalid deposit state %s", problem.Quote(string(state)))
@@ -62,6 +62,10 @@ func listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 	answered := wire.DepositPage{
 		Deposits: deposits, Counts: reading{c}.depositCounts(), NextCursor: next,
 		Waiting: waitingOf(view.DepositStatus()),
+	}
+	if s.cfg.Stakes != nil {
+		answered.Network = s.cfg.Stakes.Network.Name
+		answered.ForkVersion = httpserver.Hex(s.cfg.Stakes.Network.ForkVersion[:])
 	}
 	if !c.Caller.Limited() { // funds belong to the whole cluster
 		answered.Accounts, answered.Spares = accountsOf(view.Accounts()), sparesOf(view.Spares())

@@ -24,6 +24,7 @@ var (
 	descPoolPods  = gauge.Desc("pool_pods", "Pods of a shared pool: ready, leaving or silent.", "pool", "state")
 	descUnserved  = gauge.Desc("pool_unserved_keys", "Keys of a shared pool that no validator client has; on the leader.", "pool")
 	descLacking   = gauge.Desc("pool_keys_lacking_copies", "Keys of a shared pool that too few clients have; on the leader.", "pool")
+	descExits     = gauge.Desc("pool_exits_today", "Validators whose exit was signed or requested within 24 hours of cluster time.", "pool")
 	descRequests  = gauge.Desc("requests_waiting", "Pods waiting for keys.")
 	descOldest    = gauge.Desc("oldest_request_age_seconds", "Age of the oldest pending request by this machine's clock; 0 if there is none.")
 )
@@ -42,7 +43,7 @@ type keyCollector struct {
 func (*keyCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descKeys, descDeposits, descWaiting, descSpares, descToday, descAllocated, descRequests, descOldest,
-		descPoolKeys, descPoolPods, descUnserved, descLacking,
+		descPoolKeys, descPoolPods, descUnserved, descLacking, descExits,
 	} {
 		ch <- d
 	}
@@ -67,6 +68,10 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 		send(descSpares, float64(n), state)
 	}
 	send(descToday, float64(PaceOf(view).SignedToday))
+	send(descExits, float64(view.ExitsToday(0)), fsm.DefaultPool)
+	for pool := range view.Pools() {
+		send(descExits, float64(view.ExitsToday(pool.GetId())), pool.GetName())
+	}
 	now := c.count(view, time.Now())
 	send(descAllocated, float64(now.held), "held")
 	send(descAllocated, float64(now.resting), "resting")

@@ -5,12 +5,12 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
-	"net/http"
 	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
@@ -72,6 +72,9 @@ func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpser
 	if err := checkOffer(view, pool, body); err != nil {
 		return httpserver.Answer{}, err
 	}
+	if err := checkUnpaidOffers(c.Caller, view, pool, body); err != nil {
+		return httpserver.Answer{}, err
+	}
 	//nolint:gosec // checked by checkOffer
 	offer := &fsmpb.OfferKeys{
 		Pool: pool.GetName(), Id: body.ID, Count: uint32(body.Count), AmountGwei: uint64(body.AmountGwei), From: uint32(body.From),
@@ -90,7 +93,9 @@ func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpser
 	if next >= body.Count {
 		next = 0
 	}
-	return s.answerDepositData(c, c.Node().View(), secrets, pubkeys, next)
+	page, err := s.signDepositData(c, c.Node().View(), secrets, pubkeys)
+	page.Next = next
+	return uncached(page), err
 }
 
 func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error {
@@ -106,6 +111,21 @@ func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error 
 			cmp.Or(view.DepositStatus().GetDetail(), "that takes seconds"))
 	case body.AmountGwei != 0:
 		return checkAmount(body.AmountGwei, pool.GetSettings())
+	}
+	return nil
+}
+
+// maxUnpaidOffers limits the indexes without a deposit that the admin of one pool can reserve. All pools share the range
+// of offered indexes, and a longer gap in it would keep the files of other pools from being registered after a restore.
+const maxUnpaidOffers = 2 * fsm.MaxOffer
+
+func checkUnpaidOffers(c access.Caller, view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error {
+	if !c.Limited() || view.HasOffer(pool.GetId(), body.ID) {
+		return nil
+	}
+	if unpaid := view.UnpaidOffers(pool.GetId()); int64(unpaid)+body.Count > maxUnpaidOffers {
+		return problem.New(problem.TooMany, "pool %s has offered %d keys that got no deposit, and %d more would exceed the limit of %d: "+
+			"use those first, or ask an admin of the whole cluster", pool.GetName(), unpaid, body.Count, maxUnpaidOffers)
 	}
 	return nil
 }
@@ -133,13 +153,13 @@ func zeroAll(secrets []*validator.SecretKey) {
 	}
 }
 
-// answerDepositData signs by each key's record. The client verifies the signatures.
-func (s *Service) answerDepositData(
-	c *httpserver.Call, view *fsm.View, secrets []*validator.SecretKey, pubkeys [][]byte, next int64,
-) (httpserver.Answer, error) {
+// signDepositData signs by each key's record, which must have the pool's credentials. The client verifies the signatures.
+func (s *Service) signDepositData(
+	c *httpserver.Call, view *fsm.View, secrets []*validator.SecretKey, pubkeys [][]byte,
+) (wire.DepositDataPage, error) {
 	network := s.cfg.Stakes.Network
 	page := wire.DepositDataPage{
-		Network: network.Name, ForkVersion: httpserver.Hex(network.ForkVersion[:]), Deposits: make([]wire.DepositData, len(pubkeys)), Next: next,
+		Network: network.Name, ForkVersion: httpserver.Hex(network.ForkVersion[:]), Deposits: make([]wire.DepositData, len(pubkeys)),
 	}
 	err := keys.OnAllCores(c.Context(), len(pubkeys), func(i int) error {
 		k := view.Key(pubkeys[i])
@@ -148,6 +168,10 @@ func (s *Service) answerDepositData(
 				"keysteward deposits export --pool writes the deposit data of the others", pubkeys[i])
 		}
 		t := view.TermsOf(k)
+		if view.OfferDiffers(k, view.Pool(c.Param("pool"))) {
+			return problem.New(problem.WrongState, "key 0x%x of this batch has the withdrawal credentials 0x%x, but the pool was changed since: "+
+				"change it back, or begin a new batch", pubkeys[i], t.GetCredentials())
+		}
 		d := validator.DepositData{
 			PublicKey: validator.PublicKey(pubkeys[i]), Credentials: validator.Credentials(t.GetCredentials()), AmountGwei: t.GetAmountGwei(),
 		}
@@ -157,7 +181,7 @@ func (s *Service) answerDepositData(
 		}
 		return nil
 	})
-	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: page}, err
+	return page, err
 }
 
 func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
@@ -174,11 +198,18 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	var list []*fsmpb.Key
 	var pubkeys [][]byte
+	var leftOut []wire.LeftOutOffer
 	next := int64(0)
 	for k := range view.OfferedKeys(pool.GetId(), from) {
-		if len(list) == offerPage {
+		if len(list)+len(leftOut) == offerPage {
 			next = httpserver.Int(k.GetIndex())
 			break
+		}
+		if view.OfferDiffers(k, pool) {
+			leftOut = append(leftOut, wire.LeftOutOffer{
+				Pubkey: httpserver.Hex(k.GetPubkey()), WithdrawalCredentials: httpserver.Hex(view.TermsOf(k).GetCredentials()),
+			})
+			continue
 		}
 		list, pubkeys = append(list, k), append(pubkeys, k.GetPubkey())
 	}
@@ -187,7 +218,10 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, err
 	}
 	defer zeroAll(secrets)
-	return s.answerDepositData(c, view, secrets, pubkeys, next)
+	page, err := s.signDepositData(c, view, secrets, pubkeys)
+	page.Next = next
+	page.LeftOut = leftOut
+	return uncached(page), err
 }
 
 // registerOffers finds the indexes of the keys in earlier deposit data.

@@ -22,7 +22,7 @@ func pauseOf(p *fsmpb.Pause) wire.Pause {
 	}
 	return wire.Pause{
 		Scope: word(p.GetTarget().GetScope().String(), "SCOPE_"), Name: p.GetTarget().GetName(), Cause: word(p.GetCause().String(), "CAUSE_"),
-		Reason: p.GetReason(), By: p.GetBy(), Since: httpserver.Time(p.GetWallMs()),
+		Pool: p.GetTarget().GetPool(), Reason: p.GetReason(), By: p.GetBy(), Since: httpserver.Time(p.GetWallMs()),
 	}
 }
 
@@ -59,6 +59,9 @@ func MayPause(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 	switch t.GetScope() {
 	case fsmpb.PauseTarget_SCOPE_POD:
 		namespace, pod, _ := strings.Cut(t.GetName(), "/")
+		if t.GetPool() != "" {
+			return c.SeesInPool(namespace, pod, t.GetPool())
+		}
 		return c.Sees(namespace, pod)
 	case fsmpb.PauseTarget_SCOPE_POOL:
 		return c.HasPool(t.GetName())
@@ -71,7 +74,7 @@ func MayPause(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 	return !c.Limited()
 }
 
-func pauseTargets(c *httpserver.Call, named wire.PauseTargets) (targets []*fsmpb.PauseTarget, err error) {
+func pauseTargets(named wire.PauseTargets) (targets []*fsmpb.PauseTarget, err error) {
 	if named.All {
 		targets = append(targets, fsm.AllTarget())
 	}
@@ -95,16 +98,72 @@ func pauseTargets(c *httpserver.Call, named wire.PauseTargets) (targets []*fsmpb
 	if len(targets) == 0 || len(targets) > fsm.MaxPauseTargets {
 		return nil, problem.BadField("targets", "%d targets: expected 1 to %d", len(targets), fsm.MaxPauseTargets)
 	}
-	for _, t := range targets {
-		if !MayPause(c.Caller, c.Node().View(), t) {
-			return nil, c.DenyAccess("the pause of " + problem.Quote(fsm.TargetName(t)))
+	return targets, nil
+}
+
+func denyPause(c *httpserver.Call, t *fsmpb.PauseTarget) error {
+	return c.DenyAccess("the pause of " + problem.Quote(fsm.TargetName(t)))
+}
+
+// limitsPodPauses reports whether the caller's pauses of pods apply to its own pools only. The pause of a pod covers every
+// later UID of its name, which may be a pod of another owner.
+func limitsPodPauses(c access.Caller, view *fsm.View) bool {
+	return len(c.Pools) > 0 && view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel
+}
+
+// targetsToPause checks the caller's access to the named targets, and narrows those of pods to its pools.
+func targetsToPause(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*fsmpb.PauseTarget, err error) {
+	view := c.Node().View()
+	for _, t := range named {
+		if !MayPause(c.Caller, view, t) {
+			return nil, denyPause(c, t)
+		}
+		if t.GetScope() != fsmpb.PauseTarget_SCOPE_POD || !limitsPodPauses(c.Caller, view) {
+			targets = append(targets, t)
+			continue
+		}
+		namespace, name, _ := strings.Cut(t.GetName(), "/")
+		for _, pool := range slices.Compact(view.PoolsOfPod(namespace, name)) {
+			targets = append(targets, fsm.PodInPoolTarget(&fsmpb.Pod{Namespace: namespace, Name: name}, pool))
+		}
+	}
+	return targets, nil
+}
+
+// MayResume reports whether the caller can end the pause of exactly this target.
+func MayResume(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
+	inEveryPool := t.GetScope() == fsmpb.PauseTarget_SCOPE_POD && t.GetPool() == ""
+	return MayPause(c, view, t) && (!inEveryPool || !limitsPodPauses(c, view))
+}
+
+// targetsToResume checks the caller's access to the named targets. A pod stands for all of its pauses that the caller can end.
+func targetsToResume(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*fsmpb.PauseTarget, err error) {
+	view := c.Node().View()
+	inPools := make(map[string][]*fsmpb.PauseTarget)
+	for p := range view.Pauses() {
+		if t := p.GetTarget(); t.GetPool() != "" && MayResume(c.Caller, view, t) {
+			inPools[t.GetName()] = append(inPools[t.GetName()], t)
+		}
+	}
+	for _, t := range named {
+		targets = append(targets, inPools[t.GetName()]...)
+		switch {
+		case MayResume(c.Caller, view, t):
+			targets = append(targets, t)
+		case len(inPools[t.GetName()]) > 0:
+		case !MayPause(c.Caller, view, t), view.Pause(t) != nil:
+			return nil, denyPause(c, t)
 		}
 	}
 	return targets, nil
 }
 
 func pauseSigning(c *httpserver.Call, body wire.PauseRequest) (httpserver.Answer, error) {
-	targets, err := pauseTargets(c, body.Targets)
+	named, err := pauseTargets(body.Targets)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	targets, err := targetsToPause(c, named)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -146,27 +205,42 @@ func Unstoppable(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods 
 	return keys, pods
 }
 
-func resumeSigning(c *httpserver.Call, body wire.ResumeRequest) (httpserver.Answer, error) {
-	targets, err := pauseTargets(c, body.Targets)
+func (s *Service) resumeSigning(c *httpserver.Call, body wire.ResumeRequest) (httpserver.Answer, error) {
+	named, err := pauseTargets(body.Targets)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	resume := &fsmpb.ResumeSigning{Targets: targets, ConfirmStopped: body.ConfirmStopped}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeSigning{ResumeSigning: resume}}); err != nil {
+	if err := c.Barrier(); err != nil {
 		return httpserver.Answer{}, err
+	}
+	targets, err := targetsToResume(c, named)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	for part := range slices.Chunk(targets, fsm.MaxPauseTargets) {
+		resume := &fsmpb.ResumeSigning{
+			Targets: part, ConfirmStopped: body.ConfirmStopped, CheckChain: s.cfg.KeyDuties != nil,
+			WaitMs: uint64(s.cfg.RestAfterProof.Milliseconds()), //nolint:gosec // not negative
+		}
+		if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeSigning{ResumeSigning: resume}}); err != nil {
+			return httpserver.Answer{}, err
+		}
 	}
 	return httpserver.OK(pauses(c, c.Node().View())), nil
 }
 
-// refuseRunningKeys withholds keystores of keys that run elsewhere: no pause could stop the pod.
-func refuseRunningKeys(view *fsm.View, pubkeys [][]byte) error {
+// pausesOf returns the pauses that cover any of the keys.
+func pausesOf(view *fsm.View, pubkeys [][]byte) (list []wire.Pause) {
+	seen := make(map[*fsmpb.Pause]bool)
 	for _, pubkey := range pubkeys {
-		if p := view.Pause(fsm.KeyTarget(pubkey)); p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
-			return problem.New(problem.WrongState, "no keystores were sent, because key 0x%x %s: stop the other validator client, "+
-				"then run keysteward resume --confirm-stopped with this key", pubkey, p.GetReason())
+		for _, t := range view.TargetsOf(nil, view.Key(pubkey)) {
+			if p := view.Pause(t); p != nil && !seen[p] {
+				seen[p] = true
+				list = append(list, pauseOf(p))
+			}
 		}
 	}
-	return nil
+	return list
 }
 
 // showSigning adds the key's pause, and its duties if this node leads.

@@ -8,6 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/refusaltext"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -19,6 +20,7 @@ const (
 	reasonDepositing  = "depositing"
 	reasonQuarantine  = "quarantine"
 	reasonPoolEmpty   = "pool-empty"
+	reasonPaused      = "paused"
 
 	reasonRecentlySigned = "recently-signed"
 )
@@ -99,6 +101,8 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 	switch {
 	case r.GetBlocked():
 		return reasonOtherUID
+	case lacks && int(r.GetReady()) == len(r.GetReserved()) && view.AwaitedPause(r.GetPool()) != nil:
+		return reasonPaused
 	case lacks && !view.MayPayFor(r.GetPool()) && int(r.GetReady()) == len(r.GetReserved()):
 		return reasonPoolEmpty
 	case lacks && view.Shortfall() == 0 && (status == "" || int(r.GetReady()) == len(r.GetReserved())):
@@ -125,6 +129,10 @@ func reasonFor(
 		left := time.Duration(httpserver.Int(due-min(due, now))) * time.Millisecond
 		reason.Detail = fmt.Sprintf("waiting for %s in quarantine instead of paying for new ones, until about %s",
 			format.Plural(p.Missing, "key"), time.Now().Add(left).UTC().Format("2006-01-02 15:04:05 UTC"))
+	case reasonPaused:
+		pause := view.AwaitedPause(r.GetPool())
+		reason.Since = httpserver.Time(pause.GetWallMs())
+		reason.Detail = "waiting for a paused key instead of paying for a new one: " + refusaltext.Of(fsm.RefusePausedKeystores(pause).Detail)
 	case reasonPoolEmpty:
 		reason.Detail = fmt.Sprintf("pool %s lacks %s: %s", view.PoolName(r.GetPool()), format.Plural(p.Missing, "free key"),
 			whyUnpaid(view.PoolByID(r.GetPool())))

@@ -63,19 +63,22 @@ func (s *Service) Pools(view *fsm.View, caller access.Caller, all *shares.Shares
 }
 
 func (s *Service) getPool(c *httpserver.Call) (httpserver.Answer, error) {
-	return s.answerPool(c, c.View)
+	return s.answerPool(c, c.View, nil)
 }
 
-func (s *Service) answerPool(c *httpserver.Call, view *fsm.View) (httpserver.Answer, error) {
+func (s *Service) answerPool(c *httpserver.Call, view *fsm.View, warnings []string) (httpserver.Answer, error) {
 	if err := checkPool(view, c.Param("pool")); err != nil {
 		return httpserver.Answer{}, err
 	}
-	return httpserver.OK(s.poolOf(view, view.Pool(c.Param("pool")), s.poolCounts.of(view), c.Shares(), c.Shares().Coverage())), nil
+	pool := s.poolOf(view, view.Pool(c.Param("pool")), s.poolCounts.of(view), c.Shares(), c.Shares().Coverage())
+	pool.Warnings = append(pool.Warnings, warnings...)
+	return httpserver.OK(pool), nil
 }
 
 // poolOf gets nil for the pool default.
 func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, all *shares.Shares, coverage []shares.Coverage) wire.Pool {
 	w := wire.Pool{Name: pool.GetName(), Keys: map[string]int64{}, CountedKeys: httpserver.Int(pool.GetCounted())}
+	w.ExitsToday = view.ExitsToday(pool.GetId())
 	if counts == nil {
 		counts = keysByPool{0: keyCounts(view.Meta())}
 	}
@@ -89,6 +92,7 @@ func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, al
 		}
 		return w
 	}
+	w.Warnings = amountWarnings(pool.GetSettings())
 	var known shares.Coverage
 	if i := slices.IndexFunc(coverage, func(c shares.Coverage) bool { return c.Pool == w.Name }); i >= 0 {
 		known = coverage[i]
@@ -160,17 +164,19 @@ func (s *Service) putPool(c *httpserver.Call, body wire.PoolSpec) (httpserver.An
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if err := s.checkPayer(settings, view.Pool(name).GetSettings()); err != nil {
+	if err := cmp.Or(s.checkRecipients(settings), s.checkPayer(settings, view.Pool(name).GetSettings())); err != nil {
 		return httpserver.Answer{}, err
 	}
+	warnings := changeWarnings(view, view.Pool(name), settings)
 	cmd := &fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: name, Settings: settings}}}
 	if dryRun {
-		return httpserver.OK(wire.Pool{Name: name, Spec: specOf(settings), Keys: map[string]int64{}}), view.Accepts(cmd)
+		warnings = append(amountWarnings(settings), warnings...)
+		return httpserver.OK(wire.Pool{Name: name, Spec: specOf(settings), Keys: map[string]int64{}, Warnings: warnings}), view.Accepts(cmd)
 	}
 	if _, err := c.Propose(cmd); err != nil {
 		return httpserver.Answer{}, err
 	}
-	return s.answerPool(c, c.Node().View())
+	return s.answerPool(c, c.Node().View(), warnings)
 }
 
 func checkPoolName(name string) error {
@@ -221,5 +227,25 @@ func moveKeys(c *httpserver.Call, body wire.KeyMove) (httpserver.Answer, error) 
 	if err := checkPool(c.Node().View(), body.Pool); err != nil {
 		return httpserver.Answer{}, err
 	}
+	dryRun, err := c.Flag("dryRun")
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if dryRun {
+		return foreseeMove(c, move)
+	}
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_MoveKeys{MoveKeys: move}})
+}
+
+func foreseeMove(c *httpserver.Call, move *fsmpb.MoveKeys) (httpserver.Answer, error) {
+	if err := c.Barrier(); err != nil {
+		return httpserver.Answer{}, err
+	}
+	effects, refusal := c.Node().View().ForeseeMove(move)
+	if refusal != nil {
+		return httpserver.Answer{}, refusal
+	}
+	return httpserver.OK(wire.MoveEffects{
+		PodsLosingKeys: effects.Losses, SharedPoolsLosingKeys: effects.Shared, PausedPoolsLosingKeys: effects.Unpaused,
+	}), nil
 }

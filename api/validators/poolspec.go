@@ -30,6 +30,9 @@ func specOf(s *fsmpb.PoolSettings) wire.PoolSpec {
 	if s.GetExternal() {
 		spec.Payer = wire.PoolSpecPayerPayerExternal
 	}
+	if s.GetNoKeystores() {
+		spec.Keystores = new(false)
+	}
 	return spec
 }
 
@@ -43,6 +46,7 @@ func settingsOf(spec wire.PoolSpec) (*fsmpb.PoolSettings, error) {
 		Namespaces: spec.Namespaces, External: spec.Payer == wire.PoolSpecPayerPayerExternal, Compounding: spec.Compounding,
 		AmountGwei: cmp.Or(uint64(spec.AmountGwei), validator.ActivationGwei), GasLimit: uint64(spec.GasLimit), MaxKeys: uint32(spec.MaxKeys),
 		Copies: uint32(spec.Shared.Copies), SharedKeys: uint32(spec.Shared.Keys), PauseOnSlashing: spec.PauseOnSlashing,
+		NoKeystores: spec.Keystores != nil && !*spec.Keystores,
 	}
 	owner, err := validator.ParseAddress(spec.WithdrawalAddress)
 	if err != nil {
@@ -56,6 +60,24 @@ func settingsOf(spec wire.PoolSpec) (*fsmpb.PoolSettings, error) {
 		s.FeeRecipient = recipient[:]
 	}
 	return s, checkAmount(httpserver.Int(s.GetAmountGwei()), s)
+}
+
+// checkRecipients refuses addresses from which no money can ever be taken.
+func (s *Service) checkRecipients(settings *fsmpb.PoolSettings) error {
+	var network validator.Network
+	if s.cfg.Stakes != nil {
+		network = s.cfg.Stakes.Network
+	}
+	if err := network.CheckRecipient([20]byte(settings.GetWithdrawalAddress())); err != nil {
+		return problem.BadField("withdrawalAddress", "%v", err)
+	}
+	if len(settings.GetFeeRecipient()) == 0 {
+		return nil
+	}
+	if err := network.CheckRecipient([20]byte(settings.GetFeeRecipient())); err != nil {
+		return problem.BadField("feeRecipient", "%v", err)
+	}
+	return nil
 }
 
 // addressError does not repeat a value that is long enough to be a secret key.
@@ -102,7 +124,7 @@ func checkNumbers(spec wire.PoolSpec) error {
 	case spec.MaxKeys < 0 || spec.MaxKeys > maxPoolKeys:
 		return problem.BadField("maxKeys", "%d is not between 1 and %d: omit it for no limit", spec.MaxKeys, maxPoolKeys)
 	case shared != wire.PoolSharing{} && (shared.Copies < 1 || shared.Copies > fsm.MaxCopies):
-		return problem.BadField("shared.copies", "%d is not between 1 and %d", shared.Copies, fsm.MaxCopies)
+		return problem.BadField("shared.copies", "%d is not between 1 and %d: say how many pods serve each key", shared.Copies, fsm.MaxCopies)
 	case shared.Keys < 0 || shared.Keys > cmp.Or(spec.MaxKeys, maxPoolKeys):
 		return problem.BadField("shared.keys", "%d is not between 0 and maxKeys, %d", shared.Keys, cmp.Or(spec.MaxKeys, maxPoolKeys))
 	case external && shared.Keys > 0:

@@ -6,7 +6,6 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/wire"
 )
 
 // Access by pod.
@@ -35,13 +34,14 @@ func (s *Service) Routes() []httpserver.Route {
 		return c.Param("pubkey"), nil
 	})}
 	ejectors := httpserver.Access{Rule: access.Changers, Object: poolOfKey(func(c *httpserver.Call) (string, error) {
-		body, err := httpserver.Body[wire.EjectorRequest](c)
-		return cmp.Or(body, &wire.EjectorRequest{}).ValidatorPubkey, err
+		body, err := httpserver.Body[ejectorBody](c)
+		return cmp.Or(body, &ejectorBody{}).ValidatorPubkey, err
 	})}
 	poolAdmins, importers := httpserver.Access{Rule: access.Admins, Object: poolOfPath}, httpserver.Access{
 		Rule: access.Admins, Object: poolOfImport,
 	}
 	anyPoolAdmins := httpserver.Access{Rule: access.Admins, Object: anyPool}
+	anyPoolChangers := httpserver.Access{Rule: access.Changers, Object: anyPool}
 	return []httpserver.Route{
 		op(get, "/v1/pools", ownReaders, reads, s.listPools),
 		op(get, "/v1/pools/{pool}", httpserver.Access{Rule: access.Readers, Object: poolOfPath}, reads, s.getPool),
@@ -50,8 +50,10 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/pools/{pool}/offers", poolAdmins, onLeader, httpserver.WithBody(s.offerKeys)),
 		op(get, "/v1/pools/{pool}/deposit-data", poolAdmins, onLeader, s.offeredData, "from"),
 		op(post, "/v1/pools/{pool}/registrations", admins, onLeader, httpserver.WithBody(s.registerOffers)),
-		op(post, "/v1/keys/move", admins, onLeader, httpserver.WithBody(moveKeys)),
-		op(post, "/v1/exit-requests", ejectors, onLeader, httpserver.WithBody(s.requestExit)),
+		op(post, "/v1/keys/move", admins, onLeader, httpserver.WithBody(moveKeys), "dryRun"),
+		op(post, "/v1/exit-requests", ejectors, onLeader, httpserver.WithBody(s.requestExit)).Forwarded().OnError(s.noteRefusedExit),
+		op(post, "/v1/exit-previews", anyPoolChangers, onLeader, httpserver.WithBody(s.previewExits)),
+		op(post, "/v1/signed-exits", anyPoolChangers, onLeader, httpserver.WithBody(s.signExits)),
 		op(post, "/v1/allocations", allocators, onLeader, httpserver.WithBody(s.allocate), "wait"),
 		op(get, "/v1/allocations", ownReaders, reads, ofKnownPool(listAllocations), "pool"),
 		op(get, "/v1/allocations/{namespace}/{pod}", podReaders, reads, getAllocation),
@@ -68,10 +70,10 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/v1/keys/{pubkey}/exit", keyChangers, onLeader, s.previewExit),
 		op(post, "/v1/keys/{pubkey}/exit", keyChangers, onLeader, httpserver.WithBody(s.exitValidator)),
 		op(post, "/v1/keys/{pubkey}/retire", keyChangers, onLeader, httpserver.WithBody(retireKey)),
-		op(get, "/v1/deposits", ownReaders, reads, ofKnownPool(listDeposits), "pool", "state", "cursor", "limit"),
+		op(get, "/v1/deposits", ownReaders, reads, ofKnownPool(s.listDeposits), "pool", "state", "cursor", "limit"),
 		op(get, "/v1/signing/pauses", ownReaders, reads, listPauses),
 		op(post, "/v1/signing/pause", pausers, onLeader, httpserver.WithBody(pauseSigning)),
-		op(post, "/v1/signing/resume", pausers, onLeader, httpserver.WithBody(resumeSigning)),
+		op(post, "/v1/signing/resume", pausers, onLeader, httpserver.WithBody(s.resumeSigning)),
 		op(get, "/v1/deposits/{pubkey}", ownReaders, reads, getDeposit),
 		op(post, "/v1/deposits/resume", changers, onLeader, httpserver.WithBody(resumeDeposits)),
 		op(get, "/v1/stake-changes", ownReaders, reads, listStakeChanges, "cursor", "limit"),

@@ -44,7 +44,10 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	plan := &fsmpb.PlanStakeChange{
 		Id: id, Operation: op, ChainId: planner.Network.ChainID, Account: planner.Account[:], Credentials: v.Credentials[:],
 	}
-	if v.PendingGwei > 0 && c.Node().View().Meta().GetFeatureLevel() >= fsm.VerdictLevel {
+	if fsm.EndsValidator(op) {
+		plan.MaxExitsPerDay = s.cfg.MaxExitsPerDay
+	}
+	if v.PendingGwei > 0 && c.Node().View().Meta().GetFeatureLevel() >= fsm.PoolLevel {
 		plan.Earlier = &fsmpb.PendingWithdrawals{Gwei: v.PendingGwei, LastEpoch: v.LastPendingEpoch}
 	}
 	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_PlanStakeChange{PlanStakeChange: plan}}); err != nil {

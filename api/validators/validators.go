@@ -53,6 +53,8 @@ type Sealer interface {
 type BeaconNode interface {
 	// Validator returns nil if the chain does not know the key.
 	Validator(ctx context.Context, pubkey validator.PublicKey) (*beacon.Validator, error)
+	// Validators returns the validators of those keys that the chain knows.
+	Validators(ctx context.Context, pubkeys []validator.PublicKey) (map[validator.PublicKey]*beacon.Validator, error)
 	// Rules returns the chain's rules for exits.
 	Rules(ctx context.Context) (beacon.Rules, error)
 	// Submit broadcasts an exit.
@@ -76,6 +78,10 @@ type Config struct {
 	Chain *Chain
 	// Beacon submits voluntary exits; nil without a beacon node.
 	Beacon BeaconNode
+	// MaxExitsPerDay limits the validators of each pool whose exit is signed or requested within 24 hours; 0 is no limit.
+	MaxExitsPerDay uint32
+	// RefusedExits collects what the ejector's webhook refuses. It can be nil.
+	RefusedExits *RefusedExits
 	// KeyDuties returns what the chain saw of a validator. It is nil without a beacon node; else confirmed keys stay in
 	// quarantine until the chain shows no activity.
 	KeyDuties func(index uint64) (beacon.KeyDuties, bool)
@@ -130,6 +136,9 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 	}
 	if cfg.MaxKeysPerPod == 0 {
 		cfg.MaxKeysPerPod = DefaultMaxKeysPerPod
+	}
+	if cfg.RefusedExits == nil {
+		cfg.RefusedExits = &RefusedExits{}
 	}
 	key, recipient, err := wire.NewRecipient(wire.KEMMLKEM768X25519)
 	if err != nil {

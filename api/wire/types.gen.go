@@ -2111,6 +2111,9 @@ type DepositDataPage struct {
 	Deposits    []DepositData `json:"deposits"`
 	ForkVersion string        `json:"forkVersion"`
 
+	// LeftOut Offered keys with other withdrawal credentials than the pool has now.
+	LeftOut []LeftOutOffer `json:"leftOut,omitempty,omitzero"`
+
 	// Network Such as mainnet, hoodi or custom.
 	Network string `json:"network"`
 
@@ -2156,9 +2159,15 @@ type DepositPage struct {
 	Counts   map[string]int64 `json:"counts"`
 	Deposits []Deposit        `json:"deposits"`
 
+	// ForkVersion Its genesis fork version.
+	ForkVersion string `json:"forkVersion,omitempty,omitzero"`
+
 	// Funds The funding account as last seen by the leader. Amounts are decimal numbers in
 	// wei. They can be 30 seconds old, or ten minutes if only the gas price has changed.
-	Funds      Funds  `json:"funds,omitempty,omitzero"`
+	Funds Funds `json:"funds,omitempty,omitzero"`
+
+	// Network The network of the servers' deposits, such as mainnet, hoodi or custom.
+	Network    string `json:"network,omitempty,omitzero"`
 	NextCursor string `json:"nextCursor,omitempty,omitzero"`
 
 	// Pace The leader's limits on new deposits.
@@ -2247,6 +2256,13 @@ type Event struct {
 	Title string `json:"title"`
 }
 
+// ExitBatch defines model for ExitBatch.
+type ExitBatch struct {
+	// CapellaForkVersion 0x and 8 hex digits: replaces the beacon node's on a custom network.
+	CapellaForkVersion string   `json:"capellaForkVersion,omitempty,omitzero"`
+	Pubkeys            []string `json:"pubkeys"`
+}
+
 // ExitPreview defines model for ExitPreview.
 type ExitPreview struct {
 	BalanceGwei int64 `json:"balanceGwei"`
@@ -2267,6 +2283,16 @@ type ExitPreview struct {
 	WithdrawalCredentials string    `json:"withdrawalCredentials"`
 }
 
+// ExitPreviews defines model for ExitPreviews.
+type ExitPreviews struct {
+	// KeysWithoutValidator Keys that the beacon chain does not know.
+	KeysWithoutValidator []string `json:"keysWithoutValidator,omitempty,omitzero"`
+
+	// UnknownKeys Keys that do not exist, or not in the caller's pools.
+	UnknownKeys []string      `json:"unknownKeys,omitempty,omitzero"`
+	Validators  []ExitPreview `json:"validators"`
+}
+
 // ExitRequest defines model for ExitRequest.
 type ExitRequest struct {
 	// CapellaForkVersion 0x and 8 hex digits: for custom networks, if the servers have no beacon node.
@@ -2281,6 +2307,9 @@ type ExitRequest struct {
 
 // ExportedKeys defines model for ExportedKeys.
 type ExportedKeys struct {
+	// Pauses The pauses that cover exported keys. They cannot stop the exported copies.
+	Pauses []Pause `json:"pauses,omitempty,omitzero"`
+
 	// Secrets HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
 	Secrets Sealed `json:"secrets"`
 }
@@ -2639,6 +2668,12 @@ type Lease struct {
 	Fence      int64 `json:"fence"`
 }
 
+// LeftOutOffer defines model for LeftOutOffer.
+type LeftOutOffer struct {
+	Pubkey                string `json:"pubkey"`
+	WithdrawalCredentials string `json:"withdrawalCredentials"`
+}
+
 // LogicalCloud defines model for LogicalCloud.
 type LogicalCloud struct {
 	Metadata ObjectMetadata   `json:"metadata"`
@@ -2804,6 +2839,18 @@ type Money struct {
 
 	// WaitingWei Cost of planned deposits.
 	WaitingWei string `json:"waitingWei"`
+}
+
+// MoveEffects defines model for MoveEffects.
+type MoveEffects struct {
+	// PausedPoolsLosingKeys The number of keys that leave the pause of each pool.
+	PausedPoolsLosingKeys map[string]int `json:"pausedPoolsLosingKeys,omitempty,omitzero"`
+
+	// PodsLosingKeys The number of keys that each pod loses, by NAMESPACE/POD.
+	PodsLosingKeys map[string]int `json:"podsLosingKeys,omitempty,omitzero"`
+
+	// SharedPoolsLosingKeys The number of keys that the pods of each shared pool lose.
+	SharedPoolsLosingKeys map[string]int `json:"sharedPoolsLosingKeys,omitempty,omitzero"`
 }
 
 // NamespaceFigures defines model for NamespaceFigures.
@@ -2972,7 +3019,10 @@ type Pause struct {
 	Cause string `json:"cause"`
 
 	// Name The pool, NAMESPACE/POD or the public key.
-	Name   string `json:"name,omitempty,omitzero"`
+	Name string `json:"name,omitempty,omitzero"`
+
+	// Pool Set if a caller that is limited to pools has paused a pod: only its keys of this pool are paused.
+	Pool   string `json:"pool,omitempty,omitzero"`
 	Reason string `json:"reason"`
 
 	// Scope all, pool, pod or key.
@@ -3082,6 +3132,9 @@ type Pool struct {
 	// CountedKeys Keys that the pool ever had with a deposit or an offer, retired and moved ones included.
 	CountedKeys int64 `json:"countedKeys"`
 
+	// ExitsToday Validators that count toward the servers' --max-exits-per-day.
+	ExitsToday int `json:"exitsToday,omitempty,omitzero"`
+
 	// Keys Keys by state.
 	Keys map[string]int64 `json:"keys"`
 
@@ -3095,6 +3148,9 @@ type Pool struct {
 
 	// UnservedKeys Keys of a shared pool that no client has loaded. Only the leader knows.
 	UnservedKeys int64 `json:"unservedKeys,omitempty,omitzero"`
+
+	// Warnings Settings that are valid, but can be mistakes. After `PUT`, also such effects of the change.
+	Warnings []string `json:"warnings,omitempty,omitzero"`
 }
 
 // PoolList defines model for PoolList.
@@ -3193,6 +3249,9 @@ type PoolSpec struct {
 	FeeRecipient string `json:"feeRecipient,omitempty,omitzero"`
 	GasLimit     int64  `json:"gasLimit,omitempty,omitzero"`
 
+	// Keystores With false no secret leaves the cluster, by allocation, export or a move to another pool. True if absent.
+	Keystores *bool `json:"keystores,omitempty"`
+
 	// MaxKeys The cluster pays for no key once `countedKeys` has reached this.
 	MaxKeys int64 `json:"maxKeys,omitempty,omitzero"`
 
@@ -3273,6 +3332,7 @@ type Reason struct {
 	// Code `depositing`, `generating`, `other-uid` (the keys of an earlier UID of the pod
 	// are still held or quarantined), `pool-empty` (the cluster pays for no more keys of the pool), `recently-signed` (the remote signer used the
 	// keys in this epoch or the one before; no wait with `slashingProtection`),
+	// `paused` (a pause withholds the keystores, or covers the only free keys),
 	// `quarantine` (keys will be free by time alone, so none are paid for),
 	// `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
 	Code   string    `json:"code"`
@@ -3617,6 +3677,11 @@ type SignedExit struct {
 	Signature      string `json:"signature"`
 	Submitted      bool   `json:"submitted"`
 	ValidatorIndex int64  `json:"validatorIndex"`
+}
+
+// SignedExits defines model for SignedExits.
+type SignedExits struct {
+	Exits []SignedExit `json:"exits"`
 }
 
 // SigningRefusals Requests of one pod that the remote signer did not answer with 200, for one reason, summed over the members. Listed until 15 minutes after the last one. What is unknown of the pod is absent.
@@ -4171,6 +4236,12 @@ type ImportHistoryParams struct {
 	Time int64 `form:"time,omitempty" json:"time,omitempty,omitzero"`
 }
 
+// MoveKeysParams defines parameters for MoveKeys.
+type MoveKeysParams struct {
+	// DryRun Check the move, and change nothing.
+	DryRun bool `form:"dryRun,omitempty" json:"dryRun,omitempty,omitzero"`
+}
+
 // GetKeyParams defines parameters for GetKey.
 type GetKeyParams struct {
 	Consistency GetKeyParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
@@ -4681,6 +4752,9 @@ type TransferLeadershipJSONRequestBody = Transfer
 // ResumeDepositsJSONRequestBody defines body for ResumeDeposits for application/json ContentType.
 type ResumeDepositsJSONRequestBody = SeenStop
 
+// PreviewExitsJSONRequestBody defines body for PreviewExits for application/json ContentType.
+type PreviewExitsJSONRequestBody = ExitBatch
+
 // RequestExitJSONRequestBody defines body for RequestExit for application/json ContentType.
 type RequestExitJSONRequestBody = EjectorRequest
 
@@ -4728,6 +4802,9 @@ type AddSealKeyJSONRequestBody = SealKeyID
 
 // PutSeedJSONRequestBody defines body for PutSeed for application/json ContentType.
 type PutSeedJSONRequestBody = SealedSeed
+
+// SignExitsJSONRequestBody defines body for SignExits for application/json ContentType.
+type SignExitsJSONRequestBody = ExitBatch
 
 // PauseSigningJSONRequestBody defines body for PauseSigning for application/json ContentType.
 type PauseSigningJSONRequestBody = PauseRequest

@@ -50,6 +50,21 @@ func (b *BeaconNode) Validator(_ context.Context, key validator.PublicKey) (*bea
 	return v, nil
 }
 
+// Validators implements [validators.BeaconNode].
+func (b *BeaconNode) Validators(ctx context.Context, keys []validator.PublicKey) (map[validator.PublicKey]*beacon.Validator, error) {
+	found := make(map[validator.PublicKey]*beacon.Validator)
+	for _, key := range keys {
+		v, err := b.Validator(ctx, key)
+		if err != nil {
+			return nil, err
+		}
+		if v != nil {
+			found[key] = v
+		}
+	}
+	return found, nil
+}
+
 // Rules implements [validators.BeaconNode].
 func (b *BeaconNode) Rules(context.Context) (beacon.Rules, error) {
 	return beacon.Rules{CapellaForkVersion: [4]byte{3}, MinActiveEpochs: 256, ExitDelay: 5, WithdrawalDelay: 256}, nil

@@ -58,12 +58,26 @@ func (p *signingPod) report(node int, r wire.PoolPodReport) (status int, share w
 func TestSignerServesPools(t *testing.T) {
 	t.Parallel()
 	l := newLauncher(t, 3, func(l *launcher) { l.options.TLS = true })
-	l.site.more = func(int) []string { return []string{"--signer-operations"} }
+	l.site.more = func(int) []string { return []string{"--signer-operations", "--max-exits-per-day=1"} }
 	require.NoError(t, l.startNodes(t.Context()))
 	require.NoError(t, l.initSeed(t.Context()))
 	admin := l.signingPod(t, "fixed")
 	admin.requireShares()
+	admin.requireWebhookAtEveryNode()
 	admin.requireOperations(l)
+}
+
+// requireWebhookAtEveryNode expects the leader's own refusal, because this cluster has no beacon node.
+func (p *signingPod) requireWebhookAtEveryNode() {
+	request := map[string]any{"validatorIndex": "9", "validatorPubkey": p.keys[0], "nodeOperatorId": 12}
+	for _, node := range p.file.Nodes {
+		status, answer := ask(p.t, http.MethodPost, node.API+"/v1/exit-requests", p.file.AdminTokenFile, asJSON, request)
+		require.Equal(p.t, http.StatusConflict, status, "%s", answer)
+		require.Contains(p.t, string(answer), "no-beacon-node")
+	}
+	require.Eventually(p.t, func() bool {
+		return strings.Contains(string(p.call(http.MethodGet, "/v1/attention", nil, http.StatusOK)), "refused the exit of key "+p.keys[0])
+	}, patience, 100*time.Millisecond)
 }
 
 func (p *signingPod) requireShares() {
@@ -116,7 +130,7 @@ func (p *signingPod) requireOperations(l *launcher) {
 		Namespaces: []string{"*"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: validator.FormatAddress(owner),
 	}, http.StatusOK)
 	var offer wire.DepositDataPage
-	require.NoError(t, json.Unmarshal(p.call(http.MethodPost, "/v1/pools/theirs/offers", wire.OfferRequest{ID: "a", Count: 1}, http.StatusOK),
+	require.NoError(t, json.Unmarshal(p.call(http.MethodPost, "/v1/pools/theirs/offers", wire.OfferRequest{ID: "a", Count: 2}, http.StatusOK),
 		&offer))
 	d := offer.Deposits[0]
 	deposit := func(credentials string) json.RawMessage {
@@ -140,6 +154,10 @@ func (p *signingPod) requireOperations(l *launcher) {
 		require.Equal(t, http.StatusOK, status, signature)
 		require.True(t, validator.Signature(hexutil.MustDecode(signature)).Verify(validator.PublicKey(hexutil.MustDecode(d.Pubkey)),
 			validator.ExitSigningRoot(1, 9, [4]byte{3}, [32]byte(hexutil.MustDecode(genesis)))))
+		status, answer := ask(t, http.MethodPost, node.Signer+"/api/v1/eth2/sign/"+offer.Deposits[1].Pubkey, p.file.AdminTokenFile,
+			"text/plain", json.RawMessage(exit))
+		require.Equal(t, http.StatusPreconditionFailed, status, "%s", answer)
+		require.Contains(t, string(answer), "--max-exits-per-day")
 		status, _ = sign(p.file.Beacon.SyncMessage(1))
 		require.Equal(t, http.StatusUnauthorized, status, "a tool does no duties")
 		p.refused(i, p.keys[0], exit, http.StatusBadRequest)

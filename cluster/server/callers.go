@@ -32,8 +32,9 @@ func (o *callerOptions) bind(f *pflag.FlagSet) {
 		"file that maps client certificates to names and roles (default: the name is the common name, the role the organization keysteward:ROLE)")
 	f.StringVar(&o.kubernetes, "kubernetes", "",
 		"Kubernetes API that verifies pod tokens: in-cluster or a kubeconfig file; without it, pod tokens are rejected")
-	f.StringSliceVar(&o.pods, "pods", nil, "pods that may request keys: NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote], * matches all; the "+
-		"first match applies; MAXKEYS defaults to --max-keys-per-pod; :remote allows keys with the remote signer only (needs --kubernetes)")
+	f.StringSliceVar(&o.pods, "pods", nil, "pods that may request keys: NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME], "+
+		"* matches all; the first match applies; MAXKEYS defaults to --max-keys-per-pod; :remote allows keys with the remote signer only; "+
+		":pool allows only this pool, and can be repeated (needs --kubernetes)")
 	f.StringSliceVar(&o.allowedNamespaces, "allowed-namespaces", nil,
 		"namespaces whose pods may request keys, whatever --pods allows; with --witness kubernetes, only their pods are watched (default: all)")
 	f.StringVar(&o.audience, "pod-token-audience", "keysteward", "audience of the pods' projected tokens")

@@ -79,6 +79,7 @@ type components struct {
 	depositSettings string            // compared between members
 	members         http.RoundTripper // to the ports of other members
 	overview        overview.Config
+	refusedExits    validators.RefusedExits
 
 	optionalControllers []node.Controller
 }
@@ -218,6 +219,7 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 		Overview: c.overview,
 		OIDC:     c.oidc,
 		Validators: validators.Config{
+			MaxExitsPerDay: o.maxExitsPerDay, RefusedExits: &c.refusedExits,
 			PoolOnly:      o.deposits.off(),
 			MaxKeysPerPod: o.callers.maxKeysPerPod, AssignmentsPublic: o.callers.assignmentsPublic,
 			Witness: o.quarantine.witness, RestAfterProof: o.quarantine.restAfterProof, LeaseDuration: o.quarantine.leaseDuration,

@@ -139,6 +139,11 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	if cfg.Withdrawal, err = o.withdrawal(); err != nil && (!watchOnly || o.withdrawalAddress != "") {
 		return cfg, err
 	}
+	if o.withdrawalAddress != "" {
+		if err := cfg.Network.CheckRecipient(cfg.Withdrawal.To); err != nil {
+			return cfg, fmt.Errorf("--withdrawal-address: %w", err)
+		}
+	}
 	if cfg.AllowedOwners, err = o.owners(); err != nil {
 		return cfg, err
 	}

@@ -16,20 +16,21 @@ import (
 type options struct {
 	version string // of the program
 
-	node          nodeOptions
-	listen        listenOptions
-	tls           tlsOptions
-	seal          []string
-	callers       callerOptions
-	signIn        signInOptions
-	quarantine    quarantineOptions
-	statefulSet   statefulSetOptions
-	deposits      depositOptions
-	beaconAPI     urlList
-	signer        signerOptions
-	observability observabilityOptions
-	auditFile     string
-	backup        backupOptions
+	node           nodeOptions
+	listen         listenOptions
+	tls            tlsOptions
+	seal           []string
+	callers        callerOptions
+	signIn         signInOptions
+	quarantine     quarantineOptions
+	statefulSet    statefulSetOptions
+	deposits       depositOptions
+	beaconAPI      urlList
+	maxExitsPerDay uint32
+	signer         signerOptions
+	observability  observabilityOptions
+	auditFile      string
+	backup         backupOptions
 }
 
 type subject struct {
@@ -56,6 +57,8 @@ func (o *options) subjects() []subject {
 			f.Var(&o.beaconAPI, "beacon-api",
 				"URL of a beacon node; repeat for failover; it knows earlier deposits, submits voluntary exits, "+
 					"and exited, slashed and withdrawn validators are retired (needs --network)")
+			f.Uint32Var(&o.maxExitsPerDay, "max-exits-per-day", 0, "maximum validators of each pool whose exit is signed, "+
+				"submitted or requested within 24 hours of cluster time; others are refused (0: no limit)")
 		}},
 		{"Remote signer", o.signer.bind},
 		{"Logs, traces and profiles", o.observability.bind},

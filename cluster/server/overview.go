@@ -65,6 +65,9 @@ func (c *components) ownReport(version string) overview.Report {
 		r.Backups = operation.BackupsOf(r.ID, status())
 	}
 	c.reportBeacon(&r)
+	for _, refused := range c.refusedExits.Recent(c.node.View(), time.Now()) {
+		r.RefusedExits = append(r.RefusedExits, overview.RefusedExit(refused))
+	}
 	if r.Signer = c.signer != nil; r.Signer {
 		r.Coverage = c.signer.Shares().Coverage()
 		c.reportDuties(&r)

@@ -64,7 +64,9 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 		GenesisTime: chain.GenesisTime, GenesisValidatorsRoot: chain.GenesisValidatorsRoot,
 		SecondsPerSlot: chain.SecondsPerSlot, SlotsPerEpoch: chain.SlotsPerEpoch,
 	}
-	c.signer, err = signer.New(signer.Config{Node: c.node, Link: c.link, Keys: keys, Chain: clock, Registry: c.metrics, Logger: c.log})
+	c.signer, err = signer.New(signer.Config{
+		Node: c.node, Link: c.link, Keys: keys, Chain: clock, MaxExitsPerDay: o.maxExitsPerDay, Registry: c.metrics, Logger: c.log,
+	})
 	if err != nil {
 		return err
 	}

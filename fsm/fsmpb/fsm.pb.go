@@ -553,7 +553,7 @@ func (x UpdateKeyring_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpdateKeyring_Change.Descriptor instead.
 func (UpdateKeyring_Change) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{28, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{29, 0}
 }
 
 type PodObservation_Kind int32
@@ -610,7 +610,7 @@ func (x PodObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PodObservation_Kind.Descriptor instead.
 func (PodObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{35, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{36, 0}
 }
 
 type Observation_Kind int32
@@ -672,7 +672,7 @@ func (x Observation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Observation_Kind.Descriptor instead.
 func (Observation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{42, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{43, 0}
 }
 
 type PauseTarget_Scope int32
@@ -727,7 +727,7 @@ func (x PauseTarget_Scope) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PauseTarget_Scope.Descriptor instead.
 func (PauseTarget_Scope) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{53, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{54, 0}
 }
 
 type Pause_Cause int32
@@ -781,7 +781,7 @@ func (x Pause_Cause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Pause_Cause.Descriptor instead.
 func (Pause_Cause) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{54, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{55, 0}
 }
 
 type PoolPod_State int32
@@ -836,7 +836,7 @@ func (x PoolPod_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PoolPod_State.Descriptor instead.
 func (PoolPod_State) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{81, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{84, 0}
 }
 
 type Proof_Kind int32
@@ -903,7 +903,7 @@ func (x Proof_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Proof_Kind.Descriptor instead.
 func (Proof_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100, 0}
 }
 
 // What the beacon chain shows after the confirmation for an imported or adopted key.
@@ -955,7 +955,7 @@ func (x Proof_Check) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Proof_Check.Descriptor instead.
 func (Proof_Check) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97, 1}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100, 1}
 }
 
 type StakeChange_State int32
@@ -1016,7 +1016,7 @@ func (x StakeChange_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeChange_State.Descriptor instead.
 func (StakeChange_State) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116, 0}
 }
 
 type StakeOperation_Kind int32
@@ -1073,7 +1073,7 @@ func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeOperation_Kind.Descriptor instead.
 func (StakeOperation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118, 0}
 }
 
 type ActOnCloud_Action int32
@@ -1131,7 +1131,7 @@ func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActOnCloud_Action.Descriptor instead.
 func (ActOnCloud_Action) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148, 0}
 }
 
 type CertificateObservation_Kind int32
@@ -1214,7 +1214,7 @@ func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateObservation_Kind.Descriptor instead.
 func (CertificateObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153, 0}
 }
 
 // Batch is one Raft log entry: commands that waited together. Each is decided on its own.
@@ -1351,6 +1351,7 @@ type Command struct {
 	//	*Command_ObserveOffers
 	//	*Command_ApproveDeposit
 	//	*Command_SetPoolPod
+	//	*Command_AllowExits
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2056,6 +2057,15 @@ func (x *Command) GetSetPoolPod() *SetPoolPod {
 	return nil
 }
 
+func (x *Command) GetAllowExits() *AllowExits {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AllowExits); ok {
+			return x.AllowExits
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -2336,6 +2346,10 @@ type Command_SetPoolPod struct {
 	SetPoolPod *SetPoolPod `protobuf:"bytes,197,opt,name=set_pool_pod,json=setPoolPod,proto3,oneof"`
 }
 
+type Command_AllowExits struct {
+	AllowExits *AllowExits `protobuf:"bytes,230,opt,name=allow_exits,json=allowExits,proto3,oneof"`
+}
+
 func (*Command_BeginSession) isCommand_Body() {}
 
 func (*Command_Tick) isCommand_Body() {}
@@ -2474,6 +2488,62 @@ func (*Command_ApproveDeposit) isCommand_Body() {}
 
 func (*Command_SetPoolPod) isCommand_Body() {}
 
+func (*Command_AllowExits) isCommand_Body() {}
+
+// AllowExits counts and records voluntary exits before they are signed, all or none.
+type AllowExits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Exits []*AllowExits_Exit     `protobuf:"bytes,1,rep,name=exits,proto3" json:"exits,omitempty"`
+	// The leader's limit for the validators of each pool within 24 hours; 0 is no limit.
+	MaxPerDay     uint32 `protobuf:"varint,2,opt,name=max_per_day,json=maxPerDay,proto3" json:"max_per_day,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AllowExits) Reset() {
+	*x = AllowExits{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AllowExits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AllowExits) ProtoMessage() {}
+
+func (x *AllowExits) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AllowExits.ProtoReflect.Descriptor instead.
+func (*AllowExits) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AllowExits) GetExits() []*AllowExits_Exit {
+	if x != nil {
+		return x.Exits
+	}
+	return nil
+}
+
+func (x *AllowExits) GetMaxPerDay() uint32 {
+	if x != nil {
+		return x.MaxPerDay
+	}
+	return 0
+}
+
 // PutPool creates a pool or replaces its settings. Repeating it changes nothing.
 type PutPool struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2485,7 +2555,7 @@ type PutPool struct {
 
 func (x *PutPool) Reset() {
 	*x = PutPool{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[2]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2497,7 +2567,7 @@ func (x *PutPool) String() string {
 func (*PutPool) ProtoMessage() {}
 
 func (x *PutPool) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[2]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2510,7 +2580,7 @@ func (x *PutPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPool.ProtoReflect.Descriptor instead.
 func (*PutPool) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{2}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PutPool) GetName() string {
@@ -2537,7 +2607,7 @@ type DeletePool struct {
 
 func (x *DeletePool) Reset() {
 	*x = DeletePool{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[3]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2619,7 @@ func (x *DeletePool) String() string {
 func (*DeletePool) ProtoMessage() {}
 
 func (x *DeletePool) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[3]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2632,7 @@ func (x *DeletePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePool.ProtoReflect.Descriptor instead.
 func (*DeletePool) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{3}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DeletePool) GetName() string {
@@ -2584,7 +2654,7 @@ type MoveKeys struct {
 
 func (x *MoveKeys) Reset() {
 	*x = MoveKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[4]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2596,7 +2666,7 @@ func (x *MoveKeys) String() string {
 func (*MoveKeys) ProtoMessage() {}
 
 func (x *MoveKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[4]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2609,7 +2679,7 @@ func (x *MoveKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveKeys.ProtoReflect.Descriptor instead.
 func (*MoveKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{4}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MoveKeys) GetPubkeys() [][]byte {
@@ -2647,7 +2717,7 @@ type OfferKeys struct {
 
 func (x *OfferKeys) Reset() {
 	*x = OfferKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[5]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2659,7 +2729,7 @@ func (x *OfferKeys) String() string {
 func (*OfferKeys) ProtoMessage() {}
 
 func (x *OfferKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[5]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2672,7 +2742,7 @@ func (x *OfferKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferKeys.ProtoReflect.Descriptor instead.
 func (*OfferKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{5}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *OfferKeys) GetPool() string {
@@ -2738,7 +2808,7 @@ type RegisterOffers struct {
 
 func (x *RegisterOffers) Reset() {
 	*x = RegisterOffers{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[6]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2750,7 +2820,7 @@ func (x *RegisterOffers) String() string {
 func (*RegisterOffers) ProtoMessage() {}
 
 func (x *RegisterOffers) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[6]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2763,7 +2833,7 @@ func (x *RegisterOffers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterOffers.ProtoReflect.Descriptor instead.
 func (*RegisterOffers) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{6}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RegisterOffers) GetPool() string {
@@ -2800,7 +2870,7 @@ type ObserveOffers struct {
 
 func (x *ObserveOffers) Reset() {
 	*x = ObserveOffers{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[7]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2812,7 +2882,7 @@ func (x *ObserveOffers) String() string {
 func (*ObserveOffers) ProtoMessage() {}
 
 func (x *ObserveOffers) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[7]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2825,7 +2895,7 @@ func (x *ObserveOffers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveOffers.ProtoReflect.Descriptor instead.
 func (*ObserveOffers) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{7}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ObserveOffers) GetFound() []*FoundKey {
@@ -2861,7 +2931,7 @@ type ApproveDeposit struct {
 
 func (x *ApproveDeposit) Reset() {
 	*x = ApproveDeposit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[8]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2873,7 +2943,7 @@ func (x *ApproveDeposit) String() string {
 func (*ApproveDeposit) ProtoMessage() {}
 
 func (x *ApproveDeposit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[8]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2886,7 +2956,7 @@ func (x *ApproveDeposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveDeposit.ProtoReflect.Descriptor instead.
 func (*ApproveDeposit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{8}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ApproveDeposit) GetPubkey() []byte {
@@ -2922,7 +2992,7 @@ type SetPoolPod struct {
 
 func (x *SetPoolPod) Reset() {
 	*x = SetPoolPod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[9]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3004,7 @@ func (x *SetPoolPod) String() string {
 func (*SetPoolPod) ProtoMessage() {}
 
 func (x *SetPoolPod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[9]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3017,7 @@ func (x *SetPoolPod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPoolPod.ProtoReflect.Descriptor instead.
 func (*SetPoolPod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{9}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SetPoolPod) GetPool() string {
@@ -2982,7 +3052,7 @@ type AllocateToSigner struct {
 
 func (x *AllocateToSigner) Reset() {
 	*x = AllocateToSigner{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[10]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2994,7 +3064,7 @@ func (x *AllocateToSigner) String() string {
 func (*AllocateToSigner) ProtoMessage() {}
 
 func (x *AllocateToSigner) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[10]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3007,7 +3077,7 @@ func (x *AllocateToSigner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateToSigner.ProtoReflect.Descriptor instead.
 func (*AllocateToSigner) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{10}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AllocateToSigner) GetPod() *Pod {
@@ -3061,7 +3131,7 @@ type DecideSignatures struct {
 
 func (x *DecideSignatures) Reset() {
 	*x = DecideSignatures{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[11]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3143,7 @@ func (x *DecideSignatures) String() string {
 func (*DecideSignatures) ProtoMessage() {}
 
 func (x *DecideSignatures) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[11]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3156,7 @@ func (x *DecideSignatures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideSignatures.ProtoReflect.Descriptor instead.
 func (*DecideSignatures) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{11}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DecideSignatures) GetRequests() []*SigningRequest {
@@ -3131,7 +3201,7 @@ type SigningRequest struct {
 
 func (x *SigningRequest) Reset() {
 	*x = SigningRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[12]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3143,7 +3213,7 @@ func (x *SigningRequest) String() string {
 func (*SigningRequest) ProtoMessage() {}
 
 func (x *SigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[12]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3156,7 +3226,7 @@ func (x *SigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningRequest.ProtoReflect.Descriptor instead.
 func (*SigningRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{12}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SigningRequest) GetBlock() *SignedBlock {
@@ -3198,7 +3268,7 @@ type KeysOfPod struct {
 
 func (x *KeysOfPod) Reset() {
 	*x = KeysOfPod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[13]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3210,7 +3280,7 @@ func (x *KeysOfPod) String() string {
 func (*KeysOfPod) ProtoMessage() {}
 
 func (x *KeysOfPod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[13]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3223,7 +3293,7 @@ func (x *KeysOfPod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysOfPod.ProtoReflect.Descriptor instead.
 func (*KeysOfPod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{13}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *KeysOfPod) GetPod() *Pod {
@@ -3251,7 +3321,7 @@ type ImportHistory struct {
 
 func (x *ImportHistory) Reset() {
 	*x = ImportHistory{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[14]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3263,7 +3333,7 @@ func (x *ImportHistory) String() string {
 func (*ImportHistory) ProtoMessage() {}
 
 func (x *ImportHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[14]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3276,7 +3346,7 @@ func (x *ImportHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportHistory.ProtoReflect.Descriptor instead.
 func (*ImportHistory) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{14}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ImportHistory) GetHistories() []*SigningHistory {
@@ -3297,7 +3367,7 @@ type RaiseFeatureLevel struct {
 
 func (x *RaiseFeatureLevel) Reset() {
 	*x = RaiseFeatureLevel{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[15]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +3379,7 @@ func (x *RaiseFeatureLevel) String() string {
 func (*RaiseFeatureLevel) ProtoMessage() {}
 
 func (x *RaiseFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[15]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +3392,7 @@ func (x *RaiseFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseFeatureLevel.ProtoReflect.Descriptor instead.
 func (*RaiseFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{15}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RaiseFeatureLevel) GetLevel() uint32 {
@@ -3344,7 +3414,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[16]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3356,7 +3426,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[16]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3369,7 +3439,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{16}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Checkpoint) GetConfirmed() *Mark {
@@ -3390,7 +3460,7 @@ type Mark struct {
 
 func (x *Mark) Reset() {
 	*x = Mark{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[17]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3402,7 +3472,7 @@ func (x *Mark) String() string {
 func (*Mark) ProtoMessage() {}
 
 func (x *Mark) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[17]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3415,7 +3485,7 @@ func (x *Mark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mark.ProtoReflect.Descriptor instead.
 func (*Mark) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{17}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Mark) GetIndex() uint64 {
@@ -3450,7 +3520,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[18]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3462,7 +3532,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[18]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3475,7 +3545,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{18}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Caller) GetName() string {
@@ -3527,7 +3597,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[19]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3609,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[19]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3622,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{19}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateToken) GetToken() *Token {
@@ -3579,7 +3649,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[20]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3591,7 +3661,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[20]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3604,7 +3674,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{20}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -3624,7 +3694,7 @@ type ConfirmToken struct {
 
 func (x *ConfirmToken) Reset() {
 	*x = ConfirmToken{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[21]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3636,7 +3706,7 @@ func (x *ConfirmToken) String() string {
 func (*ConfirmToken) ProtoMessage() {}
 
 func (x *ConfirmToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[21]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3649,7 +3719,7 @@ func (x *ConfirmToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmToken.ProtoReflect.Descriptor instead.
 func (*ConfirmToken) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{21}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ConfirmToken) GetId() string {
@@ -3675,7 +3745,7 @@ type RecordAct struct {
 
 func (x *RecordAct) Reset() {
 	*x = RecordAct{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[22]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3687,7 +3757,7 @@ func (x *RecordAct) String() string {
 func (*RecordAct) ProtoMessage() {}
 
 func (x *RecordAct) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[22]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3700,7 +3770,7 @@ func (x *RecordAct) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAct.ProtoReflect.Descriptor instead.
 func (*RecordAct) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{22}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RecordAct) GetAction() string {
@@ -3743,7 +3813,7 @@ type BeginSession struct {
 
 func (x *BeginSession) Reset() {
 	*x = BeginSession{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[23]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3755,7 +3825,7 @@ func (x *BeginSession) String() string {
 func (*BeginSession) ProtoMessage() {}
 
 func (x *BeginSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[23]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3768,7 +3838,7 @@ func (x *BeginSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSession.ProtoReflect.Descriptor instead.
 func (*BeginSession) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{23}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *BeginSession) GetNodeId() string {
@@ -3795,7 +3865,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[24]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3807,7 +3877,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[24]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3820,7 +3890,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{24}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Tick) GetElapsedMs() uint64 {
@@ -3839,7 +3909,7 @@ type SetMember struct {
 
 func (x *SetMember) Reset() {
 	*x = SetMember{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[25]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3851,7 +3921,7 @@ func (x *SetMember) String() string {
 func (*SetMember) ProtoMessage() {}
 
 func (x *SetMember) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[25]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3864,7 +3934,7 @@ func (x *SetMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMember.ProtoReflect.Descriptor instead.
 func (*SetMember) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{25}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SetMember) GetMember() *Member {
@@ -3883,7 +3953,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[26]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3895,7 +3965,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[26]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3908,7 +3978,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{26}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RemoveMember) GetNodeId() string {
@@ -3928,7 +3998,7 @@ type InstallKeyring struct {
 
 func (x *InstallKeyring) Reset() {
 	*x = InstallKeyring{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[27]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3940,7 +4010,7 @@ func (x *InstallKeyring) String() string {
 func (*InstallKeyring) ProtoMessage() {}
 
 func (x *InstallKeyring) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[27]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3953,7 +4023,7 @@ func (x *InstallKeyring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallKeyring.ProtoReflect.Descriptor instead.
 func (*InstallKeyring) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{27}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InstallKeyring) GetSealed() []byte {
@@ -3982,7 +4052,7 @@ type UpdateKeyring struct {
 
 func (x *UpdateKeyring) Reset() {
 	*x = UpdateKeyring{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[28]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3994,7 +4064,7 @@ func (x *UpdateKeyring) String() string {
 func (*UpdateKeyring) ProtoMessage() {}
 
 func (x *UpdateKeyring) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[28]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4007,7 +4077,7 @@ func (x *UpdateKeyring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateKeyring.ProtoReflect.Descriptor instead.
 func (*UpdateKeyring) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{28}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UpdateKeyring) GetSealed() []byte {
@@ -4062,7 +4132,7 @@ type Reseal struct {
 
 func (x *Reseal) Reset() {
 	*x = Reseal{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[29]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4074,7 +4144,7 @@ func (x *Reseal) String() string {
 func (*Reseal) ProtoMessage() {}
 
 func (x *Reseal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[29]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4087,7 +4157,7 @@ func (x *Reseal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reseal.ProtoReflect.Descriptor instead.
 func (*Reseal) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{29}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Reseal) GetRecords() []*Resealed {
@@ -4117,7 +4187,7 @@ type Resealed struct {
 
 func (x *Resealed) Reset() {
 	*x = Resealed{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[30]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4129,7 +4199,7 @@ func (x *Resealed) String() string {
 func (*Resealed) ProtoMessage() {}
 
 func (x *Resealed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[30]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4142,7 +4212,7 @@ func (x *Resealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resealed.ProtoReflect.Descriptor instead.
 func (*Resealed) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{30}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Resealed) GetSecret() string {
@@ -4206,7 +4276,7 @@ type InstallSeed struct {
 
 func (x *InstallSeed) Reset() {
 	*x = InstallSeed{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[31]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4218,7 +4288,7 @@ func (x *InstallSeed) String() string {
 func (*InstallSeed) ProtoMessage() {}
 
 func (x *InstallSeed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[31]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4231,7 +4301,7 @@ func (x *InstallSeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSeed.ProtoReflect.Descriptor instead.
 func (*InstallSeed) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{31}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *InstallSeed) GetSealed() []byte {
@@ -4268,7 +4338,7 @@ type Allocate struct {
 
 func (x *Allocate) Reset() {
 	*x = Allocate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[32]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4280,7 +4350,7 @@ func (x *Allocate) String() string {
 func (*Allocate) ProtoMessage() {}
 
 func (x *Allocate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[32]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4293,7 +4363,7 @@ func (x *Allocate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocate.ProtoReflect.Descriptor instead.
 func (*Allocate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{32}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Allocate) GetPod() *Pod {
@@ -4360,7 +4430,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[33]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4372,7 +4442,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[33]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4385,7 +4455,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{33}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Release) GetNamespace() string {
@@ -4458,7 +4528,7 @@ type ObservePods struct {
 
 func (x *ObservePods) Reset() {
 	*x = ObservePods{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[34]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4470,7 +4540,7 @@ func (x *ObservePods) String() string {
 func (*ObservePods) ProtoMessage() {}
 
 func (x *ObservePods) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[34]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4483,7 +4553,7 @@ func (x *ObservePods) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObservePods.ProtoReflect.Descriptor instead.
 func (*ObservePods) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{34}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ObservePods) GetKubernetesUid() string {
@@ -4524,7 +4594,7 @@ type PodObservation struct {
 
 func (x *PodObservation) Reset() {
 	*x = PodObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[35]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4536,7 +4606,7 @@ func (x *PodObservation) String() string {
 func (*PodObservation) ProtoMessage() {}
 
 func (x *PodObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[35]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4549,7 +4619,7 @@ func (x *PodObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PodObservation.ProtoReflect.Descriptor instead.
 func (*PodObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{35}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PodObservation) GetKind() PodObservation_Kind {
@@ -4632,7 +4702,7 @@ type RenewLease struct {
 
 func (x *RenewLease) Reset() {
 	*x = RenewLease{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[36]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4644,7 +4714,7 @@ func (x *RenewLease) String() string {
 func (*RenewLease) ProtoMessage() {}
 
 func (x *RenewLease) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[36]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4657,7 +4727,7 @@ func (x *RenewLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewLease.ProtoReflect.Descriptor instead.
 func (*RenewLease) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{36}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RenewLease) GetPod() *Pod {
@@ -4699,7 +4769,7 @@ type GenerateKeys struct {
 
 func (x *GenerateKeys) Reset() {
 	*x = GenerateKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[37]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4711,7 +4781,7 @@ func (x *GenerateKeys) String() string {
 func (*GenerateKeys) ProtoMessage() {}
 
 func (x *GenerateKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[37]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4724,7 +4794,7 @@ func (x *GenerateKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GenerateKeys.ProtoReflect.Descriptor instead.
 func (*GenerateKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{37}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GenerateKeys) GetFirstIndex() uint64 {
@@ -4751,7 +4821,7 @@ type OpenAccount struct {
 
 func (x *OpenAccount) Reset() {
 	*x = OpenAccount{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[38]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4763,7 +4833,7 @@ func (x *OpenAccount) String() string {
 func (*OpenAccount) ProtoMessage() {}
 
 func (x *OpenAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[38]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4776,7 +4846,7 @@ func (x *OpenAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenAccount.ProtoReflect.Descriptor instead.
 func (*OpenAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{38}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *OpenAccount) GetAccount() *Account {
@@ -4798,7 +4868,7 @@ type SignDeposits struct {
 
 func (x *SignDeposits) Reset() {
 	*x = SignDeposits{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[39]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4810,7 +4880,7 @@ func (x *SignDeposits) String() string {
 func (*SignDeposits) ProtoMessage() {}
 
 func (x *SignDeposits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[39]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4823,7 +4893,7 @@ func (x *SignDeposits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignDeposits.ProtoReflect.Descriptor instead.
 func (*SignDeposits) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{39}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SignDeposits) GetChainId() uint64 {
@@ -4860,7 +4930,7 @@ type SignedDeposit struct {
 
 func (x *SignedDeposit) Reset() {
 	*x = SignedDeposit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[40]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4872,7 +4942,7 @@ func (x *SignedDeposit) String() string {
 func (*SignedDeposit) ProtoMessage() {}
 
 func (x *SignedDeposit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[40]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4885,7 +4955,7 @@ func (x *SignedDeposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedDeposit.ProtoReflect.Descriptor instead.
 func (*SignedDeposit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{40}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SignedDeposit) GetPubkey() []byte {
@@ -4933,7 +5003,7 @@ type ObserveDeposits struct {
 
 func (x *ObserveDeposits) Reset() {
 	*x = ObserveDeposits{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[41]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4945,7 +5015,7 @@ func (x *ObserveDeposits) String() string {
 func (*ObserveDeposits) ProtoMessage() {}
 
 func (x *ObserveDeposits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[41]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4958,7 +5028,7 @@ func (x *ObserveDeposits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveDeposits.ProtoReflect.Descriptor instead.
 func (*ObserveDeposits) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{41}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ObserveDeposits) GetObservations() []*Observation {
@@ -4985,7 +5055,7 @@ type Observation struct {
 
 func (x *Observation) Reset() {
 	*x = Observation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[42]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4997,7 +5067,7 @@ func (x *Observation) String() string {
 func (*Observation) ProtoMessage() {}
 
 func (x *Observation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[42]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5010,7 +5080,7 @@ func (x *Observation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Observation.ProtoReflect.Descriptor instead.
 func (*Observation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{42}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Observation) GetPubkey() []byte {
@@ -5075,7 +5145,7 @@ type SetDepositStatus struct {
 
 func (x *SetDepositStatus) Reset() {
 	*x = SetDepositStatus{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[43]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5087,7 +5157,7 @@ func (x *SetDepositStatus) String() string {
 func (*SetDepositStatus) ProtoMessage() {}
 
 func (x *SetDepositStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[43]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5100,7 +5170,7 @@ func (x *SetDepositStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDepositStatus.ProtoReflect.Descriptor instead.
 func (*SetDepositStatus) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{43}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetDepositStatus) GetCode() string {
@@ -5135,7 +5205,7 @@ type SetSpareKeys struct {
 
 func (x *SetSpareKeys) Reset() {
 	*x = SetSpareKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[44]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5147,7 +5217,7 @@ func (x *SetSpareKeys) String() string {
 func (*SetSpareKeys) ProtoMessage() {}
 
 func (x *SetSpareKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[44]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5160,7 +5230,7 @@ func (x *SetSpareKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSpareKeys.ProtoReflect.Descriptor instead.
 func (*SetSpareKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{44}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetSpareKeys) GetKeys() uint32 {
@@ -5183,7 +5253,7 @@ type StopAccount struct {
 
 func (x *StopAccount) Reset() {
 	*x = StopAccount{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[45]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5195,7 +5265,7 @@ func (x *StopAccount) String() string {
 func (*StopAccount) ProtoMessage() {}
 
 func (x *StopAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[45]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5208,7 +5278,7 @@ func (x *StopAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopAccount.ProtoReflect.Descriptor instead.
 func (*StopAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{45}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *StopAccount) GetChainId() uint64 {
@@ -5246,7 +5316,7 @@ type ResumeDeposits struct {
 
 func (x *ResumeDeposits) Reset() {
 	*x = ResumeDeposits{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[46]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5258,7 +5328,7 @@ func (x *ResumeDeposits) String() string {
 func (*ResumeDeposits) ProtoMessage() {}
 
 func (x *ResumeDeposits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[46]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5271,7 +5341,7 @@ func (x *ResumeDeposits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeDeposits.ProtoReflect.Descriptor instead.
 func (*ResumeDeposits) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{46}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ResumeDeposits) GetChainId() uint64 {
@@ -5310,7 +5380,7 @@ type AdvanceNonce struct {
 
 func (x *AdvanceNonce) Reset() {
 	*x = AdvanceNonce{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[47]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5322,7 +5392,7 @@ func (x *AdvanceNonce) String() string {
 func (*AdvanceNonce) ProtoMessage() {}
 
 func (x *AdvanceNonce) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[47]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5335,7 +5405,7 @@ func (x *AdvanceNonce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceNonce.ProtoReflect.Descriptor instead.
 func (*AdvanceNonce) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{47}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AdvanceNonce) GetChainId() uint64 {
@@ -5378,7 +5448,7 @@ type ReplaceDeposit struct {
 
 func (x *ReplaceDeposit) Reset() {
 	*x = ReplaceDeposit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[48]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5390,7 +5460,7 @@ func (x *ReplaceDeposit) String() string {
 func (*ReplaceDeposit) ProtoMessage() {}
 
 func (x *ReplaceDeposit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[48]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5403,7 +5473,7 @@ func (x *ReplaceDeposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDeposit.ProtoReflect.Descriptor instead.
 func (*ReplaceDeposit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{48}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReplaceDeposit) GetPubkey() []byte {
@@ -5434,7 +5504,7 @@ type ImportKeys struct {
 
 func (x *ImportKeys) Reset() {
 	*x = ImportKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[49]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5446,7 +5516,7 @@ func (x *ImportKeys) String() string {
 func (*ImportKeys) ProtoMessage() {}
 
 func (x *ImportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[49]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5459,7 +5529,7 @@ func (x *ImportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKeys.ProtoReflect.Descriptor instead.
 func (*ImportKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{49}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ImportKeys) GetKeys() []*ImportedKey {
@@ -5487,7 +5557,7 @@ type ImportedKey struct {
 
 func (x *ImportedKey) Reset() {
 	*x = ImportedKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[50]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5499,7 +5569,7 @@ func (x *ImportedKey) String() string {
 func (*ImportedKey) ProtoMessage() {}
 
 func (x *ImportedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[50]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5512,7 +5582,7 @@ func (x *ImportedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedKey.ProtoReflect.Descriptor instead.
 func (*ImportedKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{50}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ImportedKey) GetPubkey() []byte {
@@ -5547,7 +5617,7 @@ type ConfirmStopped struct {
 
 func (x *ConfirmStopped) Reset() {
 	*x = ConfirmStopped{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[51]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5559,7 +5629,7 @@ func (x *ConfirmStopped) String() string {
 func (*ConfirmStopped) ProtoMessage() {}
 
 func (x *ConfirmStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[51]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5572,7 +5642,7 @@ func (x *ConfirmStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmStopped.ProtoReflect.Descriptor instead.
 func (*ConfirmStopped) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{51}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ConfirmStopped) GetPubkey() []byte {
@@ -5624,7 +5694,7 @@ type ObserveActivity struct {
 
 func (x *ObserveActivity) Reset() {
 	*x = ObserveActivity{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[52]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5636,7 +5706,7 @@ func (x *ObserveActivity) String() string {
 func (*ObserveActivity) ProtoMessage() {}
 
 func (x *ObserveActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[52]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5649,7 +5719,7 @@ func (x *ObserveActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveActivity.ProtoReflect.Descriptor instead.
 func (*ObserveActivity) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{52}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ObserveActivity) GetEpoch() uint64 {
@@ -5678,14 +5748,16 @@ type PauseTarget struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Scope PauseTarget_Scope      `protobuf:"varint,1,opt,name=scope,proto3,enum=keysteward.fsm.v1.PauseTarget_Scope" json:"scope,omitempty"`
 	// Empty, the pool's name, "namespace/name", or the public key as 0x and lower-case digits.
-	Name          string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Limits the pause of a pod to its keys of this pool; from feature level 6.
+	Pool          string `protobuf:"bytes,3,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PauseTarget) Reset() {
 	*x = PauseTarget{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[53]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5697,7 +5769,7 @@ func (x *PauseTarget) String() string {
 func (*PauseTarget) ProtoMessage() {}
 
 func (x *PauseTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[53]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5710,7 +5782,7 @@ func (x *PauseTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTarget.ProtoReflect.Descriptor instead.
 func (*PauseTarget) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{53}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PauseTarget) GetScope() PauseTarget_Scope {
@@ -5727,7 +5799,14 @@ func (x *PauseTarget) GetName() string {
 	return ""
 }
 
-// Pause stops the remote signer from deciding blocks and attestations.
+func (x *PauseTarget) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+// Pause stops the remote signer from deciding blocks and attestations, and withholds keystores.
 type Pause struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Target        *PauseTarget           `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
@@ -5741,7 +5820,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[54]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5753,7 +5832,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[54]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5766,7 +5845,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{54}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Pause) GetTarget() *PauseTarget {
@@ -5814,7 +5893,7 @@ type PauseSigning struct {
 
 func (x *PauseSigning) Reset() {
 	*x = PauseSigning{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[55]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5826,7 +5905,7 @@ func (x *PauseSigning) String() string {
 func (*PauseSigning) ProtoMessage() {}
 
 func (x *PauseSigning) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[55]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5839,7 +5918,7 @@ func (x *PauseSigning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseSigning.ProtoReflect.Descriptor instead.
 func (*PauseSigning) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{55}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PauseSigning) GetTargets() []*PauseTarget {
@@ -5861,13 +5940,16 @@ type ResumeSigning struct {
 	Targets []*PauseTarget         `protobuf:"bytes,1,rep,name=targets,proto3" json:"targets,omitempty"`
 	// An operator confirms that keys which ran elsewhere are stopped there.
 	ConfirmStopped bool `protobuf:"varint,2,opt,name=confirm_stopped,json=confirmStopped,proto3" json:"confirm_stopped,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The quarantine of these keys, as in ConfirmStopped; from feature level 6.
+	WaitMs        uint64 `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	CheckChain    bool   `protobuf:"varint,4,opt,name=check_chain,json=checkChain,proto3" json:"check_chain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResumeSigning) Reset() {
 	*x = ResumeSigning{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[56]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5879,7 +5961,7 @@ func (x *ResumeSigning) String() string {
 func (*ResumeSigning) ProtoMessage() {}
 
 func (x *ResumeSigning) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[56]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5892,7 +5974,7 @@ func (x *ResumeSigning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeSigning.ProtoReflect.Descriptor instead.
 func (*ResumeSigning) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{56}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ResumeSigning) GetTargets() []*PauseTarget {
@@ -5909,6 +5991,20 @@ func (x *ResumeSigning) GetConfirmStopped() bool {
 	return false
 }
 
+func (x *ResumeSigning) GetWaitMs() uint64 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+func (x *ResumeSigning) GetCheckChain() bool {
+	if x != nil {
+		return x.CheckChain
+	}
+	return false
+}
+
 // ObserveImports reports for which imported keys the chain has a deposit.
 type ObserveImports struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5920,7 +6016,7 @@ type ObserveImports struct {
 
 func (x *ObserveImports) Reset() {
 	*x = ObserveImports{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[57]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5932,7 +6028,7 @@ func (x *ObserveImports) String() string {
 func (*ObserveImports) ProtoMessage() {}
 
 func (x *ObserveImports) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[57]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5945,7 +6041,7 @@ func (x *ObserveImports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveImports.ProtoReflect.Descriptor instead.
 func (*ObserveImports) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{57}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ObserveImports) GetDeposited() [][]byte {
@@ -5974,7 +6070,7 @@ type WaiveDeposit struct {
 
 func (x *WaiveDeposit) Reset() {
 	*x = WaiveDeposit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[58]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5986,7 +6082,7 @@ func (x *WaiveDeposit) String() string {
 func (*WaiveDeposit) ProtoMessage() {}
 
 func (x *WaiveDeposit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[58]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5999,7 +6095,7 @@ func (x *WaiveDeposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaiveDeposit.ProtoReflect.Descriptor instead.
 func (*WaiveDeposit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{58}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *WaiveDeposit) GetPubkey() []byte {
@@ -6033,7 +6129,7 @@ type ExportKeys struct {
 
 func (x *ExportKeys) Reset() {
 	*x = ExportKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[59]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6045,7 +6141,7 @@ func (x *ExportKeys) String() string {
 func (*ExportKeys) ProtoMessage() {}
 
 func (x *ExportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[59]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6058,7 +6154,7 @@ func (x *ExportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeys.ProtoReflect.Descriptor instead.
 func (*ExportKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{59}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ExportKeys) GetPubkeys() [][]byte {
@@ -6105,7 +6201,7 @@ type RetireKeys struct {
 
 func (x *RetireKeys) Reset() {
 	*x = RetireKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[60]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6117,7 +6213,7 @@ func (x *RetireKeys) String() string {
 func (*RetireKeys) ProtoMessage() {}
 
 func (x *RetireKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[60]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6130,7 +6226,7 @@ func (x *RetireKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKeys.ProtoReflect.Descriptor instead.
 func (*RetireKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{60}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RetireKeys) GetPubkeys() [][]byte {
@@ -6171,7 +6267,7 @@ type ObserveValidators struct {
 
 func (x *ObserveValidators) Reset() {
 	*x = ObserveValidators{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[61]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6183,7 +6279,7 @@ func (x *ObserveValidators) String() string {
 func (*ObserveValidators) ProtoMessage() {}
 
 func (x *ObserveValidators) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[61]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6196,7 +6292,7 @@ func (x *ObserveValidators) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveValidators.ProtoReflect.Descriptor instead.
 func (*ObserveValidators) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{61}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ObserveValidators) GetValidators() []*Validator {
@@ -6221,7 +6317,7 @@ type Validator struct {
 
 func (x *Validator) Reset() {
 	*x = Validator{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[62]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6233,7 +6329,7 @@ func (x *Validator) String() string {
 func (*Validator) ProtoMessage() {}
 
 func (x *Validator) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[62]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6246,7 +6342,7 @@ func (x *Validator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Validator.ProtoReflect.Descriptor instead.
 func (*Validator) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{62}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Validator) GetPubkey() []byte {
@@ -6294,7 +6390,7 @@ type AdoptKeys struct {
 
 func (x *AdoptKeys) Reset() {
 	*x = AdoptKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[63]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6306,7 +6402,7 @@ func (x *AdoptKeys) String() string {
 func (*AdoptKeys) ProtoMessage() {}
 
 func (x *AdoptKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[63]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6319,7 +6415,7 @@ func (x *AdoptKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptKeys.ProtoReflect.Descriptor instead.
 func (*AdoptKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{63}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AdoptKeys) GetFirstIndex() uint64 {
@@ -6354,7 +6450,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[64]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6366,7 +6462,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[64]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6379,7 +6475,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{64}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *FoundKey) GetPubkey() []byte {
@@ -6414,7 +6510,7 @@ type AdoptMoreKeys struct {
 
 func (x *AdoptMoreKeys) Reset() {
 	*x = AdoptMoreKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[65]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6426,7 +6522,7 @@ func (x *AdoptMoreKeys) String() string {
 func (*AdoptMoreKeys) ProtoMessage() {}
 
 func (x *AdoptMoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[65]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6439,7 +6535,7 @@ func (x *AdoptMoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptMoreKeys.ProtoReflect.Descriptor instead.
 func (*AdoptMoreKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{65}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AdoptMoreKeys) GetFound() []*FoundKey {
@@ -6463,7 +6559,7 @@ type StageRestore struct {
 
 func (x *StageRestore) Reset() {
 	*x = StageRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[66]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6475,7 +6571,7 @@ func (x *StageRestore) String() string {
 func (*StageRestore) ProtoMessage() {}
 
 func (x *StageRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[66]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6488,7 +6584,7 @@ func (x *StageRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageRestore.ProtoReflect.Descriptor instead.
 func (*StageRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{66}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StageRestore) GetRestoreId() string {
@@ -6522,7 +6618,7 @@ type AbandonRestore struct {
 
 func (x *AbandonRestore) Reset() {
 	*x = AbandonRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[67]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6534,7 +6630,7 @@ func (x *AbandonRestore) String() string {
 func (*AbandonRestore) ProtoMessage() {}
 
 func (x *AbandonRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[67]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6547,7 +6643,7 @@ func (x *AbandonRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRestore.ProtoReflect.Descriptor instead.
 func (*AbandonRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{67}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AbandonRestore) GetRestoreId() string {
@@ -6577,7 +6673,7 @@ type FinishRestore struct {
 
 func (x *FinishRestore) Reset() {
 	*x = FinishRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[68]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6589,7 +6685,7 @@ func (x *FinishRestore) String() string {
 func (*FinishRestore) ProtoMessage() {}
 
 func (x *FinishRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[68]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6602,7 +6698,7 @@ func (x *FinishRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRestore.ProtoReflect.Descriptor instead.
 func (*FinishRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{68}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FinishRestore) GetRestoreId() string {
@@ -6672,7 +6768,7 @@ type ConfirmRestore struct {
 
 func (x *ConfirmRestore) Reset() {
 	*x = ConfirmRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[69]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6684,7 +6780,7 @@ func (x *ConfirmRestore) String() string {
 func (*ConfirmRestore) ProtoMessage() {}
 
 func (x *ConfirmRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[69]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6697,7 +6793,7 @@ func (x *ConfirmRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRestore.ProtoReflect.Descriptor instead.
 func (*ConfirmRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{69}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ConfirmRestore) GetNumber() uint64 {
@@ -6743,7 +6839,7 @@ type SettleAccount struct {
 
 func (x *SettleAccount) Reset() {
 	*x = SettleAccount{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6755,7 +6851,7 @@ func (x *SettleAccount) String() string {
 func (*SettleAccount) ProtoMessage() {}
 
 func (x *SettleAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6768,7 +6864,7 @@ func (x *SettleAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleAccount.ProtoReflect.Descriptor instead.
 func (*SettleAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{70}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SettleAccount) GetChainId() uint64 {
@@ -6809,7 +6905,7 @@ type SeeFinal struct {
 
 func (x *SeeFinal) Reset() {
 	*x = SeeFinal{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6821,7 +6917,7 @@ func (x *SeeFinal) String() string {
 func (*SeeFinal) ProtoMessage() {}
 
 func (x *SeeFinal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6834,7 +6930,7 @@ func (x *SeeFinal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeeFinal.ProtoReflect.Descriptor instead.
 func (*SeeFinal) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{71}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SeeFinal) GetBlock() *FinalBlock {
@@ -6874,6 +6970,8 @@ type Record struct {
 	//	*Record_DepositTerms
 	//	*Record_Offer
 	//	*Record_PoolPod
+	//	*Record_LastMove
+	//	*Record_CountedExit
 	Record        isRecord_Record `protobuf_oneof:"record"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6881,7 +6979,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6893,7 +6991,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6906,7 +7004,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{72}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Record) GetRecord() isRecord_Record {
@@ -7141,6 +7239,24 @@ func (x *Record) GetPoolPod() *PoolPod {
 	return nil
 }
 
+func (x *Record) GetLastMove() *LastMove {
+	if x != nil {
+		if x, ok := x.Record.(*Record_LastMove); ok {
+			return x.LastMove
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetCountedExit() *CountedExit {
+	if x != nil {
+		if x, ok := x.Record.(*Record_CountedExit); ok {
+			return x.CountedExit
+		}
+	}
+	return nil
+}
+
 type isRecord_Record interface {
 	isRecord_Record()
 }
@@ -7245,6 +7361,14 @@ type Record_PoolPod struct {
 	PoolPod *PoolPod `protobuf:"bytes,63,opt,name=pool_pod,json=poolPod,proto3,oneof"`
 }
 
+type Record_LastMove struct {
+	LastMove *LastMove `protobuf:"bytes,64,opt,name=last_move,json=lastMove,proto3,oneof"`
+}
+
+type Record_CountedExit struct {
+	CountedExit *CountedExit `protobuf:"bytes,65,opt,name=counted_exit,json=countedExit,proto3,oneof"`
+}
+
 func (*Record_Header) isRecord_Record() {}
 
 func (*Record_Meta) isRecord_Record() {}
@@ -7295,6 +7419,10 @@ func (*Record_Offer) isRecord_Record() {}
 
 func (*Record_PoolPod) isRecord_Record() {}
 
+func (*Record_LastMove) isRecord_Record() {}
+
+func (*Record_CountedExit) isRecord_Record() {}
+
 type Header struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
@@ -7304,7 +7432,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7316,7 +7444,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7329,7 +7457,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{73}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Header) GetFormat() uint32 {
@@ -7350,7 +7478,7 @@ type Trailer struct {
 
 func (x *Trailer) Reset() {
 	*x = Trailer{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7362,7 +7490,7 @@ func (x *Trailer) String() string {
 func (*Trailer) ProtoMessage() {}
 
 func (x *Trailer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7375,7 +7503,7 @@ func (x *Trailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trailer.ProtoReflect.Descriptor instead.
 func (*Trailer) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{74}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Trailer) GetRecords() uint64 {
@@ -7456,7 +7584,7 @@ type Meta struct {
 
 func (x *Meta) Reset() {
 	*x = Meta{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7468,7 +7596,7 @@ func (x *Meta) String() string {
 func (*Meta) ProtoMessage() {}
 
 func (x *Meta) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7481,7 +7609,7 @@ func (x *Meta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meta.ProtoReflect.Descriptor instead.
 func (*Meta) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{75}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Meta) GetClusterId() string {
@@ -7727,7 +7855,7 @@ type Offers struct {
 
 func (x *Offers) Reset() {
 	*x = Offers{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7739,7 +7867,7 @@ func (x *Offers) String() string {
 func (*Offers) ProtoMessage() {}
 
 func (x *Offers) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7752,7 +7880,7 @@ func (x *Offers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offers.ProtoReflect.Descriptor instead.
 func (*Offers) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{76}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Offers) GetUsed() uint64 {
@@ -7802,14 +7930,20 @@ type Pool struct {
 	// The row stays for its retired keys, and for its count.
 	Deleted bool `protobuf:"varint,5,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// The DepositTerms of new keys.
-	Terms         uint32 `protobuf:"varint,6,opt,name=terms,proto3" json:"terms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Terms uint32 `protobuf:"varint,6,opt,name=terms,proto3" json:"terms,omitempty"`
+	// The number of DepositTerms that the pool's offers and signed deposits have added; from
+	// feature level 6.
+	AddedTerms uint32 `protobuf:"varint,7,opt,name=added_terms,json=addedTerms,proto3" json:"added_terms,omitempty"`
+	// Who last lifted the pool's ban on keystores, and when.
+	KeystoresAllowedBy     string `protobuf:"bytes,8,opt,name=keystores_allowed_by,json=keystoresAllowedBy,proto3" json:"keystores_allowed_by,omitempty"`
+	KeystoresAllowedWallMs int64  `protobuf:"varint,9,opt,name=keystores_allowed_wall_ms,json=keystoresAllowedWallMs,proto3" json:"keystores_allowed_wall_ms,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *Pool) Reset() {
 	*x = Pool{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7821,7 +7955,7 @@ func (x *Pool) String() string {
 func (*Pool) ProtoMessage() {}
 
 func (x *Pool) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7834,7 +7968,7 @@ func (x *Pool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pool.ProtoReflect.Descriptor instead.
 func (*Pool) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{77}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Pool) GetId() uint32 {
@@ -7879,6 +8013,145 @@ func (x *Pool) GetTerms() uint32 {
 	return 0
 }
 
+func (x *Pool) GetAddedTerms() uint32 {
+	if x != nil {
+		return x.AddedTerms
+	}
+	return 0
+}
+
+func (x *Pool) GetKeystoresAllowedBy() string {
+	if x != nil {
+		return x.KeystoresAllowedBy
+	}
+	return ""
+}
+
+func (x *Pool) GetKeystoresAllowedWallMs() int64 {
+	if x != nil {
+		return x.KeystoresAllowedWallMs
+	}
+	return 0
+}
+
+// LastMove says when a key last changed its pool; from feature level 6. A restore compares
+// the fences of both states to find the later move.
+type LastMove struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pubkey        []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	Fence         uint64                 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LastMove) Reset() {
+	*x = LastMove{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LastMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LastMove) ProtoMessage() {}
+
+func (x *LastMove) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LastMove.ProtoReflect.Descriptor instead.
+func (*LastMove) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *LastMove) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *LastMove) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
+	}
+	return 0
+}
+
+// CountedExit is a validator that counts toward a pool's daily limit of exits; from feature
+// level 6.
+type CountedExit struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// The key's pool at the time of the exit.
+	Pool uint32 `protobuf:"varint,2,opt,name=pool,proto3" json:"pool,omitempty"`
+	// The cluster time at which it stops counting.
+	UntilMs       uint64 `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountedExit) Reset() {
+	*x = CountedExit{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountedExit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountedExit) ProtoMessage() {}
+
+func (x *CountedExit) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountedExit.ProtoReflect.Descriptor instead.
+func (*CountedExit) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *CountedExit) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *CountedExit) GetPool() uint32 {
+	if x != nil {
+		return x.Pool
+	}
+	return 0
+}
+
+func (x *CountedExit) GetUntilMs() uint64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
 // PoolSettings are what an admin sets.
 type PoolSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7899,13 +8172,15 @@ type PoolSettings struct {
 	// The cluster pays until a shared pool has this count.
 	SharedKeys      uint32 `protobuf:"varint,10,opt,name=shared_keys,json=sharedKeys,proto3" json:"shared_keys,omitempty"`
 	PauseOnSlashing bool   `protobuf:"varint,11,opt,name=pause_on_slashing,json=pauseOnSlashing,proto3" json:"pause_on_slashing,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// No secret of the pool's keys leaves the cluster; from feature level 6.
+	NoKeystores   bool `protobuf:"varint,12,opt,name=no_keystores,json=noKeystores,proto3" json:"no_keystores,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PoolSettings) Reset() {
 	*x = PoolSettings{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7917,7 +8192,7 @@ func (x *PoolSettings) String() string {
 func (*PoolSettings) ProtoMessage() {}
 
 func (x *PoolSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7930,7 +8205,7 @@ func (x *PoolSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolSettings.ProtoReflect.Descriptor instead.
 func (*PoolSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{78}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PoolSettings) GetNamespaces() []string {
@@ -8010,6 +8285,13 @@ func (x *PoolSettings) GetPauseOnSlashing() bool {
 	return false
 }
 
+func (x *PoolSettings) GetNoKeystores() bool {
+	if x != nil {
+		return x.NoKeystores
+	}
+	return false
+}
+
 // DepositTerms are what a key's deposit must have. They never change.
 type DepositTerms struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -8024,7 +8306,7 @@ type DepositTerms struct {
 
 func (x *DepositTerms) Reset() {
 	*x = DepositTerms{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8036,7 +8318,7 @@ func (x *DepositTerms) String() string {
 func (*DepositTerms) ProtoMessage() {}
 
 func (x *DepositTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8049,7 +8331,7 @@ func (x *DepositTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DepositTerms.ProtoReflect.Descriptor instead.
 func (*DepositTerms) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{79}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DepositTerms) GetId() uint32 {
@@ -8094,7 +8376,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8106,7 +8388,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8119,7 +8401,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{80}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Offer) GetPool() uint32 {
@@ -8174,7 +8456,7 @@ type PoolPod struct {
 
 func (x *PoolPod) Reset() {
 	*x = PoolPod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8186,7 +8468,7 @@ func (x *PoolPod) String() string {
 func (*PoolPod) ProtoMessage() {}
 
 func (x *PoolPod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8199,7 +8481,7 @@ func (x *PoolPod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolPod.ProtoReflect.Descriptor instead.
 func (*PoolPod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{81}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PoolPod) GetPool() uint32 {
@@ -8285,7 +8567,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8297,7 +8579,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8310,7 +8592,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{82}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Restore) GetNumber() uint64 {
@@ -8451,7 +8733,7 @@ type Staging struct {
 
 func (x *Staging) Reset() {
 	*x = Staging{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8463,7 +8745,7 @@ func (x *Staging) String() string {
 func (*Staging) ProtoMessage() {}
 
 func (x *Staging) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8476,7 +8758,7 @@ func (x *Staging) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Staging.ProtoReflect.Descriptor instead.
 func (*Staging) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{83}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Staging) GetRestoreId() string {
@@ -8511,7 +8793,7 @@ type Staged struct {
 
 func (x *Staged) Reset() {
 	*x = Staged{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8523,7 +8805,7 @@ func (x *Staged) String() string {
 func (*Staged) ProtoMessage() {}
 
 func (x *Staged) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8536,7 +8818,7 @@ func (x *Staged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Staged.ProtoReflect.Descriptor instead.
 func (*Staged) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{84}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Staged) GetSequence() uint32 {
@@ -8575,7 +8857,7 @@ type SealState struct {
 
 func (x *SealState) Reset() {
 	*x = SealState{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8587,7 +8869,7 @@ func (x *SealState) String() string {
 func (*SealState) ProtoMessage() {}
 
 func (x *SealState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8600,7 +8882,7 @@ func (x *SealState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealState.ProtoReflect.Descriptor instead.
 func (*SealState) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{85}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SealState) GetRevision() uint64 {
@@ -8666,7 +8948,7 @@ type DataKeyUse struct {
 
 func (x *DataKeyUse) Reset() {
 	*x = DataKeyUse{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8678,7 +8960,7 @@ func (x *DataKeyUse) String() string {
 func (*DataKeyUse) ProtoMessage() {}
 
 func (x *DataKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8691,7 +8973,7 @@ func (x *DataKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyUse.ProtoReflect.Descriptor instead.
 func (*DataKeyUse) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{86}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DataKeyUse) GetVersion() uint32 {
@@ -8739,7 +9021,7 @@ type SeedSearch struct {
 
 func (x *SeedSearch) Reset() {
 	*x = SeedSearch{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8751,7 +9033,7 @@ func (x *SeedSearch) String() string {
 func (*SeedSearch) ProtoMessage() {}
 
 func (x *SeedSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8764,7 +9046,7 @@ func (x *SeedSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedSearch.ProtoReflect.Descriptor instead.
 func (*SeedSearch) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SeedSearch) GetChainId() uint64 {
@@ -8836,7 +9118,7 @@ type FinalBlock struct {
 
 func (x *FinalBlock) Reset() {
 	*x = FinalBlock{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8848,7 +9130,7 @@ func (x *FinalBlock) String() string {
 func (*FinalBlock) ProtoMessage() {}
 
 func (x *FinalBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8861,7 +9143,7 @@ func (x *FinalBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalBlock.ProtoReflect.Descriptor instead.
 func (*FinalBlock) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *FinalBlock) GetChainId() uint64 {
@@ -8905,7 +9187,7 @@ type Stake struct {
 
 func (x *Stake) Reset() {
 	*x = Stake{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8917,7 +9199,7 @@ func (x *Stake) String() string {
 func (*Stake) ProtoMessage() {}
 
 func (x *Stake) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8930,7 +9212,7 @@ func (x *Stake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stake.ProtoReflect.Descriptor instead.
 func (*Stake) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{89}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Stake) GetTxHash() []byte {
@@ -8978,7 +9260,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8990,7 +9272,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9003,7 +9285,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{90}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Member) GetNodeId() string {
@@ -9061,7 +9343,7 @@ type KeyEncryptionKey struct {
 
 func (x *KeyEncryptionKey) Reset() {
 	*x = KeyEncryptionKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9073,7 +9355,7 @@ func (x *KeyEncryptionKey) String() string {
 func (*KeyEncryptionKey) ProtoMessage() {}
 
 func (x *KeyEncryptionKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9086,7 +9368,7 @@ func (x *KeyEncryptionKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEncryptionKey.ProtoReflect.Descriptor instead.
 func (*KeyEncryptionKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{91}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *KeyEncryptionKey) GetId() string {
@@ -9116,7 +9398,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9128,7 +9410,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9141,7 +9423,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{92}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Secret) GetName() string {
@@ -9199,7 +9481,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9211,7 +9493,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9224,7 +9506,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Token) GetId() string {
@@ -9343,7 +9625,7 @@ type Pod struct {
 
 func (x *Pod) Reset() {
 	*x = Pod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9355,7 +9637,7 @@ func (x *Pod) String() string {
 func (*Pod) ProtoMessage() {}
 
 func (x *Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9368,7 +9650,7 @@ func (x *Pod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pod.ProtoReflect.Descriptor instead.
 func (*Pod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Pod) GetNamespace() string {
@@ -9406,6 +9688,8 @@ type Key struct {
 	Restored bool `protobuf:"varint,40,opt,name=restored,proto3" json:"restored,omitempty"`
 	// The key was retired, and imported again.
 	Returned bool `protobuf:"varint,45,opt,name=returned,proto3" json:"returned,omitempty"`
+	// A Pause names this key; from feature level 6. The indexes of free keys depend on it.
+	Paused bool `protobuf:"varint,49,opt,name=paused,proto3" json:"paused,omitempty"`
 	// Order of creation.
 	Ordinal uint32 `protobuf:"varint,3,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
 	// The ID of its Pool in the upper 16 bits, and of its DepositTerms in the lower ones. 0
@@ -9454,7 +9738,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9466,7 +9750,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9479,7 +9763,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Key) GetPubkey() []byte {
@@ -9513,6 +9797,13 @@ func (x *Key) GetRestored() bool {
 func (x *Key) GetReturned() bool {
 	if x != nil {
 		return x.Returned
+	}
+	return false
+}
+
+func (x *Key) GetPaused() bool {
+	if x != nil {
+		return x.Paused
 	}
 	return false
 }
@@ -9677,7 +9968,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9689,7 +9980,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9702,7 +9993,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Request) GetPod() *Pod {
@@ -9792,16 +10083,19 @@ type Proof struct {
 	// nothing later.
 	WallMs int64 `protobuf:"varint,4,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
 	// The same moment in cluster time, whose first second is 1; from feature level 5.
-	Second        uint32      `protobuf:"varint,5,opt,name=second,proto3" json:"second,omitempty"`
-	Check         Proof_Check `protobuf:"varint,6,opt,name=check,proto3,enum=keysteward.fsm.v1.Proof_Check" json:"check,omitempty"`
-	ActiveEpoch   uint64      `protobuf:"varint,7,opt,name=active_epoch,json=activeEpoch,proto3" json:"active_epoch,omitempty"`
+	Second      uint32      `protobuf:"varint,5,opt,name=second,proto3" json:"second,omitempty"`
+	Check       Proof_Check `protobuf:"varint,6,opt,name=check,proto3,enum=keysteward.fsm.v1.Proof_Check" json:"check,omitempty"`
+	ActiveEpoch uint64      `protobuf:"varint,7,opt,name=active_epoch,json=activeEpoch,proto3" json:"active_epoch,omitempty"`
+	// The key was found to run elsewhere, and this is the confirmation that ended its pause;
+	// from feature level 6.
+	RanElsewhere  bool `protobuf:"varint,8,opt,name=ran_elsewhere,json=ranElsewhere,proto3" json:"ran_elsewhere,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9813,7 +10107,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9826,7 +10120,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Proof) GetKind() Proof_Kind {
@@ -9878,6 +10172,13 @@ func (x *Proof) GetActiveEpoch() uint64 {
 	return 0
 }
 
+func (x *Proof) GetRanElsewhere() bool {
+	if x != nil {
+		return x.RanElsewhere
+	}
+	return false
+}
+
 // Allocation has the keys of one pod.
 type Allocation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -9906,15 +10207,18 @@ type Allocation struct {
 	// of the node proves anything about this pod.
 	NodeUid string `protobuf:"bytes,14,opt,name=node_uid,json=nodeUid,proto3" json:"node_uid,omitempty"`
 	// The keys are with the remote signer: the pod never gets their secrets.
-	Remote        bool   `protobuf:"varint,15,opt,name=remote,proto3" json:"remote,omitempty"`
-	Pool          uint32 `protobuf:"varint,16,opt,name=pool,proto3" json:"pool,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Remote bool   `protobuf:"varint,15,opt,name=remote,proto3" json:"remote,omitempty"`
+	Pool   uint32 `protobuf:"varint,16,opt,name=pool,proto3" json:"pool,omitempty"`
+	// The cluster time before which the pod gets no keystores, because one of its keys ran
+	// elsewhere; from feature level 6.
+	WithheldUntilMs uint64 `protobuf:"varint,17,opt,name=withheld_until_ms,json=withheldUntilMs,proto3" json:"withheld_until_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Allocation) Reset() {
 	*x = Allocation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9926,7 +10230,7 @@ func (x *Allocation) String() string {
 func (*Allocation) ProtoMessage() {}
 
 func (x *Allocation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9939,7 +10243,7 @@ func (x *Allocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocation.ProtoReflect.Descriptor instead.
 func (*Allocation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Allocation) GetPod() *Pod {
@@ -10054,6 +10358,13 @@ func (x *Allocation) GetPool() uint32 {
 	return 0
 }
 
+func (x *Allocation) GetWithheldUntilMs() uint64 {
+	if x != nil {
+		return x.WithheldUntilMs
+	}
+	return 0
+}
+
 // SigningHistory is what a key signed last: no other block or attestation that it signs may
 // conflict with that.
 type SigningHistory struct {
@@ -10069,7 +10380,7 @@ type SigningHistory struct {
 
 func (x *SigningHistory) Reset() {
 	*x = SigningHistory{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10081,7 +10392,7 @@ func (x *SigningHistory) String() string {
 func (*SigningHistory) ProtoMessage() {}
 
 func (x *SigningHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10094,7 +10405,7 @@ func (x *SigningHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningHistory.ProtoReflect.Descriptor instead.
 func (*SigningHistory) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *SigningHistory) GetPubkey() []byte {
@@ -10137,7 +10448,7 @@ type SignedBlock struct {
 
 func (x *SignedBlock) Reset() {
 	*x = SignedBlock{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10149,7 +10460,7 @@ func (x *SignedBlock) String() string {
 func (*SignedBlock) ProtoMessage() {}
 
 func (x *SignedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10162,7 +10473,7 @@ func (x *SignedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedBlock.ProtoReflect.Descriptor instead.
 func (*SignedBlock) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *SignedBlock) GetSlot() uint64 {
@@ -10192,7 +10503,7 @@ type SignedAttestation struct {
 
 func (x *SignedAttestation) Reset() {
 	*x = SignedAttestation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10204,7 +10515,7 @@ func (x *SignedAttestation) String() string {
 func (*SignedAttestation) ProtoMessage() {}
 
 func (x *SignedAttestation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10217,7 +10528,7 @@ func (x *SignedAttestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedAttestation.ProtoReflect.Descriptor instead.
 func (*SignedAttestation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SignedAttestation) GetSource() uint64 {
@@ -10254,7 +10565,7 @@ type SigningRefusal struct {
 
 func (x *SigningRefusal) Reset() {
 	*x = SigningRefusal{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10266,7 +10577,7 @@ func (x *SigningRefusal) String() string {
 func (*SigningRefusal) ProtoMessage() {}
 
 func (x *SigningRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10279,7 +10590,7 @@ func (x *SigningRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningRefusal.ProtoReflect.Descriptor instead.
 func (*SigningRefusal) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SigningRefusal) GetSeq() uint64 {
@@ -10315,7 +10626,7 @@ type RemotePod struct {
 
 func (x *RemotePod) Reset() {
 	*x = RemotePod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10327,7 +10638,7 @@ func (x *RemotePod) String() string {
 func (*RemotePod) ProtoMessage() {}
 
 func (x *RemotePod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10340,7 +10651,7 @@ func (x *RemotePod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemotePod.ProtoReflect.Descriptor instead.
 func (*RemotePod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RemotePod) GetSeq() uint64 {
@@ -10394,7 +10705,7 @@ type Deposit struct {
 
 func (x *Deposit) Reset() {
 	*x = Deposit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10406,7 +10717,7 @@ func (x *Deposit) String() string {
 func (*Deposit) ProtoMessage() {}
 
 func (x *Deposit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10419,7 +10730,7 @@ func (x *Deposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deposit.ProtoReflect.Descriptor instead.
 func (*Deposit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Deposit) GetPubkey() []byte {
@@ -10588,7 +10899,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10600,7 +10911,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10613,7 +10924,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Attempt) GetNonce() uint64 {
@@ -10678,7 +10989,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10690,7 +11001,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10703,7 +11014,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Loss) GetNonce() uint64 {
@@ -10767,7 +11078,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10779,7 +11090,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10792,7 +11103,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Account) GetChainId() uint64 {
@@ -10869,7 +11180,7 @@ type NonceRange struct {
 
 func (x *NonceRange) Reset() {
 	*x = NonceRange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10881,7 +11192,7 @@ func (x *NonceRange) String() string {
 func (*NonceRange) ProtoMessage() {}
 
 func (x *NonceRange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10894,7 +11205,7 @@ func (x *NonceRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NonceRange.ProtoReflect.Descriptor instead.
 func (*NonceRange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *NonceRange) GetFirst() uint64 {
@@ -10924,7 +11235,7 @@ type Stop struct {
 
 func (x *Stop) Reset() {
 	*x = Stop{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10936,7 +11247,7 @@ func (x *Stop) String() string {
 func (*Stop) ProtoMessage() {}
 
 func (x *Stop) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10949,7 +11260,7 @@ func (x *Stop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stop.ProtoReflect.Descriptor instead.
 func (*Stop) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Stop) GetReason() string {
@@ -10987,7 +11298,7 @@ type DepositStatus struct {
 
 func (x *DepositStatus) Reset() {
 	*x = DepositStatus{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10999,7 +11310,7 @@ func (x *DepositStatus) String() string {
 func (*DepositStatus) ProtoMessage() {}
 
 func (x *DepositStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11012,7 +11323,7 @@ func (x *DepositStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DepositStatus.ProtoReflect.Descriptor instead.
 func (*DepositStatus) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DepositStatus) GetCode() string {
@@ -11080,7 +11391,7 @@ type Funds struct {
 
 func (x *Funds) Reset() {
 	*x = Funds{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11092,7 +11403,7 @@ func (x *Funds) String() string {
 func (*Funds) ProtoMessage() {}
 
 func (x *Funds) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11105,7 +11416,7 @@ func (x *Funds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Funds.ProtoReflect.Descriptor instead.
 func (*Funds) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Funds) GetChainId() uint64 {
@@ -11217,7 +11528,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11229,7 +11540,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11242,7 +11553,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Audit) GetSeq() uint64 {
@@ -11361,7 +11672,7 @@ type StakeChange struct {
 
 func (x *StakeChange) Reset() {
 	*x = StakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11373,7 +11684,7 @@ func (x *StakeChange) String() string {
 func (*StakeChange) ProtoMessage() {}
 
 func (x *StakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11386,7 +11697,7 @@ func (x *StakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeChange.ProtoReflect.Descriptor instead.
 func (*StakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *StakeChange) GetId() string {
@@ -11500,7 +11811,7 @@ type PendingWithdrawals struct {
 
 func (x *PendingWithdrawals) Reset() {
 	*x = PendingWithdrawals{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11512,7 +11823,7 @@ func (x *PendingWithdrawals) String() string {
 func (*PendingWithdrawals) ProtoMessage() {}
 
 func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11525,7 +11836,7 @@ func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingWithdrawals.ProtoReflect.Descriptor instead.
 func (*PendingWithdrawals) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *PendingWithdrawals) GetGwei() uint64 {
@@ -11556,7 +11867,7 @@ type StakeOperation struct {
 
 func (x *StakeOperation) Reset() {
 	*x = StakeOperation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11568,7 +11879,7 @@ func (x *StakeOperation) String() string {
 func (*StakeOperation) ProtoMessage() {}
 
 func (x *StakeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11581,7 +11892,7 @@ func (x *StakeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeOperation.ProtoReflect.Descriptor instead.
 func (*StakeOperation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *StakeOperation) GetKind() StakeOperation_Kind {
@@ -11621,14 +11932,16 @@ type PlanStakeChange struct {
 	Account     []byte                 `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
 	Credentials []byte                 `protobuf:"bytes,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
 	// From feature level 5.
-	Earlier       *PendingWithdrawals `protobuf:"bytes,6,opt,name=earlier,proto3" json:"earlier,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Earlier *PendingWithdrawals `protobuf:"bytes,6,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	// As max_per_day of AllowExits, for an operation that ends the validator.
+	MaxExitsPerDay uint32 `protobuf:"varint,7,opt,name=max_exits_per_day,json=maxExitsPerDay,proto3" json:"max_exits_per_day,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PlanStakeChange) Reset() {
 	*x = PlanStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11640,7 +11953,7 @@ func (x *PlanStakeChange) String() string {
 func (*PlanStakeChange) ProtoMessage() {}
 
 func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11653,7 +11966,7 @@ func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanStakeChange.ProtoReflect.Descriptor instead.
 func (*PlanStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *PlanStakeChange) GetId() string {
@@ -11698,6 +12011,13 @@ func (x *PlanStakeChange) GetEarlier() *PendingWithdrawals {
 	return nil
 }
 
+func (x *PlanStakeChange) GetMaxExitsPerDay() uint32 {
+	if x != nil {
+		return x.MaxExitsPerDay
+	}
+	return 0
+}
+
 // SignStakeChange records the first or a replacement transaction before it is sent.
 type SignStakeChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11709,7 +12029,7 @@ type SignStakeChange struct {
 
 func (x *SignStakeChange) Reset() {
 	*x = SignStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11721,7 +12041,7 @@ func (x *SignStakeChange) String() string {
 func (*SignStakeChange) ProtoMessage() {}
 
 func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11734,7 +12054,7 @@ func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignStakeChange.ProtoReflect.Descriptor instead.
 func (*SignStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SignStakeChange) GetId() string {
@@ -11769,7 +12089,7 @@ type FinishStakeChange struct {
 
 func (x *FinishStakeChange) Reset() {
 	*x = FinishStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11781,7 +12101,7 @@ func (x *FinishStakeChange) String() string {
 func (*FinishStakeChange) ProtoMessage() {}
 
 func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11794,7 +12114,7 @@ func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishStakeChange.ProtoReflect.Descriptor instead.
 func (*FinishStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *FinishStakeChange) GetId() string {
@@ -11859,7 +12179,7 @@ type Metadata struct {
 
 func (x *Metadata) Reset() {
 	*x = Metadata{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11871,7 +12191,7 @@ func (x *Metadata) String() string {
 func (*Metadata) ProtoMessage() {}
 
 func (x *Metadata) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11884,7 +12204,7 @@ func (x *Metadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metadata.ProtoReflect.Descriptor instead.
 func (*Metadata) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Metadata) GetName() string {
@@ -11942,7 +12262,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11954,7 +12274,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11967,7 +12287,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Object) GetKind() isObject_Kind {
@@ -12184,7 +12504,7 @@ type Project struct {
 
 func (x *Project) Reset() {
 	*x = Project{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12196,7 +12516,7 @@ func (x *Project) String() string {
 func (*Project) ProtoMessage() {}
 
 func (x *Project) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12209,7 +12529,7 @@ func (x *Project) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Project.ProtoReflect.Descriptor instead.
 func (*Project) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Project) GetMetadata() *Metadata {
@@ -12230,7 +12550,7 @@ type ClusterProvider struct {
 
 func (x *ClusterProvider) Reset() {
 	*x = ClusterProvider{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12242,7 +12562,7 @@ func (x *ClusterProvider) String() string {
 func (*ClusterProvider) ProtoMessage() {}
 
 func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12255,7 +12575,7 @@ func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterProvider.ProtoReflect.Descriptor instead.
 func (*ClusterProvider) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ClusterProvider) GetMetadata() *Metadata {
@@ -12285,7 +12605,7 @@ type Rsync struct {
 
 func (x *Rsync) Reset() {
 	*x = Rsync{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12297,7 +12617,7 @@ func (x *Rsync) String() string {
 func (*Rsync) ProtoMessage() {}
 
 func (x *Rsync) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12310,7 +12630,7 @@ func (x *Rsync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rsync.ProtoReflect.Descriptor instead.
 func (*Rsync) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Rsync) GetAddress() string {
@@ -12363,7 +12683,7 @@ type KubernetesCluster struct {
 
 func (x *KubernetesCluster) Reset() {
 	*x = KubernetesCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12375,7 +12695,7 @@ func (x *KubernetesCluster) String() string {
 func (*KubernetesCluster) ProtoMessage() {}
 
 func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12388,7 +12708,7 @@ func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesCluster.ProtoReflect.Descriptor instead.
 func (*KubernetesCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *KubernetesCluster) GetProvider() string {
@@ -12491,7 +12811,7 @@ type ClusterHealth struct {
 
 func (x *ClusterHealth) Reset() {
 	*x = ClusterHealth{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12503,7 +12823,7 @@ func (x *ClusterHealth) String() string {
 func (*ClusterHealth) ProtoMessage() {}
 
 func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12516,7 +12836,7 @@ func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHealth.ProtoReflect.Descriptor instead.
 func (*ClusterHealth) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ClusterHealth) GetCode() string {
@@ -12567,7 +12887,7 @@ type ObserveCluster struct {
 
 func (x *ObserveCluster) Reset() {
 	*x = ObserveCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12579,7 +12899,7 @@ func (x *ObserveCluster) String() string {
 func (*ObserveCluster) ProtoMessage() {}
 
 func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12592,7 +12912,7 @@ func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCluster.ProtoReflect.Descriptor instead.
 func (*ObserveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ObserveCluster) GetProvider() string {
@@ -12662,7 +12982,7 @@ type LogicalCloud struct {
 
 func (x *LogicalCloud) Reset() {
 	*x = LogicalCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12674,7 +12994,7 @@ func (x *LogicalCloud) String() string {
 func (*LogicalCloud) ProtoMessage() {}
 
 func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12687,7 +13007,7 @@ func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogicalCloud.ProtoReflect.Descriptor instead.
 func (*LogicalCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *LogicalCloud) GetProject() string {
@@ -12838,7 +13158,7 @@ type CloudPlan struct {
 
 func (x *CloudPlan) Reset() {
 	*x = CloudPlan{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12850,7 +13170,7 @@ func (x *CloudPlan) String() string {
 func (*CloudPlan) ProtoMessage() {}
 
 func (x *CloudPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12863,7 +13183,7 @@ func (x *CloudPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudPlan.ProtoReflect.Descriptor instead.
 func (*CloudPlan) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *CloudPlan) GetRevision() uint64 {
@@ -12918,7 +13238,7 @@ type CloudSettings struct {
 
 func (x *CloudSettings) Reset() {
 	*x = CloudSettings{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12930,7 +13250,7 @@ func (x *CloudSettings) String() string {
 func (*CloudSettings) ProtoMessage() {}
 
 func (x *CloudSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12943,7 +13263,7 @@ func (x *CloudSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudSettings.ProtoReflect.Descriptor instead.
 func (*CloudSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *CloudSettings) GetLabels() map[string]string {
@@ -13007,7 +13327,7 @@ type CloudUser struct {
 
 func (x *CloudUser) Reset() {
 	*x = CloudUser{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13019,7 +13339,7 @@ func (x *CloudUser) String() string {
 func (*CloudUser) ProtoMessage() {}
 
 func (x *CloudUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13032,7 +13352,7 @@ func (x *CloudUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudUser.ProtoReflect.Descriptor instead.
 func (*CloudUser) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *CloudUser) GetName() string {
@@ -13062,7 +13382,7 @@ type UserKey struct {
 
 func (x *UserKey) Reset() {
 	*x = UserKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13074,7 +13394,7 @@ func (x *UserKey) String() string {
 func (*UserKey) ProtoMessage() {}
 
 func (x *UserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13087,7 +13407,7 @@ func (x *UserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
 func (*UserKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *UserKey) GetProject() string {
@@ -13131,7 +13451,7 @@ type ClusterRoleGrant struct {
 
 func (x *ClusterRoleGrant) Reset() {
 	*x = ClusterRoleGrant{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13143,7 +13463,7 @@ func (x *ClusterRoleGrant) String() string {
 func (*ClusterRoleGrant) ProtoMessage() {}
 
 func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13156,7 +13476,7 @@ func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRoleGrant.ProtoReflect.Descriptor instead.
 func (*ClusterRoleGrant) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ClusterRoleGrant) GetName() string {
@@ -13196,7 +13516,7 @@ type CloudKey struct {
 
 func (x *CloudKey) Reset() {
 	*x = CloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13208,7 +13528,7 @@ func (x *CloudKey) String() string {
 func (*CloudKey) ProtoMessage() {}
 
 func (x *CloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13221,7 +13541,7 @@ func (x *CloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudKey.ProtoReflect.Descriptor instead.
 func (*CloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{133}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *CloudKey) GetSealed() []byte {
@@ -13265,7 +13585,7 @@ type CloudAction struct {
 
 func (x *CloudAction) Reset() {
 	*x = CloudAction{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13277,7 +13597,7 @@ func (x *CloudAction) String() string {
 func (*CloudAction) ProtoMessage() {}
 
 func (x *CloudAction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13290,7 +13610,7 @@ func (x *CloudAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudAction.ProtoReflect.Descriptor instead.
 func (*CloudAction) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{134}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *CloudAction) GetAction() string {
@@ -13342,7 +13662,7 @@ type ClusterReference struct {
 
 func (x *ClusterReference) Reset() {
 	*x = ClusterReference{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13354,7 +13674,7 @@ func (x *ClusterReference) String() string {
 func (*ClusterReference) ProtoMessage() {}
 
 func (x *ClusterReference) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13367,7 +13687,7 @@ func (x *ClusterReference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterReference.ProtoReflect.Descriptor instead.
 func (*ClusterReference) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{135}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ClusterReference) GetProject() string {
@@ -13432,7 +13752,7 @@ type UserPermission struct {
 
 func (x *UserPermission) Reset() {
 	*x = UserPermission{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13444,7 +13764,7 @@ func (x *UserPermission) String() string {
 func (*UserPermission) ProtoMessage() {}
 
 func (x *UserPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13457,7 +13777,7 @@ func (x *UserPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPermission.ProtoReflect.Descriptor instead.
 func (*UserPermission) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{136}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *UserPermission) GetProject() string {
@@ -13543,7 +13863,7 @@ type ClusterQuota struct {
 
 func (x *ClusterQuota) Reset() {
 	*x = ClusterQuota{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13555,7 +13875,7 @@ func (x *ClusterQuota) String() string {
 func (*ClusterQuota) ProtoMessage() {}
 
 func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13568,7 +13888,7 @@ func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterQuota.ProtoReflect.Descriptor instead.
 func (*ClusterQuota) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{137}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ClusterQuota) GetProject() string {
@@ -13612,7 +13932,7 @@ type KeyValues struct {
 
 func (x *KeyValues) Reset() {
 	*x = KeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13624,7 +13944,7 @@ func (x *KeyValues) String() string {
 func (*KeyValues) ProtoMessage() {}
 
 func (x *KeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13637,7 +13957,7 @@ func (x *KeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValues.ProtoReflect.Descriptor instead.
 func (*KeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *KeyValues) GetProject() string {
@@ -13680,7 +14000,7 @@ type ClusterLabel struct {
 
 func (x *ClusterLabel) Reset() {
 	*x = ClusterLabel{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13692,7 +14012,7 @@ func (x *ClusterLabel) String() string {
 func (*ClusterLabel) ProtoMessage() {}
 
 func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13705,7 +14025,7 @@ func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterLabel.ProtoReflect.Descriptor instead.
 func (*ClusterLabel) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{139}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ClusterLabel) GetProvider() string {
@@ -13742,7 +14062,7 @@ type ClusterKeyValues struct {
 
 func (x *ClusterKeyValues) Reset() {
 	*x = ClusterKeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13754,7 +14074,7 @@ func (x *ClusterKeyValues) String() string {
 func (*ClusterKeyValues) ProtoMessage() {}
 
 func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13767,7 +14087,7 @@ func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKeyValues.ProtoReflect.Descriptor instead.
 func (*ClusterKeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{140}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ClusterKeyValues) GetProvider() string {
@@ -13814,7 +14134,7 @@ type Controller struct {
 
 func (x *Controller) Reset() {
 	*x = Controller{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13826,7 +14146,7 @@ func (x *Controller) String() string {
 func (*Controller) ProtoMessage() {}
 
 func (x *Controller) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13839,7 +14159,7 @@ func (x *Controller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Controller.ProtoReflect.Descriptor instead.
 func (*Controller) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{141}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *Controller) GetCollection() string {
@@ -13933,7 +14253,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13945,7 +14265,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13958,7 +14278,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{142}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Certificate) GetProject() string {
@@ -14162,7 +14482,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14174,7 +14494,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14187,7 +14507,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{143}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *PutObject) GetObject() *Object {
@@ -14214,7 +14534,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14226,7 +14546,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14239,7 +14559,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{144}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DeleteObject) GetObject() *Object {
@@ -14264,7 +14584,7 @@ type ActOnCloud struct {
 
 func (x *ActOnCloud) Reset() {
 	*x = ActOnCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14276,7 +14596,7 @@ func (x *ActOnCloud) String() string {
 func (*ActOnCloud) ProtoMessage() {}
 
 func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14289,7 +14609,7 @@ func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActOnCloud.ProtoReflect.Descriptor instead.
 func (*ActOnCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ActOnCloud) GetProject() string {
@@ -14335,7 +14655,7 @@ type InstallCloudKey struct {
 
 func (x *InstallCloudKey) Reset() {
 	*x = InstallCloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14347,7 +14667,7 @@ func (x *InstallCloudKey) String() string {
 func (*InstallCloudKey) ProtoMessage() {}
 
 func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14360,7 +14680,7 @@ func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallCloudKey.ProtoReflect.Descriptor instead.
 func (*InstallCloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{146}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *InstallCloudKey) GetProject() string {
@@ -14408,7 +14728,7 @@ type RequestCertificates struct {
 
 func (x *RequestCertificates) Reset() {
 	*x = RequestCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14420,7 +14740,7 @@ func (x *RequestCertificates) String() string {
 func (*RequestCertificates) ProtoMessage() {}
 
 func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14433,7 +14753,7 @@ func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCertificates.ProtoReflect.Descriptor instead.
 func (*RequestCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{147}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *RequestCertificates) GetRequests() []*CertificateRequest {
@@ -14458,7 +14778,7 @@ type CertificateRequest struct {
 
 func (x *CertificateRequest) Reset() {
 	*x = CertificateRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14470,7 +14790,7 @@ func (x *CertificateRequest) String() string {
 func (*CertificateRequest) ProtoMessage() {}
 
 func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14483,7 +14803,7 @@ func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *CertificateRequest) GetProject() string {
@@ -14538,7 +14858,7 @@ type ObserveCertificates struct {
 
 func (x *ObserveCertificates) Reset() {
 	*x = ObserveCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14550,7 +14870,7 @@ func (x *ObserveCertificates) String() string {
 func (*ObserveCertificates) ProtoMessage() {}
 
 func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14563,7 +14883,7 @@ func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCertificates.ProtoReflect.Descriptor instead.
 func (*ObserveCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ObserveCertificates) GetObservations() []*CertificateObservation {
@@ -14602,7 +14922,7 @@ type CertificateObservation struct {
 
 func (x *CertificateObservation) Reset() {
 	*x = CertificateObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14614,7 +14934,7 @@ func (x *CertificateObservation) String() string {
 func (*CertificateObservation) ProtoMessage() {}
 
 func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14627,7 +14947,7 @@ func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateObservation.ProtoReflect.Descriptor instead.
 func (*CertificateObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CertificateObservation) GetKind() CertificateObservation_Kind {
@@ -14754,7 +15074,7 @@ type IdentifyCluster struct {
 
 func (x *IdentifyCluster) Reset() {
 	*x = IdentifyCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14766,7 +15086,7 @@ func (x *IdentifyCluster) String() string {
 func (*IdentifyCluster) ProtoMessage() {}
 
 func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14779,7 +15099,7 @@ func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyCluster.ProtoReflect.Descriptor instead.
 func (*IdentifyCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *IdentifyCluster) GetProvider() string {
@@ -14816,7 +15136,7 @@ type DiscloseKubeconfig struct {
 
 func (x *DiscloseKubeconfig) Reset() {
 	*x = DiscloseKubeconfig{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14828,7 +15148,7 @@ func (x *DiscloseKubeconfig) String() string {
 func (*DiscloseKubeconfig) ProtoMessage() {}
 
 func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14841,7 +15161,7 @@ func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscloseKubeconfig.ProtoReflect.Descriptor instead.
 func (*DiscloseKubeconfig) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *DiscloseKubeconfig) GetProject() string {
@@ -14872,6 +15192,59 @@ func (x *DiscloseKubeconfig) GetReferences() []string {
 	return nil
 }
 
+type AllowExits_Exit struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// The detail of the audit record.
+	Detail        string `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AllowExits_Exit) Reset() {
+	*x = AllowExits_Exit{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AllowExits_Exit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AllowExits_Exit) ProtoMessage() {}
+
+func (x *AllowExits_Exit) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AllowExits_Exit.ProtoReflect.Descriptor instead.
+func (*AllowExits_Exit) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{2, 0}
+}
+
+func (x *AllowExits_Exit) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *AllowExits_Exit) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
 type ObserveActivity_Finding struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
@@ -14885,7 +15258,7 @@ type ObserveActivity_Finding struct {
 
 func (x *ObserveActivity_Finding) Reset() {
 	*x = ObserveActivity_Finding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14897,7 +15270,7 @@ func (x *ObserveActivity_Finding) String() string {
 func (*ObserveActivity_Finding) ProtoMessage() {}
 
 func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14910,7 +15283,7 @@ func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveActivity_Finding.ProtoReflect.Descriptor instead.
 func (*ObserveActivity_Finding) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{52, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{53, 0}
 }
 
 func (x *ObserveActivity_Finding) GetPubkey() []byte {
@@ -14940,7 +15313,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"\x13fsm/fsmpb/fsm.proto\x12\x11keysteward.fsm.v1\"?\n" +
 	"\x05Batch\x126\n" +
-	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\x96)\n" +
+	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\xd9)\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x121\n" +
@@ -15031,8 +15404,17 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0eobserve_offers\x18\xc3\x01 \x01(\v2 .keysteward.fsm.v1.ObserveOffersH\x00R\robserveOffers\x12M\n" +
 	"\x0fapprove_deposit\x18\xc4\x01 \x01(\v2!.keysteward.fsm.v1.ApproveDepositH\x00R\x0eapproveDeposit\x12B\n" +
 	"\fset_pool_pod\x18\xc5\x01 \x01(\v2\x1d.keysteward.fsm.v1.SetPoolPodH\x00R\n" +
-	"setPoolPodB\x06\n" +
-	"\x04body\"Z\n" +
+	"setPoolPod\x12A\n" +
+	"\vallow_exits\x18\xe6\x01 \x01(\v2\x1d.keysteward.fsm.v1.AllowExitsH\x00R\n" +
+	"allowExitsB\x06\n" +
+	"\x04body\"\x9e\x01\n" +
+	"\n" +
+	"AllowExits\x128\n" +
+	"\x05exits\x18\x01 \x03(\v2\".keysteward.fsm.v1.AllowExits.ExitR\x05exits\x12\x1e\n" +
+	"\vmax_per_day\x18\x02 \x01(\rR\tmaxPerDay\x1a6\n" +
+	"\x04Exit\x12\x16\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x16\n" +
+	"\x06detail\x18\x02 \x01(\tR\x06detail\"Z\n" +
 	"\aPutPool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12;\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1f.keysteward.fsm.v1.PoolSettingsR\bsettings\" \n" +
@@ -15288,10 +15670,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12$\n" +
 	"\x0eproven_wall_ms\x18\x02 \x01(\x03R\fprovenWallMs\x12\x1d\n" +
 	"\n" +
-	"block_slot\x18\x03 \x01(\x04R\tblockSlot\"\xba\x01\n" +
+	"block_slot\x18\x03 \x01(\x04R\tblockSlot\"\xce\x01\n" +
 	"\vPauseTarget\x12:\n" +
 	"\x05scope\x18\x01 \x01(\x0e2$.keysteward.fsm.v1.PauseTarget.ScopeR\x05scope\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"[\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04pool\x18\x03 \x01(\tR\x04pool\"[\n" +
 	"\x05Scope\x12\x15\n" +
 	"\x11SCOPE_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSCOPE_ALL\x10\x01\x12\x0e\n" +
@@ -15312,10 +15695,13 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0eCAUSE_SLASHING\x10\x03\"`\n" +
 	"\fPauseSigning\x128\n" +
 	"\atargets\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.PauseTargetR\atargets\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"r\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xac\x01\n" +
 	"\rResumeSigning\x128\n" +
 	"\atargets\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.PauseTargetR\atargets\x12'\n" +
-	"\x0fconfirm_stopped\x18\x02 \x01(\bR\x0econfirmStopped\"H\n" +
+	"\x0fconfirm_stopped\x18\x02 \x01(\bR\x0econfirmStopped\x12\x17\n" +
+	"\await_ms\x18\x03 \x01(\x04R\x06waitMs\x12\x1f\n" +
+	"\vcheck_chain\x18\x04 \x01(\bR\n" +
+	"checkChain\"H\n" +
 	"\x0eObserveImports\x12\x1c\n" +
 	"\tdeposited\x18\x01 \x03(\fR\tdeposited\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\fR\amissing\"<\n" +
@@ -15386,7 +15772,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"next_nonce\x18\x03 \x01(\x04R\tnextNonce\x12!\n" +
 	"\fblock_number\x18\x04 \x01(\x04R\vblockNumber\"?\n" +
 	"\bSeeFinal\x123\n" +
-	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xbe\v\n" +
+	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xbf\f\n" +
 	"\x06Record\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.HeaderH\x00R\x06header\x12-\n" +
 	"\x04meta\x18\x02 \x01(\v2\x17.keysteward.fsm.v1.MetaH\x00R\x04meta\x123\n" +
@@ -15416,7 +15802,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04pool\x18< \x01(\v2\x17.keysteward.fsm.v1.PoolH\x00R\x04pool\x12F\n" +
 	"\rdeposit_terms\x18= \x01(\v2\x1f.keysteward.fsm.v1.DepositTermsH\x00R\fdepositTerms\x120\n" +
 	"\x05offer\x18> \x01(\v2\x18.keysteward.fsm.v1.OfferH\x00R\x05offer\x127\n" +
-	"\bpool_pod\x18? \x01(\v2\x1a.keysteward.fsm.v1.PoolPodH\x00R\apoolPodB\b\n" +
+	"\bpool_pod\x18? \x01(\v2\x1a.keysteward.fsm.v1.PoolPodH\x00R\apoolPod\x12:\n" +
+	"\tlast_move\x18@ \x01(\v2\x1b.keysteward.fsm.v1.LastMoveH\x00R\blastMove\x12C\n" +
+	"\fcounted_exit\x18A \x01(\v2\x1e.keysteward.fsm.v1.CountedExitH\x00R\vcountedExitB\b\n" +
 	"\x06record\" \n" +
 	"\x06Header\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\";\n" +
@@ -15474,14 +15862,25 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vsearched_to\x18\x04 \x01(\x04R\n" +
 	"searchedTo\x12\x1f\n" +
 	"\vsearch_done\x18\x05 \x01(\bR\n" +
-	"searchDone\"\xb1\x01\n" +
+	"searchDone\"\xbf\x02\n" +
 	"\x04Pool\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12;\n" +
 	"\bsettings\x18\x03 \x01(\v2\x1f.keysteward.fsm.v1.PoolSettingsR\bsettings\x12\x18\n" +
 	"\acounted\x18\x04 \x01(\x04R\acounted\x12\x18\n" +
 	"\adeleted\x18\x05 \x01(\bR\adeleted\x12\x14\n" +
-	"\x05terms\x18\x06 \x01(\rR\x05terms\"\xfe\x02\n" +
+	"\x05terms\x18\x06 \x01(\rR\x05terms\x12\x1f\n" +
+	"\vadded_terms\x18\a \x01(\rR\n" +
+	"addedTerms\x120\n" +
+	"\x14keystores_allowed_by\x18\b \x01(\tR\x12keystoresAllowedBy\x129\n" +
+	"\x19keystores_allowed_wall_ms\x18\t \x01(\x03R\x16keystoresAllowedWallMs\"8\n" +
+	"\bLastMove\x12\x16\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\"T\n" +
+	"\vCountedExit\x12\x16\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x12\n" +
+	"\x04pool\x18\x02 \x01(\rR\x04pool\x12\x19\n" +
+	"\buntil_ms\x18\x03 \x01(\x04R\auntilMs\"\xa1\x03\n" +
 	"\fPoolSettings\x12\x1e\n" +
 	"\n" +
 	"namespaces\x18\x01 \x03(\tR\n" +
@@ -15498,7 +15897,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vshared_keys\x18\n" +
 	" \x01(\rR\n" +
 	"sharedKeys\x12*\n" +
-	"\x11pause_on_slashing\x18\v \x01(\bR\x0fpauseOnSlashing\"}\n" +
+	"\x11pause_on_slashing\x18\v \x01(\bR\x0fpauseOnSlashing\x12!\n" +
+	"\fno_keystores\x18\f \x01(\bR\vnoKeystores\"}\n" +
 	"\fDepositTerms\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12 \n" +
 	"\vcredentials\x18\x02 \x01(\fR\vcredentials\x12\x1f\n" +
@@ -15630,13 +16030,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x03Pod\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
-	"\x03uid\x18\x03 \x01(\tR\x03uid\"\xfd\x06\n" +
+	"\x03uid\x18\x03 \x01(\tR\x03uid\"\x95\a\n" +
 	"\x03Key\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.keysteward.fsm.v1.KeyStateR\x05state\x12\x1a\n" +
 	"\bimported\x18\x1e \x01(\bR\bimported\x12\x1a\n" +
 	"\brestored\x18( \x01(\bR\brestored\x12\x1a\n" +
-	"\breturned\x18- \x01(\bR\breturned\x12\x18\n" +
+	"\breturned\x18- \x01(\bR\breturned\x12\x16\n" +
+	"\x06paused\x181 \x01(\bR\x06paused\x12\x18\n" +
 	"\aordinal\x18\x03 \x01(\rR\aordinal\x12\x16\n" +
 	"\x06origin\x180 \x01(\rR\x06origin\x12\x14\n" +
 	"\x05index\x18\x04 \x01(\x04R\x05index\x12.\n" +
@@ -15671,7 +16072,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x13slashing_protection\x18\t \x01(\bR\x12slashingProtection\x12\x16\n" +
 	"\x06remote\x18\n" +
 	" \x01(\bR\x06remote\x12\x12\n" +
-	"\x04pool\x18\v \x01(\rR\x04pool\"\xdc\x03\n" +
+	"\x04pool\x18\v \x01(\rR\x04pool\"\x81\x04\n" +
 	"\x05Proof\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.keysteward.fsm.v1.Proof.KindR\x04kind\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x16\n" +
@@ -15679,7 +16080,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\awall_ms\x18\x04 \x01(\x03R\x06wallMs\x12\x16\n" +
 	"\x06second\x18\x05 \x01(\rR\x06second\x124\n" +
 	"\x05check\x18\x06 \x01(\x0e2\x1e.keysteward.fsm.v1.Proof.CheckR\x05check\x12!\n" +
-	"\factive_epoch\x18\a \x01(\x04R\vactiveEpoch\"\xa2\x01\n" +
+	"\factive_epoch\x18\a \x01(\x04R\vactiveEpoch\x12#\n" +
+	"\rran_elsewhere\x18\b \x01(\bR\franElsewhere\"\xa2\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_CALLER\x10\x01\x12\x11\n" +
@@ -15691,7 +16093,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05Check\x12\x15\n" +
 	"\x11CHECK_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rCHECK_AWAITED\x10\x01\x12\x16\n" +
-	"\x12CHECK_CONTRADICTED\x10\x02\"\x84\x04\n" +
+	"\x12CHECK_CONTRADICTED\x10\x02\"\xb0\x04\n" +
 	"\n" +
 	"Allocation\x12(\n" +
 	"\x03pod\x18\x01 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\x128\n" +
@@ -15711,7 +16113,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\rlease_wait_ms\x18\r \x01(\x04R\vleaseWaitMs\x12\x19\n" +
 	"\bnode_uid\x18\x0e \x01(\tR\anodeUid\x12\x16\n" +
 	"\x06remote\x18\x0f \x01(\bR\x06remote\x12\x12\n" +
-	"\x04pool\x18\x10 \x01(\rR\x04pool\"\xc0\x01\n" +
+	"\x04pool\x18\x10 \x01(\rR\x04pool\x12*\n" +
+	"\x11withheld_until_ms\x18\x11 \x01(\x04R\x0fwithheldUntilMs\"\xc0\x01\n" +
 	"\x0eSigningHistory\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x18\n" +
 	"\aunknown\x18\x02 \x01(\bR\aunknown\x124\n" +
@@ -15871,14 +16274,15 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vKIND_TOP_UP\x10\x01\x12\x13\n" +
 	"\x0fKIND_WITHDRAWAL\x10\x02\x12\r\n" +
 	"\tKIND_EXIT\x10\x03\x12\x16\n" +
-	"\x12KIND_CONSOLIDATION\x10\x04\"\xfa\x01\n" +
+	"\x12KIND_CONSOLIDATION\x10\x04\"\xa5\x02\n" +
 	"\x0fPlanStakeChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
 	"\toperation\x18\x02 \x01(\v2!.keysteward.fsm.v1.StakeOperationR\toperation\x12\x19\n" +
 	"\bchain_id\x18\x03 \x01(\x04R\achainId\x12\x18\n" +
 	"\aaccount\x18\x04 \x01(\fR\aaccount\x12 \n" +
 	"\vcredentials\x18\x05 \x01(\fR\vcredentials\x12?\n" +
-	"\aearlier\x18\x06 \x01(\v2%.keysteward.fsm.v1.PendingWithdrawalsR\aearlier\"W\n" +
+	"\aearlier\x18\x06 \x01(\v2%.keysteward.fsm.v1.PendingWithdrawalsR\aearlier\x12)\n" +
+	"\x11max_exits_per_day\x18\a \x01(\rR\x0emaxExitsPerDay\"W\n" +
 	"\x0fSignStakeChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\aattempt\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.AttemptR\aattempt\"\x9d\x02\n" +
@@ -16282,7 +16686,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 20)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 161)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 165)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(KeyState)(0),                    // 0: keysteward.fsm.v1.KeyState
 	(DepositCheck)(0),                // 1: keysteward.fsm.v1.DepositCheck
@@ -16306,416 +16710,424 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(CertificateObservation_Kind)(0), // 19: keysteward.fsm.v1.CertificateObservation.Kind
 	(*Batch)(nil),                    // 20: keysteward.fsm.v1.Batch
 	(*Command)(nil),                  // 21: keysteward.fsm.v1.Command
-	(*PutPool)(nil),                  // 22: keysteward.fsm.v1.PutPool
-	(*DeletePool)(nil),               // 23: keysteward.fsm.v1.DeletePool
-	(*MoveKeys)(nil),                 // 24: keysteward.fsm.v1.MoveKeys
-	(*OfferKeys)(nil),                // 25: keysteward.fsm.v1.OfferKeys
-	(*RegisterOffers)(nil),           // 26: keysteward.fsm.v1.RegisterOffers
-	(*ObserveOffers)(nil),            // 27: keysteward.fsm.v1.ObserveOffers
-	(*ApproveDeposit)(nil),           // 28: keysteward.fsm.v1.ApproveDeposit
-	(*SetPoolPod)(nil),               // 29: keysteward.fsm.v1.SetPoolPod
-	(*AllocateToSigner)(nil),         // 30: keysteward.fsm.v1.AllocateToSigner
-	(*DecideSignatures)(nil),         // 31: keysteward.fsm.v1.DecideSignatures
-	(*SigningRequest)(nil),           // 32: keysteward.fsm.v1.SigningRequest
-	(*KeysOfPod)(nil),                // 33: keysteward.fsm.v1.KeysOfPod
-	(*ImportHistory)(nil),            // 34: keysteward.fsm.v1.ImportHistory
-	(*RaiseFeatureLevel)(nil),        // 35: keysteward.fsm.v1.RaiseFeatureLevel
-	(*Checkpoint)(nil),               // 36: keysteward.fsm.v1.Checkpoint
-	(*Mark)(nil),                     // 37: keysteward.fsm.v1.Mark
-	(*Caller)(nil),                   // 38: keysteward.fsm.v1.Caller
-	(*CreateToken)(nil),              // 39: keysteward.fsm.v1.CreateToken
-	(*RevokeToken)(nil),              // 40: keysteward.fsm.v1.RevokeToken
-	(*ConfirmToken)(nil),             // 41: keysteward.fsm.v1.ConfirmToken
-	(*RecordAct)(nil),                // 42: keysteward.fsm.v1.RecordAct
-	(*BeginSession)(nil),             // 43: keysteward.fsm.v1.BeginSession
-	(*Tick)(nil),                     // 44: keysteward.fsm.v1.Tick
-	(*SetMember)(nil),                // 45: keysteward.fsm.v1.SetMember
-	(*RemoveMember)(nil),             // 46: keysteward.fsm.v1.RemoveMember
-	(*InstallKeyring)(nil),           // 47: keysteward.fsm.v1.InstallKeyring
-	(*UpdateKeyring)(nil),            // 48: keysteward.fsm.v1.UpdateKeyring
-	(*Reseal)(nil),                   // 49: keysteward.fsm.v1.Reseal
-	(*Resealed)(nil),                 // 50: keysteward.fsm.v1.Resealed
-	(*InstallSeed)(nil),              // 51: keysteward.fsm.v1.InstallSeed
-	(*Allocate)(nil),                 // 52: keysteward.fsm.v1.Allocate
-	(*Release)(nil),                  // 53: keysteward.fsm.v1.Release
-	(*ObservePods)(nil),              // 54: keysteward.fsm.v1.ObservePods
-	(*PodObservation)(nil),           // 55: keysteward.fsm.v1.PodObservation
-	(*RenewLease)(nil),               // 56: keysteward.fsm.v1.RenewLease
-	(*GenerateKeys)(nil),             // 57: keysteward.fsm.v1.GenerateKeys
-	(*OpenAccount)(nil),              // 58: keysteward.fsm.v1.OpenAccount
-	(*SignDeposits)(nil),             // 59: keysteward.fsm.v1.SignDeposits
-	(*SignedDeposit)(nil),            // 60: keysteward.fsm.v1.SignedDeposit
-	(*ObserveDeposits)(nil),          // 61: keysteward.fsm.v1.ObserveDeposits
-	(*Observation)(nil),              // 62: keysteward.fsm.v1.Observation
-	(*SetDepositStatus)(nil),         // 63: keysteward.fsm.v1.SetDepositStatus
-	(*SetSpareKeys)(nil),             // 64: keysteward.fsm.v1.SetSpareKeys
-	(*StopAccount)(nil),              // 65: keysteward.fsm.v1.StopAccount
-	(*ResumeDeposits)(nil),           // 66: keysteward.fsm.v1.ResumeDeposits
-	(*AdvanceNonce)(nil),             // 67: keysteward.fsm.v1.AdvanceNonce
-	(*ReplaceDeposit)(nil),           // 68: keysteward.fsm.v1.ReplaceDeposit
-	(*ImportKeys)(nil),               // 69: keysteward.fsm.v1.ImportKeys
-	(*ImportedKey)(nil),              // 70: keysteward.fsm.v1.ImportedKey
-	(*ConfirmStopped)(nil),           // 71: keysteward.fsm.v1.ConfirmStopped
-	(*ObserveActivity)(nil),          // 72: keysteward.fsm.v1.ObserveActivity
-	(*PauseTarget)(nil),              // 73: keysteward.fsm.v1.PauseTarget
-	(*Pause)(nil),                    // 74: keysteward.fsm.v1.Pause
-	(*PauseSigning)(nil),             // 75: keysteward.fsm.v1.PauseSigning
-	(*ResumeSigning)(nil),            // 76: keysteward.fsm.v1.ResumeSigning
-	(*ObserveImports)(nil),           // 77: keysteward.fsm.v1.ObserveImports
-	(*WaiveDeposit)(nil),             // 78: keysteward.fsm.v1.WaiveDeposit
-	(*ExportKeys)(nil),               // 79: keysteward.fsm.v1.ExportKeys
-	(*RetireKeys)(nil),               // 80: keysteward.fsm.v1.RetireKeys
-	(*ObserveValidators)(nil),        // 81: keysteward.fsm.v1.ObserveValidators
-	(*Validator)(nil),                // 82: keysteward.fsm.v1.Validator
-	(*AdoptKeys)(nil),                // 83: keysteward.fsm.v1.AdoptKeys
-	(*FoundKey)(nil),                 // 84: keysteward.fsm.v1.FoundKey
-	(*AdoptMoreKeys)(nil),            // 85: keysteward.fsm.v1.AdoptMoreKeys
-	(*StageRestore)(nil),             // 86: keysteward.fsm.v1.StageRestore
-	(*AbandonRestore)(nil),           // 87: keysteward.fsm.v1.AbandonRestore
-	(*FinishRestore)(nil),            // 88: keysteward.fsm.v1.FinishRestore
-	(*ConfirmRestore)(nil),           // 89: keysteward.fsm.v1.ConfirmRestore
-	(*SettleAccount)(nil),            // 90: keysteward.fsm.v1.SettleAccount
-	(*SeeFinal)(nil),                 // 91: keysteward.fsm.v1.SeeFinal
-	(*Record)(nil),                   // 92: keysteward.fsm.v1.Record
-	(*Header)(nil),                   // 93: keysteward.fsm.v1.Header
-	(*Trailer)(nil),                  // 94: keysteward.fsm.v1.Trailer
-	(*Meta)(nil),                     // 95: keysteward.fsm.v1.Meta
-	(*Offers)(nil),                   // 96: keysteward.fsm.v1.Offers
-	(*Pool)(nil),                     // 97: keysteward.fsm.v1.Pool
-	(*PoolSettings)(nil),             // 98: keysteward.fsm.v1.PoolSettings
-	(*DepositTerms)(nil),             // 99: keysteward.fsm.v1.DepositTerms
-	(*Offer)(nil),                    // 100: keysteward.fsm.v1.Offer
-	(*PoolPod)(nil),                  // 101: keysteward.fsm.v1.PoolPod
-	(*Restore)(nil),                  // 102: keysteward.fsm.v1.Restore
-	(*Staging)(nil),                  // 103: keysteward.fsm.v1.Staging
-	(*Staged)(nil),                   // 104: keysteward.fsm.v1.Staged
-	(*SealState)(nil),                // 105: keysteward.fsm.v1.SealState
-	(*DataKeyUse)(nil),               // 106: keysteward.fsm.v1.DataKeyUse
-	(*SeedSearch)(nil),               // 107: keysteward.fsm.v1.SeedSearch
-	(*FinalBlock)(nil),               // 108: keysteward.fsm.v1.FinalBlock
-	(*Stake)(nil),                    // 109: keysteward.fsm.v1.Stake
-	(*Member)(nil),                   // 110: keysteward.fsm.v1.Member
-	(*KeyEncryptionKey)(nil),         // 111: keysteward.fsm.v1.KeyEncryptionKey
-	(*Secret)(nil),                   // 112: keysteward.fsm.v1.Secret
-	(*Token)(nil),                    // 113: keysteward.fsm.v1.Token
-	(*Pod)(nil),                      // 114: keysteward.fsm.v1.Pod
-	(*Key)(nil),                      // 115: keysteward.fsm.v1.Key
-	(*Request)(nil),                  // 116: keysteward.fsm.v1.Request
-	(*Proof)(nil),                    // 117: keysteward.fsm.v1.Proof
-	(*Allocation)(nil),               // 118: keysteward.fsm.v1.Allocation
-	(*SigningHistory)(nil),           // 119: keysteward.fsm.v1.SigningHistory
-	(*SignedBlock)(nil),              // 120: keysteward.fsm.v1.SignedBlock
-	(*SignedAttestation)(nil),        // 121: keysteward.fsm.v1.SignedAttestation
-	(*SigningRefusal)(nil),           // 122: keysteward.fsm.v1.SigningRefusal
-	(*RemotePod)(nil),                // 123: keysteward.fsm.v1.RemotePod
-	(*Deposit)(nil),                  // 124: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                  // 125: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                     // 126: keysteward.fsm.v1.Loss
-	(*Account)(nil),                  // 127: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),               // 128: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                     // 129: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),            // 130: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                    // 131: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                    // 132: keysteward.fsm.v1.Audit
-	(*StakeChange)(nil),              // 133: keysteward.fsm.v1.StakeChange
-	(*PendingWithdrawals)(nil),       // 134: keysteward.fsm.v1.PendingWithdrawals
-	(*StakeOperation)(nil),           // 135: keysteward.fsm.v1.StakeOperation
-	(*PlanStakeChange)(nil),          // 136: keysteward.fsm.v1.PlanStakeChange
-	(*SignStakeChange)(nil),          // 137: keysteward.fsm.v1.SignStakeChange
-	(*FinishStakeChange)(nil),        // 138: keysteward.fsm.v1.FinishStakeChange
-	(*Metadata)(nil),                 // 139: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                   // 140: keysteward.fsm.v1.Object
-	(*Project)(nil),                  // 141: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),          // 142: keysteward.fsm.v1.ClusterProvider
-	(*Rsync)(nil),                    // 143: keysteward.fsm.v1.Rsync
-	(*KubernetesCluster)(nil),        // 144: keysteward.fsm.v1.KubernetesCluster
-	(*ClusterHealth)(nil),            // 145: keysteward.fsm.v1.ClusterHealth
-	(*ObserveCluster)(nil),           // 146: keysteward.fsm.v1.ObserveCluster
-	(*LogicalCloud)(nil),             // 147: keysteward.fsm.v1.LogicalCloud
-	(*CloudPlan)(nil),                // 148: keysteward.fsm.v1.CloudPlan
-	(*CloudSettings)(nil),            // 149: keysteward.fsm.v1.CloudSettings
-	(*CloudUser)(nil),                // 150: keysteward.fsm.v1.CloudUser
-	(*UserKey)(nil),                  // 151: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),         // 152: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                 // 153: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),              // 154: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),         // 155: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),           // 156: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),             // 157: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                // 158: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),             // 159: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),         // 160: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),               // 161: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),              // 162: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                // 163: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),             // 164: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),               // 165: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),          // 166: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),      // 167: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),       // 168: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),      // 169: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),   // 170: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),          // 171: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),       // 172: keysteward.fsm.v1.DiscloseKubeconfig
-	(*ObserveActivity_Finding)(nil),  // 173: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                              // 174: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                              // 175: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                              // 176: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                              // 177: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                              // 178: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                              // 179: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                              // 180: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*AllowExits)(nil),               // 22: keysteward.fsm.v1.AllowExits
+	(*PutPool)(nil),                  // 23: keysteward.fsm.v1.PutPool
+	(*DeletePool)(nil),               // 24: keysteward.fsm.v1.DeletePool
+	(*MoveKeys)(nil),                 // 25: keysteward.fsm.v1.MoveKeys
+	(*OfferKeys)(nil),                // 26: keysteward.fsm.v1.OfferKeys
+	(*RegisterOffers)(nil),           // 27: keysteward.fsm.v1.RegisterOffers
+	(*ObserveOffers)(nil),            // 28: keysteward.fsm.v1.ObserveOffers
+	(*ApproveDeposit)(nil),           // 29: keysteward.fsm.v1.ApproveDeposit
+	(*SetPoolPod)(nil),               // 30: keysteward.fsm.v1.SetPoolPod
+	(*AllocateToSigner)(nil),         // 31: keysteward.fsm.v1.AllocateToSigner
+	(*DecideSignatures)(nil),         // 32: keysteward.fsm.v1.DecideSignatures
+	(*SigningRequest)(nil),           // 33: keysteward.fsm.v1.SigningRequest
+	(*KeysOfPod)(nil),                // 34: keysteward.fsm.v1.KeysOfPod
+	(*ImportHistory)(nil),            // 35: keysteward.fsm.v1.ImportHistory
+	(*RaiseFeatureLevel)(nil),        // 36: keysteward.fsm.v1.RaiseFeatureLevel
+	(*Checkpoint)(nil),               // 37: keysteward.fsm.v1.Checkpoint
+	(*Mark)(nil),                     // 38: keysteward.fsm.v1.Mark
+	(*Caller)(nil),                   // 39: keysteward.fsm.v1.Caller
+	(*CreateToken)(nil),              // 40: keysteward.fsm.v1.CreateToken
+	(*RevokeToken)(nil),              // 41: keysteward.fsm.v1.RevokeToken
+	(*ConfirmToken)(nil),             // 42: keysteward.fsm.v1.ConfirmToken
+	(*RecordAct)(nil),                // 43: keysteward.fsm.v1.RecordAct
+	(*BeginSession)(nil),             // 44: keysteward.fsm.v1.BeginSession
+	(*Tick)(nil),                     // 45: keysteward.fsm.v1.Tick
+	(*SetMember)(nil),                // 46: keysteward.fsm.v1.SetMember
+	(*RemoveMember)(nil),             // 47: keysteward.fsm.v1.RemoveMember
+	(*InstallKeyring)(nil),           // 48: keysteward.fsm.v1.InstallKeyring
+	(*UpdateKeyring)(nil),            // 49: keysteward.fsm.v1.UpdateKeyring
+	(*Reseal)(nil),                   // 50: keysteward.fsm.v1.Reseal
+	(*Resealed)(nil),                 // 51: keysteward.fsm.v1.Resealed
+	(*InstallSeed)(nil),              // 52: keysteward.fsm.v1.InstallSeed
+	(*Allocate)(nil),                 // 53: keysteward.fsm.v1.Allocate
+	(*Release)(nil),                  // 54: keysteward.fsm.v1.Release
+	(*ObservePods)(nil),              // 55: keysteward.fsm.v1.ObservePods
+	(*PodObservation)(nil),           // 56: keysteward.fsm.v1.PodObservation
+	(*RenewLease)(nil),               // 57: keysteward.fsm.v1.RenewLease
+	(*GenerateKeys)(nil),             // 58: keysteward.fsm.v1.GenerateKeys
+	(*OpenAccount)(nil),              // 59: keysteward.fsm.v1.OpenAccount
+	(*SignDeposits)(nil),             // 60: keysteward.fsm.v1.SignDeposits
+	(*SignedDeposit)(nil),            // 61: keysteward.fsm.v1.SignedDeposit
+	(*ObserveDeposits)(nil),          // 62: keysteward.fsm.v1.ObserveDeposits
+	(*Observation)(nil),              // 63: keysteward.fsm.v1.Observation
+	(*SetDepositStatus)(nil),         // 64: keysteward.fsm.v1.SetDepositStatus
+	(*SetSpareKeys)(nil),             // 65: keysteward.fsm.v1.SetSpareKeys
+	(*StopAccount)(nil),              // 66: keysteward.fsm.v1.StopAccount
+	(*ResumeDeposits)(nil),           // 67: keysteward.fsm.v1.ResumeDeposits
+	(*AdvanceNonce)(nil),             // 68: keysteward.fsm.v1.AdvanceNonce
+	(*ReplaceDeposit)(nil),           // 69: keysteward.fsm.v1.ReplaceDeposit
+	(*ImportKeys)(nil),               // 70: keysteward.fsm.v1.ImportKeys
+	(*ImportedKey)(nil),              // 71: keysteward.fsm.v1.ImportedKey
+	(*ConfirmStopped)(nil),           // 72: keysteward.fsm.v1.ConfirmStopped
+	(*ObserveActivity)(nil),          // 73: keysteward.fsm.v1.ObserveActivity
+	(*PauseTarget)(nil),              // 74: keysteward.fsm.v1.PauseTarget
+	(*Pause)(nil),                    // 75: keysteward.fsm.v1.Pause
+	(*PauseSigning)(nil),             // 76: keysteward.fsm.v1.PauseSigning
+	(*ResumeSigning)(nil),            // 77: keysteward.fsm.v1.ResumeSigning
+	(*ObserveImports)(nil),           // 78: keysteward.fsm.v1.ObserveImports
+	(*WaiveDeposit)(nil),             // 79: keysteward.fsm.v1.WaiveDeposit
+	(*ExportKeys)(nil),               // 80: keysteward.fsm.v1.ExportKeys
+	(*RetireKeys)(nil),               // 81: keysteward.fsm.v1.RetireKeys
+	(*ObserveValidators)(nil),        // 82: keysteward.fsm.v1.ObserveValidators
+	(*Validator)(nil),                // 83: keysteward.fsm.v1.Validator
+	(*AdoptKeys)(nil),                // 84: keysteward.fsm.v1.AdoptKeys
+	(*FoundKey)(nil),                 // 85: keysteward.fsm.v1.FoundKey
+	(*AdoptMoreKeys)(nil),            // 86: keysteward.fsm.v1.AdoptMoreKeys
+	(*StageRestore)(nil),             // 87: keysteward.fsm.v1.StageRestore
+	(*AbandonRestore)(nil),           // 88: keysteward.fsm.v1.AbandonRestore
+	(*FinishRestore)(nil),            // 89: keysteward.fsm.v1.FinishRestore
+	(*ConfirmRestore)(nil),           // 90: keysteward.fsm.v1.ConfirmRestore
+	(*SettleAccount)(nil),            // 91: keysteward.fsm.v1.SettleAccount
+	(*SeeFinal)(nil),                 // 92: keysteward.fsm.v1.SeeFinal
+	(*Record)(nil),                   // 93: keysteward.fsm.v1.Record
+	(*Header)(nil),                   // 94: keysteward.fsm.v1.Header
+	(*Trailer)(nil),                  // 95: keysteward.fsm.v1.Trailer
+	(*Meta)(nil),                     // 96: keysteward.fsm.v1.Meta
+	(*Offers)(nil),                   // 97: keysteward.fsm.v1.Offers
+	(*Pool)(nil),                     // 98: keysteward.fsm.v1.Pool
+	(*LastMove)(nil),                 // 99: keysteward.fsm.v1.LastMove
+	(*CountedExit)(nil),              // 100: keysteward.fsm.v1.CountedExit
+	(*PoolSettings)(nil),             // 101: keysteward.fsm.v1.PoolSettings
+	(*DepositTerms)(nil),             // 102: keysteward.fsm.v1.DepositTerms
+	(*Offer)(nil),                    // 103: keysteward.fsm.v1.Offer
+	(*PoolPod)(nil),                  // 104: keysteward.fsm.v1.PoolPod
+	(*Restore)(nil),                  // 105: keysteward.fsm.v1.Restore
+	(*Staging)(nil),                  // 106: keysteward.fsm.v1.Staging
+	(*Staged)(nil),                   // 107: keysteward.fsm.v1.Staged
+	(*SealState)(nil),                // 108: keysteward.fsm.v1.SealState
+	(*DataKeyUse)(nil),               // 109: keysteward.fsm.v1.DataKeyUse
+	(*SeedSearch)(nil),               // 110: keysteward.fsm.v1.SeedSearch
+	(*FinalBlock)(nil),               // 111: keysteward.fsm.v1.FinalBlock
+	(*Stake)(nil),                    // 112: keysteward.fsm.v1.Stake
+	(*Member)(nil),                   // 113: keysteward.fsm.v1.Member
+	(*KeyEncryptionKey)(nil),         // 114: keysteward.fsm.v1.KeyEncryptionKey
+	(*Secret)(nil),                   // 115: keysteward.fsm.v1.Secret
+	(*Token)(nil),                    // 116: keysteward.fsm.v1.Token
+	(*Pod)(nil),                      // 117: keysteward.fsm.v1.Pod
+	(*Key)(nil),                      // 118: keysteward.fsm.v1.Key
+	(*Request)(nil),                  // 119: keysteward.fsm.v1.Request
+	(*Proof)(nil),                    // 120: keysteward.fsm.v1.Proof
+	(*Allocation)(nil),               // 121: keysteward.fsm.v1.Allocation
+	(*SigningHistory)(nil),           // 122: keysteward.fsm.v1.SigningHistory
+	(*SignedBlock)(nil),              // 123: keysteward.fsm.v1.SignedBlock
+	(*SignedAttestation)(nil),        // 124: keysteward.fsm.v1.SignedAttestation
+	(*SigningRefusal)(nil),           // 125: keysteward.fsm.v1.SigningRefusal
+	(*RemotePod)(nil),                // 126: keysteward.fsm.v1.RemotePod
+	(*Deposit)(nil),                  // 127: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                  // 128: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                     // 129: keysteward.fsm.v1.Loss
+	(*Account)(nil),                  // 130: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),               // 131: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                     // 132: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),            // 133: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                    // 134: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                    // 135: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),              // 136: keysteward.fsm.v1.StakeChange
+	(*PendingWithdrawals)(nil),       // 137: keysteward.fsm.v1.PendingWithdrawals
+	(*StakeOperation)(nil),           // 138: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),          // 139: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),          // 140: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),        // 141: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                 // 142: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                   // 143: keysteward.fsm.v1.Object
+	(*Project)(nil),                  // 144: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),          // 145: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                    // 146: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),        // 147: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),            // 148: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),           // 149: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),             // 150: keysteward.fsm.v1.LogicalCloud
+	(*CloudPlan)(nil),                // 151: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),            // 152: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                // 153: keysteward.fsm.v1.CloudUser
+	(*UserKey)(nil),                  // 154: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),         // 155: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                 // 156: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),              // 157: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),         // 158: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),           // 159: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),             // 160: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                // 161: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),             // 162: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),         // 163: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),               // 164: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),              // 165: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                // 166: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),             // 167: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),               // 168: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),          // 169: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),      // 170: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),       // 171: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),      // 172: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),   // 173: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),          // 174: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),       // 175: keysteward.fsm.v1.DiscloseKubeconfig
+	(*AllowExits_Exit)(nil),          // 176: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),  // 177: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                              // 178: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                              // 179: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                              // 180: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                              // 181: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                              // 182: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                              // 183: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                              // 184: keysteward.fsm.v1.ClusterQuota.HardEntry
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	21,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
-	38,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
-	43,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
-	44,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
-	45,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
-	46,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
-	47,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
-	51,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
-	52,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
-	53,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
-	57,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
-	58,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
-	59,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
-	61,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
-	63,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
-	65,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
-	66,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
-	67,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
-	68,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
-	64,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
-	80,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
-	83,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
-	91,  // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
-	69,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
-	71,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
-	81,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
-	48,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
-	49,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
-	39,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
-	40,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
-	163, // 30: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	164, // 31: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	165, // 32: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	166, // 33: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	167, // 34: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	169, // 35: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	172, // 36: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	171, // 37: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
-	54,  // 38: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
-	56,  // 39: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
-	35,  // 40: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
-	36,  // 41: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
-	86,  // 42: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
-	88,  // 43: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
-	87,  // 44: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
-	89,  // 45: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
-	90,  // 46: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
-	41,  // 47: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
-	42,  // 48: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
-	30,  // 49: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
-	31,  // 50: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
-	34,  // 51: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
-	75,  // 52: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
-	76,  // 53: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
-	72,  // 54: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
-	79,  // 55: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
-	77,  // 56: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
-	78,  // 57: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
-	136, // 58: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
-	137, // 59: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
-	138, // 60: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
-	85,  // 61: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
-	146, // 62: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
-	22,  // 63: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
-	23,  // 64: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
-	24,  // 65: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
-	25,  // 66: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
-	26,  // 67: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
-	27,  // 68: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
-	28,  // 69: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
-	29,  // 70: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
-	98,  // 71: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	84,  // 72: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
-	84,  // 73: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
-	101, // 74: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
-	114, // 75: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	32,  // 76: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	120, // 77: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	121, // 78: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	33,  // 79: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	114, // 80: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	119, // 81: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	37,  // 82: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	113, // 83: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	110, // 84: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	8,   // 85: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	50,  // 86: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	114, // 87: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	117, // 88: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	55,  // 89: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	9,   // 90: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	114, // 91: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	117, // 92: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	114, // 93: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	127, // 94: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	60,  // 95: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	125, // 96: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	62,  // 97: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	10,  // 98: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	131, // 99: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	129, // 100: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	125, // 101: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	70,  // 102: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	117, // 103: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	173, // 104: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	173, // 105: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	11,  // 106: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
-	73,  // 107: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
-	12,  // 108: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
-	73,  // 109: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	73,  // 110: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	82,  // 111: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	107, // 112: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	84,  // 113: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	109, // 114: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	84,  // 115: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	117, // 116: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	108, // 117: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	93,  // 118: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	95,  // 119: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	110, // 120: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	112, // 121: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	115, // 122: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	116, // 123: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	118, // 124: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	124, // 125: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	127, // 126: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	130, // 127: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	132, // 128: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	94,  // 129: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	113, // 130: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	140, // 131: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	162, // 132: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	104, // 133: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	119, // 134: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	122, // 135: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	123, // 136: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
-	74,  // 137: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	133, // 138: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	97,  // 139: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
-	99,  // 140: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
-	100, // 141: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
-	101, // 142: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
-	107, // 143: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	108, // 144: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	105, // 145: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	37,  // 146: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	102, // 147: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	103, // 148: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	96,  // 149: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
-	98,  // 150: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	114, // 151: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
-	13,  // 152: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
-	106, // 153: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	111, // 154: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	0,   // 155: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	114, // 156: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	117, // 157: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	109, // 158: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	1,   // 159: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	114, // 160: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	14,  // 161: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	15,  // 162: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	114, // 163: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	2,   // 164: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	117, // 165: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	120, // 166: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	121, // 167: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	114, // 168: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
-	3,   // 169: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	125, // 170: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	126, // 171: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	129, // 172: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	128, // 173: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	131, // 174: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	38,  // 175: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	135, // 176: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	16,  // 177: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	125, // 178: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	4,   // 179: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	134, // 180: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	17,  // 181: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	135, // 182: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	134, // 183: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	125, // 184: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	16,  // 185: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	16,  // 186: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	4,   // 187: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	141, // 188: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	142, // 189: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	144, // 190: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	147, // 191: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	155, // 192: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	156, // 193: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	157, // 194: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	158, // 195: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	151, // 196: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	159, // 197: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	160, // 198: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	161, // 199: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	139, // 200: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	139, // 201: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	143, // 202: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	139, // 203: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	145, // 204: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 205: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	145, // 206: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 207: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	139, // 208: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	174, // 209: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	152, // 210: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	175, // 211: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	176, // 212: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	6,   // 213: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	148, // 214: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	153, // 215: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	154, // 216: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	156, // 217: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	157, // 218: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	149, // 219: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	177, // 220: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	150, // 221: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	152, // 222: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	178, // 223: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	179, // 224: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	153, // 225: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	139, // 226: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	139, // 227: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	139, // 228: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	180, // 229: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	139, // 230: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	139, // 231: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	139, // 232: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	139, // 233: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	7,   // 234: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	140, // 235: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	140, // 236: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	18,  // 237: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	166, // 238: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	153, // 239: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	168, // 240: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	168, // 241: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	170, // 242: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	19,  // 243: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	244, // [244:244] is the sub-list for method output_type
-	244, // [244:244] is the sub-list for method input_type
-	244, // [244:244] is the sub-list for extension type_name
-	244, // [244:244] is the sub-list for extension extendee
-	0,   // [0:244] is the sub-list for field type_name
+	39,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
+	44,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
+	45,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
+	46,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
+	47,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
+	48,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
+	52,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
+	53,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
+	54,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
+	58,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
+	59,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
+	60,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
+	62,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
+	64,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
+	66,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
+	67,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
+	68,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
+	69,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
+	65,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
+	81,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
+	84,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
+	92,  // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
+	70,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
+	72,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
+	82,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
+	49,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
+	50,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
+	40,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
+	41,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
+	166, // 30: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	167, // 31: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	168, // 32: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	169, // 33: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	170, // 34: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	172, // 35: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	175, // 36: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	174, // 37: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	55,  // 38: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
+	57,  // 39: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
+	36,  // 40: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
+	37,  // 41: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
+	87,  // 42: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
+	89,  // 43: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
+	88,  // 44: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
+	90,  // 45: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
+	91,  // 46: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
+	42,  // 47: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
+	43,  // 48: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
+	31,  // 49: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
+	32,  // 50: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
+	35,  // 51: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
+	76,  // 52: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
+	77,  // 53: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
+	73,  // 54: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
+	80,  // 55: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
+	78,  // 56: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
+	79,  // 57: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
+	139, // 58: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	140, // 59: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	141, // 60: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	86,  // 61: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
+	149, // 62: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	23,  // 63: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
+	24,  // 64: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
+	25,  // 65: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
+	26,  // 66: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
+	27,  // 67: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
+	28,  // 68: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
+	29,  // 69: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
+	30,  // 70: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
+	22,  // 71: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
+	176, // 72: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	101, // 73: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	85,  // 74: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
+	85,  // 75: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
+	104, // 76: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
+	117, // 77: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	33,  // 78: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	123, // 79: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	124, // 80: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	34,  // 81: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	117, // 82: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	122, // 83: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	38,  // 84: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	116, // 85: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	113, // 86: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	8,   // 87: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	51,  // 88: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	117, // 89: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	120, // 90: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	56,  // 91: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	9,   // 92: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	117, // 93: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	120, // 94: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	117, // 95: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	130, // 96: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	61,  // 97: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	128, // 98: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	63,  // 99: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	10,  // 100: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	134, // 101: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	132, // 102: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	128, // 103: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	71,  // 104: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	120, // 105: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	177, // 106: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	177, // 107: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	11,  // 108: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
+	74,  // 109: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
+	12,  // 110: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
+	74,  // 111: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	74,  // 112: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	83,  // 113: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	110, // 114: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	85,  // 115: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	112, // 116: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	85,  // 117: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	120, // 118: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	111, // 119: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	94,  // 120: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	96,  // 121: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	113, // 122: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	115, // 123: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	118, // 124: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	119, // 125: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	121, // 126: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	127, // 127: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	130, // 128: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	133, // 129: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	135, // 130: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	95,  // 131: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	116, // 132: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	143, // 133: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	165, // 134: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	107, // 135: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	122, // 136: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	125, // 137: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	126, // 138: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	75,  // 139: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
+	136, // 140: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	98,  // 141: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
+	102, // 142: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
+	103, // 143: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
+	104, // 144: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
+	99,  // 145: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
+	100, // 146: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
+	110, // 147: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	111, // 148: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	108, // 149: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	38,  // 150: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	105, // 151: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	106, // 152: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	97,  // 153: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
+	101, // 154: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	117, // 155: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	13,  // 156: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
+	109, // 157: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	114, // 158: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	0,   // 159: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	117, // 160: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	120, // 161: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	112, // 162: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	1,   // 163: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	117, // 164: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	14,  // 165: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	15,  // 166: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	117, // 167: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	2,   // 168: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	120, // 169: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	123, // 170: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	124, // 171: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	117, // 172: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	3,   // 173: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	128, // 174: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	129, // 175: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	132, // 176: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	131, // 177: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	134, // 178: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	39,  // 179: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	138, // 180: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	16,  // 181: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	128, // 182: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	4,   // 183: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	137, // 184: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	17,  // 185: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	138, // 186: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	137, // 187: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	128, // 188: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	16,  // 189: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	16,  // 190: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	4,   // 191: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	144, // 192: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	145, // 193: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	147, // 194: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	150, // 195: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	158, // 196: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	159, // 197: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	160, // 198: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	161, // 199: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	154, // 200: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	162, // 201: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	163, // 202: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	164, // 203: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	142, // 204: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	142, // 205: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	146, // 206: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	142, // 207: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	148, // 208: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 209: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	148, // 210: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 211: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	142, // 212: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	178, // 213: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	155, // 214: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	179, // 215: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	180, // 216: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	6,   // 217: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	151, // 218: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	156, // 219: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	157, // 220: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	159, // 221: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	160, // 222: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	152, // 223: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	181, // 224: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	153, // 225: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	155, // 226: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	182, // 227: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	183, // 228: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	156, // 229: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	142, // 230: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	142, // 231: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	142, // 232: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	184, // 233: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	142, // 234: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	142, // 235: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	142, // 236: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	142, // 237: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	7,   // 238: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	143, // 239: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	143, // 240: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	18,  // 241: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	169, // 242: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	156, // 243: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	171, // 244: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	171, // 245: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	173, // 246: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	19,  // 247: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	248, // [248:248] is the sub-list for method output_type
+	248, // [248:248] is the sub-list for method input_type
+	248, // [248:248] is the sub-list for extension type_name
+	248, // [248:248] is the sub-list for extension extendee
+	0,   // [0:248] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -16793,8 +17205,9 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Command_ObserveOffers)(nil),
 		(*Command_ApproveDeposit)(nil),
 		(*Command_SetPoolPod)(nil),
+		(*Command_AllowExits)(nil),
 	}
-	file_fsm_fsmpb_fsm_proto_msgTypes[72].OneofWrappers = []any{
+	file_fsm_fsmpb_fsm_proto_msgTypes[73].OneofWrappers = []any{
 		(*Record_Header)(nil),
 		(*Record_Meta)(nil),
 		(*Record_Member)(nil),
@@ -16820,8 +17233,10 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Record_DepositTerms)(nil),
 		(*Record_Offer)(nil),
 		(*Record_PoolPod)(nil),
+		(*Record_LastMove)(nil),
+		(*Record_CountedExit)(nil),
 	}
-	file_fsm_fsmpb_fsm_proto_msgTypes[120].OneofWrappers = []any{
+	file_fsm_fsmpb_fsm_proto_msgTypes[123].OneofWrappers = []any{
 		(*Object_Project)(nil),
 		(*Object_Provider)(nil),
 		(*Object_Cluster)(nil),
@@ -16841,7 +17256,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      20,
-			NumMessages:   161,
+			NumMessages:   165,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

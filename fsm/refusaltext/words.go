@@ -219,7 +219,25 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"uid-nothing-to-release":   "pod {pod} with UID {uid} has no keys and no request: nothing to release",
 	"validator-status-invalid": "invalid validator status of {bytes} bytes",
 
+	// Exits and keystores
+	"exit-limit": "pool {pool} has had {counted} exits in 24 hours, and {asked} more would exceed the servers' --max-exits-per-day of {most}: " +
+		"ask for fewer, wait, or raise that limit",
+	"exits-invalid": "{exits} exits: expected 1 to {most}",
+	"key-moved": "key {key} was moved to pool {pool} after the restored backup was made: " +
+		"stop and release the pod, whose next UID gets another key",
+	"keystores-elsewhere": "key {key} runs elsewhere, so no pod gets its keystore: " +
+		"stop the other validator client, then run keysteward resume --confirm-stopped with this key",
+	"keystores-paused": "no pod gets a keystore while signing is paused for {target}: keysteward status shows why, and how to resume",
+	"keystores-wait":   "a key of pod {pod} ran elsewhere, so its keystores are withheld for the servers' --rest-after-proof: wait",
+	"move-allows-keystores": "key {key} is in pool {from}, which has spec.keystores false, and pool {to} allows keystores: " +
+		"an admin of the whole cluster must change one of the pools first",
+	"pool-no-keystores": "pool {pool} has spec.keystores false, so its secrets stay in the cluster: " +
+		"use the remote signer (keysteward allocate --remote-signer), or have an admin of the whole cluster change the pool",
+
 	// Pools
+	"offered-to-other": "key {key} is offered with the withdrawal credentials {credentials}, which are not those of pool {pool}, " +
+		"so its deposit would pay another owner: generate new keys with keysteward keys generate",
+	"too-many-pool-terms":  "pool {pool} has used {most} combinations of withdrawal credentials and amount, the maximum: use one of them",
 	"credentials-differ":   "key {key} is recorded with the withdrawal credentials {recorded}, not {asked}: use another key for these",
 	"deposit-terms-differ": "the deposit for key {key} has other credentials, or another amount, than the key is recorded with",
 	"key-not-offered":      "key {key} is neither offered nor an imported key without a deposit: create one with keysteward keys generate",

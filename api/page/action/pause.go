@@ -25,17 +25,19 @@ func parseTarget(object string) (t *fsmpb.PauseTarget, named wire.PauseTargets) 
 	case "pool":
 		t.Scope, named.Pools = fsmpb.PauseTarget_SCOPE_POOL, []string{name}
 	case "pod":
-		t.Scope, named.Pods = fsmpb.PauseTarget_SCOPE_POD, []string{name}
+		t.Scope = fsmpb.PauseTarget_SCOPE_POD
+		t.Name, t.Pool, _ = strings.Cut(name, " in pool ")
+		named.Pods = []string{t.GetName()}
 	case "key":
 		t.Scope, named.Pubkeys = fsmpb.PauseTarget_SCOPE_KEY, []string{name}
 	}
 	return t, named
 }
 
-// MayPause reports whether the caller's limits allow it to pause and resume an object.
-func MayPause(c access.Caller, view *fsm.View, object string) bool {
+// MayResume reports whether the caller's limits allow it to resume an object.
+func MayResume(c access.Caller, view *fsm.View, object string) bool {
 	t, _ := parseTarget(object)
-	return validators.MayPause(c, view, t)
+	return validators.MayResume(c, view, t)
 }
 
 func pauseTarget(r Request) (*fsmpb.PauseTarget, wire.PauseTargets, error) {
@@ -65,7 +67,8 @@ func pause(r Request) (*Dialog, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := "The remote signer refuses every further block and attestation. The validators miss their duties until you resume."
+	text := "The remote signer refuses every further block and attestation, and no pod gets keystores. " +
+		"The validators miss their duties until you resume."
 	keys, pods := validators.Unstoppable(r.View, t)
 	if keys > 0 {
 		text += fmt.Sprintf(" This cannot stop %s in keystores: stop the pods that have them, such as %s.", format.Plural(keys, "key"), pods[0])

@@ -1,11 +1,11 @@
 package cloudfile
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -22,11 +22,9 @@ const maxValues = 1_000_000
 // change texts such as "no" and "1.10".
 type decoder struct {
 	values int
-	// digitsOnly refuses numbers that YAML would change: 60.000 to 60, and 0100 to 64.
-	digitsOnly bool
+	// inPool is set while a pool is read, whose numbers and booleans have spellings of their own.
+	inPool bool
 }
-
-var wholeNumber = regexp.MustCompile(`^-?(0|[1-9][0-9_]*)$`)
 
 func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error {
 	if node.Kind == yaml.AliasNode {
@@ -45,9 +43,13 @@ func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error 
 		return nil
 	case to.Kind() == reflect.Struct, to.Kind() == reflect.Map:
 		return d.mapping(node, to, field)
-	case node.Decode(target) != nil, d.digitsOnly && to.Kind() == reflect.Int64 && !wholeNumber.MatchString(node.Value):
+	case d.inPool && node.Kind == yaml.ScalarNode && to.Kind() != reflect.String:
+		if err := setPoolValue(node.Value, field, target); err != nil {
+			return fmt.Errorf("line %d: %s: %w", node.Line, field, err)
+		}
+	case node.Decode(target) != nil:
 		expected := map[reflect.Kind]string{reflect.String: "a single value", reflect.Bool: "true or false", reflect.Int64: "a whole number"}
-		return fmt.Errorf("line %d: %s: expected %s", node.Line, field, expected[to.Kind()])
+		return fmt.Errorf("line %d: %s: expected %s", node.Line, field, cmp.Or(expected[to.Kind()], "a single value"))
 	}
 	return nil
 }

@@ -34,6 +34,8 @@ type Plan struct {
 	Cloud   string   `json:"cloud,omitempty"`
 	Pool    string   `json:"pool,omitempty"`
 	Changes []Change `json:"changes"`
+	// Warnings are about settings that are valid, but can be mistakes.
+	Warnings []string `json:"warnings,omitempty"`
 	// Action follows the changes; it is empty if the Kubernetes clusters need none.
 	Action client.CloudAction `json:"action,omitempty"`
 

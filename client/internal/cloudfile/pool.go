@@ -1,10 +1,12 @@
 package cloudfile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"go.yaml.in/yaml/v3"
 
@@ -13,6 +15,11 @@ import (
 )
 
 const kindPool = "KeyPool"
+
+const (
+	fieldAmountGwei = "amountGwei"
+	fieldAmountETH  = "amountEth"
+)
 
 // Pool is the document of a pool of validator keys.
 type Pool struct {
@@ -23,6 +30,9 @@ type Pool struct {
 	} `json:"metadata"`
 	Spec   wire.PoolSpec `json:"spec"`
 	Status any           `json:"status,omitempty"` // ignored when read
+
+	// Warnings are about fields of the file that have no effect.
+	Warnings []string `json:"-"`
 }
 
 // ExportPool returns the document of a pool.
@@ -38,29 +48,100 @@ func ExportPool(from wire.Pool) *Pool {
 	return p
 }
 
+// poolFile is a [Pool] as files have it.
+type poolFile struct {
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"`
+	Metadata   struct {
+		Name string `json:"name"`
+	} `json:"metadata"`
+	Spec struct {
+		wire.PoolSpec
+
+		// OtherAmountGwei is written in ETH.
+		OtherAmountGwei int64 `json:"amountEth"`
+	} `json:"spec"`
+	Status any `json:"status"`
+}
+
 func (d *decoder) pool(node *yaml.Node) (*Pool, error) {
-	p := &Pool{Spec: wire.PoolSpec{Namespaces: []string{}}}
-	d.digitsOnly = true
-	defer func() { d.digitsOnly = false }()
-	if err := d.decode(node, reflect.ValueOf(p).Elem(), "the pool"); err != nil {
+	var file poolFile
+	file.Spec.Namespaces = []string{}
+	d.inPool = true
+	defer func() { d.inPool = false }()
+	if err := d.decode(node, reflect.ValueOf(&file).Elem(), "the pool"); err != nil {
 		return nil, err
 	}
-	if p.Metadata.Name == "" {
+	if file.Metadata.Name == "" {
 		return nil, fmt.Errorf("pool at line %d: metadata.name is required", node.Line)
 	}
-	return p, nil
+	p := &Pool{APIVersion: file.APIVersion, Kind: file.Kind, Metadata: file.Metadata, Spec: file.Spec.PoolSpec}
+	p.Spec.AmountGwei = cmp.Or(p.Spec.AmountGwei, file.Spec.OtherAmountGwei)
+	return p, p.checkEmptyFields(node)
+}
+
+// checkEmptyFields finds the fields that are there, but have the same effect as absent ones. That is usually a variable
+// of a template that was not set. Such a field gets a warning if earlier versions accepted it.
+func (p *Pool) checkEmptyFields(node *yaml.Node) error {
+	spec := fieldsIn(fieldsIn(node)["spec"])
+	shared := fieldsIn(spec["shared"])
+	switch eth, keystores := spec[fieldAmountETH], spec["keystores"]; {
+	case eth != nil && spec[fieldAmountGwei] != nil:
+		return fmt.Errorf("line %d: give either amountEth or amountGwei", eth.Line)
+	case eth != nil && p.Spec.AmountGwei == 0:
+		return fmt.Errorf("line %d: amountEth has no value: give one, or remove the field", eth.Line)
+	case keystores != nil && p.Spec.Keystores == nil:
+		return fmt.Errorf("line %d: keystores has no value: write true or false", keystores.Line)
+	}
+	for _, f := range []struct {
+		node         *yaml.Node
+		name, effect string
+		empty        bool
+	}{
+		{spec["feeRecipient"], "feeRecipient", "the signer checks no fee recipient", p.Spec.FeeRecipient == ""},
+		{spec["maxKeys"], "maxKeys", "the number of keys has no limit", p.Spec.MaxKeys == 0},
+		{spec["gasLimit"], "gasLimit", "validator clients use their own", p.Spec.GasLimit == 0},
+		{spec[fieldAmountGwei], fieldAmountGwei, "each deposit is 32 ETH", p.Spec.AmountGwei == 0},
+		{spec["compounding"], "compounding", "keys get 0x01 credentials", isEmpty(spec["compounding"])},
+		{spec["pauseOnSlashing"], "pauseOnSlashing", "a slashing pauses nothing", isEmpty(spec["pauseOnSlashing"])},
+		{spec["shared"], "shared.copies", "the pool is not shared", p.Spec.Shared == wire.PoolSharing{}},
+		{shared["keys"], "shared.keys", "the cluster pays for no keys", isEmpty(shared["keys"])},
+	} {
+		if f.node != nil && f.empty {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("line %d: %s is empty or zero, so %s: give it a value, or remove the field",
+				f.node.Line, f.name, f.effect))
+		}
+	}
+	return nil
+}
+
+func isEmpty(node *yaml.Node) bool { return node != nil && isNull(node) }
+
+// fieldsIn returns the fields of a mapping that has been decoded before, and nil for anything else.
+func fieldsIn(node *yaml.Node) map[string]*yaml.Node {
+	var entries map[string]yaml.Node
+	if node == nil || node.Decode(&entries) != nil {
+		return nil
+	}
+	fields := make(map[string]*yaml.Node, len(entries))
+	for name, value := range entries {
+		fields[name] = &value
+	}
+	return fields
 }
 
 // NewPoolPlan lets the servers check a document, compares it with their pool, and changes nothing.
 func NewPoolPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, error) {
 	name := wanted.Metadata.Name
-	pool, plan := c.Pool(name), &Plan{Pool: name, Changes: []Change{}}
+	pool := c.Pool(name)
+	plan := &Plan{Pool: name, Changes: []Change{}}
 	old, err := pool.Get(ctx)
 	exists := err == nil
 	if !exists && !client.IsType(err, client.TypeNotFound) {
 		return nil, err
 	}
 	if exists && len(Differences(ExportPool(old), wanted)) == 0 { // the default pool passes no check
+		plan.Warnings = slices.Concat(wanted.Warnings, old.Warnings)
 		return plan, nil
 	}
 	if name == client.DefaultPool {
@@ -70,6 +151,7 @@ func NewPoolPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, er
 	if err != nil {
 		return nil, err
 	}
+	plan.Warnings = slices.Concat(wanted.Warnings, checked.Warnings)
 	change := Change{Operation: Add, Kind: "pool", Name: name, Details: Differences(nil, ExportPool(checked))}
 	if exists {
 		change.Operation, change.Details = Modify, Differences(ExportPool(old), ExportPool(checked))

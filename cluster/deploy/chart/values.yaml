@@ -32,8 +32,9 @@ witness:
   # "0": no leases.
   leaseDuration: "0"
 
-# Pods that may request keys: NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote], * matches all; the first match applies.
-# Each new key costs a deposit. :remote allows keys with the remote signer only.
+# Pods that may request keys: NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME], * matches all; the first match
+# applies. Each new key costs a deposit. :remote allows keys with the remote signer only. :pool allows only this pool, and
+# can be repeated: once you have named pools, give every rule one.
 pods:
   - validators/validator=4
 # Namespaces whose pods may request keys and are watched; the service account can read pods only there. They must
@@ -48,6 +49,8 @@ signer:
 podTokenAudience: keysteward
 # Maximum keys per pod, unless `pods` sets another one.
 maxKeysPerPod: 1000
+# Maximum validators of each pool whose exit is signed, submitted or requested within 24 hours. 0: no limit.
+maxExitsPerDay: 0
 # Requests per second and caller. 0: no limit.
 rateLimit: 500
 # Serve /assignments without authentication.

@@ -167,7 +167,8 @@ func (s *sharedPool) start(name string) *poolPod {
 	address := func(i int) string { return net.JoinHostPort(loopback, strconv.Itoa(ports[i])) }
 	p := &poolPod{sharedPool: s, name: "pod-" + name, listen: address(0), health: "http://" + address(1), keymanager: "http://" + address(2)}
 	token := s.Path(p.name + "-token")
-	s.keysteward(s.T, "tokens", "create", p.name, "--pod", p.name, "--max-keys", strconv.Itoa(OutsideKeys), "--out", token)
+	s.keysteward(s.T, "tokens", "create", p.name, "--pod", p.name, "--pool", poolName,
+		"--max-keys", strconv.Itoa(OutsideKeys), "--out", token)
 	require.NoError(s, s.Launch(s.Context(), p.name+"-proxy", s.Program, "signer-proxy", "--pool", poolName, "--pod", p.name,
 		"--signer", strings.Join(s.Nodes.Signers(), ","), "--token-file", token, "--ca-file", s.Nodes.CA(), "--listen", p.listen,
 		"--health", address(1), "--keymanager-url", p.keymanager, "--keymanager-token-file", p.tokenFile()))

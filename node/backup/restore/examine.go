@@ -65,8 +65,6 @@ func (f *File) Examine(view *fsm.View) error {
 const (
 	levelTime = 10 * time.Second
 	levelPoll = 100 * time.Millisecond
-	// restoreLevel is the first feature level with the commands of a restore.
-	restoreLevel = 1
 )
 
 // AwaitLevel waits until the cluster has reached the feature levels of the backup and of
@@ -77,7 +75,7 @@ func (f *File) AwaitLevel(ctx context.Context, view func() *fsm.View) {
 	defer cancel()
 	tick := time.NewTicker(levelPoll)
 	defer tick.Stop()
-	want := max(f.Manifest.FeatureLevel, restoreLevel)
+	want := max(f.Manifest.FeatureLevel, fsm.RestoreLevel)
 	for want <= fsm.FeatureLevel && view().Meta().GetFeatureLevel() < want {
 		select {
 		case <-tick.C:

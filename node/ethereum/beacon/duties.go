@@ -106,8 +106,10 @@ type Summary struct {
 	Pools []Group   `json:"pools,omitempty"`
 	// Pods has the worst first.
 	Pods []Group `json:"pods,omitempty"`
-	// Elsewhere counts keys that signed outside the cluster, if they were too many to be paused.
-	Elsewhere int `json:"elsewhere,omitempty"`
+	// ElsewhereByPool counts the keys that signed outside the cluster, for each pool in which they were too many to be paused.
+	// Elsewhere is their sum, which is all that members of older versions report and read.
+	ElsewhereByPool map[string]int `json:"elsewhereByPool,omitempty"`
+	Elsewhere       int            `json:"elsewhere,omitempty"`
 	// Hours and Missed cover a day, oldest first.
 	Hours    []Hour     `json:"hours,omitempty"`
 	Missed   []Proposal `json:"missed,omitempty"`
@@ -164,17 +166,22 @@ func (w *Watcher) judgeEpoch(ctx context.Context, c *client, s Session, epoch ui
 	if before := w.keys.Load(); before != nil {
 		t.before = *before
 	}
-	var active findings
+	byPool := make(map[string]findings)
 	for index, k := range keys {
 		t.add(k, outcomes[index], blocks[index])
 		if f := w.signedElsewhere(view, k, epoch, outcomes[index], blocks[index]); f != nil {
-			active = append(active, f)
+			byPool[view.PoolOf(k)] = append(byPool[view.PoolOf(k)], f)
 		}
 	}
-	elsewhere := 0
-	if len(active) > maxPausedAtOnce {
-		w.log.Error("many keys seem to run elsewhere: none paused", "keys", len(active), "epoch", epoch)
-		elsewhere, active = len(active), nil
+	var active findings
+	elsewhere := make(map[string]int)
+	for pool, found := range byPool {
+		if len(found) <= maxPausedAtOnce {
+			active = append(active, found...)
+			continue
+		}
+		w.log.Error("many keys seem to run elsewhere: none paused", "pool", pool, "keys", len(found), "epoch", epoch)
+		elsewhere[pool] = len(found)
 	}
 	if err := w.report(ctx, s, epoch, active, nil); err != nil {
 		return err
@@ -316,7 +323,7 @@ func (t *tally) groups() (pools, pods []Group) {
 	return slices.SortedFunc(maps.Values(byPool), worst), pods
 }
 
-func (t *tally) publish(elsewhere int) {
+func (t *tally) publish(elsewhere map[string]int) {
 	w := t.w
 	w.keys.Store(&t.keys)
 	pools, pods := t.groups()
@@ -327,7 +334,14 @@ func (t *tally) publish(elsewhere int) {
 	}
 	w.counted = t.epoch
 	w.update(func(s *Summary) {
-		s.Epoch, s.Began, s.Ended, s.Elsewhere = t.epoch, w.clock.startOf(t.epoch).UTC(), w.clock.startOf(t.epoch+1).UTC(), elsewhere
+		s.Epoch = t.epoch
+		s.Began = w.clock.startOf(t.epoch).UTC()
+		s.Ended = w.clock.startOf(t.epoch + 1).UTC()
+		s.ElsewhereByPool = elsewhere
+		s.Elsewhere = 0
+		for _, n := range elsewhere {
+			s.Elsewhere += n
+		}
 		s.Pools, s.Pods = pools[:min(len(pools), maxPods)], slices.Clone(pods[:min(len(pods), maxPods)])
 		if fresh {
 			t.addToDay(s, pools)

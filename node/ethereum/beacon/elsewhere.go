@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxPausedAtOnce: more findings in one epoch can be a fault of the beacon node, which must not stop the fleet.
+	// maxPausedAtOnce limits the findings for one pool in one epoch. More can be a fault of the beacon node, which must not
+	// stop the fleet. Each pool has its own count, so that one owner's keys cannot hide those of another.
 	maxPausedAtOnce = 64
 	// clockMargin is the number of slots by which the clock that timed a proof can be behind that of a validator client.
 	clockMargin = 2

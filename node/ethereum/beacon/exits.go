@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -19,7 +21,10 @@ var ErrExitRejected = errors.New("the beacon node rejected the exit")
 const NotScheduled = uint64(farFuture)
 
 // Exits reads validators and submits their voluntary exits.
-type Exits struct{ nodes *nodes }
+type Exits struct {
+	nodes *nodes
+	rules atomic.Pointer[Rules] // They never change, so they are read once.
+}
 
 // NewExits does not connect. Errors wrap ErrConfig.
 func NewExits(cfg Config) (*Exits, error) {
@@ -49,38 +54,69 @@ type Validator struct {
 
 // Validator returns the validator with a public key, nil if the chain does not know it.
 func (e *Exits) Validator(ctx context.Context, pubkey validator.PublicKey) (*Validator, error) {
-	return askSynced(ctx, e.nodes, func(c *client, head uint64) (*Validator, error) {
-		v, err := c.validator(ctx, pubkey)
-		if err != nil || v == nil {
+	found, err := e.Validators(ctx, []validator.PublicKey{pubkey})
+	return found[pubkey], err
+}
+
+// Validators returns the validators of those public keys that the chain knows.
+func (e *Exits) Validators(ctx context.Context, pubkeys []validator.PublicKey) (map[validator.PublicKey]*Validator, error) {
+	return askSynced(ctx, e.nodes, func(c *client, head uint64) (map[validator.PublicKey]*Validator, error) {
+		found := make(map[validator.PublicKey]*Validator, len(pubkeys))
+		for batch := range slices.Chunk(pubkeys, c.cfg.Batch) {
+			if err := c.addValidators(ctx, batch, found); err != nil {
+				return nil, err
+			}
+		}
+		compounding := make(map[uint64]*Validator)
+		for _, v := range found {
+			v.HeadSlot = head
+			if v.WithdrawalCredentials.Compounding() {
+				compounding[v.Index] = v
+			}
+		}
+		// Exits must be possible with a beacon node that lacks the list of pending withdrawals.
+		if err := c.addPending(ctx, compounding); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return nil, err
 		}
-		v.HeadSlot = head
-		if err := c.addPending(ctx, v); !errors.Is(err, errors.ErrUnsupported) {
-			return v, err
-		}
-		return v, nil // without that list exits must still be possible
+		return found, nil
 	})
 }
 
+// validator returns nil if the chain does not know the key.
 func (c *client) validator(ctx context.Context, pubkey validator.PublicKey) (*Validator, error) {
-	answer, err := c.validators(ctx, stateHead, []string{pubkey.String()})
+	found := make(map[validator.PublicKey]*Validator)
+	err := c.addValidators(ctx, []validator.PublicKey{pubkey}, found)
+	return found[pubkey], err
+}
+
+func (c *client) addValidators(ctx context.Context, pubkeys []validator.PublicKey, found map[validator.PublicKey]*Validator) error {
+	ids := make([]string, len(pubkeys))
+	asked := make(map[validator.PublicKey]bool, len(pubkeys))
+	for i, pubkey := range pubkeys {
+		ids[i] = pubkey.String()
+		asked[pubkey] = true
+	}
+	answer, err := c.validators(ctx, stateHead, ids)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := checkVerified(answer.Optimistic); err != nil {
-		return nil, err
+		return err
 	}
 	for _, raw := range answer.Data {
-		found, v, err := parseValidator(raw)
+		pubkey, v, err := parseValidator(raw)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if found != pubkey {
+		if !asked[pubkey] {
 			continue
 		}
-		return v.details()
+		found[pubkey], err = v.details()
+		if err != nil {
+			return err
+		}
 	}
-	return nil, nil
+	return nil
 }
 
 func (v beaconValidator) details() (*Validator, error) {
@@ -119,7 +155,14 @@ type specAnswer struct {
 
 // Rules reads the rules from the beacon node.
 func (e *Exits) Rules(ctx context.Context) (Rules, error) {
-	return askSynced(ctx, e.nodes, func(c *client, _ uint64) (Rules, error) { return c.rules(ctx) })
+	if known := e.rules.Load(); known != nil {
+		return *known, nil
+	}
+	rules, err := askSynced(ctx, e.nodes, func(c *client, _ uint64) (Rules, error) { return c.rules(ctx) })
+	if err == nil {
+		e.rules.Store(&rules)
+	}
+	return rules, err
 }
 
 func (c *client) rules(ctx context.Context) (Rules, error) {

@@ -47,14 +47,15 @@ func getData[T any](ctx context.Context, c *client, path string) (T, error) {
 	return a.Data, err
 }
 
-// addPending adds a validator's partial withdrawals. Only compounding validators can have any.
-func (c *client) addPending(ctx context.Context, v *Validator) error {
-	if !v.WithdrawalCredentials.Compounding() {
+// addPending adds their pending partial withdrawals to validators, which are by index.
+func (c *client) addPending(ctx context.Context, validators map[uint64]*Validator) error {
+	if len(validators) == 0 {
 		return nil
 	}
 	_, err := readList(ctx, c, pathWithdrawals, func(w pendingWithdrawal) error {
-		if uint64(w.Index) == v.Index {
-			v.PendingGwei, v.LastPendingEpoch = v.PendingGwei+uint64(w.Gwei), max(v.LastPendingEpoch, uint64(w.Epoch))
+		if v := validators[uint64(w.Index)]; v != nil {
+			v.PendingGwei += uint64(w.Gwei)
+			v.LastPendingEpoch = max(v.LastPendingEpoch, uint64(w.Epoch))
 		}
 		return nil
 	})

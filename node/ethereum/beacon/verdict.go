@@ -79,7 +79,7 @@ func (c *client) effectOf(ctx context.Context, r Request, clock slotClock, head 
 func (c *client) effectOfWithdrawal(ctx context.Context, r Request, v *Validator, age, epoch uint64) (Verdict, error) {
 	rules, err := c.rules(ctx)
 	if err == nil {
-		err = c.addPending(ctx, v)
+		err = c.addPending(ctx, map[uint64]*Validator{v.Index: v})
 	}
 	switch earlier := r.GetEarlier(); {
 	case err != nil:

@@ -354,3 +354,17 @@ func BenchmarkWatchEpoch(b *testing.B) {
 	require.NoError(b, err)
 	b.ReportMetric(float64(len(summary)), "summary-bytes")
 }
+
+func TestManyFindingsInOnePoolDoNotHideThoseOfAnother(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, maxPausedAtOnce+2)
+	w.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "small", Settings: &fsmpb.PoolSettings{
+		External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 32e9,
+	}}}})
+	w.Must(&fsmpb.Command{Body: &fsmpb.Command_MoveKeys{MoveKeys: &fsmpb.MoveKeys{Pool: "small", Pubkeys: [][]byte{keyAt(3)}}}})
+	w.confirm(false)
+	w.attests = func(_, _ uint64) bool { return true }
+	w.until(14)
+	require.Equal(t, []uint64{3}, w.paused())
+	require.Equal(t, map[string]int{fsm.DefaultPool: maxPausedAtOnce + 1}, w.watcher.Summary().ElsewhereByPool)
+}

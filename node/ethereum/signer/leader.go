@@ -45,6 +45,8 @@ type leader struct {
 	http   *http.Client
 	shares *shares.Shares
 	pauses *pauses
+
+	maxExitsPerDay uint32
 }
 
 // refused is a decision in an answer between members.

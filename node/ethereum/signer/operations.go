@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -22,7 +23,8 @@ func (s *Signer) SignOperation(
 		return validator.Signature{}, err
 	}
 	cmd := &fsmpb.Command{Caller: by, Body: &fsmpb.Command_RecordAct{RecordAct: &fsmpb.RecordAct{
-		Action: exitAction, Object: pubkey.String(), Detail: fmt.Sprintf("validator %d from epoch %d, signed only", op.ValidatorIndex, op.Epoch),
+		Action: fsm.ExitAction, Object: pubkey.String(),
+		Detail: fmt.Sprintf("validator %d from epoch %d, signed only", op.ValidatorIndex, op.Epoch),
 	}}}
 	if d := op.Deposit; op.Type == message.TypeDeposit {
 		if d.PublicKey != pubkey {
@@ -46,20 +48,35 @@ func (s *Signer) SignOperation(
 	return s.secrets.sign(ctx, s.node.View(), pubkey, op.Root)
 }
 
-const exitAction = "key.exit"
-
 // record runs on the leader.
 func (l *leader) record(ctx context.Context, cmd *fsmpb.Command) (got answer, err error) {
 	if err := l.node.MissedRestore(); err != nil {
 		return got, err
 	}
-	if cmd.GetApproveDeposit() == nil && cmd.GetRecordAct().GetAction() != exitAction {
-		return got, errors.New("the command is no operation")
+	allow, err := l.commandFor(cmd)
+	if err != nil {
+		return got, err
 	}
-	_, err = l.node.Propose(ctx, &fsmpb.Command{Caller: cmd.GetCaller(), Body: cmd.GetBody()})
+	allow.Caller = cmd.GetCaller()
+	_, err = l.node.Propose(ctx, allow)
 	if no := finalRefusal(err); no != nil {
 		got.refuse(0, no)
 		return got, nil
 	}
 	return got, err
+}
+
+// commandFor returns the command that allows the operation that a member asks for. Members of every version ask for an
+// exit with its audit record, and the leader applies its own daily limit.
+func (l *leader) commandFor(asked *fsmpb.Command) (*fsmpb.Command, error) {
+	if asked.GetApproveDeposit() != nil {
+		return &fsmpb.Command{Body: asked.GetBody()}, nil
+	}
+	record := asked.GetRecordAct()
+	pubkey, err := validator.ParsePublicKey(record.GetObject())
+	if err != nil || record.GetAction() != fsm.ExitAction {
+		return nil, errors.New("the command is no operation")
+	}
+	exits := []*fsmpb.AllowExits_Exit{{Pubkey: pubkey[:], Detail: record.GetDetail()}}
+	return l.node.View().ExitCommands(&fsmpb.AllowExits{Exits: exits, MaxPerDay: l.maxExitsPerDay})[0], nil
 }

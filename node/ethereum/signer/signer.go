@@ -30,6 +30,8 @@ type Config struct {
 	// Keys decrypts and derives secrets.
 	Keys  Keys
 	Chain Chain
+	// MaxExitsPerDay limits the exits of each pool while this node leads; 0 is no limit.
+	MaxExitsPerDay uint32
 	// Timeout bounds the wait for a decision, over changes of the leader; 0 is 2.5 seconds.
 	Timeout  time.Duration
 	Registry prometheus.Registerer
@@ -61,7 +63,7 @@ type Signer struct {
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
 		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), pauses: &pauses{chain: cfg.Chain},
-		leader: &leader{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout)},
+		leader: &leader{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout), maxExitsPerDay: cfg.MaxExitsPerDay},
 		turns:  newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
 	s.shares = shares.New(shares.Config{

@@ -82,3 +82,12 @@ func unhex(text string) []byte {
 	}
 	return decoded
 }
+
+// CheckRecipient refuses the deposit contract as the recipient of a stake or of fees, because nothing can be taken out of it.
+// That of mainnet is refused on every network: it is the one that people have in their clipboards.
+func (n Network) CheckRecipient(address [20]byte) error {
+	if address == n.DepositContract || address == networks["mainnet"].DepositContract {
+		return fmt.Errorf("%s is the deposit contract, from which nothing can be withdrawn: give the owner's address", FormatAddress(address))
+	}
+	return nil
+}

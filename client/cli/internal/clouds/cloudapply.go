@@ -45,6 +45,7 @@ Settings that a file does not name are removed. Pools are never pruned.
     payer: external
     withdrawalAddress: "0x…"
     feeRecipient: "0x…"
+    keystores: false
 
 `
 
@@ -93,6 +94,9 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 		plan, err := cloudfile.NewPoolPlan(ctx, c, pool)
 		if r.failed = errors.Join(r.failed, err); err == nil {
 			r.start(ctx, plan)
+			for _, warning := range plan.Warnings {
+				kit.Warn(cmd, plan.Name()+": "+warning)
+			}
 		}
 		if endsRun(ctx, err) {
 			return errors.Join(r.failed, ctx.Err())

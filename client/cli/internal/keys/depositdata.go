@@ -128,7 +128,7 @@ func (f *depositDataFlags) plan(cmd *cobra.Command) (validator.Network, credenti
 	if last := uint64(f.count) - 1; f.start > math.MaxUint32-last {
 		return network, nil, kit.Usagef("--start %d: the last index would be above %d", f.start, uint32(math.MaxUint32))
 	}
-	credentials, sample, err := f.credentials()
+	credentials, sample, err := f.credentials(network)
 	if err != nil {
 		return network, nil, err
 	}
@@ -161,7 +161,7 @@ func networkOf(name, forkVersion string) (validator.Network, error) {
 }
 
 // credentials also returns a sample for checking the amount.
-func (f *depositDataFlags) credentials() (credentialsOf, validator.Credentials, error) {
+func (f *depositDataFlags) credentials(network validator.Network) (credentialsOf, validator.Credentials, error) {
 	var sample validator.Credentials
 	switch {
 	case (f.withdrawalAddress == "") == !f.blsWithdrawal:
@@ -172,6 +172,9 @@ func (f *depositDataFlags) credentials() (credentialsOf, validator.Credentials, 
 		return blsCredentials, sample, nil
 	}
 	address, err := validator.ParseAddress(f.withdrawalAddress)
+	if err == nil {
+		err = network.CheckRecipient(address)
+	}
 	if err != nil {
 		return nil, sample, kit.Usagef("--withdrawal-address: %w", err)
 	}

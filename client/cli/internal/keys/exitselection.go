@@ -12,8 +12,34 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// lookUp asks the servers' beacon node about a validator.
-func (r *exitRun) lookUp(pubkey string) (wire.ExitPreview, error) {
+// lookUp asks the servers' beacon node about at most [client.MaxExitBatch] validators.
+func (r *exitRun) lookUp(pubkeys []string) (wire.ExitPreviews, error) {
+	if !r.oneByOne {
+		ctx, cancel := r.Limit(r.cmd.Context())
+		defer cancel()
+		found, err := r.client.PreviewExits(ctx, wire.ExitBatch{Pubkeys: pubkeys})
+		if !client.IsType(err, client.TypeNotFound) {
+			return found, err
+		}
+		r.oneByOne = true
+	}
+	var found wire.ExitPreviews
+	for _, pubkey := range pubkeys {
+		switch v, err := r.lookUpOne(pubkey); {
+		case err == nil:
+			found.Validators = append(found.Validators, v)
+		case client.IsType(err, client.TypeNotFound):
+			found.UnknownKeys = append(found.UnknownKeys, pubkey)
+		case client.IsType(err, client.TypeWrongState):
+			found.KeysWithoutValidator = append(found.KeysWithoutValidator, pubkey)
+		default:
+			return found, err
+		}
+	}
+	return found, nil
+}
+
+func (r *exitRun) lookUpOne(pubkey string) (wire.ExitPreview, error) {
 	key, err := validator.ParsePublicKey(pubkey)
 	if err != nil {
 		return wire.ExitPreview{}, fmt.Errorf("%w: %w", client.ErrAnswer, err)
@@ -36,18 +62,32 @@ func (r *exitRun) listed(keys []string) (validators []wire.ExitPreview, _ error)
 			}
 		}
 	}
-	for _, key := range keys {
-		v, err := r.lookUp(key)
-		switch {
-		case r.request.ValidatorIndex != nil && client.IsType(err, client.TypeNoBeaconNode):
-			validators = append(validators, wire.ExitPreview{Pubkey: key, ValidatorIndex: r.validatorIndex})
-		case err == nil:
-			validators = append(validators, v)
-		case !r.skips(err):
+	for batch := range slices.Chunk(keys, client.MaxExitBatch) {
+		found, err := r.lookUp(batch)
+		if r.request.ValidatorIndex != nil && client.IsType(err, client.TypeNoBeaconNode) {
+			return []wire.ExitPreview{{Pubkey: keys[0], ValidatorIndex: r.validatorIndex}}, nil
+		}
+		if err != nil {
 			return nil, err
 		}
+		missing := missingValidators(found)
+		if len(missing) > 0 && !r.signsOnly() {
+			return nil, missing[0]
+		}
+		r.skipped = append(r.skipped, missing...)
+		validators = append(validators, found.Validators...)
 	}
 	return validators, nil
+}
+
+func missingValidators(found wire.ExitPreviews) (missing []error) {
+	for _, key := range found.UnknownKeys {
+		missing = append(missing, fmt.Errorf("key %s does not exist", key))
+	}
+	for _, key := range found.KeysWithoutValidator {
+		missing = append(missing, fmt.Errorf("the beacon chain has no validator with key %s", key))
+	}
+	return missing
 }
 
 func (r *exitRun) poolKeys() (keys []wire.Key, _ error) {
@@ -75,20 +115,29 @@ func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
 	})
 	// The servers learn indexes late, so keys without one come first: any of them can be the oldest.
 	slices.SortStableFunc(keys, func(a, b wire.Key) int { return cmp.Compare(knownIndex(a), knownIndex(b)) })
+	indexed := make(map[string]bool)
+	pubkeys := make([]string, len(keys))
+	for i, key := range keys {
+		pubkeys[i] = key.Pubkey
+		indexed[key.Pubkey] = key.ValidatorIndex != nil
+	}
 	ordered := 0
-	for _, key := range keys {
-		if r.count > 0 && ordered == r.count {
+	for batch := range slices.Chunk(pubkeys, client.MaxExitBatch) {
+		if r.count > 0 && ordered >= r.count {
 			break
 		}
-		v, err := r.lookUp(key.Pubkey)
-		if client.IsType(err, client.TypeWrongState) || err == nil && isExiting(v.Status) {
-			continue
-		}
+		found, err := r.lookUp(batch)
 		if err != nil {
 			return nil, err
 		}
-		if validators = append(validators, v); key.ValidatorIndex != nil {
-			ordered++
+		for _, v := range found.Validators {
+			if isExiting(v.Status) {
+				continue
+			}
+			validators = append(validators, v)
+			if indexed[v.Pubkey] {
+				ordered++
+			}
 		}
 	}
 	slices.SortFunc(validators, func(a, b wire.ExitPreview) int { return cmp.Compare(a.ValidatorIndex, b.ValidatorIndex) })

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,6 +53,8 @@ index, however young; the column OBSTACLE says from when it is valid.
 files are kept, so repeating the command adds only the missing ones.
 
 --pool without public keys takes all of the pool's validators that do not exit yet.
+
+Signed and submitted exits both count toward the servers' --max-exits-per-day.
 
 ` + kit.ExitHelp,
 	}
@@ -108,6 +111,8 @@ type exitRun struct {
 	request wire.ExitRequest
 	folder  exitFolder
 	skipped []error
+	// oneByOne is set if the servers have an older version, which knows no batches of exits.
+	oneByOne bool
 }
 
 func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err error) {
@@ -167,14 +172,19 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 		return err
 	}
 	signed := 0
-	for i, v := range wanted {
-		if err := r.exit(v); err == nil {
-			signed++
-		} else if !r.skips(err) {
+	for batch := range slices.Chunk(wanted, r.batchSize()) {
+		exits, err := r.sign(batch)
+		if err != nil && (len(batch) > 1 || !r.skips(err)) {
 			return fmt.Errorf("%d of %d exits signed: %w", signed, len(wanted), err)
 		}
-		if r.out != "" {
-			r.meter.Show("exits signed", i+1, len(wanted))
+		for i, exit := range exits {
+			if err := cmp.Or(r.deliver(batch[i], exit), r.cmd.Context().Err()); err != nil {
+				return fmt.Errorf("%d of %d exits signed: %w", signed, len(wanted), err)
+			}
+			signed++
+			if r.out != "" {
+				r.meter.Show("exits signed", signed, len(wanted))
+			}
 		}
 	}
 	if r.meter.Close(); r.out != "" && !r.Quiet {
@@ -268,16 +278,45 @@ type SignedExit struct {
 	Signature string `json:"signature"`
 }
 
-func (r *exitRun) exit(v wire.ExitPreview) error {
-	key, err := validator.ParsePublicKey(v.Pubkey)
-	if err != nil {
-		return fmt.Errorf("%w: %w", client.ErrAnswer, err)
+// signsBatches reports whether one request signs many exits. Each exit that is submitted can fail on its own.
+func (r *exitRun) signsBatches() bool {
+	return r.signsOnly() && r.request.ValidatorIndex == nil && !r.oneByOne
+}
+
+func (r *exitRun) batchSize() int {
+	if r.signsBatches() {
+		return client.MaxExitBatch
 	}
+	return 1
+}
+
+// sign has the servers sign the exits of a batch, and submit them if the request says so.
+func (r *exitRun) sign(batch []wire.ExitPreview) ([]wire.SignedExit, error) {
 	ctx, cancel := r.Limit(r.cmd.Context())
 	defer cancel()
+	if r.signsBatches() {
+		request := wire.ExitBatch{CapellaForkVersion: r.capellaVersion}
+		for _, v := range batch {
+			request.Pubkeys = append(request.Pubkeys, v.Pubkey)
+		}
+		return r.client.SignExits(ctx, request)
+	}
+	key, err := validator.ParsePublicKey(batch[0].Pubkey)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", client.ErrAnswer, err)
+	}
 	exit, err := r.client.ExitValidator(ctx, key, r.request)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	return []wire.SignedExit{exit}, nil
+}
+
+// deliver writes or prints the exit of a validator.
+func (r *exitRun) deliver(v wire.ExitPreview, exit wire.SignedExit) error {
+	key, err := validator.ParsePublicKey(v.Pubkey) // It becomes the name of a file.
+	if err != nil {
+		return fmt.Errorf("%w: %w", client.ErrAnswer, err)
 	}
 	signed := SignedExit{Signature: exit.Signature}
 	signed.Message.Epoch, signed.Message.ValidatorIndex = exit.Epoch, exit.ValidatorIndex

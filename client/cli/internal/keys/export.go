@@ -2,6 +2,7 @@ package keys
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -22,28 +23,32 @@ var sentStates = []wire.DepositState{wire.DepositStateSent, wire.DepositStateMin
 
 type exportFlags struct {
 	kit.Connection
+	depositFiles
 
-	app         *kit.App
-	networkName string
-	forkVersion string
-	outputFile  string
-	pool        string
+	app           *kit.App
+	networkName   string
+	forkVersion   string
+	pool          string
+	paid, offered bool
 }
 
 func exportCommand(a *kit.App) *cobra.Command {
 	f := &exportFlags{app: a}
 	cmd := &cobra.Command{
 		Use:   "export",
-		Short: "Print submitted deposits as deposit_data.json",
-		Long: `Print submitted deposits as deposit_data.json, in the format of the deposit command line
-tools, ordered by public key. Every signature is verified before anything is printed.
+		Short: "Print paid deposits, or those of offered keys, as deposit_data.json",
+		Long: `Print deposit_data.json, in the format of the deposit command line tools. Every signature
+is verified first. A line on stderr says which of two kinds the file is:
 
-Planned deposits are omitted, and so are signed ones that may not have been sent; their
-number is printed on stderr.
+--paid     the deposits that the cluster has submitted, ordered by public key. This is a
+           record: do not pay it. Planned deposits are omitted, and so are signed ones that
+           may not have been sent.
+--offered  the deposit data of a pool's offered keys, which is to be paid, in the order in
+           which they were generated. That includes keys whose deposit is not final yet:
+           paying for such a key again only adds to its stake. Keys with other withdrawal
+           credentials than the pool has now are left out, with a warning.
 
-With --pool of a pool whose payer is external, it prints the deposit data of the keys that
-are still offered instead, in the order in which they were generated. That includes keys
-whose deposit is not final yet: paying for such a key again only adds to its stake.
+The default is --offered for a --pool whose payer is external, and otherwise --paid.
 
 ` + kit.ExitHelp,
 		Args: kit.NoArguments,
@@ -51,45 +56,105 @@ whose deposit is not final yet: paying for such a key again only adds to its sta
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()
-	flags.StringVar(&f.networkName, "network", "", "network_name in the file (default: the public network with the deposits' chain ID)")
-	flags.StringVar(&f.forkVersion, "fork-version", "", "genesis fork version of a private network")
-	flags.StringVar(&f.outputFile, "output-file", "", "write to this new file instead of stdout")
+	flags.StringVar(&f.networkName, "network", "", "network_name in the file (default: the servers' network)")
+	flags.StringVar(&f.forkVersion, "fork-version", "", "genesis fork version of a private network (default: that of the servers)")
+	flags.StringVar(&f.out, "output-file", "", "write to this new file instead of stdout")
+	flags.BoolVar(&f.paid, "paid", false, "print the deposits that the cluster has paid")
+	flags.BoolVar(&f.offered, "offered", false, "print the deposit data that is to be paid (needs --pool)")
+	f.addPerFileFlag(cmd)
 	kit.AddPoolFlag(cmd, &f.pool, "print only the deposits of this pool")
+	kit.WithoutVariable(cmd, "paid")
+	kit.WithoutVariable(cmd, "offered")
 	kit.RenameToOut(cmd, "output-file")
 	kit.Complete(cmd, "network", validator.NetworkNames()...)
 	return cmd
 }
 
-//nolint:contextcheck // the command's context, with another limit
 func (f *exportFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
-	if f.pool == "" {
-		return f.submitted(ctx, cmd, c)
+	if f.offered && (f.paid || f.pool == "") {
+		return kit.Usagef("--offered needs --pool, and excludes --paid")
+	}
+	if err := f.checkFlags(cmd); err != nil {
+		return err
+	}
+	if f.pool == "" || f.paid {
+		return f.exportPaid(ctx, cmd, c)
 	}
 	pool, err := c.Pool(f.pool).Get(ctx)
 	if err != nil {
 		return err
 	}
-	if pool.Spec.Payer != wire.PoolSpecPayerPayerExternal {
-		return f.submitted(ctx, cmd, c)
+	if f.offered || pool.Spec.Payer == wire.PoolSpecPayerPayerExternal {
+		return f.exportOffered(ctx, cmd, c, pool)
 	}
+	return f.exportPaid(ctx, cmd, c)
+}
+
+//nolint:contextcheck // the command's context, with another limit
+func (f *exportFlags) exportOffered(ctx context.Context, cmd *cobra.Command, c *client.Client, pool wire.Pool) error {
 	total := int(pool.Keys[string(wire.KeyStateOffered)])
-	if !cmd.Flags().Changed("timeout") { // a large pool takes longer than one request
+	if !cmd.Flags().Changed("timeout") { // A large pool takes longer than one request.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(cmd.Context(), offerTimeout)
 		defer cancel()
 	}
 	m := f.app.Meter(cmd.ErrOrStderr(), f.Quiet || total < manyFiles)
 	defer m.Close()
-	file := offeredFile{networkName: f.networkName, progress: func(done int) { m.Show("deposits signed", done, max(done, total)) }}
+	file := offeredFile{
+		networkName: f.networkName,
+		check:       func(d validator.DepositData) error { return checkCredentials(d, pool) },
+		progress:    func(done int) { m.Show("deposits signed", done, max(done, total)) },
+	}
 	content, err := file.build(c.Pool(f.pool).OfferedDepositData(ctx))
 	if err != nil {
 		return err
 	}
 	m.Close()
-	return writeDepositData(cmd, f.outputFile, content)
+	warnOfLeftOut(cmd, file.leftOut)
+	if err := f.write(cmd, content); err != nil {
+		return err
+	}
+	f.say(cmd, len(file.keys), fmt.Sprintf("to be paid: %s of pool %s, with withdrawal address %s",
+		format.Plural(len(file.keys), "offered key"), f.pool, pool.Spec.WithdrawalAddress))
+	return nil
 }
 
-func (f *exportFlags) submitted(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
+// checkCredentials catches the deposit data of a former owner, which older servers do not leave out.
+func checkCredentials(d validator.DepositData, pool wire.Pool) error {
+	wanted, err := credentialsOfPool(pool.Spec)
+	if err != nil || d.Credentials != wanted {
+		return fmt.Errorf("%w: key %s has the withdrawal credentials %s, but pool %s has %s: nothing was written",
+			client.ErrAnswer, d.PublicKey, d.Credentials, pool.Name, wanted)
+	}
+	return nil
+}
+
+func warnOfLeftOut(cmd *cobra.Command, keys []wire.LeftOutOffer) {
+	const maxNamed = 10
+	if len(keys) == 0 {
+		return
+	}
+	kit.Warn(cmd, "left out: "+format.Plural(len(keys), "offered key")+" whose deposit would pay to other withdrawal credentials "+
+		"than the pool has now; generate new keys in their place")
+	for _, k := range keys[:min(len(keys), maxNamed)] {
+		fmt.Fprintln(cmd.ErrOrStderr(), kit.OneLine("  "+k.Pubkey+" has "+k.WithdrawalCredentials))
+	}
+	if len(keys) > maxNamed {
+		fmt.Fprintf(cmd.ErrOrStderr(), "  and %d more\n", len(keys)-maxNamed)
+	}
+}
+
+// say tells what kind of deposit data was written, and where.
+func (f *exportFlags) say(cmd *cobra.Command, keys int, kind string) {
+	if f.out != "" {
+		kind += "; written to " + f.describe(keys)
+	}
+	if !f.Quiet {
+		fmt.Fprintln(cmd.ErrOrStderr(), kit.OneLine(kind))
+	}
+}
+
+func (f *exportFlags) exportPaid(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	var deposits []validator.DepositData
 	signed, chain := 0, int64(0)
 	for d, err := range c.Pool(f.pool).Deposits(ctx, "") {
@@ -114,7 +179,7 @@ func (f *exportFlags) submitted(ctx context.Context, cmd *cobra.Command, c *clie
 		}
 		deposits = append(deposits, data)
 	}
-	network, err := f.network(chain)
+	network, err := f.network(ctx, c, chain)
 	if err != nil {
 		return err
 	}
@@ -125,14 +190,29 @@ func (f *exportFlags) submitted(ctx context.Context, cmd *cobra.Command, c *clie
 	if signed > 0 && !f.Quiet {
 		fmt.Fprintf(cmd.ErrOrStderr(), "omitted: %s, signed but possibly not sent\n", format.Plural(signed, "deposit"))
 	}
-	return writeDepositData(cmd, f.outputFile, file.Bytes())
+	if err := f.write(cmd, file.Bytes()); err != nil {
+		return err
+	}
+	f.say(cmd, len(deposits), "already paid: "+format.Plural(len(deposits), "deposit")+" of the cluster; do not pay them again")
+	return nil
 }
 
 // network returns the deposits' network. Verifying their signatures detects a wrong one.
-func (f *exportFlags) network(chainID int64) (validator.Network, error) {
+func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int64) (validator.Network, error) {
+	servers, err := c.DepositPage(ctx, wire.DepositStatePlanned, "")
+	if err != nil {
+		return validator.Network{}, err
+	}
 	if f.networkName != "" {
+		if _, unknown := validator.NetworkByName(strings.ToLower(f.networkName)); unknown != nil {
+			return networkOf(f.networkName, cmp.Or(f.forkVersion, servers.ForkVersion))
+		}
 		return networkOf(f.networkName, f.forkVersion)
 	}
+	if servers.Network != "" {
+		return networkOf(servers.Network, cmp.Or(f.forkVersion, servers.ForkVersion))
+	}
+	// The servers have an older version, or no execution client any more.
 	for _, name := range validator.NetworkNames() {
 		// A custom network can have the chain ID of a public one.
 		if n, err := networkOf(name, f.forkVersion); err == nil && n.ChainID == uint64(chainID) { //nolint:gosec // chain IDs are below 2^63

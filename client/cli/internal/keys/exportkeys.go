@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/interchange"
@@ -30,7 +31,8 @@ into the new validator client before it starts.
 
 Keys must be free: release them first, and wait for the end of their quarantine. With
 --force, keys of pods that use the remote signer leave at once. A pod that asks for keys
-again gets others, which can cost deposits.
+again gets others, which can cost deposits. Keys of a pool with "keystores: false" are
+refused. Paused keys are exported, with a warning that names the pause.
 
 Either all keys are exported or none. If the command is interrupted, repeat it with the same
 folder. Another folder needs --again: a key that signs in two places is slashed.
@@ -119,16 +121,28 @@ func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []v
 	defer cancel()
 	g := kit.NewGrid(cmd.ErrOrStderr())
 	g.Header("PUBLIC KEY", "STATE", "HOLDER", "VALIDATOR")
+	var pauses []wire.Pause
 	for _, pubkey := range keys {
 		key, err := c.Key(ctx, pubkey)
 		if err != nil {
 			return err
 		}
 		g.Row(key.Pubkey, key.State, holder(key), key.ValidatorStatus)
+		if key.Pause.Scope != "" && !slices.Contains(pauses, key.Pause) {
+			pauses = append(pauses, key.Pause)
+		}
 	}
 	_ = g.Flush()
+	warnOfPauses(cmd, pauses)
 	return kit.ConfirmByWord(cmd, "The cluster stops using these keys. Their validators lose stake until they run elsewhere.",
 		"export", format.Plural(len(keys), "key"))
+}
+
+func warnOfPauses(cmd *cobra.Command, pauses []wire.Pause) {
+	for _, p := range pauses {
+		kit.Warn(cmd, "a pause cannot stop exported keys, so start no validator client before you know that its cause has ended; paused: "+
+			pauseText(p))
+	}
 }
 
 func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Client, p plan, keys []validator.PublicKey) error {
@@ -139,7 +153,8 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Clien
 	ctx, cancel := f.Limit(cmd.Context())
 	defer cancel()
 	set, err := c.ExportKeys(ctx, keys, client.ExportOptions{ID: folder.PodUID, Force: f.force, Again: f.again})
-	if client.IsType(err, client.TypeKeyInUse) || client.IsType(err, client.TypeWrongState) || client.IsType(err, client.TypeNotFound) {
+	refusals := []string{client.TypeKeyInUse, client.TypeWrongState, client.TypeNotFound, client.TypeNoKeystores}
+	if slices.ContainsFunc(refusals, func(refusal string) bool { return client.IsType(err, refusal) }) {
 		folder.Undo()
 		return fmt.Errorf("%w; nothing was exported", err)
 	}
@@ -147,6 +162,7 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Clien
 		return fmt.Errorf("%w; keep %s to repeat the command", err, f.out)
 	}
 	defer set.Zero()
+	warnOfPauses(cmd, set.Pauses)
 	history, err := encodedHistory(ctx, c, keys, folder.PodUID)
 	if err == nil {
 		err = f.write(cmd, a, p, set, history)

@@ -26,11 +26,12 @@ const offerTimeout = 10 * time.Minute
 
 type generateFlags struct {
 	kit.Connection
+	depositFiles
 
-	pool, out, amount string
-	count             int64
-	earlier           []string
-	noEarlier         bool
+	pool, amount string
+	count        int64
+	earlier      []string
+	noEarlier    bool
 }
 
 func generateCommand(a *kit.App) *cobra.Command {
@@ -52,7 +53,7 @@ confirmation that it knows all files of all pools: --earlier with the remaining 
 this pool, or --no-earlier-files. For those of other pools, see keysteward keys register.
 
 ` + kit.ExitHelp,
-		Example: "  keysteward keys generate --pool lido --count 100 --out deposit_data.json",
+		Example: "  keysteward keys generate --pool lido --count 100 --out lido.json --keys-per-file 25",
 		Args:    kit.NoArguments,
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 			m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
@@ -65,6 +66,7 @@ this pool, or --no-earlier-files. For those of other pools, see keysteward keys 
 	flags := cmd.Flags()
 	flags.Int64Var(&f.count, "count", 0, "number of keys, 1 to 10000 (required)")
 	flags.StringVar(&f.out, "out", "", "new file for the deposit data (required)")
+	f.addPerFileFlag(cmd)
 	flags.StringVar(&f.amount, "amount-eth", "", "ETH of each deposit (default: the pool's amount)")
 	flags.StringArrayVar(&f.earlier, "earlier", nil,
 		"register this earlier deposit_data.json, and confirm that no other is missing (repeatable)")
@@ -86,7 +88,7 @@ type batch struct {
 
 func (f *generateFlags) batchFile() string { return f.out + ".batch" }
 
-func (f *generateFlags) checkFlags() (b batch, err error) {
+func (f *generateFlags) wantedBatch(cmd *cobra.Command) (b batch, err error) {
 	b.Pool, b.Count = f.pool, f.count
 	switch {
 	case f.count < 1 || f.count > client.MaxOffer:
@@ -98,17 +100,21 @@ func (f *generateFlags) checkFlags() (b batch, err error) {
 	case f.amount != "":
 		b.AmountGwei, err = parseETH(f.amount)
 	}
-	return b, cmp.Or(requirePool(f.pool), err, f.checkOut())
+	if err := cmp.Or(requirePool(f.pool), err, f.checkFlags(cmd)); err != nil {
+		return b, err
+	}
+	return b, f.checkOut()
 }
 
 func (f *generateFlags) checkOut() error {
-	if _, err := os.Lstat(f.out); err != nil {
-		return nil //nolint:nilerr // creating the batch file reports an unusable folder
+	name := f.existing(int(f.count))
+	if name == "" {
+		return nil
 	}
 	if _, err := os.Lstat(f.batchFile()); err == nil {
-		return fmt.Errorf("--out %s exists, but may be incomplete: move it away and repeat the command, which writes the same keys", f.out)
+		return fmt.Errorf("--out %s exists, but may be incomplete: move it away and repeat the command, which writes the same keys", name)
 	}
-	return fmt.Errorf("--out %s exists: nothing was generated; for more keys, name a new file", f.out)
+	return fmt.Errorf("--out %s exists: nothing was generated; for more keys, name a new file", name)
 }
 
 // claim stores a new batch, or returns that of an interrupted run.
@@ -140,7 +146,7 @@ func (f *generateFlags) claim(wanted batch) (_ batch, fresh bool, _ error) {
 }
 
 func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, m *kit.Meter) error {
-	wanted, err := f.checkFlags()
+	wanted, err := f.wantedBatch(cmd)
 	if err != nil {
 		return err
 	}
@@ -163,19 +169,24 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 			return err
 		}
 	}
+	if f.amount == "" {
+		for _, warning := range pool.Warnings {
+			kit.Warn(cmd, warning)
+		}
+	}
 	content, err := f.offer(ctx, c, pool, wanted, m)
 	if err != nil {
 		return err
 	}
-	if err := writeDepositData(cmd, f.out, content); err != nil {
+	if err := f.write(cmd, content); err != nil {
 		return err
 	}
 	if err := os.Remove(f.batchFile()); err != nil {
 		return fmt.Errorf("%s is complete: %w: delete that file, or the next batch with this name has the same keys", f.out, err)
 	}
 	if m.Close(); !f.Quiet {
-		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("%s offered in pool %s, with withdrawal address %s; %s has the deposit data",
-			format.Plural(int(f.count), "key"), f.pool, pool.Spec.WithdrawalAddress, f.out)))
+		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("%s offered in pool %s, with withdrawal address %s; the deposit data is in %s",
+			format.Plural(int(f.count), "key"), f.pool, pool.Spec.WithdrawalAddress, f.describe(int(f.count)))))
 	}
 	return nil
 }
@@ -210,11 +221,7 @@ func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.P
 
 // termsCheck compares deposits with the pool's settings: wrong credentials give the stake to another party.
 func (f *generateFlags) termsCheck(spec wire.PoolSpec, amountGwei int64) func(validator.DepositData) error {
-	address, invalid := validator.ParseAddress(spec.WithdrawalAddress)
-	credentials := validator.AddressCredentials(address)
-	if spec.Compounding {
-		credentials = validator.CompoundingCredentials(address)
-	}
+	credentials, invalid := credentialsOfPool(spec)
 	amount := cmp.Or(uint64(amountGwei), uint64(spec.AmountGwei), validator.ActivationGwei) //nolint:gosec // not negative
 	return func(d validator.DepositData) error {
 		if invalid == nil && d.Credentials == credentials && d.AmountGwei == amount {
@@ -224,4 +231,12 @@ func (f *generateFlags) termsCheck(spec wire.PoolSpec, amountGwei int64) func(va
 			"change it back, or retire the batch's keys and delete %s",
 			client.ErrAnswer, d.PublicKey, d.Credentials, d.AmountGwei, credentials, amount, f.pool, f.batchFile())
 	}
+}
+
+func credentialsOfPool(spec wire.PoolSpec) (validator.Credentials, error) {
+	address, err := validator.ParseAddress(spec.WithdrawalAddress)
+	if spec.Compounding {
+		return validator.CompoundingCredentials(address), err
+	}
+	return validator.AddressCredentials(address), err
 }

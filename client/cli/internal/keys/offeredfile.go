@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"runtime"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -21,7 +20,8 @@ type offeredFile struct {
 	check       func(validator.DepositData) error // may be nil
 	progress    func(keys int)
 
-	keys map[validator.PublicKey]bool
+	keys    map[validator.PublicKey]bool
+	leftOut []wire.LeftOutOffer
 }
 
 func (f *offeredFile) build(pages iter.Seq2[wire.DepositDataPage, error]) ([]byte, error) {
@@ -38,6 +38,7 @@ func (f *offeredFile) build(pages iter.Seq2[wire.DepositDataPage, error]) ([]byt
 		if err != nil {
 			return nil, err
 		}
+		f.leftOut = append(f.leftOut, page.LeftOut...)
 		part := &bytes.Buffer{}
 		parts = append(parts, part)
 		work.Go(func() error { return validator.EncodeDepositFile(part, network, deposits) })
@@ -52,7 +53,7 @@ func (f *offeredFile) build(pages iter.Seq2[wire.DepositDataPage, error]) ([]byt
 			entries = append(entries, inner)
 		}
 	}
-	return slices.Concat([]byte("["), bytes.Join(entries, []byte(", ")), []byte("]")), nil
+	return joinDeposits(entries), nil
 }
 
 func (f *offeredFile) parse(page wire.DepositDataPage) (validator.Network, []validator.DepositData, error) {

@@ -34,14 +34,15 @@ func PauseCommand(a *kit.App) *cobra.Command {
 		Use:   "pause (PUBLICKEY… | --pod POD | --pool POOL | --all) --reason TEXT",
 		Short: "Stop the remote signer for keys, pods, pools or everything",
 		Long: `Stop the remote signer for keys, pods, pools or everything. When the command has returned, no
-further block or attestation is allowed for them, on any node. The keys stay with their
-pods, and their validators miss duties until you run keysteward resume.
+further block or attestation is allowed for them, on any node, and no pod gets their
+keystores. The keys stay with their pods, and their validators miss duties until you run
+keysteward resume.
 
 The pause of a pod applies to every UID of its name. The pause of a key follows the key
 to other pods.
 
-Pods with keystores sign without the cluster, so this cannot stop them. The command then
-names them and fails: stop these pods.
+Pods that already have keystores sign without the cluster, so this cannot stop them. The
+command then names them and fails: stop these pods.
 
 ` + kit.ExitHelp,
 		RunE: f.With(a, f.pause),
@@ -63,7 +64,7 @@ everything. The pauses that remain are listed.
 
 A key that was paused because it signed outside the cluster needs --confirm-stopped. If
 it signs in two places it is slashed: first stop the other validator client permanently,
-and delete its keystores.
+and delete its keystores. A free key then goes into quarantine, like an imported one.
 
 ` + kit.ExitHelp,
 		RunE: f.With(a, f.resume),
@@ -175,7 +176,11 @@ func printPauses(out io.Writer, list wire.Pauses) {
 }
 
 func pauseText(p wire.Pause) string {
-	return fmt.Sprintf("%s, since %s, by %s: %s", strings.TrimSpace(p.Scope+" "+p.Name), p.Since.Local().Format(time.DateTime), p.By, p.Reason)
+	target := strings.TrimSpace(p.Scope + " " + p.Name)
+	if p.Pool != "" {
+		target += " in pool " + p.Pool
+	}
+	return fmt.Sprintf("%s, since %s, by %s: %s", target, p.Since.Local().Format(time.DateTime), p.By, p.Reason)
 }
 
 func dutiesText(d wire.KeyDuties) string {

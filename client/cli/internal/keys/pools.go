@@ -2,8 +2,6 @@ package keys
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,7 +10,6 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/internal/cloudfile"
-	"github.com/keysteward/keysteward/node/format"
 )
 
 func PoolsCommand(a *kit.App) *cobra.Command {
@@ -41,6 +38,9 @@ func (l *listing) pool(ctx context.Context, cmd *cobra.Command, c *client.Client
 	if err != nil {
 		return err
 	}
+	for _, warning := range p.Warnings {
+		kit.Warn(cmd, warning)
+	}
 	return l.Print(cmd.OutOrStdout(), cloudfile.ExportPool(p), func(g *kit.Grid) {
 		s := p.Spec
 		g.Row("name", p.Name)
@@ -52,6 +52,8 @@ func (l *listing) pool(ctx context.Context, cmd *cobra.Command, c *client.Client
 		g.Row("fee recipient", s.FeeRecipient)
 		g.Row("gas limit", number(s.GasLimit))
 		g.Row("pause on slashing", kit.YesNo(s.PauseOnSlashing))
+		g.Row("keystores", kit.YesNo(s.Keystores == nil || *s.Keystores))
+		g.Row("exits in 24 hours", p.ExitsToday)
 		g.Row("keys", kit.Counts(p.Keys, kit.KeyStates))
 		g.Row("counted keys", p.CountedKeys)
 		g.Row("maximum keys", number(s.MaxKeys))
@@ -102,50 +104,6 @@ func poolRows(g *kit.Grid, key wire.Key) {
 func requirePool(name string) error {
 	if name == "" {
 		return kit.Usagef("--pool is required: see keysteward pools list")
-	}
-	return nil
-}
-
-type moveFlags struct {
-	kit.Connection
-
-	pool string
-}
-
-func moveCommand(a *kit.App) *cobra.Command {
-	f := &moveFlags{}
-	cmd := &cobra.Command{
-		Use:   "move PUBLICKEY… --pool NAME",
-		Short: "Move keys to another pool",
-		Long: `Move keys to another pool. Its pods then get them, and its fee recipient gets their
-fees. Withdrawal credentials do not change. A key that a pod holds or requests, or that is
-being paid for, is refused. Each 1,000 keys move together, or not at all.
-
-` + kit.ExitHelp,
-		Example: "  keysteward keys list --pool '(none)' -o name | keysteward keys move - --pool acme",
-		RunE:    f.With(a, f.run),
-	}
-	f.AddTo(cmd, kit.DefaultTimeout)
-	kit.AddPoolFlag(cmd, &f.pool, "pool that gets the keys (required)")
-	return takeKeys(a, cmd, severalKeys)
-}
-
-func (f *moveFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, keys []string) error {
-	if len(keys) == 0 {
-		return kit.Usagef("keys move needs public keys, got none")
-	}
-	if err := requirePool(f.pool); err != nil {
-		return err
-	}
-	moved := 0
-	for batch := range slices.Chunk(keys, client.MaxMovedKeys) {
-		if err := c.Pool(f.pool).MoveKeys(ctx, batch); err != nil {
-			return fmt.Errorf("%d of %s moved: %w", moved, format.Plural(len(keys), "key"), err)
-		}
-		moved += len(batch)
-	}
-	if !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s moved to pool %s\n", format.Plural(moved, "key"), f.pool)
 	}
 	return nil
 }

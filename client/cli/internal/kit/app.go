@@ -24,6 +24,12 @@ type App struct {
 	CompletionTimeout time.Duration // 0 is the default
 }
 
+// ReadsTerminal reports whether a person can answer a question.
+func (a *App) ReadsTerminal(in io.Reader) bool {
+	file, isFile := in.(io.Writer)
+	return isFile && a.Terminal(file)
+}
+
 func IsTerminal(w io.Writer) bool {
 	file, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))

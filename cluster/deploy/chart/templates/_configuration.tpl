@@ -11,6 +11,9 @@ KEYSTEWARD_OTLP_ENDPOINT: {{ . | quote }}
 {{- end }}
 KEYSTEWARD_WITNESS: {{ .Values.witness.kind | quote }}
 KEYSTEWARD_PODS: {{ join "," .Values.pods | quote }}
+{{- with .Values.maxExitsPerDay }}
+KEYSTEWARD_MAX_EXITS_PER_DAY: {{ int64 . | quote }}
+{{- end }}
 KEYSTEWARD_POD_TOKEN_AUDIENCE: {{ .Values.podTokenAudience | quote }}
 KEYSTEWARD_MAX_KEYS_PER_POD: {{ int .Values.maxKeysPerPod | quote }}
 KEYSTEWARD_RATE_LIMIT: {{ int .Values.rateLimit | quote }}

@@ -1,0 +1,116 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// keystoresNotice is how long the list says that a pool allows keystores again.
+const keystoresNotice = 24 * time.Hour
+
+// ownerItems are about the limits that protect the owner of a pool.
+func (s *Service) ownerItems(view *fsm.View, now time.Time) (items []item) {
+	for _, pool := range slices.AppendSeq([]*fsmpb.Pool{nil}, view.Pools()) {
+		name := view.PoolName(pool.GetId())
+		if limit := s.cfg.MaxExitsPerDay; limit > 0 && view.ExitsToday(pool.GetId()) >= int(limit) {
+			items = append(items, exitLimitItem(name, limit))
+		}
+		if at := pool.GetKeystoresAllowedWallMs(); at > 0 && now.Sub(httpserver.Time(at)) < keystoresNotice {
+			items = append(items, keystoresAllowedItem(pool))
+		}
+	}
+	if s.cfg.BroadGrants != nil {
+		for _, grant := range s.cfg.BroadGrants(view, now) {
+			items = append(items, broadGrantItem(grant))
+		}
+	}
+	return items
+}
+
+func exitLimitItem(pool string, limit uint32) item {
+	return item{
+		code: "exit-limit", object: pool, concerns: hasPool(pool), title: "Pool " + pool + " has reached its daily limit of exits",
+		text: fmt.Sprintf("Exits were signed or requested for %s within 24 hours. Further ones are refused.",
+			format.Plural(int(limit), "validator")),
+		action:  "If you did not expect them, revoke the token that the audit log names. Otherwise wait, or raise --max-exits-per-day.",
+		command: "keysteward audit",
+	}
+}
+
+func keystoresAllowedItem(pool *fsmpb.Pool) item {
+	it := item{
+		code: "keystores-allowed", object: pool.GetName(), concerns: hasPool(pool.GetName()),
+		since: httpserver.Time(pool.GetKeystoresAllowedWallMs()), title: "The ban on keystores of pool " + pool.GetName() + " was lifted",
+		text:    pool.GetKeystoresAllowedBy() + " changed spec.keystores from false, so secrets can leave the cluster.",
+		action:  "If that was not intended, apply the pool with keystores: false, and check the audit log. This item ends after a day.",
+		command: "keysteward audit",
+	}
+	if pool.GetSettings().GetNoKeystores() {
+		it.text = pool.GetKeystoresAllowedBy() + " changed spec.keystores from false. It is false again."
+		it.action = "Check the audit log for secrets that left the cluster in between. This item ends after a day."
+	}
+	return it
+}
+
+func broadGrantItem(g access.BroadGrant) item {
+	const maxNamed = 5
+	pools := strings.Join(g.Pools[:min(len(g.Pools), maxNamed)], ", ")
+	if len(g.Pools) > maxNamed {
+		pools += fmt.Sprintf(" and %d more", len(g.Pools)-maxNamed)
+	}
+	it := item{
+		code: "access-spans-pools", object: cmp.Or(g.Rule, g.Namespace),
+		title:  "The rule " + g.Rule + " of --pods reaches several pools",
+		text:   "Its pods can take keys of the pools " + pools + ", and have stakes paid where the cluster pays.",
+		action: "Add :pool=NAME to the rule, and restart the servers one by one.",
+	}
+	if g.Rule == "" {
+		it.title = "Tokens of namespace " + g.Namespace + " reach several pools"
+		it.text = fmt.Sprintf("%s, such as %s, can take keys of the pools %s, and have stakes paid where the cluster pays.",
+			format.Plural(len(g.Tokens), "token"), g.Tokens[0], pools)
+		it.action = "Replace them by tokens from keysteward tokens create --pool NAME, and revoke them."
+		it.command = "keysteward tokens list"
+	}
+	return it
+}
+
+// refusedExitItems has one item for each validator, whichever members refused its exit.
+func (s *snapshot) refusedExitItems() (items []item) {
+	latest := make(map[[2]string]RefusedExit)
+	for _, m := range s.cluster.Members {
+		if m.State == wire.MemberStateUnreachable { // Its refusals would never expire.
+			continue
+		}
+		for _, r := range s.reports[m.ID].RefusedExits {
+			if key := [2]string{r.Pool, r.Key}; r.Last.After(latest[key].Last) {
+				latest[key] = r
+			}
+		}
+	}
+	for _, r := range latest {
+		it := item{
+			code: "exit-refused", object: cmp.Or(r.Key, r.Pool), since: r.First, title: "An exit request was refused",
+			text:   withReason("The ejector's webhook refused "+format.Plural(r.Count, "request"), r.Detail),
+			action: "Remove the cause: the ejector repeats its request. Lido fines an exit that is late.",
+		}
+		if r.Key != "" {
+			it.text = withReason("The ejector's webhook refused the exit of key "+r.Key, r.Detail)
+			it.command = "keysteward keys exit " + r.Key
+		}
+		if r.Pool != "" {
+			it.concerns = hasPool(r.Pool)
+		}
+		items = append(items, it)
+	}
+	return items
+}

@@ -1,0 +1,102 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// pauseItems has an item for each pause, whose object is the name of its target. If operators have paused many keys of a
+// pool, these share one item.
+func pauseItems(view *fsm.View) (items []item) {
+	keysByPool := make(map[string][]*fsmpb.Pause)
+	for p := range view.Pauses() {
+		k := view.PausedKey(p.GetTarget())
+		switch {
+		case p.GetTarget().GetScope() != fsmpb.PauseTarget_SCOPE_KEY:
+			items = append(items, widePauseItem(p))
+		case k == nil, k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED:
+		case p.GetCause() == fsmpb.Pause_CAUSE_OPERATOR:
+			keysByPool[view.PoolOf(k)] = append(keysByPool[view.PoolOf(k)], p)
+		default:
+			items = append(items, keyPauseItem(p, k))
+		}
+	}
+	for pool, pauses := range keysByPool {
+		if len(pauses) > maxPerCode {
+			items = append(items, manyPausesItem(pool, pauses))
+			continue
+		}
+		for _, p := range pauses {
+			items = append(items, keyPauseItem(p, view.PausedKey(p.GetTarget())))
+		}
+	}
+	return items
+}
+
+func pauseItem(p *fsmpb.Pause) item {
+	name := fsm.TargetName(p.GetTarget())
+	return item{
+		code: "signing-paused", object: name, since: httpserver.Time(p.GetWallMs()), title: "Signing is paused: " + name,
+		text:   withReason("Paused by "+cmp.Or(p.GetBy(), "the cluster"), p.GetReason()),
+		action: "The validators miss their duties until you resume.",
+	}
+}
+
+func widePauseItem(p *fsmpb.Pause) item {
+	it := pauseItem(p)
+	switch t := p.GetTarget(); t.GetScope() {
+	case fsmpb.PauseTarget_SCOPE_POD:
+		namespace, pod, _ := strings.Cut(t.GetName(), "/")
+		it.command = "keysteward resume " + shell("--pod", t.GetName())
+		it.concerns = func(c *access.Caller) bool {
+			if t.GetPool() != "" {
+				return c.SeesInPool(namespace, pod, t.GetPool())
+			}
+			return c.Sees(namespace, pod)
+		}
+	case fsmpb.PauseTarget_SCOPE_POOL:
+		it.command = "keysteward resume " + shell("--pool", t.GetName())
+		it.concerns = hasPool(t.GetName())
+	default:
+		it.command = "keysteward resume --all"
+		it.concerns = everybody
+	}
+	if p.GetCause() == fsmpb.Pause_CAUSE_SLASHING {
+		it.text = withReason("The pool paused itself", p.GetReason())
+		it.action = "Find the cause of the slashing. " + it.action
+	}
+	return it
+}
+
+func keyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) item {
+	it := pauseItem(p)
+	it.title = "Signing is paused for a key"
+	it.command = "keysteward resume " + p.GetTarget().GetName()
+	it.concerns = func(c *access.Caller) bool { return c.SeesKey(k) }
+	if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+		it.code = "key-runs-elsewhere"
+		it.title = "A key runs elsewhere"
+		it.text = "Key " + p.GetTarget().GetName() + " " + p.GetReason() + ". It is paused."
+		it.action = stopOther + "Then resume. If it still runs, the key is slashed."
+		it.command += " --confirm-stopped"
+	}
+	return it
+}
+
+func manyPausesItem(pool string, pauses []*fsmpb.Pause) item {
+	it := pauseItem(pauses[0])
+	it.object = ""
+	it.title = fmt.Sprintf("Signing is paused for %d keys", len(pauses))
+	if pool != fsm.DefaultPool {
+		it.title += " of pool " + pool
+	}
+	it.command = "keysteward pause --list"
+	it.concerns = hasPool(pool)
+	return it
+}

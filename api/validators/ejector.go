@@ -1,0 +1,174 @@
+package validators
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// ejectorBody ignores unknown fields: the ejector posts its whole record of an event, and that grows with its versions.
+type ejectorBody wire.EjectorRequest
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (b *ejectorBody) UnmarshalJSON(data []byte) error {
+	return json.Unmarshal(data, (*wire.EjectorRequest)(b))
+}
+
+// requestExit is the webhook of Lido's ejector, which repeats it for as long as it sees the validator active.
+func (s *Service) requestExit(c *httpserver.Call, body ejectorBody) (httpserver.Answer, error) {
+	index, err := strconv.ParseInt(body.ValidatorIndex, 10, 64)
+	if err != nil {
+		return httpserver.Answer{}, problem.BadField("validatorIndex", "%s is not a number", problem.Quote(body.ValidatorIndex))
+	}
+	_, err = s.signExit(c, body.ValidatorPubkey, wire.ExitRequest{Submit: true, ValidatorIndex: &index})
+	if errors.Is(err, errExiting) {
+		s.cfg.RefusedExits.forget(subjectOfExit(c).Key)
+		err = nil
+	}
+	return httpserver.OK(wire.EjectorRequest(body)), err
+}
+
+// noteRefusedExit sees every error of the webhook, also those about the caller, and leaves the answer as it is.
+func (s *Service) noteRefusedExit(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error) {
+	if p.Kind.Status < http.StatusBadRequest {
+		return httpserver.Answer{}, p
+	}
+	refused := subjectOfExit(c)
+	refused.Detail = p.Detail
+	if s.cfg.RefusedExits.add(refused, time.Now()) {
+		c.Log().Warn("exit request refused", "pubkey", refused.Key, "pool", refused.Pool, "type", p.Kind.Name, "reason", p.Detail)
+	}
+	return httpserver.Answer{}, p
+}
+
+// subjectOfExit returns the key and the pool of a request. It has no key unless the caller may exit it, so that nobody can
+// raise an alarm about the validator of another owner.
+func subjectOfExit(c *httpserver.Call) RefusedExit {
+	var subject RefusedExit
+	if c.Caller.Name == "" {
+		return subject
+	}
+	if len(c.Caller.Pools) == 1 {
+		subject.Pool = c.Caller.Pools[0]
+	}
+	body, err := httpserver.Body[ejectorBody](c)
+	if err != nil {
+		return subject
+	}
+	pubkey, err := validator.ParsePublicKey(body.ValidatorPubkey)
+	view := c.Node().View()
+	if k := view.Key(pubkey[:]); err == nil && k != nil && c.Caller.HasPool(view.PoolOf(k)) {
+		subject.Key = pubkey.String()
+		subject.Pool = view.PoolOf(k)
+	}
+	return subject
+}
+
+const (
+	// A refusal is remembered until its validator exits, but at most for refusedExitMemory after the last request. Without a
+	// key nothing shows that the cause has ended, so it lasts for three of the ejector's rounds of 384 seconds.
+	refusedExitMemory    = 24 * time.Hour
+	unknownRefusalMemory = 20 * time.Minute
+	// Beyond these numbers, refusals are summed up without their key, or without their pool too.
+	maxRefusedOfPool = 10
+	maxRefusedExits  = 100
+	// maxRefusalDetail is in bytes.
+	maxRefusalDetail = 400
+	// refusalLogInterval is the time between two log lines for refusals that are summed up.
+	refusalLogInterval = time.Second
+)
+
+// RefusedExit sums up the refused requests for the exit of one validator. Key is empty if the validator is unknown.
+type RefusedExit struct {
+	Key, Pool, Detail string
+	Count             int
+	First, Last       time.Time
+}
+
+// RefusedExits has the requests that the ejector's webhook of this node has refused. The zero value is empty.
+type RefusedExits struct {
+	mu     sync.Mutex
+	list   []*RefusedExit
+	logged time.Time
+}
+
+// Recent returns the refusals whose validators do not exit yet.
+func (r *RefusedExits) Recent(view *fsm.View, now time.Time) (recent []RefusedExit) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.list = slices.DeleteFunc(r.list, func(refused *RefusedExit) bool { return refused.hasEnded(view, now) })
+	for _, refused := range r.list {
+		recent = append(recent, *refused)
+	}
+	return recent
+}
+
+func (r *RefusedExit) hasEnded(view *fsm.View, now time.Time) bool {
+	pubkey, err := validator.ParsePublicKey(r.Key)
+	if err != nil {
+		return now.Sub(r.Last) > unknownRefusalMemory
+	}
+	status := view.Key(pubkey[:]).GetValidatorStatus()
+	exits := status != "" && status != "active_ongoing" && !strings.HasPrefix(status, "pending")
+	return exits || now.Sub(r.Last) > refusedExitMemory
+}
+
+// add counts a refusal, and reports whether it is to be logged.
+func (r *RefusedExits) add(refused RefusedExit, now time.Time) (log bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	sum := r.sumFor(refused.Key, refused.Pool)
+	sum.Detail = strings.ToValidUTF8(refused.Detail[:min(len(refused.Detail), maxRefusalDetail)], "")
+	sum.First = cmp.Or(sum.First, now)
+	sum.Last = now
+	sum.Count++
+	if refused.Key != "" {
+		return true
+	}
+	if sum.Count > 1 && now.Sub(r.logged) < refusalLogInterval { // Anybody can send these.
+		return false
+	}
+	r.logged = now
+	return true
+}
+
+func (r *RefusedExits) sumFor(key, pool string) *RefusedExit {
+	ofPool := 0
+	for _, sum := range r.list {
+		if sum.Key == key && sum.Pool == pool {
+			return sum
+		}
+		if sum.Pool == pool {
+			ofPool++
+		}
+	}
+	full := len(r.list) >= maxRefusedExits
+	switch {
+	case key != "" && (full || ofPool >= maxRefusedOfPool):
+		return r.sumFor("", pool)
+	case pool != "" && full:
+		return r.sumFor("", "")
+	}
+	sum := &RefusedExit{Key: key, Pool: pool}
+	r.list = append(r.list, sum)
+	return sum
+}
+
+// forget ends the refusal of a key whose exit was submitted.
+func (r *RefusedExits) forget(key string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.list = slices.DeleteFunc(r.list, func(refused *RefusedExit) bool { return key != "" && refused.Key == key })
+}

@@ -1,0 +1,107 @@
+package validators
+
+import (
+	"cmp"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// maxExitBatch is the number of keys that one request to the beacon node carries.
+const maxExitBatch = 500
+
+func (s *Service) previewExits(c *httpserver.Call, body wire.ExitBatch) (httpserver.Answer, error) {
+	previews, _, err := s.planExits(c, body)
+	return httpserver.OK(previews), err
+}
+
+// signExits signs the exits of all keys, or of none.
+func (s *Service) signExits(c *httpserver.Call, body wire.ExitBatch) (httpserver.Answer, error) {
+	if err := c.RequireUnsealed(); err != nil {
+		return httpserver.Answer{}, err
+	}
+	previews, exits, err := s.planExits(c, body)
+	switch {
+	case err != nil:
+		return httpserver.Answer{}, err
+	case c.Node().View().RestoreOpen():
+		return httpserver.Answer{}, errRestoreOpen()
+	case len(previews.UnknownKeys) > 0:
+		return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", previews.UnknownKeys[0])
+	case len(previews.KeysWithoutValidator) > 0:
+		return httpserver.Answer{}, errNoValidator(previews.KeysWithoutValidator[0])
+	}
+	if err := s.sign(c, s.cfg.Chain, exits); err != nil {
+		return httpserver.Answer{}, err
+	}
+	var answer wire.SignedExits
+	for _, exit := range exits {
+		answer.Exits = append(answer.Exits, exit.signed())
+	}
+	return uncached(answer), nil
+}
+
+// planExits asks the beacon node about all validators of a batch at once.
+func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch) (wire.ExitPreviews, []plannedExit, error) {
+	previews := wire.ExitPreviews{Validators: []wire.ExitPreview{}}
+	chain, err := s.chain()
+	if err != nil {
+		return previews, nil, err
+	}
+	version, err := givenForkVersion(chain, body.CapellaForkVersion)
+	if err != nil {
+		return previews, nil, err
+	}
+	pubkeys, unknown, err := exitingKeys(c, body.Pubkeys)
+	if err != nil {
+		return previews, nil, err
+	}
+	previews.UnknownKeys = unknown
+	if s.cfg.Beacon == nil {
+		return previews, nil, errNoBeaconNode()
+	}
+	found, err := s.cfg.Beacon.Validators(c.Context(), pubkeys)
+	if err != nil {
+		return previews, nil, beaconProblem(err)
+	}
+	rules, err := s.cfg.Beacon.Rules(c.Context())
+	if err != nil {
+		return previews, nil, beaconProblem(err)
+	}
+	view := c.Node().View()
+	var exits []plannedExit
+	for _, pubkey := range pubkeys {
+		key := view.Key(pubkey[:])
+		if found[pubkey] == nil || key == nil {
+			previews.KeysWithoutValidator = append(previews.KeysWithoutValidator, pubkey.String())
+			continue
+		}
+		preview, terms := chain.foreseeExit(view, pubkey, found[pubkey], rules)
+		terms.version = cmp.Or(version, terms.version)
+		previews.Validators = append(previews.Validators, preview)
+		exits = append(exits, plannedExit{key: key, exitTerms: terms})
+	}
+	return previews, exits, nil
+}
+
+// exitingKeys looks keys up in the state of the leader. It treats those of other pools than the caller's as unknown.
+func exitingKeys(c *httpserver.Call, texts []string) (known []validator.PublicKey, unknown []string, err error) {
+	pubkeys, err := pubkeyList(texts, maxExitBatch)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := c.Barrier(); err != nil {
+		return nil, nil, err
+	}
+	view := c.Node().View()
+	for _, pubkey := range pubkeys {
+		if k := view.Key(pubkey); k != nil && c.Caller.HasPool(view.PoolOf(k)) {
+			known = append(known, validator.PublicKey(pubkey))
+		} else {
+			unknown = append(unknown, httpserver.Hex(pubkey))
+		}
+	}
+	return known, unknown, nil
+}

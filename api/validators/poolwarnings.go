@@ -1,0 +1,66 @@
+package validators
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// amountWarnings warns of deposits that activate no validator. A first deposit of 1 ETH is usual if another party pays and
+// the credentials are compounding: Lido's stVaults add the rest as a top-up.
+func amountWarnings(s *fsmpb.PoolSettings) []string {
+	predeposit := s.GetExternal() && s.GetCompounding() && s.GetAmountGwei() == validator.MinDepositGwei
+	if s.GetAmountGwei() >= validator.ActivationGwei || predeposit {
+		return nil
+	}
+	return []string{fmt.Sprintf("each deposit is %g ETH, so its validator is not activated, and cannot exit, until a top-up brings it to 32 ETH",
+		float64(s.GetAmountGwei())/float64(validator.GweiPerETH))}
+}
+
+// changeWarnings names the effects of new settings on what a pool has already. The pool is nil if it is new.
+func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
+	if pool == nil {
+		return nil
+	}
+	warnings = formerCredentialsWarnings(view, pool, s)
+	if pool.GetSettings().GetNoKeystores() && !s.GetNoKeystores() {
+		warnings = append(warnings, "this allows keystores and exports again: to keep the secrets in the cluster, set keystores to false")
+	}
+	if !s.GetNoKeystores() {
+		return warnings
+	}
+	var pods []string
+	for a := range view.Allocations() {
+		if a.GetPool() == pool.GetId() && !a.GetRemote() && a.GetProof() == nil {
+			pods = append(pods, a.GetPod().GetNamespace()+"/"+a.GetPod().GetName())
+		}
+	}
+	if len(pods) > 0 {
+		warnings = append(warnings, fmt.Sprintf("keystores are already with %s, such as %s: they cannot be taken back, "+
+			"and a pod that restarts gets no keys until it uses the remote signer", format.Plural(len(pods), "pod"), pods[0]))
+	}
+	return warnings
+}
+
+func formerCredentialsWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) []string {
+	keys := 0
+	former := make(map[string]bool)
+	for k := range view.OfferedKeys(pool.GetId(), 0) {
+		if credentials := view.TermsOf(k).GetCredentials(); !bytes.Equal(credentials, fsm.CredentialsOf(s)) {
+			keys++
+			former[validator.Credentials(credentials).String()] = true
+		}
+	}
+	if keys == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the withdrawal credentials of %s stay %s: files that were handed out still pay to them, so ask for "+
+		"those back, and generate new keys", format.Plural(keys, "offered key"), strings.Join(slices.Sorted(maps.Keys(former)), ", "))}
+}

@@ -1,0 +1,60 @@
+package validators
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/refusaltext"
+)
+
+var recentlySigned = wire.Reason{
+	Code:   reasonRecentlySigned,
+	Detail: "the remote signer used these keys in this epoch or the one before: wait, or request slashing protection",
+}
+
+// withheldKeystores returns why a request for keystores cannot succeed now. It is checked before a command is proposed,
+// so that a pod which waits for the end of a pause takes no keys, causes no deposit, and fills no log.
+func withheldKeystores(view *fsm.View, body allocationBody) *fsm.Refusal {
+	if body.Recipient == nil {
+		return nil
+	}
+	if a := heldAllocation(view, body); a != nil && !a.GetRemote() {
+		return view.WithholdsKeystores(a)
+	}
+	if pause := view.FirstPause(fsm.TargetsOfPod(body.pod(), cmp.Or(body.Pool, fsm.DefaultPool))); pause != nil {
+		return fsm.RefusePausedKeystores(pause)
+	}
+	return nil
+}
+
+// answerWithheld lets the pod wait if the reason can end without a change of the pod.
+func answerWithheld(view *fsm.View, body allocationBody, refusal *fsm.Refusal) (httpserver.Answer, error) {
+	reason := wire.Reason{Detail: refusaltext.Of(refusal.Detail)}
+	switch refusal.Code { //nolint:exhaustive // The other codes are errors.
+	case fsm.Paused:
+		reason.Code = reasonPaused
+	case fsm.RanElsewhere:
+		reason.Code = reasonQuarantine
+	default:
+		return httpserver.Answer{}, refusal
+	}
+	return waitForKeystores(view, body, reason), nil
+}
+
+// waitForKeystores answers 202 to a pod that gets no secrets yet, whether it holds its keys or not.
+func waitForKeystores(view *fsm.View, body allocationBody, reason wire.Reason) httpserver.Answer {
+	p := wire.PendingAllocation{
+		ClusterID: view.Meta().GetClusterId(), Namespace: body.Namespace, Pod: body.Pod, PodUID: body.PodUID, Reason: reason,
+		Since: time.Now().UTC(),
+	}
+	if a := view.Allocation(body.Namespace, body.Pod); a.GetPod().GetUid() == body.PodUID {
+		p.Held = len(a.GetKeys())
+		p.Since = httpserver.Time(a.GetSinceWallMs())
+	}
+	p.Keys = max(p.Held, int(body.Keys))
+	p.Missing = p.Keys - p.Held
+	return httpserver.Pending(p, retryAfter(p))
+}

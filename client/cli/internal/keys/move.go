@@ -1,0 +1,121 @@
+package keys
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+type moveFlags struct {
+	kit.Connection
+
+	pool string
+	yes  bool
+}
+
+func moveCommand(a *kit.App) *cobra.Command {
+	f := &moveFlags{}
+	cmd := &cobra.Command{
+		Use:   "move PUBLICKEY… --pool NAME",
+		Short: "Move keys to another pool",
+		Long: `Move keys to another pool. Its pods then get them, and its fee recipient gets their
+fees. Withdrawal credentials do not change. Each 1,000 keys move together, or not at all.
+
+A pod with the remote signer loses the moved keys, and their validators miss duties until
+a pod of the new pool has them. It keeps them only if all its keys move, and the new pool
+allows its namespace. Keys also leave the pause of their former pool. The command names
+these effects first, and on a terminal it asks for confirmation.
+
+A key is refused if a pod has it as a keystore or requests it, if it is being paid for, if
+it is offered with other withdrawal credentials than the new pool's, or if its pool has
+"keystores: false" and the new one does not.
+
+` + kit.ExitHelp,
+		Example: "  keysteward keys list --pool '(none)' -o name | keysteward keys move - --pool acme",
+		RunE:    func(cmd *cobra.Command, keys []string) error { return f.run(cmd, a, keys) },
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	kit.AddPoolFlag(cmd, &f.pool, "pool that gets the keys (required)")
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	return takeKeys(a, cmd, severalKeys)
+}
+
+func (f *moveFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
+	if len(keys) == 0 {
+		return kit.Usagef("keys move needs public keys, got none")
+	}
+	if err := requirePool(f.pool); err != nil {
+		return err
+	}
+	c, err := f.Open(cmd, a)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := f.confirm(cmd, a, c, keys); err != nil {
+		return fmt.Errorf("0 of %s moved: %w", format.Plural(len(keys), "key"), err)
+	}
+	ctx, cancel := f.Limit(cmd.Context())
+	defer cancel()
+	moved := 0
+	for batch := range slices.Chunk(keys, client.MaxMovedKeys) {
+		if err := c.Pool(f.pool).MoveKeys(ctx, batch); err != nil {
+			return fmt.Errorf("%d of %s moved: %w", moved, format.Plural(len(keys), "key"), err)
+		}
+		moved += len(batch)
+	}
+	if !f.Quiet {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s moved to pool %s\n", format.Plural(moved, "key"), f.pool)
+	}
+	return nil
+}
+
+// confirm names what the move takes away. It asks only on a terminal, because scripts that have no --yes must keep working.
+func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, keys []string) error {
+	effects, err := f.effects(cmd, c, keys)
+	if err != nil {
+		return err
+	}
+	for _, effect := range effects {
+		kit.Warn(cmd, effect)
+	}
+	if len(effects) == 0 || f.yes || !a.ReadsTerminal(cmd.InOrStdin()) {
+		return nil
+	}
+	return kit.ConfirmByWord(cmd, "A validator misses its duties while no pod has its key.", "move", format.Plural(len(keys), "key"))
+}
+
+func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, keys []string) ([]string, error) {
+	ctx, cancel := f.Limit(cmd.Context())
+	defer cancel()
+	losses := make(map[string]int)
+	count := func(subject string, byName map[string]int) {
+		for name, n := range byName {
+			losses[fmt.Sprintf(subject, name)] += n
+		}
+	}
+	for batch := range slices.Chunk(keys, client.MaxMovedKeys) {
+		effects, err := c.Pool(f.pool).CheckMove(ctx, batch)
+		if p, isProblem := errors.AsType[*client.Problem](err); isProblem && p.Field == "dryRun" {
+			return []string{"the servers have an older version, which cannot say whether pods lose keys"}, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		count("pod %s loses", effects.PodsLosingKeys)
+		count("the pods of shared pool %s lose", effects.SharedPoolsLosingKeys)
+		count("the pause of pool %s no longer covers", effects.PausedPoolsLosingKeys)
+	}
+	var sentences []string
+	for _, subject := range slices.Sorted(maps.Keys(losses)) {
+		sentences = append(sentences, subject+" "+format.Plural(losses[subject], "key"))
+	}
+	return sentences, nil
+}

@@ -1,0 +1,71 @@
+package cloudfile
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// parsePool reads a pool whose sixth line is given.
+func parsePool(line string) (*Pool, error) {
+	file, err := Parse([]byte("apiVersion: keysteward.io/v1\nkind: KeyPool\nmetadata: {name: a}\nspec:\n  payer: cluster\n  " + line + "\n"))
+	if err != nil {
+		return nil, err
+	}
+	return file.Pools[0], nil
+}
+
+func TestValuesOfAPoolInEveryUsualSpelling(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		want  wire.PoolSpec
+		lines []string
+	}{
+		{wire.PoolSpec{AmountGwei: 32e9}, []string{
+			"amountGwei: 32000000000", `amountGwei: "32000000000"`, "amountGwei: 32_000_000_000", "amountGwei: 32,000,000,000",
+			"amountGwei: 32.000.000.000", "amountGwei: 32 000 000 000", "amountGwei: 32'000'000'000", "amountGwei: 3.2e+10", "amountGwei: 32E9",
+			"amountGwei: 32000000000.0", "amountGwei: 0x773594000", "amountGwei: 32 ETH", "amountGwei: 32eth", "amountGwei: 32e9 gwei",
+			"amountEth: 32", "amountEth: 32.000", `amountEth: "32 ETH"`,
+		}},
+		{wire.PoolSpec{AmountGwei: 1_100_000_001}, []string{"amountEth: 1.100000001"}},
+		{wire.PoolSpec{GasLimit: 60e6}, []string{"gasLimit: 60M", "gasLimit: 6e+07", "gasLimit: +60000000"}},
+		{wire.PoolSpec{Keystores: new(false)}, []string{"keystores: false", `keystores: "False"`, "keystores: no", "keystores: off"}},
+		{wire.PoolSpec{Compounding: true}, []string{"compounding: true", `compounding: "true"`, "compounding: Yes"}},
+	} {
+		c.want.Payer = wire.PoolSpecPayerPayerCluster
+		c.want.Namespaces = []string{}
+		for _, line := range c.lines {
+			p, err := parsePool(line)
+			require.NoError(t, err, line)
+			require.Equal(t, c.want, p.Spec, line)
+			require.Empty(t, p.Warnings, line)
+		}
+	}
+}
+
+func TestDoubtfulValuesOfAPoolAreRefused(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{
+		"maxKeys: 0100", "maxKeys: 1.000", "maxKeys: 1.5", "maxKeys: 1,00", "maxKeys: 1e99", "maxKeys: 5 ETH", `maxKeys: ""`, "maxKeys: 1/2",
+		"maxKeys: <no value>", "amountGwei: 32M", "amountEth: 1,000", "amountEth: 1.0000000001", "amountEth:", "amountEth: 0",
+		"amountEth: 32\n  amountGwei: 32000000000", "keystores:", `keystores: ""`, "keystores: never", "keystores: [false]",
+	} {
+		_, err := parsePool(line)
+		require.ErrorContains(t, err, "line 6: ", line)
+	}
+}
+
+func TestEmptyFieldsOfAPoolGetAWarning(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{
+		"shared:", "shared: {}", "shared: {copies: 0}", "shared: {copies: 1, keys: }", "feeRecipient:", `feeRecipient: ""`, "feeRecipient: ~",
+		"maxKeys:", "maxKeys: 0", "gasLimit: null", "amountGwei:", "compounding:", "pauseOnSlashing:", "<<: {maxKeys: }",
+	} {
+		p, err := parsePool(line)
+		require.NoError(t, err, line)
+		require.Len(t, p.Warnings, 1, line)
+		require.Contains(t, p.Warnings[0], "line 6: ")
+	}
+}

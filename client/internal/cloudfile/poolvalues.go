@@ -1,0 +1,110 @@
+package cloudfile
+
+import (
+	"errors"
+	"fmt"
+	"math/big"
+	"regexp"
+	"strings"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+// YAML would read 60.000 as 60, and 0100 as 64. These patterns accept every usual spelling that has one meaning only.
+var (
+	// groupedNumber has groups of three digits. Dots are separators only if there are at least two of them.
+	groupedNumber = regexp.MustCompile(`^[1-9][0-9]{0,2}((,[0-9]{3})+|(\.[0-9]{3}){2,}|(['’ \x{a0}\x{202f}][0-9]{3})+)$`)
+	// decimalNumber includes 3.2e+10, as Helm prints large numbers.
+	decimalNumber  = regexp.MustCompile(`^[+-]?(0|[1-9][0-9_]*)(\.[0-9]+)?([eE][+-]?[0-9]{1,2})?$`)
+	hexNumber      = regexp.MustCompile(`^0[xX][0-9a-fA-F]{1,16}$`)
+	dotOrSeparator = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3}$`)
+	numberWithUnit = regexp.MustCompile(`(?i)^(.*[0-9]) ?(eth|ether|gwei|k|m)$`)
+)
+
+// maxNumberLength keeps arithmetic on a number cheap.
+const maxNumberLength = 60
+
+// setPoolValue reads a number or a boolean of a pool, with or without quotes.
+func setPoolValue(text, field string, target any) error {
+	text = strings.TrimSpace(text)
+	var err error
+	switch to := target.(type) {
+	case *int64:
+		*to, err = parseNumber(text, field)
+	case *bool:
+		*to, err = parseBool(text)
+	case **bool:
+		*to = new(bool)
+		**to, err = parseBool(text)
+	}
+	return err
+}
+
+func parseBool(text string) (bool, error) {
+	switch strings.ToLower(text) {
+	case "true", "yes", "y", "on":
+		return true, nil
+	case "false", "no", "n", "off":
+		return false, nil
+	}
+	return false, errors.New("expected true or false")
+}
+
+// parseNumber returns an amount in gwei, and any other number as it is.
+func parseNumber(text, field string) (int64, error) {
+	digits := text
+	unit := ""
+	if m := numberWithUnit.FindStringSubmatch(text); m != nil {
+		digits = m[1]
+		unit = strings.ToLower(m[2])
+	}
+	factor, known := factorOf(field, unit)
+	inETH := factor == int64(validator.GweiPerETH)
+	value := readNumber(digits, inETH)
+	if known && value != nil {
+		value.Mul(value, big.NewRat(factor, 1))
+	}
+	switch {
+	case known && value != nil && value.IsInt() && value.Num().IsInt64():
+		return value.Num().Int64(), nil
+	case field == fieldAmountETH:
+		return 0, fmt.Errorf("%s: expected ETH with at most 9 digits after a decimal point, such as 32 or 1.5", textfile.Quote(text))
+	case field == fieldAmountGwei:
+		return 0, fmt.Errorf(`%s: expected a whole number, such as 32000000000, or an amount such as "32 ETH"`, textfile.Quote(text))
+	}
+	return 0, fmt.Errorf("%s: expected a whole number, such as 60000 or 60_000", textfile.Quote(text))
+}
+
+// factorOf returns by how much a unit multiplies the number of a field.
+func factorOf(field, unit string) (factor int64, known bool) {
+	isAmount := field == fieldAmountETH || field == fieldAmountGwei
+	switch {
+	case unit == "eth", unit == "ether", unit == "" && field == fieldAmountETH:
+		return int64(validator.GweiPerETH), isAmount
+	case unit == "gwei":
+		return 1, isAmount
+	case unit == "k":
+		return 1_000, !isAmount
+	case unit == "m":
+		return 1_000_000, !isAmount
+	}
+	return 1, true
+}
+
+// readNumber returns nil for a text that is no number, or that people read in two ways. In an amount of ETH a dot is the
+// decimal point, and a comma can be one too.
+func readNumber(text string, inETH bool) *big.Rat {
+	switch {
+	case len(text) > maxNumberLength, inETH && strings.Contains(text, ","), !inETH && dotOrSeparator.MatchString(text):
+		return nil
+	case groupedNumber.MatchString(text):
+		text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r < '0' || r > '9' }), "")
+	case decimalNumber.MatchString(text), hexNumber.MatchString(text):
+		text = strings.ReplaceAll(text, "_", "")
+	default:
+		return nil
+	}
+	value, _ := new(big.Rat).SetString(text)
+	return value
+}

@@ -1,0 +1,148 @@
+package fsm
+
+import (
+	"math"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/memdb"
+)
+
+// The daily limit of exits bounds what a stolen or mistaken credential can destroy. A validator counts for its pool during
+// 24 hours of cluster time after the cluster first signs or requests its exit. Further exits of that validator are free in
+// this period, so that every retry is safe.
+
+// MaxExits is the maximum number of exits in one command.
+const MaxExits = 1000
+
+// ExitAction is the action in the audit record of a voluntary exit.
+const ExitAction = "key.exit"
+
+// ExitLimit means that a pool has reached its daily limit of exits.
+const ExitLimit Code = "exit-limit"
+
+const tableCountedExits = "counted_exits"
+
+func countedExitTable() *memdb.TableSchema {
+	byEnd := func(e *fsmpb.CountedExit) []byte { return append(orderKey(e.GetUntilMs()), e.GetPubkey()...) }
+	byPool := func(e *fsmpb.CountedExit) []byte { return append(poolKey(e.GetPool()), byEnd(e)...) }
+	return table(tableCountedExits, (*fsmpb.CountedExit).GetPubkey, partial(indexOrder, nil, byEnd), partial(indexOfPool, nil, byPool))
+}
+
+// ExitsToday returns how many validators count toward the pool's daily limit of exits.
+func (v *View) ExitsToday(pool uint32) int { return exitsToday(v.txn, pool) }
+
+func exitsToday(txn *memdb.Txn, pool uint32) int {
+	return countWith(txn, tableCountedExits, indexOfPool, poolKey(pool), math.MaxInt)
+}
+
+// ExitCommands returns the commands that must be applied before exits are signed. Below [SafeguardLevel] exits can be
+// recorded but not counted. With a limit the cluster then refuses the command, because it could not enforce the limit.
+func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
+	if v.Meta().GetFeatureLevel() >= SafeguardLevel || c.GetMaxPerDay() > 0 {
+		return []*fsmpb.Command{{Body: &fsmpb.Command_AllowExits{AllowExits: c}}}
+	}
+	var commands []*fsmpb.Command
+	for _, exit := range c.GetExits() {
+		record := &fsmpb.RecordAct{Action: ExitAction, Object: hexName(exit.GetPubkey()), Detail: exit.GetDetail()}
+		commands = append(commands, &fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: record}})
+	}
+	return commands
+}
+
+// allowExits counts and records exits that the caller is about to get or submit. Its value is nil.
+func (w *entryTxn) allowExits(c *fsmpb.AllowExits) Result {
+	if n := len(c.GetExits()); n == 0 || n > MaxExits {
+		return Result{Refusal: refuseExitsInvalid(n, MaxExits)}
+	}
+	if refusal := w.countExits(exitingKeys(c), c.GetMaxPerDay()); refusal != nil {
+		return Result{Refusal: refusal}
+	}
+	for _, exit := range c.GetExits() {
+		w.record(ExitAction, hexName(exit.GetPubkey()), exit.GetDetail())
+	}
+	return Result{}
+}
+
+func exitingKeys(c *fsmpb.AllowExits) [][]byte {
+	pubkeys := make([][]byte, len(c.GetExits()))
+	for i, exit := range c.GetExits() {
+		pubkeys[i] = exit.GetPubkey()
+	}
+	return pubkeys
+}
+
+func exitsSubject(c *fsmpb.AllowExits) subject { return subject{ExitAction, hexNames(exitingKeys(c))} }
+
+// EndsValidator reports whether a stake change ends the key's validator. A consolidation does, unless the key is its own target.
+func EndsValidator(op *fsmpb.StakeOperation) bool {
+	merges := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION && string(op.GetTarget()) != string(op.GetPubkey())
+	return merges || op.GetKind() == fsmpb.StakeOperation_KIND_EXIT
+}
+
+// countExits counts the validators that do not count yet. If that would exceed the limit of a pool, it writes nothing.
+func (w *entryTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
+	var uncounted []*fsmpb.Key
+	seen := make(map[string]bool)
+	added := make(map[uint32]int)
+	for _, pubkey := range pubkeys {
+		k := w.key(pubkey)
+		if k == nil {
+			return refuseKeyUnknown(hexName(pubkey))
+		}
+		if seen[string(pubkey)] || first[*fsmpb.CountedExit](w.txn, tableCountedExits, pubkey) != nil {
+			continue
+		}
+		seen[string(pubkey)] = true
+		uncounted = append(uncounted, k)
+		added[PoolID(k)]++
+	}
+	for _, k := range uncounted { // The keys give the pools an order that is the same on every node.
+		pool := PoolID(k)
+		if maxPerDay == 0 || added[pool] == 0 {
+			continue
+		}
+		if counted := exitsToday(w.txn, pool); counted+added[pool] > int(maxPerDay) {
+			return refuseExitLimit(w.view().PoolName(pool), counted, added[pool], maxPerDay)
+		}
+		delete(added, pool)
+	}
+	until := w.meta.GetClusterTimeMs() + DayMS
+	for _, k := range uncounted {
+		mustInsert(w.txn, tableCountedExits, &fsmpb.CountedExit{Pubkey: k.GetPubkey(), Pool: PoolID(k), UntilMs: until})
+	}
+	return nil
+}
+
+// expireCountedExits deletes the exits that are a day old.
+func (w *entryTxn) expireCountedExits() {
+	for {
+		oldest := lowest[*fsmpb.CountedExit](w.txn, tableCountedExits, indexOrder)
+		if oldest == nil || oldest.GetUntilMs() > w.meta.GetClusterTimeMs() {
+			return
+		}
+		mustDelete(w.txn, tableCountedExits, oldest)
+	}
+}
+
+// keepCountedExits lets the exits of the discarded state count for the rest of their day, so that a restore resets no limit.
+func (w *entryTxn) keepCountedExits(old *entryTxn) {
+	for exit := range lowerBound[*fsmpb.CountedExit](old.txn, tableCountedExits, nil) {
+		pool, exists := w.samePool(old, exit.GetPool())
+		if !exists {
+			continue
+		}
+		remaining := exit.GetUntilMs() - old.meta.GetClusterTimeMs()
+		mustInsert(w.txn, tableCountedExits, &fsmpb.CountedExit{
+			Pubkey: exit.GetPubkey(), Pool: pool, UntilMs: w.meta.GetClusterTimeMs() + remaining,
+		})
+	}
+}
+
+func (c *checker) checkCountedExits() {
+	now := c.meta.GetClusterTimeMs()
+	for exit := range lowerBound[*fsmpb.CountedExit](c.view.txn, tableCountedExits, nil) {
+		if exit.GetUntilMs() <= now || exit.GetUntilMs() > now+DayMS {
+			c.failf("the exit of key %x counts until %d ms, and it is %d", exit.GetPubkey(), exit.GetUntilMs(), now)
+		}
+	}
+}

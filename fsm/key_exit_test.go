@@ -1,0 +1,63 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+func exitsOf(maxPerDay uint32, keys ...[]byte) *fsmpb.AllowExits {
+	c := &fsmpb.AllowExits{MaxPerDay: maxPerDay}
+	for _, key := range keys {
+		c.Exits = append(c.Exits, &fsmpb.AllowExits_Exit{Pubkey: key})
+	}
+	return c
+}
+
+func TestExitsAreLimitedForEachPool(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.putPool("a", sharedAt(2))
+	others := r.payPools()
+	keys := r.stock(4)
+	backup := snapshot(t, r.View())
+	change := func(id string, op *fsmpb.StakeOperation) *fsmpb.PlanStakeChange {
+		c := topUp(id, op.GetPubkey(), 1)
+		c.Operation = op
+		c.MaxExitsPerDay = 2
+		return c
+	}
+	const exit = fsmpb.StakeOperation_KIND_EXIT
+	const consolidation = fsmpb.StakeOperation_KIND_CONSOLIDATION
+
+	r.refused(ExitLimit, exitsOf(2, keys[:3]...))
+	r.ok(exitsOf(2, keys[0], keys[0]))
+	r.ok(change("request", &fsmpb.StakeOperation{Kind: exit, Pubkey: keys[1]}))
+	r.ok(exitsOf(2, keys[0], keys[1], others[0], others[1]))
+	r.refused(ExitLimit, exitsOf(2, keys[2]))
+	r.refused(ExitLimit, change("more", &fsmpb.StakeOperation{Kind: exit, Pubkey: keys[2]}))
+	r.refused(ExitLimit, change("merge", &fsmpb.StakeOperation{Kind: consolidation, Pubkey: keys[2], Target: keys[3]}))
+	r.ok(change("compound", &fsmpb.StakeOperation{Kind: consolidation, Pubkey: keys[2], Target: keys[2]}))
+
+	r.ok(&fsmpb.Tick{ElapsedMs: MaxTickMS})
+	require.Nil(t, r.restoreBackup("r", backup, MaxStagePart).Refusal)
+	r.ok(&fsmpb.BeginSession{NodeId: "n1"})
+	for range DayMS/MaxTickMS - 2 {
+		r.do(&fsmpb.Tick{ElapsedMs: MaxTickMS})
+	}
+	require.Equal(t, 2, r.View().ExitsToday(0), "the restore has reset the count")
+	r.ok(&fsmpb.Tick{ElapsedMs: MaxTickMS})
+	require.Zero(t, r.View().ExitsToday(0))
+}
+
+func TestLimitOfExitsNeedsItsFeatureLevel(t *testing.T) {
+	t.Parallel()
+	r := newReplicaAt(t, PoolLevel)
+	keys := r.stock(2)
+	unlimited := r.View().ExitCommands(exitsOf(0, keys...))
+	require.Len(t, unlimited, 2)
+	require.NoError(t, r.View().Accepts(unlimited[0]))
+	require.ErrorIs(t, r.View().Accepts(r.View().ExitCommands(exitsOf(5, keys...))[0]), Refused(FeatureRefused))
+}

@@ -1,0 +1,86 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// A keystore cannot be taken back, so every reason to withhold one is checked before it leaves the cluster.
+
+const (
+	// NoKeystores means that the key's pool lets no secret leave the cluster.
+	NoKeystores Code = "no-keystores"
+	// RanElsewhere means that a key ran elsewhere, and the wait after the confirmation of its stop has not ended.
+	RanElsewhere Code = "ran-elsewhere"
+)
+
+// WithholdsKeystores returns why the holder of an allocation gets no keystores now, or nil if it gets them.
+func (v *View) WithholdsKeystores(a *fsmpb.Allocation) *Refusal {
+	return withholdsKeystores(v, a, v.Meta().GetClusterTimeMs())
+}
+
+func withholdsKeystores(v *View, a *fsmpb.Allocation, nowMS uint64) *Refusal {
+	if refusal := refuseKeystoresOf(v.PoolByID(a.GetPool())); refusal != nil {
+		return refusal
+	}
+	for _, pubkey := range a.GetKeys() {
+		k := v.Key(pubkey)
+		if PoolID(k) != a.GetPool() {
+			return refuseKeyMoved(hexName(pubkey), v.PoolOf(k))
+		}
+		if pause := v.PauseOf(a.GetPod(), k); pause != nil {
+			return RefusePausedKeystores(pause)
+		}
+	}
+	if a.GetWithheldUntilMs() > nowMS {
+		return refuseKeystoresWait(podName(a.GetPod()))
+	}
+	return nil
+}
+
+// RefusePausedKeystores returns the refusal of keystores that a pause covers.
+func RefusePausedKeystores(p *fsmpb.Pause) *Refusal {
+	if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+		return refuseKeystoresElsewhere(p.GetTarget().GetName())
+	}
+	return refuseKeystoresPaused(TargetName(p.GetTarget()))
+}
+
+// refuseKeystoresOf refuses to disclose secrets of a pool that forbids it.
+func refuseKeystoresOf(pool *fsmpb.Pool) *Refusal {
+	if pool.GetSettings().GetNoKeystores() {
+		return refusePoolNoKeystores(pool.GetName())
+	}
+	return nil
+}
+
+// withdrawKeystoreRequests withdraws the pending requests for keystores of a pool.
+func (w *entryTxn) withdrawKeystoreRequests(pool uint32) {
+	for _, r := range gather(lowerBound[*fsmpb.Request](w.txn, tableRequests, nil)) {
+		if r.GetPool() == pool && !r.GetRemote() {
+			w.deleteRequest(r)
+		}
+	}
+}
+
+func (w *entryTxn) anyPaused(pubkeys [][]byte) bool {
+	return slices.ContainsFunc(pubkeys, func(pubkey []byte) bool { return w.key(pubkey).GetPaused() })
+}
+
+// checkKeystoreRequests checks that no request for keystores is in a pool that forbids them, or counts on a paused key.
+func (c *checker) checkKeystoreRequests() {
+	for r := range c.view.Requests() {
+		if r.GetRemote() {
+			continue
+		}
+		if c.view.PoolByID(r.GetPool()).GetSettings().GetNoKeystores() {
+			c.failf("pod %s requests keystores of a pool that forbids them", podName(r.GetPod()))
+		}
+		for _, pubkey := range r.GetReserved() {
+			if k := c.view.Key(pubkey); k.GetPaused() && k.GetState() == fsmpb.KeyState_KEY_STATE_FREE {
+				c.failf("pod %s requests the keystore of paused key %x", podName(r.GetPod()), pubkey)
+			}
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+func (r *replica) restoreAndBegin(id string, backup []byte) {
+	r.t.Helper()
+	require.Nil(r.t, r.restoreBackup(id, backup, MaxStagePart).Refusal)
+	r.ok(&fsmpb.BeginSession{NodeId: "n1"})
+}
+
+func TestRestoreKeepsMoves(t *testing.T) {
+	t.Parallel()
+	for _, movedAt := range []uint32{PoolLevel, SafeguardLevel} {
+		r := newReplicaAt(t, movedAt)
+		keys := r.stock(5)
+		r.ok(remoteIn("", "follows", 1))
+		r.ok(remoteIn("", "loses", 2))
+		r.ask("files", "files", 1)
+		backup := snapshot(t, r.View())
+
+		r.putPool("a")
+		r.free("files", proof(), 0)
+		r.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: [][]byte{keys[0], keys[1], keys[3], keys[4]}})
+		r.ok(&fsmpb.RaiseFeatureLevel{Level: SafeguardLevel})
+		for _, id := range []string{"first", "again"} {
+			r.restoreAndBegin(id, backup)
+			r.requireKeys("a", stateResting, keys[0], keys[1], keys[3], keys[4])
+			require.Equal(t, keys[:1], r.keysOf("follows"))
+			require.Equal(t, keys[2:3], r.keysOf("loses"))
+			require.Equal(t, keys[3:4], r.keysOf("files"), "a keystore leaves its pod only with a proof")
+		}
+
+		r.settled(10)
+		r.ok(&fsmpb.ConfirmRestore{Number: 2, Proof: proof()})
+		require.ErrorIs(t, r.disclose("files", 1), Refused(WrongState))
+		r.ask("files", "next", 1)
+		r.free("files", proof(), 0)
+		r.requireKeys("a", stateFree, keys[3], keys[4])
+	}
+}
+
+func TestRestoreOfANewerBackupKeepsItsMoves(t *testing.T) {
+	t.Parallel()
+	lost := newReplica(t)
+	keys := lost.stock(1)
+	lost.putPool("a")
+	older := snapshot(t, lost.View())
+	lost.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: keys})
+
+	r := newReplica(t)
+	r.restoreAndBegin("wrong file", older)
+	r.restoreAndBegin("right file", snapshot(t, lost.View()))
+	r.requireKeys("a", stateResting, keys...)
+}
+
+func TestRestoreLiftsNoBanOnKeystores(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.putPool("a")
+	backup := snapshot(t, r.View())
+	r.putPool("a", noKeystores)
+	r.restoreAndBegin("r", backup)
+	require.True(t, r.View().Pool("a").GetSettings().GetNoKeystores())
+}
