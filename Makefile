@@ -52,6 +52,7 @@ lint: setup ## check scripts, generated code, go.mod, style and architecture
 	@scripts/shellcheck
 	@scripts/generate --check
 	@scripts/manifests --check
+	@go run ./scripts/onestep .
 	@echo "linting (first run: several minutes to compile the linter)"
 	@$(GOLANGCI) run
 	@$(GOLANGCI) run --build-tags failpoints ./node/failpoint/...

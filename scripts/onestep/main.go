@@ -1,0 +1,139 @@
+// Command onestep reports Go code that takes several steps on one line: if and switch headers that do more than
+// declare variables, and parallel assignments other than swaps.
+//
+//	go run ./scripts/onestep PATH...
+//
+// It only parses, so it checks every file below a path whatever its build tags or module. It skips generated files
+// and hidden folders. The exit code is 1 if it reports anything.
+package main
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const (
+	headerAdvice      = "a header may only declare variables with :=; move this statement to its own line above"
+	assignmentAdvice  = "several values are assigned at once: assign one per line"
+	declarationAdvice = "several values are declared at once: declare one per line"
+)
+
+func main() {
+	os.Exit(run(os.Args[1:], os.Stderr))
+}
+
+// run checks the files and folders, prints what it finds and returns the exit code.
+func run(paths []string, out io.Writer) int {
+	if len(paths) == 0 {
+		fmt.Fprintln(out, "usage: onestep PATH...")
+		return 2
+	}
+	code := 0
+	for _, path := range paths {
+		findings, err := checkTree(path)
+		if err != nil {
+			fmt.Fprintln(out, "onestep:", err)
+			return 2
+		}
+		for _, finding := range findings {
+			fmt.Fprintln(out, finding)
+			code = 1
+		}
+	}
+	return code
+}
+
+// checkTree returns the findings of all Go files at or below root, each as "file:line:column: advice".
+func checkTree(root string) ([]string, error) {
+	var findings []string
+	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() && path != root && isForeign(entry.Name()) {
+			return filepath.SkipDir
+		}
+		if entry.IsDir() || filepath.Ext(path) != ".go" {
+			return nil
+		}
+		positions := token.NewFileSet()
+		file, err := parser.ParseFile(positions, path, nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		if !ast.IsGenerated(file) {
+			findings = append(findings, checkFile(positions, file)...)
+		}
+		return nil
+	})
+	return findings, err
+}
+
+// isForeign reports whether a folder of this name holds caches, data or dependencies instead of the project's source.
+func isForeign(folder string) bool {
+	return strings.HasPrefix(folder, ".") || folder == "node_modules"
+}
+
+func checkFile(positions *token.FileSet, file *ast.File) []string {
+	var findings []string
+	report := func(node ast.Node, advice string) {
+		findings = append(findings, fmt.Sprintf("%s: %s", positions.Position(node.Pos()), advice))
+	}
+	checkHeader := func(statement ast.Stmt) {
+		if statement != nil && !isDeclaration(statement) {
+			report(statement, headerAdvice)
+		}
+	}
+	// A clause of a for header has room for one statement only, so it may assign in parallel.
+	loopClauses := map[ast.Stmt]bool{}
+	for node := range ast.Preorder(file) {
+		switch node := node.(type) {
+		case *ast.IfStmt:
+			checkHeader(node.Init)
+		case *ast.SwitchStmt:
+			checkHeader(node.Init)
+		case *ast.TypeSwitchStmt:
+			checkHeader(node.Init)
+		case *ast.ForStmt:
+			loopClauses[node.Init] = true
+			loopClauses[node.Post] = true
+		case *ast.AssignStmt:
+			if len(node.Rhs) > 1 && !loopClauses[node] && !isSwap(node) {
+				report(node, assignmentAdvice)
+			}
+		case *ast.ValueSpec:
+			if len(node.Values) > 1 {
+				report(node, declarationAdvice)
+			}
+		}
+	}
+	return findings
+}
+
+func isDeclaration(statement ast.Stmt) bool {
+	assignment, ok := statement.(*ast.AssignStmt)
+	return ok && assignment.Tok == token.DEFINE
+}
+
+// isSwap reports whether the assignment only exchanges or rotates the values of its targets.
+func isSwap(assignment *ast.AssignStmt) bool {
+	return assignment.Tok == token.ASSIGN && slices.Equal(sortedTexts(assignment.Lhs), sortedTexts(assignment.Rhs))
+}
+
+func sortedTexts(expressions []ast.Expr) []string {
+	var texts []string
+	for _, expression := range expressions {
+		texts = append(texts, types.ExprString(expression))
+	}
+	slices.Sort(texts)
+	return texts
+}
