@@ -116,7 +116,8 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 // returns no secrets, and ignores KEM, Has and SlashingProtection of the options.
 func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, progress func(Progress)) (*wire.Allocation, error) {
 	request := options.request()
-	request.RemoteSigner, request.Shrink = true, options.Shrink
+	request.RemoteSigner = true
+	request.Shrink = options.Shrink
 	if err := checkRequest(request); err != nil {
 		return nil, refused{err}
 	}

@@ -45,9 +45,13 @@ func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, w
 	if err := checkRequest(request); err != nil {
 		return answer, err
 	}
-	q.method, q.path, q.json = http.MethodPost, pathAllocations, request
-	if wait = min(wait, maxWait); wait > 0 {
-		q.wait, q.query = wait, url.Values{"wait": {wait.String()}}
+	q.method = http.MethodPost
+	q.path = pathAllocations
+	q.json = request
+	wait = min(wait, maxWait)
+	if wait > 0 {
+		q.query = url.Values{"wait": {wait.String()}}
+		q.wait = wait
 	}
 	r, err := c.do(ctx, q)
 	answer.uncertain = r.uncertain
@@ -155,7 +159,8 @@ func (c *Client) podStatus(ctx context.Context, namespace, pod string, retryOpti
 	if err != nil {
 		return wire.PodStatus{}, err
 	}
-	q.patient, q.trouble = retryOptions.patient, retryOptions.trouble
+	q.patient = retryOptions.patient
+	q.trouble = retryOptions.trouble
 	status, err := get[wire.PodStatus](ctx, c, q)
 	if err != nil {
 		return status, fmt.Errorf("allocation of pod %s/%s: %w", namespace, pod, err)

@@ -14,7 +14,8 @@ var ErrCertificate = errors.New("unusable client certificate")
 
 // checkCertificate finds errors that would make every connection fail.
 func (c Config) checkCertificate(servers []*url.URL) error {
-	cert, key := c.CertFile, c.KeyFile
+	cert := c.CertFile
+	key := c.KeyFile
 	switch {
 	case cert == "" && key == "":
 		return nil

@@ -66,7 +66,8 @@ func TestClientCertificate(t *testing.T) {
 	old.TLS = server.TLS.Clone()
 	old.StartTLS()
 	t.Cleanup(old.Close)
-	config.Servers, config.RetryFor = []string{old.URL}, time.Millisecond
+	config.Servers = []string{old.URL}
+	config.RetryFor = time.Millisecond
 	c, err = New(config)
 	require.NoError(t, err)
 	_, err = c.Cluster(t.Context())

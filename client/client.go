@@ -36,7 +36,8 @@ type podID struct{ namespace, pod, uid string }
 func New(config Config) (*Client, error) {
 	c := &Client{config: config.complete(), silentAfter: silentAfter, fences: map[podID]int64{}}
 	var err error
-	if c.servers, c.transport, err = c.config.Open(); err != nil {
+	c.servers, c.transport, err = c.config.Open()
+	if err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -69,7 +70,8 @@ func (c Config) parseServers() (servers []*url.URL, err error) {
 	}
 	servers = make([]*url.URL, len(c.Servers))
 	for i, text := range c.Servers {
-		if servers[i], err = parseServer(text); err != nil {
+		servers[i], err = parseServer(text)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -53,7 +53,8 @@ func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAct
 	before, err := c.cloudStatus(ctx, project, cloud)
 	for err == nil {
 		var now wire.LogicalCloudStatus
-		if now, err = c.actOnce(ctx, project, cloud, action, before.Revision); err == nil {
+		now, err = c.actOnce(ctx, project, cloud, action, before.Revision)
+		if err == nil {
 			return now, nil
 		}
 		if again := errors.Is(err, errNotStarted); !again || c.config.RetryFor > 0 && c.config.Clock.Now().After(since.Add(c.config.RetryFor)) {

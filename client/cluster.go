@@ -89,7 +89,8 @@ func (c *Client) leaderIn(cluster wire.Cluster) *url.URL {
 
 // clusterBy also returns the base URL of the server that answered.
 func (c *Client) clusterBy(ctx context.Context, q call) (wire.Cluster, *url.URL, error) {
-	q.method, q.path = http.MethodGet, pathCluster
+	q.method = http.MethodGet
+	q.path = pathCluster
 	r, err := c.do(ctx, q)
 	if err != nil {
 		return wire.Cluster{}, nil, fmt.Errorf("cluster: %w", err)
@@ -124,7 +125,9 @@ func (c *Client) Ready(ctx context.Context) (wire.Readiness, error) {
 			failure = err
 			continue
 		}
-		if answer, answered = one, true; one.Ready {
+		answer = one
+		answered = true
+		if one.Ready {
 			return one, nil
 		}
 	}

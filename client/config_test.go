@@ -99,7 +99,10 @@ func TestTokenFileIsReadForEveryRequest(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	file := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(file, []byte("old"), 0o600))
-	c, _ := connect(t, cluster, func(config *Config) { config.Token, config.TokenFile = "", file })
+	c, _ := connect(t, cluster, func(config *Config) {
+		config.Token = ""
+		config.TokenFile = file
+	})
 	_, err := c.Cluster(t.Context())
 	require.True(t, IsType(err, "unauthenticated"), "%v", err)
 	require.NoError(t, os.WriteFile(file, []byte(clienttest.Token), 0o600))

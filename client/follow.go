@@ -66,7 +66,8 @@ func readEvents(body io.Reader, handle func(name, data string) error) error {
 			if err := handle(name, data); err != nil {
 				return err
 			}
-			name, data = "", ""
+			name = ""
+			data = ""
 		}
 	}
 	return cmp.Or(lines.Err(), io.ErrUnexpectedEOF)

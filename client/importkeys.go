@@ -69,7 +69,8 @@ func (c *Client) submitKeys(
 	plaintext := make([]byte, 0, len(secrets)*wire.ImportRecord)
 	defer func() { clear(plaintext[:cap(plaintext)]) }()
 	for i, secret := range secrets {
-		public, raw := secret.PublicKey(), secret.Bytes()
+		public := secret.PublicKey()
+		raw := secret.Bytes()
 		var err error
 		plaintext, err = wire.AppendImport(plaintext, public, raw)
 		clear(raw)

@@ -19,7 +19,9 @@ func foreignKeys(t *testing.T, n int) []*validator.SecretKey {
 	keys := make([]*validator.SecretKey, n)
 	for i := range keys {
 		raw := make([]byte, 32)
-		raw[1], raw[30], raw[31] = 9, byte(i>>8), byte(i)
+		raw[1] = 9
+		raw[30] = byte(i >> 8)
+		raw[31] = byte(i)
 		var err error
 		keys[i], err = validator.SecretKeyFromBytes(raw)
 		require.NoError(t, err)
@@ -123,7 +125,8 @@ func TestInterruptedImport(t *testing.T) {
 func TestInconsistentImportAnswers(t *testing.T) {
 	t.Parallel()
 	keys := foreignKeys(t, 2)
-	a, b := keys[0].PublicKey().String(), keys[1].PublicKey().String()
+	a := keys[0].PublicKey().String()
+	b := keys[1].PublicKey().String()
 	one := func(key, result string) string { return `{"pubkey":"` + key + `","result":"` + result + `"}` }
 	for name, body := range map[string]string{
 		"nothing":        `{}`,
@@ -178,7 +181,8 @@ func TestConfirmStopped(t *testing.T) {
 	keys := foreignKeys(t, 2)
 	_, err := c.ImportKeys(t.Context(), keys, nil)
 	require.NoError(t, err)
-	pubkey, fence := keys[0].PublicKey(), cluster.Imported()[0].Fence
+	pubkey := keys[0].PublicKey()
+	fence := cluster.Imported()[0].Fence
 	require.True(t, IsType(c.ConfirmStopped(t.Context(), pubkey, fence+1), TypeStaleFence))
 	require.NoError(t, c.ConfirmStopped(t.Context(), pubkey, fence))
 	require.NoError(t, c.ConfirmStopped(t.Context(), pubkey, fence))

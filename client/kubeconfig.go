@@ -49,9 +49,11 @@ type KubeconfigOptions struct {
 }
 
 func (o KubeconfigOptions) call() (call, error) {
-	names, path := cloudNames(o.Project, o.Cloud), cloudPath(o.Project, o.Cloud)
+	names := cloudNames(o.Project, o.Cloud)
+	path := cloudPath(o.Project, o.Cloud)
 	if o.Reference != "" {
-		names, path = append(names, named{"cluster reference", o.Reference}), path+"/cluster-references/"+o.Reference
+		names = append(names, named{"cluster reference", o.Reference})
+		path = path + "/cluster-references/" + o.Reference
 	}
 	if err := checkNames(names...); err != nil {
 		return call{}, err

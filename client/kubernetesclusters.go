@@ -82,7 +82,8 @@ func (k KubernetesClusters) upload(
 	ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte, doing string, q call,
 ) (wire.KubernetesCluster, error) {
 	var err error
-	if q.body, q.contentType, err = clusterForm(wire.ClusterDescription{Metadata: metadata, Spec: k.spec}, kubeconfig); err != nil {
+	q.body, q.contentType, err = clusterForm(wire.ClusterDescription{Metadata: metadata, Spec: k.spec}, kubeconfig)
+	if err != nil {
 		return wire.KubernetesCluster{}, err
 	}
 	defer clear(q.body)

@@ -45,7 +45,8 @@ func TestPages(t *testing.T) {
 	for deposit, err := range c.Deposits(t.Context(), "") {
 		require.NoError(t, err)
 		require.Equal(t, keys[deposits].Pubkey, deposit.Pubkey)
-		if deposits++; deposits == 5 {
+		deposits++
+		if deposits == 5 {
 			break
 		}
 	}

@@ -78,7 +78,8 @@ func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progres
 			}
 			request.From = answer.Next // a new leader begins again
 		}
-		if done += len(batch); progress != nil {
+		done += len(batch)
+		if progress != nil {
 			progress(done)
 		}
 	}

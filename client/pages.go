@@ -127,7 +127,8 @@ func through[T any](page func(cursor string) ([]T, string, error)) iter.Seq2[T, 
 				yield(none, fmt.Errorf("%w: its pages repeat", ErrAnswer))
 				return
 			}
-			seen[next], cursor = true, next
+			seen[next] = true
+			cursor = next
 		}
 	}
 }

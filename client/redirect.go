@@ -39,7 +39,8 @@ func (c *Client) attempt(ctx context.Context, base *url.URL, q call) (reply, err
 			r.from = base
 			return c.checkStatus(r, q)
 		}
-		if base, err = c.follow(ctx, target, r); err != nil {
+		base, err = c.follow(ctx, target, r)
+		if err != nil {
 			return r, err
 		}
 		target = requestURL(base, q)

@@ -18,7 +18,8 @@ const (
 	maxRetryAfter = time.Minute
 	// Followers notice within milliseconds that their leader's process has ended, and then hold requests for the next leader.
 	// So a few rounds after a redirect to such a leader follow without the usual pause.
-	quickRounds, quickPause = 3, 2 * time.Millisecond
+	quickRounds = 3
+	quickPause  = 2 * time.Millisecond
 )
 
 // fatal marks an error that ends a call: neither another server nor a retry helps.
@@ -47,7 +48,8 @@ type callState struct {
 func (c *Client) do(ctx context.Context, q call) (reply, error) {
 	if q.json != nil {
 		var err error
-		if q.body, err = json.Marshal(q.json); err != nil {
+		q.body, err = json.Marshal(q.json)
+		if err != nil {
 			return reply{}, fmt.Errorf("encode request: %w", err)
 		}
 	}
@@ -82,11 +84,14 @@ func (c *Client) failureReporter(q call) func(error) {
 
 // round sends the request to every server once. Done means that the result is final.
 func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, err error) {
-	t.retryAfter, t.failures, t.leaderGone = 0, nil, false
+	t.retryAfter = 0
+	t.failures = nil
+	t.leaderGone = false
 	servers := t.order(c.candidates())
 	for _, server := range servers {
 		q := t.q
-		q.skipSilent, q.silent = len(servers) > 1 && !q.once && q.stream == nil, t.silent
+		q.skipSilent = len(servers) > 1 && !q.once && q.stream == nil
+		q.silent = t.silent
 		r, err := c.attempt(ctx, server, q)
 		if err == nil {
 			c.setLeader(r.from)
@@ -124,7 +129,8 @@ func (t *callState) order(servers []*url.URL) []*url.URL {
 
 // record records a failed attempt and reports whether its error is final.
 func (t *callState) record(server string, r reply, err error) (final bool) {
-	t.last, t.leaderGone = err, t.leaderGone || r.leaderGone
+	t.last = err
+	t.leaderGone = t.leaderGone || r.leaderGone
 	if _, ok := errors.AsType[*Problem](err); ok {
 		err = fmt.Errorf("%s: %w", server, err)
 	}
@@ -173,13 +179,16 @@ func (c *Client) backoff(ctx context.Context, t *callState) error {
 // timeout returns the error of a call that timed out or was canceled; cause is the context's
 // error.
 func (t *callState) timeout(cause error) error {
-	what, why := ErrUnavailable, t.last
+	what := ErrUnavailable
+	why := t.last
 	if t.beacon != nil {
-		what, why = unavailableError("no beacon node of the servers could answer"), t.beacon
+		what = unavailableError("no beacon node of the servers could answer")
+		why = t.beacon
 	}
 	for _, failure := range t.failures { // the former leader may be among the other ones
 		if IsType(failure, TypeNoLeader) {
-			what, why = unavailableError("no leader"), failure
+			what = unavailableError("no leader")
+			why = failure
 			break
 		}
 	}

@@ -97,7 +97,10 @@ func TestUntrustworthyAnswers(t *testing.T) {
 		{"not held", func(o *wire.Allocation, _ *wire.AllocationSecrets) { o.State = wire.AllocationStateResting }, "resting"},
 		{"too few keys", func(o *wire.Allocation, i *wire.AllocationSecrets) { o.Keys, i.Keys = o.Keys[:2], i.Keys[:2] }, "2 keys"},
 		{"fewer secrets", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Keys = i.Keys[:2] }, "but 2 secrets"},
-		{"lower fence", func(o *wire.Allocation, i *wire.AllocationSecrets) { o.Fence, i.Fence = 4, 4 }, "5 was seen"},
+		{"lower fence", func(o *wire.Allocation, i *wire.AllocationSecrets) {
+			o.Fence = 4
+			i.Fence = 4
+		}, "5 was seen"},
 		{"fences differ", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Fence++ }, "fence"},
 		{"other order outside", func(o *wire.Allocation, _ *wire.AllocationSecrets) { slices.Reverse(o.Keys) }, "expected one for"},
 		{"other order inside", func(_ *wire.Allocation, i *wire.AllocationSecrets) { slices.Reverse(i.Keys) }, "expected one for"},
@@ -114,7 +117,8 @@ func TestUntrustworthyAnswers(t *testing.T) {
 			t.Parallel()
 			cluster := clienttest.Start(t, 1)
 			cluster.Tamper = func(outer *wire.Allocation, inner *wire.AllocationSecrets) {
-				outer.Fence, inner.Fence = 5, 5
+				outer.Fence = 5
+				inner.Fence = 5
 				test.tamper(outer, inner)
 			}
 			c, _ := connect(t, cluster)
@@ -193,7 +197,10 @@ func TestLowerFenceIsRejected(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	fence := int64(9)
-	cluster.Tamper = func(outer *wire.Allocation, inner *wire.AllocationSecrets) { outer.Fence, inner.Fence = fence, fence }
+	cluster.Tamper = func(outer *wire.Allocation, inner *wire.AllocationSecrets) {
+		outer.Fence = fence
+		inner.Fence = fence
+	}
 	c, _ := connect(t, cluster)
 	for _, step := range []struct {
 		fence int64
@@ -253,7 +260,8 @@ func TestTimeoutWhilePending(t *testing.T) {
 func TestAllocateKeysRetriesUntilContextEnds(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 2)
-	founded, led := false, false
+	founded := false
+	led := false
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		switch {
 		case !founded:
@@ -266,7 +274,10 @@ func TestAllocateKeysRetriesUntilContextEnds(t *testing.T) {
 		return true
 	}
 	c, clock := connect(t, cluster, func(config *Config) { config.RetryFor = time.Millisecond })
-	clock.before = func(n int) { founded, led = n >= 5, n >= 50 }
+	clock.before = func(n int) {
+		founded = n >= 5
+		led = n >= 50
+	}
 	trouble := 0
 	set, err := c.AllocateKeys(t.Context(), options("a", 1), func(p Progress) {
 		require.Error(t, p.Trouble)

@@ -16,7 +16,10 @@ import (
 
 func TestKeysOfCallerAreCheckedFirst(t *testing.T) {
 	t.Parallel()
-	const mine, other = "uid", "other"
+	const (
+		mine  = "uid"
+		other = "other"
+	)
 	allocation := func(uid string, keys ...string) wire.Allocation {
 		return wire.Allocation{ClusterID: clienttest.ClusterID, PodUID: uid, Keys: keys}
 	}
@@ -24,7 +27,8 @@ func TestKeysOfCallerAreCheckedFirst(t *testing.T) {
 		return wire.PendingAllocation{ClusterID: clienttest.ClusterID, PodUID: uid, Keys: keys}
 	}
 	keys := clienttest.Start(t, 1)
-	a, b := keys.Key(0).PublicKey(), keys.Key(1).PublicKey()
+	a := keys.Key(0).PublicKey()
+	b := keys.Key(1).PublicKey()
 	for name, test := range map[string]struct {
 		status wire.PodStatus
 		lost   bool
@@ -84,7 +88,8 @@ func TestRetiredKeysOfCaller(t *testing.T) {
 			set, err := ask()
 			require.NoError(t, err)
 			require.Equal(t, Retired{}, set.Retired)
-			gone, kept := set.Keys[0].PublicKey, set.Keys[1].PublicKey
+			gone := set.Keys[0].PublicKey
+			kept := set.Keys[1].PublicKey
 			cluster.Retire(gone.String(), "operator", "")
 			cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 				if r.URL.Path != "/v1/keys/"+gone.String() {
@@ -116,7 +121,8 @@ func TestRetiredKeysOfCaller(t *testing.T) {
 func TestKeysRetiredWhileTheCallerWaits(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	gone, posts := cluster.Key(0).PublicKey(), atomic.Int32{}
+	gone := cluster.Key(0).PublicKey()
+	posts := atomic.Int32{}
 	cluster.Intercept = func(_ int, _ http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodPost && posts.Add(1) == 2 { // the keys were compared before it
 			cluster.Retire(gone.String(), "exited", "")

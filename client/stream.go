@@ -34,7 +34,9 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 			return reply{}, fatal{err}
 		}
 		defer func() { _ = content.Close() }()
-		request.Body, request.ContentLength, request.GetBody = io.NopCloser(&watchedReader{content, w}), size, nil
+		request.Body = io.NopCloser(&watchedReader{content, w})
+		request.ContentLength = size
+		request.GetBody = nil
 		request.Header.Set("Content-Type", q.contentType)
 		request.Header.Set("Expect", "100-continue") // a follower redirects before the body is sent
 	}
@@ -51,7 +53,8 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 		}
 		return r, nil
 	}
-	if r.body, err = io.ReadAll(io.LimitReader(body, maxAnswer)); err != nil {
+	r.body, err = io.ReadAll(io.LimitReader(body, maxAnswer))
+	if err != nil {
 		return r, streamError(ctx, watched, target, err)
 	}
 	return r, nil

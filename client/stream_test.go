@@ -111,7 +111,8 @@ func TestStreamToFullDisk(t *testing.T) {
 // The time limit for restoring begins when the body is sent.
 func TestRestoreOutlastsRequestTimeout(t *testing.T) {
 	t.Parallel()
-	stuck, over := atomic.Bool{}, make(chan struct{})
+	stuck := atomic.Bool{}
+	over := make(chan struct{})
 	c := streams(t, func(w http.ResponseWriter, r *http.Request) {
 		if stuck.Load() {
 			<-over // a handler that does not read is not notified

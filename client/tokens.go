@@ -59,7 +59,9 @@ func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (w
 		if err := checkNames(cloudNames(to.Projects[0], to.Cloud)...); err != nil {
 			return wire.Token{}, err
 		}
-		path, to.Projects, to.Cloud = cloudPath(to.Projects[0], to.Cloud)+"/tokens", nil, ""
+		path = cloudPath(to.Projects[0], to.Cloud) + "/tokens"
+		to.Projects = nil
+		to.Cloud = ""
 	}
 	made, err := get[wire.Token](ctx, c, call{method: http.MethodPost, path: path, json: wire.NewToken{
 		Name: to.Name, Role: to.Role, Namespaces: to.Namespaces, Projects: to.Projects, Cloud: to.Cloud, User: to.User,

@@ -63,7 +63,9 @@ func (w *entryTxn) auditCaller() *fsmpb.Caller {
 		w.recorded.cmd = w.cmd
 		if from := w.origin(); w.recorded.caller == nil || w.recorded.from != from {
 			c := from.caller()
-			w.recorded.from, w.recorded.caller, w.recorded.encoded = from, c, audit.EncodeCaller(callerText(c))
+			w.recorded.encoded = audit.EncodeCaller(callerText(c))
+			w.recorded.from = from
+			w.recorded.caller = c
 		}
 	}
 	return w.recorded.caller
@@ -99,8 +101,11 @@ func (o origin) caller() *fsmpb.Caller {
 // append adds the record to the chain and drops the oldest ones beyond the limit.
 func (w *entryTxn) append(a *fsmpb.Audit) {
 	w.meta.NextAudit++
-	a.Seq, a.Index, a.WallMs = w.meta.GetNextAudit(), w.index, w.cmd.GetWallMs()
-	if a.RequestId = w.cmd.GetRequestId(); w.audited() {
+	a.Seq = w.meta.GetNextAudit()
+	a.Index = w.index
+	a.WallMs = w.cmd.GetWallMs()
+	a.RequestId = w.cmd.GetRequestId()
+	if w.audited() {
 		a.RequestId = truncate(a.GetRequestId())
 	}
 	a.Hash = w.auditSum(a)
@@ -214,7 +219,8 @@ func (v *View) AuditRecords(from uint64) iter.Seq[audit.Record] {
 		var fields map[string]string
 		for a := range v.Audit(from) {
 			if fields == nil || a.GetCaller() != of {
-				of, fields = a.GetCaller(), callerText(a.GetCaller())
+				fields = callerText(a.GetCaller())
+				of = a.GetCaller()
 			}
 			if !yield(auditRecord(a, fields)) {
 				return
@@ -235,7 +241,9 @@ func (c *checker) checkAudit() {
 			return
 		}
 	}
-	if got, want := chain.Head().Seq, c.meta.GetNextAudit(); got != want {
+	got := chain.Head().Seq
+	want := c.meta.GetNextAudit()
+	if got != want {
 		c.failf("the newest audit record is %d, the counter says %d", got, want)
 	}
 }

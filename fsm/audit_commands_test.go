@@ -129,15 +129,21 @@ func auditedState(v *View) [sha256.Size]byte {
 				Seal: &fsmpb.SealState{Revision: r.Meta.GetSeal().GetRevision()},
 			}
 		case *fsmpb.Record_DepositStatus:
-			if r.DepositStatus = (&fsmpb.DepositStatus{SpareKeys: r.DepositStatus.GetSpareKeys()}); r.DepositStatus.GetSpareKeys() == 0 {
+			r.DepositStatus = (&fsmpb.DepositStatus{SpareKeys: r.DepositStatus.GetSpareKeys()})
+			if r.DepositStatus.GetSpareKeys() == 0 {
 				continue
 			}
 		case *fsmpb.Record_Certificate:
-			r.Certificate.Code, r.Certificate.Detail, r.Certificate.SinceWallMs = "", "", 0
+			r.Certificate.Code = ""
+			r.Certificate.Detail = ""
+			r.Certificate.SinceWallMs = 0
 		case *fsmpb.Record_Allocation:
-			r.Allocation.LeaseUntilMs, r.Allocation.LeaseWaitMs = min(1, r.Allocation.GetLeaseUntilMs()), 0
+			r.Allocation.LeaseUntilMs = min(1, r.Allocation.GetLeaseUntilMs())
+			r.Allocation.LeaseWaitMs = 0
 		case *fsmpb.Record_Key:
-			r.Key.ValidatorStatus, r.Key.ValidatorIndex, r.Key.EffectiveBalanceGwei = "", 0, 0
+			r.Key.ValidatorStatus = ""
+			r.Key.ValidatorIndex = 0
+			r.Key.EffectiveBalanceGwei = 0
 		}
 		if _, err := delimited.MarshalTo(h, rec); err != nil {
 			panic(err)

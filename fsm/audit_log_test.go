@@ -16,7 +16,8 @@ func TestViewsKeepTheirAuditRecords(t *testing.T) {
 	seen := map[*View][]*fsmpb.Audit{}
 	for i := range 200 {
 		w := beginEntry(r.store.Load().db, r.index, r.term)
-		w.cmd, w.meta.AuditKept = &fsmpb.Command{Version: CommandVersion}, 20
+		w.cmd = &fsmpb.Command{Version: CommandVersion}
+		w.meta.AuditKept = 20
 		for range i % 4 {
 			w.record("test", "object", "")
 		}

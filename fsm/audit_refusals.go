@@ -61,7 +61,8 @@ func isInternal(c *fsmpb.Caller) bool {
 
 // repeated reports whether the caller was refused the same a short while ago.
 func (w *entryTxn) repeated(a *fsmpb.Audit) bool {
-	newest, log := w.meta.GetNextAudit(), auditLogOf(w.txn)
+	log := auditLogOf(w.txn)
+	newest := w.meta.GetNextAudit()
 	for seq := newest; seq > 0 && newest-seq < refusalMemory; seq-- {
 		b := log.by(seq)
 		if b == nil {

@@ -102,11 +102,13 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	var no *Refusal
 	switch a.GetAction() {
 	case fsmpb.ActOnCloud_ACTION_INSTANTIATE:
-		if c.Plan, no = w.plan(c); no == nil {
+		c.Plan, no = w.plan(c)
+		if no == nil {
 			w.beginGeneration(c)
 		}
 	case fsmpb.ActOnCloud_ACTION_UPDATE:
-		if c.Plan, no = w.plan(c); no == nil {
+		c.Plan, no = w.plan(c)
+		if no == nil {
 			w.applyPlan(c, PlannedSettings(o.GetCloud()))
 		}
 	case fsmpb.ActOnCloud_ACTION_ROTATE_KEY:
@@ -169,7 +171,8 @@ func (w *entryTxn) remember(c *fsmpb.LogicalCloud, action string) {
 }
 
 func (w *entryTxn) enter(c *fsmpb.LogicalCloud, s fsmpb.CloudState) {
-	c.State, c.SinceMs = s, w.meta.GetClusterTimeMs()
+	c.State = s
+	c.SinceMs = w.meta.GetClusterTimeMs()
 }
 
 // updateCloudState records that an action has finished in all clusters.
@@ -187,7 +190,9 @@ func (w *entryTxn) updateCloudState(project, name string) {
 
 // cloudState derives a cloud's state from its certificates.
 func (w *entryTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
-	done, refused, stuck := true, false, false
+	done := true
+	refused := false
+	stuck := false
 	for row := range certificatesOf(w.txn, c.GetProject(), c.GetMetadata().GetName()) {
 		if row.GetRemoving() && IsUp(c) {
 			continue // the cloud is leaving this cluster, which may be lost
@@ -224,7 +229,8 @@ func isStuck(row *fsmpb.Certificate) bool {
 
 // plan is what the cloud's clusters should contain from now on: nothing at level 0.
 func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
-	project, name := c.GetProject(), c.GetMetadata().GetName()
+	project := c.GetProject()
+	name := c.GetMetadata().GetName()
 	p := &fsmpb.CloudPlan{}
 	if c.GetAdmin() && len(gather(objectsUnder(w.txn, kindReference, project, name))) > 0 {
 		p.Revision = w.nextGeneration()
@@ -326,7 +332,8 @@ func LiveChanges(m *fsmpb.Meta) bool { return m.GetFeatureLevel() >= liveChanges
 // cloudFieldsLevel is the feature level that the fields of an older command need.
 func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
 	o := cmd.GetPutObject().GetObject()
-	c, p := o.GetCloud(), o.GetPermission()
+	c := o.GetCloud()
+	p := o.GetPermission()
 	if len(c.GetDefaultRequests())+len(c.GetDefaultLimits()) > 0 {
 		return cloudDefaultsLevel
 	}

@@ -97,8 +97,10 @@ func (w *entryTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
 		return false
 	}
 	row := proto.CloneOf(old)
-	row.State, row.Round = fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED, r.GetRound()
-	row.RequestName, row.RequestUid = r.GetName(), ""
+	row.State = fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED
+	row.Round = r.GetRound()
+	row.RequestName = r.GetName()
+	row.RequestUid = ""
 	w.setWaitReason(row, "", "")
 	mustInsert(w.txn, tableCertificates, row)
 	w.record("certificate.request", certificatePath(row),
@@ -112,11 +114,13 @@ func certificatePath(c *fsmpb.Certificate) string {
 
 // setWaitReason records why a certificate waits.
 func (w *entryTxn) setWaitReason(row *fsmpb.Certificate, code, detail string) {
-	code, detail = truncate(code), truncate(detail)
+	code = truncate(code)
+	detail = truncate(detail)
 	if code != row.GetCode() || row.GetSinceWallMs() == 0 {
 		row.SinceWallMs = w.cmd.GetWallMs()
 	}
-	row.Code, row.Detail = code, detail
+	row.Code = code
+	row.Detail = detail
 }
 
 // discloseKubeconfig records that the caller is about to get the key and certificates of this
@@ -159,7 +163,8 @@ func (w *entryTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 	done := 0
 	var no *Refusal
 	for _, o := range c.GetObservations() {
-		if no = w.observeCertificate(o); no == nil {
+		no = w.observeCertificate(o)
+		if no == nil {
 			done++
 		}
 	}
@@ -277,7 +282,8 @@ func (w *entryTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 		row.State = fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 		w.record("certificate.failed", certificatePath(row), truncate(detail+": "+o.GetDetail()))
 	case fsmpb.CertificateObservation_KIND_LOST:
-		row.State, row.RequestUid = fsmpb.CertificateState_CERTIFICATE_STATE_WANTED, ""
+		row.State = fsmpb.CertificateState_CERTIFICATE_STATE_WANTED
+		row.RequestUid = ""
 		w.record("certificate.lost", certificatePath(row), truncate(detail+": "+o.GetDetail()))
 	default:
 		return refuseObservationKindUnknown(o.GetKind())
@@ -287,12 +293,16 @@ func (w *entryTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 
 // observeIssued stores a new certificate in place of the previous one.
 func (w *entryTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObservation, detail string) *Refusal {
-	from, to := o.GetNotBeforeWallMs(), o.GetNotAfterWallMs()
+	from := o.GetNotBeforeWallMs()
+	to := o.GetNotAfterWallMs()
 	if n := len(o.GetPem()); n == 0 || n > maxCertificate || from < 0 || to <= from || o.GetSerial() == "" || len(o.GetSerial()) > maxName {
 		return refuseCertificateInvalid(n, truncate(o.GetSerial()), from, to)
 	}
 	row.State = fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED
-	row.Pem, row.Serial, row.NotBeforeWallMs, row.NotAfterWallMs = o.GetPem(), o.GetSerial(), from, to
+	row.Pem = o.GetPem()
+	row.Serial = o.GetSerial()
+	row.NotBeforeWallMs = from
+	row.NotAfterWallMs = to
 	row.RenewWallMs = max(from+(to-from)/3*2, o.GetRenewWallMs())
 	w.record("certificate.issue", certificatePath(row), fmt.Sprintf("%s, serial number %s, until %d ms", detail, row.GetSerial(), to))
 	return nil
@@ -303,7 +313,8 @@ func (w *entryTxn) observeRejected(row *fsmpb.Certificate, o *fsmpb.CertificateO
 	if row.GetPem() == "" || row.GetSerial() != o.GetSerial() {
 		return refuseCertificateRequestsOutdated()
 	}
-	row.RejectedSerial, row.RejectedWallMs = row.GetSerial(), w.cmd.GetWallMs()
+	row.RejectedSerial = row.GetSerial()
+	row.RejectedWallMs = w.cmd.GetWallMs()
 	forgetCertificate(row, certificateWanted)
 	w.record("certificate.rejected", certificatePath(row), "serial number "+row.GetRejectedSerial())
 	next, c := copyCloud(w.cloud(row.GetProject(), row.GetCloud()))

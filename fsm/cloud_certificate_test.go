@@ -94,7 +94,8 @@ func TestObservationsOfAnotherRequest(t *testing.T) {
 			require.Equal(t, before, digestWithoutAudit(r.View()))
 		}
 	}
-	late, good := r.seen(fsmpb.CertificateObservation_KIND_ISSUED, "p", "c", "r"), r.seen(fsmpb.CertificateObservation_KIND_ISSUED,
+	late := r.seen(fsmpb.CertificateObservation_KIND_ISSUED, "p", "c", "r")
+	good := r.seen(fsmpb.CertificateObservation_KIND_ISSUED,
 		"p", "c", "r")
 	late.Generation++
 	require.Equal(t, Observed(1), r.ok(observations(late, good)), "the late one is left out")
@@ -162,7 +163,8 @@ func TestDeniedAndFailed(t *testing.T) {
 		r.giveKey("p", "c", "r", "s")
 		r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: g, References: []string{"r"}})
 		o := r.seen(kind, "p", "c", "r")
-		o.Code, o.Detail = "denied", "by policy"
+		o.Code = "denied"
+		o.Detail = "by policy"
 		r.ok(observations(o))
 		require.Equal(t, "InstantiateFailed", r.state("p", "c"))
 		require.Equal(t, "by policy", r.View().Certificate("p", "c", "r").GetDetail())
@@ -182,7 +184,8 @@ func TestWhyACertificateWaits(t *testing.T) {
 	r.describe("p", "c", "r")
 	r.act(instantiate, "p", "c")
 	wait := r.seen(fsmpb.CertificateObservation_KIND_WAITING, "p", "c", "r")
-	wait.Code, wait.Detail = "cluster-unreachable", strings.Repeat("x", 10_000)
+	wait.Code = "cluster-unreachable"
+	wait.Detail = strings.Repeat("x", 10_000)
 	audits := r.View().Meta().GetNextAudit()
 	r.ok(observations(wait))
 	since := r.View().Certificate("p", "c", "r").GetSinceWallMs()

@@ -175,9 +175,12 @@ func (w *entryTxn) cloudFor(project, name string, generation uint64) *fsmpb.Logi
 		return o.GetCloud()
 	}
 	_, c := copyCloud(o)
-	c.User, c.Labels, c.ExpirationSeconds = userName(c, generation), settings.GetLabels(), settings.GetExpirationSeconds()
+	c.User = userName(c, generation)
+	c.Labels = settings.GetLabels()
+	c.ExpirationSeconds = settings.GetExpirationSeconds()
 	if c.GetUser() != "" && generation != c.GetGeneration() {
-		c.Generation, c.Key = generation, w.object(kindUserKey, project, name, generationName(generation)).GetUserKey().GetKey()
+		c.Key = w.object(kindUserKey, project, name, generationName(generation)).GetUserKey().GetKey()
+		c.Generation = generation
 	}
 	return c
 }

@@ -60,7 +60,9 @@ func (w *entryTxn) observeCluster(c *fsmpb.ObserveCluster) Result {
 	}
 	next := proto.CloneOf(o)
 	k := next.GetCluster()
-	if seen, was := c.GetHealth(), k.GetHealth(); seen != nil {
+	seen := c.GetHealth()
+	was := k.GetHealth()
+	if seen != nil {
 		k.Health = &fsmpb.ClusterHealth{
 			Code: truncate(seen.GetCode()), Detail: truncate(seen.GetDetail()), SinceWallMs: was.GetSinceWallMs(),
 			Version: truncate(seen.GetVersion()), ExpiresWallMs: seen.GetExpiresWallMs(),
@@ -97,7 +99,9 @@ func UserEndpoint(k *fsmpb.KubernetesCluster) string {
 
 // keepClusterFields copies what a new kubeconfig does not replace. Its health is unknown.
 func (w *entryTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
-	k.Uid, k.UserCredential, k.MovedWallMs = was.GetUid(), was.GetUserCredential(), was.GetMovedWallMs()
+	k.Uid = was.GetUid()
+	k.UserCredential = was.GetUserCredential()
+	k.MovedWallMs = was.GetMovedWallMs()
 	if LiveChanges(w.meta) && (k.GetAuthority() != was.GetAuthority() || UserEndpoint(k) != UserEndpoint(was)) {
 		k.MovedWallMs = w.cmd.GetWallMs()
 	}

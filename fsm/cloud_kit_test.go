@@ -52,7 +52,8 @@ func storedOnly(name string) []*fsmpb.Object {
 }
 
 func withUsers(o *fsmpb.Object, users ...string) *fsmpb.Object {
-	o.GetCloud().User, o.GetCloud().Users = users[0], users[1:]
+	o.GetCloud().User = users[0]
+	o.GetCloud().Users = users[1:]
 	return o
 }
 
@@ -141,7 +142,10 @@ func (r *replica) seen(kind fsmpb.CertificateObservation_Kind, project, cloud, r
 	}
 	switch kind {
 	case fsmpb.CertificateObservation_KIND_ISSUED:
-		o.Pem, o.Serial, o.NotBeforeWallMs, o.NotAfterWallMs = fmt.Sprintf("pem %d %d", c.GetGeneration(), c.GetRound()), "1", 1000, 4000
+		o.Pem = fmt.Sprintf("pem %d %d", c.GetGeneration(), c.GetRound())
+		o.Serial = "1"
+		o.NotBeforeWallMs = 1000
+		o.NotAfterWallMs = 4000
 	case fsmpb.CertificateObservation_KIND_STUCK:
 		o.Code = CodeStuck
 	default:

@@ -52,7 +52,8 @@ func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	}
 	asked.CreatedWallMs = w.cmd.GetWallMs()
 	if cloud := asked.GetCloud(); cloud != nil {
-		cloud.State, cloud.SinceMs = fsmpb.CloudState_CLOUD_STATE_CREATED, w.meta.GetClusterTimeMs()
+		cloud.State = fsmpb.CloudState_CLOUD_STATE_CREATED
+		cloud.SinceMs = w.meta.GetClusterTimeMs()
 	}
 	w.putObject(asked)
 	w.recordObject(asked, "create")
@@ -67,10 +68,18 @@ func operatorFields(o *fsmpb.Object) *fsmpb.Object {
 	o = proto.CloneOf(o)
 	o.CreatedWallMs = 0
 	if c := o.GetCluster(); c != nil {
-		c.Uid, c.Health, c.UserCredential, c.MovedWallMs = "", nil, 0, 0
+		c.Uid = ""
+		c.Health = nil
+		c.UserCredential = 0
+		c.MovedWallMs = 0
 	}
 	if c := o.GetCloud(); c != nil {
-		c.State, c.Generation, c.Plan, c.Key, c.Actions, c.SinceMs = 0, 0, nil, nil, nil, 0
+		c.State = 0
+		c.Generation = 0
+		c.Plan = nil
+		c.Key = nil
+		c.Actions = nil
+		c.SinceMs = 0
 	}
 	return o
 }
@@ -78,8 +87,10 @@ func operatorFields(o *fsmpb.Object) *fsmpb.Object {
 // sameOperatorFields reports whether an operator sets the same in two objects. Ciphertexts
 // cannot be compared here; the Idempotency-Key says that it is the same request.
 func sameOperatorFields(a, b *fsmpb.Object) bool {
-	a, b = operatorFields(a), operatorFields(b)
-	a.CreatedWith, b.CreatedWith = "", ""
+	a = operatorFields(a)
+	b = operatorFields(b)
+	a.CreatedWith = ""
+	b.CreatedWith = ""
 	for _, o := range []*fsmpb.Object{a, b} {
 		if o.GetCluster() != nil {
 			o.GetCluster().Sealed = nil
@@ -102,13 +113,18 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 	if no := w.checkObjectCiphertext(asked); no != nil {
 		return Result{Refusal: no}
 	}
-	asked.CreatedWith, asked.CreatedWallMs = old.GetCreatedWith(), old.GetCreatedWallMs()
+	asked.CreatedWith = old.GetCreatedWith()
+	asked.CreatedWallMs = old.GetCreatedWallMs()
 	if c := asked.GetCluster(); c != nil {
 		w.keepClusterFields(c, old.GetCluster())
 	}
 	if c, was := asked.GetCloud(), old.GetCloud(); c != nil {
-		c.State, c.Generation, c.Plan, c.Key, c.Actions, c.SinceMs = was.GetState(), was.GetGeneration(), was.GetPlan(),
-			was.GetKey(), was.GetActions(), was.GetSinceMs()
+		c.State = was.GetState()
+		c.Generation = was.GetGeneration()
+		c.Plan = was.GetPlan()
+		c.Key = was.GetKey()
+		c.Actions = was.GetActions()
+		c.SinceMs = was.GetSinceMs()
 		if c.GetPlan() != nil && LiveChanges(w.meta) {
 			c.Plan = planWithSettings(was)
 		}
@@ -123,7 +139,9 @@ func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	if asked.GetCloud().GetAdmin() != old.GetCloud().GetAdmin() {
 		return refuseCloudLevelFixed(objectText(old))
 	}
-	if c, was := asked.GetCloud(), old.GetCloud(); c != nil &&
+	c := asked.GetCloud()
+	was := old.GetCloud()
+	if c != nil &&
 		(isLive(was) || was.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED) {
 		if LiveChanges(w.meta) {
 			if c.GetNamespace() != was.GetNamespace() || c.GetAlgorithm() != was.GetAlgorithm() {
@@ -305,7 +323,8 @@ func (w *entryTxn) checkDelete(o *fsmpb.Object) *Refusal {
 	case *fsmpb.Object_Provider:
 		return w.empty(o, kindCluster, k.Provider.GetMetadata().GetName())
 	case *fsmpb.Object_Cluster:
-		provider, name := k.Cluster.GetProvider(), k.Cluster.GetMetadata().GetName()
+		provider := k.Cluster.GetProvider()
+		name := k.Cluster.GetMetadata().GetName()
 		for r := range rows[*fsmpb.Object](w.txn, tableObjects, indexUses, path(provider, name)...) {
 			return refuseObjectInUse(objectText(o), objectText(r))
 		}

@@ -71,7 +71,8 @@ func TestObjectsAreChanged(t *testing.T) {
 	change := testCloud("p", "c")
 	change.GetCloud().Namespace = "other"
 	// Operators cannot set fields that belong to the state machine.
-	change.GetCloud().Generation, change.GetCloud().Key = 99, testCloudKey(1)
+	change.GetCloud().Key = testCloudKey(1)
+	change.GetCloud().Generation = 99
 	change.GetCloud().State = fsmpb.CloudState_CLOUD_STATE_INSTANTIATED
 	r.ok(&fsmpb.PutObject{Object: change, Replace: true})
 	got := r.View().Cloud("p", "c")

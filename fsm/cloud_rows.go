@@ -45,7 +45,8 @@ func sameLocation(a, b location) bool {
 
 // beginGeneration discards the cloud's keys and certificates and requests new ones.
 func (w *entryTxn) beginGeneration(c *fsmpb.LogicalCloud) {
-	c.Generation, c.Key = w.nextGeneration(), nil
+	c.Generation = w.nextGeneration()
+	c.Key = nil
 	w.numberUsers(c, []*fsmpb.CloudUser{{Name: PlannedSettings(c).GetUsers()[0].GetName(), Generation: c.GetGeneration()}})
 	planned := make(map[string]location) // references may have changed since the plan was made
 	for _, row := range w.rowsOf(c) {
@@ -143,8 +144,14 @@ func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at locat
 }
 
 func forgetCertificate(row *fsmpb.Certificate, next fsmpb.CertificateState) {
-	row.State, row.RequestName, row.RequestUid, row.Pem, row.Serial = next, "", "", "", ""
-	row.NotBeforeWallMs, row.NotAfterWallMs, row.RenewWallMs = 0, 0, 0
+	row.State = next
+	row.RequestName = ""
+	row.RequestUid = ""
+	row.Pem = ""
+	row.Serial = ""
+	row.NotBeforeWallMs = 0
+	row.NotAfterWallMs = 0
+	row.RenewWallMs = 0
 }
 
 // terminate deletes the keys and the certificates, and has the cloud removed from its clusters.

@@ -56,7 +56,10 @@ func fillValue(f protoreflect.FieldDescriptor, empty protoreflect.Value) protore
 
 func TestCopiesForgetNothing(t *testing.T) {
 	t.Parallel()
-	key, request, allocation, deposit := &fsmpb.Key{}, &fsmpb.Request{}, &fsmpb.Allocation{}, &fsmpb.Deposit{}
+	key := &fsmpb.Key{}
+	request := &fsmpb.Request{}
+	allocation := &fsmpb.Allocation{}
+	deposit := &fsmpb.Deposit{}
 	meta := &fsmpb.Meta{}
 	meta.ProtoReflect().SetUnknown([]byte{0xf8, 0x7f, 1})
 	for _, x := range []struct {
@@ -95,12 +98,14 @@ func TestCopiesShareNoList(t *testing.T) {
 	require.Equal(t, pubkeys(0, 2), allocation.GetKeys())
 	deposit := &fsmpb.Deposit{Attempts: []*fsmpb.Attempt{{Nonce: 1}}, Losses: []*fsmpb.Loss{{Nonce: 2}}}
 	c := copyDeposit(deposit)
-	c.Attempts[0], c.Losses[0] = nil, nil
+	c.Attempts[0] = nil
+	c.Losses[0] = nil
 	require.NotNil(t, deposit.GetAttempts()[0])
 	require.NotNil(t, deposit.GetLosses()[0])
 	meta := &fsmpb.Meta{}
 	fillMessage(meta.ProtoReflect())
-	before, m := proto.CloneOf(meta), copyMeta(meta)
+	before := proto.CloneOf(meta)
+	m := copyMeta(meta)
 	m.KeyCounts[0]++
 	m.DepositCounts[0]++
 	m.Seal.Revision++

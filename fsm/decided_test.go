@@ -59,7 +59,8 @@ func requireDecided(t *testing.T, file string) {
 	sequences := 0
 	for in := gob.NewDecoder(unzipped); ; sequences++ {
 		var list []taken
-		if err = in.Decode(&list); err != nil {
+		err = in.Decode(&list)
+		if err != nil {
 			break
 		}
 		m := New()

@@ -54,7 +54,8 @@ func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 
 // planDeposit gives a generated key to a pool, with the pool's present terms, and plans its deposit. The caller stores the key.
 func (w *entryTxn) planDeposit(k *fsmpb.Key, pool uint32) *fsmpb.Key {
-	k.State, k.Origin = fsmpb.KeyState_KEY_STATE_DEPOSITING, pool<<termsBits|poolByID(w.txn, pool).GetTerms()
+	k.Origin = pool<<termsBits | poolByID(w.txn, pool).GetTerms()
+	k.State = fsmpb.KeyState_KEY_STATE_DEPOSITING
 	w.count(pool, 1)
 	w.meta.NextDeposit++
 	w.putDeposit(&fsmpb.Deposit{
@@ -148,10 +149,15 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	for _, s := range c.GetDeposits() {
 		d := copyDeposit(w.deposit(s.GetPubkey()))
 		w.touch(d.GetPool())
-		d.State, d.Pool = fsmpb.DepositState_DEPOSIT_STATE_SIGNED, 0
-		d.AmountGwei, d.Credentials, d.Signature = s.GetAmountGwei(), s.GetCredentials(), s.GetSignature()
-		d.ChainId, d.Account = c.GetChainId(), c.GetAccount()
-		d.Attempts, d.SignedAtMs = []*fsmpb.Attempt{s.GetAttempt()}, w.meta.GetClusterTimeMs()
+		d.State = fsmpb.DepositState_DEPOSIT_STATE_SIGNED
+		d.Pool = 0
+		d.AmountGwei = s.GetAmountGwei()
+		d.Credentials = s.GetCredentials()
+		d.Signature = s.GetSignature()
+		d.ChainId = c.GetChainId()
+		d.Account = c.GetAccount()
+		d.Attempts = []*fsmpb.Attempt{s.GetAttempt()}
+		d.SignedAtMs = w.meta.GetClusterTimeMs()
 		w.putDeposit(d)
 		w.record("deposit.sign", hexName(d.GetPubkey()), hexName(s.GetAttempt().GetTxHash()))
 	}
@@ -195,7 +201,8 @@ const MaxAttempts = 64
 // replaceDeposit records a replacement transaction before it is sent. It has the nonce of the
 // others, so the chain includes only one of them. All are kept: it may be any.
 func (w *entryTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
-	d, a := w.deposit(c.GetPubkey()), c.GetAttempt()
+	d := w.deposit(c.GetPubkey())
+	a := c.GetAttempt()
 	if d == nil || !isPending(d) {
 		return Result{Refusal: refuseDepositNotPending(c.GetPubkey())}
 	}
@@ -273,11 +280,15 @@ func (w *entryTxn) recordStepTime(old, d *fsmpb.Deposit) {
 	}
 	switch d.GetState() {
 	case fsmpb.DepositState_DEPOSIT_STATE_PLANNED:
-		d.PlannedWallMs, d.SignedWallMs, d.SentWallMs, d.ReplacedWallMs = now, 0, 0, 0
+		d.PlannedWallMs = now
+		d.SignedWallMs = 0
+		d.SentWallMs = 0
+		d.ReplacedWallMs = 0
 	case fsmpb.DepositState_DEPOSIT_STATE_SIGNED:
 		d.SignedWallMs = now
 	case fsmpb.DepositState_DEPOSIT_STATE_SENT:
-		d.SentWallMs, d.MinedWallMs = cmp.Or(d.GetSentWallMs(), now), 0
+		d.SentWallMs = cmp.Or(d.GetSentWallMs(), now)
+		d.MinedWallMs = 0
 	case fsmpb.DepositState_DEPOSIT_STATE_MINED:
 		d.MinedWallMs = now
 	case fsmpb.DepositState_DEPOSIT_STATE_FINAL:

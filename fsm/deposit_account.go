@@ -93,7 +93,8 @@ func (w *entryTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
 // moveNonce sets an account's next nonce. A confirmation for nonces below it ends.
 func (w *entryTxn) moveNonce(a *fsmpb.Account, next uint64) {
 	a = proto.CloneOf(a)
-	if a.NextNonce = next; next >= a.GetResumedNonce() {
+	a.NextNonce = next
+	if next >= a.GetResumedNonce() {
 		a.ResumedNonce = 0
 	}
 	mustInsert(w.txn, tableAccounts, a)

@@ -83,11 +83,15 @@ func observe(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	case fsmpb.Observation_KIND_SENT:
 		d.State = fsmpb.DepositState_DEPOSIT_STATE_SENT
 	case fsmpb.Observation_KIND_MINED:
-		d.State, d.TxHash = fsmpb.DepositState_DEPOSIT_STATE_MINED, o.GetTxHash()
-		d.BlockNumber, d.BlockHash = o.GetBlockNumber(), o.GetBlockHash()
+		d.State = fsmpb.DepositState_DEPOSIT_STATE_MINED
+		d.TxHash = o.GetTxHash()
+		d.BlockNumber = o.GetBlockNumber()
+		d.BlockHash = o.GetBlockHash()
 	case fsmpb.Observation_KIND_UNMINED:
 		d.State = fsmpb.DepositState_DEPOSIT_STATE_SENT
-		d.TxHash, d.BlockNumber, d.BlockHash = nil, 0, nil
+		d.TxHash = nil
+		d.BlockNumber = 0
+		d.BlockHash = nil
 	case fsmpb.Observation_KIND_FINAL:
 		d.State = fsmpb.DepositState_DEPOSIT_STATE_FINAL
 		dropSignedBytes(d.GetAttempts())
@@ -145,7 +149,8 @@ func recordLoss(d *fsmpb.Deposit, reason string) {
 			ChainId: d.GetChainId(), Account: d.GetAccount(),
 		})
 	}
-	d.State, d.Attempts = fsmpb.DepositState_DEPOSIT_STATE_PLANNED, nil
+	d.State = fsmpb.DepositState_DEPOSIT_STATE_PLANNED
+	d.Attempts = nil
 }
 
 // seeFinal records the newest finalized block, by which later leaders recognize a chain that
@@ -190,7 +195,8 @@ func (w *entryTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
 	}
 	if f := c.GetFunds(); f != nil {
 		s.Funds = proto.CloneOf(f)
-		if s.Funds.WallMs = old.GetFunds().GetWallMs(); !proto.Equal(s.GetFunds(), old.GetFunds()) {
+		s.Funds.WallMs = old.GetFunds().GetWallMs()
+		if !proto.Equal(s.GetFunds(), old.GetFunds()) {
 			s.Funds.WallMs = w.cmd.GetWallMs()
 		}
 	}

@@ -54,8 +54,11 @@ func pack(row any) any {
 // packedOf packs an encoded deposit without decoding it. It returns nil if the deposit is not
 // final, or is not encoded exactly as [marshal] would do it.
 func packedOf(encoded []byte) *packedDeposit {
-	p, final := &packedDeposit{}, false
-	settings, own := make([]byte, 0, 128), make([]byte, 0, 512) // on the stack
+	p := &packedDeposit{}
+	final := false
+	// on the stack
+	settings := make([]byte, 0, 128)
+	own := make([]byte, 0, 512)
 	ok := canonicalFields(encoded, depositFields, func(f field) bool {
 		switch f.number { //nolint:exhaustive // others need no look
 		case depositPubkey:
@@ -78,7 +81,8 @@ func packedOf(encoded []byte) *packedDeposit {
 	if !ok || !final || p.key == nil {
 		return nil
 	}
-	p.settings, p.own = unique.Make(string(settings)), append([]byte(nil), own...)
+	p.settings = unique.Make(string(settings))
+	p.own = append([]byte(nil), own...)
 	return p
 }
 
@@ -90,13 +94,16 @@ func (p *packedDeposit) size() int {
 // appendTo appends the encoding, with the fields in the order of their numbers.
 func (p *packedDeposit) appendTo(b []byte) []byte {
 	b = protowire.AppendBytes(protowire.AppendTag(b, depositPubkey, protowire.BytesType), p.key[:])
-	settings, own := append(make([]byte, 0, 128), p.settings.Value()...), p.own
+	settings := append(make([]byte, 0, 128), p.settings.Value()...)
+	own := p.own
 	for len(settings) > 0 && len(own) > 0 {
 		settingNumber, _, settingLength := protowire.ConsumeField(settings)
 		if number, _, length := protowire.ConsumeField(own); number < settingNumber {
-			b, own = append(b, own[:length]...), own[length:]
+			b = append(b, own[:length]...)
+			own = own[length:]
 		} else {
-			b, settings = append(b, settings[:settingLength]...), settings[settingLength:]
+			b = append(b, settings[:settingLength]...)
+			settings = settings[settingLength:]
 		}
 	}
 	return append(append(b, settings...), own...)

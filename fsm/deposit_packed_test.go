@@ -98,7 +98,8 @@ func TestPackedWithoutDecoding(t *testing.T) {
 		default:
 			encoded = append(encoded, encoded[:at]...)
 		}
-		if p = packedOf(encoded); p != nil {
+		p = packedOf(encoded)
+		if p != nil {
 			again := pack(unpack(p))
 			require.Equal(t, p, again)
 		}

@@ -18,7 +18,8 @@ const VerdictLevel = 5
 // planStakeChange adds a top-up, withdrawal or consolidation. An ID is signed for at most once, so
 // repeating is safe. Its value is the [*fsmpb.StakeChange].
 func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
-	op, old := c.GetOperation(), w.stakeChange(c.GetId())
+	old := w.stakeChange(c.GetId())
+	op := c.GetOperation()
 	switch {
 	case c.GetId() == "" || len(c.GetId()) > maxName || len(c.GetCredentials()) != 32 || !isValidOperation(op):
 		return Result{Refusal: refuseStakeChangeInvalid(truncate(c.GetId()))}
@@ -59,7 +60,8 @@ func CanPlanAgain(s *fsmpb.StakeChange) bool {
 
 // isValidOperation also rejects a withdrawal of 0 gwei, which is an exit in EIP-7002.
 func isValidOperation(op *fsmpb.StakeOperation) bool {
-	amount, target := op.GetAmountGwei(), len(op.GetTarget())
+	amount := op.GetAmountGwei()
+	target := len(op.GetTarget())
 	switch op.GetKind() {
 	case fsmpb.StakeOperation_KIND_TOP_UP, fsmpb.StakeOperation_KIND_WITHDRAWAL:
 		return amount > 0 && target == 0
@@ -75,7 +77,8 @@ func isValidOperation(op *fsmpb.StakeOperation) bool {
 // signStakeChange records a transaction before it is sent. The first one takes the account's next
 // nonce, replacements have the same. Its value is nil.
 func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
-	s, a := w.stakeChange(c.GetId()), c.GetAttempt()
+	s := w.stakeChange(c.GetId())
+	a := c.GetAttempt()
 	var no *Refusal
 	switch s.GetState() {
 	case fsmpb.StakeChange_STATE_PLANNED:
@@ -89,7 +92,8 @@ func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 		return Result{Refusal: no}
 	}
 	s = proto.CloneOf(s)
-	s.State, s.Attempts = fsmpb.StakeChange_STATE_PENDING, append(s.GetAttempts(), a)
+	s.State = fsmpb.StakeChange_STATE_PENDING
+	s.Attempts = append(s.GetAttempts(), a)
 	w.putStakeChange(s, "stake.sign", hexName(a.GetTxHash()))
 	return Result{}
 }
@@ -122,7 +126,10 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 		return Result{Refusal: refuseStakeChangeInvalid(s.GetId())}
 	}
 	s = proto.CloneOf(s)
-	s.State, s.TxHash, s.BlockNumber, s.Reason = c.GetTo(), c.GetTxHash(), c.GetBlockNumber(), truncate(c.GetReason())
+	s.Reason = truncate(c.GetReason())
+	s.State = c.GetTo()
+	s.TxHash = c.GetTxHash()
+	s.BlockNumber = c.GetBlockNumber()
 	if w.meta.GetFeatureLevel() >= VerdictLevel && c.GetTo() == fsmpb.StakeChange_STATE_FINAL &&
 		c.GetVerdict() == fsmpb.Verdict_VERDICT_AWAITED {
 		s.Verdict = fsmpb.Verdict_VERDICT_AWAITED
@@ -138,7 +145,8 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 // recordVerdict lets an ignored request fail. It keeps its transaction, so its ID is not signed again.
 func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) Result {
 	s = proto.CloneOf(s)
-	s.Verdict, s.Reason = c.GetVerdict(), truncate(c.GetReason())
+	s.Reason = truncate(c.GetReason())
+	s.Verdict = c.GetVerdict()
 	switch s.GetVerdict() {
 	case fsmpb.Verdict_VERDICT_ACCEPTED:
 		w.putStakeChange(s, "stake.accepted", s.GetReason())
@@ -154,7 +162,8 @@ func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChang
 }
 
 func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
-	signed, included := len(s.GetAttempts()) > 0, hasAttempt(s.GetAttempts(), c.GetTxHash())
+	included := hasAttempt(s.GetAttempts(), c.GetTxHash())
+	signed := len(s.GetAttempts()) > 0
 	switch c.GetTo() {
 	case fsmpb.StakeChange_STATE_FINAL:
 		return included
@@ -177,7 +186,8 @@ func (w *entryTxn) rewindStakeChanges(old *entryTxn) {
 		}
 		s = proto.CloneOf(s)
 		if isOpenChange(s) || CanPlanAgain(s) {
-			s.State, s.Reason = fsmpb.StakeChange_STATE_UNKNOWN, "a backup was restored: check the funding account's transactions"
+			s.State = fsmpb.StakeChange_STATE_UNKNOWN
+			s.Reason = "a backup was restored: check the funding account's transactions"
 		}
 		if n := len(s.GetAttempts()); n > 0 && len(s.GetTxHash()) == 0 {
 			s.TxHash = s.GetAttempts()[n-1].GetTxHash()

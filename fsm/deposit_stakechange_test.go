@@ -25,11 +25,14 @@ func TestStakeChangeHasOneNonceInAnyHistory(t *testing.T) {
 
 func anyStakeChanges(t *rapid.T) *replica {
 	r := newReplica(t)
-	keys, address := r.unused(2), testAccount(1).GetAddress()
-	backups, nonces := [][]byte{snapshot(t, r.View())}, map[string]uint64{}
+	keys := r.unused(2)
+	address := testAccount(1).GetAddress()
+	backups := [][]byte{snapshot(t, r.View())}
+	nonces := map[string]uint64{}
 	for step := range 25 {
 		id := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "id")
-		s, next := r.View().StakeChange(id), r.View().Account(1, address).GetNextNonce()
+		s := r.View().StakeChange(id)
+		next := r.View().Account(1, address).GetNextNonce()
 		attempt := signed(next, keys[0]).GetAttempt()
 		if n := len(s.GetAttempts()); n > 0 && rapid.Bool().Draw(t, "its nonce") {
 			attempt = s.GetAttempts()[n-1]
@@ -89,7 +92,8 @@ func TestVerdictsAndFrontRunsNeedFeatureLevel5(t *testing.T) {
 		r.ok(&fsmpb.InstallSeed{Sealed: under(1, "sealed"), Fingerprint: "f"})
 		r.ok(&fsmpb.OpenAccount{Account: testAccount(1)})
 		key := r.unused(1)[0]
-		plan, attempt := topUp("a", key, 1), signed(6, key).GetAttempt()
+		plan := topUp("a", key, 1)
+		attempt := signed(6, key).GetAttempt()
 		plan.Earlier = &fsmpb.PendingWithdrawals{Gwei: 1}
 		r.ok(plan)
 		r.ok(&fsmpb.SignStakeChange{Id: "a", Attempt: attempt})

@@ -287,12 +287,16 @@ func TestOpenAccount(t *testing.T) {
 	}{
 		"other genesis": {ForeignChain, func(a *fsmpb.Account) { a.GenesisHash = hash32(2) }},
 		"other genesis, other account": {ForeignChain, func(a *fsmpb.Account) {
-			a.GenesisHash, a.Address = hash32(2), bytes.Repeat([]byte{6}, 20)
+			a.GenesisHash = hash32(2)
+			a.Address = bytes.Repeat([]byte{6}, 20)
 		}},
 		"no chain":      {Invalid, func(a *fsmpb.Account) { a.ChainId = 0 }},
 		"short address": {Invalid, func(a *fsmpb.Account) { a.Address = a.GetAddress()[1:] }},
 		"no genesis":    {Invalid, func(a *fsmpb.Account) { a.GenesisHash = nil }},
-		"endless nonce": {Invalid, func(a *fsmpb.Account) { a.ChainId, a.NextNonce = 3, 1<<64-1 }},
+		"endless nonce": {Invalid, func(a *fsmpb.Account) {
+			a.ChainId = 3
+			a.NextNonce = 1<<64 - 1
+		}},
 	} {
 		t.Log(name)
 		a := testAccount(1)

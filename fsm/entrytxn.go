@@ -36,7 +36,8 @@ type entryTxn struct {
 func beginEntry(db *memdb.MemDB, index, term uint64) *entryTxn {
 	txn := db.Txn(true)
 	meta := copyMeta(first[*fsmpb.Meta](txn, tableMeta, []byte{0}))
-	meta.AppliedIndex, meta.AppliedTerm = index, term
+	meta.AppliedIndex = index
+	meta.AppliedTerm = term
 	return &entryTxn{txn: txn, meta: meta, index: index, term: term}
 }
 

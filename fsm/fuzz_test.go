@@ -62,7 +62,8 @@ func anyCommands(t *rapid.T) {
 		for range rapid.IntRange(1, 3).Draw(t, "commands") {
 			c := &fsmpb.Command{}
 			drawMessage(t, c.ProtoReflect(), 0)
-			c.Version, c.Session = CommandVersion, 1
+			c.Version = CommandVersion
+			c.Session = 1
 			if f := c.GetRaiseFeatureLevel(); f != nil {
 				f.Level = min(f.GetLevel(), FeatureLevel) // a higher one stops the node, as it should
 			}

@@ -141,7 +141,8 @@ func (c *checker) checkKeys() {
 		counts[k.GetState()]++
 		_, owned := c.owner[string(k.GetPubkey())]
 		held := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD || k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING
-		if held = held && !IsQuarantinedWithoutPod(k); held != owned || held != (k.GetHolder() != nil) {
+		held = held && !IsQuarantinedWithoutPod(k)
+		if held != owned || held != (k.GetHolder() != nil) {
 			c.failf("key %x (%v) of %v is in an allocation: %t", k.GetPubkey(), k.GetState(), k.GetHolder(), owned)
 		}
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetProofFence() != k.GetFence() {
@@ -255,7 +256,9 @@ func (c *checker) checkNeedlessDeposits() {
 		pools = append(pools, p.GetId())
 	}
 	for _, pool := range pools {
-		if d, k := w.firstUnpaidDeposit(pool), w.firstPaidKey(pool); d != nil && k != nil {
+		d := w.firstUnpaidDeposit(pool)
+		k := w.firstPaidKey(pool)
+		if d != nil && k != nil {
 			c.failf("a deposit for %x is planned while key %x needs none and is reserved by nobody", d.GetPubkey(), k.GetPubkey())
 		} else if n := unclaimedDueKeys(c.view.txn, c.meta, pool); d != nil && n > 0 {
 			c.failf("a deposit for %x is planned while %d keys that no request needs will be free by time alone", d.GetPubkey(), n)

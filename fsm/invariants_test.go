@@ -66,13 +66,16 @@ func TestCheckFinds(t *testing.T) {
 		},
 		"request that could be filled": func(v *View, txn *memdb.Txn) {
 			r := copyRequest(v.Request("ns", "c"))
-			r.Want, r.Keys = r.GetWant()+1, r.GetKeys()+1
+			r.Want = r.GetWant() + 1
+			r.Keys = r.GetKeys() + 1
 			mustInsert(txn, tableRequests, r)
 		},
 		"nonce of two deposits": func(v *View, txn *memdb.Txn) {
 			keys := v.Request("ns", "c").GetReserved()
 			d := copyDeposit(v.Deposit(keys[3]))
-			d.State, d.ChainId, d.Account = fsmpb.DepositState_DEPOSIT_STATE_SIGNED, 1, testAccount(1).GetAddress()
+			d.Account = testAccount(1).GetAddress()
+			d.State = fsmpb.DepositState_DEPOSIT_STATE_SIGNED
+			d.ChainId = 1
 			d.Attempts = v.Deposit(keys[2]).GetAttempts()
 			mustInsert(txn, tableDeposits, d)
 		},

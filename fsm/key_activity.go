@@ -36,7 +36,8 @@ func replacesProof(c *fsmpb.ConfirmStopped, k *fsmpb.Key) bool {
 
 func withCheck(p *fsmpb.Proof, check fsmpb.Proof_Check, activeEpoch uint64) *fsmpb.Proof {
 	p = proto.CloneOf(p)
-	p.Check, p.ActiveEpoch = check, activeEpoch
+	p.Check = check
+	p.ActiveEpoch = activeEpoch
 	return p
 }
 

@@ -33,7 +33,8 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	s := proto.CloneOf(c.GetSearch())
 	s.Found = 0
 	if old := w.meta.GetSeedSearch(); SameSearch(s, old) {
-		s.Found, s.StartBlock = old.GetFound(), max(s.GetStartBlock(), old.GetStartBlock())
+		s.Found = old.GetFound()
+		s.StartBlock = max(s.GetStartBlock(), old.GetStartBlock())
 	}
 	adopted := 0
 	for _, f := range c.GetFound() {
@@ -42,7 +43,8 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 			adopted++
 		}
 	}
-	w.meta.SeedSearch, w.meta.NextIndex = s, max(w.meta.GetNextIndex(), s.GetFound())
+	w.meta.SeedSearch = s
+	w.meta.NextIndex = max(w.meta.GetNextIndex(), s.GetFound())
 	if s.GetDone() {
 		w.record("seed.search", SecretSeed,
 			fmt.Sprintf("the keys below index %d on chain %d, up to block %d; the last with a deposit has index %d",
@@ -85,7 +87,8 @@ func (w *entryTxn) checkAllFound(c *fsmpb.AdoptKeys) *Refusal {
 
 // checkSearch refuses a part of the search that does not continue where the last one ended.
 func (w *entryTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
-	s, old := c.GetSearch(), w.meta.GetSeedSearch()
+	s := c.GetSearch()
+	old := w.meta.GetSeedSearch()
 	if s.GetChainId() == 0 || len(s.GetGenesisHash()) != blockHashLength || len(s.GetContract()) != addressLength {
 		return refuseSearchIncomplete()
 	}
@@ -116,7 +119,8 @@ func SameSearch(one, other *fsmpb.SeedSearch) bool {
 }
 
 func (w *entryTxn) checkFound(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Refusal {
-	index, least := f.GetIndex(), c.GetFirstIndex()
+	index := f.GetIndex()
+	least := c.GetFirstIndex()
 	if i > 0 {
 		least = c.GetFound()[i-1].GetIndex() + 1
 	}
@@ -159,7 +163,8 @@ func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 // that was signed stays with the account, since it may be the one that was found. Only while a
 // restore is unconfirmed can another transaction than the known ones be ours.
 func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
-	k, signed := w.key(f.GetPubkey()), false
+	k := w.key(f.GetPubkey())
+	signed := false
 	switch {
 	case k == nil:
 		k = &fsmpb.Key{Pubkey: f.GetPubkey(), Ordinal: w.nextOrdinal(), Index: f.GetIndex()}
@@ -167,7 +172,8 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 		return false
 	default:
 		d := w.deposit(f.GetPubkey())
-		if signed = d != nil && !isUnpaid(d); signed && !w.wasPaidAfterBackup(d, f) {
+		signed = d != nil && !isUnpaid(d)
+		if signed && !w.wasPaidAfterBackup(d, f) {
 			return false
 		}
 		k = copyKey(k)
@@ -177,7 +183,10 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 			w.deleteDeposit(d)
 		}
 	}
-	k.State, k.Fence, k.Adopted, k.Restored = fsmpb.KeyState_KEY_STATE_RESTING, w.nextFence(), f.GetStake(), false
+	k.Fence = w.nextFence()
+	k.State = fsmpb.KeyState_KEY_STATE_RESTING
+	k.Adopted = f.GetStake()
+	k.Restored = false
 	if !signed && hasPools(w.txn) { // the chain does not say whose key it is
 		k.Origin = unplaced << termsBits
 	}

@@ -26,7 +26,8 @@ func testFinal(chain, number uint64) *fsmpb.FinalBlock {
 // search reports what was found between two indexes.
 func search(from, to uint64, done bool, found ...uint64) *fsmpb.AdoptKeys {
 	c := &fsmpb.AdoptKeys{FirstIndex: from, Search: testSearch(1)}
-	c.Search.NextIndex, c.Search.Done = to, done
+	c.Search.NextIndex = to
+	c.Search.Done = done
 	for _, index := range found {
 		c.Found = append(c.Found, foundKey(index))
 	}

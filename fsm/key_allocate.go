@@ -25,7 +25,8 @@ func (w *entryTxn) allocate(c *fsmpb.Allocate) Result {
 }
 
 func (w *entryTxn) allocateKeys(c keyRequest) Result {
-	p, n := c.GetPod(), c.GetKeys()
+	p := c.GetPod()
+	n := c.GetKeys()
 	if no := checkPod(p); no != nil {
 		return Result{Refusal: no}
 	}
@@ -34,7 +35,8 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 	}
 	pool, no := w.requirePool(c.GetPool())
 	c.pool = pool.GetId()
-	if no = cmp.Or(no, w.checkCustody(c), w.checkPoolOfRequest(c, pool), w.checkFreeKeys(c)); no == nil && c.shrink {
+	no = cmp.Or(no, w.checkCustody(c), w.checkPoolOfRequest(c, pool), w.checkFreeKeys(c))
+	if no == nil && c.shrink {
 		no = w.shrink(c)
 	}
 	if no != nil {
@@ -70,7 +72,8 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 // requestKeys creates the pod's request, or extends the pending one. A request of an earlier
 // UID is taken over with its reserved keys, so that nothing is paid for twice.
 func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
-	p, keys := c.GetPod(), c.GetKeys()
+	p := c.GetPod()
+	keys := c.GetKeys()
 	old := w.request(p)
 	if old.GetBlocked() || old != nil && old.GetPool() != c.pool {
 		w.withdraw(old)
@@ -83,9 +86,12 @@ func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
 	r := w.newRequest(p, keys)
 	if old != nil {
 		r = copyRequest(old)
-		r.Pod, r.Keys = p, keys
+		r.Pod = p
+		r.Keys = keys
 	}
-	r.Want, r.Remote, r.Pool = want, c.remote, c.pool
+	r.Want = want
+	r.Remote = c.remote
+	r.Pool = c.pool
 	asked := plural(int(keys), "key") + w.textIfAudited(", UID %s", p.GetUid())
 	if old == nil && firstUnfilled(w.txn, c.pool) == nil && countFree(w.txn, c.pool, int(want)) == int(want) {
 		w.record("allocation.request", podName(p), asked)
@@ -117,14 +123,18 @@ func (w *entryTxn) extendedAllocation(r *fsmpb.Request) *fsmpb.Allocation {
 	if old := w.allocation(r.GetPod()); old != nil {
 		a = copyAllocation(old)
 	}
-	a.Fence, a.SinceWallMs = w.nextFence(), w.cmd.GetWallMs()
+	a.Fence = w.nextFence()
+	a.SinceWallMs = w.cmd.GetWallMs()
 	return a
 }
 
 // grantKey gives a key to a pod and adds it to the allocation.
 func (w *entryTxn) grantKey(k *fsmpb.Key, a *fsmpb.Allocation, p *fsmpb.Pod) {
 	w.beginCustody(k, a.GetRemote())
-	k.State, k.Holder, k.Fence, k.ReservedBy = fsmpb.KeyState_KEY_STATE_HELD, p, a.GetFence(), ""
+	k.State = fsmpb.KeyState_KEY_STATE_HELD
+	k.Holder = p
+	k.Fence = a.GetFence()
+	k.ReservedBy = ""
 	w.putKey(k)
 	a.Keys = append(a.Keys, k.GetPubkey())
 }
@@ -138,7 +148,8 @@ func (w *entryTxn) granted(r *fsmpb.Request, a *fsmpb.Allocation) {
 // requestFromPredecessor makes a new UID wait for the keys of the pod's earlier UID. Further
 // keys are planned once the earlier UID is proven to be gone.
 func (w *entryTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
-	p, n := c.GetPod(), c.GetKeys()
+	p := c.GetPod()
+	n := c.GetKeys()
 	r := w.request(p)
 	switch {
 	case r != nil && r.GetBlocked() && r.GetPod().GetUid() == p.GetUid():
@@ -154,7 +165,10 @@ func (w *entryTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) 
 		}
 		r = w.newRequest(p, n)
 	}
-	r.Want, r.Blocked, r.SlashingProtection, r.Remote = n, true, c.GetSlashingProtection(), c.remote
+	r.Want = n
+	r.Blocked = true
+	r.SlashingProtection = c.GetSlashingProtection()
+	r.Remote = c.remote
 	r.Pool = c.pool
 	for _, pubkey := range held.GetKeys() {
 		if size(r.GetReserved()) >= n || held.GetPool() != c.pool {
@@ -189,9 +203,15 @@ func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	w.dueChanged = true
 	w.touch(a.GetPool())
 	a = copyAllocation(a)
-	a.State, a.Proof, a.FreeAtMs = fsmpb.AllocationState_ALLOCATION_STATE_HELD, nil, 0
-	a.Code, a.Detail, a.LeaseUntilMs, a.LeaseWaitMs = "", "", 0, 0
-	a.Fence, a.SinceWallMs = w.nextFence(), w.cmd.GetWallMs()
+	a.State = fsmpb.AllocationState_ALLOCATION_STATE_HELD
+	a.Proof = nil
+	a.FreeAtMs = 0
+	a.Code = ""
+	a.Detail = ""
+	a.LeaseUntilMs = 0
+	a.LeaseWaitMs = 0
+	a.Fence = w.nextFence()
+	a.SinceWallMs = w.cmd.GetWallMs()
 	for _, pubkey := range a.GetKeys() {
 		k := copyKey(w.key(pubkey))
 		k.State = fsmpb.KeyState_KEY_STATE_HELD
@@ -233,7 +253,8 @@ func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if !c.GetPoolOnly() {
 		return nil
 	}
-	held, r := w.allocation(c.GetPod()), w.request(c.GetPod())
+	held := w.allocation(c.GetPod())
+	r := w.request(c.GetPod())
 	if held.GetPool() != c.pool {
 		held = nil
 	}

@@ -116,7 +116,8 @@ func (w *entryTxn) reserveForAll(pool uint32) {
 	from(w.firstPaidKey)
 	left := lackingKeys(w.txn, pool) - due
 	from(func(uint32) *fsmpb.Key {
-		if left--; left < 0 {
+		left--
+		if left < 0 {
 			return nil
 		}
 		return w.firstAvailable(pool)
@@ -193,7 +194,8 @@ func (w *entryTxn) unreserve(k *fsmpb.Key) {
 	k.ReservedBy = ""
 	if d := w.deposit(k.GetPubkey()); d != nil && isUnpaid(d) {
 		w.deleteDeposit(d)
-		k.State, k.Origin = fsmpb.KeyState_KEY_STATE_GENERATED, 0
+		k.State = fsmpb.KeyState_KEY_STATE_GENERATED
+		k.Origin = 0
 	}
 	w.putKey(k)
 }
@@ -238,10 +240,12 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 	ready := make(map[string]uint32)
 	var waiting []*fsmpb.Request
 	for _, k := range keys {
-		k.State, k.Restored = fsmpb.KeyState_KEY_STATE_FREE, false
+		k.State = fsmpb.KeyState_KEY_STATE_FREE
+		k.Restored = false
 		w.putKey(k)
 		if r := w.requestOf(k); r != nil {
-			if ready[k.GetReservedBy()]++; ready[k.GetReservedBy()] == 1 {
+			ready[k.GetReservedBy()]++
+			if ready[k.GetReservedBy()] == 1 {
 				waiting = append(waiting, r)
 			}
 		}
@@ -284,7 +288,8 @@ func dueKeysOf(txn *memdb.Txn, a *fsmpb.Allocation) (atMS uint64, n int) {
 		return 0, 0
 	}
 	successor := first[*fsmpb.Request](txn, tableRequests, podKey(a.GetPod().GetNamespace(), a.GetPod().GetName()))
-	if atMS = a.GetFreeAtMs(); a.GetProof() == nil {
+	atMS = a.GetFreeAtMs()
+	if a.GetProof() == nil {
 		atMS = a.GetLeaseUntilMs() + a.GetLeaseWaitMs()
 	}
 	return atMS, len(a.GetKeys()) - len(successor.GetReserved())
@@ -313,7 +318,8 @@ func (w *entryTxn) followDueKeys() {
 	if w.dueChanged && w.atLevel(5) && !isRestoreOpen(w.meta) || len(w.touched) > 0 || w.spared && hasPools(w.txn) {
 		w.assignKeys()
 	}
-	w.dueChanged, w.spared = false, false
+	w.dueChanged = false
+	w.spared = false
 }
 
 // dropCoveredDeposits drops as many deposits that were never signed as there are unclaimed due keys.
@@ -352,7 +358,8 @@ func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 		if PoolID(k) != r.GetPool() {
 			continue
 		}
-		if due = append(due, batch{k.GetFreeAtMs(), 1}); len(due) >= needed {
+		due = append(due, batch{k.GetFreeAtMs(), 1})
+		if len(due) >= needed {
 			break
 		}
 	}
@@ -364,7 +371,8 @@ func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 	slices.SortFunc(due, func(a, b batch) int { return cmp.Compare(a.atMS, b.atMS) })
 	for _, b := range due {
 		if needed > 0 {
-			atMS, needed = b.atMS, needed-b.keys
+			atMS = b.atMS
+			needed -= b.keys
 		}
 	}
 	return atMS

@@ -107,12 +107,19 @@ func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
 		return false
 	}
 	k := copyKey(old)
-	k.State, k.Returned, k.RetiredReason, k.RetiredDetail = fsmpb.KeyState_KEY_STATE_RESTING, true, "", ""
-	k.Fence, k.ProofFence = w.nextFence(), 0
+	k.State = fsmpb.KeyState_KEY_STATE_RESTING
+	k.Returned = true
+	k.RetiredReason = ""
+	k.RetiredDetail = ""
+	k.Fence = w.nextFence()
+	k.ProofFence = 0
 	setPool(k, pool)
 	w.count(pool, 1)
 	if d == nil && k.GetAdopted() == nil {
-		k.Imported, k.Index, k.Sealed, k.DepositCheck = true, 0, sealed, w.firstDepositCheck()
+		k.DepositCheck = w.firstDepositCheck()
+		k.Imported = true
+		k.Index = 0
+		k.Sealed = sealed
 	}
 	w.putKey(k)
 	w.markHistoryUnknown(k.GetPubkey())

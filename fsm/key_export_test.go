@@ -72,7 +72,9 @@ func TestRestoreKeepsLaterExports(t *testing.T) {
 func TestRetiredKeysReturnIntoQuarantine(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	own, imported, exited := r.unused(1)[0], pubkey(100), pubkey(101)
+	own := r.unused(1)[0]
+	imported := pubkey(100)
+	exited := pubkey(101)
 	r.importNew(imported, exited)
 	oldFence := r.View().Key(imported).GetFence()
 	r.ok(&fsmpb.ExportKeys{Pubkeys: [][]byte{own}, ExportId: "a"})

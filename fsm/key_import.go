@@ -101,9 +101,11 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 		return Result{}
 	}
 	k := copyKey(old)
-	k.Proof, k.FreeAtMs = c.GetProof(), w.meta.GetClusterTimeMs()+min(c.GetWaitMs(), maxWaitMS)
+	k.Proof = c.GetProof()
+	k.FreeAtMs = w.meta.GetClusterTimeMs() + min(c.GetWaitMs(), maxWaitMS)
 	if w.atLevel(5) {
-		k.ProvenSecond, k.ProvenWallMs = w.second(), max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+		k.ProvenSecond = w.second()
+		k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 		if c.GetCheckChain() {
 			k.Proof = withCheck(k.GetProof(), fsmpb.Proof_CHECK_AWAITED, 0)
 		}
@@ -125,7 +127,10 @@ func (w *entryTxn) endQuarantinesWithoutPod() {
 		if k.GetRestored() {
 			k.ProvenWallMs = max(k.GetProvenWallMs(), k.GetProof().GetWallMs())
 		}
-		k.Proof, k.FreeAtMs, k.ProofFence, k.Restored = nil, 0, k.GetFence(), false
+		k.Proof = nil
+		k.FreeAtMs = 0
+		k.ProofFence = k.GetFence()
+		k.Restored = false
 		w.record("key.free", hexName(k.GetPubkey()), "")
 		freed = append(freed, k)
 	}

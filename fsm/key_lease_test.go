@@ -143,9 +143,11 @@ func TestObservePods(t *testing.T) {
 			r.ask("a", "1", 1)
 			a := r.View().Allocation("ns", "a")
 			first := seen(fsmpb.PodObservation_KIND_SEEN, "m", nil)
-			first.Pod, first.Fence = a.GetPod(), a.GetFence()
+			first.Pod = a.GetPod()
+			first.Fence = a.GetFence()
 			require.Equal(t, ObservedPods(1), r.ok(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{first}}))
-			tt.what.Pod, tt.what.Fence = testPod("a", tt.uid), a.GetFence()
+			tt.what.Pod = testPod("a", tt.uid)
+			tt.what.Fence = a.GetFence()
 			command := &fsmpb.ObservePods{KubernetesUid: tt.kubernetes, Pods: []*fsmpb.PodObservation{tt.what}}
 			require.Equal(t, tt.changed, r.ok(command))
 			require.Equal(t, tt.state, r.View().Allocation("ns", "a").GetState())

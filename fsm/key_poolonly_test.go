@@ -66,8 +66,10 @@ func TestPoolOnlyJoinsWhatWaits(t *testing.T) {
 // short checks the result of a request that may use only free keys.
 func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, after *stateCopy) {
 	t.Helper()
-	name, uid := podName(c.GetPod()), c.GetPod().GetUid()
-	held, asked := before.allocations[name], before.requests[name]
+	name := podName(c.GetPod())
+	uid := c.GetPod().GetUid()
+	held := before.allocations[name]
+	asked := before.requests[name]
 	own := map[string]bool{}
 	for _, k := range held.GetKeys() {
 		by := before.keys[string(k)].GetReservedBy()

@@ -17,12 +17,14 @@ func (w *entryTxn) release(c *fsmpb.Release) Result {
 		return Result{Refusal: refuseProofInvalid(c.GetProof().GetKind())}
 	}
 	p := &fsmpb.Pod{Namespace: c.GetNamespace(), Name: c.GetPod()}
-	a, r := w.allocation(p), w.request(p)
+	a := w.allocation(p)
+	r := w.request(p)
 	if uid := c.GetPodUid(); uid != "" {
 		if a.GetPod().GetUid() != uid && r.GetPod().GetUid() != uid {
 			return Result{Refusal: refuseUIDNothingToRelease(truncate(uid), podName(p))}
 		}
-		a, r = ifOf(uid, a), ifOf(uid, r)
+		a = ifOf(uid, a)
+		r = ifOf(uid, r)
 	}
 	switch {
 	case a == nil && r == nil:
@@ -71,20 +73,24 @@ func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 		w.withdraw(r)
 	}
 	if old.GetRemote() {
-		why.proof, why.waitMS = remoteProof(), 0
+		why.proof = remoteProof()
+		why.waitMS = 0
 		w.rememberRemote(old)
 	}
 	a := copyAllocation(old)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	if held {
-		a.Code, a.Detail = "", "" // they described the holder
+		// they described the holder
+		a.Code = ""
+		a.Detail = ""
 	}
 	if why.code != "" {
 		a.Code, a.Detail = truncate(why.code), truncate(why.detail)
 	}
 	if held {
 		a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
-		a.Fence, a.SinceWallMs = w.nextFence(), w.cmd.GetWallMs()
+		a.Fence = w.nextFence()
+		a.SinceWallMs = w.cmd.GetWallMs()
 		w.record("allocation.rest", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a)+because(why.code))
 	}
 	if why.proof != nil && a.GetProof() == nil {
@@ -135,7 +141,8 @@ func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 // once, and does not sign what they signed: it imports their slashing protection, or uses the
 // remote signer, where their history is unknown. No other pod can get one of them without that.
 func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
-	r, n := w.request(a.GetPod()), size(a.GetKeys())
+	r := w.request(a.GetPod())
+	n := size(a.GetKeys())
 	return r.GetBlocked() && (r.GetSlashingProtection() || r.GetRemote()) && r.GetWant() == n && size(r.GetReserved()) == n
 }
 
@@ -158,11 +165,14 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 	keys := make([]*fsmpb.Key, len(a.GetKeys()))
 	for i, pubkey := range a.GetKeys() {
 		k := copyKey(w.key(pubkey))
-		k.Holder, k.ProofFence, k.ProvenWallMs = nil, k.GetFence(), max(k.GetProvenWallMs(), a.GetProof().GetWallMs())
+		k.Holder = nil
+		k.ProofFence = k.GetFence()
+		k.ProvenWallMs = max(k.GetProvenWallMs(), a.GetProof().GetWallMs())
 		if !a.GetRemote() {
 			k.ProvenSecond = a.GetProof().GetSecond()
 		}
-		if k.FreeAtMs = 0; w.atLevel(5) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // the successor takes it early
+		k.FreeAtMs = 0
+		if w.atLevel(5) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // the successor takes it early
 			k.FreeAtMs = a.GetFreeAtMs()
 		}
 		keys[i] = k
@@ -229,9 +239,11 @@ func (w *entryTxn) endLeases() {
 		if a == nil || a.GetLeaseUntilMs() > w.meta.GetClusterTimeMs() {
 			return
 		}
-		code, detail := "", ""
+		code := ""
+		detail := ""
 		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD {
-			code, detail = CodeLeaseExpired, "the holder's lease was not renewed"
+			code = CodeLeaseExpired
+			detail = "the holder's lease was not renewed"
 		}
 		w.quarantine(a, releaseReason{
 			code: code, detail: detail, waitMS: a.GetLeaseWaitMs(),
@@ -309,7 +321,8 @@ func (w *entryTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 		if !proofApplies(o, old, kubernetes) {
 			return false
 		}
-		why.proof, why.waitMS = o.GetProof(), o.GetWaitMs()
+		why.proof = o.GetProof()
+		why.waitMS = o.GetWaitMs()
 	}
 	if o.GetKind() == fsmpb.PodObservation_KIND_SEEN || why.proof == nil && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return w.updateHolder(a, old, o)
@@ -330,16 +343,19 @@ func proofApplies(o *fsmpb.PodObservation, a *fsmpb.Allocation, kubernetes strin
 // updateHolder records what does not change the state of an allocation, and reports whether it
 // is news.
 func (w *entryTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) bool {
-	action, detail := "allocation.node", a.GetNode()+" of "+a.GetKubernetesUid()+w.holderText(a)
+	action := "allocation.node"
+	detail := a.GetNode() + " of " + a.GetKubernetesUid() + w.holderText(a)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	if o.GetKind() == fsmpb.PodObservation_KIND_GONE || held {
 		a.Code, a.Detail = truncate(o.GetCode()), truncate(o.GetDetail())
 	}
 	switch {
 	case held && a.GetCode() != old.GetCode():
-		action, detail = "allocation.holder", plural(len(a.GetKeys()), "key")+w.holderText(a)+because(a.GetCode())
+		action = "allocation.holder"
+		detail = plural(len(a.GetKeys()), "key") + w.holderText(a) + because(a.GetCode())
 	case o.GetKind() == fsmpb.PodObservation_KIND_GONE:
-		action, detail = "allocation.rest", plural(len(a.GetKeys()), "key")+w.holderText(a)+because(o.GetCode())
+		action = "allocation.rest"
+		detail = plural(len(a.GetKeys()), "key") + w.holderText(a) + because(o.GetCode())
 	}
 	if proto.Equal(a, old) {
 		return false

@@ -206,8 +206,14 @@ func TestReleaseWithdrawsTheTopUp(t *testing.T) {
 
 func TestWithdrawWhileDepositsAreOnTheirWay(t *testing.T) {
 	t.Parallel()
-	const planned, sent = fsmpb.Observation_KIND_UNSPECIFIED, fsmpb.Observation_KIND_SENT
-	const mined, final = fsmpb.Observation_KIND_MINED, fsmpb.Observation_KIND_FINAL
+	const (
+		planned = fsmpb.Observation_KIND_UNSPECIFIED
+		sent    = fsmpb.Observation_KIND_SENT
+	)
+	const (
+		mined = fsmpb.Observation_KIND_MINED
+		final = fsmpb.Observation_KIND_FINAL
+	)
 	for name, kinds := range map[string][]fsmpb.Observation_Kind{
 		"signed": {}, "sent": {sent}, "mined": {sent, mined}, "final": {sent, mined, final}, "planned": {planned},
 	} {

@@ -123,10 +123,16 @@ func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) 
 		w.deleteDeposit(d)
 	}
 	k := copyKey(was)
-	k.State, k.Holder, k.ReservedBy = fsmpb.KeyState_KEY_STATE_RETIRED, nil, ""
-	k.Proof, k.FreeAtMs = nil, 0 // of a quarantine that ends now
-	k.Restored, k.DepositCheck = false, fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
-	k.RetiredReason, k.RetiredDetail = reason, truncate(detail)
+	k.State = fsmpb.KeyState_KEY_STATE_RETIRED
+	k.Holder = nil
+	k.ReservedBy = ""
+	// of a quarantine that ends now
+	k.Proof = nil
+	k.FreeAtMs = 0
+	k.Restored = false
+	k.DepositCheck = fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
+	k.RetiredDetail = truncate(detail)
+	k.RetiredReason = reason
 	w.putKey(k)
 	w.recordRetirement(was, k)
 }
@@ -181,7 +187,8 @@ func (w *entryTxn) dropHeld(p *fsmpb.Pod, gone map[string]bool) {
 		w.unblock(p)
 		return
 	}
-	a.Fence, a.SinceWallMs = w.nextFence(), w.cmd.GetWallMs()
+	a.Fence = w.nextFence()
+	a.SinceWallMs = w.cmd.GetWallMs()
 	mustInsert(w.txn, tableAllocations, a)
 }
 
@@ -196,7 +203,8 @@ const FrontRun = "front-run: "
 func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	c := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: RetiredForeign, Detail: FrontRun + detail}
 	if v.Meta().GetFeatureLevel() < frontRunLevel {
-		c.Reason, c.Force = RetiredOperator, true
+		c.Reason = RetiredOperator
+		c.Force = true
 	}
 	return &fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: c}}
 }
@@ -227,9 +235,12 @@ func (w *entryTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
 			continue
 		}
 		k := copyKey(old)
-		k.ValidatorStatus, k.ValidatorIndex, k.EffectiveBalanceGwei = v.GetStatus(), v.GetIndex(), v.GetEffectiveBalanceGwei()
+		k.ValidatorStatus = v.GetStatus()
+		k.ValidatorIndex = v.GetIndex()
+		k.EffectiveBalanceGwei = v.GetEffectiveBalanceGwei()
 		if k.GetValidatorStatus() == "" {
-			k.ValidatorIndex, k.EffectiveBalanceGwei = 0, 0
+			k.ValidatorIndex = 0
+			k.EffectiveBalanceGwei = 0
 		}
 		w.pauseOnSlashing(old, k)
 		w.putKey(k)

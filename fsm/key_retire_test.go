@@ -16,7 +16,8 @@ const retired = fsmpb.KeyState_KEY_STATE_RETIRED
 func auditOf(r *replica, action string) (n int, detail string) {
 	for a := range r.View().Audit(0) {
 		if a.GetAction() == action && a.GetOutcome() == audit.OutcomeDone {
-			n, detail = n+1, a.GetDetail()
+			n++
+			detail = a.GetDetail()
 		}
 	}
 	return n, detail

@@ -139,7 +139,9 @@ func TestImportedKeyIsASpare(t *testing.T) {
 // checkSpares counts with plain sets.
 func (l *ledger) checkSpares(t rapid.TB, after *stateCopy) {
 	t.Helper()
-	have, planned, generated := after.due(""), 0, 0
+	have := after.due("")
+	planned := 0
+	generated := 0
 	for pubkey, k := range after.keys {
 		d := after.deposits[pubkey]
 		switch {

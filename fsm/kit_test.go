@@ -124,16 +124,25 @@ func digestOf(v *View, newest uint64) [sha256.Size]byte {
 		case *fsmpb.Record_Meta:
 			rec = proto.CloneOf(rec)
 			m := rec.GetMeta()
-			m.AppliedIndex, m.AppliedTerm, m.AuditAnchor, m.RunningHash, m.Mark = 0, 0, nil, nil, nil
+			m.AppliedIndex = 0
+			m.AppliedTerm = 0
+			m.AuditAnchor = nil
+			m.RunningHash = nil
+			m.Mark = nil
 			if newest == 0 {
-				m.NextAudit, m.FirstAudit, m.AuditRefusals, m.AuditRefusalsAtMs, m.AuditLeftOut = 0, 0, 0, 0, 0
+				m.NextAudit = 0
+				m.FirstAudit = 0
+				m.AuditRefusals = 0
+				m.AuditRefusalsAtMs = 0
+				m.AuditLeftOut = 0
 			}
 		case *fsmpb.Record_Audit:
 			if rec.GetAudit().GetSeq() != newest {
 				continue
 			}
 			rec = proto.CloneOf(rec)
-			rec.GetAudit().Index, rec.GetAudit().Hash = 0, nil
+			rec.GetAudit().Index = 0
+			rec.GetAudit().Hash = nil
 		}
 		if _, err := delimited.MarshalTo(h, rec); err != nil {
 			panic(err)

@@ -45,9 +45,11 @@ func (l *ledger) adopt(t rapid.TB, c *fsmpb.AdoptKeys, before *stateCopy) {
 			l.imports[pubkey] = &imported{adopted: true}
 		}
 	}
-	s.next, s.done = c.GetSearch().GetNextIndex(), c.GetSearch().GetDone()
+	s.next = c.GetSearch().GetNextIndex()
+	s.done = c.GetSearch().GetDone()
 	require.LessOrEqual(t, s.found, s.next)
-	l.next, l.latest = max(l.next, s.found), name
+	l.next = max(l.next, s.found)
+	l.latest = name
 }
 
 func (l *ledger) seeFinal(b *fsmpb.FinalBlock) {

@@ -78,7 +78,8 @@ func (l *cloudLedger) check(t rapid.TB, before *View, c *fsmpb.Command, res Resu
 		was := before.Cloud(cloud.GetProject(), cloud.GetMetadata().GetName())
 		if was.GetGeneration() != g {
 			require.False(t, l.used[g], "generation %d is given twice", g)
-			l.born[g], l.used[g] = name, true
+			l.born[g] = name
+			l.used[g] = true
 		}
 		require.Equal(t, name, l.born[g])
 		if cloud.GetKey() != nil {
@@ -93,7 +94,8 @@ func (l *cloudLedger) check(t rapid.TB, before *View, c *fsmpb.Command, res Resu
 // checkCloudLevel checks that the level never changes, and that level 0 gives a leader nothing to do.
 func checkCloudLevel(t rapid.TB, before *View, cloud *fsmpb.LogicalCloud, after *View) {
 	t.Helper()
-	project, name := cloud.GetProject(), cloud.GetMetadata().GetName()
+	project := cloud.GetProject()
+	name := cloud.GetMetadata().GetName()
 	if was := before.Cloud(project, name); was != nil {
 		require.Equal(t, was.GetAdmin(), cloud.GetAdmin())
 	}
@@ -114,7 +116,8 @@ func checkStop(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 		return
 	}
 	require.True(t, LiveChanges(before.Meta()))
-	was, is := before.Cloud(a.GetProject(), a.GetCloud()), after.Cloud(a.GetProject(), a.GetCloud())
+	was := before.Cloud(a.GetProject(), a.GetCloud())
+	is := after.Cloud(a.GetProject(), a.GetCloud())
 	failed := map[string]string{"Instantiating": "InstantiateFailed", "Terminating": "TerminateFailed", "Created": "refused"}
 	require.Equal(t, cmp.Or(failed[stateText(was)], stateText(was)), stateText(is))
 	require.Same(t, was.GetKey(), is.GetKey())
@@ -125,7 +128,8 @@ func checkStop(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 // only their own keys and certificates.
 func (l *cloudLedger) checkUsers(t rapid.TB, was, cloud *fsmpb.LogicalCloud, after *View) {
 	t.Helper()
-	project, name := cloud.GetProject(), cloud.GetMetadata().GetName()
+	project := cloud.GetProject()
+	name := cloud.GetMetadata().GetName()
 	for _, u := range PlannedSettings(cloud).GetUsers() {
 		g := u.GetGeneration()
 		if !IsUp(cloud) {
@@ -147,7 +151,8 @@ func (l *cloudLedger) checkUsers(t rapid.TB, was, cloud *fsmpb.LogicalCloud, aft
 
 func (l *cloudLedger) certificates(t rapid.TB, cloud *fsmpb.LogicalCloud, after *View) {
 	t.Helper()
-	all, removed := true, true
+	all := true
+	removed := true
 	for row := range after.Certificates(cloud.GetProject(), cloud.GetMetadata().GetName()) {
 		if row.GetPem() != "" {
 			require.Equal(t, cloud.GetGeneration(), l.issued[row.GetPem()], "served after its generation ended")
@@ -243,7 +248,9 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 		return c
 	case "request":
 		x := nextRequest(row)
-		x.Project, x.Cloud, x.Reference = project, cloud, reference
+		x.Project = project
+		x.Cloud = cloud
+		x.Reference = reference
 		x.Round -= uint64(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "late"))
 		return &fsmpb.RequestCertificates{Requests: []*fsmpb.CertificateRequest{x}}
 	case "disclose":

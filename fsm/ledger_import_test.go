@@ -58,8 +58,10 @@ func (l *ledger) confirmStopped(t rapid.TB, c *fsmpb.ConfirmStopped, before *sta
 	require.Equal(t, before.keys[string(c.GetPubkey())].GetFence(), c.GetFence(), "confirmed for a key that has moved on")
 	require.Empty(t, before.holders(t)[string(c.GetPubkey())], "confirmed while a pod has the key")
 	if !k.confirmed || k.active || k.unchecked && !c.GetCheckChain() {
-		k.unchecked, k.active = c.GetCheckChain() && before.meta.GetFeatureLevel() >= 5, false
-		k.confirmed, k.deadline = true, l.clock+min(c.GetWaitMs(), 1<<50)
+		k.unchecked = c.GetCheckChain() && before.meta.GetFeatureLevel() >= 5
+		k.active = false
+		k.confirmed = true
+		k.deadline = l.clock + min(c.GetWaitMs(), 1<<50)
 	}
 }
 

@@ -32,7 +32,9 @@ func (l *ledger) observePods(c *fsmpb.ObservePods, before *stateCopy) {
 		}
 		known := *h
 		if h.node == "" && o.GetNode() != "" {
-			known.node, known.nodeUID, known.kubernetes = o.GetNode(), o.GetNodeUid(), c.GetKubernetesUid()
+			known.node = o.GetNode()
+			known.nodeUID = o.GetNodeUid()
+			known.kubernetes = c.GetKubernetesUid()
 		}
 		switch o.GetKind() { //nolint:exhaustive // the others change nothing more
 		case fsmpb.PodObservation_KIND_PROVEN:
@@ -58,7 +60,9 @@ func (h *holding) prove(now, wait uint64) {
 	if h.remote {
 		wait = 0
 	}
-	h.state, h.proven, h.deadline = fsmpb.AllocationState_ALLOCATION_STATE_RESTING, true, now+min(wait, 1<<50)
+	h.state = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
+	h.proven = true
+	h.deadline = now + min(wait, 1<<50)
 }
 
 func (l *ledger) renewLease(t rapid.TB, c *fsmpb.RenewLease, res Result) {
@@ -70,7 +74,8 @@ func (l *ledger) renewLease(t rapid.TB, c *fsmpb.RenewLease, res Result) {
 		*h = holding{uid: h.uid, state: fsmpb.AllocationState_ALLOCATION_STATE_HELD, watched: watched{node: h.node, kubernetes: h.kubernetes}}
 	}
 	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD, h.state, "a lease was renewed while the keys rest")
-	h.lease, h.leaseWait = max(h.lease, l.clock+c.GetDurationMs()), c.GetWaitMs()
+	h.lease = max(h.lease, l.clock+c.GetDurationMs())
+	h.leaseWait = c.GetWaitMs()
 	require.Equal(t, h.lease, res.Value)
 }
 

@@ -25,7 +25,8 @@ func (l *ledger) use(chainID uint64, address []byte) *accountUse {
 
 func (p *accountUse) stop(nonce uint64) {
 	if !p.stopped || nonce > p.seen {
-		p.stopped, p.seen = true, nonce
+		p.stopped = true
+		p.seen = nonce
 	}
 }
 
@@ -40,7 +41,8 @@ func (l *ledger) account(t rapid.TB, c *fsmpb.Command, before *stateCopy) {
 		r := c.GetResumeDeposits()
 		if p := l.use(r.GetChainId(), r.GetAccount()); p.stopped {
 			require.LessOrEqual(t, p.seen, r.GetNonce(), "resumed in spite of what the operator did not see")
-			p.stopped, p.resumed = false, max(p.resumed, p.seen)
+			p.stopped = false
+			p.resumed = max(p.resumed, p.seen)
 		}
 	case c.GetAdvanceNonce() != nil:
 		a := c.GetAdvanceNonce()
@@ -81,22 +83,26 @@ func (l *ledger) observe(o *fsmpb.Observation, before *stateCopy) {
 	if p == nil {
 		return
 	}
-	ours, block := p.hashes[string(o.GetTxHash())], string(o.GetBlockHash())
+	ours := p.hashes[string(o.GetTxHash())]
+	block := string(o.GetBlockHash())
 	pending := p.state == fsmpb.DepositState_DEPOSIT_STATE_SIGNED || p.state == fsmpb.DepositState_DEPOSIT_STATE_SENT
 	mined := p.state == fsmpb.DepositState_DEPOSIT_STATE_MINED
 	switch {
 	case o.GetKind() == fsmpb.Observation_KIND_SENT && pending && ours:
 		p.state = fsmpb.DepositState_DEPOSIT_STATE_SENT
 	case o.GetKind() == fsmpb.Observation_KIND_MINED && (pending || mined) && ours && block != "":
-		p.state, p.block = fsmpb.DepositState_DEPOSIT_STATE_MINED, block
+		p.state = fsmpb.DepositState_DEPOSIT_STATE_MINED
+		p.block = block
 	case o.GetKind() == fsmpb.Observation_KIND_UNMINED && mined && block == p.block:
-		p.state, p.block = fsmpb.DepositState_DEPOSIT_STATE_SENT, ""
+		p.state = fsmpb.DepositState_DEPOSIT_STATE_SENT
+		p.block = ""
 	case o.GetKind() == fsmpb.Observation_KIND_FINAL && mined && block == p.block:
 		p.state = fsmpb.DepositState_DEPOSIT_STATE_FINAL
 	case o.GetKind() == fsmpb.Observation_KIND_LOST && pending && ours:
 		p.losses += len(p.hashes)
 		p.rounds++
-		p.state, p.hashes = fsmpb.DepositState_DEPOSIT_STATE_PLANNED, nil
+		p.state = fsmpb.DepositState_DEPOSIT_STATE_PLANNED
+		p.hashes = nil
 		if o.GetForeignTransaction() {
 			p.account.stop(p.nonce + 1)
 		}
@@ -105,7 +111,8 @@ func (l *ledger) observe(o *fsmpb.Observation, before *stateCopy) {
 
 func checkCounts(t rapid.TB, after *stateCopy) {
 	t.Helper()
-	keys, deposits := make([]uint64, 7), make([]uint64, 6)
+	keys := make([]uint64, 7)
+	deposits := make([]uint64, 6)
 	for _, k := range after.keys {
 		keys[k.GetState()]++
 	}

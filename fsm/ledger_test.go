@@ -41,7 +41,8 @@ func look(v *View) *stateCopy {
 		w.pauses = append(w.pauses, TargetName(p.GetTarget()))
 	}
 	w.seed = proto.CloneOf(v.Secret(SecretSeed))
-	w.meta, w.tokens = proto.CloneOf(v.Meta()), map[string]*fsmpb.Token{}
+	w.meta = proto.CloneOf(v.Meta())
+	w.tokens = map[string]*fsmpb.Token{}
 	for x := range v.Tokens("") {
 		w.tokens[x.GetId()] = proto.CloneOf(x)
 	}
@@ -269,7 +270,9 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 
 func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, after *stateCopy) {
 	t.Helper()
-	name, uid, n := podName(c.GetPod()), c.GetPod().GetUid(), c.GetKeys()
+	name := podName(c.GetPod())
+	uid := c.GetPod().GetUid()
+	n := c.GetKeys()
 	answer, ok := res.Value.(Allocated)
 	require.True(t, ok)
 	if answer.Request == nil {
@@ -280,7 +283,8 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 		require.Equal(t, uid, answer.Request.GetPod().GetUid(), "told about the request of another UID")
 		require.GreaterOrEqual(t, answer.Request.GetKeys(), n)
 	}
-	had, asked := before.allocations[name], before.requests[name]
+	had := before.allocations[name]
+	asked := before.requests[name]
 	mine := had.GetPod().GetUid() == uid
 	enough := mine && len(had.GetKeys()) >= int(n)
 	joined := asked.GetPod().GetUid() == uid && asked.GetKeys() >= n
@@ -339,8 +343,11 @@ func (l *ledger) sign(t rapid.TB, c *fsmpb.SignDeposits) {
 		}
 		require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_PLANNED, p.state, "signed twice: two stakes for one key")
 		require.Empty(t, l.retired[string(s.GetPubkey())], "signed for a key that is retired")
-		p.state, p.hashes = fsmpb.DepositState_DEPOSIT_STATE_SIGNED, map[string]bool{string(s.GetAttempt().GetTxHash()): true}
-		p.nonce, p.account, p.at = s.GetAttempt().GetNonce(), from, l.clock
+		p.state = fsmpb.DepositState_DEPOSIT_STATE_SIGNED
+		p.hashes = map[string]bool{string(s.GetAttempt().GetTxHash()): true}
+		p.nonce = s.GetAttempt().GetNonce()
+		p.account = from
+		p.at = l.clock
 		p.signs++
 	}
 }
@@ -348,7 +355,8 @@ func (l *ledger) sign(t rapid.TB, c *fsmpb.SignDeposits) {
 // checkHolders checks that a key changes its holder only after proof of termination.
 func (l *ledger) checkHolders(t rapid.TB, before, after *stateCopy) {
 	t.Helper()
-	was, is := before.holders(t), after.holders(t)
+	was := before.holders(t)
+	is := after.holders(t)
 	for pubkey, k := range after.keys {
 		if index, ok := l.births[pubkey]; ok {
 			require.Equal(t, index, k.GetIndex(), "a key changed its derivation index")
@@ -369,7 +377,8 @@ func (l *ledger) checkHolders(t rapid.TB, before, after *stateCopy) {
 			if l.imports[pubkey] == nil {
 				require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, after.deposits[pubkey].GetState(), "held without a stake")
 			}
-			l.last[pubkey], l.rested[pubkey] = is[pubkey], false
+			l.last[pubkey] = is[pubkey]
+			l.rested[pubkey] = false
 		}
 	}
 	require.Len(t, after.keys, len(l.births), "a key was forgotten")
@@ -384,9 +393,11 @@ func (l *ledger) checkAllocations(t rapid.TB, c *fsmpb.Command, before, after *s
 		require.False(t, fences[a.GetFence()], "two allocations with one fence")
 		fences[a.GetFence()] = true
 		uid := a.GetPod().GetUid()
-		h, old := l.pods[name], before.allocations[name]
+		h := l.pods[name]
+		old := before.allocations[name]
 		if h == nil {
-			h, old = &holding{uid: uid, state: fsmpb.AllocationState_ALLOCATION_STATE_HELD, remote: a.GetRemote()}, nil
+			h = &holding{uid: uid, state: fsmpb.AllocationState_ALLOCATION_STATE_HELD, remote: a.GetRemote()}
+			old = nil
 			l.pods[name] = h
 		}
 		require.Equal(t, h.uid, uid, "allocation %s changed its UID without proof", name)
@@ -404,9 +415,12 @@ func (l *ledger) checkAllocations(t rapid.TB, c *fsmpb.Command, before, after *s
 		require.GreaterOrEqual(t, a.GetFence(), old.GetFence())
 		if len(a.GetKeys()) > len(had) {
 			want := before.requests[name].GetKeys()
-			if p, keys := allocateOf(c).GetPod(), allocateOf(c).GetKeys(); p != nil && podName(p) == name {
+			p := allocateOf(c).GetPod()
+			keys := allocateOf(c).GetKeys()
+			if p != nil && podName(p) == name {
 				// A new UID decides for itself; the same UID never asks for fewer.
-				if want = max(want, keys); before.requests[name].GetPod().GetUid() != p.GetUid() {
+				want = max(want, keys)
+				if before.requests[name].GetPod().GetUid() != p.GetUid() {
 					want = keys
 				}
 			}

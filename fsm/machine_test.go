@@ -16,8 +16,12 @@ import (
 func TestApplyStopsAtWhatItCanNotRead(t *testing.T) {
 	t.Parallel()
 	good := command(1, 1, &fsmpb.BeginSession{NodeId: "n"})
-	newer, old, empty := proto.CloneOf(good), proto.CloneOf(good), proto.CloneOf(good)
-	newer.Version, old.Version, empty.Body = CommandVersion+1, 0, nil
+	newer := proto.CloneOf(good)
+	old := proto.CloneOf(good)
+	empty := proto.CloneOf(good)
+	newer.Version = CommandVersion + 1
+	old.Version = 0
+	empty.Body = nil
 	unknownKind, err := proto.Marshal(empty)
 	require.NoError(t, err)
 	unknownKind = protowire.AppendTag(unknownKind, 99, protowire.BytesType)

@@ -48,7 +48,8 @@ func checkPod(p *fsmpb.Pod) *Refusal {
 
 // truncate limits text from outside to what is kept forever.
 func truncate(s string) string {
-	if s = s[:min(len(s), 1024)]; utf8.ValidString(s) { // faster than the conversion
+	s = s[:min(len(s), 1024)]
+	if utf8.ValidString(s) { // faster than the conversion
 		return s
 	}
 	return strings.ToValidUTF8(s, "")

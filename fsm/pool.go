@@ -140,7 +140,8 @@ func (w *entryTxn) requirePool(name string) (*fsmpb.Pool, *Refusal) {
 
 // putPool creates or changes a pool. Its value is nil.
 func (w *entryTxn) putPool(c *fsmpb.PutPool) Result {
-	s, old := c.GetSettings(), poolByName(w.txn, c.GetName())
+	old := poolByName(w.txn, c.GetName())
+	s := c.GetSettings()
 	if !isValidPool(c.GetName(), s) {
 		return Result{Refusal: refusePoolInvalid(truncate(c.GetName()))}
 	}
@@ -187,7 +188,8 @@ func (w *entryTxn) deletePool(c *fsmpb.DeletePool) Result {
 	if p == nil {
 		return Result{Refusal: cmp.Or(no, refusePoolInvalid(truncate(c.GetName())))}
 	}
-	keys, pods := 0, countWith(w.txn, tablePoolPods, indexOfPool, poolKey(p.GetId()), math.MaxInt)
+	keys := 0
+	pods := countWith(w.txn, tablePoolPods, indexOfPool, poolKey(p.GetId()), math.MaxInt)
 	for k := range lowerBound[*fsmpb.Key](w.txn, tableKeys, nil) {
 		if PoolID(k) == p.GetId() && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 			keys++
@@ -208,7 +210,8 @@ func (w *entryTxn) deletePool(c *fsmpb.DeletePool) Result {
 
 func (w *entryTxn) markDeleted(p *fsmpb.Pool) {
 	p = proto.CloneOf(p)
-	p.Deleted, p.Settings.SharedKeys = true, 0
+	p.Deleted = true
+	p.Settings.SharedKeys = 0
 	mustInsert(w.txn, tablePools, p)
 }
 
@@ -262,7 +265,8 @@ func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 
 // checkOnePool refuses a pod that holds or requests keys of another pool, or has joined one.
 func (w *entryTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
-	v, has := &View{txn: w.txn}, pool
+	v := &View{txn: w.txn}
+	has := pool
 	if a := ifOf(p.GetUid(), w.allocation(p)); a != nil {
 		has = a.GetPool()
 	} else if r := ifOf(p.GetUid(), w.request(p)); r != nil {
@@ -279,9 +283,13 @@ func (w *entryTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
 // checkPools checks that every key, request and allocation is in one pool, that the cluster pays only by a key's record, and that it
 // never pays for an offered key.
 func (c *checker) checkPools() {
-	txn, have := c.view.txn, map[uint32]uint64{}
+	txn := c.view.txn
+	have := map[uint32]uint64{}
 	for k := range c.view.Keys(nil) {
-		id, p, t, d := PoolID(k), c.view.PoolByID(PoolID(k)), c.view.TermsOf(k), c.view.Deposit(k.GetPubkey())
+		id := PoolID(k)
+		p := c.view.PoolByID(PoolID(k))
+		t := c.view.TermsOf(k)
+		d := c.view.Deposit(k.GetPubkey())
 		retired := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
 		if !retired {
 			have[id]++

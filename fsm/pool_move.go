@@ -25,7 +25,9 @@ func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 		if no := w.checkMove(k, pubkey); no != nil {
 			return Result{Refusal: no}
 		}
-		if moving[string(pubkey)], keys = true, append(keys, k); k.GetHolder() != nil {
+		keys = append(keys, k)
+		moving[string(pubkey)] = true
+		if k.GetHolder() != nil {
 			holders = addPod(holders, k.GetHolder())
 		}
 	}
@@ -35,7 +37,8 @@ func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 		k = copyKey(k)
 		setPool(k, pool.GetId())
 		w.putKey(k)
-		if w.count(pool.GetId(), 1); k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
+		w.count(pool.GetId(), 1)
+		if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
 			freed = append(freed, copyKey(k))
 		}
 	}
@@ -46,7 +49,9 @@ func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 			freed = append(freed, w.takeBack(a, moving)...)
 			continue
 		}
-		a.Pool, a.Fence, a.SinceWallMs = pool.GetId(), w.nextFence(), w.cmd.GetWallMs()
+		a.Fence = w.nextFence()
+		a.Pool = pool.GetId()
+		a.SinceWallMs = w.cmd.GetWallMs()
 		mustInsert(w.txn, tableAllocations, a)
 	}
 	w.free(freed)
@@ -85,7 +90,10 @@ func (w *entryTxn) takeBack(a *fsmpb.Allocation, gone map[string]bool) (keys []*
 	for _, pubkey := range a.GetKeys() {
 		if gone[string(pubkey)] {
 			k := copyKey(w.key(pubkey))
-			k.Holder, k.ProofFence, k.FreeAtMs, k.ProvenWallMs = nil, k.GetFence(), 0, max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+			k.Holder = nil
+			k.ProofFence = k.GetFence()
+			k.FreeAtMs = 0
+			k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 			keys = append(keys, k)
 		}
 	}
@@ -127,7 +135,8 @@ func (w *entryTxn) lowerRequest(c keyRequest, has uint32) {
 		w.withdraw(r)
 	default:
 		r = copyRequest(r)
-		r.Keys, r.Want = c.GetKeys(), c.GetKeys()-has
+		r.Want = c.GetKeys() - has
+		r.Keys = c.GetKeys()
 		mustInsert(w.txn, tableRequests, r)
 		w.touch(r.GetPool())
 		w.trim(r)

@@ -167,7 +167,8 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	if no == nil && pool == nil {
 		no = refusePoolNotExternal(DefaultPool)
 	}
-	if no = cmp.Or(no, checkOfferedKeys(c.GetKeys()), w.checkRoomForTerms(len(c.GetKeys()))); no != nil {
+	no = cmp.Or(no, checkOfferedKeys(c.GetKeys()), w.checkRoomForTerms(len(c.GetKeys())))
+	if no != nil {
 		return Result{Refusal: no}
 	}
 	for _, f := range c.GetKeys() {
@@ -191,7 +192,8 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	}
 	if c.GetComplete() {
 		o := w.changeOffers()
-		o.Unknown, o.Confirmed = false, true
+		o.Unknown = false
+		o.Confirmed = true
 		w.record("keys.registered", pool.GetName(), fmt.Sprintf("all deposit data is known; the next index is %d", nextOffer(w.meta)))
 	}
 	w.endQuarantinesWithoutPod()
@@ -217,7 +219,8 @@ func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	}
 	if c.GetSearchedTo() > 0 {
 		o := w.changeOffers()
-		o.SearchedTo, o.SearchDone = c.GetSearchedTo(), c.GetSearchDone()
+		o.SearchedTo = c.GetSearchedTo()
+		o.SearchDone = c.GetSearchDone()
 	}
 	w.free(freed)
 	return Result{}
@@ -240,14 +243,19 @@ func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
 func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
 	k.Adopted = stake
 	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(stake.GetTxHash()))
-	retired, search := k.GetRetiredReason() != "", w.meta.GetSeedSearch()
+	retired := k.GetRetiredReason() != ""
+	search := w.meta.GetSeedSearch()
 	if !retired && (isRestoreOpen(w.meta) || search.GetDone() && stake.GetBlockNumber() > search.GetBlockNumber()) {
-		k.ProvenSecond, k.ProvenWallMs = w.second(), w.cmd.GetWallMs()
+		k.ProvenSecond = w.second()
+		k.ProvenWallMs = w.cmd.GetWallMs()
 		k.State = fsmpb.KeyState_KEY_STATE_FREE
 		w.putKey(k)
 		return []*fsmpb.Key{copyKey(k)}
 	}
-	k.State, k.Returned, k.RetiredReason, k.RetiredDetail = fsmpb.KeyState_KEY_STATE_RESTING, retired, "", ""
+	k.State = fsmpb.KeyState_KEY_STATE_RESTING
+	k.Returned = retired
+	k.RetiredReason = ""
+	k.RetiredDetail = ""
 	k.Fence = w.nextFence()
 	w.putKey(k)
 	w.count(PoolID(k), 0)
@@ -257,7 +265,9 @@ func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key 
 // retireOffered retires a key whose validator belongs to another party.
 func (w *entryTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
 	k = copyKey(k)
-	k.State, k.Adopted = fsmpb.KeyState_KEY_STATE_OFFERED, nil // also if an operator had retired it
+	// also if an operator had retired it
+	k.State = fsmpb.KeyState_KEY_STATE_OFFERED
+	k.Adopted = nil
 	w.retire(newRetirement(), k, RetiredForeign, fmt.Sprintf("%sthe first deposit for offered key 0x%x has the withdrawal credentials 0x%x, "+
 		"in transaction 0x%x", FrontRun, k.GetPubkey(), stake.GetCredentials(), stake.GetTxHash()))
 }

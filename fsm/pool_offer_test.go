@@ -23,7 +23,8 @@ func offerOf(id string, first uint64, n uint32) *fsmpb.OfferKeys {
 func paidOffers(block uint64, credentials []byte, numbers ...uint64) (list []*fsmpb.FoundKey) {
 	for _, n := range numbers {
 		f := foundKey(FirstOfferedIndex + n)
-		f.Stake.BlockNumber, f.Stake.Credentials = block, credentials
+		f.Stake.BlockNumber = block
+		f.Stake.Credentials = credentials
 		list = append(list, f)
 	}
 	return list
@@ -46,7 +47,8 @@ func TestBatchIsOfferedOnce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t).offering(2)
 	part := offerOf("second", 2, 3)
-	part.Pubkeys, part.AmountGwei = part.GetPubkeys()[:1], 1e9
+	part.Pubkeys = part.GetPubkeys()[:1]
+	part.AmountGwei = 1e9
 	r.ok(part)
 	r.refused(StaleIndex, offerOf("third", 3, 1))
 	r.ok(offerOf("third", 5, 1))

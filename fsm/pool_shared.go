@@ -83,10 +83,12 @@ func (v *View) WatchShares() Changes { return v.watch(tablePools, tablePoolPods,
 func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	asked := c.GetPod()
 	pool, no := w.requirePool(c.GetPool())
-	if no = cmp.Or(no, checkPod(asked.GetPod())); no != nil {
+	no = cmp.Or(no, checkPod(asked.GetPod()))
+	if no != nil {
 		return Result{Refusal: no}
 	}
-	p, old := asked.GetPod(), first[*fsmpb.PoolPod](w.txn, tablePoolPods, poolPodKey(asked.GetPod()))
+	old := first[*fsmpb.PoolPod](w.txn, tablePoolPods, poolPodKey(asked.GetPod()))
+	p := asked.GetPod()
 	switch {
 	case old != nil && old.GetPool() != pool.GetId():
 		return Result{Refusal: refusePoolDiffers(podName(p), (&View{txn: w.txn}).PoolName(old.GetPool()))}
@@ -110,7 +112,8 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		SinceWallMs: w.cmd.GetWallMs(),
 	}
 	if old != nil {
-		m.Node, m.MaxKeys = old.GetNode(), old.GetMaxKeys()
+		m.Node = old.GetNode()
+		m.MaxKeys = old.GetMaxKeys()
 	}
 	mustInsert(w.txn, tablePoolPods, m)
 	w.rememberRemote(&fsmpb.Allocation{Pod: p, Remote: true})
@@ -120,7 +123,9 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 
 // RefusePoolPod returns why a pod cannot be in a pool, nil if it is or can be.
 func (v *View) RefusePoolPod(name string, p *fsmpb.Pod) *Refusal {
-	switch pool, m := v.Pool(name), v.PoolPod(p); {
+	pool := v.Pool(name)
+	m := v.PoolPod(p)
+	switch {
 	case pool == nil && name != DefaultPool:
 		return refusePoolUnknown(truncate(name))
 	case m == nil:
@@ -150,9 +155,11 @@ func PoolPodState(m *fsmpb.PoolPod) string {
 
 // share gives the free keys of a shared pool to its pods, and takes them back if the pool is no longer shared.
 func (w *entryTxn) share(pool uint32) {
-	from, state := indexFree, fsmpb.KeyState_KEY_STATE_SHARED
+	from := indexFree
+	state := fsmpb.KeyState_KEY_STATE_SHARED
 	if poolByID(w.txn, pool).GetSettings().GetCopies() == 0 {
-		from, state = indexPlace, fsmpb.KeyState_KEY_STATE_FREE
+		from = indexPlace
+		state = fsmpb.KeyState_KEY_STATE_FREE
 	}
 	for _, k := range gather(rows[*fsmpb.Key](w.txn, tableKeys, from, poolKey(pool)...)) {
 		w.beginCustody(k, true)
@@ -205,7 +212,8 @@ func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningReques
 	if no == nil || no.Code != Slashable {
 		return no
 	}
-	a, pool := r.GetAttestation(), PoolID(first[*fsmpb.Key](txn, tableKeys, h.GetPubkey()))
+	pool := PoolID(first[*fsmpb.Key](txn, tableKeys, h.GetPubkey()))
+	a := r.GetAttestation()
 	sameDuty := a == nil && r.GetBlock().GetSlot() == h.GetBlock().GetSlot() ||
 		a != nil && a.GetTarget() == h.GetAttestation().GetTarget() && a.GetSource() <= a.GetTarget()
 	if sameDuty && pool != 0 && firstWith[*fsmpb.PoolPod](txn, tablePoolPods, indexOfPool, poolKey(pool)) != nil {

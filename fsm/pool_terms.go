@@ -50,7 +50,8 @@ func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool)
 
 func (w *entryTxn) checkRoomForTerms(more int) *Refusal {
 	n, err := w.txn.Len(tableTerms, indexID)
-	if must(err); n+more > maxTerms {
+	must(err)
+	if n+more > maxTerms {
 		return refuseTooManyTerms(maxTerms)
 	}
 	return nil

@@ -36,7 +36,10 @@ func external(s *fsmpb.PoolSettings) { s.External = true }
 func maxKeys(n uint32) poolOption { return func(s *fsmpb.PoolSettings) { s.MaxKeys = n } }
 
 func sharedAt(keys uint32) poolOption {
-	return func(s *fsmpb.PoolSettings) { s.Copies, s.SharedKeys = 1, keys }
+	return func(s *fsmpb.PoolSettings) {
+		s.Copies = 1
+		s.SharedKeys = keys
+	}
 }
 
 func (r *replica) putPool(name string, options ...poolOption) {
@@ -48,7 +51,8 @@ func (r *replica) putPool(name string, options ...poolOption) {
 func signedFor(v *View, nonce uint64, key []byte) *fsmpb.SignedDeposit {
 	s := signed(nonce, key)
 	if t := v.TermsOf(v.Key(key)); t != nil {
-		s.Credentials, s.AmountGwei = t.GetCredentials(), t.GetAmountGwei()
+		s.Credentials = t.GetCredentials()
+		s.AmountGwei = t.GetAmountGwei()
 	}
 	return s
 }
@@ -127,7 +131,11 @@ func TestBadInputForPoolsStoresNothing(t *testing.T) {
 	for _, wrong := range []poolOption{
 		func(s *fsmpb.PoolSettings) { s.WithdrawalAddress = nil }, func(s *fsmpb.PoolSettings) { s.AmountGwei = 0 },
 		func(s *fsmpb.PoolSettings) { s.FeeRecipient = []byte{1} }, func(s *fsmpb.PoolSettings) { s.Copies = MaxCopies + 1 },
-		func(s *fsmpb.PoolSettings) { s.SharedKeys = 1 }, func(s *fsmpb.PoolSettings) { s.Copies, s.SharedKeys, s.External = 1, 1, true },
+		func(s *fsmpb.PoolSettings) { s.SharedKeys = 1 }, func(s *fsmpb.PoolSettings) {
+			s.Copies = 1
+			s.SharedKeys = 1
+			s.External = true
+		},
 	} {
 		r.refused(Invalid, &fsmpb.PutPool{Name: "x", Settings: poolSettings(9, wrong)})
 	}
@@ -169,7 +177,10 @@ func TestDepositHasTheTermsOfItsKey(t *testing.T) {
 	r.putPool("a")
 	r.ok(inPool("a", "p", 1))
 	r.generate(2)
-	later := poolSettings(2, func(s *fsmpb.PoolSettings) { s.Compounding, s.AmountGwei = true, 64e9 })
+	later := poolSettings(2, func(s *fsmpb.PoolSettings) {
+		s.Compounding = true
+		s.AmountGwei = 64e9
+	})
 	r.ok(&fsmpb.PutPool{Name: "a", Settings: later})
 	r.ok(inPool("a", "p", 2))
 	keys := r.toSign()
@@ -347,7 +358,8 @@ func BenchmarkAllocateAmongPools(b *testing.B) {
 			start := time.Now()
 			answer := r.do(inPool(pools[i], "a", 1)).Value.(Allocated)
 			require.NoError(b, r.do(&fsmpb.Release{Namespace: "ns", Pod: "a", Fence: answer.Allocation.GetFence(), Proof: proof()}).Err())
-			r.log, took[i] = nil, append(took[i], time.Since(start))
+			r.log = nil
+			took[i] = append(took[i], time.Since(start))
 		}
 	}
 	median := func(i int) float64 { return float64(slices.Sorted(slices.Values(took[i]))[len(took[i])/2]) }

@@ -78,7 +78,9 @@ func (o *owners) view() *View { return o.r.View() }
 
 // reload begins a history.
 func (o *owners) reload() {
-	o.settings, o.planned, o.owner = map[string]*fsmpb.PoolSettings{}, map[string][]byte{}, map[string]string{}
+	o.settings = map[string]*fsmpb.PoolSettings{}
+	o.planned = map[string][]byte{}
+	o.owner = map[string]string{}
 	o.joined = map[string]string{}
 	for p := range o.view().Pools() {
 		o.settings[p.GetName()] = p.GetSettings()
@@ -106,11 +108,14 @@ func (o *owners) try(body proto.Message, accepted func(value any)) {
 }
 
 func (o *owners) checkKey(before *View, k *fsmpb.Key, after proto.Message) {
-	id, pool := string(k.GetPubkey()), o.view().PoolOf(k)
-	d, was := o.view().Deposit(k.GetPubkey()), before.Key(k.GetPubkey())
+	pool := o.view().PoolOf(k)
+	id := string(k.GetPubkey())
+	d := o.view().Deposit(k.GetPubkey())
+	was := before.Key(k.GetPubkey())
 	switch {
 	case isUnpaid(d) && d.GetSeq() != before.Deposit(k.GetPubkey()).GetSeq():
-		o.planned[id], o.owner[id] = CredentialsOf(o.settings[pool]), pool
+		o.planned[id] = CredentialsOf(o.settings[pool])
+		o.owner[id] = pool
 	case isSpare(k), IsUnplaced(k) && was.GetAdopted() == nil:
 		o.owner[id] = pool
 	}
@@ -176,7 +181,10 @@ func (o *owners) change() {
 func (o *owners) remove() { o.try(&fsmpb.DeletePool{Name: o.pool()}, nil) }
 
 func (o *owners) ask() {
-	p, pool, n, only := o.pod(), o.pool(), 1+o.number(3, "keys"), oneIn(o.t, 6, "existing keys only")
+	p := o.pod()
+	pool := o.pool()
+	n := 1 + o.number(3, "keys")
+	only := oneIn(o.t, 6, "existing keys only")
 	if last := o.asked[p.GetUid()]; last != "" && !oneIn(o.t, 4, "another pool") {
 		pool = last
 	}
@@ -216,7 +224,8 @@ func (o *owners) pay() {
 }
 
 func (o *owners) generate() {
-	next, n := o.view().Meta().GetNextIndex(), o.view().Shortfall()+o.view().SpareShortfall()
+	next := o.view().Meta().GetNextIndex()
+	n := o.view().Shortfall() + o.view().SpareShortfall()
 	o.try(&fsmpb.GenerateKeys{FirstIndex: next, Pubkeys: pubkeys(next, uint64(n))}, func(any) {
 		require.Zero(o.t, o.view().Shortfall(), "%d keys were not enough", n)
 	})
@@ -229,8 +238,10 @@ func (o *owners) sign() {
 		list = [][]byte{o.key()}
 	}
 	for _, key := range list[:min(len(list), 3)] {
-		k, first := o.view().Key(key), isUnpaid(o.view().Deposit(key))
-		s, pool := signedFor(o.view(), o.nonce, key), o.view().PoolOf(k)
+		k := o.view().Key(key)
+		first := isUnpaid(o.view().Deposit(key))
+		s := signedFor(o.view(), o.nonce, key)
+		pool := o.view().PoolOf(k)
 		s.Attempt.TxHash = sumOf(orderKey(o.nonce))
 		o.try(&fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{s}}, func(any) {
 			require.NotContains(o.t, o.files, string(key), "paid for an offered key")
@@ -242,7 +253,8 @@ func (o *owners) sign() {
 				require.Less(o.t, paid, int(cmp.Or(settings.GetMaxKeys(), 1000)), "paid beyond maxKeys of pool %s", pool)
 				require.True(o.t, k.GetReservedBy() != "" || paid < int(settings.GetSharedKeys()), "paid beyond shared.keys of pool %s", pool)
 			}
-			if o.nonce++; !oneIn(o.t, 6, "lost") {
+			o.nonce++
+			if !oneIn(o.t, 6, "lost") {
 				o.paidFor[string(key)] = pool
 				o.include(k.GetIndex(), s.GetAttempt().GetTxHash(), s.GetCredentials())
 			}
@@ -273,7 +285,9 @@ func (o *owners) observe() {
 
 // offer sends one part of a batch of three keys, which may exist already.
 func (o *owners) offer() {
-	pool, id, from := "b", fmt.Sprint("batch", o.number(3, "batch")), o.number(2, "from")
+	pool := "b"
+	id := fmt.Sprint("batch", o.number(3, "batch"))
+	from := o.number(2, "from")
 	if oneIn(o.t, 5, "any pool") {
 		pool = o.pool()
 	}
@@ -344,7 +358,8 @@ func (o *owners) register() {
 }
 
 func (o *owners) approve() {
-	key, credentials := o.key(), CredentialsOf(poolSettings(byte(o.number(2, "address"))))
+	key := o.key()
+	credentials := CredentialsOf(poolSettings(byte(o.number(2, "address"))))
 	o.try(&fsmpb.ApproveDeposit{Pubkey: key, Credentials: credentials, AmountGwei: 1e9}, func(any) {
 		if !o.view().Key(key).GetImported() {
 			require.Equal(o.t, o.files[string(key)].key.GetStake().GetCredentials(), credentials, "a deposit was signed for key %x", key)
@@ -364,7 +379,8 @@ func (o *owners) topUp() {
 
 // bring imports a new key, or one that was exported.
 func (o *owners) bring() {
-	key, pool := pubkey(1<<21+uint64(o.number(3, "imported"))), o.pool()
+	key := pubkey(1<<21 + uint64(o.number(3, "imported")))
+	pool := o.pool()
 	if exported := o.keys(func(k *fsmpb.Key) bool { return k.GetRetiredReason() == RetiredExported }); len(exported) > 0 {
 		key = exported[0].GetPubkey()
 	}
@@ -429,7 +445,8 @@ func (o *owners) export() {
 }
 
 func (o *owners) join() {
-	p, pool := o.pod(), o.pool()
+	p := o.pod()
+	pool := o.pool()
 	state := rapid.SampledFrom([]fsmpb.PoolPod_State{1, 1, 1, 0, 2, 3}).Draw(o.t, "state")
 	if in := o.joined[p.GetUid()]; in != "" && !oneIn(o.t, 4, "another pool") {
 		pool = in
@@ -498,7 +515,8 @@ func (o *owners) restore() {
 	o.staged++
 	n := rapid.IntRange(0, len(o.backups)-1).Draw(o.t, "backup")
 	if oneIn(o.t, 2, "into an empty cluster") { // because the later backups are lost
-		o.r, o.backups = newReplica(o.t), o.backups[:n+1]
+		o.r = newReplica(o.t)
+		o.backups = o.backups[:n+1]
 	}
 	o.r.restoreBackup(fmt.Sprint("r", o.staged), o.backups[n], MaxStagePart)
 	o.r.ok(&fsmpb.BeginSession{NodeId: "n1"})
@@ -507,7 +525,8 @@ func (o *owners) restore() {
 
 func (o *owners) search() {
 	c := search(0, FirstOfferedIndex, true)
-	c.Found, c.Search.BlockNumber = o.deposits(false), o.block
+	c.Found = o.deposits(false)
+	c.Search.BlockNumber = o.block
 	o.try(c, nil)
 }
 

@@ -122,7 +122,8 @@ func (s *sequence) run(batch ...*fsmpb.Command) {
 
 // step applies a single command and checks the whole state.
 func (s *sequence) step(c *fsmpb.Command) Result {
-	old, before := s.single.View(), s.state
+	old := s.single.View()
+	before := s.state
 	s.steps++
 	results, err := s.single.Apply(s.steps, s.term, entry(s.t, c))
 	require.NoError(s.t, err)
@@ -341,7 +342,8 @@ func back(w *stateCopy) []*fsmpb.Observation {
 		case i%2 == 0 && o.GetKind() == final:
 			o.Kind = unmined
 		case i%2 == 0 && o.GetKind() != 0:
-			o.Kind, o.ForeignTransaction = lost, i%4 == 0
+			o.Kind = lost
+			o.ForeignTransaction = i%4 == 0
 		}
 	}
 	return list

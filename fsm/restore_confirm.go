@@ -83,14 +83,17 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 		return Result{}
 	}
 	if list := missing(w.txn, w.meta, c.GetNoDeposits()); len(list) > 0 {
-		codes, details := make([]string, len(list)), make([]string, len(list))
+		codes := make([]string, len(list))
+		details := make([]string, len(list))
 		for i, m := range list {
 			codes[i], details[i] = m.Code, m.recordText()
 		}
 		return Result{Refusal: refuseRestoreIncomplete(strings.Join(details, "; "), strings.Join(codes, ", "))}
 	}
 	r = proto.CloneOf(r)
-	r.Open, r.ConfirmedBy, r.ConfirmedWallMs = false, truncate(w.cmd.GetCaller().GetName()), w.cmd.GetWallMs()
+	r.ConfirmedBy = truncate(w.cmd.GetCaller().GetName())
+	r.Open = false
+	r.ConfirmedWallMs = w.cmd.GetWallMs()
 	r.ConfirmedSecond = w.second()
 	w.meta.Restore = r
 	w.record("restore.confirm", w.meta.GetClusterId(),
@@ -111,7 +114,8 @@ func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore) {
 	for _, k := range gather(rows[*fsmpb.Key](w.txn, tableKeys, indexRestored)) {
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING {
 			k = copyKey(k)
-			k.Proof, k.FreeAtMs = proof, w.meta.GetClusterTimeMs()+min(c.GetWaitMs(), maxWaitMS)
+			k.Proof = proof
+			k.FreeAtMs = w.meta.GetClusterTimeMs() + min(c.GetWaitMs(), maxWaitMS)
 			w.putKey(k)
 		} else if isPlanned(w.deposit(k.GetPubkey())) {
 			w.retire(newRetirement(), k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")

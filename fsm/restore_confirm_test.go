@@ -129,7 +129,8 @@ func TestRewindOfKeys(t *testing.T) {
 		r.generate(4)
 		pending = r.toSign()[0]
 		r.sign(pending)
-		free, reserved = keys[2], keys[3]
+		free = keys[2]
+		reserved = keys[3]
 	}, nil)
 	v := r.View()
 	require.Nil(t, v.Request("ns", "waits"))
@@ -168,7 +169,10 @@ func TestStakesOfTheLostHistory(t *testing.T) {
 		r.ask("a", "1", 4)
 		r.generate(4)
 		keys := r.toSign()
-		planned, replaced, lostOnce, mined = keys[0], keys[1], keys[2], keys[3]
+		planned = keys[0]
+		replaced = keys[1]
+		lostOnce = keys[2]
+		mined = keys[3]
 		r.sign(replaced, lostOnce, mined) // nonces 5 to 7
 		r.observe(fsmpb.Observation_KIND_LOST, lostOnce)
 		for _, k := range keys {
@@ -365,7 +369,8 @@ func TestRestoreNamesWhatItGivesUp(t *testing.T) {
 	empty.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "new"})
 	empty.ok(&fsmpb.RaiseFeatureLevel{Level: FeatureLevel})
 	empty.ok(stage)
-	finish.Force, finish.Replaces = false, ""
+	finish.Force = false
+	finish.Replaces = ""
 	watched := empty.View().WatchMembers()
 	empty.ok(finish)
 	require.True(t, watched.Wait(nil), "whoever watched the old state wakes up")

@@ -30,7 +30,8 @@ func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 		return Result{Refusal: no}
 	}
 	next := beginEntry(s.db, w.index, w.term)
-	next.cmd, next.next = w.cmd, s
+	next.cmd = w.cmd
+	next.next = s
 	if no := next.rewind(c, w); no != nil {
 		next.abort()
 		return Result{Refusal: no}
@@ -42,7 +43,8 @@ func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 
 // checkFinish refuses a restore that would discard more than its operator confirmed.
 func (w *entryTxn) checkFinish(c *fsmpb.FinishRestore) *Refusal {
-	s, mine := w.meta.GetStaging(), w.meta.GetClusterId()
+	s := w.meta.GetStaging()
+	mine := w.meta.GetClusterId()
 	switch {
 	case s == nil || s.GetRestoreId() != c.GetRestoreId():
 		return refuseRestoreNotUploaded(truncate(c.GetRestoreId()))
@@ -137,7 +139,8 @@ const (
 // skipUsedNumbers moves the counters beyond those of the backup and of the discarded state:
 // the same backup may be restored twice.
 func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
-	was, r := old.meta, w.meta.GetRestore()
+	was := old.meta
+	r := w.meta.GetRestore()
 	at := uint64(min(max(0, w.cmd.GetWallMs()), latestWallMS))
 	w.meta.Fence = max(max(w.meta.GetFence(), was.GetFence())+fenceLeap, at<<fencesPerMS)
 	r.FirstGeneration = w.meta.GetGeneration() + 1
@@ -145,7 +148,9 @@ func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	r.NextGeneration = w.meta.GetGeneration() + 1
 	next := w.meta.GetNextIndex()
 	r.FirstIndex = next
-	if mine, its := w.secret(SecretSeed), old.secret(SecretSeed); mine != nil && mine.GetFingerprint() == its.GetFingerprint() {
+	mine := w.secret(SecretSeed)
+	its := old.secret(SecretSeed)
+	if mine != nil && mine.GetFingerprint() == its.GetFingerprint() {
 		next = max(next, was.GetNextIndex())
 	}
 	if next+IndexLeap > maxIndex {
@@ -164,13 +169,17 @@ func (w *entryTxn) keepMembership(old *entryTxn) {
 	for m := range lowerBound[*fsmpb.Member](old.txn, tableMembers, nil) {
 		mustInsert(w.txn, tableMembers, m)
 	}
-	w.meta.FeatureLevel, w.meta.RunningHash, w.meta.Mark = old.meta.GetFeatureLevel(), old.meta.GetRunningHash(), old.meta.GetMark()
-	w.meta.Session, w.meta.SessionNode = 0, ""
+	w.meta.FeatureLevel = old.meta.GetFeatureLevel()
+	w.meta.RunningHash = old.meta.GetRunningHash()
+	w.meta.Mark = old.meta.GetMark()
+	w.meta.Session = 0
+	w.meta.SessionNode = ""
 }
 
 // recordRestore records the audit heads of both histories.
 func (w *entryTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
-	head, lost := auditHead(w.txn, w.meta), auditHead(old.txn, old.meta)
+	head := auditHead(w.txn, w.meta)
+	lost := auditHead(old.txn, old.meta)
 	w.record("restore.finish", w.meta.GetClusterId(), fmt.Sprintf(
 		"restore %d of the backup of index %d, made at %d ms; its audit log ended at %s; cluster %s is given up at index %d, "+
 			"its audit log ended at %s",
@@ -217,7 +226,8 @@ const tableStaging = "staging"
 // stageRestore stores the next part of a backup. The first part discards an earlier upload.
 // Repeating the newest part changes nothing. Its value is nil.
 func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
-	s, n := w.meta.GetStaging(), len(c.GetData())
+	s := w.meta.GetStaging()
+	n := len(c.GetData())
 	switch {
 	case c.GetRestoreId() == "" || len(c.GetRestoreId()) > maxName:
 		return Result{Refusal: refuseRestoreNameInvalid(maxName)}
@@ -240,7 +250,8 @@ func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
 	}
 	mustInsert(w.txn, tableStaging, &fsmpb.Staged{Sequence: c.GetSequence(), Data: c.GetData()})
 	s = proto.CloneOf(s)
-	s.Parts, s.Bytes = s.GetParts()+1, s.GetBytes()+uint64(n)
+	s.Parts = s.GetParts() + 1
+	s.Bytes = s.GetBytes() + uint64(n)
 	w.meta.Staging = s
 	return Result{}
 }
@@ -278,12 +289,15 @@ func (v *View) Staged() io.Reader {
 
 // checkStaging checks that the parts are complete and counted.
 func (c *checker) checkStaging() {
-	s, n, parts := c.meta.GetStaging(), uint64(0), uint32(0)
+	s := c.meta.GetStaging()
+	n := uint64(0)
+	parts := uint32(0)
 	for row := range lowerBound[*fsmpb.Staged](c.view.txn, tableStaging, nil) {
 		if row.GetSequence() != parts {
 			c.failf("part %d of what is staged stands in the place of %d", row.GetSequence(), parts)
 		}
-		n, parts = n+uint64(len(row.GetData())), parts+1
+		n += uint64(len(row.GetData()))
+		parts++
 	}
 	if s.GetParts() != parts || s.GetBytes() != n || (s != nil) != (parts > 0) {
 		c.failf("%d bytes in %d parts are staged, counted are %d in %d", n, parts, s.GetBytes(), s.GetParts())

@@ -43,7 +43,8 @@ func (w *entryTxn) keepPools(old *entryTxn) {
 // keepOffered offers a key of the discarded state again, so that its deposit is judged again, unless it was retired: the deposit
 // data of a key that another party owns must not be written again.
 func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
-	pool, t := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName()), termsOf(old.txn, was.GetOrigin())
+	pool := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName())
+	t := termsOf(old.txn, was.GetOrigin())
 	if t != nil && (pool != nil || PoolID(was) == 0) && w.key(was.GetPubkey()) == nil {
 		if terms, no := w.termsID(t.GetCredentials(), t.GetAmountGwei(), true); no == nil {
 			w.addOffered(was.GetPubkey(), was.GetIndex(), pool.GetId(), terms)

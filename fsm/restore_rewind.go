@@ -87,7 +87,9 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 		k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	case fsmpb.KeyState_KEY_STATE_RESTING:
 		if WaitsForChain(k) { // it needs a confirmation of its own again: that of the restore would free it unchecked
-			k.Proof, k.FreeAtMs, k.Fence = nil, 0, w.nextFence()
+			k.Fence = w.nextFence()
+			k.Proof = nil
+			k.FreeAtMs = 0
 		}
 		if k.GetHolder() == nil && k.GetProof() != nil { // it was confirmed, and may have been assigned since
 			w.quarantineWithoutPod(k)
@@ -106,8 +108,12 @@ func (w *entryTxn) dropKey(k *fsmpb.Key) {
 
 // quarantineWithoutPod quarantines a key until the restore is confirmed, under a new fence.
 func (w *entryTxn) quarantineWithoutPod(k *fsmpb.Key) {
-	k.State, k.Holder, k.Restored = fsmpb.KeyState_KEY_STATE_RESTING, nil, true
-	k.Proof, k.FreeAtMs, k.Fence = nil, 0, w.nextFence()
+	k.State = fsmpb.KeyState_KEY_STATE_RESTING
+	k.Holder = nil
+	k.Restored = true
+	k.Fence = w.nextFence()
+	k.Proof = nil
+	k.FreeAtMs = 0
 	w.putKey(k)
 }
 
@@ -115,10 +121,15 @@ func (w *entryTxn) quarantineWithoutPod(k *fsmpb.Key) {
 // had the keys since.
 func (w *entryTxn) rewindAllocation(old *fsmpb.Allocation) {
 	a := copyAllocation(old)
-	a.State, a.Proof, a.FreeAtMs = fsmpb.AllocationState_ALLOCATION_STATE_RESTING, nil, 0
-	a.LeaseUntilMs, a.LeaseWaitMs = 0, 0
-	a.Code, a.Detail = CodeRestored, "a backup was restored: what became of the pod after it is not known"
-	a.Fence, a.SinceWallMs = w.nextFence(), w.cmd.GetWallMs()
+	a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
+	a.Proof = nil
+	a.FreeAtMs = 0
+	a.LeaseUntilMs = 0
+	a.LeaseWaitMs = 0
+	a.Code = CodeRestored
+	a.Detail = "a backup was restored: what became of the pod after it is not known"
+	a.Fence = w.nextFence()
+	a.SinceWallMs = w.cmd.GetWallMs()
 	mustInsert(w.txn, tableAllocations, a)
 }
 

@@ -117,7 +117,8 @@ func (o *outside) granted(before uint64) {
 }
 
 func (o *outside) generate() {
-	next, n := o.view().Meta().GetNextIndex(), uint64(o.view().Shortfall()+o.view().SpareShortfall())
+	next := o.view().Meta().GetNextIndex()
+	n := uint64(o.view().Shortfall() + o.view().SpareShortfall())
 	if o.try(&fsmpb.GenerateKeys{FirstIndex: next, Pubkeys: pubkeys(next, n)}).Refusal != nil {
 		return
 	}
@@ -142,7 +143,8 @@ func (o *outside) sign() {
 	c := &fsmpb.SignDeposits{ChainId: a.GetChainId(), Account: a.GetAddress()}
 	var made [][2]uint64
 	for d := range o.view().ToSign() {
-		k, nonce := o.view().Key(d.GetPubkey()), a.GetNextNonce()+uint64(len(made))
+		k := o.view().Key(d.GetPubkey())
+		nonce := a.GetNextNonce() + uint64(len(made))
 		s := signed(nonce, d.GetPubkey())
 		s.Attempt.TxHash = o.hash(k.GetIndex(), nonce, 2)
 		for _, hash := range o.chain { // the leader looks for a DepositEvent first
@@ -151,7 +153,8 @@ func (o *outside) sign() {
 			}
 		}
 		if s != nil {
-			c.Deposits, made = append(c.Deposits, s), append(made, [2]uint64{k.GetIndex(), nonce})
+			c.Deposits = append(c.Deposits, s)
+			made = append(made, [2]uint64{k.GetIndex(), nonce})
 		}
 	}
 	if o.try(c).Refusal == nil {
@@ -167,7 +170,8 @@ func (o *outside) replace() {
 		if !isPending(d) || len(d.GetAttempts()) > 1 {
 			continue
 		}
-		at, index := d.GetAttempts()[0], o.view().Key(d.GetPubkey()).GetIndex()
+		index := o.view().Key(d.GetPubkey()).GetIndex()
+		at := d.GetAttempts()[0]
 		next := replacement(at)
 		next.TxHash = o.hash(index, at.GetNonce(), next.GetFeeCapWei())
 		if o.try(&fsmpb.ReplaceDeposit{Pubkey: d.GetPubkey(), Attempt: next}).Refusal == nil {
@@ -231,7 +235,8 @@ func (o *outside) observe() {
 			case used && hasAttempt(d.GetAttempts(), []byte(o.chain[at.GetNonce()-firstNonce])):
 				ob.TxHash = []byte(o.chain[at.GetNonce()-firstNonce])
 			case used && kind == sent:
-				ob.Kind, ob.ForeignTransaction = lost, true
+				ob.Kind = lost
+				ob.ForeignTransaction = true
 			case kind != sent:
 				continue
 			}
@@ -245,7 +250,8 @@ func (o *outside) observe() {
 func (o *outside) resume() {
 	a := o.account()
 	o.try(&fsmpb.ResumeDeposits{ChainId: a.GetChainId(), Account: a.GetAddress(), Nonce: a.GetStop().GetNonce()})
-	if a = o.account(); a.GetNextNonce() < o.nextNonce() {
+	a = o.account()
+	if a.GetNextNonce() < o.nextNonce() {
 		o.try(&fsmpb.StopAccount{ChainId: a.GetChainId(), Account: a.GetAddress(), Stop: &fsmpb.Stop{Reason: "r", Nonce: o.nextNonce()}})
 		o.try(&fsmpb.ResumeDeposits{ChainId: a.GetChainId(), Account: a.GetAddress(), Nonce: o.nextNonce()})
 		o.try(&fsmpb.AdvanceNonce{ChainId: a.GetChainId(), Account: a.GetAddress(), From: a.GetNextNonce(), To: o.nextNonce()})
@@ -316,7 +322,8 @@ func (o *outside) search() {
 	for _, index := range slices.Sorted(maps.Keys(landed)) {
 		f := foundKey(index)
 		f.Stake.TxHash = []byte(landed[index])
-		c.Found, c.Search.NextIndex = append(c.Found, f), index+1
+		c.Found = append(c.Found, f)
+		c.Search.NextIndex = index + 1
 	}
 	o.try(c)
 }

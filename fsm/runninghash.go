@@ -30,7 +30,8 @@ func (w *entryTxn) updateRunningHash(entry []byte, results []Result) {
 	if len(w.meta.GetRunningHash()) == 0 {
 		return
 	}
-	m, h := w.meta, sha256.New()
+	m := w.meta
+	h := sha256.New()
 	_, _ = h.Write(m.GetRunningHash())
 	numbers(h, w.index, w.term, uint64(len(entry)))
 	_, _ = h.Write(entry)
@@ -85,7 +86,8 @@ func (w *entryTxn) checkpoint(*fsmpb.Checkpoint) Result {
 // hash than this replica had at that mark. This is no refusal: the node must not answer any
 // more.
 func (w *entryTxn) checkDivergence(c *fsmpb.Command) error {
-	confirmed, mark := c.GetCheckpoint().GetConfirmed(), w.meta.GetMark()
+	confirmed := c.GetCheckpoint().GetConfirmed()
+	mark := w.meta.GetMark()
 	if confirmed == nil || mark == nil || c.GetSession() != w.term || w.meta.GetSession() != w.term {
 		return nil
 	}

@@ -42,7 +42,8 @@ func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
 	if no := w.checkKeyringRestore(StaleSeal); no != nil {
 		return no
 	}
-	s, version := w.meta.GetSeal(), DataKeyVersion(sealed)
+	version := DataKeyVersion(sealed)
+	s := w.meta.GetSeal()
 	oldest := max(s.GetOldestVersion(), s.GetNewestRemoval())
 	if w.secret(SecretKeyring) == nil || version >= oldest && version <= s.GetCurrentVersion() {
 		return nil
@@ -52,7 +53,8 @@ func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
 
 // checkKeyringRestore refuses ciphertexts and keyrings that were made before a restore.
 func (w *entryTxn) checkKeyringRestore(code Code) *Refusal {
-	made, now := w.cmd.GetKeyringRestore(), w.meta.GetRestore().GetNumber()
+	made := w.cmd.GetKeyringRestore()
+	now := w.meta.GetRestore().GetNumber()
 	if made == now {
 		return nil
 	}
@@ -134,7 +136,9 @@ func allCiphertexts(txn *memdb.Txn) iter.Seq[[]byte] {
 func (w *entryTxn) useDataKey(version uint32) {
 	s := w.seal()
 	s.Revision++
-	s.CurrentVersion, s.SinceMs, s.SinceWallMs = version, w.meta.GetClusterTimeMs(), w.cmd.GetWallMs()
+	s.CurrentVersion = version
+	s.SinceMs = w.meta.GetClusterTimeMs()
+	s.SinceWallMs = w.cmd.GetWallMs()
 }
 
 // keyringChanges are the actions of audit records.
@@ -259,9 +263,11 @@ func (w *entryTxn) resealOne(r *fsmpb.Resealed) bool {
 
 // resealObject replaces the ciphertext of a Kubernetes cluster or a logical cloud.
 func (w *entryTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool {
-	kind, names := kindCluster, r.GetKubernetesCluster()
+	kind := kindCluster
+	names := r.GetKubernetesCluster()
 	if names == "" {
-		kind, names = kindCloud, r.GetCloud()
+		kind = kindCloud
+		names = r.GetCloud()
 	}
 	above, name, _ := strings.Cut(names, "/")
 	old := w.object(kind, above, name)

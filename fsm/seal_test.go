@@ -43,9 +43,12 @@ func TestRotation(t *testing.T) {
 	require.EqualValues(t, 2, s.GetVersions()[0].GetRecords())
 
 	r.refused(StaleKeyring, r.keyring(2, 2, prune))
-	seed, key := r.View().Secret(SecretSeed).GetSealed(), r.View().Key(pubkey(1)).GetSealed()
-	newSeed, newKey := anew(seed, 2), anew(key, 2)
-	newSeed.Secret, newKey.Pubkey = SecretSeed, pubkey(1)
+	seed := r.View().Secret(SecretSeed).GetSealed()
+	key := r.View().Key(pubkey(1)).GetSealed()
+	newSeed := anew(seed, 2)
+	newKey := anew(key, 2)
+	newKey.Pubkey = pubkey(1)
+	newSeed.Secret = SecretSeed
 	require.Equal(t, Resealed(2), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{newSeed, newKey}}))
 	require.Equal(t, Resealed(0), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{newSeed, newKey}}), "a repeat changes nothing")
 	require.Equal(t, newKey.GetSealed(), r.View().Key(pubkey(1)).GetSealed())
@@ -163,9 +166,11 @@ func drawKeyring(t *rapid.T, w *stateCopy) proto.Message {
 	}
 	switch rapid.IntRange(0, 4).Draw(t, "change") {
 	case 0, 1:
-		c.Change, c.CurrentVersion = rotate, s.GetCurrentVersion()+1
+		c.Change = rotate
+		c.CurrentVersion = s.GetCurrentVersion() + 1
 	case 2, 3:
-		c.Change, c.OldestVersion = prune, s.GetCurrentVersion()
+		c.Change = prune
+		c.OldestVersion = s.GetCurrentVersion()
 	default:
 		c.Change = fsmpb.UpdateKeyring_Change(rapid.Int32Range(0, 6).Draw(t, "kind"))
 		c.CurrentVersion += rapid.Uint32Range(0, 2).Draw(t, "terms") - 1

@@ -73,9 +73,12 @@ func (w *entryTxn) decideForPod(
 }
 
 func checkSigningRequest(r *fsmpb.SigningRequest, slotsPerEpoch uint64) *Refusal {
-	a, slot, root := r.GetAttestation(), r.GetBlock().GetSlot(), r.GetBlock().GetSigningRoot()
+	a := r.GetAttestation()
+	slot := r.GetBlock().GetSlot()
+	root := r.GetBlock().GetSigningRoot()
 	if a != nil {
-		slot, root = r.GetAttestationSlot(), a.GetSigningRoot()
+		slot = r.GetAttestationSlot()
+		root = a.GetSigningRoot()
 	}
 	switch {
 	case (r.GetBlock() != nil) == (a != nil), len(root) != rootLength, slot > maxSlot:
@@ -134,7 +137,9 @@ func decideMessage(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest) (*fsmpb.Sig
 func (w *entryTxn) decideAfterOthers(
 	h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, c *fsmpb.DecideSignatures,
 ) (*fsmpb.SigningHistory, *Refusal) {
-	slot, present, length := max(r.GetAttestationSlot(), r.GetBlock().GetSlot()), c.GetPresentSlot(), c.GetSlotsPerEpoch()
+	slot := max(r.GetAttestationSlot(), r.GetBlock().GetSlot())
+	present := c.GetPresentSlot()
+	length := c.GetSlotsPerEpoch()
 	if max(slot, present)-min(slot, present) > length {
 		return nil, refuseSigningClocksDiffer(slot, present)
 	}
@@ -163,7 +168,8 @@ func (w *entryTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 // explainWatermark gives its own reason to a refusal by a mark without a signing root. Such a mark was raised or
 // imported: no conflicting message is known to exist.
 func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, no *Refusal) *Refusal {
-	asked, last := r.GetAttestation(), h.GetAttestation()
+	asked := r.GetAttestation()
+	last := h.GetAttestation()
 	switch {
 	case no == nil:
 	case asked == nil && len(h.GetBlock().GetSigningRoot()) == 0:
@@ -239,7 +245,8 @@ func (w *entryTxn) importHistory(c *fsmpb.ImportHistory) Result {
 	for _, h := range c.GetHistories() {
 		old := w.signingHistory(h.GetPubkey())
 		next := mergeHistory(old, h)
-		if next.Unknown = true; proto.Equal(old, next) {
+		next.Unknown = true
+		if proto.Equal(old, next) {
 			continue
 		}
 		next.Pubkey = w.key(h.GetPubkey()).GetPubkey()
@@ -254,7 +261,8 @@ func (w *entryTxn) importHistory(c *fsmpb.ImportHistory) Result {
 
 func (w *entryTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
 	k := w.key(h.GetPubkey())
-	a, b := h.GetAttestation(), h.GetBlock()
+	a := h.GetAttestation()
+	b := h.GetBlock()
 	switch {
 	case k == nil:
 		return refuseKeyUnknown(hexName(h.GetPubkey()))

@@ -71,7 +71,8 @@ func (d *slashingDatabase) slashableVote(v voteRecord) *voteRecord {
 func TestMinimalHistoryAllowsNothingSlashable(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		h, all := &fsmpb.SigningHistory{}, &slashingDatabase{}
+		h := &fsmpb.SigningHistory{}
+		all := &slashingDatabase{}
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
 			b := blockRecord{rapid.Uint64Range(0, 12).Draw(t, "slot"), rapid.Uint64Range(0, 2).Draw(t, "variant")}
 			epochs := rapid.SliceOfN(rapid.Uint64Range(0, 8), 2, 2).Draw(t, "epochs")
@@ -97,7 +98,8 @@ func TestMinimalHistoryAllowsNothingSlashable(t *testing.T) {
 				h = orSame(next, h)
 			case "import":
 				h = mergeHistory(h, &fsmpb.SigningHistory{Block: b.signed(), Attestation: v.signed()})
-				all.blocks, all.votes = append(all.blocks, b), append(all.votes, v)
+				all.blocks = append(all.blocks, b)
+				all.votes = append(all.votes, v)
 			}
 		}
 	})

@@ -160,14 +160,17 @@ func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 		}
 	}
 	for _, t := range c.GetTargets() {
-		p, detail := v.Pause(t), ""
+		p := v.Pause(t)
+		detail := ""
 		if p == nil {
 			continue
 		}
 		if k := v.PausedKey(t); k != nil && p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
 			// The confirmation is a new proof: the other party may have signed until now.
-			k, detail = copyKey(k), "confirmed to be stopped elsewhere"
-			k.ProvenSecond, k.ProvenWallMs = w.second(), max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+			k = copyKey(k)
+			detail = "confirmed to be stopped elsewhere"
+			k.ProvenSecond = w.second()
+			k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 			w.putKey(k)
 			w.markHistoryUnknown(k.GetPubkey())
 		}
@@ -188,7 +191,8 @@ func (w *entryTxn) keepPauses(old *entryTxn) {
 
 func (c *checker) checkPauses() {
 	for p := range c.view.Pauses() {
-		scope, cause := p.GetTarget().GetScope(), p.GetCause()
+		scope := p.GetTarget().GetScope()
+		cause := p.GetCause()
 		if scope == fsmpb.PauseTarget_SCOPE_UNSPECIFIED || p.GetReason() == "" ||
 			cause == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && scope != fsmpb.PauseTarget_SCOPE_KEY ||
 			cause == fsmpb.Pause_CAUSE_SLASHING && scope != fsmpb.PauseTarget_SCOPE_POOL {

@@ -94,7 +94,8 @@ func TestKeyThatRunsElsewhereIsPaused(t *testing.T) {
 	r.ok(&fsmpb.ObserveActivity{Epoch: 10, Active: slices.Concat(r.finding(keys[0]), r.finding(keys[1]))})
 	require.Empty(t, slices.Collect(r.View().Pauses()), "signed here, and by the pod with the keystore")
 
-	found, paused := &fsmpb.ObserveActivity{Epoch: 11, Active: r.finding(keys[0])}, targets(KeyTarget(keys[0]))
+	found := &fsmpb.ObserveActivity{Epoch: 11, Active: r.finding(keys[0])}
+	paused := targets(KeyTarget(keys[0]))
 	r.ok(&fsmpb.PauseSigning{Targets: paused, Reason: "earlier"})
 	r.ok(found)
 	r.ok(&fsmpb.PauseSigning{Targets: paused, Reason: "later"})
@@ -137,7 +138,8 @@ func TestPoolPausesItselfWhenAKeyIsSlashed(t *testing.T) {
 func TestRestoreResumesAndFreesNothing(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	key, imported := r.unused(1)[0], pubkey(100)
+	key := r.unused(1)[0]
+	imported := pubkey(100)
 	r.importNew(imported)
 	r.confirmWithCheck(imported, 0)
 	r.ok(&fsmpb.PauseSigning{Targets: targets(KeyTarget(key)), Reason: "before the backup"})
@@ -184,7 +186,8 @@ func drawActivity(t *rapid.T, w *stateCopy) proto.Message {
 // observeActivity follows the chain's findings about imported keys.
 func (l *ledger) observeActivity(c *fsmpb.ObserveActivity, before *stateCopy) {
 	for i, f := range slices.Concat(c.GetActive(), c.GetQuiet()) {
-		k, proven := l.imports[string(f.GetPubkey())], before.keys[string(f.GetPubkey())].GetProvenWallMs()
+		k := l.imports[string(f.GetPubkey())]
+		proven := before.keys[string(f.GetPubkey())].GetProvenWallMs()
 		if k != nil && k.unchecked && !k.active && f.GetProvenWallMs() == proven {
 			k.active = i < len(c.GetActive())
 			k.unchecked = k.active

@@ -58,7 +58,8 @@ func (v *validators) clock(whose string) uint64 {
 // wait lets time pass, sometimes without a leader. The next leader's wall clock can be wrong by days.
 func (v *validators) wait() {
 	slots := rapid.Uint64Range(1, 10).Draw(v.t, "slots")
-	if v.slot += slots; !oneIn(v.t, 5, "no leader") {
+	v.slot += slots
+	if !oneIn(v.t, 5, "no leader") {
 		v.r.passSlots(slots)
 	}
 	v.r.wall = 1<<40 + int64(v.slot)*slotMS + rapid.SampledFrom([]int64{0, 0, 0, -1 << 28, 1 << 28}).Draw(v.t, "wrong clock")
@@ -110,7 +111,8 @@ func (v *validators) stop() {
 
 // export tries to export a key, and runs it outside the cluster with the exported history.
 func (v *validators) export() {
-	key, id := pubkey(rapid.Uint64Range(0, 3).Draw(v.t, "key")), rapid.SampledFrom([]string{"a", "b"}).Draw(v.t, "export")
+	key := pubkey(rapid.Uint64Range(0, 3).Draw(v.t, "key"))
+	id := rapid.SampledFrom([]string{"a", "b"}).Draw(v.t, "export")
 	if v.r.do(&fsmpb.ExportKeys{Pubkeys: [][]byte{key}, ExportId: id, Force: true}).Refusal != nil || v.runs[id][string(key)] != nil {
 		return
 	}
@@ -202,7 +204,8 @@ func areSlashable(x, y *fsmpb.SigningRequest) bool {
 	if a, b := x.GetBlock(), y.GetBlock(); a != nil && b != nil {
 		return a.GetSlot() == b.GetSlot() && string(a.GetSigningRoot()) != string(b.GetSigningRoot())
 	}
-	a, b := x.GetAttestation(), y.GetAttestation()
+	a := x.GetAttestation()
+	b := y.GetAttestation()
 	if a == nil || b == nil {
 		return false
 	}
@@ -258,7 +261,8 @@ func TestSigningByTheHolderOnly(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.unused(2)
-	p, q := testPod("p", "1"), testPod("q", "2")
+	p := testPod("p", "1")
+	q := testPod("q", "2")
 	r.ok(&fsmpb.AllocateToSigner{Pod: p, Keys: 2})
 	r.refused(CustodyFixed, &fsmpb.Allocate{Pod: p, Keys: 2})
 	sign := func(pod *fsmpb.Pod, slot uint64, root byte) SignatureDecisions {

@@ -41,7 +41,8 @@ func (m *StateMachine) Restore(in io.Reader) error {
 // the same as if it did one after the other.
 func restore(txn *memdb.Txn, in io.Reader) error {
 	var readErr error
-	parts, stop := make(chan []tableRow, partsAhead), make(chan struct{})
+	parts := make(chan []tableRow, partsAhead)
+	stop := make(chan struct{})
 	go func() {
 		defer close(parts)
 		readErr = readRows(in, parts, stop)
@@ -295,7 +296,8 @@ func (r *recordReader) read() ([]byte, error) {
 	if err == nil {
 		at := len(r.last)
 		r.last = slices.Grow(r.last, int(size))[:at+int(size)] //nolint:gosec // at most maxRecord
-		if _, err = io.ReadFull(r.in, r.last[at:]); err == nil {
+		_, err = io.ReadFull(r.in, r.last[at:])
+		if err == nil {
 			return r.last[at:], nil
 		}
 	}
@@ -312,7 +314,8 @@ func (r *recordReader) length() (uint64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if r.last = append(r.last, b); b < 1<<7 {
+		r.last = append(r.last, b)
+		if b < 1<<7 {
 			break
 		}
 	}

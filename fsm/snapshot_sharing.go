@@ -92,7 +92,8 @@ func canonicalFields(message []byte, types string, visit func(field) bool) bool 
 		if n <= 0 || !visit(field{number, value, b, message[:tag+n]}) {
 			return false
 		}
-		message, last = message[tag+n:], number
+		message = message[tag+n:]
+		last = number
 	}
 	return true
 }
@@ -102,11 +103,13 @@ func canonicalFields(message []byte, types string, visit func(field) bool) bool 
 func canonicalField(left []byte, want byte, kind protowire.Type) (value uint64, b []byte, n int) {
 	switch {
 	case want == 'n' && kind == protowire.VarintType:
-		if value, n = protowire.ConsumeVarint(left); value != 0 && n == protowire.SizeVarint(value) {
+		value, n = protowire.ConsumeVarint(left)
+		if value != 0 && n == protowire.SizeVarint(value) {
 			return value, nil, n
 		}
 	case (want == 'b' || want == '*') && kind == protowire.BytesType:
-		if b, n = protowire.ConsumeBytes(left); n == protowire.SizeBytes(len(b)) && (len(b) > 0 || want == '*') {
+		b, n = protowire.ConsumeBytes(left)
+		if n == protowire.SizeBytes(len(b)) && (len(b) > 0 || want == '*') {
 			return 0, b, n
 		}
 	}

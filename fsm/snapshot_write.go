@@ -30,13 +30,15 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 	s := &recordWriter{out: out, sum: sha256.New()}
 	s.put(&fsmpb.Record{Record: &fsmpb.Record_Header{Header: &fsmpb.Header{Format: SnapshotFormat}}})
 	for r := range v.recordsBut(s.putPacked) {
-		if s.put(r); s.err != nil {
+		s.put(r)
+		if s.err != nil {
 			break
 		}
 	}
 	s.flush()
 	s.put(&fsmpb.Record{Record: &fsmpb.Record_Trailer{Trailer: &fsmpb.Trailer{Records: s.records, Sha256: s.sum.Sum(nil)}}})
-	if s.flush(); s.err != nil {
+	s.flush()
+	if s.err != nil {
 		return s.n, fmt.Errorf("write snapshot: %w", s.err)
 	}
 	return s.n, nil

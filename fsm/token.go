@@ -89,7 +89,8 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 		t.Pools = asked.GetPools()
 	}
 	if isPodToken(asked, w.meta.GetFeatureLevel()) {
-		t.Pod, t.MaxKeys = asked.GetPod(), asked.GetMaxKeys()
+		t.Pod = asked.GetPod()
+		t.MaxKeys = asked.GetMaxKeys()
 	}
 	if t.GetRole() == roleUser && asked.GetCloud() != "" {
 		if no := w.setTokenUser(t, asked.GetCloud(), asked.GetUser()); no != nil {
@@ -98,7 +99,8 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 	}
 	if old := first[*fsmpb.Token](w.txn, tableTokens, []byte(t.GetId())); old != nil {
 		again := proto.CloneOf(t)
-		again.CreatedWallMs, again.CreatedBy = old.GetCreatedWallMs(), old.GetCreatedBy()
+		again.CreatedWallMs = old.GetCreatedWallMs()
+		again.CreatedBy = old.GetCreatedBy()
 		if proto.Equal(again, old) {
 			return Result{Value: old}
 		}
@@ -120,7 +122,8 @@ func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
 	n := 0
 	var own []*fsmpb.Token
 	for other := range lowerBound[*fsmpb.Token](w.txn, tableTokens, nil) {
-		if n++; t.GetCloud() != "" && IsTokenOf(other, t.GetProjects()[0], t.GetCloud()) && other.GetUser() == t.GetUser() {
+		n++
+		if t.GetCloud() != "" && IsTokenOf(other, t.GetProjects()[0], t.GetCloud()) && other.GetUser() == t.GetUser() {
 			own = append(own, other)
 		}
 	}
@@ -254,7 +257,8 @@ func (w *entryTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 	case !namesUser(o.GetCloud(), user):
 		return refuseObjectUnknown("user " + truncate(user) + " of " + objectText(o))
 	}
-	t.Cloud, t.User = cloud, user
+	t.Cloud = cloud
+	t.User = user
 	return nil
 }
 
@@ -290,7 +294,8 @@ func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](handle func(*
 }
 
 func (w *entryTxn) revokeFormerUsers(o *fsmpb.Object) {
-	project, name := o.GetCloud().GetProject(), o.GetCloud().GetMetadata().GetName()
+	project := o.GetCloud().GetProject()
+	name := o.GetCloud().GetMetadata().GetName()
 	cloud := w.cloud(project, name).GetCloud()
 	for _, t := range gather(lowerBound[*fsmpb.Token](w.txn, tableTokens, nil)) {
 		if IsTokenOf(t, project, name) && !namesUser(cloud, t.GetUser()) {

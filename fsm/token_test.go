@@ -25,7 +25,10 @@ func TestTokensComeAndGo(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	asked := testToken(1)
-	asked.Id, asked.CreatedBy, asked.CreatedWallMs = "mine", "me", 77 // set by the state machine only
+	// set by the state machine only
+	asked.Id = "mine"
+	asked.CreatedBy = "me"
+	asked.CreatedWallMs = 77
 	made, isToken := r.ok(&fsmpb.CreateToken{Token: asked}).(*fsmpb.Token)
 	require.True(t, isToken)
 	require.Equal(t, hex.EncodeToString(hash32(1)[:8]), made.GetId())

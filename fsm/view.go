@@ -88,8 +88,10 @@ func (v *View) DepositsIn(state fsmpb.DepositState) iter.Seq[*fsmpb.Deposit] {
 // In each, the deposits of requests come first, oldest first, then those of spare keys.
 func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 	return func(yield func(*fsmpb.Deposit) bool) {
-		w, named := &entryTxn{txn: v.txn}, hasPools(v.txn)
-		byPool, spare := map[uint32][]*fsmpb.Deposit{}, []*fsmpb.Deposit{}
+		named := hasPools(v.txn)
+		w := &entryTxn{txn: v.txn}
+		byPool := map[uint32][]*fsmpb.Deposit{}
+		spare := []*fsmpb.Deposit{}
 		for d := range v.DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_PLANNED) {
 			switch k := v.Key(d.GetPubkey()); {
 			case k.GetReservedBy() == "" && !w.isWanted(d):

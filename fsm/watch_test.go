@@ -49,7 +49,8 @@ func TestWaitEndsWithDone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		changes := New().View().WatchPod("ns", "a")
-		done, ended := make(chan struct{}), make(chan bool, 1)
+		done := make(chan struct{})
+		ended := make(chan bool, 1)
 		go func() { ended <- changes.Wait(done) }()
 		synctest.Wait()
 		require.Empty(t, ended, "nothing happened yet")

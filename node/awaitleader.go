@@ -38,7 +38,9 @@ func (n *Node) noteLeader() (left time.Duration, changed <-chan struct{}) {
 	status := Status{NodeID: n.ID(), IsLeader: n.Leads(), ElectedID: string(elected), Term: n.raft.CurrentTerm()}
 	if known := inSession(n.View(), status) && !n.trans.refusals.refused(status.Term); known != s.known {
 		close(s.changed)
-		s.known, s.since, s.changed = known, time.Now(), make(chan struct{})
+		s.known = known
+		s.since = time.Now()
+		s.changed = make(chan struct{})
 	}
 	if !s.known {
 		left = time.Until(s.since.Add(2 * n.cfg.HeartbeatTimeout))

@@ -76,7 +76,8 @@ func TestNothingIsCommittedBeforeLeaderHasWritten(t *testing.T) {
 // It would acknowledge the entry to its successor without having it.
 func TestFormerLeaderKeepsItsTermUntilItHasWritten(t *testing.T) {
 	t.Parallel()
-	dir, term := t.TempDir(), []byte(raftlog.KeyCurrentTerm)
+	dir := t.TempDir()
+	term := []byte(raftlog.KeyCurrentTerm)
 	require.NoError(t, stablestore.Create(dir, stablestore.Values{}))
 	synctest.Test(t, func(t *testing.T) {
 		store, err := stablestore.Open(dir, raft.NewInmemStore(), func(err error) { t.Error(err) })

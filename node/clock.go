@@ -18,7 +18,8 @@ import (
 func (s *Session) tick(ctx context.Context) {
 	ticker := time.NewTicker(s.node.cfg.TickInterval)
 	defer ticker.Stop()
-	last, failures := time.Now(), 0
+	last := time.Now()
+	failures := 0
 	allowed := max(2, int(s.node.cfg.CommitTimeout/s.node.cfg.TickInterval))
 	for {
 		select {

@@ -42,7 +42,8 @@ func TestLeaderLost(t *testing.T) {
 	c := newCluster(t, 3)
 	c.done("before")
 	old := c.leader()
-	id, session := old.ID(), old.session.Load().Number()
+	id := old.ID()
+	session := old.session.Load().Number()
 	old.down()
 	c.done("after")
 	require.Greater(t, c.leader().session.Load().Number(), session)
@@ -177,7 +178,8 @@ func TestWipedNodeHasNoVote(t *testing.T) {
 	c.agree()
 	leader := c.leader()
 	rest := c.others(leader)
-	wiped, behind := rest[0], rest[1]
+	wiped := rest[0]
+	behind := rest[1]
 	behind.down()
 	c.done("two have it")
 	wiped.down()

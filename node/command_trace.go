@@ -34,7 +34,9 @@ type entryTiming struct {
 func timingOf(future raft.ApplyFuture, enqueued time.Time) entryTiming {
 	p := entryTiming{enqueued: enqueued}
 	if e, ok := future.Response().(appliedEntry); ok {
-		p.index, p.began, p.ended = future.Index(), e.began, e.ended
+		p.index = future.Index()
+		p.began = e.began
+		p.ended = e.ended
 	}
 	return p
 }
@@ -79,7 +81,8 @@ func outcomeOf(err error) string {
 // recordOutcome adds the outcome of a command to metrics, log and trace.
 func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb.Command, began time.Time, o outcome) {
 	n := s.node
-	result, took := outcomeOf(o.err), time.Since(began)
+	result := outcomeOf(o.err)
+	took := time.Since(began)
 	n.metrics.command(cmd, result)
 	n.metrics.commandTook.Observe(took.Seconds())
 	n.noteOrigin(ctx, cmd, o)

@@ -150,7 +150,8 @@ func flipHalfway(t *testing.T, path string) {
 func verified(path string) error {
 	f := &folder{path: path}
 	var err error
-	if f.nodeID, err = readID(path, "n1"); err != nil {
+	f.nodeID, err = readID(path, "n1")
+	if err != nil {
 		return err
 	}
 	if err := f.readCluster(); err != nil {

@@ -34,7 +34,8 @@ func TestEveryDamageOfASnapshotIsDetected(t *testing.T) {
 			b[at] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
 		}
 		require.NoError(t, os.WriteFile(file, b, 0o600))
-		if err = verified(path); err != nil || filepath.Dir(file) == newest {
+		err = verified(path)
+		if err != nil || filepath.Dir(file) == newest {
 			require.ErrorIs(t, err, ErrDamaged, "%s", strings.TrimPrefix(file, path))
 			return
 		}

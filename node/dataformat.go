@@ -102,7 +102,8 @@ func (f *folder) openStable(inLog *raftlog.Store, log *slog.Logger, fail func(er
 	}
 	var had stablestore.Values
 	if format == dataFormat {
-		if had, err = stablestore.Read(f.path); err != nil {
+		had, err = stablestore.Read(f.path)
+		if err != nil {
 			return nil, err
 		}
 	}

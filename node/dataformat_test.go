@@ -113,7 +113,8 @@ func TestElectionIsInBothStores(t *testing.T) {
 
 func TestDamageOfTermAndVoteIsRefused(t *testing.T) {
 	t.Parallel()
-	whole, other := usedFolder(t), usedFolder(t)
+	whole := usedFolder(t)
+	other := usedFolder(t)
 	write := func(name, content string) func(*testing.T, string) {
 		return func(t *testing.T, path string) { t.Helper(); put(t, path, name, content) }
 	}

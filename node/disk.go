@@ -84,7 +84,8 @@ func (d *Disk) refresh() {
 	if d.low {
 		mark += mark / 8
 	}
-	d.last, d.low = s, s.free < mark
+	d.last = s
+	d.low = s.free < mark
 }
 
 // Space returns the last measurement, in bytes.
@@ -150,7 +151,8 @@ func (n *Node) watchDisk(ctx context.Context) {
 			return
 		}
 		reason := n.unfitReason()
-		if looks++; reason == "" || n.session.Load() == nil {
+		looks++
+		if reason == "" || n.session.Load() == nil {
 			looks = 0
 		}
 		// The intervals double: if the certificates of all nodes expire together, transfers

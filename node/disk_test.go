@@ -72,7 +72,8 @@ func TestFreeSpaceIsWatched(t *testing.T) {
 			d.refresh()
 			require.True(t, d.isLow(), "not known to be better")
 			require.Equal(t, "no answer", d.check().Detail)
-			failure, have.free = nil, tc.wellAgainAt
+			failure = nil
+			have.free = tc.wellAgainAt
 			d.refresh()
 			require.True(t, d.check().OK)
 		})
@@ -93,7 +94,9 @@ func TestLeaderWithoutSpaceTransfersLeadership(t *testing.T) {
 	c := newCluster(t, 3, func(m *member) {
 		d := &fakeDisk{}
 		d.free.Store(500 * mib)
-		disks[m.cfg.Name], m.cfg.free, m.cfg.diskInterval = d, d.ask, 20*time.Millisecond
+		disks[m.cfg.Name] = d
+		m.cfg.free = d.ask
+		m.cfg.diskInterval = 20 * time.Millisecond
 	})
 	old := c.leader()
 	others := c.others(old)
@@ -134,7 +137,8 @@ func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 	unfit := map[string]*atomic.Bool{}
 	c := newCluster(t, 3, longTimeouts, func(m *member) {
 		bad := new(atomic.Bool)
-		unfit[m.cfg.Name], m.cfg.diskInterval = bad, 20*time.Millisecond
+		unfit[m.cfg.Name] = bad
+		m.cfg.diskInterval = 20 * time.Millisecond
 		m.cfg.Unfit = func() string {
 			if bad.Load() {
 				return "tls-api: expired"
@@ -183,7 +187,8 @@ func TestDiskIsFull(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 3, longTimeouts, func(m *member) {
 				if m.cfg.Name == "n1" {
-					m.cfg.DataDir, m.cfg.MinFreeDisk = tmpfs(t, "4m"), -1
+					m.cfg.DataDir = tmpfs(t, "4m")
+					m.cfg.MinFreeDisk = -1
 				}
 			})
 			full := c.members[0]

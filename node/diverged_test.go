@@ -26,7 +26,8 @@ func TestNodeThatDiffersStops(t *testing.T) {
 	}
 	propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
 	c.agree()
-	victim, other := c.others(lead)[0], c.others(lead)[1]
+	victim := c.others(lead)[0]
+	other := c.others(lead)[1]
 	// An entry that no other node has, as after a defect of the disk or the program.
 	meta := victim.View().Meta()
 	_, err := victim.replica.machine.Apply(meta.GetAppliedIndex(), meta.GetSession(), tickOf(t, meta.GetSession()))

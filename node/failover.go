@@ -36,7 +36,8 @@ func (n *Node) checkLeader(ctx context.Context) {
 	deadline := n.raft.LastContact().Add(n.cfg.HeartbeatTimeout * 3 / 4)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	term, servers := n.raft.CurrentTerm(), n.servers()
+	term := n.raft.CurrentTerm()
+	servers := n.servers()
 	_, leader := n.raft.LeaderWithID()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return s.ID == leader })
 	if i < 0 || string(leader) == n.ID() || !n.link.Refuses(ctx, string(servers[i].Address)) {
@@ -71,7 +72,8 @@ func (n *Node) gatherMajority(ctx context.Context, r *refusal, voters []raft.Ser
 		case !holds:
 			return false
 		case may && 1+n.preVotes(ctx, r, others, quorum-1) >= quorum:
-			if _, may = n.trans.refusals.ask(r); may {
+			_, may = n.trans.refusals.ask(r)
+			if may {
 				return true
 			}
 		}

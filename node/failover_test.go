@@ -19,7 +19,9 @@ const fastElection = "starting an election"
 func withoutTimeouts(t *testing.T, size int) (*testCluster, *member) {
 	t.Helper()
 	c := newCluster(t, size, func(m *member) {
-		m.cfg.HeartbeatTimeout, m.cfg.ElectionTimeout, m.cfg.LeaseTimeout = time.Minute, time.Minute, 30*time.Second
+		m.cfg.HeartbeatTimeout = time.Minute
+		m.cfg.ElectionTimeout = time.Minute
+		m.cfg.LeaseTimeout = 30 * time.Second
 	})
 	c.members[0].trans.campaign(t.Context(), func() bool { return true })
 	c.done("before")
@@ -60,7 +62,9 @@ func TestSealedNodeConfirmsButDoesNotStand(t *testing.T) {
 func TestWrongRefusalDeposesNoLeader(t *testing.T) {
 	t.Parallel()
 	c, leader := withoutTimeouts(t, 3)
-	term, refused, other := leader.raft.CurrentTerm(), c.others(leader)[0], c.others(leader)[1]
+	term := leader.raft.CurrentTerm()
+	refused := c.others(leader)[0]
+	other := c.others(leader)[1]
 	var asked atomic.Int32
 	c.wires.onDial(func(from, to string) error {
 		if from == refused.address && to == leader.address {
@@ -129,7 +133,8 @@ func TestRulesOfAPreVoteAfterARefusal(t *testing.T) {
 func TestRequestsDoNotWaitForALeaderThatNeverWas(t *testing.T) {
 	t.Parallel()
 	m := newMember(t, &wires{conns: map[[2]string][]net.Conn{}}, "alone")
-	m.cfg.HeartbeatTimeout, m.cfg.ElectionTimeout = time.Hour, time.Hour
+	m.cfg.HeartbeatTimeout = time.Hour
+	m.cfg.ElectionTimeout = time.Hour
 	m.up()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

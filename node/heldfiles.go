@@ -47,7 +47,8 @@ func (h *heldFiles) check() error {
 		now, err := os.Stat(f.Name())
 		if err == nil {
 			var had os.FileInfo
-			if had, err = f.Stat(); err == nil && !os.SameFile(had, now) {
+			had, err = f.Stat()
+			if err == nil && !os.SameFile(had, now) {
 				return fmt.Errorf("%w: %s was replaced", ErrFolderLost, f.Name())
 			}
 		}

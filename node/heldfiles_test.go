@@ -75,7 +75,8 @@ func TestLeaderStopsWithoutItsDataFolder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 3, longTimeouts, func(m *member) {
-				m.cfg.DataDir, m.cfg.diskInterval = filepath.Join(t.TempDir(), "data"), 50*time.Millisecond
+				m.cfg.DataDir = filepath.Join(t.TempDir(), "data")
+				m.cfg.diskInterval = 50 * time.Millisecond
 			})
 			c.done("before")
 			old := c.leader()

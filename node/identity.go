@@ -73,7 +73,8 @@ func openFolder(path, name string) (_ *folder, err error) {
 		return nil, err
 	}
 	f := &folder{path: path, nodeID: id, held: &heldFiles{}}
-	if err = errors.Join(f.held.add(path, filepath.Join(path, idFile)), f.readCluster(), f.readRestore()); err != nil {
+	err = errors.Join(f.held.add(path, filepath.Join(path, idFile)), f.readCluster(), f.readRestore())
+	if err != nil {
 		return nil, errors.Join(err, f.held.close())
 	}
 	f.held.files = append(f.held.files, lock)

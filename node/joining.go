@@ -45,7 +45,8 @@ func (f *folder) readCluster() error {
 	if !clusterIDText.MatchString(text) {
 		return fmt.Errorf("%w: %s: %w", ErrDamaged, path, errClusterID)
 	}
-	f.belongs.cluster, f.belongs.joining = text, joining
+	f.belongs.cluster = text
+	f.belongs.joining = joining
 	return nil
 }
 
@@ -60,13 +61,15 @@ func (f *folder) recordCluster(cluster string, joining bool) error {
 	if err := f.held.check(); err != nil { // do not write into a new node's folder
 		return fmt.Errorf("record the node's cluster: %w", err)
 	}
-	path, text := filepath.Join(f.path, clusterFile), cluster+"\n"
+	path := filepath.Join(f.path, clusterFile)
+	text := cluster + "\n"
 	if joining {
 		text = cluster + joiningWord + "\n"
 	}
 	var err error
 	if cluster == "" {
-		if err = os.Remove(path); errors.Is(err, fs.ErrNotExist) {
+		err = os.Remove(path)
+		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
 	} else {
@@ -75,7 +78,8 @@ func (f *folder) recordCluster(cluster string, joining bool) error {
 	if err != nil {
 		return fmt.Errorf("record the node's cluster: %w", err)
 	}
-	b.cluster, b.joining = cluster, joining
+	b.cluster = cluster
+	b.joining = joining
 	return nil
 }
 

@@ -266,7 +266,9 @@ func (c *testCluster) done(id string) {
 
 // longTimeouts sets long timeouts, so that a busy machine causes no elections.
 func longTimeouts(m *member) {
-	m.cfg.HeartbeatTimeout, m.cfg.ElectionTimeout, m.cfg.LeaseTimeout = time.Second, time.Second, 500*time.Millisecond
+	m.cfg.HeartbeatTimeout = time.Second
+	m.cfg.ElectionTimeout = time.Second
+	m.cfg.LeaseTimeout = 500 * time.Millisecond
 }
 
 func isAny(err error, targets ...error) bool {

@@ -133,7 +133,8 @@ func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 			return err
 		}
 		var ok bool
-		if term, ok = results[0].Value.(uint64); !ok || term == 0 {
+		term, ok = results[0].Value.(uint64)
+		if !ok || term == 0 {
 			return fmt.Errorf("expected a session number, got %T: %w", results[0].Value, errors.Join(results[0].Err()))
 		}
 		return nil

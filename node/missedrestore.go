@@ -39,7 +39,8 @@ func (f *folder) readRestore() error {
 	if err != nil {
 		return fmt.Errorf("read the number of the last restore: %w", err)
 	}
-	if f.restore.stored, err = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64); err != nil {
+	f.restore.stored, err = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
+	if err != nil {
 		return fmt.Errorf("%w: %s does not contain a number", ErrDamaged, path)
 	}
 	f.restore.number.Store(f.restore.stored)
@@ -62,7 +63,8 @@ func (n *Node) LastRestore() uint64 { return max(n.appliedRestore(), n.folder.re
 // RecordRestore stores another member's [Node.LastRestore]. After an error the number counts until
 // the process ends, and the next call stores it.
 func (n *Node) RecordRestore(member string, number uint64) error {
-	r, applied := &n.folder.restore, n.appliedRestore()
+	applied := n.appliedRestore()
+	r := &n.folder.restore
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if number <= max(applied, r.stored) {
@@ -86,7 +88,9 @@ func (n *Node) RecordRestore(member string, number uint64) error {
 // MissedRestore returns an error that wraps [ErrMissedRestore] until this node has applied the
 // last restore that another member reported.
 func (n *Node) MissedRestore() error {
-	if reported, applied := n.folder.restore.number.Load(), n.appliedRestore(); reported > applied {
+	reported := n.folder.restore.number.Load()
+	applied := n.appliedRestore()
+	if reported > applied {
 		return fmt.Errorf("%w: another member reports restore %d, this node has applied %d; if it does not catch up, "+
 			"stop it and see \"A node missed a restore\" in the runbook",
 			ErrMissedRestore, reported, applied)

@@ -9,7 +9,8 @@ import (
 
 func TestSuccessorAtAnAddressGetsNoSecondVote(t *testing.T) {
 	t.Parallel()
-	c, from := newCluster(t, 3), newStranger(t)
+	c := newCluster(t, 3)
+	from := newStranger(t)
 	c.agree()
 	voter := c.others(c.leader())[0]
 	c.isolate(voter, true)
@@ -21,7 +22,8 @@ func TestSuccessorAtAnAddressGetsNoSecondVote(t *testing.T) {
 		require.NoError(t, from.RequestVote(raft.ServerID(voter.ID()), raft.ServerAddress(voter.address), q, &a))
 		return a.Granted
 	}
-	first, second := c.others(voter)[0], c.others(voter)[1]
+	first := c.others(voter)[0]
+	second := c.others(voter)[1]
 	require.True(t, granted(first))
 	require.False(t, granted(second))
 	require.True(t, granted(first), "a repeated request")

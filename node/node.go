@@ -86,8 +86,10 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
-	n.cfg, n.log = cfg, cfg.Logger
-	if n.folder, err = openFolder(cfg.DataDir, cfg.Name); err != nil {
+	n.cfg = cfg
+	n.log = cfg.Logger
+	n.folder, err = openFolder(cfg.DataDir, cfg.Name)
+	if err != nil {
 		return nil, err
 	}
 	n.disk = newDisk(cfg)
@@ -96,13 +98,15 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	}
 	removeIncomplete(n.snapshotsPath(), n.log)
 	moveDamagedSnapshots(cfg.DataDir, n.log)
-	if n.store, err = raftlog.Open(cfg.DataDir, n.log, n.diskFailed); err != nil {
+	n.store, err = raftlog.Open(cfg.DataDir, n.log, n.diskFailed)
+	if err != nil {
 		return nil, err
 	}
 	if err := n.store.SetOwner(n.ID()); err != nil {
 		return nil, err
 	}
-	if n.stable, err = n.folder.openStable(n.store, n.log, n.diskFailed); err != nil {
+	n.stable, err = n.folder.openStable(n.store, n.log, n.diskFailed)
+	if err != nil {
 		return nil, err
 	}
 	if err := n.startRaft(); err != nil {
@@ -175,11 +179,16 @@ func (n *Node) memberAddresses() []string {
 func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.ID())
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = n.cfg.HeartbeatTimeout, n.cfg.ElectionTimeout, n.cfg.LeaseTimeout
+	c.HeartbeatTimeout = n.cfg.HeartbeatTimeout
+	c.ElectionTimeout = n.cfg.ElectionTimeout
+	c.LeaderLeaseTimeout = n.cfg.LeaseTimeout
 	c.CommitTimeout = min(50*time.Millisecond, n.cfg.HeartbeatTimeout/10)
-	c.SnapshotThreshold, c.TrailingLogs = snapshotAfter, trailingLogs
+	c.SnapshotThreshold = snapshotAfter
+	c.TrailingLogs = trailingLogs
 	if failpoint.FrequentSnapshots() {
-		c.SnapshotInterval, c.SnapshotThreshold, c.TrailingLogs = time.Second, 32, 64
+		c.SnapshotInterval = time.Second
+		c.SnapshotThreshold = 32
+		c.TrailingLogs = 64
 	}
 	if failpoint.KeepWholeLog() {
 		c.TrailingLogs = math.MaxInt64

@@ -31,12 +31,14 @@ func newPacedWriter(out io.Writer, sync func()) *pacedWriter {
 // Write implements io.Writer.
 func (p *pacedWriter) Write(b []byte) (int, error) {
 	n, err := p.out.Write(b)
-	if p.bytes += n; p.bytes < pieceBytes || err != nil {
+	p.bytes += n
+	if p.bytes < pieceBytes || err != nil {
 		return n, err
 	}
 	p.sync()
 	time.Sleep(min(time.Since(p.begin), maxPause))
-	p.bytes, p.begin = 0, time.Now()
+	p.bytes = 0
+	p.begin = time.Now()
 	return n, nil
 }
 

@@ -68,7 +68,9 @@ func (s *Session) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) 
 }
 
 func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
-	cmd.Version, cmd.Session, cmd.WallMs = fsm.CommandVersion, s.term, failpoint.Now().UnixMilli()
+	cmd.Version = fsm.CommandVersion
+	cmd.Session = s.term
+	cmd.WallMs = failpoint.Now().UnixMilli()
 	if no, ok := errors.AsType[*fsm.Refusal](s.node.View().Accepts(cmd)); ok {
 		return outcome{err: refused(no)}
 	}
@@ -127,7 +129,8 @@ func (s *Session) coalesce(ctx context.Context) {
 			return
 		case first := <-s.queue:
 			if ctx.Err() == nil && first.claim() {
-				batch, enqueued := s.gather(first), time.Now()
+				batch := s.gather(first)
+				enqueued := time.Now()
 				s.node.metrics.entry(len(batch), deliver(batch, s.enqueue(batch), enqueued))
 			}
 		}
@@ -136,12 +139,14 @@ func (s *Session) coalesce(ctx context.Context) {
 
 // gather returns the commands that are waiting now.
 func (s *Session) gather(first *proposal) []*proposal {
-	batch, size := []*proposal{first}, len(first.cmd)
+	batch := []*proposal{first}
+	size := len(first.cmd)
 	for len(batch) < maxBatch && size < maxBatchBytes {
 		select {
 		case p := <-s.queue:
 			if p.claim() {
-				batch, size = append(batch, p), size+len(p.cmd)
+				batch = append(batch, p)
+				size += len(p.cmd)
 			}
 		default:
 			return batch

@@ -23,7 +23,9 @@ import (
 func TestWaitingCommandsShareAnEntry(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(m *member) { // encoding the large commands can delay heartbeats by a second
-		m.cfg.HeartbeatTimeout, m.cfg.ElectionTimeout, m.cfg.LeaseTimeout = 4*time.Second, 4*time.Second, 2*time.Second
+		m.cfg.HeartbeatTimeout = 4 * time.Second
+		m.cfg.ElectionTimeout = 4 * time.Second
+		m.cfg.LeaseTimeout = 2 * time.Second
 	})
 	leader := c.leader()
 	before := leader.raft.LastIndex()
@@ -134,7 +136,8 @@ func TestAnswersAreBounded(t *testing.T) {
 			for {
 				_, err := leader.Propose(t.Context(), write(fmt.Sprint("w", i)))
 				assertThat(t, isAny(err, ErrUnknownOutcome, ErrNotLeader), err)
-				if answered.Add(1); !isAny(err, ErrUnknownOutcome) {
+				answered.Add(1)
+				if !isAny(err, ErrUnknownOutcome) {
 					return
 				}
 			}
@@ -163,7 +166,8 @@ func TestCommandOfAnOldSessionIsRefused(t *testing.T) {
 		return leader.session.Load() != nil && leader.session.Load().Number() > old
 	})
 	cmd := write("late")
-	cmd.Version, cmd.Session = fsm.CommandVersion, old
+	cmd.Version = fsm.CommandVersion
+	cmd.Session = old
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
 	require.NoError(t, err)
 	results, err := applied(leader.raft.Apply(entry, patience), 1)

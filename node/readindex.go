@@ -67,7 +67,9 @@ func (r *readIndex) connect(ctx context.Context, servers []raft.Server) {
 	r.stop()
 	var running sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
-	r.servers, r.voters, r.stop = servers, nil, func() { cancel(); running.Wait() }
+	r.stop = func() { cancel(); running.Wait() }
+	r.servers = servers
+	r.voters = nil
 	own := 0
 	for _, server := range servers {
 		switch {
@@ -86,7 +88,8 @@ func (r *readIndex) connect(ctx context.Context, servers []raft.Server) {
 // majorityAgrees asks for terms. Each round has a channel of its own, so that an answer to an
 // earlier question cannot count.
 func (r *readIndex) majorityAgrees(limit <-chan time.Time) bool {
-	answers, asked := make(chan termAnswer, len(r.voters)), 0
+	answers := make(chan termAnswer, len(r.voters))
+	asked := 0
 	askFirst := func(n int) {
 		for ; asked < min(n, len(r.voters)); asked++ {
 			r.voters[asked].ask(answers)

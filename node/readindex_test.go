@@ -72,7 +72,9 @@ func TestOnlyVotersConfirmReads(t *testing.T) {
 	as := func(m *member, suffrage raft.ServerSuffrage) raft.Server {
 		return raft.Server{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address), Suffrage: suffrage}
 	}
-	self, other, wiped := as(leader, raft.Voter), as(c.members[1], raft.Voter), as(c.members[2], raft.Voter)
+	self := as(leader, raft.Voter)
+	other := as(c.members[1], raft.Voter)
+	wiped := as(c.members[2], raft.Voter)
 	wiped.ID += "0" // another node answers at its address
 	agrees := func(servers ...raft.Server) bool {
 		return leader.readIndex(t, servers).majorityAgrees(time.After(patience))
@@ -86,12 +88,14 @@ func TestOnlyVotersConfirmReads(t *testing.T) {
 func TestLateAnswersConfirmNoRead(t *testing.T) {
 	t.Parallel()
 	c, old := stableLeader(t)
-	r, g := &readIndex{Session: old.session.Load(), quorum: 1}, newGate()
+	r := &readIndex{Session: old.session.Load(), quorum: 1}
+	g := newGate()
 	defer g.set(false, false)
 	link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 	require.NoError(t, err)
 	defer link.Close()
-	dial, next := link.Dialer, c.members[1]
+	dial := link.Dialer
+	next := c.members[1]
 	link.Dialer = func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := dial(ctx, address)
 		return &gatedConn{Conn: conn, gate: g}, err

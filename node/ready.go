@@ -51,15 +51,21 @@ func (n *Node) peer(server raft.Server, s Status) Peer {
 	member := n.member(server)
 	p := Peer{ID: member.ID, Raft: member.Address, Voter: member.Voter, Moved: member.Stored != "", Lag: -1}
 	if m := n.View().Member(p.ID); m != nil {
-		p.API, p.DepositSettings = m.GetApiUrl(), m.GetDepositSettings()
+		p.API = m.GetApiUrl()
+		p.DepositSettings = m.GetDepositSettings()
 	}
 	if !s.IsLeader && (p.ID == s.NodeID || p.ID == s.ElectedID) {
 		p.Heard = n.raft.LastContact()
 	}
 	if heard, ok := n.lastReportOf(p.ID); ok && s.IsLeader {
-		p.Heard, p.LowDisk = heard.at, heard.LowDisk // a full disk may be why it is silent
-		if p.Silent = heard.silent; !heard.silent {
-			p.Sealed, p.FeatureLevel, p.Mark = heard.Sealed, heard.FeatureLevel, heard.Mark
+		// a full disk may be why it is silent
+		p.Heard = heard.at
+		p.LowDisk = heard.LowDisk
+		p.Silent = heard.silent
+		if !heard.silent {
+			p.Sealed = heard.Sealed
+			p.FeatureLevel = heard.FeatureLevel
+			p.Mark = heard.Mark
 			p.Lag = int64(max(s.AppliedIndex, heard.Applied) - heard.Applied) //nolint:gosec // log entries fit
 		}
 	}
@@ -158,7 +164,8 @@ func memberCheck(s Status) Check {
 		if p.ID != s.NodeID {
 			continue
 		}
-		if c.OK = p.Voter; c.OK {
+		c.OK = p.Voter
+		if c.OK {
 			c.Detail = fmt.Sprintf("voting member of a cluster of %d", len(s.Peers))
 		} else {
 			c.Detail = fmt.Sprintf("non-voting member of a cluster of %d", len(s.Peers))

@@ -65,20 +65,23 @@ func Recover(r Recovery) (done Recovered, err error) {
 	if i < 0 {
 		return done, fmt.Errorf("%s: %w", s.found.NodeID, errOutcast)
 	}
-	if done.Address = r.Address; done.Address == "" {
+	done.Address = r.Address
+	if done.Address == "" {
 		done.Address = s.found.Members[i].Address
 	}
 	if _, _, err := net.SplitHostPort(done.Address); err != nil {
 		return done, fmt.Errorf("address %q: %w", done.Address, err)
 	}
-	if done.Copy, err = s.copyData(r.Now); err != nil {
+	done.Copy, err = s.copyData(r.Now)
+	if err != nil {
 		return done, fmt.Errorf("copy the data folder: %w", err)
 	}
 	if err := s.writable(r.Logger); err != nil {
 		return done, err
 	}
 	done.Term = max(s.found.CurrentTerm, s.found.LastTerm) + 1
-	if done.Index, err = s.quarantineAll(done.Term, r); err != nil {
+	done.Index, err = s.quarantineAll(done.Term, r)
+	if err != nil {
 		return done, err
 	}
 	if err := s.replaceData(done); err != nil {
@@ -172,7 +175,8 @@ func (s *stopped) checkSpace(folder string) error {
 	if err != nil {
 		return err
 	}
-	if need *= 2; have.free < need {
+	need *= 2
+	if have.free < need {
 		return fmt.Errorf("%s: %s required, %s free: %w", folder, bytesText(need), bytesText(have.free), errNoRoom)
 	}
 	return nil
@@ -194,7 +198,8 @@ func copyDurably(from, to string) error {
 		return err
 	}
 	_, err = io.Copy(out, in)
-	if err = errors.Join(err, out.Sync(), out.Close()); err != nil {
+	err = errors.Join(err, out.Sync(), out.Close())
+	if err != nil {
 		return err
 	}
 	return atomicfile.SyncFolder(filepath.Dir(to))

@@ -38,7 +38,8 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	}
 	c.agree()
 	leader := c.leader()
-	left, behind := c.others(leader)[0], c.others(leader)[1]
+	left := c.others(leader)[0]
+	behind := c.others(leader)[1]
 	behind.down()
 	c.done("two have it")
 	session := leader.session.Load().Number()
@@ -49,7 +50,8 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	leader.down()
 	hash := left.View().Hash()
 	left.down()
-	found, other := left.inspect(), behind.inspect()
+	found := left.inspect()
+	other := behind.inspect()
 	require.Equal(t, found.LastTerm, other.LastTerm)
 	require.Greater(t, found.LastIndex, other.LastIndex, "it knows more than the other")
 	require.Len(t, found.Members, 3)

@@ -22,7 +22,8 @@ func (s *stopped) quarantineAll(term uint64, r Recovery) (index uint64, err erro
 	if _, err := view.WriteTo(&state); err != nil {
 		return 0, fmt.Errorf("write the state: %w", err)
 	}
-	sum, was := sha256.Sum256(state.Bytes()), view.Meta()
+	sum := sha256.Sum256(state.Bytes())
+	was := view.Meta()
 	id := fmt.Sprintf("recovery-%d-%s", term, s.found.NodeID)
 	a := &applier{machine: s.machine, index: s.found.LastIndex, term: term, session: term, recovery: r}
 	a.apply(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: s.found.NodeID}}})
@@ -59,7 +60,8 @@ func (a *applier) apply(cmd *fsmpb.Command) {
 	if a.err != nil {
 		return
 	}
-	cmd.Version, cmd.WallMs = fsm.CommandVersion, a.recovery.Now.UnixMilli()
+	cmd.WallMs = a.recovery.Now.UnixMilli()
+	cmd.Version = fsm.CommandVersion
 	if cmd.GetBeginSession() == nil {
 		cmd.Session = a.session
 		cmd.Caller = &fsmpb.Caller{Name: a.recovery.By, Role: "recovery"}

@@ -69,7 +69,8 @@ func (f *refusals) see(rpc raft.RPC) (answered bool) {
 	defer f.mu.Unlock()
 	switch q := rpc.Command.(type) {
 	case *raft.RequestPreVoteRequest:
-		if answered = string(q.Addr) == refusedAddress; answered {
+		answered = string(q.Addr) == refusedAddress
+		if answered {
 			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: q.ProtocolVersion}, Granted: f.grant(q)}, nil)
 		}
 		return answered
@@ -83,7 +84,9 @@ func (f *refusals) see(rpc raft.RPC) (answered bool) {
 }
 
 func (f *refusals) grant(q *raft.RequestPreVoteRequest) bool {
-	r, asker, theirs := f.current, string(q.ID), position{q.LastLogTerm, q.LastLogIndex}
+	r := f.current
+	asker := string(q.ID)
+	theirs := position{q.LastLogTerm, q.LastLogIndex}
 	switch {
 	case !f.holds(r) || q.Term != r.term+1 || r.last.newerThan(theirs):
 		return false
@@ -92,7 +95,8 @@ func (f *refusals) grant(q *raft.RequestPreVoteRequest) bool {
 	case r.asking && asker > r.self && !theirs.newerThan(r.last): // or two voters would stand back for each other
 		return false
 	}
-	r.grantedTo, r.grantedAt = asker, time.Now()
+	r.grantedTo = asker
+	r.grantedAt = time.Now()
 	return true
 }
 

@@ -63,7 +63,8 @@ func (r *replica) Apply(l *raft.Log) any {
 
 // ApplyBatch implements raft.BatchingFSM.
 func (r *replica) ApplyBatch(logs []*raft.Log) []any {
-	answers, session := make([]any, len(logs)), r.machine.View().Meta().GetSession()
+	answers := make([]any, len(logs))
+	session := r.machine.View().Meta().GetSession()
 	for i, l := range logs {
 		switch l.Type {
 		case raft.LogCommand:

@@ -26,7 +26,8 @@ func moveDamagedSnapshots(data string, log *slog.Logger) {
 		if !e.IsDir() || strings.HasSuffix(e.Name(), tmpSuffix) {
 			continue
 		}
-		from, to := filepath.Join(folder, e.Name()), filepath.Join(data, damagedPrefix+e.Name())
+		from := filepath.Join(folder, e.Name())
+		to := filepath.Join(data, damagedPrefix+e.Name())
 		if _, inPlace, err := readSnapshotMeta(from, raft.SnapshotMeta{ID: e.Name()}); !inPlace || !errors.Is(err, ErrDamaged) {
 			continue
 		}

@@ -68,7 +68,9 @@ type Peer struct {
 // one unsealed voter must remain, since only it can lead. Only a leader knows which members
 // are silent or sealed; on other nodes all count as healthy.
 func (s Status) FailureTolerance() int {
-	voters, silent, leaders := 0, 0, 0
+	voters := 0
+	silent := 0
+	leaders := 0
 	for _, p := range s.Peers {
 		if p.Voter {
 			voters++

@@ -74,7 +74,8 @@ func openStopped(dataDir string, log *slog.Logger) (_ *stopped, err error) {
 			err = errors.Join(err, s.close())
 		}
 	}()
-	if s.folder, err = openFolder(dataDir, NameOf(strings.TrimSpace(string(id)))); err != nil {
+	s.folder, err = openFolder(dataDir, NameOf(strings.TrimSpace(string(id))))
+	if err != nil {
 		return nil, withNextStep(err)
 	}
 	if err := s.folder.verifyStopped(log); err != nil {
@@ -83,7 +84,8 @@ func openStopped(dataDir string, log *slog.Logger) (_ *stopped, err error) {
 	if _, err := os.Stat(filepath.Join(dataDir, raftlog.Folder)); err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", dataDir, ErrNoData, err)
 	}
-	if s.log, err = raftlog.OpenReadOnly(dataDir, log, func(error) {}); err != nil {
+	s.log, err = raftlog.OpenReadOnly(dataDir, log, func(error) {})
+	if err != nil {
 		return nil, err
 	}
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dataDir, DefaultSnapshotsKept, raftLogger(log, func() bool { return false }))
@@ -126,14 +128,16 @@ func (s *stopped) read() error {
 	f := &s.found
 	f.NodeID = s.folder.nodeID
 	var err error
-	if f.FirstIndex, err = s.log.FirstIndex(); err != nil {
+	f.FirstIndex, err = s.log.FirstIndex()
+	if err != nil {
 		return fmt.Errorf("first log entry: %w", err)
 	}
 	last, err := s.log.LastIndex()
 	if err != nil {
 		return fmt.Errorf("last log entry: %w", err)
 	}
-	if f.CurrentTerm, err = s.log.GetUint64([]byte(raftlog.KeyCurrentTerm)); err != nil && !errors.Is(err, raftlog.ErrNotFound) {
+	f.CurrentTerm, err = s.log.GetUint64([]byte(raftlog.KeyCurrentTerm))
+	if err != nil && !errors.Is(err, raftlog.ErrNotFound) {
 		return fmt.Errorf("current term: %w", err)
 	}
 	if err := s.restore(); err != nil {
@@ -146,7 +150,8 @@ func (s *stopped) read() error {
 		return err
 	}
 	f.View = s.machine.View()
-	if f.ClusterID, _ = s.folder.read(); f.View.Meta().GetClusterId() != "" {
+	f.ClusterID, _ = s.folder.read()
+	if f.View.Meta().GetClusterId() != "" {
 		f.ClusterID = f.View.Meta().GetClusterId()
 	}
 	return nil
@@ -165,8 +170,10 @@ func (s *stopped) restore() error {
 			failures = append(failures, fmt.Errorf("snapshot %s: %w", meta.ID, err))
 			continue
 		}
-		f.SnapshotIndex, f.SnapshotTerm = meta.Index, meta.Term
-		f.LastIndex, f.LastTerm = meta.Index, meta.Term
+		f.SnapshotIndex = meta.Index
+		f.SnapshotTerm = meta.Term
+		f.LastIndex = meta.Index
+		f.LastTerm = meta.Term
 		f.Members = membersOf(meta.Configuration)
 		return nil
 	}
@@ -206,7 +213,8 @@ func (s *stopped) replay(last uint64) error {
 			f.Members = membersOf(raft.DecodeConfiguration(entry.Data))
 		default:
 		}
-		f.LastIndex, f.LastTerm = entry.Index, entry.Term
+		f.LastIndex = entry.Index
+		f.LastTerm = entry.Term
 	}
 	return nil
 }

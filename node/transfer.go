@@ -57,7 +57,8 @@ func (n *Node) transferDue() bool {
 	if n.transfers > 0 && time.Since(n.lastTransfer) < n.cfg.HeartbeatTimeout*time.Duration(n.transfers) {
 		return false
 	}
-	n.transfers, n.lastTransfer = min(n.transfers+1, maxTransferPause), time.Now()
+	n.transfers = min(n.transfers+1, maxTransferPause)
+	n.lastTransfer = time.Now()
 	return true
 }
 

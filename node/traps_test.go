@@ -89,7 +89,8 @@ func newGate() *gate {
 func (g *gate) set(shut, swallows bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.shut, g.swallows = shut, swallows
+	g.shut = shut
+	g.swallows = swallows
 	g.open.Broadcast()
 }
 
@@ -144,7 +145,9 @@ func (m *member) gated(to *member, g *gate) {
 
 // slow sets election timeouts that no test reaches, so that leaders change only by crown.
 func slow(m *member) {
-	m.cfg.HeartbeatTimeout, m.cfg.ElectionTimeout, m.cfg.LeaseTimeout = 10*time.Second, 10*time.Second, 5*time.Second
+	m.cfg.HeartbeatTimeout = 10 * time.Second
+	m.cfg.ElectionTimeout = 10 * time.Second
+	m.cfg.LeaseTimeout = 5 * time.Second
 }
 
 // electNow makes a member start an election immediately, as in a leadership transfer.
@@ -182,7 +185,9 @@ func staleReadTrial(t *testing.T) {
 	t.Helper()
 	c := newCluster(t, 3, slow)
 	from := newStranger(t)
-	old, heir, third := c.members[0], c.members[1], c.members[2]
+	old := c.members[0]
+	heir := c.members[1]
+	third := c.members[2]
 	c.electNow(from, old)
 	c.done("before")
 	gates := map[*member]*gate{heir: newGate(), third: newGate()}
@@ -204,7 +209,9 @@ func staleReadTrial(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, raft.Leader, old.raft.State(), "it does not know it yet")
 
-	before, answer, asked := old.raft.LastIndex(), make(chan error, 1), time.Now()
+	before := old.raft.LastIndex()
+	answer := make(chan error, 1)
+	asked := time.Now()
 	go func() { answer <- old.ReadBarrier(t.Context()) }()
 	// A barrier is visible in the leader's log. Other kinds of reads are not, so they get some time.
 	eventually(t, "it was asked", func() bool { return old.raft.LastIndex() > before || time.Since(asked) > 100*time.Millisecond })
@@ -247,9 +254,13 @@ func TestTrapWipedDiskUnderTheSameName(t *testing.T) {
 // election. The node stops such a leader and reports the reason.
 func TestTrapTransferThatHangs(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts, func(m *member) { m.cfg.CommitTimeout, m.cfg.rpcTimeout = time.Second, time.Minute })
+	c := newCluster(t, 3, longTimeouts, func(m *member) {
+		m.cfg.CommitTimeout = time.Second
+		m.cfg.rpcTimeout = time.Minute
+	})
 	old := c.leader()
-	heir, third := c.others(old)[0], c.others(old)[1]
+	heir := c.others(old)[0]
+	third := c.others(old)[1]
 	g := newGate()
 	old.gated(heir, g)
 	defer g.set(false, false)

@@ -40,7 +40,9 @@ func newestSnapshot(folder string, log *slog.Logger) (newest raft.SnapshotMeta, 
 	removed := raft.SnapshotMeta{}
 	var damaged []checkedSnapshot
 	for _, s := range readSnapshots(folder, entries) {
-		switch meta, err := s.meta, s.err; {
+		meta := s.meta
+		err := s.err
+		switch {
 		case errors.Is(err, errFilesMissing):
 			if newer(meta, removed) {
 				removed = meta

@@ -132,10 +132,13 @@ func TestOutcomesAreCounted(t *testing.T) {
 // controllers.
 func TestCommandIsLoggedAndTraced(t *testing.T) {
 	t.Parallel()
-	spans, origins := tracetest.NewSpanRecorder(), tracing.NewOrigins()
+	spans := tracetest.NewSpanRecorder()
+	origins := tracing.NewOrigins()
 	tracer := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
 	c := newCluster(t, 1, func(m *member) {
-		m.cfg.Tracer, m.cfg.Origins, m.cfg.RequestLevel = tracer, origins, slog.LevelInfo
+		m.cfg.Tracer = tracer
+		m.cfg.Origins = origins
+		m.cfg.RequestLevel = slog.LevelInfo
 	})
 	leader := c.leader()
 	require.Empty(t, spans.Ended(), "what nobody asked for begins no trace")

@@ -16,7 +16,8 @@ func (n *Node) watchSeal(ctx context.Context) {
 	for sealed := 0; ; {
 		reason, usable := n.cfg.Sealer.Usable(n.View())
 		n.setElectionTimeout(usable && n.unfitReason() == "")
-		if sealed++; usable || n.session.Load() == nil {
+		sealed++
+		if usable || n.session.Load() == nil {
 			sealed = 0
 		}
 		if sealed > 1 && sealed&(sealed-1) == 0 { // with doubling intervals

@@ -76,7 +76,8 @@ func (g *Gate) ownerOf(token string) (caller Caller, expires time.Time, suspende
 }
 
 func (g *Gate) ownerOfHash(hash [sha256.Size]byte) (caller Caller, expires time.Time, suspended, known bool) {
-	if caller, expires, known = g.cfg.Tokens.lookup(hash); known {
+	caller, expires, known = g.cfg.Tokens.lookup(hash)
+	if known {
 		return caller, expires, false, true
 	}
 	t := g.state().TokenBySHA256(hash)

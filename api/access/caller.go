@@ -64,8 +64,10 @@ type Caller struct {
 // escape the custody of its keys under another UID.
 func (c Caller) forPod(name string, maxKeys int) Caller {
 	if c.Role == RolePod {
-		c.Pod, c.Namespaces = &podtoken.Pod{Namespace: c.Namespaces[0], Name: name}, nil
-		c.MaxKeys, c.RemoteKeysOnly = maxKeys, true
+		c.Pod = &podtoken.Pod{Namespace: c.Namespaces[0], Name: name}
+		c.Namespaces = nil
+		c.MaxKeys = maxKeys
+		c.RemoteKeysOnly = true
 	}
 	return c
 }

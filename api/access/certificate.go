@@ -95,7 +95,10 @@ func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, e
 		if !e.fits(c) {
 			continue
 		}
-		caller.Role, caller.Namespaces, caller.Projects, caller.Pools = e.Role, e.Namespaces, e.Projects, e.Pools
+		caller.Role = e.Role
+		caller.Namespaces = e.Namespaces
+		caller.Projects = e.Projects
+		caller.Pools = e.Pools
 		if e.Name != "" {
 			caller.Name = e.Name
 		}

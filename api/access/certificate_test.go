@@ -91,7 +91,8 @@ func TestCertificatesByFile(t *testing.T) {
 	} {
 		caller, err := roles.Lookup(c.certificate, time.Now())
 		require.NoError(t, err, name)
-		c.want.Method, c.want.Credential = "certificate", "fff"
+		c.want.Method = "certificate"
+		c.want.Credential = "fff"
 		require.Equal(t, c.want, caller, name)
 	}
 	for _, c := range []*x509.Certificate{certificateFor("jane"), certificateFor("jane", "keysteward:admin"), certificateFor("")} {

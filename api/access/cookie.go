@@ -25,7 +25,11 @@ type Cookies struct {
 
 // Nonces are not needed: each value has its own key, derived with a random salt. Anybody can have
 // values encrypted by starting a sign-in, which must not use up one key.
-const keyBytes, saltBytes, nonceBytes = 32, 24, 12
+const (
+	keyBytes   = 32
+	saltBytes  = 24
+	nonceBytes = 12
+)
 
 // maxCookie is what browsers keep of a value, in bytes.
 const maxCookie = 4000
@@ -100,7 +104,8 @@ func (c *Cookies) New(r *http.Request, name string, value any, life time.Duratio
 			len(text), maxCookie)
 	}
 	cookie := ExpiredCookie(r, name) //nolint:gosec // it has the attributes
-	cookie.Value, cookie.MaxAge = text, max(1, int(life.Seconds()))
+	cookie.MaxAge = max(1, int(life.Seconds()))
+	cookie.Value = text
 	return cookie, nil
 }
 

@@ -121,7 +121,8 @@ func (g *Gate) Admit(r *http.Request, rule Rule, unpaced bool) (Caller, error) {
 	if err != nil {
 		return Caller{}, err
 	}
-	caller.Remote, caller.state = remote, g.state
+	caller.Remote = remote
+	caller.state = g.state
 	if err := g.checkRateLimit(caller); err != nil {
 		return Caller{}, err
 	}
@@ -142,7 +143,8 @@ func (g *Gate) AdmitAgain(r *http.Request, rule Rule, before Caller) (Caller, er
 	if err != nil {
 		return Caller{}, err
 	}
-	caller.Remote, caller.state = before.Remote, g.state
+	caller.Remote = before.Remote
+	caller.state = g.state
 	return caller, g.inRole(caller, rule)
 }
 

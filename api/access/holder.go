@@ -68,7 +68,8 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	if err != nil {
 		return Holder{}, err
 	}
-	caller.Remote, caller.state = remote, h.state
+	caller.Remote = remote
+	caller.state = h.state
 	if !basic && caller.Method == byCertificate && caller.Role != RoleViewer {
 		user = caller.Name
 	}
@@ -179,7 +180,9 @@ func (h Holder) Named() *fsmpb.Pod {
 // pods returns those that the caller can mean, among the pods that it sees.
 func (h Holder) pods() []*fsmpb.Pod {
 	pods := []*fsmpb.Pod{h.named}
-	switch namespace, name := h.named.GetNamespace(), h.named.GetName(); {
+	namespace := h.named.GetNamespace()
+	name := h.named.GetName()
+	switch {
 	case name == "":
 		pods = h.state().RemotePods(h.named.GetUid())
 	case h.named.GetUid() == "":
@@ -211,7 +214,8 @@ func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
 		return pods[0], nil
 	}
 	k := h.state().Key(pubkey)
-	holder, who := k.GetHolder(), "the pod with UID "+problem.Quote(h.named.GetUid())
+	holder := k.GetHolder()
+	who := "the pod with UID " + problem.Quote(h.named.GetUid())
 	if h.named.GetUid() == "" {
 		who = "pod " + h.named.GetNamespace() + "/" + h.named.GetName()
 	}

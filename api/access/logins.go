@@ -12,8 +12,10 @@ import (
 // Limits protect a node from faulty callers; others stay far below them.
 const (
 	// Wrong tokens per second, by address and in total.
-	failuresPerAddress, failuresBurst = 5, 50
-	failuresInAll, failuresInAllBurst = 100, 500
+	failuresPerAddress = 5
+	failuresBurst      = 50
+	failuresInAll      = 100
+	failuresInAllBurst = 500
 
 	// maxVerified limits the remembered pod tokens.
 	maxVerified = 20_000

@@ -32,7 +32,8 @@ func (g *Gate) Cookies() *Cookies { return g.cookies }
 // SignIn returns the cookie of a new session for an access token, or for the request's own token or
 // client certificate if that is empty. A session cannot create another one.
 func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, error) {
-	if token = strings.TrimSpace(token); token == "" {
+	token = strings.TrimSpace(token)
+	if token == "" {
 		token, _ = bearer(r)
 	}
 	s, given := sessionFor(r, token)

@@ -52,7 +52,8 @@ func TestNewTokensAreUnique(t *testing.T) {
 		require.Regexp(t, `^kst_[0-9a-f]{64}$`, token)
 		require.Regexp(t, `^[0-9a-f]{64}$`, hash)
 		require.False(t, seen[token] || seen[hash])
-		seen[token], seen[hash] = true, true
+		seen[token] = true
+		seen[hash] = true
 	}
 }
 
@@ -102,7 +103,8 @@ func TestTokenFileIsReloaded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "tokens.json")
-		first, log := writeTokens(t, path, RoleAdmin), &bytes.Buffer{}
+		first := writeTokens(t, path, RoleAdmin)
+		log := &bytes.Buffer{}
 		tokens, err := OpenTokens(path, slog.New(slog.NewTextHandler(log, nil)))
 		require.NoError(t, err)
 		role := func(token string) Role {

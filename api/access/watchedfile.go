@@ -61,7 +61,8 @@ func readWatched[T any](path string, parse func([]byte) (T, error)) (value T, er
 	if len(data) > maxWatched {
 		return value, fmt.Errorf("%s: larger than %d bytes", path, maxWatched)
 	}
-	if data, err = textfile.Document(data); err == nil {
+	data, err = textfile.Document(data)
+	if err == nil {
 		value, err = parse(data)
 	}
 	if err != nil {

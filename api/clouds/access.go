@@ -52,7 +52,8 @@ func ownKubeconfig(c *httpserver.Call) (access.Object, error) {
 	t := c.Node().View().Token(c.Caller.Credential)
 	if t.GetCloud() == "" {
 		bind := &fsmpb.CreateToken{Bind: true, Token: &fsmpb.Token{Id: c.Caller.Credential, Cloud: names[0]}}
-		if t, err = httpserver.ProposeFor[*fsmpb.Token](c, &fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: bind}}); err != nil {
+		t, err = httpserver.ProposeFor[*fsmpb.Token](c, &fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: bind}})
+		if err != nil {
 			return o, err
 		}
 	}

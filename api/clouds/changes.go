@@ -18,8 +18,11 @@ func pendingChanges(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudChange {
 	if !fsm.IsUp(k) || k.GetAdmin() {
 		return nil
 	}
-	project, name, plan := k.GetProject(), k.GetMetadata().GetName(), k.GetPlan()
-	plannedAt, wantedAt := make(map[string]string), make(map[string]string)
+	project := k.GetProject()
+	name := k.GetMetadata().GetName()
+	plan := k.GetPlan()
+	plannedAt := make(map[string]string)
+	wantedAt := make(map[string]string)
 	for _, reference := range plan.GetReferences() {
 		row := v.Certificate(project, name, reference)
 		plannedAt[reference] = row.GetProvider() + "/" + row.GetCluster()

@@ -146,7 +146,9 @@ func (s *Service) putCluster(c *httpserver.Call, replace bool) (httpserver.Answe
 		return httpserver.Answer{}, badKubeconfig(err)
 	}
 	k := o.GetCluster()
-	k.Server, k.Authority, k.TlsServerName = registered.Server, string(registered.CA), registered.TLSServerName
+	k.Server = registered.Server
+	k.Authority = string(registered.CA)
+	k.TlsServerName = registered.TLSServerName
 	canonical := registered.Canonical()
 	defer clear(canonical)
 	kept, err := httpserver.Await(c, func(ctx context.Context) (*fsmpb.Object, error) {

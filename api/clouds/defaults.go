@@ -32,7 +32,9 @@ func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 	}
 	k.DefaultRequests, k.DefaultLimits = read("defaultRequests"), read("defaultLimits")
 	for _, name := range slices.Sorted(maps.Keys(k.GetDefaultRequests())) {
-		if request, limit := k.GetDefaultRequests()[name], k.GetDefaultLimits()[name]; exceeds(request, limit) {
+		request := k.GetDefaultRequests()[name]
+		limit := k.GetDefaultLimits()[name]
+		if exceeds(request, limit) {
 			spec.Fail("defaultRequests", "%s %s exceeds its default limit %s", problem.QuoteName(name), problem.Quote(request), problem.Quote(limit))
 		}
 	}

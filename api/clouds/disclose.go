@@ -21,7 +21,10 @@ import (
 
 // Limits how often a caller can get the same kubeconfig: each disclosure is an audit record, and a
 // loop would displace the others.
-const disclosuresPerSecond, disclosuresBurst = 1, 300
+const (
+	disclosuresPerSecond = 1
+	disclosuresBurst     = 300
+)
 
 // tokenTimeout limits the requests for all tokens of a kubeconfig.
 const tokenTimeout = 10 * time.Second
@@ -51,7 +54,8 @@ func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest,
 	}
 	now, err := recordKubeconfig(c, want, got)
 	if isStale(err) {
-		if _, got, err = findKubeconfig(c, want); err != nil {
+		_, got, err = findKubeconfig(c, want)
+		if err != nil {
 			return httpserver.Answer{}, err
 		}
 		if got.pending != nil {
@@ -101,7 +105,8 @@ func (s *Service) renderKubeconfig(ctx context.Context, got kubeconfigState) ([]
 		if row.GetAccountRevision() == 0 {
 			continue
 		}
-		if entries[i].Token, err = s.clusters.Token(ctx, row); err != nil {
+		entries[i].Token, err = s.clusters.Token(ctx, row)
+		if err != nil {
 			return nil, pendingToken(row.GetReference(), err)
 		}
 	}
@@ -157,7 +162,8 @@ func (got kubeconfigState) entries(key []byte) []kubeconfig.Entry {
 			Cluster:   kubeconfig.Public{Server: fsm.UserEndpoint(k), TLSServerName: k.GetTlsServerName(), CA: []byte(k.GetAuthority())},
 		}
 		if key != nil {
-			entries[i].Certificate, entries[i].Key = []byte(row.GetPem()), key
+			entries[i].Certificate = []byte(row.GetPem())
+			entries[i].Key = key
 		}
 	}
 	return entries

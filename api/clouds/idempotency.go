@@ -13,7 +13,10 @@ import (
 
 // printableKey reads the Idempotency-Key, "" without one.
 func printableKey(r *http.Request) (string, error) {
-	const name, most = "Idempotency-Key", 255
+	const (
+		name = "Idempotency-Key"
+		most = 255
+	)
 	values := r.Header.Values(name)
 	if len(values) == 0 {
 		return "", nil

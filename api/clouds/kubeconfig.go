@@ -78,7 +78,8 @@ func readKubeconfigRequest(c *httpserver.Call, params []string) (want kubeconfig
 	if err != nil {
 		return want, err
 	}
-	want.project, want.cloud = names[0], names[1]
+	want.project = names[0]
+	want.cloud = names[1]
 	if len(names) > len(ofCloud) {
 		want.reference = names[2]
 	}
@@ -151,7 +152,8 @@ func (got *kubeconfigState) add(v *fsm.View, want kubeconfigRequest, reference s
 	if row == nil || cluster == nil {
 		return fmt.Errorf("reference %s of logical cloud %s/%s has no certificate or cluster", reference, want.project, want.cloud)
 	}
-	got.rows, got.clusters = append(got.rows, row), append(got.clusters, cluster)
+	got.rows = append(got.rows, row)
+	got.clusters = append(got.clusters, cluster)
 	switch {
 	case want.exec, isValid(row, now), hasAccount(v, row):
 		return nil
@@ -168,7 +170,8 @@ func (got *kubeconfigState) add(v *fsm.View, want kubeconfigRequest, reference s
 
 // pendingKubeconfig describes what the certificate of a reference waits for.
 func pendingKubeconfig(user wire.CloudUserStatus, row *fsmpb.Certificate) *wire.PendingKubeconfig {
-	step, reason := user.Step, user.Reason
+	step := user.Step
+	reason := user.Reason
 	if reason.Code == "" {
 		reason = wire.WaitReason{Code: string(step), Message: stepTexts[step], Since: httpserver.Time(row.GetSinceWallMs())}
 	}

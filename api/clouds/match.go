@@ -40,7 +40,8 @@ func (s *Service) matchQuota(c *httpserver.Call, q *fsmpb.ClusterQuota) error {
 // matchClusterRoles checks only new ones, so that a deleted ClusterRole does not keep a user from
 // being removed, and only in the cloud's own clusters, since they differ.
 func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
-	project, name := k.GetProject(), k.GetMetadata().GetName()
+	project := k.GetProject()
+	name := k.GetMetadata().GetName()
 	old := byName(slices.Values(c.Node().View().Cloud(project, name).GetClusterRoles()), (*fsmpb.ClusterRoleGrant).GetName)
 	if len(k.GetClusterRoles()) == 0 || len(referencedClusters(c.Node().View(), project, name)) == 0 {
 		return nil

@@ -57,10 +57,12 @@ func (k objects[P, W]) checkedBy(check func(*httpserver.Call, P) error) objects[
 
 // names are the names in the path. With an invalid name, the object cannot exist.
 func (k objects[P, W]) names(c *httpserver.Call, own bool) (above []string, name string, err error) {
-	if above, err = pathNames(c, k.above...); err != nil || !own {
+	above, err = pathNames(c, k.above...)
+	if err != nil || !own {
 		return above, "", err
 	}
-	if name = c.Param(k.own); !naming.Object.MatchString(name) {
+	name = c.Param(k.own)
+	if !naming.Object.MatchString(name) {
 		return nil, "", problem.New(problem.NotFound, "no %s has this name", k.what)
 	}
 	return above, name, nil
@@ -70,7 +72,8 @@ func (k objects[P, W]) names(c *httpserver.Call, own bool) (above []string, name
 func pathNames(c *httpserver.Call, params ...string) ([]string, error) {
 	names := make([]string, len(params))
 	for i, param := range params {
-		if names[i] = c.Param(param); !naming.Object.MatchString(names[i]) {
+		names[i] = c.Param(param)
+		if !naming.Object.MatchString(names[i]) {
 			return nil, problem.New(problem.NotFound, "no %s has this name", aboveTexts[param])
 		}
 	}

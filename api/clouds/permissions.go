@@ -60,7 +60,8 @@ func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPerm
 	checkEntries(spec, "apiGroups", p.GetApiGroups(), true)
 	checkEntries(spec, "resources", p.GetResources(), false)
 	checkEntries(spec, "verbs", p.GetVerbs(), false)
-	if p.ResourceNames = spec.Texts("resourceNames"); len(p.GetResourceNames()) > 0 {
+	p.ResourceNames = spec.Texts("resourceNames")
+	if len(p.GetResourceNames()) > 0 {
 		checkEntries(spec, "resourceNames", p.GetResourceNames(), false)
 	}
 	if err := spec.Finish(false); err != nil {

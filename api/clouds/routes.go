@@ -48,9 +48,17 @@ func New(secrets Secrets, clusters Clusters) *Service {
 
 // Routes are the operations under /v2.
 func (s *Service) Routes() []httpserver.Route {
-	const get, post, put, del = http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
+	const (
+		get  = http.MethodGet
+		post = http.MethodPost
+		put  = http.MethodPut
+		del  = http.MethodDelete
+	)
 	op := httpserver.NewRoute
-	const onLeader, reads = httpserver.OnLeader, httpserver.Reads
+	const (
+		onLeader = httpserver.OnLeader
+		reads    = httpserver.Reads
+	)
 	return slices.Concat(
 		[]httpserver.Route{
 			op(post, "/v2/projects", projectMakers, onLeader, projects.create),
@@ -91,8 +99,14 @@ func (s *Service) Routes() []httpserver.Route {
 // emcoRoutes are the operations that only EMCO's scripts need.
 func (s *Service) emcoRoutes() []httpserver.Route {
 	op := httpserver.NewRoute
-	const onLeader, reads = httpserver.OnLeader, httpserver.Reads
-	const pairs, pair = clusterPath + "/kv-pairs", clusterPath + "/kv-pairs/{keyValuesName}"
+	const (
+		onLeader = httpserver.OnLeader
+		reads    = httpserver.Reads
+	)
+	const (
+		pairs = clusterPath + "/kv-pairs"
+		pair  = clusterPath + "/kv-pairs/{keyValuesName}"
+	)
 	return slices.Concat(
 		[]httpserver.Route{
 			op(http.MethodPost, cloudPath+"/apply", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
@@ -113,7 +127,10 @@ func (s *Service) emcoRoutes() []httpserver.Route {
 // routes has the operations of a kind of object.
 func (k objects[P, W]) routes(path string, change, read httpserver.Access) []httpserver.Route {
 	op := httpserver.NewRoute
-	const onLeader, reads = httpserver.OnLeader, httpserver.Reads
+	const (
+		onLeader = httpserver.OnLeader
+		reads    = httpserver.Reads
+	)
 	own := path + "/{" + k.own + "}"
 	return []httpserver.Route{
 		op(http.MethodPost, path, change, onLeader, k.create),

@@ -58,7 +58,8 @@ func (s *Service) putProvider(c *httpserver.Call, replace bool) (httpserver.Answ
 	if err := cmp.Or(spec.Finish(true), body.Finish(true)); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if o, err = s.storeProvider(c, &fsmpb.PutObject{Object: o, Replace: replace}, config); err != nil {
+	o, err = s.storeProvider(c, &fsmpb.PutObject{Object: o, Replace: replace}, config)
+	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	return providers.kept(o, replace), nil

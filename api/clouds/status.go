@@ -57,7 +57,8 @@ func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, er
 
 // clusterStatuses contains all references, and deleted ones whose removal is pending or has remarks.
 func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStatus {
-	project, name := k.GetProject(), k.GetMetadata().GetName()
+	project := k.GetProject()
+	name := k.GetMetadata().GetName()
 	all := make(map[string]wire.CloudClusterStatus)
 	for r := range v.ClusterReferences(project, name) {
 		reference := r.GetMetadata().GetName()
@@ -101,11 +102,13 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 	}
 	waiting := slices.IndexFunc(users, func(u wire.CloudUserStatus) bool { return !u.Ready })
 	if waiting >= 0 {
-		w.Step, w.Reason = users[waiting].Step, cmp.Or(users[waiting].Reason, w.Reason)
+		w.Step = users[waiting].Step
+		w.Reason = cmp.Or(users[waiting].Reason, w.Reason)
 	}
 	w.Ready = waiting < 0 && main.GetApplied() >= main.GetWanted() && !slices.Contains(locksOutUsers, cluster.GetHealth().GetCode())
 	w.Reason, w.Certificate, w.Users = cmp.Or(w.Reason, healthReason(cluster)), users[0].Certificate, &users
-	if remarks = append(remarks, defaultsRemarks(k)...); len(remarks) > 0 {
+	remarks = append(remarks, defaultsRemarks(k)...)
+	if len(remarks) > 0 {
 		w.Remarks = &remarks
 	}
 	return w

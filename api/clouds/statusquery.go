@@ -49,7 +49,8 @@ func excludes(filter []string, name string) bool {
 
 // complete filters a status and adds EMCO's fields to it.
 func (q statusQuery) complete(v *fsm.View, w *wire.LogicalCloudStatus) error {
-	w.Name, w.States = w.Cloud, stateHistory(v, w)
+	w.States = stateHistory(v, w)
+	w.Name = w.Cloud
 	w.Clusters = slices.DeleteFunc(w.Clusters, func(c wire.CloudClusterStatus) bool {
 		return excludes(q.clusters, c.ClusterProvider+"+"+c.Cluster)
 	})
@@ -57,7 +58,8 @@ func (q statusQuery) complete(v *fsm.View, w *wire.LogicalCloudStatus) error {
 	case !slices.ContainsFunc(w.States.Actions, func(a wire.CloudStateChange) bool { return a.Instance == q.instance }):
 		return problem.BadField("instance", "%s is not an instance in states.actions", problem.Quote(q.instance))
 	case q.instance != "" && q.instance != w.States.Statusctxid: // nothing is kept of former generations
-		w.DeployedStatus, w.Clusters = wire.CloudStateTerminated, nil
+		w.DeployedStatus = wire.CloudStateTerminated
+		w.Clusters = nil
 	case w.State != wire.CloudStateCreated:
 		w.DeployedStatus = w.State
 		q.addResources(v, w)

@@ -38,7 +38,8 @@ func (q statusQuery) addResources(v *fsm.View, w *wire.LogicalCloudStatus) {
 	if q.deployed {
 		w.DeployedCounts = counts
 	} else {
-		w.ReadyStatus, w.ReadyCounts = readyStatus(w), counts
+		w.ReadyStatus = readyStatus(w)
+		w.ReadyCounts = counts
 	}
 }
 
@@ -64,7 +65,8 @@ func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.Clo
 			GVK: wire.GroupVersionKind{Group: kind.Group, Version: kind.Version, Kind: kind.Kind}, Name: name, ReadyStatus: p.ready,
 		}
 		if q.deployed {
-			r.ReadyStatus, r.DeployedStatus = "", p.deployed
+			r.ReadyStatus = ""
+			r.DeployedStatus = p.deployed
 		}
 		list = append(list, r)
 	}

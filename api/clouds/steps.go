@@ -33,7 +33,8 @@ func reasonOf(row *fsmpb.Certificate, now time.Time) wire.WaitReason {
 	case w.Code == "" && isRefused(row):
 		w.Code = string(state)
 	case w.Code == "" && expired:
-		w.Code, w.Since = "expired", httpserver.Time(row.GetNotAfterWallMs())
+		w.Since = httpserver.Time(row.GetNotAfterWallMs())
+		w.Code = "expired"
 	case w.Code == "":
 		return wire.WaitReason{}
 	}

@@ -107,7 +107,8 @@ func eventOf(history string, a *fsmpb.Audit, hideDetail bool) wire.Event {
 		Area: area, Action: a.GetAction(), Title: titleOf(a), Object: a.GetObject(), Refused: refusalOf(a),
 	}
 	if !hideDetail {
-		e.By, e.Detail = a.GetCaller().GetName(), a.GetDetail()
+		e.By = a.GetCaller().GetName()
+		e.Detail = a.GetDetail()
 		if e.Refused != "" {
 			e.Detail = refusaltext.Of(e.Detail)
 		}

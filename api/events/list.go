@@ -28,7 +28,8 @@ type Filter struct {
 // List returns the events that the caller can see, newest first, and Before of the next page, 0 on
 // the last one.
 func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, nextBefore uint64) {
-	head, search := headOf(view), strings.ToLower(f.Search)
+	head := headOf(view)
+	search := strings.ToLower(f.Search)
 	for a := range newestFirst(view, min(head.seq+1, cmp.Or(f.Before, head.seq+1))) {
 		if area, _ := topicOf(a); f.Area != "" && area != f.Area {
 			continue

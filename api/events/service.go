@@ -103,7 +103,8 @@ func (s *Service) change(history string, a *fsmpb.Audit, hideDetail bool) []byte
 func frame(name string, at position, data any) []byte {
 	line, err := json.Marshal(data)
 	if err != nil { // a time beyond the year 9999
-		name, line = "reset", []byte("{}")
+		name = "reset"
+		line = []byte("{}")
 	}
 	return fmt.Appendf(nil, "event: %s\nid: %s\ndata: %s\n\n", name, at, line)
 }

@@ -12,7 +12,8 @@ type Steps struct{ Planned, Signed, Sent, Replaced, Included, Final time.Time }
 
 // DepositSteps returns the times of the key's deposit.
 func (*Service) DepositSteps(view *fsm.View, pubkey []byte) Steps {
-	d, at := view.Deposit(pubkey), httpserver.Time
+	d := view.Deposit(pubkey)
+	at := httpserver.Time
 	return Steps{
 		Planned: at(d.GetPlannedWallMs()), Signed: at(d.GetSignedWallMs()), Sent: at(d.GetSentWallMs()),
 		Replaced: at(d.GetReplacedWallMs()), Included: at(d.GetMinedWallMs()), Final: at(d.GetFinalWallMs()),

@@ -40,7 +40,8 @@ func (s *stream) run(ctx context.Context, follow bool) {
 			s.end(err)
 			return
 		}
-		complete, now := s.addChanges(view), time.Now()
+		complete := s.addChanges(view)
+		now := time.Now()
 		if complete && !now.Before(heartbeat) {
 			s.addHeartbeat(now)
 			heartbeat = now.Add(heartbeatInterval)
@@ -68,7 +69,8 @@ func wait(ctx context.Context, changes fsm.Changes, until time.Time) {
 // addChanges reports whether it reached the newest record. A position after the newest record came from
 // a node that is ahead of this one, and is left unchanged.
 func (s *stream) addChanges(view *fsm.View) (complete bool) {
-	head, oldest := headOf(view), view.AuditAnchor().Seq
+	head := headOf(view)
+	oldest := view.AuditAnchor().Seq
 	if head.history == "" { // the node has just started
 		return true
 	}
@@ -84,7 +86,8 @@ func (s *stream) addChanges(view *fsm.View) (complete bool) {
 		if len(s.pending) >= writeBytes {
 			return false
 		}
-		if s.at.seq = a.GetSeq(); sees(view, caller, a) {
+		s.at.seq = a.GetSeq()
+		if sees(view, caller, a) {
 			s.pending = append(s.pending, s.service.change(head.history, a, hidesDetail(caller, a))...)
 		}
 	}

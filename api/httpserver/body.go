@@ -102,7 +102,8 @@ func JSONBody(c *Call) (*jsonbody.Object, error) {
 			receive = readAll
 		}
 		var err error
-		if data, err = receive(c.Response(), c.Request()); err != nil {
+		data, err = receive(c.Response(), c.Request())
+		if err != nil {
 			return nil, err
 		}
 		c.body = data

@@ -80,7 +80,8 @@ func (c *Call) Log() *slog.Logger {
 func (c *Call) permit(a Access) (err error) {
 	var o access.Object
 	if a.Object != nil {
-		if o, err = a.Object(c); err != nil {
+		o, err = a.Object(c)
+		if err != nil {
 			return err
 		}
 	}
@@ -91,7 +92,8 @@ func (c *Call) permit(a Access) (err error) {
 // AdmitAgain checks the caller of a held request again.
 func (c *Call) AdmitAgain() (err error) {
 	a := c.route.access
-	if c.Caller, err = c.server.gate.AdmitAgain(c.Request(), a.Rule, c.Caller); err != nil {
+	c.Caller, err = c.server.gate.AdmitAgain(c.Request(), a.Rule, c.Caller)
+	if err != nil {
 		return err
 	}
 	return c.permit(a)

@@ -56,7 +56,8 @@ func LimitConnections(server *http.Server, ln net.Listener, limit int) net.Liste
 }
 
 func (c *connections) limitOf(server *http.Server, inner net.Listener) net.Listener {
-	server.Handler, server.ConnContext = c.watch(server.Handler), c.remember
+	server.Handler = c.watch(server.Handler)
+	server.ConnContext = c.remember
 	return &boundedListener{Listener: inner, connections: c}
 }
 

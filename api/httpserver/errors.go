@@ -87,7 +87,8 @@ func (s *Server) sealedProblem() *problem.Problem {
 
 // fail answers with an error.
 func (c *Call) fail(err error) {
-	s, e := c.server, c.echo
+	s := c.server
+	e := c.echo
 	if e.Response().Committed {
 		s.cfg.Logger.Warn("response aborted", "request_id", c.id, "route", c.route.Path, "error", err)
 		return

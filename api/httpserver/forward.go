@@ -102,8 +102,12 @@ func (s *Server) ServeForwarded(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "invalid forwarded request", http.StatusForbidden)
 		return
 	}
-	control, deadline := http.NewResponseController(w), time.Now().Add(writeTimeout) // the port's own limits are seconds
-	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)
-	inner.Method, inner.URL = r.Header.Get(methodHeader), target
+	// the port's own limits are seconds
+	control := http.NewResponseController(w)
+	deadline := time.Now().Add(writeTimeout)
+	_ = control.SetReadDeadline(deadline)
+	_ = control.SetWriteDeadline(deadline)
+	inner.Method = r.Header.Get(methodHeader)
+	inner.URL = target
 	s.echo.ServeHTTP(w, inner)
 }

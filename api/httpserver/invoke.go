@@ -29,7 +29,8 @@ func (c *Call) admit(r *Route) (access.Caller, error) {
 func (c *Call) Invoke(method, target string, body, into any) (err error) {
 	var data []byte
 	if body != nil {
-		if data, err = json.Marshal(body); err != nil {
+		data, err = json.Marshal(body)
+		if err != nil {
 			return fmt.Errorf("encode the request: %w", err)
 		}
 	}
@@ -38,7 +39,10 @@ func (c *Call) Invoke(method, target string, body, into any) (err error) {
 	if err != nil {
 		return problem.New(problem.NotFound, "no such path")
 	}
-	r.Host, r.RemoteAddr, r.TLS, r.Header = outer.Host, outer.RemoteAddr, outer.TLS, outer.Header.Clone()
+	r.Header = outer.Header.Clone()
+	r.Host = outer.Host
+	r.RemoteAddr = outer.RemoteAddr
+	r.TLS = outer.TLS
 	r.Header.Set("Accept", JSONType)
 	r.Header.Set("Content-Type", JSONType)
 	r.Header.Set("X-Request-Id", c.RequestID())

@@ -30,7 +30,9 @@ func (c *Call) observe(answer func(*Call) error) {
 
 // logRequest writes the access log, without path and query: they can contain secrets by mistake.
 func (c *Call) logRequest(took time.Duration) {
-	s, request, r := c.server, c.Request(), c.route
+	request := c.Request()
+	s := c.server
+	r := c.route
 	level := s.cfg.RequestLevel
 	if r.servedBy == WithoutState {
 		level = min(level, slog.LevelDebug) // probes and scrapers are frequent
@@ -65,7 +67,8 @@ func (c *Call) endSpan(span trace.Span) {
 	if span == nil {
 		return
 	}
-	r, status := c.route, c.echo.Response().Status
+	status := c.echo.Response().Status
+	r := c.route
 	span.SetName(r.Method + " " + r.Path)
 	span.SetAttributes(
 		attribute.String("http.request.method", r.Method), attribute.String("http.route", r.Path),

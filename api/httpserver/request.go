@@ -28,7 +28,8 @@ func (s *Server) newCall(e echo.Context, r *Route) *Call {
 		id = rand.Text()
 	}
 	h := e.Response().Header()
-	h[echo.HeaderXRequestID], h[echo.HeaderXContentTypeOptions] = []string{id}, noSniff
+	h[echo.HeaderXRequestID] = []string{id}
+	h[echo.HeaderXContentTypeOptions] = noSniff
 	return &Call{server: s, echo: e, route: r, id: id}
 }
 

@@ -35,7 +35,8 @@ func NewRoute(method, path string, who Access, by servedBy, handle func(*Call) (
 
 // WithLists adds query parameters that can be repeated.
 func (r Route) WithLists(names ...string) Route {
-	r.Query, r.lists = slices.Concat(r.Query, names), names
+	r.Query = slices.Concat(r.Query, names)
+	r.lists = names
 	return r
 }
 
@@ -123,12 +124,14 @@ func (c *Call) serve() error {
 	if err != nil {
 		return err
 	}
-	c.Caller, c.admitted = caller, caller.Name
+	c.Caller = caller
+	c.admitted = caller.Name
 	if err := c.checkSession(r); err != nil {
 		return err
 	}
 	if r.servedBy != WithoutState { // probes and scrapers may send any parameters
-		if c.Query, err = knownQuery(c.Request().URL, r.Query, r.lists); err != nil {
+		c.Query, err = knownQuery(c.Request().URL, r.Query, r.lists)
+		if err != nil {
 			return err
 		}
 	}

@@ -103,7 +103,8 @@ func AgeMs(n Node) int64 {
 }
 
 func (c *Call) use(view *fsm.View, ageMs int64) {
-	c.View, c.AgeMs = view, ageMs
+	c.View = view
+	c.AgeMs = ageMs
 	h := c.echo.Response().Header()
 	h.Set(appliedIndexHeader, strconv.FormatUint(view.Meta().GetAppliedIndex(), 10))
 	h.Set(ageHeader, strconv.FormatInt(ageMs, 10))

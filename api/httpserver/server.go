@@ -101,7 +101,8 @@ func New(cfg Config, gate *access.Gate, routes []Route) (*Server, error) {
 		guarded: make(chan struct{}, 1),
 	}
 	var err error
-	if s.metrics, err = newMetrics(s); err != nil {
+	s.metrics, err = newMetrics(s)
+	if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}
 	s.echo = s.router(routes)

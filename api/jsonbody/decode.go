@@ -121,7 +121,8 @@ func wrongType(err error) error {
 	case reflect.String:
 		want = "a string"
 	case reflect.Slice:
-		if want = "an array"; wrong.Type == reflect.TypeFor[[]byte]() {
+		want = "an array"
+		if wrong.Type == reflect.TypeFor[[]byte]() {
 			want = "a string"
 		}
 	case reflect.Struct:

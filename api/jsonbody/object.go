@@ -104,7 +104,8 @@ func (o *Object) Take(names ...string) (name string, raw json.RawMessage) {
 			o.Fail(n, "same as %s: use only one", name)
 		}
 		if string(value) != "null" {
-			name, raw = n, value
+			name = n
+			raw = value
 		}
 	}
 	return name, raw

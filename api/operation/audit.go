@@ -54,7 +54,10 @@ func fromSeq(c *httpserver.Call) (uint64, error) {
 	return n, nil
 }
 
-const maxAction, maxFilter = 128, 1024
+const (
+	maxAction = 128
+	maxFilter = 1024
+)
 
 // auditFilter returns the filter in the query.
 func auditFilter(c *httpserver.Call) (func(*fsmpb.Audit) bool, error) {
@@ -63,7 +66,9 @@ func auditFilter(c *httpserver.Call) (func(*fsmpb.Audit) bool, error) {
 			return nil, problem.BadField(name, "expected 1 to %d bytes", most)
 		}
 	}
-	action, caller, object := c.Query.Get("action"), c.Query.Get("caller"), c.Query.Get("object")
+	action := c.Query.Get("action")
+	caller := c.Query.Get("caller")
+	object := c.Query.Get("object")
 	return func(a *fsmpb.Audit) bool {
 		return (action == "" || a.GetAction() == action || strings.HasSuffix(action, ".") && strings.HasPrefix(a.GetAction(), action)) &&
 			(caller == "" || a.GetCaller().GetName() == caller) && (object == "" || a.GetObject() == object)

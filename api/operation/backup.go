@@ -108,8 +108,12 @@ func (s *Service) getBackups(c *httpserver.Call) (httpserver.Answer, error) {
 // BackupsOf describes the schedule of a node.
 func BackupsOf(nodeID string, st schedule.Status) wire.Backups {
 	w := wire.Backups{Node: nodeID}
-	w.Scheduled, w.To, w.EverySeconds, w.Keep = true, st.To, int64(st.Every/time.Second), int64(st.Keep)
-	w.Next, w.Failures = st.Next, int64(st.Failures)
+	w.Scheduled = true
+	w.To = st.To
+	w.EverySeconds = int64(st.Every / time.Second)
+	w.Keep = int64(st.Keep)
+	w.Next = st.Next
+	w.Failures = int64(st.Failures)
 	w.Reason = wire.Reason{Code: st.Code, Detail: st.Detail}
 	if st.Last.Name != "" {
 		w.Last = wire.ScheduledBackup{Name: st.Last.Name, MadeAt: st.Last.MadeAt, Bytes: st.Last.Bytes}

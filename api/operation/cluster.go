@@ -62,8 +62,10 @@ func (s *Service) readyz(c *httpserver.Call) (httpserver.Answer, error) {
 		}{check.Detail, check.Name, check.OK})
 	}
 	for _, check := range c.Node().Checks() {
-		if show(check); !check.OK {
-			w.Ready, status = false, http.StatusServiceUnavailable
+		show(check)
+		if !check.OK {
+			w.Ready = false
+			status = http.StatusServiceUnavailable
 		}
 	}
 	for _, note := range s.cfg.Notes() { // notes do not affect readiness

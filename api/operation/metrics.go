@@ -50,7 +50,8 @@ func (*nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	send := gauge.To(ch)
-	status, view := c.node.Status(), c.node.View()
+	status := c.node.Status()
+	view := c.node.View()
 	m := view.Meta()
 	collectRestore(view, send)
 	_, isSealed := c.sealed()

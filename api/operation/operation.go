@@ -99,11 +99,22 @@ var metricsReaders = httpserver.Access{Rule: access.Rule{Roles: access.Readers.R
 
 // Routes are the operations for operators.
 func (s *Service) Routes() []httpserver.Route {
-	const get, post, put, del = http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
+	const (
+		get  = http.MethodGet
+		post = http.MethodPost
+		put  = http.MethodPut
+		del  = http.MethodDelete
+	)
 	op := httpserver.NewRoute
-	const onLeader, reads, localState, withoutState = httpserver.OnLeader, httpserver.Reads, httpserver.LocalState, httpserver.WithoutState
-	admins, changers, readers := httpserver.Access{Rule: access.Admins}, httpserver.Access{Rule: access.Changers},
-		httpserver.Access{Rule: access.Readers}
+	const (
+		onLeader     = httpserver.OnLeader
+		reads        = httpserver.Reads
+		localState   = httpserver.LocalState
+		withoutState = httpserver.WithoutState
+	)
+	admins := httpserver.Access{Rule: access.Admins}
+	changers := httpserver.Access{Rule: access.Changers}
+	readers := httpserver.Access{Rule: access.Readers}
 	clusterReaders := httpserver.Access{
 		Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod, access.RoleUser}},
 		Object: httpserver.OwnOnly,

@@ -26,7 +26,8 @@ func (s *Service) profiles(*httpserver.Call) (httpserver.Answer, error) {
 // profile returns a snapshot, or records for ?seconds. Profiles contain stacks and numbers, but no
 // content of the memory.
 func (s *Service) profile(c *httpserver.Call) (httpserver.Answer, error) {
-	name, seconds := c.Param("profile"), c.Request().URL.Query().Get("seconds")
+	name := c.Param("profile")
+	seconds := c.Request().URL.Query().Get("seconds")
 	takers := map[string]http.HandlerFunc{"profile": pprof.Profile, "trace": pprof.Trace}
 	take := takers[name]
 	switch n, err := strconv.Atoi(seconds); {

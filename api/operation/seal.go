@@ -38,7 +38,8 @@ func (s *Service) getSeal(c *httpserver.Call) (httpserver.Answer, error) {
 			Term: int64(t.GetVersion()), Records: httpserver.Int(t.GetRecords()), ImportedKeys: httpserver.Int(t.GetRecords()),
 			Uses: httpserver.Int(t.GetUses()),
 		}
-		if one.Seed = seed != nil && fsm.DataKeyVersion(seed) == t.GetVersion(); one.Seed {
+		one.Seed = seed != nil && fsm.DataKeyVersion(seed) == t.GetVersion()
+		if one.Seed {
 			one.ImportedKeys--
 		}
 		w.Terms = append(w.Terms, one)

@@ -28,7 +28,8 @@ func (s *Service) userTokenRoutes() []httpserver.Route {
 }
 
 func listUserTokens(c *httpserver.Call) (httpserver.Answer, error) {
-	project, cloud := c.Param("project"), c.Param("cloud")
+	project := c.Param("project")
+	cloud := c.Param("cloud")
 	if c.View.Cloud(project, cloud) == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "logical cloud %s/%s does not exist", project, cloud)
 	}
@@ -60,7 +61,9 @@ func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if project, cloud := c.Param("project"), c.Param("cloud"); !fsm.IsTokenOf(c.Node().View().Token(id), project, cloud) {
+	project := c.Param("project")
+	cloud := c.Param("cloud")
+	if !fsm.IsTokenOf(c.Node().View().Token(id), project, cloud) {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "logical cloud %s/%s has no token %s", project, cloud, id)
 	}
 	return s.revokeToken(c)

@@ -20,7 +20,10 @@ type kind struct {
 	area     wire.Area
 }
 
-const critical, warning = wire.SeverityCritical, wire.SeverityWarning
+const (
+	critical = wire.SeverityCritical
+	warning  = wire.SeverityWarning
+)
 
 // kinds are by code. A test compares them with docs/monitoring.md.
 var kinds = map[string]kind{
@@ -90,7 +93,8 @@ func (s *Service) due(now time.Time, items []item) (due []item) {
 	for _, it := range items {
 		key := itemKey{it.code, it.object, it.title}
 		it.since = cmp.Or(it.since, s.seen[key], now.Add(-it.age))
-		if seen[key] = it.since; it.grace == 0 || now.Sub(it.since) >= it.grace {
+		seen[key] = it.since
+		if it.grace == 0 || now.Sub(it.since) >= it.grace {
 			due = append(due, it)
 		}
 	}
@@ -110,10 +114,12 @@ func (s *snapshot) eachItem(c *access.Caller, visit func(*item)) {
 }
 
 func (s *snapshot) attention(c *access.Caller) wire.Attention {
-	a, listed := wire.Attention{Items: []wire.AttentionItem{}}, make(map[string]int)
+	a := wire.Attention{Items: []wire.AttentionItem{}}
+	listed := make(map[string]int)
 	s.eachItem(c, func(it *item) {
 		a.Total++
-		if listed[it.code]++; listed[it.code] <= maxPerCode {
+		listed[it.code]++
+		if listed[it.code] <= maxPerCode {
 			a.Items = append(a.Items, wire.AttentionItem{
 				Code: it.code, Severity: kinds[it.code].severity, Area: kinds[it.code].area, Object: it.object, Since: it.since.UTC(),
 				Title: it.title, Text: it.text, Action: it.action, Command: it.command,

@@ -89,7 +89,8 @@ func (c *census) lasted(wallMs int64, d time.Duration) bool {
 func (c *census) countAllocations(view *fsm.View) {
 	restoring := view.RestoreOpen() // its own item covers all pods
 	for a := range view.Allocations() {
-		n, state := c.namespace(a.GetPod().GetNamespace()), fsmpb.KeyState_KEY_STATE_RESTING
+		n := c.namespace(a.GetPod().GetNamespace())
+		state := fsmpb.KeyState_KEY_STATE_RESTING
 		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD {
 			state = held
 			n.pods++
@@ -108,7 +109,8 @@ func (c *census) countRequests(view *fsm.View) {
 		c.rows += 2 * len(r.GetReserved())
 		for _, pubkey := range r.GetReserved() {
 			state := view.Key(pubkey).GetState()
-			if n.keys[state]++; state != fsmpb.KeyState_KEY_STATE_FREE {
+			n.keys[state]++
+			if state != fsmpb.KeyState_KEY_STATE_FREE {
 				if step := view.Deposit(pubkey).GetState(); int(step) < len(n.deposits) {
 					n.deposits[step]++
 				}
@@ -120,7 +122,8 @@ func (c *census) countRequests(view *fsm.View) {
 
 func (c *census) countUnconfirmedKeys(view *fsm.View) {
 	for k := range view.QuarantinedWithoutPod() {
-		if c.rows++; fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
+		c.rows++
+		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
 			c.unconfirmed++
 			if k.GetReturned() && fsm.IsOfferedIndex(k) {
 				c.returned = append(c.returned, k)

@@ -79,7 +79,8 @@ func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
 			if view.PauseOf(a.GetPod(), k) != nil {
 				continue
 			}
-			if found.keys++; h.GetAttestation() != nil || fsm.IsFromOutside(k) {
+			found.keys++
+			if h.GetAttestation() != nil || fsm.IsFromOutside(k) {
 				stopped++
 			}
 		}
@@ -113,7 +114,8 @@ func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
 	if s.chain == nil || s.chain.Epoch == 0 {
 		return d
 	}
-	d.Epoch, d.Ended = httpserver.Int(s.chain.Epoch), s.chain.Ended
+	d.Epoch = httpserver.Int(s.chain.Epoch)
+	d.Ended = s.chain.Ended
 	refusals := s.refusals()
 	groups := func(all []beacon.Group) (list []wire.DutyGroup) {
 		for _, g := range all {

@@ -30,7 +30,9 @@ var missTexts = map[wire.MissReason]string{
 
 func missingItem(p *fsmpb.Pod, text string) item {
 	it := podItem("duties-missed", p, time.Time{})
-	it.title, it.text, it.action = it.object+" misses duties", text, checkClient
+	it.title = it.object + " misses duties"
+	it.text = text
+	it.action = checkClient
 	return it
 }
 
@@ -90,7 +92,8 @@ func (c *census) contradictedItems(view *fsm.View) (items []item) {
 
 func contradictedItem(pool string, keys []*fsmpb.Key) item {
 	k := keys[0]
-	key, more := httpserver.Hex(k.GetPubkey()), ""
+	key := httpserver.Hex(k.GetPubkey())
+	more := ""
 	if n := len(keys) - 1; n > 0 {
 		more = fmt.Sprintf(" So did %d more.", n)
 	}
@@ -125,24 +128,29 @@ func pauseItems(view *fsm.View) (items []item) {
 		case fsmpb.PauseTarget_SCOPE_POOL:
 			it.command, it.concerns = "keysteward resume "+shell("--pool", t.GetName()), hasPool(t.GetName())
 			if p.GetCause() == fsmpb.Pause_CAUSE_SLASHING {
-				it.text, it.action = withReason("The pool paused itself", p.GetReason()), "Find the cause of the slashing. "+it.action
+				it.text = withReason("The pool paused itself", p.GetReason())
+				it.action = "Find the cause of the slashing. " + it.action
 			}
 		case fsmpb.PauseTarget_SCOPE_KEY:
 			k := view.PausedKey(t)
 			if k == nil || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
 				continue
 			}
-			it.command, it.concerns = "keysteward resume "+t.GetName(), func(c *access.Caller) bool { return c.SeesKey(k) }
+			it.concerns = func(c *access.Caller) bool { return c.SeesKey(k) }
+			it.command = "keysteward resume " + t.GetName()
 			if p.GetCause() == fsmpb.Pause_CAUSE_OPERATOR {
 				it.title = "Signing is paused for a key"
 				keys = append(keys, it)
 				continue
 			}
-			it.code, it.title, it.command = "key-runs-elsewhere", "A key runs elsewhere", it.command+" --confirm-stopped"
+			it.code = "key-runs-elsewhere"
+			it.title = "A key runs elsewhere"
+			it.command += " --confirm-stopped"
 			it.text = "Key " + t.GetName() + " " + p.GetReason() + ". It is paused."
 			it.action = stopOther + "Then resume. If it still runs, the key is slashed."
 		default:
-			it.command, it.concerns = "keysteward resume --all", everybody
+			it.command = "keysteward resume --all"
+			it.concerns = everybody
 		}
 		items = append(items, it)
 	}

@@ -24,7 +24,8 @@ func (c *census) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
 	for row := range rows {
 		c.rows++
 		if it, due := c.cloudItem(row); due && !listed[it.title] {
-			listed[it.title], c.found = true, append(c.found, it)
+			c.found = append(c.found, it)
+			listed[it.title] = true
 		}
 	}
 }
@@ -45,9 +46,11 @@ func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 		concerns: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
 	}
 	if failed {
-		it.code, it.title = "cloud-failed", "Cloud "+name+" has failed in "+row.GetCluster()
-		it.text, it.action = withReason("The Kubernetes cluster issued no certificate",
-			row.GetDetail()), "Remove the cause, then request another one."
+		it.code = "cloud-failed"
+		it.title = "Cloud " + name + " has failed in " + row.GetCluster()
+		it.text = withReason("The Kubernetes cluster issued no certificate",
+			row.GetDetail())
+		it.action = "Remove the cause, then request another one."
 		it.command = "keysteward clouds update " + shell(row.GetProject(), row.GetCloud())
 	}
 	return it, true
@@ -56,9 +59,12 @@ func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 func (c *census) checkKubernetesClusters(view *fsm.View) {
 	for k := range view.AllKubernetesClusters() {
 		c.rows++
-		h, provider, cluster := k.GetHealth(), k.GetProvider(), k.GetMetadata().GetName()
+		h := k.GetHealth()
+		provider := k.GetProvider()
+		cluster := k.GetMetadata().GetName()
 		c.checkClouds(view.CertificatesOn(provider, cluster))
-		name, expires := provider+"/"+cluster, httpserver.Time(h.GetExpiresWallMs())
+		name := provider + "/" + cluster
+		expires := httpserver.Time(h.GetExpiresWallMs())
 		switch {
 		case h.GetCode() != "" && c.lasted(h.GetSinceWallMs(), cloudGrace):
 			c.found = append(c.found, item{

@@ -32,7 +32,8 @@ func (s *snapshot) leaderItems(status node.Status) []item {
 		action: "Start the stopped nodes, or repair the network between them. If addresses have changed, give all nodes the new --peers.",
 	}
 	if status.LastContact >= 0 {
-		it.age, it.grace = status.LastContact, electionGrace
+		it.age = status.LastContact
+		it.grace = electionGrace
 	}
 	var unreachable []string
 	for _, m := range s.cluster.Members {

@@ -50,11 +50,13 @@ func (c *census) depositItems(view *fsm.View) (items []item) {
 				command: "keysteward deposits resume",
 			})
 			if it := &items[len(items)-1]; strings.HasPrefix(stop.GetReason(), fsm.FrontRun) {
-				it.text, it.action = withReason("A deposit went to another owner", stop.GetReason()), frontRunAction
+				it.text = withReason("A deposit went to another owner", stop.GetReason())
+				it.action = frontRunAction
 			}
 		}
 	}
-	status, podsWait := view.DepositStatus(), c.podsWait(&access.Caller{})
+	status := view.DepositStatus()
+	podsWait := c.podsWait(&access.Caller{})
 	switch code := waiting.Code(status.GetCode()); {
 	case view.RestoreOpen(), code == waiting.Stopped:
 	case view.Secret(fsm.SecretSeed) == nil && view.Shortfall() > 0:
@@ -71,7 +73,8 @@ func (c *census) depositItems(view *fsm.View) (items []item) {
 }
 
 func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
-	code, f := waiting.Code(status.GetCode()), status.GetFunds()
+	code := waiting.Code(status.GetCode())
+	f := status.GetFunds()
 	it := item{
 		code: "deposits-waiting", title: "Deposits wait", since: httpserver.Time(status.GetSinceWallMs()), concerns: c.podsWait,
 		text: withReason("Reason "+string(code), status.GetDetail()), grace: cmp.Or(depositAdvice[code].grace, 30*time.Second),
@@ -80,7 +83,10 @@ func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
 	if code != waiting.InsufficientFunds {
 		return it
 	}
-	it.code, it.object, it.title, it.grace = "funds-low", httpserver.Hex(f.GetAccount()), "Funding account is low", 0
+	it.object = httpserver.Hex(f.GetAccount())
+	it.code = "funds-low"
+	it.title = "Funding account is low"
+	it.grace = 0
 	it.action = "Send ETH to the funding account. Deposits then continue automatically."
 	if missing := wei(f.GetMissingWei()); missing.Sign() > 0 { // the figures can be older than the reason
 		it.text = format.Count(int(httpserver.Int(f.GetWaiting())), "deposit waits", "deposits wait") + " for money."

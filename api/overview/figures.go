@@ -45,7 +45,8 @@ func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigu
 		addCounts(k.Counts, keyStates, keys)
 		addCounts(d.Counts, pendingStates, deposits)
 	}
-	if add(nil, nil); !caller.Limited() {
+	add(nil, nil)
+	if !caller.Limited() {
 		add(view.Meta().GetKeyCounts(), view.Meta().GetDepositCounts())
 	}
 	for _, n := range c.byKeys {
@@ -55,7 +56,8 @@ func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigu
 		if caller.Limited() {
 			add(n.keys[:], n.deposits[:])
 		}
-		k.Pods, k.WaitingPods = k.Pods+n.pods, k.WaitingPods+n.waitingPods
+		k.Pods += n.pods
+		k.WaitingPods += n.waitingPods
 		if n.pods > 0 && len(k.Namespaces) < maxNamespaces {
 			k.Namespaces = append(k.Namespaces, wire.NamespaceFigures{Name: n.name, Pods: n.pods, Keys: int(httpserver.Int(n.keys[held]))})
 		}
@@ -71,7 +73,8 @@ func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigu
 
 // addPools also gives a caller that is limited to pools its figures, which the census has by namespace only.
 func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools []wire.Pool) {
-	if k.Pools = pools; len(pools) == 1 && pools[0].Name == fsm.DefaultPool {
+	k.Pools = pools
+	if len(pools) == 1 && pools[0].Name == fsm.DefaultPool {
 		k.Pools = nil
 	}
 	for _, pool := range pools {
@@ -103,7 +106,8 @@ func (c *census) cloudFigures(caller *access.Caller) wire.CloudFigures {
 		if !caller.SeesProject(name) {
 			continue
 		}
-		sum.Kubeconfigs, sum.Ready = sum.Kubeconfigs+p.Kubeconfigs, sum.Ready+p.Ready
+		sum.Kubeconfigs += p.Kubeconfigs
+		sum.Ready += p.Ready
 		for state, n := range p.Counts {
 			sum.Counts[state] += n
 		}
@@ -153,7 +157,8 @@ func (s *snapshot) duties() (d wire.Duties) {
 		}
 		for _, h := range r.Duties {
 			if i := int(h.Start.Sub(first) / time.Hour); i >= 0 && i < len(d.Hours) {
-				d.Signed, d.Missed = d.Signed+h.Signed, d.Missed+h.Missed
+				d.Signed += h.Signed
+				d.Missed += h.Missed
 				d.Hours[i].Signed += h.Signed
 				d.Hours[i].Missed += h.Missed
 			}
@@ -168,7 +173,9 @@ func (s *snapshot) commits() []wire.CommitMinute {
 	for _, r := range s.reports {
 		for _, m := range r.Commits {
 			if other := minutes[m.Start.Unix()]; s.at.Sub(m.Start) < time.Hour {
-				m.Entries, m.MedianMs, m.P99Ms = m.Entries+other.Entries, max(m.MedianMs, other.MedianMs), max(m.P99Ms, other.P99Ms)
+				m.Entries += other.Entries
+				m.MedianMs = max(m.MedianMs, other.MedianMs)
+				m.P99Ms = max(m.P99Ms, other.P99Ms)
 				minutes[m.Start.Unix()] = m
 			}
 		}

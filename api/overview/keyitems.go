@@ -52,10 +52,13 @@ func (c *census) checkRequest(r *fsmpb.Request) {
 	}
 	it := podItem("pod-waiting", r.GetPod(), httpserver.Time(r.GetSinceWallMs()))
 	it.title = it.object + " waits for keys"
-	it.text, it.action, it.command = fmt.Sprintf("Keys ready: %d of %d.", r.GetReady(), r.GetWant()), "Check why deposits wait.", depositsList
+	it.text = fmt.Sprintf("Keys ready: %d of %d.", r.GetReady(), r.GetWant())
+	it.action = "Check why deposits wait."
+	it.command = depositsList
 	if r.GetBlocked() {
-		it.text, it.action, it.command = "An earlier pod of this name may still sign with its keys.", "Check what ends their quarantine.",
-			"keysteward assignments"
+		it.text = "An earlier pod of this name may still sign with its keys."
+		it.action = "Check what ends their quarantine."
+		it.command = "keysteward assignments"
 	}
 	c.found = append(c.found, it)
 }
@@ -104,10 +107,11 @@ func conflictItem(c Conflict) item {
 		it.object = c.UID
 	}
 	it.text = "Its requests with key " + c.Key + " were refused. Nothing was signed twice."
-	it.title, it.action = it.object+" uses a key that it does not hold", "Stop the pod, or give it keys of its own."
+	it.title = it.object + " uses a key that it does not hold"
+	it.action = "Stop the pod, or give it keys of its own."
 	if c.Slashable {
-		it.title, it.action = it.object+" asked for a slashable signature",
-			"Check that only one validator client has its credentials, and check its clock and beacon node."
+		it.title = it.object + " asked for a slashable signature"
+		it.action = "Check that only one validator client has its credentials, and check its clock and beacon node."
 	}
 	return it
 }

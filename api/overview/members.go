@@ -14,7 +14,10 @@ import (
 const maxLag = 1000
 
 // Names of readiness checks.
-const unsealedCheck, diskCheck = "unsealed", "disk"
+const (
+	unsealedCheck = "unsealed"
+	diskCheck     = "disk"
+)
 
 func nameOf(view *fsm.View, id string) string { return cmp.Or(view.Member(id).GetName(), id) }
 
@@ -30,10 +33,12 @@ func clusterFigures(view *fsm.View, status node.Status, reports map[string]recei
 	for i := range status.Peers {
 		p := &status.Peers[i]
 		r := reports[p.ID]
-		if p.Silent = p.Silent || r.unreachable; p.Silent {
+		p.Silent = p.Silent || r.unreachable
+		if p.Silent {
 			p.Lag = -1
 		} else if r.ID != "" {
-			p.Lag, p.Sealed = httpserver.Int(newest-r.Applied), r.Failing[unsealedCheck] != ""
+			p.Lag = httpserver.Int(newest - r.Applied)
+			p.Sealed = r.Failing[unsealedCheck] != ""
 		}
 		f.Members = append(f.Members, wire.MemberFigures{
 			ID: p.ID, Name: nameOf(view, p.ID), Voter: p.Voter, State: stateOf(*p, status.LeaderID), Lag: p.Lag, Heard: r.at, Version: r.Version,
@@ -68,7 +73,8 @@ func stateOf(p node.Peer, leader string) wire.MemberState {
 
 // withoutDetails has what /v1/cluster shows to limited callers.
 func withoutDetails(f wire.ClusterFigures) wire.ClusterFigures {
-	f.Backups, f.Members = wire.Backups{}, slices.Clone(f.Members)
+	f.Members = slices.Clone(f.Members)
+	f.Backups = wire.Backups{}
 	for i, m := range f.Members {
 		f.Members[i] = wire.MemberFigures{ID: m.ID, Name: m.Name, Voter: m.Voter, State: m.State, Lag: m.Lag}
 	}

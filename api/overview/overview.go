@@ -89,7 +89,8 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	if now.Sub(s.last.at) < maxAge {
 		return s.last
 	}
-	view, status := s.node.View(), s.node.Status()
+	view := s.node.View()
+	status := s.node.Status()
 	next := &snapshot{census: s.last.census, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all()}
 	if next.outdated(view, now) {
 		next.census = takeCensus(view, now)
@@ -121,7 +122,8 @@ func (s *Service) Summary(c access.Caller) (leader string, items int) {
 // Overview returns the figures that the caller can see. Callers share its lists and must not change
 // them.
 func (s *Service) Overview(c access.Caller) wire.Overview {
-	last, view := s.snapshot(0), s.node.View()
+	last := s.snapshot(0)
+	view := s.node.View()
 	o := wire.Overview{
 		At: last.at.UTC(), Node: last.nodeID, AgeMs: httpserver.AgeMs(s.node), Network: s.cfg.Network, Seeded: view.Secret(fsm.SecretSeed) != nil,
 		Attention: last.attention(&c), Clouds: last.cloudFigures(&c), Cluster: last.cluster,

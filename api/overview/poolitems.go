@@ -11,7 +11,10 @@ import (
 )
 
 // A pod that starts needs some seconds, and one that is replaced some minutes.
-const unservedGrace, copiesGrace = 30 * time.Second, 5 * time.Minute
+const (
+	unservedGrace = 30 * time.Second
+	copiesGrace   = 5 * time.Minute
+)
 
 func hasPool(name string) func(*access.Caller) bool {
 	return func(c *access.Caller) bool { return c.HasPool(name) }
@@ -27,10 +30,14 @@ func (s *snapshot) poolItems(view *fsm.View) (items []item) {
 		}
 		switch {
 		case c.Unserved > 0:
-			it.code, it.grace, it.title = "keys-unserved", unservedGrace, "Keys of pool "+c.Pool+" have no validator client"
+			it.code = "keys-unserved"
+			it.grace = unservedGrace
+			it.title = "Keys of pool " + c.Pool + " have no validator client"
 			it.text = "No client has " + format.Plural(c.Unserved, "key") + ". Active validators among them miss their duties."
 		case c.Lacking > 0:
-			it.code, it.grace, it.title = "keys-lack-copies", copiesGrace, "Keys of pool "+c.Pool+" have too few copies"
+			it.code = "keys-lack-copies"
+			it.grace = copiesGrace
+			it.title = "Keys of pool " + c.Pool + " have too few copies"
 			it.text = "Fewer clients than spec.shared.copies have " + format.Plural(c.Lacking, "key") + ". A lost pod would cost duties."
 		default:
 			continue

@@ -24,7 +24,8 @@ func (s *snapshot) refusals() []wire.SigningRefusals {
 				if other.Last.After(r.Last) {
 					r, other = other, r
 				}
-				r.Count, r.First = r.Count+other.Count, slices.MinFunc([]time.Time{r.First, other.First}, time.Time.Compare)
+				r.First = slices.MinFunc([]time.Time{r.First, other.First}, time.Time.Compare)
+				r.Count += other.Count
 			}
 			sums[key] = r
 		}
@@ -54,7 +55,8 @@ func (s *snapshot) refusalItems() (items []item) {
 		it.text = withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
 		it.action = "Check the validator client's network, clock and credentials. Its validators miss these duties."
 		if r.Reason == "fee-recipient" {
-			it.code, it.title = r.Reason, it.object+" has another fee recipient than its pool"
+			it.code = r.Reason
+			it.title = it.object + " has another fee recipient than its pool"
 			it.action = "Correct the validator client's fee recipient. The signer cannot see it in blocks: their fees may go to that address."
 		}
 		items = append(items, it)

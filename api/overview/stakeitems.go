@@ -90,7 +90,8 @@ func (s *snapshot) beaconItems() (items []item) {
 				action: "Check the beacon node, or add another to the servers' --beacon-api.",
 			}
 			if r.BeaconUsable > 0 {
-				it.text, it.action = withReason("Another beacon node serves", p.Detail), "Check the beacon node."
+				it.text = withReason("Another beacon node serves", p.Detail)
+				it.action = "Check the beacon node."
 			}
 			if p.Syncing {
 				it.grace = beaconSyncingGrace

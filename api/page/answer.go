@@ -44,13 +44,15 @@ func sendPage(c *httpserver.Call, status int, name string, data any) (httpserver
 
 // send can compress because no page contains a secret that its length could reveal.
 func send(c *httpserver.Call, status int, f static.File) httpserver.Answer {
-	body, header := f.Plain, http.Header{
+	body := f.Plain
+	header := http.Header{
 		"Content-Type": {f.ContentType}, "Content-Security-Policy": {policy}, "Referrer-Policy": {"same-origin"},
 		"Cache-Control": {"no-store"}, "Vary": {"Accept", "Accept-Encoding"},
 	}
 	for coding := range strings.SplitSeq(c.Request().Header.Get("Accept-Encoding"), ",") {
 		if strings.TrimSpace(coding) == "gzip" {
-			body, header["Content-Encoding"] = f.Gzipped, []string{"gzip"}
+			body = f.Gzipped
+			header["Content-Encoding"] = []string{"gzip"}
 		}
 	}
 	header.Set("Content-Length", strconv.Itoa(len(body)))

@@ -36,7 +36,8 @@ type group struct {
 
 func (v *visit) assignments() (any, error) {
 	s := v.search()
-	visible, named := s.visiblePods(), s.namedKeys()
+	visible := s.visiblePods()
+	named := s.namedKeys()
 	list := &assignmentList{Namespaces: slices.Sorted(maps.Keys(groupsOf(visible)))}
 	if v.Param("by") != "key" {
 		// A key without a pod is found here, too.
@@ -85,7 +86,8 @@ func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
 	keys := 0
 	for i, p := range pods {
 		if i == pageRows || keys >= pageKeys {
-			list.Next, pods = podName(p.Pod), pods[:i]
+			list.Next = podName(p.Pod)
+			pods = pods[:i]
 			break
 		}
 		keys += len(p.allocation.GetKeys())

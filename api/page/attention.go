@@ -29,9 +29,11 @@ func (v *visit) Needs() needList {
 			all = append(all, v.needOf(item))
 		}
 	}
-	unfolded, omitted := 2, 0
+	unfolded := 2
+	omitted := 0
 	if v.View.Area == "" {
-		unfolded, omitted = 4, v.Attention.Total-len(all)
+		unfolded = 4
+		omitted = v.Attention.Total - len(all)
 	}
 	unfolded = min(unfolded, len(all))
 	return needList{First: all[:unfolded], Rest: all[unfolded:], Omitted: omitted}
@@ -47,21 +49,28 @@ func (v *visit) needOf(item wire.AttentionItem) need {
 	isPause := (item.Code == "signing-paused" || item.Code == "key-runs-elsewhere") && item.Object != ""
 	switch d := solvingDialogs[item.Code]; {
 	case isPause && v.May("unpause") && action.MayPause(v.call.Caller, v.state, item.Object):
-		n.Label, n.Dialog = "Resume signing…", "/actions/unpause?object="+url.QueryEscape(item.Object)
+		n.Dialog = "/actions/unpause?object=" + url.QueryEscape(item.Object)
+		n.Label = "Resume signing…"
 	case isPause:
 	case v.May(d.action):
-		n.Label, n.Dialog = d.label, "/actions/"+d.action+"?object="+url.QueryEscape(item.Object)
+		n.Dialog = "/actions/" + d.action + "?object=" + url.QueryEscape(item.Object)
+		n.Label = d.label
 	case item.Code == "funds-low" && item.Object != "":
-		n.Label, n.Copy = "Copy address", item.Object
+		n.Label = "Copy address"
+		n.Copy = item.Object
 	case item.Area == wire.AreaKeys && strings.Contains(item.Object, "/"):
-		n.Label, n.Link = "Show pod", "/assignments?"+url.Values{"q": {item.Object}, "open": {item.Object}}.Encode()+"#filters"
+		n.Link = "/assignments?" + url.Values{"q": {item.Object}, "open": {item.Object}}.Encode() + "#filters"
+		n.Label = "Show pod"
 	case strings.HasPrefix(item.Code, "cloud-"):
-		n.Label, n.Link = "Show cloud", "/ui/clouds?q="+url.QueryEscape(item.Object)
+		n.Link = "/ui/clouds?q=" + url.QueryEscape(item.Object)
+		n.Label = "Show cloud"
 	case item.Area == v.View.Area:
 	case item.Area == wire.AreaKeys:
-		n.Label, n.Link = "Show keys", "/assignments?by=key"
+		n.Label = "Show keys"
+		n.Link = "/assignments?by=key"
 	default:
-		n.Label, n.Link = "Show "+string(item.Area), "/ui/"+string(item.Area)
+		n.Label = "Show " + string(item.Area)
+		n.Link = "/ui/" + string(item.Area)
 	}
 	return n
 }

@@ -16,7 +16,8 @@ func chartData(columns ...[]float64) (string, error) {
 func (v *visit) DutyChart() (string, error) {
 	var times, missed []float64
 	for _, h := range v.Duties.Hours {
-		times, missed = append(times, float64(h.Start.Unix())), append(missed, float64(h.Missed))
+		times = append(times, float64(h.Start.Unix()))
+		missed = append(missed, float64(h.Missed))
 	}
 	return chartData(times, missed)
 }
@@ -24,7 +25,8 @@ func (v *visit) DutyChart() (string, error) {
 func (v *visit) ChainChart() (string, error) {
 	var times, missed []float64
 	for _, h := range v.ChainDuties.Hours {
-		times, missed = append(times, float64(h.Start.Unix())), append(missed, float64(h.Counts.MissedAttestations+h.Counts.MissedProposals))
+		times = append(times, float64(h.Start.Unix()))
+		missed = append(missed, float64(h.Counts.MissedAttestations+h.Counts.MissedProposals))
 	}
 	return chartData(times, missed)
 }
@@ -38,7 +40,9 @@ func (*visit) Share(done, missed int64) string {
 func (v *visit) CommitChart() (string, error) {
 	var times, slow, median []float64
 	for _, m := range v.Cluster.Commits {
-		times, slow, median = append(times, float64(m.Start.Unix())), append(slow, m.P99Ms), append(median, m.MedianMs)
+		times = append(times, float64(m.Start.Unix()))
+		slow = append(slow, m.P99Ms)
+		median = append(median, m.MedianMs)
 	}
 	return chartData(times, slow, median)
 }

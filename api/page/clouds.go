@@ -60,13 +60,16 @@ func (v *visit) clouds() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, text, matches := &cloudList{Clusters: v.clusterRows()}, strings.ToLower(strings.TrimSpace(v.Param("q"))), uint64(0)
+	list := &cloudList{Clusters: v.clusterRows()}
+	text := strings.ToLower(strings.TrimSpace(v.Param("q")))
+	matches := uint64(0)
 	for k := range v.state.AllClouds() {
 		words := fmt.Sprint(k.GetProject(), "/", k.GetMetadata().GetName(), " ", k.GetNamespace(), " ", k.GetUser(), k.GetUsers())
 		if !v.call.Caller.SeesProject(k.GetProject()) || !strings.Contains(strings.ToLower(words), text) {
 			continue
 		}
-		if matches++; matches <= skip {
+		matches++
+		if matches <= skip {
 			continue
 		}
 		if len(list.Rows) == cloudRows {
@@ -85,7 +88,8 @@ func (v *visit) clouds() (any, error) {
 }
 
 func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
-	project, name := k.GetProject(), k.GetMetadata().GetName()
+	project := k.GetProject()
+	name := k.GetMetadata().GetName()
 	row := cloudRow{
 		Name: project + "/" + name, Path: "/v2/projects/" + project + "/logical-clouds/" + name, Namespace: k.GetNamespace(),
 		Users: append([]string{k.GetUser()}, k.GetUsers()...), Cells: make(map[string][]cloudCell),
@@ -94,17 +98,21 @@ func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 	if err := v.call.Invoke(http.MethodGet, row.Path+"/status?consistency=stale", nil, &s); err != nil {
 		return row, err
 	}
-	row.State, row.Changes = string(s.State), len(s.PendingChanges)
+	row.State = string(s.State)
+	row.Changes = len(s.PendingChanges)
 	mayDownload := v.May("update") && !k.GetAdmin() // kubeconfigs need the roles of an update
-	ready, failed := len(s.Clusters) > 0, false
+	ready := len(s.Clusters) > 0
+	failed := false
 	for _, c := range s.Clusters {
 		cell := cloudCell{c, cellStatus(c), mayDownload && c.Ready}
 		column := c.ClusterProvider + "/" + c.Cluster
 		row.Cells[column] = append(row.Cells[column], cell)
 		left := fsm.IsUp(k) && c.Step == wire.CloudStepRemoved // listed for its remarks
-		ready, failed = ready && (c.Ready || left), failed || cell.Status.Shape == "bad"
+		ready = ready && (c.Ready || left)
+		failed = failed || cell.Status.Shape == "bad"
 	}
-	row.MayDownload, row.MayUpdate = mayDownload && ready, v.May("update") && fsm.IsUp(k) && (failed || row.Changes > 0)
+	row.MayUpdate = v.May("update") && fsm.IsUp(k) && (failed || row.Changes > 0)
+	row.MayDownload = mayDownload && ready
 	return row, nil
 }
 

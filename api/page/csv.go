@@ -15,7 +15,8 @@ import (
 func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	v := s.newVisit(c)
 	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {
-		w, found := csv.NewWriter(out), v.search()
+		w := csv.NewWriter(out)
+		found := v.search()
 		waiting := found.status == "waiting" // a state of pods, not of keys
 		if waiting {
 			found.status = ""
@@ -42,7 +43,8 @@ func (v *visit) csvRecord(k *fsmpb.Key, pod string) []string {
 	namespace, name, _ := strings.Cut(pod, "/")
 	var index, balance, signed string
 	if k.GetValidatorStatus() != "" {
-		index, balance = strconv.FormatUint(k.GetValidatorIndex(), 10), strconv.FormatUint(k.GetEffectiveBalanceGwei(), 10)
+		index = strconv.FormatUint(k.GetValidatorIndex(), 10)
+		balance = strconv.FormatUint(k.GetEffectiveBalanceGwei(), 10)
 	}
 	if epoch := v.signedEpoch(k.GetPubkey()); epoch >= 0 {
 		signed = strconv.FormatInt(epoch, 10)

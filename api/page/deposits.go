@@ -69,7 +69,8 @@ func (v *visit) listPending(list *depositList, from uint64) {
 	}
 	slices.SortFunc(pending, func(a, b *fsmpb.Deposit) int { return cmp.Compare(a.GetSeq(), b.GetSeq()) })
 	if len(pending) > pageRows {
-		list.NextPending, pending = pending[pageRows].GetSeq(), pending[:pageRows]
+		list.NextPending = pending[pageRows].GetSeq()
+		pending = pending[:pageRows]
 	}
 	for _, d := range pending {
 		list.Pending = append(list.Pending, v.depositRow(d))
@@ -77,7 +78,8 @@ func (v *visit) listPending(list *depositList, from uint64) {
 }
 
 func (v *visit) depositRow(d *fsmpb.Deposit) depositRow {
-	k, times := v.state.Key(d.GetPubkey()), v.cfg.Events.DepositSteps(v.state, d.GetPubkey())
+	k := v.state.Key(d.GetPubkey())
+	times := v.cfg.Events.DepositSteps(v.state, d.GetPubkey())
 	row := depositRow{
 		Pubkey: httpserver.Hex(d.GetPubkey()), Pod: owner(k), Attempts: len(d.GetAttempts()) + len(d.GetLosses()), Replaced: times.Replaced,
 		Steps: []step{

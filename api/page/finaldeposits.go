@@ -44,14 +44,16 @@ func (v *visit) listFinal(list *depositList, before uint64) {
 // newestFinal returns one key more than a page has. It scans keys, because final deposits are stored
 // encoded and without an index.
 func (v *visit) newestFinal(before uint64) (newest []*fsmpb.Key) {
-	oldest, before := uint64(0), cmp.Or(before, math.MaxUint64)
+	oldest := uint64(0)
+	before = cmp.Or(before, math.MaxUint64)
 	for k := range v.state.Keys(nil) {
 		if uint64(k.GetOrdinal()) < oldest || uint64(k.GetOrdinal()) >= before || k.GetImported() || !v.call.Caller.SeesKey(k) ||
 			v.state.Deposit(k.GetPubkey()).GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL {
 			continue
 		}
 		i, _ := slices.BinarySearchFunc(newest, k, func(a, b *fsmpb.Key) int { return cmp.Compare(b.GetOrdinal(), a.GetOrdinal()) })
-		if newest = slices.Insert(newest, i, k); len(newest) > finalRows {
+		newest = slices.Insert(newest, i, k)
+		if len(newest) > finalRows {
 			newest = newest[:finalRows+1]
 			oldest = uint64(newest[finalRows].GetOrdinal())
 		}

@@ -70,9 +70,11 @@ func billions(n uint64) string {
 }
 
 func size(n int64) string {
-	value, units := float64(n)/1000, []string{"kB", "MB", "GB", "TB"}
+	value := float64(n) / 1000
+	units := []string{"kB", "MB", "GB", "TB"}
 	for value >= 1000 && len(units) > 1 {
-		value, units = value/1000, units[1:]
+		value /= 1000
+		units = units[1:]
 	}
 	return fmt.Sprintf("%.1f %s", value, units[0])
 }
@@ -116,7 +118,8 @@ var longHex = regexp.MustCompile(`0x[0-9a-fA-F]{40,}`)
 func parts(text string) (all []part) {
 	from := 0
 	for _, at := range longHex.FindAllStringIndex(text, -1) {
-		all, from = append(all, part{text[from:at[0]], text[at[0]:at[1]]}), at[1]
+		all = append(all, part{text[from:at[0]], text[at[0]:at[1]]})
+		from = at[1]
 	}
 	return append(all, part{Text: text[from:]})
 }

@@ -77,11 +77,14 @@ func validatorStatus(name string) string {
 // signedEpoch is that of the key's last block or attestation, -1 without one. Entries without a
 // signing root are low watermarks, not signatures.
 func (v *visit) signedEpoch(pubkey []byte) int64 {
-	h, epoch := v.state.SigningHistory(pubkey), int64(-1)
+	h := v.state.SigningHistory(pubkey)
+	epoch := int64(-1)
 	if a := h.GetAttestation(); len(a.GetSigningRoot()) > 0 {
 		epoch = httpserver.Int(a.GetTarget())
 	}
-	if b, chain := h.GetBlock(), v.cfg.Validators.Chain; len(b.GetSigningRoot()) > 0 && chain != nil {
+	b := h.GetBlock()
+	chain := v.cfg.Validators.Chain
+	if len(b.GetSigningRoot()) > 0 && chain != nil {
 		epoch = max(epoch, httpserver.Int(b.GetSlot())/chain.SlotsPerEpoch)
 	}
 	return epoch

@@ -45,8 +45,14 @@ var viewParameters = []string{"q", "by", "ns", "pool", "state", "area", "open", 
 
 // Routes are those of the page, and /assignments in all its formats.
 func (s *Service) Routes() []httpserver.Route {
-	const get, post = http.MethodGet, http.MethodPost
-	const localState, withoutState = httpserver.LocalState, httpserver.WithoutState
+	const (
+		get  = http.MethodGet
+		post = http.MethodPost
+	)
+	const (
+		localState   = httpserver.LocalState
+		withoutState = httpserver.WithoutState
+	)
 	op := httpserver.NewRoute
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
 	changers := httpserver.Access{Rule: access.Changers, Object: httpserver.OwnOnly}

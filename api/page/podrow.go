@@ -42,12 +42,15 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	if a.GetRemote() || a == nil && p.request.GetRemote() {
 		row.Signs = "Remote signer"
 	}
-	if row.Pool = v.poolLabel(p.pool()); shares.IsShare(a) {
+	row.Pool = v.poolLabel(p.pool())
+	if shares.IsShare(a) {
 		row.Status = poolPodStatus[v.state.PoolPod(p.Pod).GetState()]
 	}
 	v.showSigning(&row, p)
 	var balance uint64
-	epoch, statuses, all := int64(-1), make(map[string]int), s.namesPod(p)
+	epoch := int64(-1)
+	statuses := make(map[string]int)
+	all := s.namesPod(p)
 	for _, pubkey := range a.GetKeys() {
 		k := v.shown(v.state.Key(pubkey))
 		balance += k.GetEffectiveBalanceGwei()

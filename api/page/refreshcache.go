@@ -42,7 +42,8 @@ func (c *refreshCache) get(key refreshKey, render func() ([]byte, error)) (stati
 	}
 	c.mu.Lock()
 	if time.Since(c.since) > refreshLifetime || len(c.views) >= maxRefreshes {
-		c.since, c.views = time.Now(), make(map[refreshKey]func() (static.File, error))
+		c.since = time.Now()
+		c.views = make(map[refreshKey]func() (static.File, error))
 	}
 	once := c.views[key]
 	if once == nil {

@@ -61,7 +61,8 @@ func (p pod) compare(q pod) int {
 	if order := strings.Compare(p.GetNamespace(), q.GetNamespace()); order != 0 {
 		return order
 	}
-	a, b := p.GetName(), q.GetName()
+	a := p.GetName()
+	b := q.GetName()
 	return cmp.Or(strings.Compare(withoutOrdinal(a), withoutOrdinal(b)), len(a)-len(b), strings.Compare(a, b))
 }
 

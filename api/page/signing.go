@@ -36,7 +36,8 @@ func (v *visit) showSigning(row *podRow, p pod) {
 	row.MayPause = v.May("pause")
 	for _, t := range v.state.TargetsOf(p.Pod, v.state.Key(p.allocation.GetKeys()[0]))[1:] { // all but that of the key
 		if v.state.Pause(t) != nil {
-			row.Status, row.MayPause = status{"warn", "Paused"}, false
+			row.Status = status{"warn", "Paused"}
+			row.MayPause = false
 		}
 	}
 }

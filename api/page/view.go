@@ -109,7 +109,8 @@ func (v *visit) shown(k *fsmpb.Key) *fsmpb.Key {
 func (v *visit) render(shown view) (main []byte, err error) {
 	v.View = shown
 	if v.View.content != nil {
-		if v.Content, err = v.View.content(v); err != nil {
+		v.Content, err = v.View.content(v)
+		if err != nil {
 			return nil, err
 		}
 	}

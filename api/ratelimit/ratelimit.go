@@ -66,9 +66,12 @@ func (b *Buckets) makeRoom(now time.Time) {
 		return
 	}
 	const looks = 16
-	n, last := 0, ""
+	n := 0
+	last := ""
 	for name, l := range b.each { // in random order
-		if n, last = n+1, name; n == looks || l.TokensAt(now) >= float64(b.burst) {
+		n++
+		last = name
+		if n == looks || l.TokensAt(now) >= float64(b.burst) {
 			break
 		}
 	}

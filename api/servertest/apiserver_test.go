@@ -30,7 +30,10 @@ func TestPodsOfKubernetes(t *testing.T) {
 	log := &logtest.Log{}
 	reviewer, err := kubernetes.NewReviewer(config, audience, slog.New(slog.NewTextHandler(log, nil)))
 	require.NoError(t, err)
-	h := seeded(t, func(c *api.Config) { c.Access.PodTokens, c.Access.Pods = podtoken.NewCache(reviewer, audience), anyPod })
+	h := seeded(t, func(c *api.Config) {
+		c.Access.PodTokens = podtoken.NewCache(reviewer, audience)
+		c.Access.Pods = anyPod
+	})
 
 	uid := k.CreatePod("default", "web")
 	token := k.PodToken("default", "web", uid, audience)

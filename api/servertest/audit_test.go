@@ -33,7 +33,8 @@ func TestAuditChainVerifiesFromAnswers(t *testing.T) {
 	for from, more := int64(0), true; more; more = from != 0 {
 		page := h.audit("?limit=3&from=" + strconv.FormatInt(from, 10))
 		require.LessOrEqual(t, len(page.Records), 3)
-		list, from = append(list, page.Records...), page.NextFrom
+		list = append(list, page.Records...)
+		from = page.NextFrom
 	}
 	last := h.audit("")
 	require.Equal(t, last.Records, list)

@@ -119,7 +119,10 @@ var routeRights = map[string]rights{
 // cloudRights is the same for /v2: roles, and callers of these roles limited to the project
 // "mine". Callers limited to namespaces, and pods, have no access.
 var cloudRights = func() map[string]rights {
-	const read, change = "admin operator viewer", "admin operator"
+	const (
+		read   = "admin operator viewer"
+		change = "admin operator"
+	)
 	all := map[string]rights{
 		"POST /v2/projects": {roles: change, limited: own}, "GET /v2/projects": {roles: read, limited: shown},
 		"GET /v2/projects/{project}": {roles: read, limited: own}, "PUT /v2/projects/{project}": {roles: change, limited: own},
@@ -138,10 +141,12 @@ var cloudRights = func() map[string]rights {
 		"/v2/projects/{project}/logical-clouds": "cloud", cloud + "/cluster-references": "reference", cloud + "/user-permissions": "permission",
 		cloud + "/cluster-quotas": "quota", cloud + "/kv-pairs": "keyValuesName",
 	} {
-		all["POST "+path], all["GET "+path] = rights{roles: change, limited: own}, rights{roles: read, limited: own}
+		all["POST "+path] = rights{roles: change, limited: own}
+		all["GET "+path] = rights{roles: read, limited: own}
 		one := path + "/{" + name + "}"
-		all["GET "+one], all["PUT "+one], all["DELETE "+one] = rights{roles: read, limited: own}, rights{roles: change, limited: own},
-			rights{roles: change, limited: own}
+		all["GET "+one] = rights{roles: read, limited: own}
+		all["PUT "+one] = rights{roles: change, limited: own}
+		all["DELETE "+one] = rights{roles: change, limited: own}
 	}
 	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key", "apply", "stop"} {
 		all["POST "+cloud+"/"+action] = rights{roles: change, limited: own}
@@ -156,8 +161,11 @@ var cloudRights = func() map[string]rights {
 		cluster + "/kv-pairs/{keyValuesName}": {roles: read}, cluster + "/labels/{label}": {roles: read, limited: shown},
 	} {
 		list := one[:strings.LastIndex(one, "/")]
-		all["GET "+list], all["GET "+one] = readers, readers
-		all["POST "+list], all["PUT "+one], all["DELETE "+one] = rights{roles: change}, rights{roles: change}, rights{roles: change}
+		all["GET "+list] = readers
+		all["GET "+one] = readers
+		all["POST "+list] = rights{roles: change}
+		all["PUT "+one] = rights{roles: change}
+		all["DELETE "+one] = rights{roles: change}
 	}
 	all["PUT /v2/cluster-providers/{provider}"] = rights{roles: change}
 	all["GET "+cloud+"/status"] = rights{roles: read, limited: own}
@@ -199,7 +207,8 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 		"web": {Namespace: "default", Name: "web", UID: "u1"},
 	}))
 	require.Len(t, routes(), len(routeRights)+len(cloudRights))
-	expired, revoked := h.state("expired", access.RoleAdmin, time.Now().Add(-time.Minute)), h.state("revoked", access.RoleAdmin, time.Time{})
+	expired := h.state("expired", access.RoleAdmin, time.Now().Add(-time.Minute))
+	revoked := h.state("revoked", access.RoleAdmin, time.Time{})
 	h.revoke(revoked)
 	strangers := map[string]requestOption{
 		"no credentials": func(*http.Request) {}, "wrong": bearing("kst_wrong"), "expired": bearing(expired), "revoked": bearing(revoked),
@@ -209,7 +218,8 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 		name := r.Method + " " + r.Path
 		may, listed := routeRights[name]
 		if clouds, under := cloudRights[name]; under {
-			may, listed = rights{roles: clouds.roles}, true
+			may = rights{roles: clouds.roles}
+			listed = true
 		}
 		require.True(t, listed, name)
 		for stranger, as := range strangers {

@@ -106,7 +106,10 @@ func idOfToken(token string) string {
 }
 
 func withPods(pods map[string]podtoken.Pod) func(*api.Config) {
-	return func(c *api.Config) { c.Access.PodTokens, c.Access.Pods = fakePods(pods), anyPod }
+	return func(c *api.Config) {
+		c.Access.PodTokens = fakePods(pods)
+		c.Access.Pods = anyPod
+	}
 }
 
 // lastCaller is the caller of the last command.

@@ -199,7 +199,10 @@ func (h *harness) observeCertificate(
 }
 
 func because(code, detail string) func(*fsmpb.CertificateObservation) {
-	return func(o *fsmpb.CertificateObservation) { o.Code, o.Detail = code, detail }
+	return func(o *fsmpb.CertificateObservation) {
+		o.Code = code
+		o.Detail = detail
+	}
 }
 
 // issue stores a certificate that expires after life, which can be negative.
@@ -208,7 +211,8 @@ func (h *harness) issue(reference string, key *ecdsa.PrivateKey, life time.Durat
 	to := time.Now().Add(life)
 	from := to.Add(-24 * time.Hour)
 	h.observeCertificate(reference, fsmpb.CertificateObservation_KIND_ISSUED, func(o *fsmpb.CertificateObservation) {
-		o.Pem, o.Serial = string(certificatePEM(key, "jane:0123456789abcdef", 77, from, to)), "4d"
+		o.Pem = string(certificatePEM(key, "jane:0123456789abcdef", 77, from, to))
+		o.Serial = "4d"
 		o.NotBeforeWallMs, o.NotAfterWallMs = max(0, from.UnixMilli()), to.UnixMilli()
 	})
 }

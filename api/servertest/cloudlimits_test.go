@@ -124,7 +124,8 @@ func TestChangesOfLimitedCallersAreSerialized(t *testing.T) {
 		send := func(done chan<- int, method, path, body string) {
 			done <- h.do("", method, path, body, as).Code
 		}
-		decided, blocked := make(chan struct{}), true
+		decided := make(chan struct{})
+		blocked := true
 		h.node.onPropose = func(apply func() (any, error)) (any, error) {
 			if blocked {
 				blocked = false
@@ -132,7 +133,9 @@ func TestChangesOfLimitedCallersAreSerialized(t *testing.T) {
 			}
 			return apply()
 		}
-		permitted, deleted, before := make(chan int, 1), make(chan int, 1), h.node.proposals()
+		permitted := make(chan int, 1)
+		deleted := make(chan int, 1)
+		before := h.node.proposals()
 		go send(permitted, http.MethodPost, cloudUnderTest+"/user-permissions", permission("x", "ns"))
 		synctest.Wait()
 		go send(deleted, http.MethodDelete, cloudUnderTest, "")

@@ -309,7 +309,10 @@ func TestMissingParents(t *testing.T) {
 func TestRepeatedCreation(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	const body, other = `{"metadata":{"name":"p","description":"d"}}`, `{"metadata":{"name":"p","description":"other"}}`
+	const (
+		body  = `{"metadata":{"name":"p","description":"d"}}`
+		other = `{"metadata":{"name":"p","description":"other"}}`
+	)
 	key := header("Idempotency-Key", "2f1c 77")
 	post := func(role access.Role, body string, options ...requestOption) int {
 		w := h.do(role, http.MethodPost, "/v2/projects", body, options...)

@@ -64,7 +64,8 @@ func TestClusterShowsDepositIndex(t *testing.T) {
 func TestClusterShowsFullDisksAndAges(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	h.node.status.Peers[1].LowDisk, h.node.status.Peers[1].Heard = true, time.Now().Add(-time.Hour)
+	h.node.status.Peers[1].Heard = time.Now().Add(-time.Hour)
+	h.node.status.Peers[1].LowDisk = true
 	n := read[wire.Cluster](t, h.get("/v1/cluster")).Nodes[1]
 	require.True(t, n.LowDisk)
 	require.InEpsilon(t, time.Hour.Milliseconds(), n.AgeMs, 0.1)

@@ -52,7 +52,10 @@ func withConnections(n int) func(*api.Config) {
 //
 //nolint:paralleltest // it measures the memory of the process
 func TestTenThousandIdleConnections(t *testing.T) {
-	const limit, flood = 500, 10_000
+	const (
+		limit = 500
+		flood = 10_000
+	)
 	h := seeded(t, withConnections(limit))
 	files := pkitest.NewAuthority(t, "API CA").Write(t, t.TempDir(), []string{"127.0.0.1"})
 	source, err := pki.Open(pki.Config{Port: "api", Files: pki.Files{Cert: files.Cert, Key: files.Key}})

@@ -55,7 +55,8 @@ func (*openStream) WriteHeader(int)     {}
 func (*openStream) Flush()              {}
 
 func (h *harness) stream(options ...requestOption) *openStream {
-	s, r := &openStream{}, httptest.NewRequestWithContext(h.Context(), http.MethodGet, "/v1/events", nil)
+	s := &openStream{}
+	r := httptest.NewRequestWithContext(h.Context(), http.MethodGet, "/v1/events", nil)
 	for _, o := range options {
 		o(r)
 	}
@@ -187,7 +188,8 @@ func TestEventsAreFilteredByRoleAndLimits(t *testing.T) {
 
 func TestDepositStepsHaveTimes(t *testing.T) {
 	t.Parallel()
-	h, key := seeded(t), pubkeys(1, 1)[0]
+	h := seeded(t)
+	key := pubkeys(1, 1)[0]
 	h.held("old", "u0", 1)
 	steps := func(key []byte) events.Steps { return new(events.Service).DepositSteps(h.node.View(), key) }
 	require.Zero(t, steps(pubkeys(0, 1)[0]), "members of the released version would not store them")

@@ -115,7 +115,10 @@ func TestExitIsRefused(t *testing.T) {
 	require.Contains(t, requireProblem(t, exit(), http.StatusConflict, problem.WrongState, "").Detail,
 		"no validator with key "+pubkey.String())
 	for want, change := range map[string]func(*beacon.Validator){
-		"already exits":        func(v *beacon.Validator) { v.ExitEpoch, v.WithdrawableEpoch = 101, 121 },
+		"already exits": func(v *beacon.Validator) {
+			v.ExitEpoch = 101
+			v.WithdrawableEpoch = 121
+		},
 		"not active yet":       func(v *beacon.Validator) { v.ActivationEpoch = beacon.NotScheduled },
 		"was activated recent": func(v *beacon.Validator) { v.ActivationEpoch = presentEpoch - 2 },
 	} {
@@ -178,7 +181,8 @@ func TestExitHasAnEpochThatTheBeaconNodeHasReached(t *testing.T) {
 	h.change(func(c *api.Config) { // the first slot of the epoch, without a beacon node
 		chain := *c.Validators.Chain
 		chain.GenesisTime = chain.GenesisTime.Add(16*time.Hour - time.Minute)
-		c.Validators.Chain, c.Validators.Beacon = &chain, nil
+		c.Validators.Chain = &chain
+		c.Validators.Beacon = nil
 	})
 	w := h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":0,"capellaForkVersion":"0x03000001"}`)
 	require.EqualValues(t, presentEpoch-1, read[wire.SignedExit](t, w).Epoch)

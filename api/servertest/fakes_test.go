@@ -61,7 +61,8 @@ func (n *fakeNode) ReadBarrier(ctx context.Context) error { return n.Barrier(ctx
 func (n *fakeNode) Barrier(ctx context.Context) error {
 	n.mu.Lock()
 	n.barriers++
-	leads, hook := n.status.IsLeader, n.onBarrier
+	leads := n.status.IsLeader
+	hook := n.onBarrier
 	n.mu.Unlock()
 	if hook != nil {
 		return hook(ctx)
@@ -97,7 +98,9 @@ func (n *fakeNode) proposals() int {
 func (n *fakeNode) follow(leaderID, api string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.status.IsLeader, n.status.LeaderID, n.status.LeaderAPI = false, leaderID, api
+	n.status.IsLeader = false
+	n.status.LeaderID = leaderID
+	n.status.LeaderAPI = api
 	n.status.LastContact = 120 * time.Millisecond
 }
 

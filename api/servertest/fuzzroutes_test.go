@@ -172,8 +172,9 @@ func fillPath(path string) string {
 // addCloudBodies adds valid bodies for routes under /v2.
 func addCloudBodies(bodies map[string]string) {
 	file := testKubeconfig() + "\r\n--x--\r\n"
-	bodies["POST "+"/v2/cluster-providers/{provider}/clusters"], bodies["PUT "+
-		"/v2/cluster-providers/{provider}/clusters/{cluster}"] = clusterFormStart+file, clusterFormStart+file
+	bodies["POST "+"/v2/cluster-providers/{provider}/clusters"] = clusterFormStart + file
+	bodies["PUT "+
+		"/v2/cluster-providers/{provider}/clusters/{cluster}"] = clusterFormStart + file
 	bodies["POST /v2/projects/{project}/logical-clouds/{cloud}/tokens"] = `{"name":"u","role":"user","sha256":"` + strings.Repeat("ab", 32) +
 		`"}`
 	const cluster = "/v2/cluster-providers/{provider}/clusters/{cluster}"

@@ -29,7 +29,9 @@ func foreign(t testing.TB, n int) []*validator.SecretKey {
 	keys := make([]*validator.SecretKey, n)
 	for i := range keys {
 		raw := make([]byte, 32)
-		raw[1], raw[30], raw[31] = 7, byte(i>>8), byte(i)
+		raw[1] = 7
+		raw[30] = byte(i >> 8)
+		raw[31] = byte(i)
 		var err error
 		keys[i], err = validator.SecretKeyFromBytes(raw)
 		require.NoError(t, err)
@@ -176,10 +178,12 @@ func TestInvalidImportsAreRejected(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	keys := foreign(t, 3)
-	info, good := wire.ImportInfo("cluster-1"), plaintextOf(t, keys...)
+	info := wire.ImportInfo("cluster-1")
+	good := plaintextOf(t, keys...)
 	swapped := slices.Clone(good)
 	copy(swapped[wire.ImportRecord:], plaintextOf(t, foreign(t, 4)[3])[:48]) // the public key of another
-	zero, order := slices.Clone(good), slices.Clone(good)
+	zero := slices.Clone(good)
+	order := slices.Clone(good)
 	clear(zero[len(zero)-32:])
 	r, err := hex.DecodeString("73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000001")
 	require.NoError(t, err)
@@ -247,7 +251,8 @@ func TestConfirmStopped(t *testing.T) {
 	h := newHarness(t, func(c *api.Config) { c.Validators.RestAfterProof = time.Minute })
 	keys := foreign(t, 2)
 	h.imports(keys...)
-	pubkey, fence := keys[0].PublicKey().String(), h.key(keys[0]).Fence
+	pubkey := keys[0].PublicKey().String()
+	fence := h.key(keys[0]).Fence
 	requireProblem(t, h.confirm(access.RoleViewer, pubkey, fence), 403, problem.Forbidden, "")
 	for _, f := range []int64{0, -1} {
 		requireProblem(t, h.confirm(access.RoleOperator, pubkey, f), 400, problem.InvalidField, "fence")

@@ -58,7 +58,12 @@ func TestKubeconfigAnswers(t *testing.T) {
 		code int
 		what string // step of 202, type of a problem
 	}
-	const ok, accepted, conflict, gone = http.StatusOK, http.StatusAccepted, http.StatusConflict, http.StatusNotFound
+	const (
+		ok       = http.StatusOK
+		accepted = http.StatusAccepted
+		conflict = http.StatusConflict
+		gone     = http.StatusNotFound
+	)
 	yes := want{ok, ""}
 	up := func(h *harness) *ecdsa.PrivateKey { h.act("instantiate"); return h.install() }
 	for name, c := range map[string]struct {

@@ -18,7 +18,8 @@ func TestNoRouteRepeatsASecretOfABrokenBody(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
 	h.change(func(c *api.Config) {
-		c.Operation.Members, c.Operation.Restorer = &fakeMembers{}, restore.New(t.TempDir(), nil)
+		c.Operation.Restorer = restore.New(t.TempDir(), nil)
+		c.Operation.Members = &fakeMembers{}
 	})
 	h.withCloud()
 	broken := texttest.Broken()
@@ -33,7 +34,8 @@ func TestNoRouteRepeatsASecretOfABrokenBody(t *testing.T) {
 				for name, body := range broken {
 					contentType := media
 					if media == "multipart/form-data" {
-						contentType, body = media+"; boundary=x", clusterFormStart+body+"\r\n--x--\r\n"
+						contentType = media + "; boundary=x"
+						body = clusterFormStart + body + "\r\n--x--\r\n"
 					}
 					w := h.do(access.RoleAdmin, method, fillPath(path), body, header("Content-Type", contentType))
 					require.False(t, texttest.Leaks(fmt.Sprint(w.Header(), w.Body)), "%s %s, %s: %s", method, path, name, w.Body)
@@ -50,7 +52,8 @@ func TestBodiesInAllEncodings(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.withCloud()
-	metadata, allocations := texttest.Forms(t, `{"name":"one"}`), texttest.Forms(t, body(nil))
+	metadata := texttest.Forms(t, `{"name":"one"}`)
+	allocations := texttest.Forms(t, body(nil))
 	for name, saved := range texttest.Forms(t, testKubeconfig()) {
 		form := strings.Replace(clusterFormStart, `{"name":"one"}`, metadata[name], 1) + saved + "\r\n--x--\r\n"
 		w := h.do(access.RoleAdmin, http.MethodPut, "/v2/cluster-providers/cp/clusters/one", form,

@@ -21,7 +21,9 @@ import (
 )
 
 func withLeases(c *api.Config) {
-	c.Validators.Witness, c.Validators.LeaseDuration, c.Validators.RestAfterProof = validators.WitnessKubernetes, 5*time.Minute, time.Minute
+	c.Validators.Witness = validators.WitnessKubernetes
+	c.Validators.LeaseDuration = 5 * time.Minute
+	c.Validators.RestAfterProof = time.Minute
 }
 
 func (h *harness) lease(pod, more string) *responseRecorder {

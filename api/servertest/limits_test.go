@@ -53,7 +53,10 @@ func TestRateLimitOfCallers(t *testing.T) {
 
 func TestPublicAssignmentsAreLimitedByAddress(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t, func(c *api.Config) { c.Access.RateLimit, c.Validators.AssignmentsPublic = 1, true })
+	h := newHarness(t, func(c *api.Config) {
+		c.Access.RateLimit = 1
+		c.Validators.AssignmentsPublic = true
+	})
 	for i, remote := range []string{"192.0.2.1:1", "192.0.2.1:2", "[2001:db8::1]:1", "[2001:db8::2]:9"} {
 		h.remote = remote
 		for range 2 {
@@ -71,9 +74,13 @@ func TestManyWrongTokens(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		pods := fakePods{"good": {Namespace: "default", Name: "web", UID: "u1"}}
-		h := newHarness(t, func(c *api.Config) { c.Access.PodTokens, c.Access.Pods = pods, anyPod })
+		h := newHarness(t, func(c *api.Config) {
+			c.Access.PodTokens = pods
+			c.Access.Pods = anyPod
+		})
 		ask := func(as requestOption) int { return h.do("", http.MethodGet, "/v1/cluster", "", as).Code }
-		proposals, logged := h.node.proposals(), len(h.log.String())
+		proposals := h.node.proposals()
+		logged := len(h.log.String())
 		codes := map[int]int{}
 		for i := range 2000 {
 			codes[ask(bearing([]string{"kst_" + strconv.Itoa(i), podToken("garbage" + strconv.Itoa(i))}[i%2]))]++

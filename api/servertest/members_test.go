@@ -91,7 +91,8 @@ func TestUnreachableMembersAreShown(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.node.mu.Lock()
-	h.node.status.Peers[1].Silent, h.node.status.Peers[2].Sealed = true, true
+	h.node.status.Peers[1].Silent = true
+	h.node.status.Peers[2].Sealed = true
 	h.node.mu.Unlock()
 	nodes := read[wire.Cluster](t, h.get("/v1/cluster")).Nodes
 	require.False(t, nodes[0].Silent || nodes[0].Sealed)

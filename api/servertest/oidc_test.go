@@ -104,7 +104,8 @@ func TestOIDCUsersGetRolesOfTheFile(t *testing.T) {
 
 func TestFailedOIDCSignInIsExplained(t *testing.T) {
 	t.Parallel()
-	o, known := newOIDCTest(t), mockoidc.MockUser{Subject: "s-3"}
+	o := newOIDCTest(t)
+	known := mockoidc.MockUser{Subject: "s-3"}
 	fails := func(w *httptest.ResponseRecorder, code, logged string) {
 		t.Helper()
 		require.Equal(t, "/sign-in?error="+code, w.Header().Get("Location"))
@@ -157,7 +158,11 @@ func (o *oidcTest) form(w *httptest.ResponseRecorder) string {
 func TestOIDCClaimsComeFromUserInfoOrAreNamedAsMissing(t *testing.T) {
 	t.Parallel()
 	o := newOIDCTest(t)
-	const sub, kim, verified = `"sub":"s-9"`, `"email":"kim@example.org"`, `"email_verified":true`
+	const (
+		sub      = `"sub":"s-9"`
+		kim      = `"email":"kim@example.org"`
+		verified = `"email_verified":true`
+	)
 	const overage = `"_claim_names":{"groups":"src1"},"_claim_sources":{"src1":{"endpoint":"http://127.0.0.1:1/groups"}}`
 	for user, role := range map[splitUser]string{
 		{``, sub + `,` + kim + `,` + verified}:              "admin",

@@ -45,7 +45,9 @@ func (h *harness) needs(codes string, as ...requestOption) []wire.AttentionItem 
 }
 
 func (h *harness) setFunds(code string, f *fsmpb.Funds) {
-	f.Account, f.ChainId, f.GasPriceWei = apitest.Account[:], apitest.ChainID, "1"
+	f.Account = apitest.Account[:]
+	f.ChainId = apitest.ChainID
+	f.GasPriceWei = "1"
 	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_SetDepositStatus{SetDepositStatus: &fsmpb.SetDepositStatus{Code: code, Funds: f}}})
 }
 
@@ -108,7 +110,8 @@ func TestAttentionToDeposits(t *testing.T) {
 func TestAttentionToKeys(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		own, other := h.limited(access.RoleViewer, []string{"default"}, nil), h.limited(access.RoleViewer, []string{"other"}, nil)
+		own := h.limited(access.RoleViewer, []string{"default"}, nil)
+		other := h.limited(access.RoleViewer, []string{"other"}, nil)
 		a := h.held("web", "u1", 2)
 		require.Equal(h, 204, h.do(access.RoleOperator, http.MethodDelete, fmt.Sprint("/v1/allocations/default/web?fence=", a.Fence), "").Code)
 		h.needs("")
@@ -185,7 +188,8 @@ func TestAttentionToMembers(t *testing.T) {
 		go reports.Run(h.Context(), h.node.Status)
 		h.pass(time.Minute)
 		h.needs("")
-		o, limited := h.overview(), h.limited(access.RoleViewer, []string{"team"}, nil)
+		o := h.overview()
+		limited := h.limited(access.RoleViewer, []string{"team"}, nil)
 		require.Equal(h, wire.DutyHour{Start: began, Signed: 10, Missed: 2}, o.Duties.Hours[23])
 		require.Equal(h, []any{1, "v2", wire.MemberStateUnknown},
 			[]any{o.Cluster.FailureTolerance, o.Cluster.Members[1].Version, o.Cluster.Members[2].State})

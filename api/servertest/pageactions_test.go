@@ -32,7 +32,8 @@ func TestPageFreesKeysOnlyWithTypedName(t *testing.T) {
 	h := seeded(t, func(c *api.Config) { c.Validators.Witness = validators.WitnessOperator })
 	h.held("web", "uid-1", 1)
 	const target = "/actions/release?object=default/web"
-	submit, before := h.openDialog(target), h.node.proposals()
+	submit := h.openDialog(target)
+	before := h.node.proposals()
 	require.Equal(t, http.StatusBadRequest, submit("choice=confirmed&name=we"))
 	require.Equal(t, http.StatusForbidden, submit("choice=proof", bearing(h.tokens[access.RoleViewer])))
 	require.Equal(t, http.StatusNotFound, submit("choice=proof", h.limited(access.RoleOperator, []string{"other"}, nil)))
@@ -61,7 +62,8 @@ func TestPageRetiresOnlyTheKeyAsDescribed(t *testing.T) {
 	h := seeded(t)
 	a := h.held("web", "uid-1", 1)
 	h.release("default", "web", a.Fence, "")
-	target, fields := "/actions/retire?object="+a.Keys[0], "reason=exited&name="+a.Keys[0][:10]
+	target := "/actions/retire?object=" + a.Keys[0]
+	fields := "reason=exited&name=" + a.Keys[0][:10]
 	whileFree := h.openDialog(target)
 	h.allocate("next", "uid-2", 1, "")
 	require.Equal(t, http.StatusConflict, whileFree(fields))

@@ -90,7 +90,8 @@ func manyPods(t *testing.T, pods, each int) *bytes.Buffer {
 	}
 	put(&fsmpb.Record{Record: &fsmpb.Record_Header{Header: &fsmpb.Header{Format: fsm.SnapshotFormat}}})
 	m := proto.CloneOf(fsm.New().View().Meta())
-	m.ClusterId, m.AppliedIndex = "cluster-1", 1
+	m.ClusterId = "cluster-1"
+	m.AppliedIndex = 1
 	m.KeyCounts[fsmpb.KeyState_KEY_STATE_HELD] = uint64(pods * each)
 	put(&fsmpb.Record{Record: &fsmpb.Record_Meta{Meta: m}})
 	for i := range pods {
@@ -111,7 +112,10 @@ func manyPods(t *testing.T, pods, each int) *bytes.Buffer {
 
 func TestHundredThousandKeys(t *testing.T) {
 	t.Parallel()
-	const pods, each = 100, 1000
+	const (
+		pods = 100
+		each = 1000
+	)
 	h := newHarness(t)
 	require.NoError(t, h.node.Machine.Restore(manyPods(t, pods, each)))
 

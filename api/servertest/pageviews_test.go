@@ -50,7 +50,8 @@ func TestPageShowsLimitedCallersOnlyTheirOwn(t *testing.T) {
 	h.in("foreign", "web", 1)
 	h.withCloud()
 	h.ready()
-	key, limited := hex.EncodeToString(pubkeys(1, 1)[0]), h.limited(access.RoleViewer, []string{"mine"}, nil)
+	key := hex.EncodeToString(pubkeys(1, 1)[0])
+	limited := h.limited(access.RoleViewer, []string{"mine"}, nil)
 	var all, own strings.Builder
 	for _, target := range append([]string{"/assignments?q=" + key[:12], "/assignments?by=key&q=web"}, pageViews...) {
 		for _, refresh := range []string{"", "1"} { // refreshes are cached
@@ -125,7 +126,8 @@ func TestPageSearch(t *testing.T) {
 func TestPublicPageHasAssignmentsOnly(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.AssignmentsPublic = true })
-	held, free := h.held("web", "uid-1", 1), h.held("gone", "uid-2", 1)
+	held := h.held("web", "uid-1", 1)
+	free := h.held("gone", "uid-2", 1)
 	h.release("default", "gone", free.Fence, "")
 	for _, target := range pageViews {
 		w := h.do("", http.MethodGet, target, "", header("Accept", browser))

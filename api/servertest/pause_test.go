@@ -37,7 +37,8 @@ func TestPauseIsRecordedShownAndLimited(t *testing.T) {
 	h := withSigner(t)
 	key := h.remoteKeys("web", "u1", 1).Keys[0]
 	h.held("files", "u2", 2)
-	own, other := h.limited(access.RoleOperator, []string{"default"}, nil), h.limited(access.RoleOperator, []string{"other"}, nil)
+	own := h.limited(access.RoleOperator, []string{"default"}, nil)
+	other := h.limited(access.RoleOperator, []string{"other"}, nil)
 	for targets, status := range map[string]int{
 		`{}`: 400, `{"pods":["web"]}`: 400, `{"pubkeys":["0x12"]}`: 400, `{"all":true,"pods":["default/typo"]}`: 404, `{"pools":["typo"]}`: 404,
 	} {
@@ -143,7 +144,8 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 		require.Len(h, h.needs("duties-missed"), 1, "the validator of the new key may not be active yet")
 		require.Equal(h, 3, h.overview().Duties.SilentKeys)
 
-		now, web := time.Now(), beacon.Holder{Pool: "default", Namespace: "default", Pod: "web"}
+		now := time.Now()
+		web := beacon.Holder{Pool: "default", Namespace: "default", Pod: "web"}
 		report := overview.Report{ID: "node-a", Signer: true, Chain: &beacon.Summary{
 			Epoch: 101, Began: now.Add(-2 * epoch), Ended: now.Add(-epoch),
 			Hours: []beacon.Hour{{Start: now.Truncate(time.Hour), Counts: beacon.Counts{Attested: 5}}},

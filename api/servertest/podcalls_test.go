@@ -62,7 +62,8 @@ func TestPodRequestsItsKeys(t *testing.T) {
 func TestPodSeesItsOwnOnly(t *testing.T) {
 	t.Parallel()
 	h := asPod(t)
-	mine, theirs := h.held("web", "uid-1", 2), h.held("db", "uid-3", 1)
+	mine := h.held("web", "uid-1", 2)
+	theirs := h.held("db", "uid-3", 1)
 	get := func(path string) int {
 		return h.do("", http.MethodGet, path, "", bearing(podToken("web-1"))).Code
 	}

@@ -51,7 +51,8 @@ func TestPodTokensNeedPodRules(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	cfg := h.cfg
-	cfg.Access.PodTokens, cfg.HTTP.Registry = fakePods{}, nil
+	cfg.Access.PodTokens = fakePods{}
+	cfg.HTTP.Registry = nil
 	_, err := api.New(cfg)
 	require.ErrorIs(t, err, api.ErrConfig)
 }

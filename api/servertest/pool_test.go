@@ -21,13 +21,15 @@ func TestKeysArePaged(t *testing.T) {
 	h.node.generate()
 
 	var all []wire.Key
-	cursor, pages := "", 0
+	cursor := ""
+	pages := 0
 	for {
 		p := read[wire.KeyPage](t, h.get("/v1/keys?limit=3"+cursor))
 		require.LessOrEqual(t, len(p.Keys), 3)
 		require.Equal(t, map[string]int64{"generated": 0, "depositing": 2, "free": 0, "held": 5, "resting": 0, "retired": 0}, p.Counts)
 		all = append(all, p.Keys...)
-		if pages++; p.NextCursor == "" {
+		pages++
+		if p.NextCursor == "" {
 			break
 		}
 		cursor = "&cursor=" + p.NextCursor

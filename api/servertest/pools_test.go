@@ -157,7 +157,8 @@ func TestCallerOfAPoolHasNothingOfOthers(t *testing.T) {
 		require.NotContains(t, w.Body.String(), keys["secret"][:12], path)
 		require.True(t, strings.Contains(w.Body.String(), "mine") || strings.Contains(w.Body.String(), keys["mine"]), path)
 	}
-	before, exit := h.node.proposals(), `{"validatorIndex":"77","validatorPubkey":"%s"}`
+	before := h.node.proposals()
+	exit := `{"validatorIndex":"77","validatorPubkey":"%s"}`
 	for _, r := range [][3]string{
 		{"GET", "/v1/pools/secret"},
 		{"GET", "/v1/keys?pool=secret"},

@@ -156,7 +156,8 @@ func TestRestoreOfUnknownOutcome(t *testing.T) {
 	calls := 0
 	h.node.onPropose = func(apply func() (any, error)) (any, error) {
 		value, err := apply()
-		if calls++; calls == 2 { // the restore checks the state for the outcome
+		calls++
+		if calls == 2 { // the restore checks the state for the outcome
 			return nil, node.ErrUnknownOutcome
 		}
 		return value, err

@@ -49,7 +49,10 @@ func TestProofByWitness(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := seeded(t, func(cfg *api.Config) { cfg.Validators.Witness, cfg.Validators.RestAfterProof = c.witness, c.rest })
+			h := seeded(t, func(cfg *api.Config) {
+				cfg.Validators.Witness = c.witness
+				cfg.Validators.RestAfterProof = c.rest
+			})
 			a := h.held("web-0", "uid-1", 1)
 			require.Equal(t, http.StatusNoContent, h.release("default", "web-0", a.Fence, c.more).Code)
 			r := h.node.proposed[len(h.node.proposed)-1].GetRelease()
@@ -64,7 +67,8 @@ func TestProofByWitness(t *testing.T) {
 func TestQuarantineAfterRelease(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) {
-		c.Validators.Witness, c.Validators.RestAfterProof = validators.WitnessOperator, 384*time.Second
+		c.Validators.Witness = validators.WitnessOperator
+		c.Validators.RestAfterProof = 384 * time.Second
 	})
 	a := h.held("web-0", "uid-1", 1)
 	h.release("default", "web-0", a.Fence, "")

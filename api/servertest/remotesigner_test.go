@@ -209,7 +209,8 @@ func TestRequestSaysUntilWhenItWaitsForKeysInQuarantine(t *testing.T) {
 		require.Equal(h, "quarantine", reason.Code)
 		require.Contains(h, reason.Detail, "until about "+time.Now().Add(time.Hour).UTC().Format(time.DateTime))
 	}, func(c *api.Config) {
-		c.Validators.Witness, c.Validators.RestAfterProof = validators.WitnessOperator, time.Hour
+		c.Validators.Witness = validators.WitnessOperator
+		c.Validators.RestAfterProof = time.Hour
 	})
 }
 

@@ -18,7 +18,8 @@ func TestResumeDeposits(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	const path = "/v1/deposits/resume"
-	address, genesis := bytes.Repeat([]byte{7}, 20), bytes.Repeat([]byte{8}, 32)
+	address := bytes.Repeat([]byte{7}, 20)
+	genesis := bytes.Repeat([]byte{8}, 32)
 	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
 		Account: &fsmpb.Account{ChainId: 9, Address: address, GenesisHash: genesis, NextNonce: 5},
 	}}})

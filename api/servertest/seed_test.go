@@ -85,7 +85,8 @@ func TestSealedNodeRejectsSeed(t *testing.T) {
 // After a change of the leader, the client reads the recipient again.
 func TestEveryServerHasItsOwnRecipient(t *testing.T) {
 	t.Parallel()
-	a, b := newHarness(t), newHarness(t)
+	a := newHarness(t)
+	b := newHarness(t)
 	require.NotEqual(t, a.seedStatus().Recipient.Key, b.seedStatus().Recipient.Key)
 	w := b.submit(a.seedStatus().Recipient, wire.SeedInfo("cluster-1"), testSeed().Bytes())
 	requireProblem(t, w, 409, problem.StaleRecipient, "")

@@ -47,7 +47,8 @@ type inProcess http.HandlerFunc
 func (f inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	w.Code = 0
-	if f(w, r); w.Code == 0 {
+	f(w, r)
+	if w.Code == 0 {
 		return nil, syscall.ECONNREFUSED
 	}
 	return w.Result(), nil
@@ -57,7 +58,8 @@ func TestSessionEndsWithTimeOrToken(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		token := h.state("ada", access.RoleAdmin, time.Time{}, "team")
-		revoked, lasting := h.signIn(bearing(token)), h.signIn(bearing(h.tokens[access.RoleAdmin]))
+		revoked := h.signIn(bearing(token))
+		lasting := h.signIn(bearing(h.tokens[access.RoleAdmin]))
 		short := h.signIn(bearing(h.state("short", access.RoleViewer, time.Now().Add(time.Hour))))
 		h.change() // another node
 		require.Equal(h, wire.Session{
@@ -125,13 +127,15 @@ func TestFollowerForwardsSessions(t *testing.T) {
 	leader := newHarness(t, sharedKey)
 	port := leader.server.ServeForwarded
 	h := newHarness(t, func(c *api.Config) {
-		c.Access, c.HTTP.Members = leader.cfg.Access, inProcess(func(w http.ResponseWriter, r *http.Request) { port(w, r) })
+		c.HTTP.Members = inProcess(func(w http.ResponseWriter, r *http.Request) { port(w, r) })
+		c.Access = leader.cfg.Access
 	})
 	h.node.follow("node-b", "https://b.example:7400")
 	create := func(name string, as ...requestOption) *httptest.ResponseRecorder {
 		return h.do("", http.MethodPost, "/v2/projects", `{"metadata":{"name":"`+name+`"}}`, as...)
 	}
-	token, certificate := bearing(leader.tokens[access.RoleOperator]), certified(access.RoleAdmin)
+	token := bearing(leader.tokens[access.RoleOperator])
+	certificate := certified(access.RoleAdmin)
 	session := h.signIn(token)
 	require.Equal(t, 307, create("a", token).Code)
 	require.Equal(t, 201, create("a", session).Code)

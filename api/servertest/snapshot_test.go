@@ -84,7 +84,8 @@ func TestSnapshot(t *testing.T) {
 	h, v := sealing(t)
 	h.held("web", "u1", 3)
 	h.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
-	barriers, before := h.node.barriers, h.node.View()
+	before := h.node.View()
+	barriers := h.node.barriers
 	m, file := h.snapshot(v, "/v1/snapshot")
 	require.Equal(t, barriers+1, h.node.barriers, "acknowledged changes are included")
 	require.Equal(t, "cluster-1", m.ClusterID)
@@ -157,7 +158,8 @@ type brokenWriter struct {
 var errGone = errors.New("the reader went away")
 
 func (b *brokenWriter) Write(p []byte) (int, error) {
-	if b.room -= len(p); b.room < 0 {
+	b.room -= len(p)
+	if b.room < 0 {
 		return 0, errGone
 	}
 	return b.ResponseRecorder.Write(p)
@@ -203,7 +205,9 @@ func TestConcurrentSnapshotsAreLimited(t *testing.T) {
 	t.Parallel()
 	h, v := sealing(t)
 	h.held("web", "u1", 100) // larger than the buffer
-	here, on, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	here := make(chan struct{})
+	on := make(chan struct{})
+	done := make(chan struct{})
 	for range backupsAtATime {
 		go func() {
 			h.server.Handler().ServeHTTP(&stuckWriter{httptest.NewRecorder(), here, on}, h.snapshotRequest(http.MethodGet))

@@ -72,8 +72,10 @@ func TestRequestsThatTheBeaconChainIgnoresAreRefused(t *testing.T) {
 	b := &fakeBeacon{validator: activeValidator()}
 	h, own, path := withExits(t, b)
 	v := b.validator
-	v.WithdrawalCredentials, v.BalanceGwei, v.PendingGwei,
-		v.LastPendingEpoch = validator.CompoundingCredentials(h.planStakes(own).Account), 40e9, 5, 300
+	v.WithdrawalCredentials = validator.CompoundingCredentials(h.planStakes(own).Account)
+	v.BalanceGwei = 40e9
+	v.PendingGwei = 5
+	v.LastPendingEpoch = 300
 	const pending = "a partial withdrawal of 5 gwei is pending"
 	h.refusesStake(wire.StakeOperation{Pubkey: own.String(), Kind: wire.StakeOperationKindExit}, pending)
 	require.Contains(t, read[wire.ExitPreview](t, h.do(access.RoleOperator, http.MethodGet, path, "")).Obstacle, pending)
@@ -119,7 +121,8 @@ func ignoreRequest(h *harness) {
 		},
 		{&fsmpb.FinishStakeChange{From: fsmpb.StakeChange_STATE_FINAL, Verdict: fsmpb.Verdict_VERDICT_IGNORED}, "failed ignored"},
 	} {
-		step.outcome.Id, step.outcome.TxHash = "x", tx
+		step.outcome.Id = "x"
+		step.outcome.TxHash = tx
 		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_FinishStakeChange{FinishStakeChange: step.outcome}})
 		s := read[wire.StakeChange](h.T, h.get("/v1/stake-changes/x"))
 		require.Equal(h, step.want, fmt.Sprint(s.State, " ", s.BeaconChain))
@@ -138,11 +141,15 @@ func TestStakeChangesAreCheckedOnTheBeaconChain(t *testing.T) {
 		require.Equal(t, status, w.Code, w.Body.String())
 		require.Contains(t, w.Body.String(), want)
 	}
-	const exit, topUp = `"kind":"exit"`, `"kind":"top-up","amountGwei":1000000000`
+	const (
+		exit  = `"kind":"exit"`
+		topUp = `"kind":"top-up","amountGwei":1000000000`
+	)
 	put("a", `"kind":"withdrawal"`, http.StatusBadRequest, "positive amount")
 	b.validator.WithdrawalCredentials = validator.AddressCredentials([20]byte{0xee})
 	put("a", exit, http.StatusConflict, "only the withdrawal address")
-	b.validator.WithdrawalCredentials, b.validator.ActivationEpoch = validator.AddressCredentials(planner.Account), 1<<40
+	b.validator.WithdrawalCredentials = validator.AddressCredentials(planner.Account)
+	b.validator.ActivationEpoch = 1 << 40
 	put("a", exit, http.StatusConflict, "recently")
 	b.validator.ActivationEpoch = 0
 	put("a", exit, http.StatusOK, `"planned"`)

@@ -70,7 +70,8 @@ func TestRevokedTokenIsRejected(t *testing.T) {
 func again(h *harness) *harness {
 	h.node.mu.Lock()
 	defer h.node.mu.Unlock()
-	h.node.status.IsLeader, h.node.status.LeaderID = true, "node-a"
+	h.node.status.IsLeader = true
+	h.node.status.LeaderID = "node-a"
 	return h
 }
 

@@ -76,7 +76,8 @@ func TestUserTokensEndWithTheirUser(t *testing.T) {
 	h := withTwoClouds(t)
 	exists := func(token string) bool { return h.node.View().Token(idOfToken(token)) != nil }
 	elsewhere := h.userToken(access.RoleOperator, cloudUnderTest, "")
-	jane, joe := h.userToken(access.RoleOperator, otherCloud, ""), h.userToken(access.RoleOperator, otherCloud, `,"user":"joe"`)
+	jane := h.userToken(access.RoleOperator, otherCloud, "")
+	joe := h.userToken(access.RoleOperator, otherCloud, `,"user":"joe"`)
 	h.do(access.RoleOperator, http.MethodPut, otherCloud, `{"metadata":{"name":"other"},"spec":{"namespace":"o","user":{"userName":"joe"}}}`)
 	require.False(t, exists(jane))
 	require.True(t, exists(joe))

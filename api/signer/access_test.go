@@ -43,7 +43,8 @@ func (hangingKubernetes) Recall(token string) (podtoken.Pod, bool) {
 func (h *harness) token(t *fsmpb.Token) string {
 	token, _ := access.NewToken()
 	hash := sha256.Sum256([]byte(token))
-	t.Name, t.Sha256 = "t", hash[:]
+	t.Name = "t"
+	t.Sha256 = hash[:]
 	h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: t}}})
 	return token
 }
@@ -87,7 +88,8 @@ func TestPodsWithOneUIDAreToldApart(t *testing.T) {
 	h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
 		Pod: &fsmpb.Pod{Namespace: "other", Name: "p", Uid: "1"}, Keys: 1,
 	}}})
-	unlimited, limited := h.tokens[access.RoleOperator], h.token(&fsmpb.Token{Role: "operator", Namespaces: []string{"other"}})
+	limited := h.token(&fsmpb.Token{Role: "operator", Namespaces: []string{"other"}})
+	unlimited := h.tokens[access.RoleOperator]
 	for _, caller := range []func(*http.Request){as("1", limited), as("other/p/1", limited), as("other/p/1", unlimited)} {
 		require.Equal(t, http.StatusOK, h.do(http.MethodGet, keysPath, "", caller).Code)
 		require.Equal(t, "other", h.signer.pod.GetNamespace())
@@ -130,12 +132,14 @@ func TestNodeThatWasCutOffAsksTheLeaderFirst(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	token := h.token(&fsmpb.Token{Role: "operator"})
-	h.signer.stale, h.signer.err = true, signer.ErrUnavailable
+	h.signer.stale = true
+	h.signer.err = signer.ErrUnavailable
 	require.Equal(t, http.StatusInternalServerError, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
-	h.signer.err, h.signer.update = nil, func() {
+	h.signer.update = func() {
 		id := h.state.View().TokenBySHA256(sha256.Sum256([]byte(token))).GetId()
 		h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_RevokeToken{RevokeToken: &fsmpb.RevokeToken{Id: id}}})
 	}
+	h.signer.err = nil
 	require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
 	require.Nil(t, h.signer.pod)
 }

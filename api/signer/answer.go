@@ -15,7 +15,8 @@ import (
 func (s *Server) publicKeys(w http.ResponseWriter, r *http.Request, holder access.Holder, _ *signer.Failure) error {
 	list, err := s.keysOf(holder)
 	if len(list) == 0 { // this node may lag behind
-		if err = s.cfg.Signer.Update(r.Context()); err == nil {
+		err = s.cfg.Signer.Update(r.Context())
+		if err == nil {
 			list, err = s.keysOf(holder)
 		}
 	}
@@ -62,9 +63,13 @@ type healthCheck struct {
 }
 
 func (s *Server) healthcheck(w http.ResponseWriter, _ *http.Request) {
-	status, outcome, detail := http.StatusOK, "UP", ""
+	status := http.StatusOK
+	outcome := "UP"
+	detail := ""
 	if err := s.cfg.Signer.Healthy(); err != nil {
-		status, outcome, detail = http.StatusServiceUnavailable, "DOWN", err.Error()
+		status = http.StatusServiceUnavailable
+		outcome = "DOWN"
+		detail = err.Error()
 	}
 	answerJSON(w, status, health{
 		Status: outcome, Outcome: outcome, Checks: []healthCheck{{ID: "slashing-protection-db-health-check", Status: outcome, Detail: detail}},

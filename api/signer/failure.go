@@ -27,7 +27,8 @@ func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.H
 		holder, err := s.cfg.Holders.Authenticate(r)
 		// The token may be revoked and the keys may have moved, or the token may be newer than this node's state.
 		if err == nil && s.cfg.Signer.Stale() || errors.Is(err, access.ErrUnknownToken) {
-			if err = s.cfg.Signer.Update(r.Context()); err == nil {
+			err = s.cfg.Signer.Update(r.Context())
+			if err == nil {
 				holder, err = s.cfg.Holders.Authenticate(r)
 			}
 		}
@@ -54,9 +55,11 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 		if f.Reason == string(fsm.NotFound) {
 			status = http.StatusNotFound
 		}
-		f.Reason, err = "no-share", errors.New(strings.TrimPrefix(err.Error(), signer.ErrRefused.Error()+": "))
+		err = errors.New(strings.TrimPrefix(err.Error(), signer.ErrRefused.Error()+": "))
+		f.Reason = "no-share"
 	}
-	if f.Err = err; f.Type != shareRequest || status < http.StatusInternalServerError { // a report is repeated every second
+	f.Err = err
+	if f.Type != shareRequest || status < http.StatusInternalServerError { // a report is repeated every second
 		s.cfg.Signer.Failed(f)
 	}
 	if status == http.StatusUnauthorized { // clients send a password only after this challenge

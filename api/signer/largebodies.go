@@ -40,7 +40,8 @@ func (l *largeBodies) enter(ctx context.Context, caller string) (leave func(), e
 	done := func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if own.users--; own.users == 0 {
+		own.users--
+		if own.users == 0 {
 			delete(l.callers, caller)
 		}
 	}

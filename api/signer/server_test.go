@@ -113,7 +113,8 @@ func newHarness(t *testing.T) *harness {
 	gate, err := access.NewGate(access.Config{Tokens: tokens, PodTokens: hangingKubernetes{}, Pods: pods}, state.View,
 		prometheus.NewRegistry())
 	require.NoError(t, err)
-	h.state, h.gate = state, gate
+	h.state = state
+	h.gate = gate
 	h.server = New(Config{
 		Signer: h.signer, Holders: gate.Holders(), Network: message.Network{SlotsPerEpoch: 32}, Logger: slog.New(slog.DiscardHandler),
 	})
@@ -237,7 +238,8 @@ func TestNodeThatLagsBehindCatchesUpBeforeItRefuses(t *testing.T) {
 			h.signer.err = signer.ErrUnavailable
 			w := ask(h)
 			require.Equal(t, http.StatusInternalServerError, w.Code, w.Body)
-			h.signer.err, h.signer.update = nil, func() { h.allocate("q", "2") }
+			h.signer.update = func() { h.allocate("q", "2") }
+			h.signer.err = nil
 			w = ask(h)
 			require.Equal(t, http.StatusOK, w.Code, w.Body)
 			require.Equal(t, "2", h.signer.pod.GetUid())
@@ -248,7 +250,8 @@ func TestNodeThatLagsBehindCatchesUpBeforeItRefuses(t *testing.T) {
 func TestCallers(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	operator, target := h.tokens[access.RoleOperator], "/api/v1/eth2/sign/"+heldKey
+	operator := h.tokens[access.RoleOperator]
+	target := "/api/v1/eth2/sign/" + heldKey
 	for _, user := range []string{"1", "ns/p/1"} {
 		require.Equal(t, http.StatusOK, h.do(http.MethodPost, target, syncMessage, as(user, operator)).Code)
 		require.Equal(t, "ns p 1", h.signer.pod.GetNamespace()+" "+h.signer.pod.GetName()+" "+h.signer.pod.GetUid())

@@ -31,7 +31,8 @@ func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Hol
 		report.Pool != "" && !naming.IsLabel(report.Pool) || len(report.Waiting) > MaxBody/1024 || len(report.LoadedVersion) > 64 {
 		return &message.Error{Kind: message.Malformed, Detail: "expected a report with a state, and a pool's name or none"}
 	}
-	if f.Pod, err = holder.PodIn(report.Pool); err != nil {
+	f.Pod, err = holder.PodIn(report.Pool)
+	if err != nil {
 		return err
 	}
 	caller := holder.Caller()

@@ -38,8 +38,10 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 		return err
 	}
 	f.Type = m.Type
-	if f.Pod, err = holder.PodFor(pubkey[:]); err != nil { // this node may lag behind
-		if err = s.cfg.Signer.Update(r.Context()); err == nil {
+	f.Pod, err = holder.PodFor(pubkey[:])
+	if err != nil { // this node may lag behind
+		err = s.cfg.Signer.Update(r.Context())
+		if err == nil {
 			f.Pod, err = holder.PodFor(pubkey[:])
 		}
 	}

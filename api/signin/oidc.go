@@ -123,7 +123,9 @@ func continueAt(path string) httpserver.Answer {
 // explain passes a text to the sign-in form. It is in a cookie, because in the URL any link could choose the form's words.
 func explain(c *httpserver.Call, text string) {
 	cookie := access.ExpiredCookie(c.Request(), explanationCookie) //nolint:gosec // it has the attributes
-	cookie.Value, cookie.MaxAge, cookie.SameSite = url.QueryEscape(text), 60, http.SameSiteLaxMode
+	cookie.Value = url.QueryEscape(text)
+	cookie.MaxAge = 60
+	cookie.SameSite = http.SameSiteLaxMode
 	c.SetCookie(cookie)
 }
 

@@ -56,7 +56,8 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config
 	defer p.mu.Unlock()
 	if time.Now().After(p.until) {
 		p.discovered, p.err = oidc.NewProvider(p.withClient(context.WithoutCancel(ctx)), p.Issuer)
-		if p.until = time.Now().Add(discoveryLife); p.err != nil {
+		p.until = time.Now().Add(discoveryLife)
+		if p.err != nil {
 			p.until = time.Now().Add(discoveryRetry)
 		}
 	}

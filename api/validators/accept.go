@@ -15,7 +15,8 @@ func negotiate(accept string) string {
 		"application/json": httpserver.JSONType, "text/html": httpserver.HTMLType, "application/xhtml+xml": httpserver.HTMLType,
 		"text/plain": httpserver.TextType, "text/*": httpserver.TextType, "application/*": httpserver.JSONType, "*/*": httpserver.TextType,
 	}
-	best, bestQuality := httpserver.TextType, 0.0
+	best := httpserver.TextType
+	bestQuality := 0.0
 	for part := range strings.SplitSeq(accept, ",") {
 		media, params, err := mime.ParseMediaType(part)
 		offer, offered := offers[media]
@@ -24,12 +25,14 @@ func negotiate(accept string) string {
 		}
 		quality := 1.0
 		if q, given := params["q"]; given {
-			if quality, err = strconv.ParseFloat(q, 64); err != nil {
+			quality, err = strconv.ParseFloat(q, 64)
+			if err != nil {
 				continue
 			}
 		}
 		if quality > bestQuality {
-			best, bestQuality = offer, quality
+			best = offer
+			bestQuality = quality
 		}
 	}
 	return best

@@ -22,7 +22,8 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	if err := s.checkRequest(c.Caller, body); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if body.Pool = namedPool(body.Pool); !c.Caller.InPool(body.Pool) {
+	body.Pool = namedPool(body.Pool)
+	if !c.Caller.InPool(body.Pool) {
 		return httpserver.Answer{}, c.DenyAccess("pool " + problem.Quote(cmp.Or(body.Pool, fsm.DefaultPool)) + "; name a pool with --pool")
 	}
 	if err := checkPool(c.Node().View(), body.Pool); err != nil {
@@ -33,15 +34,20 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 			return httpserver.Answer{}, err
 		}
 	}
-	deadline, slot := time.Now().Add(wait), c.HoldSlot()
+	deadline := time.Now().Add(wait)
+	slot := c.HoldSlot()
 	defer slot.Leave()
-	view, fresh, held, reason := c.Node().View(), false, false, ""
+	view := c.Node().View()
+	fresh := false
+	held := false
+	reason := ""
 	for {
 		if !isPending(view, body) {
 			if answer, done, err := s.request(c, view, body, held); done {
 				return answer, err
 			}
-			view, fresh = c.Node().View(), true
+			view = c.Node().View()
+			fresh = true
 		}
 		left := time.Until(deadline)
 		if left <= 0 || reasonChanged(view, body, &reason) {
@@ -51,7 +57,8 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
-		fresh, held = false, true
+		fresh = false
+		held = true
 		if !changed {
 			break
 		}
@@ -183,7 +190,8 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, a *fsmp
 		return recentlySigned(view, a), nil
 	}
 	var err error
-	if granted.Secrets, err = s.disclose(c.Context(), view, *body.Recipient, a); err != nil {
+	granted.Secrets, err = s.disclose(c.Context(), view, *body.Recipient, a)
+	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: granted}, nil

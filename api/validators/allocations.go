@@ -19,8 +19,11 @@ func listAllocations(c *httpserver.Call) (httpserver.Answer, error) {
 
 // getAllocation returns the allocation, the pending request, or both.
 func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
-	namespace, pod, view := c.Object.Namespace, c.Object.Pod, c.View
-	a, r := view.Allocation(namespace, pod), view.Request(namespace, pod)
+	namespace := c.Object.Namespace
+	pod := c.Object.Pod
+	view := c.View
+	a := view.Allocation(namespace, pod)
+	r := view.Request(namespace, pod)
 	if a == nil && r == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "pod %s/%s has no keys and no pending request", namespace, pod)
 	}

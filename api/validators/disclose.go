@@ -28,7 +28,8 @@ func (s *Service) encryptKeys(
 ) (wire.Sealed, error) {
 	named := make([]*fsmpb.Key, len(pubkeys))
 	for i, pubkey := range pubkeys {
-		if named[i] = view.Key(pubkey); named[i] == nil {
+		named[i] = view.Key(pubkey)
+		if named[i] == nil {
 			return wire.Sealed{}, fmt.Errorf("key %x is not in the state", pubkey)
 		}
 	}

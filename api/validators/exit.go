@@ -95,12 +95,14 @@ func (s *Service) planExit(c *httpserver.Call, chain *Chain, pubkey validator.Pu
 	}
 	now := time.Now()
 	terms := exitTerms{epoch: chain.exitEpoch(now), index: v.Index, version: rules.CapellaForkVersion}
-	present, reached := chain.epochAt(now), chain.epochAt(now)
+	present := chain.epochAt(now)
+	reached := chain.epochAt(now)
 	if v.HeadSlot > 0 {
 		reached = min(reached, v.HeadSlot/uint64(chain.SlotsPerEpoch)) //nolint:gosec // positive
 		terms.epoch = min(terms.epoch, reached)
 	}
-	exit, withdrawable := v.ExitEpoch, v.WithdrawableEpoch
+	exit := v.ExitEpoch
+	withdrawable := v.WithdrawableEpoch
 	switch {
 	case exit != beacon.NotScheduled:
 		p.Obstacle = errExiting.Error()
@@ -145,7 +147,8 @@ func (s *Service) requestExit(c *httpserver.Call, body wire.EjectorRequest) (htt
 	if err != nil {
 		return httpserver.Answer{}, problem.BadField("validatorIndex", "%s is not a number", problem.Quote(body.ValidatorIndex))
 	}
-	if _, err = s.signExit(c, body.ValidatorPubkey, wire.ExitRequest{Submit: true, ValidatorIndex: &index}); errors.Is(err, errExiting) {
+	_, err = s.signExit(c, body.ValidatorPubkey, wire.ExitRequest{Submit: true, ValidatorIndex: &index})
+	if errors.Is(err, errExiting) {
 		err = nil
 	}
 	return httpserver.OK(body), err
@@ -181,8 +184,9 @@ func (s *Service) signExit(c *httpserver.Call, pubkey string, body wire.ExitRequ
 	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: record}}); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if exit.Signature, err = s.signRoot(c.Context(), key, validator.ExitSigningRoot(exit.Epoch, index, terms.version,
-		chain.GenesisValidatorsRoot)); err != nil {
+	exit.Signature, err = s.signRoot(c.Context(), key, validator.ExitSigningRoot(exit.Epoch, index, terms.version,
+		chain.GenesisValidatorsRoot))
+	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	if body.Submit {
@@ -251,12 +255,14 @@ func (s *Service) termsOfExit(
 		return terms, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex,
 			*body.ValidatorIndex)
 	case preview.Obstacle != "" && body.Submit: // a signed exit stays valid until the obstacle is gone (EIP-7044)
-		if err = problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle); preview.Obstacle == errExiting.Error() {
+		err = problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
+		if preview.Obstacle == errExiting.Error() {
 			err = errors.Join(err, errExiting)
 		}
 		return terms, err
 	}
-	terms.version, terms.obstacle = cmp.Or(given, terms.version), preview.Obstacle
+	terms.version = cmp.Or(given, terms.version)
+	terms.obstacle = preview.Obstacle
 	return terms, nil
 }
 

@@ -45,7 +45,8 @@ func pubkeyList(texts []string) (pubkeys [][]byte, err error) {
 	}
 	pubkeys = make([][]byte, len(texts))
 	for i, text := range texts {
-		if pubkeys[i], err = pubkeyField("pubkeys", text); err != nil {
+		pubkeys[i], err = pubkeyField("pubkeys", text)
+		if err != nil {
 			return nil, err
 		}
 	}

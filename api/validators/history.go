@@ -92,7 +92,8 @@ func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []cl
 		r := wire.ImportedHistory{Pubkey: k.PublicKey.String(), Result: wire.HistoryResultImported}
 		known := view.Key(k.PublicKey[:])
 		if known == nil {
-			r.Result, r.Reason = wire.HistoryResultUnknown, c.rejectHistory(view, nil, k, clocks)
+			r.Reason = c.rejectHistory(view, nil, k, clocks)
+			r.Result = wire.HistoryResultUnknown
 		} else if r.Reason = c.rejectHistory(view, known, k, clocks); r.Reason != "" {
 			r.Result = wire.HistoryResultRejected
 		} else {

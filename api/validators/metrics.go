@@ -50,7 +50,8 @@ func (*keyCollector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
-	send, view := gauge.To(ch), c.state()
+	send := gauge.To(ch)
+	view := c.state()
 	for state, n := range keyCounts(view.Meta()) {
 		send(descKeys, float64(n), state)
 	}

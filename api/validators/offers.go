@@ -25,7 +25,9 @@ const (
 	offerPage = 250
 	// A registration has up to maxRegistration deposits, and derives registrationStep more keys to find them. The search ends
 	// registrationGap indexes after the last known one.
-	maxRegistration, registrationStep, registrationGap = 100, 2048, 5 * fsm.MaxOffer
+	maxRegistration  = 100
+	registrationStep = 2048
+	registrationGap  = 5 * fsm.MaxOffer
 )
 
 var batchID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
@@ -116,7 +118,8 @@ func (s *Service) derive(ctx context.Context, first uint64, n int) (secrets []*v
 	for i := range list {
 		list[i] = &fsmpb.Key{Index: first + uint64(i)}
 	}
-	if secrets, err = s.cfg.Sealer.Secrets(ctx, list); err != nil {
+	secrets, err = s.cfg.Sealer.Secrets(ctx, list)
+	if err != nil {
 		return nil, nil, err
 	}
 	pubkeys = make([][]byte, n)
@@ -180,7 +183,8 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 			next = httpserver.Int(k.GetIndex())
 			break
 		}
-		list, pubkeys = append(list, k), append(pubkeys, k.GetPubkey())
+		list = append(list, k)
+		pubkeys = append(pubkeys, k.GetPubkey())
 	}
 	secrets, err := s.cfg.Sealer.Secrets(c.Context(), list)
 	if err != nil {
@@ -202,8 +206,10 @@ func (s *Service) registerOffers(c *httpserver.Call, body wire.Registration) (ht
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	cmd, answer := &fsmpb.RegisterOffers{Pool: pool.GetName(), Complete: body.Complete}, wire.Registered{Missing: []string{}}
-	if answer.Next, err = s.findIndexes(c.Context(), view, wanted); err != nil {
+	cmd := &fsmpb.RegisterOffers{Pool: pool.GetName(), Complete: body.Complete}
+	answer := wire.Registered{Missing: []string{}}
+	answer.Next, err = s.findIndexes(c.Context(), view, wanted)
+	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	for _, f := range wanted {
@@ -231,7 +237,8 @@ func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (want
 		d := validator.DepositData{AmountGwei: uint64(max(0, given.AmountGwei))}
 		err := cmp.Or(hexInto(d.PublicKey[:], given.Pubkey), hexInto(d.Credentials[:], given.WithdrawalCredentials),
 			hexInto(d.Signature[:], given.Signature))
-		if err = cmp.Or(err, d.Verify(s.cfg.Stakes.Network.ForkVersion)); err != nil {
+		err = cmp.Or(err, d.Verify(s.cfg.Stakes.Network.ForkVersion))
+		if err != nil {
 			return nil, problem.BadField("deposits", "entry %d: %v", i+1, err)
 		}
 		if k := view.Key(d.PublicKey[:]); k == nil || fsm.IsUnplaced(k) && fsm.IsOfferedIndex(k) {
@@ -256,10 +263,12 @@ func hexInto(to []byte, text string) error {
 func (s *Service) findIndexes(ctx context.Context, view *fsm.View, wanted []*fsmpb.FoundKey) (next int64, err error) {
 	o := &s.offered
 	if seed := view.Secret(fsm.SecretSeed).GetFingerprint(); o.seed != seed || o.indexes == nil {
-		o.seed, o.indexes = seed, map[validator.PublicKey]uint64{}
+		o.seed = seed
+		o.indexes = map[validator.PublicKey]uint64{}
 	}
 	for step := 0; ; step += offerPage {
-		missing, searched := false, uint64(len(o.indexes))
+		missing := false
+		searched := uint64(len(o.indexes))
 		for _, f := range wanted {
 			f.Index = cmp.Or(f.GetIndex(), o.indexes[validator.PublicKey(f.GetPubkey())])
 			missing = missing || f.GetIndex() == 0
@@ -271,7 +280,8 @@ func (s *Service) findIndexes(ctx context.Context, view *fsm.View, wanted []*fsm
 			return httpserver.Int(fsm.FirstOfferedIndex + searched), nil
 		}
 		secrets, pubkeys, err := s.derive(ctx, fsm.FirstOfferedIndex+searched, offerPage)
-		if zeroAll(secrets); err != nil {
+		zeroAll(secrets)
+		if err != nil {
 			return 0, err
 		}
 		for i, pubkey := range pubkeys {

@@ -56,7 +56,8 @@ func pubkeyField(field, text string) ([]byte, error) {
 
 // pathPod is the pod name in the path.
 func pathPod(c *httpserver.Call) (namespace, name string, err error) {
-	namespace, name = c.Param("namespace"), c.Param("pod")
+	namespace = c.Param("namespace")
+	name = c.Param("pod")
 	if err := naming.CheckPod(namespace, name); err != nil {
 		return "", "", err
 	}

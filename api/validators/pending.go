@@ -121,7 +121,8 @@ func reasonFor(
 	case reasonOtherUID:
 		reason.Since, reason.Detail = httpserver.Time(a.GetSinceWallMs()), otherUID(view.Meta(), a)
 	case reasonQuarantine:
-		due, now := view.DueFor(r), view.Meta().GetClusterTimeMs()
+		due := view.DueFor(r)
+		now := view.Meta().GetClusterTimeMs()
 		left := time.Duration(httpserver.Int(due-min(due, now))) * time.Millisecond
 		reason.Detail = fmt.Sprintf("waiting for %s in quarantine instead of paying for new ones, until about %s",
 			format.Plural(p.Missing, "key"), time.Now().Add(left).UTC().Format("2006-01-02 15:04:05 UTC"))
@@ -141,7 +142,8 @@ func reasonFor(
 		)
 	default:
 		status := view.DepositStatus()
-		reason.Detail, reason.Since = status.GetDetail(), httpserver.Time(status.GetSinceWallMs())
+		reason.Since = httpserver.Time(status.GetSinceWallMs())
+		reason.Detail = status.GetDetail()
 	}
 	return reason
 }

@@ -53,7 +53,8 @@ func (s *Service) listPools(c *httpserver.Call) (httpserver.Answer, error) {
 
 // Pools returns the pools that the caller has, by name after the pool default. Coverage is what the leader has reported.
 func (s *Service) Pools(view *fsm.View, caller access.Caller, all *shares.Shares, coverage []shares.Coverage) []wire.Pool {
-	list, counts := []wire.Pool{}, s.poolCounts.of(view)
+	list := []wire.Pool{}
+	counts := s.poolCounts.of(view)
 	for _, pool := range slices.AppendSeq([]*fsmpb.Pool{nil}, view.Pools()) {
 		if caller.HasPool(pool.GetName()) {
 			list = append(list, s.poolOf(view, pool, counts, all, coverage))
@@ -79,9 +80,12 @@ func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, al
 	if counts == nil {
 		counts = keysByPool{0: keyCounts(view.Meta())}
 	}
-	if maps.Copy(w.Keys, counts[pool.GetId()]); pool == nil {
-		w.Name, w.Spec = fsm.DefaultPool, s.cfg.DefaultPool
-		w.Spec.Namespaces, w.Spec.Payer = []string{"*"}, wire.PoolSpecPayerPayerCluster
+	maps.Copy(w.Keys, counts[pool.GetId()])
+	if pool == nil {
+		w.Name = fsm.DefaultPool
+		w.Spec = s.cfg.DefaultPool
+		w.Spec.Namespaces = []string{"*"}
+		w.Spec.Payer = wire.PoolSpecPayerPayerCluster
 		for state, n := range w.Keys {
 			if state != string(wire.KeyStateGenerated) {
 				w.CountedKeys += n
@@ -93,7 +97,9 @@ func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, al
 	if i := slices.IndexFunc(coverage, func(c shares.Coverage) bool { return c.Pool == w.Name }); i >= 0 {
 		known = coverage[i]
 	}
-	w.Spec, w.UnservedKeys, w.KeysLackingCopies = specOf(pool.GetSettings()), int64(known.Unserved), int64(known.Lacking)
+	w.Spec = specOf(pool.GetSettings())
+	w.UnservedKeys = int64(known.Unserved)
+	w.KeysLackingCopies = int64(known.Lacking)
 	for m := range view.PoolPods(pool.GetId()) {
 		p := m.GetPod()
 		w.Pods = append(w.Pods, wire.PoolPod{
@@ -129,7 +135,8 @@ func (p *poolCounts) of(view *fsm.View) keysByPool {
 	if view.PoolByID(1) == nil {
 		return nil
 	}
-	byState, keys := map[[2]uint32]int64{}, 0
+	byState := map[[2]uint32]int64{}
+	keys := 0
 	for k := range view.Keys(nil) {
 		byState[[2]uint32{fsm.PoolID(k), uint32(k.GetState())}]++ //nolint:gosec // not negative
 		keys++
@@ -148,7 +155,8 @@ func (p *poolCounts) of(view *fsm.View) keysByPool {
 }
 
 func (s *Service) putPool(c *httpserver.Call, body wire.PoolSpec) (httpserver.Answer, error) {
-	name, view := c.Param("pool"), c.Node().View()
+	name := c.Param("pool")
+	view := c.Node().View()
 	dryRun, err := c.Flag("dryRun")
 	if err != nil {
 		return httpserver.Answer{}, err

@@ -17,7 +17,8 @@ const (
 	// maxPoolKeys bounds maxKeys and shared.keys.
 	maxPoolKeys = 1_000_000
 	// The gas limit is bounded to catch typing errors.
-	minGasLimit, maxGasLimit = 5000, 10_000_000_000
+	minGasLimit = 5000
+	maxGasLimit = 10_000_000_000
 )
 
 func specOf(s *fsmpb.PoolSettings) wire.PoolSpec {
@@ -48,7 +49,8 @@ func settingsOf(spec wire.PoolSpec) (*fsmpb.PoolSettings, error) {
 	if err != nil {
 		return nil, problem.BadField("withdrawalAddress", "%s", addressError(spec.WithdrawalAddress, err))
 	}
-	if s.WithdrawalAddress = owner[:]; spec.FeeRecipient != "" {
+	s.WithdrawalAddress = owner[:]
+	if spec.FeeRecipient != "" {
 		recipient, err := validator.ParseAddress(spec.FeeRecipient)
 		if err != nil {
 			return nil, problem.BadField("feeRecipient", "%s", addressError(spec.FeeRecipient, err))
@@ -91,7 +93,8 @@ func checkNamespaces(list []string) error {
 }
 
 func checkNumbers(spec wire.PoolSpec) error {
-	external, shared := spec.Payer == wire.PoolSpecPayerPayerExternal, spec.Shared
+	external := spec.Payer == wire.PoolSpecPayerPayerExternal
+	shared := spec.Shared
 	switch {
 	case !spec.Payer.Valid():
 		return problem.BadField("payer", "%s must be cluster or external", problem.Quote(string(spec.Payer)))

@@ -15,7 +15,8 @@ import (
 // Conversions from the state to answers. They contain no secrets.
 
 func allocationOf(view *fsm.View, a *fsmpb.Allocation) wire.Allocation {
-	m, pool := view.Meta(), view.PoolByID(a.GetPool())
+	m := view.Meta()
+	pool := view.PoolByID(a.GetPool())
 	w := wire.Allocation{
 		ClusterID: m.GetClusterId(),
 		Namespace: a.GetPod().GetNamespace(), Pod: a.GetPod().GetName(), PodUID: a.GetPod().GetUid(),
@@ -28,7 +29,8 @@ func allocationOf(view *fsm.View, a *fsmpb.Allocation) wire.Allocation {
 	for i, pubkey := range a.GetKeys() {
 		w.Keys[i] = httpserver.Hex(pubkey)
 	}
-	w.Node, w.Proof = a.GetNode(), proofOf(a.GetProof())
+	w.Proof = proofOf(a.GetProof())
+	w.Node = a.GetNode()
 	if a.GetLeaseUntilMs() > 0 && a.GetProof() == nil {
 		left := httpserver.Int(a.GetLeaseUntilMs() - min(a.GetLeaseUntilMs(), m.GetClusterTimeMs()))
 		w.LeaseEndsInMs = max(1, left)
@@ -52,8 +54,10 @@ func keyOf(view *fsm.View, k *fsmpb.Key) wire.Key {
 		WithdrawalCredentials: httpserver.Hex(terms.GetCredentials()),
 	}
 	showImported(&w, k)
-	w.RetiredReason, w.RetiredDetail = k.GetRetiredReason(), k.GetRetiredDetail()
-	if w.ValidatorStatus = k.GetValidatorStatus(); w.ValidatorStatus != "" {
+	w.RetiredReason = k.GetRetiredReason()
+	w.RetiredDetail = k.GetRetiredDetail()
+	w.ValidatorStatus = k.GetValidatorStatus()
+	if w.ValidatorStatus != "" {
 		index := httpserver.Int(k.GetValidatorIndex())
 		w.ValidatorIndex, w.EffectiveBalanceGwei = &index, httpserver.Int(k.GetEffectiveBalanceGwei())
 	}
@@ -104,7 +108,8 @@ func depositOf(view *fsm.View, d *fsmpb.Deposit) wire.Deposit {
 		Attempts: attemptsOf(d.GetAttempts()),
 	}
 	if n := len(w.Attempts); n > 0 {
-		w.Nonce, w.TxHash = w.Attempts[n-1].Nonce, cmp.Or(w.TxHash, w.Attempts[n-1].TxHash)
+		w.Nonce = w.Attempts[n-1].Nonce
+		w.TxHash = cmp.Or(w.TxHash, w.Attempts[n-1].TxHash)
 	}
 	for _, l := range d.GetLosses() {
 		w.Losses = append(w.Losses, wire.Loss{

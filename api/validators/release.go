@@ -14,7 +14,8 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, err
 	}
 	body.Proof = s.proof(c.Caller, confirmed)
-	body.Code, body.Detail = released, "by "+c.Caller.Name
+	body.Code = released
+	body.Detail = "by " + c.Caller.Name
 	body.WaitMs = uint64(s.cfg.RestAfterProof.Milliseconds()) //nolint:gosec // not negative
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: body}})
 }
@@ -23,9 +24,12 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 // would confirm the stop of the next pod with this name.
 func releaseBody(c *httpserver.Call) (body *fsmpb.Release, confirmed bool, err error) {
 	body = &fsmpb.Release{}
-	body.Namespace, body.Pod, body.PodUid = c.Object.Namespace, c.Object.Pod, c.Object.UID
+	body.Namespace = c.Object.Namespace
+	body.Pod = c.Object.Pod
+	body.PodUid = c.Object.UID
 	confirmed = c.Object.ConfirmsStop
-	if body.Fence, err = queryFence(c); err != nil {
+	body.Fence, err = queryFence(c)
+	if err != nil {
 		return nil, false, err
 	}
 	if confirmed && body.GetPodUid() == "" {

@@ -15,7 +15,10 @@ import (
 
 // Limits how often a pod can get the same keys: each disclosure is an audit record. Each new fence
 // has its own limit.
-const repeatsPerSecond, repeatsBurst = 0.2, 60
+const (
+	repeatsPerSecond = 0.2
+	repeatsBurst     = 60
+)
 
 // allocationBody is [wire.AllocationRequest] with an optional recipient.
 type allocationBody struct {

@@ -26,10 +26,19 @@ var (
 
 // Routes are the operations on validator keys.
 func (s *Service) Routes() []httpserver.Route {
-	const get, post, put, del = http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
+	const (
+		get  = http.MethodGet
+		post = http.MethodPost
+		put  = http.MethodPut
+		del  = http.MethodDelete
+	)
 	op := httpserver.NewRoute
-	const onLeader, reads = httpserver.OnLeader, httpserver.Reads
-	admins, changers := httpserver.Access{Rule: access.Admins}, httpserver.Access{Rule: access.Changers}
+	const (
+		onLeader = httpserver.OnLeader
+		reads    = httpserver.Reads
+	)
+	admins := httpserver.Access{Rule: access.Admins}
+	changers := httpserver.Access{Rule: access.Changers}
 	// Callers that are limited to pools can do these for their keys.
 	keyChangers := httpserver.Access{Rule: access.Changers, Object: poolOfKey(func(c *httpserver.Call) (string, error) {
 		return c.Param("pubkey"), nil
@@ -38,7 +47,8 @@ func (s *Service) Routes() []httpserver.Route {
 		body, err := httpserver.Body[wire.EjectorRequest](c)
 		return cmp.Or(body, &wire.EjectorRequest{}).ValidatorPubkey, err
 	})}
-	poolAdmins, importers := httpserver.Access{Rule: access.Admins, Object: poolOfPath}, httpserver.Access{
+	poolAdmins := httpserver.Access{Rule: access.Admins, Object: poolOfPath}
+	importers := httpserver.Access{
 		Rule: access.Admins, Object: poolOfImport,
 	}
 	anyPoolAdmins := httpserver.Access{Rule: access.Admins, Object: anyPool}

@@ -47,7 +47,8 @@ func (s *Service) previewStake(c *httpserver.Call, body wire.StakeOperation) (ht
 		},
 	}
 	if v.Status != "" {
-		p.Status, p.BalanceGwei = v.Status, httpserver.Int(v.BalanceGwei)
+		p.BalanceGwei = httpserver.Int(v.BalanceGwei)
+		p.Status = v.Status
 	}
 	if body.Kind != wire.StakeOperationKindTopUp {
 		p.Transaction.From = v.Owner().Hex()
@@ -66,7 +67,8 @@ func parseOperation(body wire.StakeOperation) (op *fsmpb.StakeOperation, err err
 		return nil, problem.BadField("target", "a consolidation needs it, other kinds have none")
 	}
 	op = &fsmpb.StakeOperation{Kind: stakeKinds[body.Kind], AmountGwei: uint64(body.AmountGwei)}
-	if op.Pubkey, err = pubkeyField("pubkey", body.Pubkey); err == nil && body.Target != "" {
+	op.Pubkey, err = pubkeyField("pubkey", body.Pubkey)
+	if err == nil && body.Target != "" {
 		op.Target, err = pubkeyField("target", body.Target)
 	}
 	return op, err
@@ -78,7 +80,8 @@ func (s *Service) checkStake(c *httpserver.Call, op *fsmpb.StakeOperation) (v st
 		return v, nil, problem.New(problem.WrongState, "the servers have no execution client: start them with --execution-rpc")
 	}
 	var target stake.Validator
-	if v, err = s.stakeOf(c, op.GetPubkey()); err == nil && op.GetTarget() != nil {
+	v, err = s.stakeOf(c, op.GetPubkey())
+	if err == nil && op.GetTarget() != nil {
 		target, err = s.stakeOf(c, op.GetTarget())
 	}
 	if err != nil {
@@ -92,7 +95,8 @@ func (s *Service) checkStake(c *httpserver.Call, op *fsmpb.StakeOperation) (v st
 	if err != nil {
 		return v, nil, err
 	}
-	if warnings, err = stake.Check(op, v, target); err != nil {
+	warnings, err = stake.Check(op, v, target)
+	if err != nil {
 		return v, nil, err
 	}
 	if warning != "" {
@@ -117,7 +121,8 @@ func (s *Service) checkQueues(c *httpserver.Call, op *fsmpb.StakeOperation) erro
 
 // stakeOf returns the validator of a key by the beacon chain, else by the cluster's records.
 func (s *Service) stakeOf(c *httpserver.Call, key []byte) (stake.Validator, error) {
-	view, pubkey := c.Node().View(), validator.PublicKey(key)
+	view := c.Node().View()
+	pubkey := validator.PublicKey(key)
 	if view.Key(key) == nil {
 		return stake.Validator{}, problem.New(problem.NotFound, "key %s does not exist", pubkey)
 	}

@@ -25,7 +25,8 @@ type source struct {
 
 func (s *source) AuditPage(_ context.Context, _ client.AuditFilter, from int64) (wire.AuditPage, error) {
 	page := s.Page("", "", "", from)
-	if s.pages++; s.after != nil {
+	s.pages++
+	if s.after != nil {
 		s.after(s.pages)
 	}
 	return page, nil

@@ -66,7 +66,8 @@ func (w *walk) verify(ctx context.Context, source Source, s *Shipped, b Bounds) 
 		if err := w.page(page, s.unseen); err != nil {
 			return nil, err
 		}
-		from, more = page.NextFrom, page.NextFrom != 0
+		from = page.NextFrom
+		more = page.NextFrom != 0
 	}
 	s.beginning(w.Report, w.Anchor.Seq+1)
 	return w.Report, errors.Join(w.conclude(s), s.lag(w.Report, w.next, b), w.incomplete(b))
@@ -80,7 +81,8 @@ func (w *walk) page(page wire.AuditPage, noted []audit.Head) error {
 		return err
 	}
 	if w.chain == nil {
-		w.Anchor, w.chain = anchor, audit.NewChain(anchor)
+		w.chain = audit.NewChain(anchor)
+		w.Anchor = anchor
 		w.chain.Expect(noted...)
 		w.chain.Expect(w.lasts...)
 		if anchor.Seq > 0 && len(anchor.Hash) == 0 {

@@ -59,7 +59,8 @@ func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
 			return nil, fmt.Errorf("%s: %w", f.Name, err)
 		}
 	}
-	if r.unseen = r.noted; r.given() && r.records == 0 {
+	r.unseen = r.noted
+	if r.given() && r.records == 0 {
 		return nil, fmt.Errorf("%w: no records", ErrIncomplete)
 	}
 	if err := r.checkReplaced(); err != nil {
@@ -143,7 +144,8 @@ func (r *reader) record(rec audit.Record, begin bool) error {
 	r.starts(rec.Seq)
 	r.add(rec, r.fresh)
 	r.noted = slices.DeleteFunc(r.noted, func(h audit.Head) bool { return h.Seq == rec.Seq && bytes.Equal(h.Hash, rec.Hash) })
-	r.begun, r.fresh = true, false
+	r.begun = true
+	r.fresh = false
 	r.records++
 	return nil
 }
@@ -152,7 +154,8 @@ func (r *reader) record(rec audit.Record, begin bool) error {
 func (r *reader) replace(unexplained error, announced bool) {
 	r.note("%s: another history follows record %d; the records until there are not compared with the cluster", r.name, r.end())
 	r.replaced = append(r.replaced, replacedHistory{r.history, fmt.Errorf("%s: %w", r.name, unexplained), announced})
-	r.history, r.begun = history{}, false
+	r.history = history{}
+	r.begun = false
 	r.begin(audit.Head{})
 }
 
@@ -200,7 +203,10 @@ func (s *Shipped) Report(b Bounds) (*Report, error) {
 
 func (s *Shipped) fill(r *Report) {
 	if len(s.runs) > 0 {
-		r.FileFirst, r.FileLast = s.runs[0].first.Seq, s.end()
+		r.FileLast = s.end()
+		r.FileFirst = s.runs[0].first.Seq
 	}
-	r.FileRecords, r.Gaps, r.Notes = s.records, append([]audit.Gap{}, s.gaps...), append([]string{}, s.notes...)
+	r.FileRecords = s.records
+	r.Gaps = append([]audit.Gap{}, s.gaps...)
+	r.Notes = append([]string{}, s.notes...)
 }

@@ -59,13 +59,16 @@ type replacedHistory struct {
 // checkReplaced requires a restore for each history but the last. It can be in any later one: that of an
 // empty cluster may lie between.
 func (s *Shipped) checkReplaced() error {
-	next, restored := &s.history, &s.history // restored is the nearest later one with a restore
+	// restored is the nearest later one with a restore
+	next := &s.history
+	restored := &s.history
 	for i := range slices.Backward(s.replaced) {
 		old := &s.replaced[i]
 		if err := old.check(restored, next == restored); err != nil {
 			return err
 		}
-		if next = &old.history; len(old.restores) > 0 {
+		next = &old.history
+		if len(old.restores) > 0 {
 			restored = next
 		}
 	}
@@ -80,7 +83,8 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 		}
 		return old.unexplained
 	}
-	r, before := later.restores[i], uint64(0)
+	r := later.restores[i]
+	before := uint64(0)
 	if n := len(old.restores); n > 0 {
 		before = old.restores[n-1].number
 	}

@@ -18,7 +18,8 @@ import (
 func restoredLog(number int, cluster string, replaced audit.Head) *clienttest.AuditLog {
 	l := clienttest.NewAuditLog(9)
 	r := &l.Records[5]
-	r.Action, r.Object = restoreAction, "c"
+	r.Action = restoreAction
+	r.Object = "c"
 	r.Detail = fmt.Sprintf("restore %d of the backup of index 15, made at 1 ms; its audit log ended at %s; "+
 		"cluster %s is given up at index 30, its audit log ended at %s",
 		number, headOf(l.Records[4]), cluster, replaced)
@@ -46,8 +47,10 @@ func fileOf(t *testing.T, logs ...*clienttest.AuditLog) []byte {
 
 func TestFilesVerifyAcrossRestores(t *testing.T) {
 	t.Parallel()
-	old, empty := clienttest.NewAuditLog(12), rewritten(clienttest.NewAuditLog(3), 0)
-	same, fresh := restoredLog(1, "c", old.Head()), restoredLog(1, "new", empty.Head())
+	old := clienttest.NewAuditLog(12)
+	empty := rewritten(clienttest.NewAuditLog(3), 0)
+	same := restoredLog(1, "c", old.Head())
+	fresh := restoredLog(1, "new", empty.Head())
 	twice := restoredLog(2, "c", same.Head())
 	for name, test := range map[string]struct {
 		cluster *clienttest.AuditLog

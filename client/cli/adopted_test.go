@@ -13,7 +13,8 @@ import (
 func TestAdoptedKeys(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	adopted, imported := cluster.Key(4).PublicKey().String(), foreignKey(t, 2).PublicKey().String()
+	adopted := cluster.Key(4).PublicKey().String()
+	imported := foreignKey(t, 2).PublicKey().String()
 	cluster.Adopt(4)
 	cluster.ImportKeys(foreignKey(t, 2))
 	sh := at(cluster)

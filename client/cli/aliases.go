@@ -38,10 +38,13 @@ func getCommand(a *kit.App) *cobra.Command {
 		if cmd.HasParent() {
 			cmd.Parent().RemoveCommand(cmd)
 		}
-		cmd.Use, cmd.Aliases = use+strings.TrimPrefix(cmd.Use, cmd.Name()), aliases
+		cmd.Use = use + strings.TrimPrefix(cmd.Use, cmd.Name())
+		cmd.Aliases = aliases
 		get.AddCommand(cmd)
 	}
-	keyGroup, depositGroup, cloudGroup := keys.KeysCommand(a), keys.DepositsCommand(a), clouds.CloudsCommand(a)
+	keyGroup := keys.KeysCommand(a)
+	depositGroup := keys.DepositsCommand(a)
+	cloudGroup := clouds.CloudsCommand(a)
 	add("pods", keys.AssignmentsCommand(a), "", "assignments", "po")
 	add("keys", keyGroup, "list")
 	add("key", keyGroup, "show")

@@ -193,7 +193,8 @@ func TestAllocateRejectsFolderOfOtherPod(t *testing.T) {
 	sh := at(cluster)
 	dir := t.TempDir()
 	require.Zero(t, sh.run(t, allocateArgs(dir, "a", "1", "teku", "--pod-uid", "1")...).code)
-	before, asked := files(t, dir), len(cluster.Requests())
+	before := files(t, dir)
+	asked := len(cluster.Requests())
 
 	got := sh.run(t, allocateArgs(dir, "b", "1", "teku")...)
 	require.Equal(t, ExitFailure, got.code)

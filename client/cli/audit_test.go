@@ -17,7 +17,8 @@ import (
 // audited returns a cluster with an audit log.
 func audited(t *testing.T, records int) (shell, *clienttest.AuditLog) {
 	t.Helper()
-	cluster, log := clienttest.Start(t, 1), clienttest.NewAuditLog(records)
+	cluster := clienttest.Start(t, 1)
+	log := clienttest.NewAuditLog(records)
 	log.PageSize = 3
 	cluster.Intercept = log.Serve
 	return at(cluster), log
@@ -26,7 +27,8 @@ func audited(t *testing.T, records int) (shell, *clienttest.AuditLog) {
 func TestAuditList(t *testing.T) {
 	t.Parallel()
 	sh, log := audited(t, 8)
-	log.Records[7].Caller["auth"], log.Records[7].Detail = "token", "steers\x1b[2J the terminal"
+	log.Records[7].Caller["auth"] = "token"
+	log.Records[7].Detail = "steers\x1b[2J the terminal"
 	log.Chain(7)
 	golden(t, "audit.txt", sh.run(t, "audit", "list").out)
 	golden(t, "audit-last.txt", sh.run(t, "audit", "list", "--last", "2", "--object", "default/web-1").out)
@@ -43,7 +45,8 @@ func TestAuditListShowsRefusalsInWords(t *testing.T) {
 	t.Parallel()
 	sh, log := audited(t, 2)
 	log.Records[0].Detail = "seed-missing" // a change's detail has no code
-	log.Records[1].Outcome, log.Records[1].Detail = audit.Refused("stale-fence"), "fence-outdated fence=3 pod=ns/a current=4"
+	log.Records[1].Outcome = audit.Refused("stale-fence")
+	log.Records[1].Detail = "fence-outdated fence=3 pod=ns/a current=4"
 	log.Chain(0)
 	out := sh.run(t, "audit", "list").out
 	require.Contains(t, out, "seed-missing")
@@ -88,7 +91,8 @@ func TestAuditVerify(t *testing.T) {
 func TestAuditVerifyDetectsTruncatedFiles(t *testing.T) {
 	t.Parallel()
 	sh, log := audited(t, 23)
-	head, lines := log.Head().String(), strings.SplitAfter(string(log.Lines()), "\n")
+	head := log.Head().String()
+	lines := strings.SplitAfter(string(log.Lines()), "\n")
 	without := func(first, last int) string { return writeFile(t, strings.Join(lines[first:23-last], "")) }
 	for name, test := range map[string]struct {
 		sh   shell

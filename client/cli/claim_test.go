@@ -35,7 +35,8 @@ func TestAllocateIntoAFolderWithLostKeys(t *testing.T) {
 	dir := t.TempDir()
 	require.Zero(t, sh.run(t, allocateArgs(dir, "a", "1", "teku", "--pod-uid", "1")...).code)
 	require.Zero(t, sh.run(t, "release", "--pod", "a").code)
-	before, asked := files(t, dir), posts(cluster)
+	before := files(t, dir)
+	asked := posts(cluster)
 	requireRefused := func(args []string) {
 		t.Helper()
 		got := sh.run(t, append(args, "--timeout", "1m")...)
@@ -116,7 +117,8 @@ func TestRejectedAllocationRemovesClaim(t *testing.T) {
 			cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
 				return r.Method == method && refuse(status, problem, "no")(node, w, r)
 			}
-			parent, ours := t.TempDir(), t.TempDir()
+			parent := t.TempDir()
+			ours := t.TempDir()
 			got := at(cluster).run(t, allocateArgs(filepath.Join(parent, "made", "keys"), "a", "1", "teku")...)
 			require.Equal(t, ExitFailure, got.code, got.err)
 			require.NoDirExists(t, filepath.Join(parent, "made"))
@@ -215,8 +217,12 @@ func TestLaterRunsRejectOldAnswers(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	fence := int64(9)
-	cluster.Tamper = func(outer *wire.Allocation, inner *wire.AllocationSecrets) { outer.Fence, inner.Fence = fence, fence }
-	sh, dir := at(cluster), t.TempDir()
+	cluster.Tamper = func(outer *wire.Allocation, inner *wire.AllocationSecrets) {
+		outer.Fence = fence
+		inner.Fence = fence
+	}
+	sh := at(cluster)
+	dir := t.TempDir()
 	args := allocateArgs(dir, "a", "1", "teku")
 	require.Zero(t, sh.run(t, args...).code)
 	before := files(t, dir)

@@ -18,7 +18,8 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 		full     = `"checks":[{"name":"disk","detail":"disk of /d is nearly full"},{"name":"unsealed","detail":"no key"}]`
 		noLeader = `"checks":[{"name":"leader","detail":"no leader known"}]`
 	)
-	unknown, silent := wire.Node{Lag: -1}, wire.Node{Lag: -1, Silent: true, AgeMs: 90_000}
+	unknown := wire.Node{Lag: -1}
+	silent := wire.Node{Lag: -1, Silent: true, AgeMs: 90_000}
 	for name, test := range map[string]struct {
 		leader string
 		nodes  [3]wire.Node
@@ -56,7 +57,9 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			t.Parallel()
 			cluster := clienttest.Start(t, 3)
 			for i, api := range cluster.URLs() {
-				test.nodes[i].ID, test.nodes[i].API, test.nodes[i].Voter = fmt.Sprint("n", i), api, true
+				test.nodes[i].ID = fmt.Sprint("n", i)
+				test.nodes[i].API = api
+				test.nodes[i].Voter = true
 			}
 			cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
 				switch own := test.readyz[node]; {

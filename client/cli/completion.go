@@ -72,7 +72,8 @@ func addCompletion(a *kit.App, cmd *cobra.Command) {
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		subjects, repeats := argumentSubjects(cmd)
-		at, last := len(args), len(subjects)-1
+		at := len(args)
+		last := len(subjects) - 1
 		if repeats {
 			at = min(at, last)
 		}
@@ -98,7 +99,8 @@ func argumentSubjects(cmd *cobra.Command) (subjects []string, repeats bool) {
 		if subject == "NAME" || subject == "ID" {
 			subject = groupSubjects[cmd.Parent().Name()]
 		}
-		subjects, repeats = append(subjects, subject), word[1] != ""
+		subjects = append(subjects, subject)
+		repeats = word[1] != ""
 	}
 	return subjects, repeats
 }
@@ -134,7 +136,9 @@ func candidatesFor(a *kit.App, cmd *cobra.Command, subject string, args []string
 		return nil, err
 	}
 	n := kit.ConnectionOf(cmd)
-	n.Quiet, n.Verbose, n.NoRetries = true, false, true
+	n.Quiet = true
+	n.Verbose = false
+	n.NoRetries = true
 	c, err := n.Open(cmd, a)
 	if err != nil {
 		return nil, err

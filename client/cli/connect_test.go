@@ -55,7 +55,8 @@ func TestCommandsReportThatNoServerAnswers(t *testing.T) {
 	t.Parallel()
 	file, _ := backupFile(t)
 	path := writeFile(t, string(file))
-	server, token := closedPort(t), writeFile(t, clienttest.Token)
+	server := closedPort(t)
+	token := writeFile(t, clienttest.Token)
 	for name, args := range map[string][]string{
 		"keys list":    {"keys", "list"},
 		"allocate":     {"allocate", "--pod", "a", "--keys", "1", "--layout", "teku", "--out", filepath.Join(t.TempDir(), "keys")},

@@ -104,9 +104,11 @@ func poolOfValidators(t *testing.T) (*clienttest.Cluster, shell, []string) {
 		v.Index = uint64(slices.Index(list, key.String()))
 		switch v.Index {
 		case 0:
-			v.Status, v.ExitEpoch = "active_exiting", 5
+			v.Status = "active_exiting"
+			v.ExitEpoch = 5
 		case 3:
-			v.Status, v.ActivationEpoch = "pending_queued", math.MaxUint64
+			v.Status = "pending_queued"
+			v.ActivationEpoch = math.MaxUint64
 		case 4:
 			return nil
 		}
@@ -134,7 +136,8 @@ func TestExitsAreSignedInAdvance(t *testing.T) {
 func TestExitsAreWrittenToAFolder(t *testing.T) {
 	t.Parallel()
 	cluster, sh, list := poolOfValidators(t)
-	dir, password := filepath.Join(t.TempDir(), "exits"), writeFile(t, "correct horse")
+	dir := filepath.Join(t.TempDir(), "exits")
+	password := writeFile(t, "correct horse")
 	line := "keys exit --yes --pool acme --out " + dir
 	sh.rejects(t, line+" --password-file "+writeFile(t, "correct horse\n"), ExitUsage, "has a line end")
 	require.Equal(t, "1 signed exit written to "+dir+", 0 kept\n", sh.prints(t, line+" --count 1 --password-file "+password))

@@ -33,7 +33,8 @@ func TestExportWritesKeystoresAndHistory(t *testing.T) {
 		t.Run(string(layout), func(t *testing.T) {
 			t.Parallel()
 			cluster, key := withFreeKey(t)
-			sh, out := at(cluster), filepath.Join(t.TempDir(), "out")
+			sh := at(cluster)
+			out := filepath.Join(t.TempDir(), "out")
 			for range 2 {
 				sh.stdin = strings.NewReader("export\n")
 				got := sh.run(t, "keys", "export", key, "--out", out, "--layout", string(layout))
@@ -58,7 +59,8 @@ func TestRefusedExportRetiresNothing(t *testing.T) {
 	cluster, key := withFreeKey(t)
 	imported := foreignKey(t, 1)
 	cluster.ImportKeys(imported)
-	sh, out := at(cluster), filepath.Join(t.TempDir(), "out")
+	sh := at(cluster)
+	out := filepath.Join(t.TempDir(), "out")
 	for want, args := range map[string][]string{
 		"not confirmed": {"--out", out},
 		"in quarantine": {"--out", out, "--yes", imported.PublicKey().String()},
@@ -85,7 +87,8 @@ func TestExportWithLostAnswerContinuesInItsFolderOnly(t *testing.T) {
 		clienttest.Problem(w, http.StatusForbidden, "forbidden", "answer of a proxy")
 		return true
 	}
-	first, second := t.TempDir(), t.TempDir()
+	first := t.TempDir()
+	second := t.TempDir()
 	export := func(args ...string) said {
 		return at(cluster).run(t, append([]string{"keys", "export", key, "--layout", "teku", "--yes", "--out"}, args...)...)
 	}

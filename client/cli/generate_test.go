@@ -93,7 +93,8 @@ func TestEarlierFilesAreRegistered(t *testing.T) {
 	t.Parallel()
 	_, lost := withPool(t)
 	dir := t.TempDir()
-	first, second := filepath.Join(dir, "1.json"), filepath.Join(dir, "2.json")
+	first := filepath.Join(dir, "1.json")
+	second := filepath.Join(dir, "2.json")
 	lost.prints(t, "keys generate --pool acme --count 2 --out "+first)
 	lost.prints(t, "keys generate --pool acme --count 1 --amount-eth 1 --out "+second)
 

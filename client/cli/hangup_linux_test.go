@@ -30,7 +30,8 @@ func startOnTerminal(t *testing.T, args ...string) (_ *os.Process, master *os.Fi
 	defer terminal.Close()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
 	cmd.Env = []string{asPlugin + "=1", "HOME=" + t.TempDir()}
-	cmd.Stdin, cmd.SysProcAttr = terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	cmd.Stdin = terminal
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	require.NoError(t, cmd.Start())
 	done := make(chan struct{})
 	go func() { _ = cmd.Wait(); close(done) }()
@@ -64,7 +65,8 @@ func TestWatchOutlivesSIGHUPButNotItsTerminal(t *testing.T) {
 
 func TestServiceOutlivesItsTerminal(t *testing.T) {
 	t.Parallel()
-	signer, reserved := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})), httptest.NewServer(nil)
+	signer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	reserved := httptest.NewServer(nil)
 	t.Cleanup(signer.Close)
 	reserved.Close()
 	_, terminal, ended := startOnTerminal(t, "signer-proxy", "--signer", signer.URL, "--listen", reserved.Listener.Addr().String(),

@@ -39,7 +39,8 @@ func TestHistoryExportAndImport(t *testing.T) {
 	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	giveKeys(t, cluster, "web-0", 2)
-	first, second := cluster.Key(0).PublicKey(), cluster.Key(1).PublicKey()
+	first := cluster.Key(0).PublicKey()
+	second := cluster.Key(1).PublicKey()
 	out := filepath.Join(t.TempDir(), "protection.json")
 
 	got := sh.run(t, "keys", "history", "export", "--out", out)
@@ -88,7 +89,8 @@ func TestHistoryImportOfManyKeys(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	keys := make([]validator.PublicKey, 2500)
 	for i := range keys {
-		keys[i][0], keys[i][1] = byte(i), byte(i>>8)
+		keys[i][0] = byte(i)
+		keys[i][1] = byte(i >> 8)
 	}
 	got := at(cluster).run(t, "keys", "history", "import", writeFile(t, protection(t, 100, keys...)))
 	require.Equal(t, ExitFailure, got.code)
@@ -126,7 +128,8 @@ func TestKeysImportWithSlashingProtection(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
-	key, other := foreignKey(t, 1), foreignKey(t, 2).PublicKey()
+	key := foreignKey(t, 1)
+	other := foreignKey(t, 2).PublicKey()
 	dir := newFolder(t)
 	dir.put("key.json", encrypted(t, key))
 	dir.put("from-old-client.json", []byte("\ufeff"+protection(t, 100, other, key.PublicKey())))

@@ -55,7 +55,10 @@ func importTarget(t *testing.T) (*clienttest.Cluster, shell) {
 
 func TestImportEMCO(t *testing.T) {
 	t.Parallel()
-	const objects, apiServer = 16, "https://eu.example:6443"
+	const (
+		objects   = 16
+		apiServer = "https://eu.example:6443"
+	)
 	cluster, sh := importTarget(t)
 	line := playEMCO(t, apiServer)
 	onlyReads := func(line string) string {

@@ -22,7 +22,8 @@ import (
 func foreignKey(t *testing.T, n byte) *validator.SecretKey {
 	t.Helper()
 	raw := make([]byte, 32)
-	raw[1], raw[31] = 9, n
+	raw[1] = 9
+	raw[31] = n
 	key, err := validator.SecretKeyFromBytes(raw)
 	require.NoError(t, err)
 	return key
@@ -81,10 +82,12 @@ func TestKeysImport(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	sh := at(cluster)
 	dir := newFolder(t)
-	own, known := cluster.Key(0), foreignKey(t, 9)
+	own := cluster.Key(0)
+	known := foreignKey(t, 9)
 	giveKeys(t, cluster, "a", 1)
 	cluster.ImportKeys(known)
-	a, b := foreignKey(t, 1), foreignKey(t, 2)
+	a := foreignKey(t, 1)
+	b := foreignKey(t, 2)
 	var lie map[string]any
 	require.NoError(t, json.Unmarshal(encrypted(t, b), &lie))
 	lie["pubkey"] = a.PublicKey().String()

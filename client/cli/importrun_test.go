@@ -30,7 +30,8 @@ import (
 // cheapKeystore has one round of PBKDF2.
 func cheapKeystore(t *testing.T, key *validator.SecretKey, password string) []byte {
 	t.Helper()
-	iv, message := make([]byte, aes.BlockSize), key.Bytes()
+	iv := make([]byte, aes.BlockSize)
+	message := key.Bytes()
 	derived, err := pbkdf2.Key(sha256.New, password, iv, 1, 32)
 	require.NoError(t, err)
 	block, err := aes.NewCipher(derived[:16])
@@ -45,7 +46,8 @@ func cheapKeystore(t *testing.T, key *validator.SecretKey, password string) []by
 // importSetup returns a cluster, and a folder with keystores 000.json… and their password.
 func importSetup(t *testing.T, n byte) (*clienttest.Cluster, folder, []validator.PublicKey) {
 	t.Helper()
-	cluster, dir := clienttest.Start(t, 1), newFolder(t)
+	cluster := clienttest.Start(t, 1)
+	dir := newFolder(t)
 	cluster.RaiseFeatureLevel()
 	var keys []validator.PublicKey
 	for i := range n {

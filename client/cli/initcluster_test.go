@@ -269,7 +269,8 @@ func TestInitAsksForWords(t *testing.T) {
 		sh.terminal = true
 		ctx, cancel := context.WithCancel(t.Context())
 		keyboard, typist := io.Pipe()
-		sh.ctx, sh.stdin = ctx, &onRead{Reader: keyboard, call: cancel}
+		sh.ctx = ctx
+		sh.stdin = &onRead{Reader: keyboard, call: cancel}
 		got := sh.run(t, "init")
 		_ = typist.Close()
 		require.Equal(t, ExitFailure, got.code)

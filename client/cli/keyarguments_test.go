@@ -67,8 +67,10 @@ func keyWith(digits string, validatorIndex int64) wire.Key {
 
 func TestListsOfKeys(t *testing.T) {
 	t.Parallel()
-	one, two := keyWith("a1", 250850), keyWith("b2", 7)
-	a, b := one.Pubkey, two.Pubkey
+	one := keyWith("a1", 250850)
+	two := keyWith("b2", 7)
+	a := one.Pubkey
+	b := two.Pubkey
 	_, retire := indexed(t, one, two)
 	takes := func(stdin string, args ...string) {
 		t.Helper()
@@ -108,8 +110,11 @@ func TestListsOfKeys(t *testing.T) {
 
 func TestNumberIsNeverTakenForAnotherKey(t *testing.T) {
 	t.Parallel()
-	begins, withIndex, derived := keyWith("81239", 3), keyWith("a1", 8123), keyWith("b2", 900)
-	derived.Index, derived.Path = 3, "m/12381/3600/3/0/0"
+	begins := keyWith("81239", 3)
+	withIndex := keyWith("a1", 8123)
+	derived := keyWith("b2", 900)
+	derived.Index = 3
+	derived.Path = "m/12381/3600/3/0/0"
 	sh, retire := indexed(t, begins, withIndex, derived)
 	for number, says := range map[string]string{
 		"8123":  "and the beginning of " + begins.Pubkey,

@@ -221,7 +221,8 @@ func TestKubeconfigsDoNotHideEachOther(t *testing.T) {
 	}}
 	config, err := rules.Load()
 	require.NoError(t, err)
-	web, other := config.Contexts["alice@eu/shop/web"], config.Contexts["alice@eu/shop/other"]
+	web := config.Contexts["alice@eu/shop/web"]
+	other := config.Contexts["alice@eu/shop/other"]
 	require.Equal(t, "https://eu.example:6443", config.Clusters[web.Cluster].Server)
 	require.Equal(t, "https://us.example:6443", config.Clusters[other.Cluster].Server)
 	require.NotEqual(t, config.AuthInfos[web.AuthInfo].ClientKeyData, config.AuthInfos[other.AuthInfo].ClientKeyData)

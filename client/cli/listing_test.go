@@ -71,7 +71,8 @@ func TestFittingLosesNoCharacter(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		titles := []string{"A", "B", "C", "REASON"}[:rapid.IntRange(1, 4).Draw(t, "columns")]
 		rows := rapid.SliceOfN(rapid.SliceOfN(rapid.StringMatching(`[a-c/é鍵 ]{1,90}`), len(titles), len(titles)), 1, 3).Draw(t, "rows")
-		width, want := rapid.IntRange(20, 120).Draw(t, "width"), letters(strings.Join(slices.Concat(rows...), ""))
+		width := rapid.IntRange(20, 120).Draw(t, "width")
+		want := letters(strings.Join(slices.Concat(rows...), ""))
 		var out strings.Builder
 		kit.Fit(titles, rows, width).Print(&out, false)
 		requireFits(t, out.String(), width)
@@ -82,7 +83,8 @@ func TestFittingLosesNoCharacter(t *testing.T) {
 func TestShowAcceptsAbbreviatedKeys(t *testing.T) {
 	t.Parallel()
 	cluster := stocked(t)
-	sh, key := at(cluster), cluster.Key(1).PublicKey().String()
+	sh := at(cluster)
+	key := cluster.Key(1).PublicKey().String()
 	sh.columns = 80
 	for _, short := range []string{kit.Abbreviated(key), key[:6], key[:60], strings.ToUpper(key[2:9]), key[:8] + "…" + key[92:]} {
 		require.Contains(t, sh.prints(t, "keys show "+short), key)
@@ -106,7 +108,8 @@ func TestAliases(t *testing.T) {
 func TestFlagsMeanTheSameEverywhere(t *testing.T) {
 	t.Parallel()
 	for commands := []*cobra.Command{New("test")}; len(commands) > 0; commands = append(commands[1:], commands[0].Commands()...) {
-		flags, path := commands[0].Flags(), commands[0].CommandPath()
+		flags := commands[0].Flags()
+		path := commands[0].CommandPath()
 		for name, short := range map[string]string{"namespace": "n", "watch": "w", "output": "o", "quiet": "q"} {
 			if f := flags.Lookup(name); f != nil {
 				require.Equal(t, short, f.Shorthand, "%s --%s", path, name)
@@ -123,7 +126,8 @@ func TestFlagsMeanTheSameEverywhere(t *testing.T) {
 
 func TestOutOverridesTheVariableOfItsOldName(t *testing.T) {
 	t.Parallel()
-	cluster, folder := stocked(t), t.TempDir()
+	cluster := stocked(t)
+	folder := t.TempDir()
 	sh := at(cluster).export("OUT="+filepath.Join(folder, "allocate"), "OUTPUT_FILE="+filepath.Join(folder, "old"))
 	line := "deposit-data --network hoodi --count 1 --bls-withdrawal --mnemonic-file " + writeFile(t, strings.Repeat("abandon ", 11)+"about")
 	sh.prints(t, line+" --out "+filepath.Join(folder, "new"))
@@ -139,7 +143,8 @@ func TestCompletionFromTheCluster(t *testing.T) {
 	giveKeys(t, cluster, "validator-0", 2)
 	sh := loggedIn(t, cluster)
 	sh.prints(t, "tokens create ci --role viewer")
-	first, second := cluster.Key(0).PublicKey().String(), cluster.Key(1).PublicKey().String()
+	first := cluster.Key(0).PublicKey().String()
+	second := cluster.Key(1).PublicKey().String()
 	for line, want := range map[string]string{
 		"keys show 0xb": second, "keys exit " + second + " ": first, "keys show " + first + " ": "", "keys show zz": "",
 		"release --pod ": "validator-0", "release -n other --pod ": "", "get pods -n ": "default", "release --pod validator-0 --pod-uid ": "uid",

@@ -24,8 +24,10 @@ func loggedIn(t *testing.T, cluster *clienttest.Cluster) shell {
 
 func TestContextsSelectTheCluster(t *testing.T) {
 	t.Parallel()
-	prod, test := stocked(t), clienttest.StartTLS(t, 1)
-	sh, token := loggedIn(t, prod), test.TokenFile()
+	prod := stocked(t)
+	test := clienttest.StartTLS(t, 1)
+	sh := loggedIn(t, prod)
+	token := test.TokenFile()
 	config := filepath.Join(sh.env["HOME"], ".keysteward", "config")
 	text, err := os.ReadFile(config)
 	require.NoError(t, err)
@@ -55,7 +57,8 @@ func TestContextsSelectTheCluster(t *testing.T) {
 func TestContextsTokenGoesOnlyToItsServers(t *testing.T) {
 	t.Parallel()
 	other := clienttest.Start(t, 1) // it would accept the token
-	sh, url := loggedIn(t, clienttest.Start(t, 1)), other.URLs()[0]
+	sh := loggedIn(t, clienttest.Start(t, 1))
+	url := other.URLs()[0]
 	for _, sh := range []shell{sh, sh.export("CONTEXT=prod")} {
 		sh.rejects(t, "keys list --server "+url, ExitFailure, "401")
 		sh.export("SERVER="+url).rejects(t, "keys list", ExitFailure, "401")

@@ -32,7 +32,9 @@ func nextStep(cmd *cobra.Command, err error) string {
 
 // contextStep is for errors about settings that no flag gave.
 func contextStep(cmd *cobra.Command, err error) string {
-	name, dir, from := cmd.Annotations[kit.UsedContext], cmd.Annotations[kit.UsedLocalDir], cmd.Annotations[kit.CredentialsFrom]
+	name := cmd.Annotations[kit.UsedContext]
+	dir := cmd.Annotations[kit.UsedLocalDir]
+	from := cmd.Annotations[kit.CredentialsFrom]
 	rejected := errors.Is(err, client.ErrToken) || client.IsType(err, client.TypeUnauthenticated)
 	unreachable := errors.Is(err, client.ErrUnavailable) && !client.IsType(err, client.TypeNoLeader)
 	switch {
@@ -52,7 +54,8 @@ func contextStep(cmd *cobra.Command, err error) string {
 func credentialStep(value func(flag string) string, err error) string {
 	op, _ := errors.AsType[*net.OpError](err)
 	rejected := client.IsType(err, client.TypeUnauthenticated)
-	token, cert := value("token-file"), value("client-cert")
+	token := value("token-file")
+	cert := value("client-cert")
 	switch {
 	case errors.Is(err, client.ErrToken):
 		return "give a file with only an access token as --token-file"

@@ -118,7 +118,8 @@ func TestListsShowAndFilterPools(t *testing.T) {
 func TestImportIntoPool(t *testing.T) {
 	t.Parallel()
 	_, sh := withPool(t)
-	key, dir := foreignKey(t, 1), newFolder(t)
+	key := foreignKey(t, 1)
+	dir := newFolder(t)
 	dir.put("keystore.json", cheapKeystore(t, key, "correct horse"))
 	line := "keys import " + dir.path + " --password-file " + passwordFile(t) + " --pool "
 	sh.rejects(t, line+"acne --dry-run", ExitFailure, "404")
@@ -142,7 +143,8 @@ func TestAllocateWritesFeeRecipientAndGasLimit(t *testing.T) {
 			t.Run(layout+flag, func(t *testing.T) {
 				t.Parallel()
 				cluster, sh := withPool(t)
-				key, dir := paidKeys(t, cluster, 1)[0], t.TempDir()
+				key := paidKeys(t, cluster, 1)[0]
+				dir := t.TempDir()
 				for _, recipient := range []string{fees, owner} { // the second run follows a change of the pool
 					sh.prints(t, applyPool(t, fees, recipient))
 					sh.export("pool=acme").prints(t, fmt.Sprintf("allocate --pod p --keys 1 --out %s --layout %s %s", dir, layout, flag))

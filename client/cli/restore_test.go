@@ -77,7 +77,8 @@ func TestRestoreCommands(t *testing.T) {
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.out, "restore 2 confirmed")
 	require.JSONEq(t, `{"number":2,"validatorsStopped":true,"noDeposits":true}`, confirmed[1])
-	now.Open, now.ConfirmedBy = false, "ann"
+	now.Open = false
+	now.ConfirmedBy = "ann"
 	require.Contains(t, sh.run(t, "restore", "confirm", "--validators-stopped").out, "already confirmed by ann")
 	require.Contains(t, sh.run(t, "restore", "status").out, "was confirmed by ann")
 

@@ -21,7 +21,8 @@ import (
 func restores(t *testing.T, answer func(w http.ResponseWriter)) (cluster *clienttest.Cluster, got *[]byte, query *string) {
 	t.Helper()
 	cluster = clienttest.Start(t, 2)
-	got, query = new([]byte), new(string)
+	got = new([]byte)
+	query = new(string)
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
 		if r.Method != http.MethodPut || r.URL.Path != "/v1/snapshot" {
 			return false
@@ -75,7 +76,8 @@ func TestRestoreAsksForConfirmation(t *testing.T) {
 	for answer, goes := range map[string]bool{"restore\n": true, "yes\n": false, "\n": false, "": false, "RESTORE\n": false} {
 		cluster, sent, _ := restores(t, restoredAnswer)
 		sh := at(cluster)
-		sh.terminal, sh.stdin = true, strings.NewReader(answer)
+		sh.terminal = true
+		sh.stdin = strings.NewReader(answer)
 		got := sh.run(t, "restore", path)
 		require.Equal(t, goes, got.code == ExitOK, "%q: %s", answer, got.err)
 		require.Equal(t, goes, len(*sent) > 0)

@@ -91,7 +91,8 @@ func TestAllocateIntoAFolderWithRetiredKeys(t *testing.T) {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
 			cluster := clienttest.Start(t, 1)
-			sh, dir := at(cluster), filepath.Join(t.TempDir(), "out")
+			sh := at(cluster)
+			dir := filepath.Join(t.TempDir(), "out")
 			args := allocateArgs(dir, "validator-0", "2", "lighthouse")
 			require.Zero(t, sh.run(t, args...).code)
 			over := cluster.Key(0).PublicKey().String()

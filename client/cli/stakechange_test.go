@@ -43,7 +43,9 @@ func TestWaitEndsWithWhatTheBeaconChainDid(t *testing.T) {
 			Operation: wire.StakeOperation{Kind: wire.StakeOperationKindExit, Pubkey: key},
 		}
 		if asked.Add(1) > 1 {
-			s.State, s.BeaconChain, s.Reason = wire.StakeChangeStateFailed, "ignored", "the beacon chain ignored the request"
+			s.State = wire.StakeChangeStateFailed
+			s.BeaconChain = "ignored"
+			s.Reason = "the beacon chain ignored the request"
 		}
 		clienttest.Answer(w, s)
 		return true

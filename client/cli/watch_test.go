@@ -26,7 +26,8 @@ type watched struct {
 func (s shell) watch(t *testing.T, line, first string) watched {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	s.ctx, s.stdout = ctx, &display{}
+	s.ctx = ctx
+	s.stdout = &display{}
 	ended := make(chan said, 1)
 	go func() { ended <- s.run(t, strings.Fields(line)...); close(ended) }()
 	w := watched{t, s.stdout, sync.OnceValue(func() said { cancel(); return <-ended }), ended}
@@ -91,7 +92,8 @@ func TestWatchEndsWhenItsTokenIsRejected(t *testing.T) {
 
 func TestWatchAppendsAuditRecords(t *testing.T) {
 	t.Parallel()
-	cluster, log := clienttest.Start(t, 1), clienttest.NewAuditLog(5)
+	cluster := clienttest.Start(t, 1)
+	log := clienttest.NewAuditLog(5)
 	var mu sync.Mutex
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
 		mu.Lock()

@@ -58,7 +58,8 @@ func (l *AuditLog) Chain(from int) {
 // Drop forgets the oldest n records.
 func (l *AuditLog) Drop(n int) {
 	r := l.Records[n-1]
-	l.Anchor, l.Records = audit.Head{Seq: r.Seq, Hash: r.Hash}, slices.Clone(l.Records[n:])
+	l.Records = slices.Clone(l.Records[n:])
+	l.Anchor = audit.Head{Seq: r.Seq, Hash: r.Hash}
 }
 
 // Head is the newest record.

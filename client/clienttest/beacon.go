@@ -42,7 +42,9 @@ func (b *BeaconNode) Validator(_ context.Context, key validator.PublicKey) (*bea
 		Index: 7, Status: "active_ongoing", BalanceGwei: 32_012_345_678, ExitEpoch: beacon.NotScheduled, WithdrawableEpoch: beacon.NotScheduled,
 	}
 	if len(b.exits) > 0 {
-		v.Status, v.ExitEpoch, v.WithdrawableEpoch = "active_exiting", 1_000_000, 1_000_256
+		v.Status = "active_exiting"
+		v.ExitEpoch = 1_000_000
+		v.WithdrawableEpoch = 1_000_256
 	}
 	if b.Change != nil {
 		v = b.Change(key, v)

@@ -176,7 +176,8 @@ func (c *Chain) logs(raw json.RawMessage) (any, error) {
 	if err := json.Unmarshal(raw, &filter); err != nil {
 		return nil, err
 	}
-	from, to := uint64(filter.FromBlock), uint64(filter.ToBlock)
+	from := uint64(filter.FromBlock)
+	to := uint64(filter.ToBlock)
 	if c.MostBlocks > 0 && to-from >= c.MostBlocks {
 		return nil, fmt.Errorf("query exceeds %d blocks", c.MostBlocks)
 	}

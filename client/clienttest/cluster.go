@@ -113,10 +113,12 @@ func start(tb testing.TB, n int, serve func(http.Handler) *httptest.Server) *Clu
 	c := &Cluster{tb: tb, apis: make([]server, n), waited: map[string]int{}, state: apitest.NewState(nodeName(0), ClusterID, wallMs)}
 	c.sealer = apitest.Sealer{Seed: seed, Propose: func(_ context.Context, cmd *fsmpb.Command) (any, error) { return c.state.Apply(cmd) }}
 	hashes := fmt.Sprintf(`{"tokens":[{"name":"root","role":"admin","sha256":"%x"}]}`, sha256.Sum256([]byte(Token)))
-	if c.tokens, err = access.OpenTokens(c.file("tokens.json", []byte(hashes)), nil); err != nil {
+	c.tokens, err = access.OpenTokens(c.file("tokens.json", []byte(hashes)), nil)
+	if err != nil {
 		tb.Fatalf("open the tokens of the fake cluster: %v", err)
 	}
-	if c.kubernetes, err = newKubernetes(); err != nil {
+	c.kubernetes, err = newKubernetes()
+	if err != nil {
 		tb.Fatalf("make the authority of the fake Kubernetes: %v", err)
 	}
 	for i := range n {

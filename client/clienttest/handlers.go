@@ -135,7 +135,8 @@ func (m member) tamper(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	r = r.Clone(r.Context())
-	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	r.ContentLength = int64(len(body))
 	var outer wire.Allocation
 	if !forward(m.atOnce, w, r, &outer) {
 		return nil
@@ -155,10 +156,12 @@ func (m member) tamper(w http.ResponseWriter, r *http.Request) error {
 	if m.c.Info != nil {
 		info = m.c.Info(asked)
 	}
-	if plaintext, err = inner.Encode(); err != nil {
+	plaintext, err = inner.Encode()
+	if err != nil {
 		return err
 	}
-	if outer.Secrets, err = asked.Recipient.Seal(info, plaintext); err != nil {
+	outer.Secrets, err = asked.Recipient.Seal(info, plaintext)
+	if err != nil {
 		return err
 	}
 	Answer(w, outer)

@@ -64,7 +64,8 @@ func (c *Cluster) ClientAuthority() *x509.Certificate { return c.kubernetes.auth
 func (c *Cluster) Await(looks int, reason wire.WaitReason) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.kubernetes.waits, c.kubernetes.reason = looks, reason
+	c.kubernetes.waits = looks
+	c.kubernetes.reason = reason
 }
 
 // Turns returns the generation of a logical cloud, 0 before the first.
@@ -87,7 +88,8 @@ func (c *Cluster) look(project, name string) {
 	if cloud.GetPlan() == nil || cloud.GetAdmin() {
 		return
 	}
-	k, revision := c.kubernetes, cloud.GetPlan().GetRevision()
+	k := c.kubernetes
+	revision := cloud.GetPlan().GetRevision()
 	k.looks[revision]++
 	if fsm.IsUp(cloud) && cloud.GetKey() == nil {
 		c.makeKey(cloud)
@@ -112,7 +114,8 @@ func (c *Cluster) advance(row *fsmpb.Certificate, waits bool) {
 		c.state.ObserveCertificate(row.GetProject(), row.GetCloud(), row.GetReference(), kind, change...)
 	}
 	why := func(o *fsmpb.CertificateObservation) {
-		o.Code, o.Detail = c.kubernetes.reason.Code, c.kubernetes.reason.Message
+		o.Code = c.kubernetes.reason.Code
+		o.Detail = c.kubernetes.reason.Message
 	}
 	state := row.GetState()
 	if state == fsmpb.CertificateState_CERTIFICATE_STATE_WANTED && !row.GetRemoving() {
@@ -138,11 +141,13 @@ func (c *Cluster) advance(row *fsmpb.Certificate, waits bool) {
 
 // issue signs a certificate for the key of a cloud.
 func (c *Cluster) issue(o *fsmpb.CertificateObservation) {
-	from, life := time.Now().Add(-time.Minute), time.Hour
+	from := time.Now().Add(-time.Minute)
+	life := time.Hour
 	if c.Validity != nil {
 		from, life = c.Validity()
 	}
-	k, of := c.kubernetes, c.state.View().Cloud(o.GetProject(), o.GetCloud()).GetKey()
+	of := c.state.View().Cloud(o.GetProject(), o.GetCloud()).GetKey()
+	k := c.kubernetes
 	key, err := certificate.ParseKey(apitest.Mask(of.GetSealed()))
 	if err != nil {
 		panic(err)

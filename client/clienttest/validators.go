@@ -75,7 +75,8 @@ func (c *Cluster) deposit() {
 
 // PayOffers makes the deposits of all offered keys final.
 func (c *Cluster) PayOffers() {
-	view, paid := c.state.View(), &fsmpb.ObserveOffers{}
+	view := c.state.View()
+	paid := &fsmpb.ObserveOffers{}
 	for k := range view.AwaitedKeys() {
 		terms := view.TermsOf(k)
 		paid.Found = append(paid.Found, &fsmpb.FoundKey{Pubkey: k.GetPubkey(), Index: k.GetIndex(), Stake: &fsmpb.Stake{

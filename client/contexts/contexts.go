@@ -72,7 +72,8 @@ func Read(path string) (*File, error) {
 		return f, nil
 	}
 	var err error
-	if f.path, err = filepath.Abs(path); err != nil {
+	f.path, err = filepath.Abs(path)
+	if err != nil {
 		return nil, fmt.Errorf("read contexts: %w", err)
 	}
 	text, err := textfile.ReadDocument(path)

@@ -57,7 +57,8 @@ func TestInvalidFilesAreExplainedAndKept(t *testing.T) {
 
 func TestUpdatesKeepEachOtherLinksAndUnknownFields(t *testing.T) {
 	t.Parallel()
-	target, link := texttest.File(t, sample), filepath.Join(t.TempDir(), "config")
+	target := texttest.File(t, sample)
+	link := filepath.Join(t.TempDir(), "config")
 	require.NoError(t, os.Symlink(target, link))
 	var all errgroup.Group
 	for i := range 8 {

@@ -97,7 +97,8 @@ func (f *File) tokenFolder() string { return f.path + ".tokens" }
 
 func (f *File) storedTokens() (paths []string) {
 	for _, c := range f.Contexts {
-		if c, _ = f.Get(c.Name); filepath.Dir(c.TokenFile) == f.tokenFolder() {
+		c, _ = f.Get(c.Name)
+		if filepath.Dir(c.TokenFile) == f.tokenFolder() {
 			paths = append(paths, c.TokenFile)
 		}
 	}

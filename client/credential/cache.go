@@ -85,14 +85,18 @@ func (c *Cache) load() (record, bool) {
 	if err != nil || json.Unmarshal(text, &r) != nil || r.Format != recordFormat || r.Subject != c.subject {
 		return record{}, false
 	}
-	if r.credential, err = newCredential(r.Certificate, r.Key, r.Token); err != nil {
+	r.credential, err = newCredential(r.Certificate, r.Key, r.Token)
+	if err != nil {
 		return record{}, false
 	}
 	return r, true
 }
 
 func (c *Cache) save(r record) error {
-	r.Format, r.Subject, r.Certificate, r.Key = recordFormat, c.subject, r.credential.Certificate, r.credential.Key
+	r.Key = r.credential.Key
+	r.Format = recordFormat
+	r.Subject = c.subject
+	r.Certificate = r.credential.Certificate
 	r.Token = r.credential.Token
 	text, err := json.Marshal(r)
 	if err != nil {
@@ -104,7 +108,8 @@ func (c *Cache) save(r record) error {
 		return fmt.Errorf("%w: %w", ErrCache, err)
 	}
 	_, err = f.Write(text)
-	if err = errors.Join(err, f.Close()); err == nil {
+	err = errors.Join(err, f.Close())
+	if err == nil {
 		err = os.Rename(f.Name(), c.path)
 	}
 	if err != nil {

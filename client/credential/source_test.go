@@ -156,7 +156,8 @@ func TestCacheIsUsedWhileClusterIsUnreachable(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	first, _ := b.get(t)
-	b.looks, b.awaits = errAway, errAway
+	b.looks = errAway
+	b.awaits = errAway
 	b.now = start.Add(6 * time.Minute)
 	kept, until := b.get(t)
 	require.Equal(t, first, kept)
@@ -216,7 +217,8 @@ func TestWaitsForTheNewGeneration(t *testing.T) {
 func TestWithoutACache(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
-	b.Cache, b.For = nil, 0
+	b.Cache = nil
+	b.For = 0
 	for range 2 {
 		_, until, err := b.Get(t.Context())
 		require.NoError(t, err)
@@ -238,7 +240,8 @@ func TestClockThatWentBack(t *testing.T) {
 func TestParallel(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int32
-	folder, gives := filepath.Join(t.TempDir(), "c"), issue(t, time.Now().Add(-time.Minute), time.Hour)
+	folder := filepath.Join(t.TempDir(), "c")
+	gives := issue(t, time.Now().Add(-time.Minute), time.Hour)
 	var wait sync.WaitGroup
 	for range 16 {
 		wait.Go(func() {

@@ -84,7 +84,8 @@ func TestSlowClockIsRejected(t *testing.T) {
 func TestWatermarksCoverEarlierSignatures(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		proven, now := rapid.Int64Range(0, 1000).Draw(t, "proven"), rapid.Int64Range(0, 1000).Draw(t, "now")
+		proven := rapid.Int64Range(0, 1000).Draw(t, "proven")
+		now := rapid.Int64Range(0, 1000).Draw(t, "now")
 		data, err := Encode(mainnet(proven), []string{"0xaa"}, at(now))
 		if err != nil {
 			require.ErrorIs(t, err, ErrClock)
@@ -96,12 +97,15 @@ func TestWatermarksCoverEarlierSignatures(t *testing.T) {
 			require.NoError(t, json.Unmarshal([]byte(text), &n))
 			return n
 		}
-		slot, source, target := mark(f.Data[0].Blocks[0].Slot), mark(f.Data[0].Attestations[0].Source), mark(f.Data[0].Attestations[0].Target)
+		slot := mark(f.Data[0].Blocks[0].Slot)
+		source := mark(f.Data[0].Attestations[0].Source)
+		target := mark(f.Data[0].Attestations[0].Target)
 		require.GreaterOrEqual(t, slot, proven)
 
 		oldTarget := rapid.Int64Range(0, proven/32).Draw(t, "signed target")
 		oldSource := rapid.Int64Range(0, max(0, oldTarget-1)).Draw(t, "signed source")
-		newSource, newTarget := rapid.Int64Range(0, 40).Draw(t, "source"), rapid.Int64Range(0, 40).Draw(t, "target")
+		newSource := rapid.Int64Range(0, 40).Draw(t, "source")
+		newTarget := rapid.Int64Range(0, 40).Draw(t, "target")
 		if newSource < source || newTarget <= target || newSource > newTarget {
 			return // refused (EIP-3076, conditions 4 and 5)
 		}

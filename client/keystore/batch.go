@@ -108,7 +108,8 @@ func EncryptAll(ctx context.Context, keys []Key, options Options) ([]Keystore, e
 	}
 	drawn := make([]drawing, len(keys))
 	for i := range drawn {
-		if drawn[i], err = draw(options.Rand); err != nil {
+		drawn[i], err = draw(options.Rand)
+		if err != nil {
 			return nil, err
 		}
 	}

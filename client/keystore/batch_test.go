@@ -14,8 +14,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestEncryptAllKeepsTheOrder(t *testing.T) {
 	t.Parallel()
-	keys, options := testKeys(t, 20), cheapOptions()
-	options.Password, options.Workers = testPassword(t, "password"), 4
+	keys := testKeys(t, 20)
+	options := cheapOptions()
+	options.Password = testPassword(t, "password")
+	options.Workers = 4
 	var reports []int
 	options.Progress = func(done int) { reports = append(reports, done) }
 	keystores, err := EncryptAll(t.Context(), keys, options)
@@ -42,10 +44,12 @@ func TestEncryptAllStops(t *testing.T) {
 		t.Parallel()
 		ctx, cancel := context.WithCancel(t.Context())
 		options := cheapOptions()
-		options.Password, options.Workers = password, 1
+		options.Password = password
+		options.Workers = 1
 		last := 0
 		options.Progress = func(done int) {
-			if last = done; done == 3 {
+			last = done
+			if done == 3 {
 				cancel()
 			}
 		}
@@ -55,16 +59,19 @@ func TestEncryptAllStops(t *testing.T) {
 	})
 	t.Run("at the first error", func(t *testing.T) {
 		t.Parallel()
-		options, bad := cheapOptions(), cheap
+		options := cheapOptions()
+		bad := cheap
 		bad.C = -1
-		options.Password, options.params = password, &bad
+		options.params = &bad
+		options.Password = password
 		_, err := EncryptAll(t.Context(), keys, options)
 		require.ErrorIs(t, err, ErrKeystore)
 	})
 	t.Run("without randomness", func(t *testing.T) {
 		t.Parallel()
 		options := cheapOptions()
-		options.Password, options.Rand = password, bytes.NewReader(make([]byte, 100))
+		options.Password = password
+		options.Rand = bytes.NewReader(make([]byte, 100))
 		_, err := EncryptAll(t.Context(), keys, options)
 		require.Error(t, err)
 	})

@@ -41,7 +41,8 @@ var scenarios = []scenario{
 	}},
 	{"after another crash", func(t *testing.T, dir string, layout Layout, keys []Key) {
 		t.Helper()
-		options, count := cheapOptions(), &failingDisk{}
+		options := cheapOptions()
+		count := &failingDisk{}
 		options.disk = count
 		_, err := Write(t.Context(), filepath.Join(t.TempDir(), "count"), layout, keys, options)
 		require.NoError(t, err)

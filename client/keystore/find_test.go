@@ -141,8 +141,13 @@ func definition(s sample, rest string) string {
 // toolLayouts follow the tools' documentation and sources. No tool wrote these files. Unless a
 // layout is "apart", the keystore or its folder is enough to find the password.
 func toolLayouts(s sample) map[string]files {
-	const p, uuid = samplePassword, "3d0f4b7e-91c2-4c35-b6ad-2f8e1c90d714"
-	k, pk, quoted := s.keystore, s.public, strconv.Quote(s.keystore)
+	const (
+		p    = samplePassword
+		uuid = "3d0f4b7e-91c2-4c35-b6ad-2f8e1c90d714"
+	)
+	k := s.keystore
+	pk := s.public
+	quoted := strconv.Quote(s.keystore)
 	return map[string]files{
 		"Lighthouse": {
 			".lighthouse/validators/" + pk + "/voting-keystore.json": k, ".lighthouse/secrets/" + pk: p,
@@ -236,7 +241,9 @@ func TestLayoutsOfOtherTools(t *testing.T) {
 
 func TestLinksAndPathsOutsideTheFolder(t *testing.T) {
 	t.Parallel()
-	a, b, c := newSample(t, 0), newSample(t, 1), newSample(t, 2)
+	a := newSample(t, 0)
+	b := newSample(t, 1)
+	c := newSample(t, 2)
 	dir := files{
 		"in/more": "-> ../far/away/keys", "in/twice": "-> more", "in/self": "-> .", "in/up": "-> ..", "far/away/keys/back": "-> ../../../in",
 		"far/away/keys/a.json": a.keystore, "far/away/passwords/a.txt": samplePassword,
@@ -304,7 +311,8 @@ func TestKeysThatAreLeftOutHaveAReason(t *testing.T) {
 
 func TestTruncatedKeystoreIsReportedUnderAnyName(t *testing.T) {
 	t.Parallel()
-	k, cut := newSample(t, 0).keystore, files{}
+	k := newSample(t, 0).keystore
+	cut := files{}
 	for n := 8; n < len(k); n += 3 {
 		cut[strconv.Itoa(n)] = k[:n]
 	}
@@ -352,7 +360,8 @@ func TestPasswordsAsOtherProgramsUseThem(t *testing.T) {
 			iv := make([]byte, 16)
 			message, err := stream(key, iv, testKeys(t, 1)[0].Secret.Bytes())
 			require.NoError(t, err)
-			k.Crypto.Cipher.Params.IV, k.Crypto.Cipher.Message = hex.EncodeToString(iv), hex.EncodeToString(message)
+			k.Crypto.Cipher.Params.IV = hex.EncodeToString(iv)
+			k.Crypto.Cipher.Message = hex.EncodeToString(message)
 			k.Crypto.Checksum.Message = hex.EncodeToString(checksum(key, message))
 			text, err := json.Marshal(k)
 			require.NoError(t, err)

@@ -35,7 +35,8 @@ func openFolder(path string, d disk) (*folder, error) {
 		return nil, fmt.Errorf("find folder: %w", err)
 	}
 	f := &folder{path: path, disk: d}
-	if f.minted, err = d.makeFolder(path); err != nil {
+	f.minted, err = d.makeFolder(path)
+	if err != nil {
 		f.discard()
 		return nil, fmt.Errorf("create folder %s: %w", path, err)
 	}

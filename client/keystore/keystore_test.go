@@ -122,7 +122,8 @@ func TestKeystoreHasExactlyTheFieldsOfTheFormat(t *testing.T) {
 
 func TestPublicKeyIsVerified(t *testing.T) {
 	t.Parallel()
-	params, password := cheap, testPassword(t, "password")
+	params := cheap
+	password := testPassword(t, "password")
 	keystore, err := encrypt(Key{Secret: testSecret(t)}, password, PBKDF2, params, drawing{})
 	require.NoError(t, err)
 	other := testKeys(t, 1)[0].Secret.PublicKey()

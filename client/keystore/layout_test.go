@@ -85,7 +85,8 @@ func TestTrees(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
-		dir, keys := filepath.Join(t.TempDir(), "deep", "out"), testKeys(t, 2)
+		dir := filepath.Join(t.TempDir(), "deep", "out")
+		keys := testKeys(t, 2)
 		options := cheapOptions()
 		options.disk = nil // the real one, with its syncs
 		result, err := Write(t.Context(), dir, layout, keys, options)
@@ -105,7 +106,8 @@ func TestPasswordFilesHaveNoLineEnd(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
-		dir, keys := t.TempDir(), testKeys(t, 1)
+		dir := t.TempDir()
+		keys := testKeys(t, 1)
 		options := cheapOptions()
 		options.Password = testPassword(t, "from a file\n")
 		_, err := Write(t.Context(), dir, layout, keys, options)
@@ -124,7 +126,8 @@ func TestPasswordFilesHaveNoLineEnd(t *testing.T) {
 // The files that Prysm's local keymanager expects.
 func TestPrysmWallet(t *testing.T) {
 	t.Parallel()
-	dir, keys := t.TempDir(), testKeys(t, 3)
+	dir := t.TempDir()
+	keys := testKeys(t, 3)
 	mustWrite(t, dir, Prysm, keys)
 	raw, err := os.ReadFile(filepath.Join(dir, prysmOptions))
 	require.NoError(t, err)
@@ -154,7 +157,8 @@ func TestPrysmWallet(t *testing.T) {
 
 func TestPrysmWalletWithExchangedKeys(t *testing.T) {
 	t.Parallel()
-	keys, password := testKeys(t, 2), testPassword(t, "password")
+	keys := testKeys(t, 2)
+	password := testPassword(t, "password")
 	public := keys[1].Secret.PublicKey()
 	for name, check := range map[string]struct {
 		keys prysmKeys

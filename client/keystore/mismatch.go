@@ -46,7 +46,8 @@ func hasPassword(name string, want Password) (bool, error) {
 		return false, err
 	}
 	defer has.Zero()
-	a, b := has.Reveal(), want.Reveal()
+	a := has.Reveal()
+	b := want.Reveal()
 	defer clear(a)
 	defer clear(b)
 	return bytes.Equal(a, b), nil

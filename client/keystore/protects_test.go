@@ -24,7 +24,8 @@ func TestSlashingProtectionBesideKeys(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			dir, keys := t.TempDir(), testKeys(t, 2)
+			dir := t.TempDir()
+			keys := testKeys(t, 2)
 			put(t, filepath.Join(dir, "slashing-protection.json"), test.content)
 			_, err := Write(t.Context(), dir, test.layout, keys, cheapOptions())
 			if test.occupied {

@@ -88,7 +88,8 @@ func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error)
 	}
 	secrets := make([]*validator.SecretKey, len(all.PrivateKeys))
 	for i, raw := range all.PrivateKeys {
-		if secrets[i], err = validator.SecretKeyFromBytes(raw); err != nil {
+		secrets[i], err = validator.SecretKeyFromBytes(raw)
+		if err != nil {
 			return nil, fmt.Errorf("%w: key %d of the wallet: %w", ErrKeystore, i, err)
 		}
 		if public := secrets[i].PublicKey(); string(public[:]) != string(all.PublicKeys[i]) {

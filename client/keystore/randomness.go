@@ -24,7 +24,8 @@ func draw(random io.Reader) (drawing, error) {
 		}
 	}
 	var err error
-	if drawn.uuid, err = uuid.NewRandomFromReader(random); err != nil {
+	drawn.uuid, err = uuid.NewRandomFromReader(random)
+	if err != nil {
 		return drawing{}, fmt.Errorf("draw randomness for a keystore: %w", err)
 	}
 	return drawn, nil

@@ -41,7 +41,8 @@ func TestEndedKeysStay(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
-		dir, keys := t.TempDir(), testKeys(t, 3)
+		dir := t.TempDir()
+		keys := testKeys(t, 3)
 		mustWrite(t, dir, layout, keys[:2])
 		before := contents(t, dir)
 		_, err := Write(t.Context(), dir, layout, keys[1:2], cheapOptions())
@@ -75,7 +76,8 @@ func TestRevokedKeysAreRemoved(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
-		dir, keys := t.TempDir(), testKeys(t, 4)
+		dir := t.TempDir()
+		keys := testKeys(t, 4)
 		mustWrite(t, dir, layout, keys[:2])
 		gone := keys[0].Secret.PublicKey()
 		if layout != Prysm && !schemes[layout].flat { // what a validator client keeps beside a key
@@ -103,7 +105,8 @@ func TestRevokedKeysAreRemoved(t *testing.T) {
 
 func TestRevokedFolderOfAKeyIsRemovedIfEmpty(t *testing.T) {
 	t.Parallel()
-	dir, keys := t.TempDir(), testKeys(t, 2)
+	dir := t.TempDir()
+	keys := testKeys(t, 2)
 	mustWrite(t, dir, Lighthouse, keys)
 	_, err := Write(t.Context(), dir, Lighthouse, keys[1:], revoked(keys[0]))
 	require.NoError(t, err)
@@ -132,7 +135,8 @@ func exploreTakingOut(t *testing.T, layout Layout, killed bool) {
 		dir := t.TempDir()
 		mustWrite(t, dir, layout, keys)
 		before := contents(t, dir)
-		options, disk := revoked(keys[0]), &failingDisk{failAt: step, killed: killed}
+		options := revoked(keys[0])
+		disk := &failingDisk{failAt: step, killed: killed}
 		options.disk = disk
 		_, err := Write(t.Context(), dir, layout, keys[1:], options)
 		if disk.steps < step {
@@ -160,7 +164,8 @@ func exploreTakingOut(t *testing.T, layout Layout, killed bool) {
 
 func TestLighthouseListsNoRemovedKey(t *testing.T) {
 	t.Parallel()
-	dir, keys := t.TempDir(), testKeys(t, 3)
+	dir := t.TempDir()
+	keys := testKeys(t, 3)
 	mustWrite(t, dir, Lighthouse, keys)
 	entry := func(key Key, more string) string {
 		return "- voting_public_key: \"" + key.Secret.PublicKey().String() + "\"\n  type: local_keystore\n" + more
@@ -184,7 +189,8 @@ func TestLighthouseListsNoRemovedKey(t *testing.T) {
 
 func TestKeysThatPrysmAddedAreNotLost(t *testing.T) {
 	t.Parallel()
-	dir, keys := t.TempDir(), testKeys(t, 2)
+	dir := t.TempDir()
+	keys := testKeys(t, 2)
 	mustWrite(t, dir, Prysm, keys[:1])
 	manifest, err := os.ReadFile(filepath.Join(dir, ManifestFile))
 	require.NoError(t, err)

@@ -35,7 +35,8 @@ func Write(ctx context.Context, dir string, layout Layout, keys []Key, options O
 	if err != nil {
 		return Result{}, err
 	}
-	if options, err = options.complete(); err != nil {
+	options, err = options.complete()
+	if err != nil {
 		return Result{}, err
 	}
 	f, err := openFolder(dir, options.disk)
@@ -109,7 +110,8 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 		if err := f.takeOut(ctx, layout, revoked, found, options.Rand); err != nil {
 			return Result{}, fmt.Errorf("remove retired keys from %s: %w", f.path, err)
 		}
-		if found, err = f.inspect(layout); err != nil {
+		found, err = f.inspect(layout)
+		if err != nil {
 			return Result{}, err
 		}
 	}

@@ -17,7 +17,8 @@ func TestSecondRunChangesNothing(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
-		dir, keys := t.TempDir(), testKeys(t, 3)
+		dir := t.TempDir()
+		keys := testKeys(t, 3)
 		mustWrite(t, dir, layout, keys)
 		before := contents(t, dir)
 		options := cheapOptions()
@@ -36,7 +37,8 @@ func TestAddingKeysKeepsExistingOnes(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
-		dir, keys := t.TempDir(), testKeys(t, 5)
+		dir := t.TempDir()
+		keys := testKeys(t, 5)
 		mustWrite(t, dir, layout, keys[1:3])
 		before := contents(t, dir)
 		result := mustWrite(t, dir, layout, keys)
@@ -60,7 +62,8 @@ func TestOtherFilesBesideKeysStay(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
-		dir, keys := t.TempDir(), testKeys(t, 2)
+		dir := t.TempDir()
+		keys := testKeys(t, 2)
 		put(t, filepath.Join(dir, PodUIDFile), "uid")
 		require.NoError(t, os.Mkdir(filepath.Join(dir, "lost+found"), 0o700))
 		mustWrite(t, dir, layout, keys)
@@ -139,7 +142,8 @@ func TestForeignKeysInEveryLayout(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
-		dir, keys := t.TempDir(), testKeys(t, 3)
+		dir := t.TempDir()
+		keys := testKeys(t, 3)
 		mustWrite(t, dir, layout, keys[:2])
 		name := "wallet/direct/accounts/old/all-accounts.keystore.json"
 		if layout != Prysm {
@@ -243,7 +247,8 @@ func TestBadArguments(t *testing.T) {
 
 func TestOneRunAtATime(t *testing.T) {
 	t.Parallel()
-	dir, keys := t.TempDir(), testKeys(t, 2)
+	dir := t.TempDir()
+	keys := testKeys(t, 2)
 	other, err := openFolder(dir, hastyDisk{})
 	require.NoError(t, err)
 	// The hidden folder of a running process must stay.
@@ -277,7 +282,8 @@ func TestManifestHasNoSecrets(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
-		dir, keys := t.TempDir(), testKeys(t, 2)
+		dir := t.TempDir()
+		keys := testKeys(t, 2)
 		options := cheapOptions()
 		options.Password = testPassword(t, "hunter2 hunter2")
 		_, err := Write(t.Context(), dir, layout, keys, options)
@@ -296,7 +302,8 @@ func TestManifestHasNoSecrets(t *testing.T) {
 
 func TestCheck(t *testing.T) {
 	t.Parallel()
-	dir, keys := filepath.Join(t.TempDir(), "out"), testKeys(t, 2)
+	dir := filepath.Join(t.TempDir(), "out")
+	keys := testKeys(t, 2)
 	held, err := Check(dir, Teku)
 	require.NoError(t, err)
 	require.Empty(t, held)
@@ -316,11 +323,13 @@ func TestReadErrors(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
-		dir, keys := t.TempDir(), testKeys(t, 2)
+		dir := t.TempDir()
+		keys := testKeys(t, 2)
 		_, err := Read(t.Context(), dir)
 		require.ErrorIs(t, err, ErrIncomplete)
 		mustWrite(t, dir, layout, keys)
-		passwords, keystore := prysmPassword, prysmAccounts
+		passwords := prysmPassword
+		keystore := prysmAccounts
 		if layout != Prysm {
 			passwords = schemes[layout].passwordPath(keys[0].Secret.PublicKey())
 			keystore = schemes[layout].keystorePath(keys[0].Secret.PublicKey())
@@ -339,9 +348,11 @@ func TestReadErrors(t *testing.T) {
 
 func TestExchangedKeystoresAreDetected(t *testing.T) {
 	t.Parallel()
-	dir, keys := t.TempDir(), testKeys(t, 2)
+	dir := t.TempDir()
+	keys := testKeys(t, 2)
 	mustWrite(t, dir, Teku, keys)
-	first, second := keys[0].Secret.PublicKey().String()+".json", keys[1].Secret.PublicKey().String()+".json"
+	first := keys[0].Secret.PublicKey().String() + ".json"
+	second := keys[1].Secret.PublicKey().String() + ".json"
 	raw, err := os.ReadFile(filepath.Join(dir, first))
 	require.NoError(t, err)
 	put(t, filepath.Join(dir, second), string(raw))

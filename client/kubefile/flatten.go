@@ -106,7 +106,8 @@ func embedToken(user *clientcmdapi.AuthInfo, folder string) error {
 	if err != nil {
 		return err
 	}
-	user.Token, user.TokenFile = string(token), ""
+	user.Token = string(token)
+	user.TokenFile = ""
 	clear(token)
 	return nil
 }

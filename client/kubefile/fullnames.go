@@ -19,8 +19,10 @@ func WithFullNames(text []byte, origin Origin) ([]byte, error) {
 	config := clientcmdapi.NewConfig()
 	for i, short := range list {
 		e := short.withFullName()
-		config.Contexts[short.name], config.Contexts[e.name] = e.context, e.context
-		config.Clusters[e.name], config.AuthInfos[e.name] = e.cluster, e.user
+		config.Contexts[short.name] = e.context
+		config.Contexts[e.name] = e.context
+		config.Clusters[e.name] = e.cluster
+		config.AuthInfos[e.name] = e.user
 		if i == 0 {
 			config.CurrentContext = e.name
 		}
@@ -34,6 +36,7 @@ func WithFullNames(text []byte, origin Origin) ([]byte, error) {
 
 func (e entry) withFullName() entry {
 	e.name, e.context = e.name+e.origin.suffix(), e.context.DeepCopy()
-	e.context.Cluster, e.context.AuthInfo = e.name, e.name
+	e.context.Cluster = e.name
+	e.context.AuthInfo = e.name
 	return e
 }

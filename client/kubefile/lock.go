@@ -55,7 +55,8 @@ func lockOne(ctx context.Context, name string) error {
 		}
 		now, err := os.Lstat(name)
 		if err == nil && (held == nil || !os.SameFile(held, now) || !held.ModTime().Equal(now.ModTime())) {
-			held, since = now, time.Now()
+			held = now
+			since = time.Now()
 		}
 		if held != nil && time.Since(since) > lockPatience {
 			return errLocked(name, context.DeadlineExceeded)

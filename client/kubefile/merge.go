@@ -88,8 +88,10 @@ func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged,
 	for _, e := range fresh {
 		if o.FullNames && o.Context == "" {
 			full := e.withFullName()
-			if taken = append(taken, files.put(full, o.Force)...); len(files.put(e, o.Force)) > 0 {
-				merged.Taken, e = append(merged.Taken, e.name), full
+			taken = append(taken, files.put(full, o.Force)...)
+			if len(files.put(e, o.Force)) > 0 {
+				merged.Taken = append(merged.Taken, e.name)
+				e = full
 			}
 		} else {
 			taken = append(taken, files.put(e, o.Force)...)
@@ -135,7 +137,8 @@ func entries(text []byte, o Options) ([]entry, error) {
 		if o.Context != "" {
 			e.name = o.Context
 		}
-		c.Cluster, c.AuthInfo = e.name, e.name
+		c.Cluster = e.name
+		c.AuthInfo = e.name
 		c.Extensions, e.cluster.Extensions, e.user.Extensions = e.origin.mark(), e.origin.mark(), e.origin.mark()
 		if name == config.CurrentContext {
 			list = slices.Insert(list, 0, e)
@@ -180,13 +183,15 @@ func openFile(path string) (*file, error) {
 		return nil, err
 	}
 	f.path = target
-	if f.info, err = os.Stat(target); err != nil {
+	f.info, err = os.Stat(target)
+	if err != nil {
 		return nil, err
 	}
 	if !f.info.Mode().IsRegular() {
 		return nil, errors.New("not a regular file")
 	}
-	if f.config, err = readConfig(target); err != nil {
+	f.config, err = readConfig(target)
+	if err != nil {
 		return nil, err
 	}
 	f.before, err = clientcmd.Write(*f.config)
@@ -203,7 +208,8 @@ func (s fileSet) put(e entry, force bool) (taken []string) {
 			if !found {
 				continue
 			}
-			if at = f; !force && !e.origin.made(extensions) {
+			at = f
+			if !force && !e.origin.made(extensions) {
 				taken = append(taken, fmt.Sprintf("%s %q of %s", kind, e.name, f.path))
 				return
 			}

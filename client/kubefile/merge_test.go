@@ -124,8 +124,10 @@ func TestMergeRejectsTakenNames(t *testing.T) {
 	own := string(fresh(t, "theirs", "eu"))
 	theirs := strings.NewReplacer("name: eu", "name: alice@eu", "cluster: eu", "cluster: alice@eu", "name: alice\n", "name: alice@eu\n",
 		"user: alice\n", "user: alice@eu\n").Replace(own)
-	otherCloud, otherCluster := web, web
-	otherCloud.Origin.Cloud, otherCluster.Origin.ClusterID = "other", "another"
+	otherCloud := web
+	otherCluster := web
+	otherCloud.Origin.Cloud = "other"
+	otherCluster.Origin.ClusterID = "another"
 	tests := []struct {
 		name, before string
 		first        *Options
@@ -159,7 +161,8 @@ func TestMergeRejectsTakenNames(t *testing.T) {
 			merged, err := Merge(t.Context(), []string{path}, fresh(t, "1", "eu"), o)
 			require.NoError(t, err)
 			require.Equal(t, []string{"mine"}, merged.Contexts)
-			o.Context, o.Force = "", true
+			o.Context = ""
+			o.Force = true
 			_, err = Merge(t.Context(), []string{path}, fresh(t, "1", "eu"), o)
 			require.NoError(t, err)
 			require.Equal(t, "1eu", string(load(t, path).AuthInfos["alice@eu"].ClientCertificateData))
@@ -282,7 +285,8 @@ func TestMergeProperty(t *testing.T) {
 		require.NoError(rt, os.WriteFile(path, []byte(kindConfig), 0o600))
 		want := map[string]string{}
 		for i := range rapid.IntRange(1, 3).Draw(rt, "steps") {
-			reference, what := rapid.SampledFrom([]string{"eu", "us", "kind"}).Draw(rt, "reference"), strconv.Itoa(i)
+			reference := rapid.SampledFrom([]string{"eu", "us", "kind"}).Draw(rt, "reference")
+			what := strconv.Itoa(i)
 			_, err := Merge(t.Context(), []string{path}, fresh(rt, what, reference), web)
 			require.NoError(rt, err)
 			want["alice@"+reference] = what + reference

@@ -12,7 +12,10 @@ import (
 // client-go prints whole entries in its errors, and []byte as decimal numbers.
 func TestErrorsContainNoSecret(t *testing.T) {
 	t.Parallel()
-	const key, token = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIP\n-----END PRIVATE KEY-----\n", "s3cr3t-t0ken"
+	const (
+		key   = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIP\n-----END PRIVATE KEY-----\n"
+		token = "s3cr3t-t0ken"
+	)
 	encoded := base64.StdEncoding.EncodeToString([]byte(key))
 	secrets := []string{key, encoded, token, "PRIVATE", "MC4CAQ", "45 45 45 45 45 66 69 71 73"}
 	const head = "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: k, user: admin}}]\nclusters: " +

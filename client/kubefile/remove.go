@@ -30,11 +30,14 @@ func Remove(ctx context.Context, paths []string, selects func(context string, or
 	if err != nil {
 		return removed, err
 	}
-	selected, clusters, users := files.selection(selects), map[string]bool{}, map[string]bool{}
+	selected := files.selection(selects)
+	clusters := map[string]bool{}
+	users := map[string]bool{}
 	for _, f := range files {
 		for name, c := range f.config.Contexts {
 			if origin, ok := originOf(c.Extensions); ok && selected[identify(name, origin)] {
-				clusters[c.Cluster], users[c.AuthInfo] = true, true
+				clusters[c.Cluster] = true
+				users[c.AuthInfo] = true
 				removed.Contexts = append(removed.Contexts, name)
 				delete(f.config.Contexts, name)
 			}
@@ -43,7 +46,8 @@ func Remove(ctx context.Context, paths []string, selects func(context string, or
 	files.dropUnused(clusters, users)
 	for _, f := range files {
 		if slices.Contains(removed.Contexts, f.config.CurrentContext) {
-			f.config.CurrentContext, removed.Current = "", true
+			f.config.CurrentContext = ""
+			removed.Current = true
 		}
 	}
 	removed.Contexts = slices.Compact(slices.Sorted(slices.Values(removed.Contexts)))

@@ -34,7 +34,8 @@ func (k *Keeper) guard(ctx context.Context) error {
 				terminated = now
 			}
 		default:
-			terminated, logged = 0, 0
+			terminated = 0
+			logged = 0
 		}
 		select {
 		case <-ctx.Done():

@@ -133,7 +133,9 @@ func New(cfg Config) (*Keeper, error) {
 		return nil, fmt.Errorf("load lease deadline: %w", err)
 	}
 	if ok {
-		k.deadline, k.promised, k.state = deadline, true, Held
+		k.deadline = deadline
+		k.promised = true
+		k.state = Held
 	}
 	return k, nil
 }
@@ -213,12 +215,16 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 	unable := k.permissionError()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	was, again := k.state, false
+	was := k.state
+	again := false
 	k.trouble = errors.Join(err, stored, unable)
 	switch {
 	case err == nil && (begin || stored == nil):
 		// If Store failed, a restarted keeper finds an older deadline, which is safe.
-		k.state, k.deadline, k.promised, k.every = Held, sent.plus(d/2), true, d/10
+		k.deadline = sent.plus(d / 2)
+		k.state = Held
+		k.promised = true
+		k.every = d / 10
 		if unable != nil {
 			k.state = Powerless
 		}
@@ -227,9 +233,11 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 		}
 		again = !begin
 	case errors.Is(err, ErrLost):
-		k.state, k.every = Lost, lostEvery
+		k.state = Lost
+		k.every = lostEvery
 	case errors.Is(err, ErrOff) && k.state != Lost:
-		k.state, k.every = Off, offEvery
+		k.state = Off
+		k.every = offEvery
 	} // other errors do not end the lease
 	if is := k.current(); is != was {
 		k.cfg.Logger.Info("lease", "state", is, "was", was, "lasts", d, "reason", k.trouble)

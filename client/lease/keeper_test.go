@@ -55,7 +55,9 @@ func (p *pod) answers(f func() (time.Duration, error)) {
 
 func (p *pod) renew(_ context.Context, begin bool) (time.Duration, error) {
 	p.mu.Lock()
-	sent, f, takes := p.clock(), p.answer, p.takes
+	sent := p.clock()
+	f := p.answer
+	takes := p.takes
 	p.mu.Unlock()
 	pass(takes)
 	d, err := f()
@@ -99,7 +101,8 @@ func (p *pod) Terminate() error {
 func (p *pod) Kill() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.runs, p.killed = false, p.clock()
+	p.killed = p.clock()
+	p.runs = false
 	time.AfterFunc(time.Second, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -340,7 +343,8 @@ func TestLostAnswerToLeaseStart(t *testing.T) {
 		pass(time.Minute)
 		calls := 0
 		p.answers(func() (time.Duration, error) {
-			if calls++; calls == 1 {
+			calls++
+			if calls == 1 {
 				return 5 * time.Minute, nil // it could begin
 			}
 			return 0, errors.New("the answer is lost")

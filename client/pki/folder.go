@@ -48,10 +48,12 @@ var ErrFolder = errors.New("certificate folder")
 func OpenFolder(path string, now time.Time) (*Folder, error) {
 	f := &Folder{Path: path, Now: now}
 	var err error
-	if f.API, err = f.openAuthority("api"); err != nil {
+	f.API, err = f.openAuthority("api")
+	if err != nil {
 		return nil, err
 	}
-	if f.Raft, err = f.openAuthority("raft"); err != nil {
+	f.Raft, err = f.openAuthority("raft")
+	if err != nil {
 		return nil, err
 	}
 	return f, nil
@@ -76,7 +78,8 @@ func InitFolder(path string, domains []string, lifetime time.Duration, now time.
 			return nil, err
 		}
 	}
-	if f.API, err = f.makeAuthority("api", APIAuthority, domains, lifetime); err != nil {
+	f.API, err = f.makeAuthority("api", APIAuthority, domains, lifetime)
+	if err != nil {
 		return nil, err
 	}
 	f.Raft, err = f.makeAuthority("raft", RaftAuthority, domains, lifetime)
@@ -180,7 +183,8 @@ func writeFile(path string, content []byte) error {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	_, err = file.Write(content)
-	if err = errors.Join(err, file.Chmod(secretMode)); err != nil {
+	err = errors.Join(err, file.Chmod(secretMode))
+	if err != nil {
 		return fmt.Errorf("write %s: %w", path, errors.Join(err, file.Close()))
 	}
 	if err := atomicfile.Replace(file, path); err != nil {

@@ -59,7 +59,8 @@ func inspectFile(path string, now time.Time) ([]Found, error) {
 	var list []Found
 	for rest := text; ; {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			break
 		}
 		if block.Type != "CERTIFICATE" {

@@ -41,7 +41,8 @@ func ParseNodes(list []string) ([]Node, error) {
 			if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name }) {
 				return nil, fmt.Errorf("%w: duplicate node %s", ErrName, name)
 			}
-			nodes, host = append(nodes, Node{Name: name}), first
+			nodes = append(nodes, Node{Name: name})
+			host = first
 		}
 		if len(nodes) == 0 {
 			return nil, fmt.Errorf("%w: %q: expected NAME=HOST", ErrName, text)

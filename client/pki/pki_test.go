@@ -43,8 +43,12 @@ func TestNodeCertificates(t *testing.T) {
 	f := initFolder(t, t.TempDir())
 	dir, err := f.IssueNode(Node{Name: "n1", Hosts: []string{"n1.example", "10.0.0.1"}}, []string{"localhost", "127.0.0.1"}, time.Hour)
 	require.NoError(t, err)
-	api, raft := leafOf(t, filepath.Join(dir, "api")), leafOf(t, filepath.Join(dir, "raft"))
-	const server, client = x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth
+	api := leafOf(t, filepath.Join(dir, "api"))
+	raft := leafOf(t, filepath.Join(dir, "raft"))
+	const (
+		server = x509.ExtKeyUsageServerAuth
+		client = x509.ExtKeyUsageClientAuth
+	)
 	for _, host := range []string{"n1.example", "10.0.0.1", "localhost", "127.0.0.1"} {
 		require.NoError(t, verify(f.API, api, host, server), host)
 	}

@@ -20,7 +20,8 @@ import (
 var lighthouseFile = clientconfig.DefinitionsFile
 
 const (
-	nimbusFolder, nimbusFile = "validators", "remote_keystore.json"
+	nimbusFolder = "validators"
+	nimbusFile   = "remote_keystore.json"
 
 	web3signer = "web3signer"
 )
@@ -91,7 +92,8 @@ func nimbus(dir, url string, keys []validator.PublicKey) (map[string][]byte, err
 		name := filepath.Join(nimbusFolder, key.String(), nimbusFile)
 		text, err := textfile.ReadDocument(filepath.Join(dir, name))
 		if errors.Is(err, fs.ErrNotExist) {
-			text, err = []byte(`{"version":3,"type":"web3signer","pubkey":"","remote":"","ignore_ssl_verification":false}`), nil
+			text = []byte(`{"version":3,"type":"web3signer","pubkey":"","remote":"","ignore_ssl_verification":false}`)
+			err = nil
 		}
 		if err == nil {
 			files[name], err = remoteKeystore(text, key, url)

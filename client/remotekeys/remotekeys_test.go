@@ -26,7 +26,8 @@ func read(t *testing.T, dir, name string) string {
 
 func TestFormats(t *testing.T) {
 	t.Parallel()
-	one, two := key(1).String(), key(2).String()
+	one := key(1).String()
+	two := key(2).String()
 	external := "validators-external-signer-url: " + signer + "\nvalidators-external-signer-public-keys:\n  - \"" + one + "\"\n  - \"" + two +
 		"\"\n"
 	for layout, want := range map[keystore.Layout]map[string]string{

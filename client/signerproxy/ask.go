@@ -32,10 +32,12 @@ type answer struct {
 
 // newPost returns a request of the proxy itself.
 func newPost(ctx context.Context, path string, content any) (r *http.Request, body []byte, err error) {
-	if body, err = json.Marshal(content); err != nil {
+	body, err = json.Marshal(content)
+	if err != nil {
 		return nil, nil, err
 	}
-	if r, err = http.NewRequestWithContext(ctx, http.MethodPost, path, nil); err != nil {
+	r, err = http.NewRequestWithContext(ctx, http.MethodPost, path, nil)
+	if err != nil {
 		return nil, nil, err
 	}
 	r.Header.Set("Content-Type", "application/json")
@@ -76,7 +78,8 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batche
 		case i == 0:
 			return a, nil
 		default:
-			if p.current.CompareAndSwap(first, n); p.announced.Swap(n) != n {
+			p.current.CompareAndSwap(first, n)
+			if p.announced.Swap(n) != n {
 				p.cfg.Logger.Info("using another signer", "signer", p.nodes[n].Host, "failures", failures)
 			}
 			return a, nil
@@ -142,7 +145,8 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 func (p *Proxy) authenticate(r *http.Request) (err error) {
 	header := p.authorization.Load()
 	if header == nil {
-		if header, err = reload.Watch("token", p.cfg.Logger, p.cfg.authorization); err != nil {
+		header, err = reload.Watch("token", p.cfg.Logger, p.cfg.authorization)
+		if err != nil {
 			return err
 		}
 		p.authorization.Store(header)
@@ -155,8 +159,10 @@ func (p *Proxy) authenticate(r *http.Request) (err error) {
 
 func (c Config) authorization(files *reload.Files) (_ string, err error) {
 	var token client.Token
-	if files.Add(c.Client.TokenFile); c.Client.TokenFile != "" {
-		if token, err = client.ReadToken(c.Client.TokenFile); err != nil {
+	files.Add(c.Client.TokenFile)
+	if c.Client.TokenFile != "" {
+		token, err = client.ReadToken(c.Client.TokenFile)
+		if err != nil {
 			return "", err
 		}
 	}

@@ -13,7 +13,10 @@ import (
 )
 
 // Longer requests go alone, so that a full batch stays within the node's limit. An attestation has about 700 bytes.
-const maxBatchedBody, maxBatchedURI = 2 << 10, 256
+const (
+	maxBatchedBody = 2 << 10
+	maxBatchedURI  = 256
+)
 
 // batcher sends attestations to one node. Those that come while the node is working on others go together in the next request,
 // because a request costs more than its signature.
@@ -45,10 +48,12 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte) (*answe
 	if b.waiting == nil {
 		b.waiting = &pendingBatch{done: make(chan struct{})}
 	}
-	own, place := b.waiting, len(b.waiting.requests)
+	own := b.waiting
+	place := len(b.waiting.requests)
 	request := wire.BatchedRequest{Key: r.PathValue("identifier"), Accept: r.Header.Get("Accept")}
 	if !bytes.Equal(body, own.body) {
-		request.Body, own.body = body, body
+		request.Body = body
+		own.body = body
 	}
 	own.requests = append(own.requests, request)
 	if len(own.requests) == wire.MaxSignerBatch {
@@ -69,7 +74,8 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte) (*answe
 func (b *batcher) answered(ctx context.Context) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.busy--; b.waiting != nil {
+	b.busy--
+	if b.waiting != nil {
 		b.flush(ctx)
 	}
 }

@@ -34,7 +34,8 @@ func (*batchingNodes) CloseIdleConnections() {}
 
 func (n *batchingNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 	body, _ := io.ReadAll(r.Body)
-	w, batched := httptest.NewRecorder(), r.URL.Path == wire.SignerBatchPath
+	w := httptest.NewRecorder()
+	batched := r.URL.Path == wire.SignerBatchPath
 	requests := []wire.BatchedRequest{{Key: path.Base(r.URL.Path), Body: body}}
 	if batched {
 		requests = nil
@@ -95,12 +96,15 @@ func TestWaitingAttestationsGoTogether(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				p, nodes := newProxy(t, "", "token", "https://first", "https://second"), &batchingNodes{letGo: make(chan struct{}), first: c.first}
-				p.transport, nodes.dies = nodes, c.dies
+				p := newProxy(t, "", "token", "https://first", "https://second")
+				nodes := &batchingNodes{letGo: make(chan struct{}), first: c.first}
+				p.transport = nodes
+				nodes.dies = c.dies
 				p.mayBatch.Store(!c.oldNodes)
 				var all sync.WaitGroup
 				for i := range c.count {
-					key, body := strconv.Itoa(i), fmt.Sprintf(`{"type":%q,"vote":%d}`, c.message, i/3%2)
+					key := strconv.Itoa(i)
+					body := fmt.Sprintf(`{"type":%q,"vote":%d}`, c.message, i/3%2)
 					all.Go(func() {
 						w := send(p, http.MethodPost, "/api/v1/eth2/sign/"+key, body)
 						assert.Equal(t, statusOfKey(key), w.Code)

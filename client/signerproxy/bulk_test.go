@@ -13,7 +13,8 @@ import (
 func TestBulkRequestsWaitAndTheEarliestSlotGoesFirst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p, passed := &Proxy{}, make(chan string, 100)
+		p := &Proxy{}
+		passed := make(chan string, 100)
 		var leaves []func()
 		ask := func(ctx context.Context, name, body string) {
 			go func() {

@@ -81,7 +81,8 @@ func (f *fault) set(log *slog.Logger, err error) {
 		f.text = ""
 		log.Info("step recovered", "step", f.what)
 	case err != nil && (f.text == "" || err.Error() != f.text && time.Since(f.logged) >= logEvery):
-		f.text, f.logged = err.Error(), time.Now()
+		f.text = err.Error()
+		f.logged = time.Now()
 		log.Warn("step failed", "step", f.what, "error", err)
 	}
 }

@@ -117,12 +117,14 @@ func (l *leader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	var report wire.PoolPodReport
 	_ = json.NewDecoder(r.Body).Decode(&report)
-	if l.reports++; l.failure != nil {
+	l.reports++
+	if l.failure != nil {
 		l.failure(w, r)
 		return
 	}
 	if report.Loaded == nil && report.LoadedVersion != "" {
-		report.Loaded, report.LoadedVersion = l.last.Loaded, l.last.LoadedVersion
+		report.Loaded = l.last.Loaded
+		report.LoadedVersion = l.last.LoadedVersion
 	}
 	l.last, l.states = report, slices.Compact(append(l.states, string(report.State)))
 	share := wire.PoolShare{
@@ -132,7 +134,8 @@ func (l *leader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if report.State != "down" {
 		share.Keys = l.keys
 	}
-	if share.ShareVersion = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, share.Keys))); share.ShareVersion == report.ShareVersion {
+	share.ShareVersion = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, share.Keys)))
+	if share.ShareVersion == report.ShareVersion {
 		share.Keys = nil
 	}
 	_ = json.NewEncoder(w).Encode(share) //nolint:errchkjson // the proxy disconnected
@@ -182,7 +185,10 @@ func (p *pod) start() *pod {
 		assert.NoError(p, p.Serve(ctx, listener))
 	}()
 	p.Cleanup(func() {
-		p.change(func() { p.leader.covered, p.leader.failure = true, nil })
+		p.change(func() {
+			p.leader.covered = true
+			p.leader.failure = nil
+		})
 		<-p.stopped
 	})
 	return p
@@ -214,7 +220,10 @@ func (p *pod) awaitKeys(keys ...string) {
 // settle waits for some rounds of both loops.
 func (p *pod) settle() {
 	var lists, reports int
-	p.change(func() { lists, reports = p.client.lists, p.leader.reports })
+	p.change(func() {
+		lists = p.client.lists
+		reports = p.leader.reports
+	})
 	p.await("rounds", func() bool { return p.client.lists > lists+10 && p.leader.reports > reports+10 })
 }
 

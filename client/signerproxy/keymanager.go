@@ -37,7 +37,8 @@ type remoteKey struct {
 func newKeymanager(cfg ShareConfig) (*keymanager, error) {
 	k := &keymanager{tokenFile: cfg.KeymanagerTokenFile, transport: &http.Transport{}}
 	var err error
-	if k.url, err = httpURL("keymanager", cfg.KeymanagerURL); err != nil {
+	k.url, err = httpURL("keymanager", cfg.KeymanagerURL)
+	if err != nil {
 		return nil, err
 	}
 	k.signer, err = httpURL("signer", cfg.SignerURL)
@@ -122,7 +123,8 @@ func (k *keymanager) call(ctx context.Context, method, path string, body, answer
 	}
 	var content []byte
 	if body != nil {
-		if content, err = json.Marshal(body); err != nil {
+		content, err = json.Marshal(body)
+		if err != nil {
 			return err
 		}
 	}

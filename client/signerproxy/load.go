@@ -51,20 +51,23 @@ func (l *loader) round(ctx context.Context) bool {
 func (l *loader) list(ctx context.Context) (own []string, signers map[string]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, l.slot())
 	defer cancel()
-	if signers, err = l.keymanager.list(ctx); errors.Is(err, context.Canceled) {
+	signers, err = l.keymanager.list(ctx)
+	if errors.Is(err, context.Canceled) {
 		return nil, nil, err
 	}
 	configured := make(map[string]settings, len(signers)) // a client that has lost a key has lost its settings
 	for key, signer := range signers {
 		if l.keymanager.isProxy(signer) {
-			own, configured[key] = append(own, key), l.configured[key]
+			own = append(own, key)
+			configured[key] = l.configured[key]
 		}
 	}
 	slices.Sort(own)
 	l.configured = configured
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.setLoaded(own); err != nil {
+	l.setLoaded(own)
+	if err != nil {
 		l.setClientFault(err)
 	}
 	return own, signers, err
@@ -76,16 +79,19 @@ func (l *loader) load(ctx context.Context) (changed bool, err error) {
 		return false, err
 	}
 	l.mu.Lock()
-	share, current := l.share, l.current
+	share := l.share
+	current := l.current
 	l.mu.Unlock()
 	if missing := without(share.Keys, own); len(missing) > 0 {
-		if own, err = l.add(ctx, missing, signers); err != nil {
+		own, err = l.add(ctx, missing, signers)
+		if err != nil {
 			return false, err
 		}
 		changed = true
 	}
 	configured, err := l.configure(ctx, share)
-	if changed = changed || configured; changed || err != nil {
+	changed = changed || configured
+	if changed || err != nil {
 		return changed, err
 	}
 	// Last, because Prysm stops its duties while it has no keys.
@@ -103,7 +109,8 @@ func (l *loader) add(ctx context.Context, keys []string, signers map[string]stri
 		if err := l.keymanager.add(ctx, keys); err != nil {
 			return nil, err
 		}
-		if own, signers, err = l.list(ctx); err != nil {
+		own, signers, err = l.list(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -121,7 +128,8 @@ func (l *loader) add(ctx context.Context, keys []string, signers map[string]stri
 
 // configure sets the fee recipient and the gas limit of loaded keys.
 func (l *loader) configure(ctx context.Context, share wire.PoolShare) (changed bool, err error) {
-	want, count := settings{share.FeeRecipient, share.GasLimit}, 0
+	want := settings{share.FeeRecipient, share.GasLimit}
+	count := 0
 	for _, key := range share.Keys {
 		if has, loaded := l.configured[key]; !loaded || has == want || count == batch {
 			continue

@@ -43,7 +43,8 @@ const (
 	// dialTime bounds connecting to a node, and the TLS handshake.
 	dialTime = 500 * time.Millisecond
 	// The time between two rounds in which no node answered doubles from firstPause to maxPause.
-	firstPause, maxPause = 2 * time.Millisecond, 100 * time.Millisecond
+	firstPause = 2 * time.Millisecond
+	maxPause   = 100 * time.Millisecond
 
 	headerTimeout = 10 * time.Second
 	// idleTimeout is longer than the clients': one that sends on a connection which is being closed
@@ -95,14 +96,16 @@ func New(cfg Config) (*Proxy, error) {
 	p := &Proxy{cfg: cfg, nodes: nodes, transport: transport, mux: http.NewServeMux(), totalTime: totalTime, tryTime: tryTime}
 	p.batchers = make([]batcher, len(nodes))
 	for i, node := range nodes {
-		p.batchers[i].proxy, p.batchers[i].node = p, node
+		p.batchers[i].proxy = p
+		p.batchers[i].node = node
 	}
 	for _, route := range []string{"POST /api/v1/eth2/sign/{identifier}", "GET /upcheck", "GET /healthcheck"} {
 		p.mux.HandleFunc(route, p.forward)
 	}
 	publicKeys := p.forward
 	if cfg.Share != nil {
-		if p.sharer, err = newSharer(p, *cfg.Share); err != nil {
+		p.sharer, err = newSharer(p, *cfg.Share)
+		if err != nil {
 			return nil, err
 		}
 		if p.sharer.keymanager == nil {

@@ -67,8 +67,11 @@ func TestRefusalsAreLoggedWithALimit(t *testing.T) {
 		user, _, _ = r.BasicAuth()
 		status(http.StatusPreconditionFailed, `{"message":"pod a/b holds the key now"}`)(w, r)
 	})
-	p, log := newProxy(t, "uid", "token", n.URL), new(strings.Builder)
-	p.cfg.Logger, p.cfg.Namespace, p.cfg.Pod = slog.New(slog.NewTextHandler(log, nil)), "ns", "p"
+	p := newProxy(t, "uid", "token", n.URL)
+	log := new(strings.Builder)
+	p.cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+	p.cfg.Namespace = "ns"
+	p.cfg.Pod = "p"
 	for range 50 {
 		p.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, signPath, nil))
 	}
@@ -159,11 +162,13 @@ func TestAnotherNodeIsAsked(t *testing.T) {
 
 func TestDeadNodeIsLeftBeforeTheNextAnswers(t *testing.T) {
 	t.Parallel()
-	asked, elected := make(chan struct{}, 2), make(chan struct{})
+	asked := make(chan struct{}, 2)
+	elected := make(chan struct{})
 	dead := start(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	next := start(t, func(http.ResponseWriter, *http.Request) { asked <- struct{}{}; <-elected })
 	p := newProxy(t, "", "token", dead.URL, next.URL)
-	p.tryTime, p.totalTime = time.Minute, time.Minute
+	p.tryTime = time.Minute
+	p.totalTime = time.Minute
 	var all sync.WaitGroup
 	for range 2 {
 		all.Go(func() { assert.Equal(t, http.StatusOK, send(p, http.MethodPost, signPath, "{}").Code) })
@@ -176,7 +181,8 @@ func TestDeadNodeIsLeftBeforeTheNextAnswers(t *testing.T) {
 
 func TestRefusalIsFinal(t *testing.T) {
 	t.Parallel()
-	first, second := start(t, status(http.StatusPreconditionFailed, "slashable")), start(t, status(http.StatusOK, "0xsignature"))
+	first := start(t, status(http.StatusPreconditionFailed, "slashable"))
+	second := start(t, status(http.StatusOK, "0xsignature"))
 	require.Equal(t, http.StatusPreconditionFailed,
 		send(newProxy(t, "", "token", first.URL, second.URL), http.MethodPost, signPath, "{}").Code)
 	require.Zero(t, second.requests.Load())
@@ -184,7 +190,8 @@ func TestRefusalIsFinal(t *testing.T) {
 
 func TestFailureOfAllNodes(t *testing.T) {
 	t.Parallel()
-	failing, quiet := start(t, status(http.StatusServiceUnavailable, "sealed")), start(t, silent)
+	failing := start(t, status(http.StatusServiceUnavailable, "sealed"))
+	quiet := start(t, silent)
 	p := newProxy(t, "", "token", failing.URL, quiet.URL)
 	p.tryTime = 20 * time.Millisecond
 	w := send(p, http.MethodPost, signPath, "{}")

@@ -157,11 +157,13 @@ func (s *sharer) report(ctx context.Context) {
 		s.attested = s.attested || r.Attested
 		return
 	}
-	if s.toldOf = answer.LoadedVersion; s.toldOf != r.LoadedVersion && r.Loaded == nil && len(s.loaded) > 0 {
+	s.toldOf = answer.LoadedVersion
+	if s.toldOf != r.LoadedVersion && r.Loaded == nil && len(s.loaded) > 0 {
 		call(s.reportNow) // a new leader
 	}
 	if !hasShare || answer.ShareVersion == s.share.ShareVersion {
-		answer.ShareVersion, answer.Keys = s.share.ShareVersion, s.share.Keys
+		answer.ShareVersion = s.share.ShareVersion
+		answer.Keys = s.share.Keys
 	} else {
 		slices.Sort(answer.Keys)
 		s.log.Info("share changed", "pool", s.Pool, "keys", len(answer.Keys))
@@ -192,7 +194,8 @@ func (s *sharer) nextReport() wire.PoolPodReport {
 	if s.toldOf != s.loadedVersion {
 		r.Loaded = s.loaded
 	}
-	r.Waiting, s.attested = make([]byte, (len(s.loaded)+7)/8), false
+	r.Waiting = make([]byte, (len(s.loaded)+7)/8)
+	s.attested = false
 	for i, key := range s.loaded {
 		if s.waiting[key] {
 			r.Waiting[i/8] |= 1 << (i % 8)
@@ -204,7 +207,8 @@ func (s *sharer) nextReport() wire.PoolPodReport {
 var errRefused = errors.New("the cluster refuses this pod")
 
 func (s *sharer) post(ctx context.Context, report wire.PoolPodReport) (share wire.PoolShare, err error) {
-	report.Pool, report.Node = s.Pool, s.Node
+	report.Pool = s.Pool
+	report.Node = s.Node
 	ctx, cancel := context.WithTimeout(ctx, s.proxy.totalTime)
 	defer cancel()
 	r, body, err := newPost(ctx, sharePath, report)
@@ -236,7 +240,9 @@ func (s *sharer) setLoaded(keys []string) {
 		waits, known := s.waiting[key]
 		waiting[key] = waits || !known
 	}
-	s.loaded, s.waiting, s.loadedVersion = keys, waiting, ""
+	s.loaded = keys
+	s.waiting = waiting
+	s.loadedVersion = ""
 	if len(keys) > 0 {
 		sum := sha256.Sum256([]byte(strings.Join(keys, "")))
 		s.loadedVersion = hex.EncodeToString(sum[:12])
@@ -274,7 +280,8 @@ func (s *sharer) publicKeys(w http.ResponseWriter, r *http.Request) {
 		sleep.UnlessCalled(r.Context(), s.proxy.totalTime, s.joined.c)
 	}
 	s.mu.Lock()
-	keys, err := s.share.Keys, s.answerFault.err
+	keys := s.share.Keys
+	err := s.answerFault.err
 	s.setLoaded(keys)
 	joined := s.joined.isSet()
 	s.mu.Unlock()

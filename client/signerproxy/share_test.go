@@ -19,10 +19,14 @@ func TestClientFollowsItsShare(t *testing.T) {
 		many = append(many, fmt.Sprintf("0x%04x", i))
 	}
 	p := newPod(t, many...)
-	p.client.keys["0xearlier"], p.client.others = "", []remoteKey{{"0xother", "http://127.0.0.1:9001"}}
+	p.client.keys["0xearlier"] = ""
+	p.client.others = []remoteKey{{"0xother", "http://127.0.0.1:9001"}}
 	p.start().awaitKeys(many...)
 	p.awaitReadiness("200 ready")
-	p.change(func() { p.leader.keys, p.leader.recipient = []string{"0x0001", "0xb"}, "0xnew" })
+	p.change(func() {
+		p.leader.keys = []string{"0x0001", "0xb"}
+		p.leader.recipient = "0xnew"
+	})
 	p.awaitKeys("0x0001", "0xb")
 	p.settle()
 	p.change(func() {
@@ -45,7 +49,10 @@ func TestOutageRemovesNothingAndRestoresKeys(t *testing.T) {
 	p.await("down", func() bool { return p.leader.last.State == "down" })
 	p.change(func() { p.leader.failure = status(http.StatusInternalServerError, `{"message":"no leader"}`) })
 	p.awaitReadiness("503 .*unavailable: no leader")
-	p.change(func() { p.client.starting, p.client.keys = false, map[string]string{"0xb": ""} })
+	p.change(func() {
+		p.client.starting = false
+		p.client.keys = map[string]string{"0xb": ""}
+	})
 	p.settle()
 	p.change(func() {
 		assert.Equal(t, map[string]string{"0xa": "0xfee", "0xb": ""}, p.client.keys)

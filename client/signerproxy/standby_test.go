@@ -42,7 +42,9 @@ func startGreeted(t *testing.T) *greetedNode {
 
 func TestNextNodeHasAConnectionAndTheTokenBeforeItIsNeeded(t *testing.T) {
 	t.Parallel()
-	first, second, third := startGreeted(t), startGreeted(t), startGreeted(t)
+	first := startGreeted(t)
+	second := startGreeted(t)
+	third := startGreeted(t)
 	p, err := New(Config{Logger: slog.New(slog.DiscardHandler), Client: client.Config{
 		Servers: []string{first.URL, second.URL, third.URL}, TokenFile: tokenFile(t, "token"),
 		CA: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: first.Certificate().Raw}),

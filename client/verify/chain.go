@@ -83,7 +83,8 @@ func (c *Chain) notes(books *Books) (notes []string) {
 		notes = append(notes, fmt.Sprintf("keys without a DepositEvent whose validators the servers' beacon node knows: %d; "+
 			"they are genesis validators, or older than the start block", genesis))
 	}
-	keys, gwei := 0, uint64(0)
+	keys := 0
+	gwei := uint64(0)
 	for key, why := range books.retired() {
 		if events := c.Events[key]; why == retiredForeign && len(events) > 0 {
 			keys++

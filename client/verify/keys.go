@@ -89,7 +89,8 @@ func (c *comparison) foreign(key validator.PublicKey, events []Event, known bool
 
 // adopted compares an adopted key with the deposit with which it was found.
 func (c *comparison) adopted(key validator.PublicKey, k wire.Key, events []Event) {
-	stake, found := k.Adopted, false
+	stake := k.Adopted
+	found := false
 	for _, e := range events {
 		tx := c.chain.Transactions[e.TxHash]
 		switch {

@@ -26,10 +26,14 @@ type blockRange struct {
 	hold   int // successes until it grows
 }
 
-func (b *blockRange) failed(blocks uint64) { b.blocks, b.hold = max(1, blocks/2), growAfter }
+func (b *blockRange) failed(blocks uint64) {
+	b.blocks = max(1, blocks/2)
+	b.hold = growAfter
+}
 
 func (b *blockRange) succeeded() {
-	if b.hold = max(0, b.hold-1); b.hold == 0 {
+	b.hold = max(0, b.hold-1)
+	if b.hold == 0 {
 		b.blocks = min(2*b.blocks, mostBlocks)
 	}
 }
@@ -39,7 +43,8 @@ func (b *blockRange) succeeded() {
 func (r *reader) nextLogs(ctx context.Context, from, to uint64) (logs []*types.Log, last uint64, err error) {
 	for attempt := 0; ; {
 		last = min(to, from+r.step.blocks-1)
-		if logs, err = r.logs(ctx, from, last); err == nil {
+		logs, err = r.logs(ctx, from, last)
+		if err == nil {
 			r.step.succeeded()
 			return logs, last, nil
 		}
@@ -81,7 +86,8 @@ func (r *reader) logs(ctx context.Context, from, to uint64) ([]*types.Log, error
 // skipPruned continues at the first block that the client still has. Whether the skipped blocks had
 // deposits shows in the index of the next event, or in the contract's count.
 func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
-	first, end := s.from+1, head+1
+	first := s.from + 1
+	end := head + 1
 	for first < end {
 		middle := first + (end-first)/2
 		// A whole range, since reth reports only pruned blocks that had events.
@@ -94,7 +100,9 @@ func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
 			return err
 		}
 	}
-	if s.from, s.skipped = first, first; s.next == 0 && r.unproven != "" { // no index to compare with
+	s.from = first
+	s.skipped = first
+	if s.next == 0 && r.unproven != "" { // no index to compare with
 		return r.missing(s, "the start block is older")
 	}
 	return nil

@@ -14,15 +14,21 @@ import (
 
 func TestKeysThatOthersPayFor(t *testing.T) {
 	t.Parallel()
-	secret, fork, funding := clienttest.Start(t, 1).Key(0), [4]byte{1}, common.Address{9}
-	key, owner := secret.PublicKey(), validator.AddressCredentials([20]byte{1})
+	secret := clienttest.Start(t, 1).Key(0)
+	fork := [4]byte{1}
+	funding := common.Address{9}
+	key := secret.PublicKey()
+	owner := validator.AddressCredentials([20]byte{1})
 	event := func(to validator.Credentials, version [4]byte, tx byte) Event {
 		data, err := validator.NewDepositData(secret, to, validator.ActivationGwei, version)
 		require.NoError(t, err)
 		return Event{DepositData: data, TxHash: common.Hash{tx}}
 	}
 	other := validator.AddressCredentials([20]byte{2})
-	good, stolen, invalid, ours := event(owner, fork, 1), event(other, fork, 2), event(other, [4]byte{2}, 3), event(owner, fork, 4)
+	good := event(owner, fork, 1)
+	stolen := event(other, fork, 2)
+	invalid := event(other, [4]byte{2}, 3)
+	ours := event(owner, fork, 4)
 	for name, test := range map[string]struct {
 		state  wire.KeyState
 		events []Event

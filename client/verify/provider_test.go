@@ -96,7 +96,8 @@ func TestTemporaryErrorsAreRepeated(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
 	for _, failure := range []reply{{status: 429}, {status: 503}, {code: -32005, message: "rate limit exceeded"}} {
-		requests, reported := 0, 0
+		requests := 0
+		reported := 0
 		cfg := s.behind(func(request) reply { requests++; return when(requests%2 == 1, failure) })
 		cfg.Retrying = func(error) { reported++ }
 		s.requireMatch(cfg)
@@ -140,7 +141,8 @@ func TestStateExpiresWhileTheHistoryIsRead(t *testing.T) {
 	s.chain.Final = 50
 	s.requireMatch(s.behind(func(r request) reply {
 		if r.method == getLogs {
-			s.chain.Head, s.chain.Pruned = 1000, 872
+			s.chain.Head = 1000
+			s.chain.Pruned = 872
 		}
 		return reply{}
 	}))

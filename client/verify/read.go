@@ -47,7 +47,8 @@ func (r *reader) read(ctx context.Context) (*Chain, error) {
 		return nil, err
 	}
 	if r.final == nil {
-		if r.final, err = r.begin(ctx); err != nil {
+		r.final, err = r.begin(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -55,7 +56,8 @@ func (r *reader) read(ctx context.Context) (*Chain, error) {
 		return nil, err
 	}
 	// That can take hours, and clients keep only the state of recent blocks.
-	if c, _, err = r.identify(ctx); err != nil {
+	c, _, err = r.identify(ctx)
+	if err != nil {
 		return nil, err
 	}
 	tip := &span{
@@ -74,7 +76,8 @@ func (r *reader) read(ctx context.Context) (*Chain, error) {
 	if counted != tip.next {
 		return nil, r.missing(tip, fmt.Sprintf("the contract has %d deposits in block %d, but there are %d events", counted, c.Head, tip.next))
 	}
-	c.Events, c.Unproven = tip.events, r.unproven
+	c.Events = tip.events
+	c.Unproven = r.unproven
 	return c, r.details(ctx, c)
 }
 
@@ -121,7 +124,8 @@ func (r *reader) extend(ctx context.Context, s *span, to, head uint64) error {
 	for s.from <= to {
 		logs, last, err := r.nextLogs(ctx, s.from, to)
 		if err != nil && failureOf(err) == pruned {
-			if err = r.skipPruned(ctx, s, head); err == nil {
+			err = r.skipPruned(ctx, s, head)
+			if err == nil {
 				continue
 			}
 		}
@@ -164,7 +168,8 @@ func (r *reader) add(s *span, logs []*types.Log) error {
 		s.events[event.PublicKey] = append(s.events[event.PublicKey], event)
 	}
 	if len(logs) > 0 {
-		s.next, s.skipped = next, 0
+		s.next = next
+		s.skipped = 0
 	}
 	return nil
 }

@@ -97,7 +97,9 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 			if compared {
 				found = slices.DeleteFunc(found, func(d Difference) bool { return !slices.ContainsFunc(lasting, d.same) })
 			}
-			if lasting, compared = found, true; len(lasting) == 0 || last {
+			lasting = found
+			compared = true
+			if len(lasting) == 0 || last {
 				return report(books, chain, lasting, append(notes, chain.notes(books)...)), nil
 			}
 		}
@@ -107,7 +109,8 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		if err := sleep.For(ctx, cmp.Or(cfg.Pause, 3*time.Second)); err != nil {
 			return nil, fmt.Errorf("wait for pending deposits: %w", err)
 		}
-		if books, err = ReadBooks(ctx, cfg.Client); err != nil {
+		books, err = ReadBooks(ctx, cfg.Client)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -146,7 +149,8 @@ func open(ctx context.Context, cfg Config, books *Books) (r *reader, fork *[4]by
 	if fork == nil {
 		notes = append(notes, fmt.Sprintf("signatures were not verified: the fork version of chain %d was not given", chain.ID))
 	}
-	if r.keys, err = books.keys(); err != nil {
+	r.keys, err = books.keys()
+	if err != nil {
 		return nil, nil, nil, err
 	}
 	r.accounts = books.addresses(chain.ID)
@@ -160,7 +164,8 @@ func sameChain(c *Chain, books *Books) error {
 		if uint64(a.ChainID) != c.ID { //nolint:gosec // not negative
 			continue
 		}
-		if known = true; !sameHash(a.GenesisHash, c.Genesis) {
+		known = true
+		if !sameHash(a.GenesisHash, c.Genesis) {
 			return fmt.Errorf("%w: its genesis block is %s, that of the cluster's deposits is %s", ErrOtherChain, c.Genesis, a.GenesisHash)
 		}
 	}

@@ -98,7 +98,10 @@ func TestDifferences(t *testing.T) {
 	again := func(from common.Address, nonce uint64) func(*scene) {
 		return func(s *scene) {
 			p := s.chain.Payments[0]
-			p.Block, p.From, p.Nonce, p.Tx = 50, from, nonce, common.HexToHash("0x77")
+			p.Block = 50
+			p.From = from
+			p.Nonce = nonce
+			p.Tx = common.HexToHash("0x77")
 			s.chain.Payments = append(s.chain.Payments, p)
 		}
 	}
@@ -156,13 +159,17 @@ func TestPendingDeposits(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*scene){
 		"mined and not reported": onFirst(func(d *wire.Deposit) {
-			d.State, d.BlockNumber, d.BlockHash = wire.DepositStateSent, 0, ""
+			d.State = wire.DepositStateSent
+			d.BlockNumber = 0
+			d.BlockHash = ""
 		}),
 		"sent and not mined": func(s *scene) {
 			last := s.cluster.Key(2).PublicKey().String()
 			s.cluster.ChangeDeposit = func(d *wire.Deposit) {
 				if d.Pubkey == last {
-					d.State, d.BlockNumber, d.BlockHash = wire.DepositStateSent, 0, ""
+					d.State = wire.DepositStateSent
+					d.BlockNumber = 0
+					d.BlockHash = ""
 				}
 			}
 			s.chain.Payments = s.chain.Payments[:2]
@@ -188,7 +195,8 @@ func TestBriefDifferencesAreRechecked(t *testing.T) {
 	cfg := s.config()
 	cfg.Settle = time.Minute
 	cfg.Progress = func(uint64, uint64) {
-		if s.chain.Lock(); s.chain.Asked["eth_getTransactionCount"] > 0 && len(s.chain.Payments) == 2 {
+		s.chain.Lock()
+		if s.chain.Asked["eth_getTransactionCount"] > 0 && len(s.chain.Payments) == 2 {
 			s.chain.Payments = append(s.chain.Payments, late)
 		}
 		s.chain.Unlock()
@@ -269,12 +277,20 @@ func TestKeysWithThirdPartyDeposits(t *testing.T) {
 			return true
 		}
 	}
-	list(func(k *wire.Key) { k.Imported, k.State = true, wire.KeyStateResting })
+	list(func(k *wire.Key) {
+		k.Imported = true
+		k.State = wire.KeyStateResting
+	})
 	require.Equal(t, []Kind{NotOnChain}, kinds(s.run()))
 	for _, genesis := range []func(*wire.Key){
-		func(k *wire.Key) { k.Imported, k.State, k.ValidatorIndex = true, wire.KeyStateResting, new(int64(0)) },
 		func(k *wire.Key) {
-			k.Adopted, k.ValidatorIndex = wire.Stake{TxHash: common.Hash{}.Hex(), BlockNumber: 9}, new(int64(0))
+			k.Imported = true
+			k.State = wire.KeyStateResting
+			k.ValidatorIndex = new(int64(0))
+		},
+		func(k *wire.Key) {
+			k.Adopted = wire.Stake{TxHash: common.Hash{}.Hex(), BlockNumber: 9}
+			k.ValidatorIndex = new(int64(0))
 		},
 	} {
 		list(genesis)
@@ -286,41 +302,66 @@ func TestKeysWithThirdPartyDeposits(t *testing.T) {
 	require.Equal(t, []Kind{NotPaid}, kinds(s.run()))
 
 	p := s.chain.Payments[0]
-	p.PublicKey, p.Block = s.cluster.Key(8).PublicKey(), 50
-	p.Tx, p.From = common.HexToHash("0x1"), common.HexToAddress("0x2")
+	p.PublicKey = s.cluster.Key(8).PublicKey()
+	p.Block = 50
+	p.Tx = common.HexToHash("0x1")
+	p.From = common.HexToAddress("0x2")
 	s.chain.Payments = append(s.chain.Payments, p)
 	require.Equal(t, []Kind{NotPaid}, kinds(s.run()))
 	list(func(*wire.Key) {})
 	require.Equal(t, []Kind{ForeignPayment}, kinds(s.run()))
-	list(func(k *wire.Key) { k.State, k.RetiredReason = wire.KeyStateRetired, "operator" })
+	list(func(k *wire.Key) {
+		k.State = wire.KeyStateRetired
+		k.RetiredReason = "operator"
+	})
 	require.Equal(t, []Kind{ForeignPayment}, kinds(s.run()))
-	list(func(k *wire.Key) { k.State, k.RetiredReason = wire.KeyStateRetired, retiredForeign })
+	list(func(k *wire.Key) {
+		k.State = wire.KeyStateRetired
+		k.RetiredReason = retiredForeign
+	})
 	r := s.run()
 	require.Empty(t, r.Differences)
 	require.Equal(t, []string{"keys retired because of third-party deposits: 1, 32000000000 gwei in total"}, r.Notes)
-	list(func(k *wire.Key) { k.Imported, k.State = true, wire.KeyStateResting })
+	list(func(k *wire.Key) {
+		k.Imported = true
+		k.State = wire.KeyStateResting
+	})
 	require.Empty(t, s.run().Differences)
 
 	adopted := wire.Stake{TxHash: p.Tx.Hex(), BlockNumber: 50, AmountGwei: 32e9, WithdrawalCredentials: p.Credentials.String()}
-	adopt := func(k *wire.Key) { k.Adopted, k.State = adopted, wire.KeyStateFree }
+	adopt := func(k *wire.Key) {
+		k.Adopted = adopted
+		k.State = wire.KeyStateFree
+	}
 	list(adopt)
 	require.Empty(t, s.run().Differences)
 	adopted.AmountGwei--
 	require.Equal(t, []Kind{OtherDeposit}, kinds(s.run()))
-	adopted.AmountGwei, adopted.TxHash = 32e9, "0x2"
+	adopted.AmountGwei = 32e9
+	adopted.TxHash = "0x2"
 	require.Equal(t, []Kind{ForeignPayment, NotOnChain}, kinds(s.run()))
 	adopted.TxHash = common.Hash{}.Hex()
 	require.Empty(t, s.run().Differences, "found in the beacon state")
 	adopted.TxHash = p.Tx.Hex()
 
 	// The cluster's own account pays once more for a key that was paid.
-	again, payer := p, s.chain.Payments[0].From
-	again.Block, again.Tx, again.From, again.Nonce = 60, common.HexToHash("0x3"), payer, 3
+	again := p
+	payer := s.chain.Payments[0].From
+	again.Block = 60
+	again.Tx = common.HexToHash("0x3")
+	again.From = payer
+	again.Nonce = 3
 	s.chain.Payments = append(s.chain.Payments, again)
 	require.Equal(t, []Kind{PaidTwice}, kinds(s.run()))
-	list(func(k *wire.Key) { k.State, k.RetiredReason = wire.KeyStateRetired, retiredForeign })
+	list(func(k *wire.Key) {
+		k.State = wire.KeyStateRetired
+		k.RetiredReason = retiredForeign
+	})
 	require.Equal(t, []Kind{PaidTwice}, kinds(s.run()))
-	list(func(k *wire.Key) { k.Imported, k.State = true, wire.KeyStateResting })
+	list(func(k *wire.Key) {
+		k.Imported = true
+		k.State = wire.KeyStateResting
+	})
 	require.Equal(t, []Kind{PaidTwice}, kinds(s.run()))
 }
 
@@ -337,7 +378,8 @@ func TestCancelled(t *testing.T) {
 	s := prepare(t)
 	s.chain.Payments = s.chain.Payments[:2]
 	cfg := s.config()
-	cfg.Settle, cfg.Pause = time.Hour, time.Hour
+	cfg.Settle = time.Hour
+	cfg.Pause = time.Hour
 	ctx, cancel := context.WithCancel(t.Context())
 	cfg.Progress = func(done, total uint64) {
 		if done == total {

@@ -35,7 +35,8 @@ func TestUntil(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				began, looks := time.Now(), 0
+				began := time.Now()
+				looks := 0
 				err := Until(t.Context(), time.Second, errLate, func() (bool, error) { looks++; return tc.check(looks) })
 				require.ErrorIs(t, err, tc.want)
 				require.Equal(t, tc.takes, time.Since(began))

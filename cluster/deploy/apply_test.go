@@ -77,8 +77,10 @@ func (a *api) requireRestricted(t *testing.T, objects []unstructured.Unstructure
 	t.Helper()
 	for name, template := range templates(t, objects) {
 		spec := template.Spec
-		spec.ServiceAccountName, spec.PriorityClassName = "", "" // do not exist in this cluster
-		if strings.HasPrefix(name, "StatefulSet/") {             // the StatefulSet controller adds this volume
+		// do not exist in this cluster
+		spec.ServiceAccountName = ""
+		spec.PriorityClassName = ""
+		if strings.HasPrefix(name, "StatefulSet/") { // the StatefulSet controller adds this volume
 			spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "data"})
 		}
 		no := false

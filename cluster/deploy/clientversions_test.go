@@ -13,7 +13,8 @@ func TestExamplesPinTheDocumentedClientVersions(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/validators.md")
 	require.NoError(t, err)
-	examples, images := os.DirFS("validators"), 0
+	examples := os.DirFS("validators")
+	images := 0
 	require.NoError(t, fs.WalkDir(examples, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err

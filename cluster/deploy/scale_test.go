@@ -15,7 +15,10 @@ import (
 // testScaling checks that helm rejects scaling that would lose the majority.
 func (a *api) testScaling(t *testing.T) {
 	t.Helper()
-	const release, name = "scales", "scales-keysteward"
+	const (
+		release = "scales"
+		name    = "scales-keysteward"
+	)
 	helm := func(verb, set string, more ...string) (string, error) {
 		args := append([]string{verb, release, chart, "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig, "--set", set}, more...)
 		return run(t, nil, programs.Path(t, "helm"), args...)

@@ -97,7 +97,8 @@ func TestValidatorsChart(t *testing.T) {
 			spec := deployment.Template.Spec
 			require.Equal(t, only[corev1.ServiceAccount](t, objects, "ServiceAccount").Name, spec.ServiceAccountName)
 			require.Greater(t, *spec.TerminationGracePeriodSeconds, int64(3*32*12), "three epochs")
-			proxy, validator := spec.InitContainers[0], spec.Containers[0]
+			proxy := spec.InitContainers[0]
+			validator := spec.Containers[0]
 			require.Equal(t, corev1.ContainerRestartPolicyAlways, *proxy.RestartPolicy, "a native sidecar")
 			require.Contains(t, proxy.Args, "--health=:"+proxy.ReadinessProbe.HTTPGet.Port.String())
 			require.Equal(t, proxy.ReadinessProbe.HTTPGet.Port, validator.Lifecycle.PreStop.HTTPGet.Port)

@@ -55,7 +55,8 @@ func (c *Client) SignAt(ctx context.Context, first int, pubkey string, message [
 	for i := range c.urls {
 		node = (first + i) % len(c.urls)
 		var final bool
-		if signature, final, err = c.try(ctx, c.urls[node], pubkey, message); final {
+		signature, final, err = c.try(ctx, c.urls[node], pubkey, message)
+		if final {
 			break
 		}
 	}
@@ -86,7 +87,8 @@ func (c *Client) PublicKeys(ctx context.Context) (keys []string, err error) {
 	for _, url := range c.urls {
 		var status int
 		var body []byte
-		if status, body, err = c.do(ctx, http.MethodGet, url+"/api/v1/eth2/publicKeys", nil); err != nil {
+		status, body, err = c.do(ctx, http.MethodGet, url+"/api/v1/eth2/publicKeys", nil)
+		if err != nil {
 			continue
 		}
 		if status != http.StatusOK {
@@ -113,7 +115,8 @@ func (c *Client) do(ctx context.Context, method, url string, body []byte) (statu
 		return 0, nil, fmt.Errorf("ask the signer: %w", err)
 	}
 	defer resp.Body.Close()
-	if answer, err = io.ReadAll(resp.Body); err != nil {
+	answer, err = io.ReadAll(resp.Body)
+	if err != nil {
 		return 0, nil, fmt.Errorf("ask the signer: %w", err)
 	}
 	return resp.StatusCode, answer, nil

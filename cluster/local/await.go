@@ -54,7 +54,8 @@ func awaitNode(ctx context.Context, v *supervisor, i int) error {
 	reason := "does not answer"
 	err = await.Poll(ctx, func() (bool, error) {
 		if dead := v.dead(); dead >= 0 {
-			i, reason = dead, v.process(dead).outcome()
+			reason = v.process(dead).outcome()
+			i = dead
 			return false, ErrNode
 		}
 		readiness, err := c.Ready(ctx)

@@ -57,7 +57,11 @@ func startCapture(t *testing.T, ports []int) *capture {
 
 // portFilter returns a classic BPF program that selects TCP packets from and to these ports.
 func portFilter(ports []int) []unix.SockFilter {
-	const fragment, protocol = 6, 9 // offsets in the IPv4 header
+	// offsets in the IPv4 header
+	const (
+		fragment = 6
+		protocol = 9
+	)
 	load := func(size uint16, mode uint16, at uint32) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_LD | size | mode, K: at}
 	}
@@ -82,9 +86,11 @@ func portFilter(ports []int) []unix.SockFilter {
 // packets that are still buffered.
 func (c *capture) record() error {
 	out := bufio.NewWriterSize(c.spool, 1<<20)
-	packet, size := make([]byte, 1<<18), 0
+	packet := make([]byte, 1<<18)
+	size := 0
 	keep := func(n int) error {
-		if size += n; size > maxCapture {
+		size += n
+		if size > maxCapture {
 			return fmt.Errorf("more than %d bytes were captured", maxCapture)
 		}
 		_ = binary.Write(out, binary.BigEndian, uint32(n))
@@ -96,7 +102,8 @@ func (c *capture) record() error {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			break
 		}
-		if err = errors.Join(err, keep(n)); err != nil {
+		err = errors.Join(err, keep(n))
+		if err != nil {
 			return fmt.Errorf("capture: %w", err)
 		}
 	}
@@ -105,7 +112,8 @@ func (c *capture) record() error {
 		if errors.Is(err, unix.EAGAIN) {
 			return out.Flush()
 		}
-		if err = errors.Join(err, keep(n)); err != nil {
+		err = errors.Join(err, keep(n))
+		if err != nil {
 			return fmt.Errorf("capture: %w", err)
 		}
 	}
@@ -128,7 +136,8 @@ func (c *capture) search(t *testing.T, s *searcher, p places, ports []int) (stre
 	t.Helper()
 	_, err := c.spool.Seek(0, io.SeekStart)
 	require.NoError(t, err)
-	in, open := bufio.NewReaderSize(c.spool, 1<<20), map[[12]byte]*flow{}
+	in := bufio.NewReaderSize(c.spool, 1<<20)
+	open := map[[12]byte]*flow{}
 	for {
 		var size uint32
 		if err := binary.Read(in, binary.BigEndian, &size); errors.Is(err, io.EOF) {

@@ -25,7 +25,8 @@ to --dir. The chain runs until Ctrl-C, and continues at the next start. Everybod
 can reach --listen can use it.`
 
 func chainCommand(signals <-chan os.Signal) *cobra.Command {
-	dir, listen := DefaultChainDir, ""
+	dir := DefaultChainDir
+	listen := ""
 	cmd := &cobra.Command{
 		Use:     "chain --listen HOST:PORT",
 		Short:   "Run only a development chain",

@@ -23,7 +23,8 @@ func TestLauncherLeavesRealContextsAlone(t *testing.T) {
 			t.Parallel()
 			path := filepath.Join(t.TempDir(), "config")
 			require.NoError(t, contexts.Update(t.Context(), path, func(f *contexts.File) error {
-				c.before.Servers, f.Current = []string{"old"}, c.before.Name
+				c.before.Servers = []string{"old"}
+				f.Current = c.before.Name
 				f.Set(c.before)
 				return nil
 			}))

@@ -62,7 +62,8 @@ func openFolder(path string) (*folder, error) {
 	if err := os.Chmod(path, folderMode); err != nil {
 		return nil, fmt.Errorf("--dir: %w", err)
 	}
-	if f.lock, err = os.OpenFile(f.in(lockFile), os.O_CREATE|os.O_RDWR, secretMode); err != nil {
+	f.lock, err = os.OpenFile(f.in(lockFile), os.O_CREATE|os.O_RDWR, secretMode)
+	if err != nil {
 		return nil, fmt.Errorf("--dir: %w", err)
 	}
 	if err := unix.Flock(int(f.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {

@@ -103,7 +103,8 @@ func TestFolderIsUsableAfterAKilledStart(t *testing.T) {
 
 func TestNumberOfNodes(t *testing.T) {
 	t.Parallel()
-	fresh, used := &folder{fresh: true}, &folder{memory: savedSettings{Nodes: 5}}
+	fresh := &folder{fresh: true}
+	used := &folder{memory: savedSettings{Nodes: 5}}
 	for name, c := range map[string]struct {
 		folder       *folder
 		wanted, have int

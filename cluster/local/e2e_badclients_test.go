@@ -103,13 +103,15 @@ func (d *portTest) applied() int64 {
 // allocates keys, and that its memory and log have grown little.
 func (d *portTest) requireLeaderUnaffected(name string, do func()) {
 	d.t.Helper()
-	before, size := resident(d.t, d.nodes.process(d.leader).pid()), len(readText(d.t, d.site.log(d.leader)))
+	before := resident(d.t, d.nodes.process(d.leader).pid())
+	size := len(readText(d.t, d.site.log(d.leader)))
 	do()
 	d.requireServes()
 	leader, term := d.currentLeader()
 	require.Equal(d.t, d.leader, leader, name)
 	require.Equal(d.t, d.term, term, name)
-	grown, logged := resident(d.t, d.nodes.process(d.leader).pid())-before, len(readText(d.t, d.site.log(d.leader)))-size
+	grown := resident(d.t, d.nodes.process(d.leader).pid()) - before
+	logged := len(readText(d.t, d.site.log(d.leader))) - size
 	d.t.Logf("%s: memory grew by %d KiB, the log by %d bytes", name, grown, logged)
 	require.Less(d.t, grown, 256<<10, name)
 	require.Less(d.t, logged, 200<<10, name)
@@ -135,17 +137,22 @@ func TestInvalidTrafficOnPorts(t *testing.T) {
 // sendUnauthenticatedRequests requires that rejected requests cause almost no log entries.
 func (d *portTest) sendUnauthenticatedRequests() {
 	d.t.Helper()
-	const each, callers = 250, 16
+	const (
+		each    = 250
+		callers = 16
+	)
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: callers}
 	defer transport.CloseIdleConnections()
 	client := &http.Client{Transport: transport, Timeout: patience}
-	before, began := d.applied(), time.Now()
+	before := d.applied()
+	began := time.Now()
 	var running sync.WaitGroup
 	var unexpected atomic.Value
 	for c := range callers {
 		running.Go(func() {
 			for i := range each {
-				method, path := []string{http.MethodGet, http.MethodPost, http.MethodPut}[i%3], []string{
+				method := []string{http.MethodGet, http.MethodPost, http.MethodPut}[i%3]
+				path := []string{
 					"/v1/keys", "/v1/allocations?wait=30s", "/v1/seed",
 				}[i%3]
 				r, err := http.NewRequestWithContext(d.t.Context(), method, "https://"+d.api()+path, strings.NewReader(`{"keys":1}`))

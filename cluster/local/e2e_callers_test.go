@@ -65,7 +65,8 @@ func requireCertificate(t *testing.T, l *launcher) {
 			"--client-key", strings.TrimSuffix(files[0], filepath.Ext(files[0])) + ".key",
 		}
 	}
-	viewer, admin := certificate("vera", "viewer"), certificate("ada", "admin")
+	viewer := certificate("vera", "viewer")
+	admin := certificate("ada", "admin")
 	out, err := l.runAs(t, viewer, "keys", "list")
 	require.NoError(t, err, out)
 	out, err = l.runAs(t, viewer, "tokens", "list")
@@ -137,8 +138,10 @@ func requirePodToken(t *testing.T, l *launcher, k *kubetest.Cluster) {
 	require.Error(t, err)
 	require.Contains(t, out, "403 forbidden")
 	require.Contains(t, out, "team-b/"+kubetest.ServiceAccount)
-	uid, otherUID := k.CreatePod("team-a", "web-0"), k.CreatePod("team-a", "web-1")
-	own, other := project("web-0", uid), project("web-1", otherUID)
+	uid := k.CreatePod("team-a", "web-0")
+	otherUID := k.CreatePod("team-a", "web-1")
+	own := project("web-0", uid)
+	other := project("web-1", otherUID)
 	allocate := func(credentials []string, folder string, more ...string) (string, error) {
 		return l.runAs(t, credentials, "allocate",
 			append(more, "--keys", "2", "--out", filepath.Join(l.folder.path, folder), "--layout", "teku")...)

@@ -31,7 +31,8 @@ func TestCloudsSurviveTheirLeaders(t *testing.T) {
 	binary := programs.Path(t, "keysteward-failpoints")
 	d := &cloudCrashTest{points: failpoint.Folder(t.TempDir())}
 	d.cloudTest = newCloudTest(t, func(l *launcher) {
-		l.binary, l.nodes.binary = binary, binary
+		l.binary = binary
+		l.nodes.binary = binary
 		l.site.env = []string{failpoint.Variable + "=" + string(d.points)}
 	})
 	d.register()

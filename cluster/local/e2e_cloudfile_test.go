@@ -25,7 +25,8 @@ func TestCloudInThreeCommands(t *testing.T) {
 	require.NoError(t, d.startNodes(t.Context()))
 	d.findTools()
 	example := regexp.MustCompile(`(?m)^    apiVersion: keysteward.*\n(    .*\n)+`).FindString(readText(t, "../../docs/logical-clouds.md"))
-	file, bob := filepath.Join(d.files, "cloud.yaml"), filepath.Join(d.files, "bob")
+	file := filepath.Join(d.files, "cloud.yaml")
+	bob := filepath.Join(d.files, "bob")
 	apply := func(replacements ...string) {
 		example = strings.NewReplacer(replacements...).Replace(example)
 		require.NoError(t, os.WriteFile(file, []byte(example), 0o600))

@@ -29,7 +29,8 @@ func TestCloudsDuringKubernetesOutage(t *testing.T) {
 	for _, cloud := range []string{"old", "leaving"} {
 		d.await(cloud, inState(wire.CloudStateInstantiated))
 	}
-	stored, removed := d.kubeconfig("old", "eu"), d.kubeconfig("leaving", "us")
+	stored := d.kubeconfig("old", "eu")
+	removed := d.kubeconfig("leaving", "us")
 
 	d.kubernetes[0].Stop()
 	d.requireServed(stored)

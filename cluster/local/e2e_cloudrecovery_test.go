@@ -93,7 +93,8 @@ func (d *cloudTest) requireMissingPermissionsReported() {
 		require.Contains(t, reason, "approve")
 	}
 	all := d.ourRequests(0)
-	denied, deleted := d.requestOf("denied"), d.requestOf("deleted")
+	denied := d.requestOf("denied")
+	deleted := d.requestOf("deleted")
 	denied.Status.Conditions = []signing.CertificateSigningRequestCondition{{
 		Type: signing.CertificateDenied, Status: core.ConditionTrue, Reason: "NotHere", Message: "not allowed here",
 	}}
@@ -200,9 +201,11 @@ func (d *cloudTest) inAnotherProject(namespace string) (status int, answer strin
 
 // requireLongNamesAccepted instantiates a cloud whose names have the maximum length.
 func (d *cloudTest) requireLongNamesAccepted() {
-	t, ctx := d.t, d.t.Context()
+	t := d.t
+	ctx := d.t.Context()
 	t.Helper()
-	long, namespace := named(strings.Repeat("X_.", 42)+"yz"), strings.Repeat("n", 63)
+	long := named(strings.Repeat("X_.", 42) + "yz")
+	namespace := strings.Repeat("n", 63)
 	user := strings.Repeat("ü", 64)
 	require.Len(t, long.Name, 128)
 	_, err := d.client.Projects().Create(ctx, wire.Project{Metadata: long})

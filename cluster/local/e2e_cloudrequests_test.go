@@ -59,7 +59,10 @@ func (d *cloudTest) ask(method, path, media, body string) (status int, answer st
 func (d *cloudTest) requireInvalidRequestsRejected() {
 	t := d.t
 	t.Helper()
-	const projects, cloudsOf = "/v2/projects", "/v2/projects/shop/logical-clouds"
+	const (
+		projects = "/v2/projects"
+		cloudsOf = "/v2/projects/shop/logical-clouds"
+	)
 	const permissions = cloudsOf + "/good/user-permissions"
 	cloud := func(spec string) string { return `{"metadata":{"name":"bad"},"spec":` + spec + `}` }
 	for name, c := range map[string]invalidRequest{
@@ -185,12 +188,17 @@ func (d *cloudTest) requireInvalidKubeconfigsRejected() {
 			}
 		}),
 		"a token in a file": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) { without(a); a.TokenFile = "/etc/passwd" }),
-		"a key in a file":   d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) { a.ClientKeyData, a.ClientKey = nil, "/etc/passwd" }),
+		"a key in a file": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) {
+			a.ClientKeyData = nil
+			a.ClientKey = "/etc/passwd"
+		}),
 		"a CA in a file": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) {
-			c.CertificateAuthorityData, c.CertificateAuthority = nil, "/etc/passwd"
+			c.CertificateAuthorityData = nil
+			c.CertificateAuthority = "/etc/passwd"
 		}),
 		"any server": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) {
-			c.CertificateAuthorityData, c.InsecureSkipTLSVerify = nil, true
+			c.CertificateAuthorityData = nil
+			c.InsecureSkipTLSVerify = true
 		}),
 		"no TLS": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) { c.Server = strings.Replace(c.Server, "https", "http", 1) }),
 		"nobody": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) { without(a) }),

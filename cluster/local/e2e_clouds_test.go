@@ -293,7 +293,8 @@ func requireOtherKey(t *testing.T, a, b string) {
 		for _, user := range config.AuthInfos {
 			require.NotEmpty(t, user.ClientKeyData)
 			require.NotEmpty(t, user.ClientCertificateData)
-			pairs[string(user.ClientKeyData)], pairs[string(user.ClientCertificateData)] = true, true
+			pairs[string(user.ClientKeyData)] = true
+			pairs[string(user.ClientCertificateData)] = true
 		}
 	}
 	require.Len(t, pairs, 4)

@@ -104,7 +104,8 @@ func (e emcoctl) run(command string, files ...string) {
 	for _, text := range texts {
 		var doc emcoDocument
 		require.NoError(e.t, yaml.Unmarshal([]byte(text), &doc))
-		anchor, name := doc.Context.Anchor, cmp.Or(doc.Metadata.Name, doc.Label, doc.OldLabel)
+		anchor := doc.Context.Anchor
+		name := cmp.Or(doc.Metadata.Name, doc.Label, doc.OldLabel)
 		switch {
 		case command == "apply":
 			e.send(http.MethodPost, anchor, doc)
@@ -139,7 +140,8 @@ func (e emcoctl) send(method, target string, doc emcoDocument) {
 
 func (e emcoctl) body(doc emcoDocument) (body []byte, media string) {
 	file := doc.File
-	doc.File, doc.Context.Anchor = "", ""
+	doc.File = ""
+	doc.Context.Anchor = ""
 	body, err := json.Marshal(doc)
 	require.NoError(e.t, err)
 	if file == "" {

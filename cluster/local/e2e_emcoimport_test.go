@@ -32,7 +32,8 @@ type kubeObject struct {
 
 // requireImportKeepsAccess compares an imported cloud with what EMCO left in the cluster.
 func (d *cloudTest) requireImportKeepsAccess() {
-	t, admin := d.t, d.kubernetes[0].AdminKubeconfig
+	t := d.t
+	admin := d.kubernetes[0].AdminKubeconfig
 	get := func(args ...string) []kubeObject {
 		var list struct{ Items []kubeObject }
 		require.NoError(t, json.Unmarshal([]byte(d.mustKubectl(admin, append([]string{"get", "-o", "json"}, args...)...)), &list))

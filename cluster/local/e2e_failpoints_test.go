@@ -22,7 +22,8 @@ func newLauncherWithFailpoints(t *testing.T, nodes int, points failpoint.Folder,
 	t.Helper()
 	binary := programs.Path(t, "keysteward-failpoints")
 	return newLauncher(t, nodes, func(l *launcher) {
-		l.binary, l.nodes.binary = binary, binary
+		l.binary = binary
+		l.nodes.binary = binary
 		l.site.env = []string{failpoint.Variable + "=" + string(points)}
 		l.site.more = func(int) []string { return flags }
 	})

@@ -56,7 +56,8 @@ func launch(t *testing.T, dir string, args ...string) *launcherProcess {
 	l := &launcherProcess{t: t, dir: dir, cmd: exec.Command(launcher, args...), out: new(logtest.Log), done: make(chan struct{})}
 	l.home = t.TempDir()
 	l.cmd.Env = append(os.Environ(), "KEYSTEWARD_CONFIG="+filepath.Join(l.home, ".keysteward", "config"))
-	l.cmd.Stdout, l.cmd.Stderr = l.out, l.out
+	l.cmd.Stdout = l.out
+	l.cmd.Stderr = l.out
 	require.NoError(t, l.cmd.Start())
 	go func() { _ = l.cmd.Wait(); close(l.done) }()
 	t.Cleanup(func() {
@@ -140,7 +141,8 @@ func (l *launcherProcess) keysteward(name string, args ...string) (stdout string
 	cmd := exec.CommandContext(l.t.Context(), keysteward, args...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err = cmd.Run(); err != nil {
+	err = cmd.Run()
+	if err != nil {
 		l.t.Logf("keysteward %s: %v\n%s", strings.Join(args, " "), err, &errs)
 	}
 	return out.String(), err

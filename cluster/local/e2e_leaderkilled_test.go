@@ -20,7 +20,10 @@ func TestLeaderIsKilledDuringDeposits(t *testing.T) {
 	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir).up()
-	const pods, each = 4, 8
+	const (
+		pods = 4
+		each = 8
+	)
 	out := func(i int) string { return filepath.Join(dir, "pods", "p"+strconv.Itoa(i)) }
 
 	ends := make(chan error, pods)

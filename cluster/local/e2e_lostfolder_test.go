@@ -32,7 +32,8 @@ func TestLeaderStopsWhenItsDataFolderIsEmptied(t *testing.T) {
 			lost = i
 		}
 	}
-	p, data := l.nodes.process(lost), l.site.dataDir(lost)
+	p := l.nodes.process(lost)
+	data := l.site.dataDir(lost)
 	files, err := filepath.Glob(filepath.Join(data, "*"))
 	require.NoError(t, err)
 	require.NotEmpty(t, files)

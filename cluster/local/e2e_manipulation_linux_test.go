@@ -69,7 +69,8 @@ func (b *manipulatingProxy) set(a manipulation) {
 
 func (b *manipulatingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.mu.Lock()
-	a, earlier := b.manipulation, b.first
+	a := b.manipulation
+	earlier := b.first
 	b.mu.Unlock()
 	body, _ := io.ReadAll(r.Body)
 	asksForKeys := r.Method == http.MethodPost && r.URL.Path == "/v1/allocations"
@@ -153,7 +154,8 @@ func (r *secretSearch) requireManipulationFails() {
 		uid, _, _ := strings.Cut(readText(t, r.folder.in("pods", name, ".keysteward-pod-uid")), "\n")
 		return client.AllocateOptions{Namespace: "default", Pod: name, PodUID: uid, Keys: 2}
 	}
-	own, other := optionsFor("searched-0"), optionsFor("searched-1")
+	own := optionsFor("searched-0")
+	other := optionsFor("searched-1")
 	connect := func() *client.Client {
 		c, err := r.site.newClient(r.site.tokens.Operator, b.URL)
 		require.NoError(t, err)
@@ -206,13 +208,21 @@ func requireAttacksFail(
 
 func manipulationCases(own, other client.AllocateOptions, fence int64, weak wire.Recipient) map[string]manipulationCase {
 	as := func(o client.AllocateOptions) func(*wire.AllocationRequest) {
-		return func(r *wire.AllocationRequest) { r.Pod, r.PodUID = o.Pod, o.PodUID }
+		return func(r *wire.AllocationRequest) {
+			r.Pod = o.Pod
+			r.PodUID = o.PodUID
+		}
 	}
 	label := func(o client.AllocateOptions) func(*wire.Allocation, wire.Allocation) {
-		return func(a *wire.Allocation, _ wire.Allocation) { a.Pod, a.PodUID = o.Pod, o.PodUID }
+		return func(a *wire.Allocation, _ wire.Allocation) {
+			a.Pod = o.Pod
+			a.PodUID = o.PodUID
+		}
 	}
-	renamed, newer := own, own
-	renamed.PodUID, newer.MinFence = "99999999-2222-4333-8444-555555555555", fence+1
+	renamed := own
+	newer := own
+	renamed.PodUID = "99999999-2222-4333-8444-555555555555"
+	newer.MinFence = fence + 1
 	return map[string]manipulationCase{
 		"answer of an earlier call": {
 			manipulation{answer: func(a *wire.Allocation, earlier wire.Allocation) { *a = earlier }}, own, wire.ErrSealed, "",
@@ -250,7 +260,8 @@ func manipulationCases(own, other client.AllocateOptions, fence int64, weak wire
 // requireExchangedAnswersFail exchanges the answers of two calls for one pod.
 func requireExchangedAnswersFail(t *testing.T, b *manipulatingProxy, connect func() *client.Client, own client.AllocateOptions) {
 	t.Helper()
-	there, back := make(chan wire.Allocation), make(chan wire.Allocation)
+	there := make(chan wire.Allocation)
+	back := make(chan wire.Allocation)
 	b.set(manipulation{answer: func(a *wire.Allocation, _ wire.Allocation) {
 		mine := *a
 		select {

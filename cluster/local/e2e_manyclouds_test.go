@@ -78,7 +78,8 @@ func (d *cloudTest) acts(action client.CloudAction) func(cloud string) error {
 // forMany calls do for all clouds, from manyWorkers goroutines.
 func (d *cloudTest) forMany(t *testing.T, what string, do func(cloud string) error) {
 	t.Helper()
-	began, next := time.Now(), make(chan int)
+	began := time.Now()
+	next := make(chan int)
 	var running sync.WaitGroup
 	for range manyWorkers {
 		running.Go(func() {

@@ -62,7 +62,8 @@ func newStatefulSetTest(t *testing.T) *statefulSetTest {
 	binary := programs.Path(t, "keysteward-failpoints")
 	d := &statefulSetTest{t: t, points: failpoint.Folder(t.TempDir())}
 	d.launcher = newLauncher(t, maxMembers, func(l *launcher) {
-		l.binary, l.nodes.binary = binary, binary
+		l.binary = binary
+		l.nodes.binary = binary
 		l.site.env = []string{failpoint.Variable + "=" + string(d.points)}
 	})
 	kube := kubetest.Start(t)
@@ -101,7 +102,9 @@ func (d *statefulSetTest) createObjects(kube *kubetest.Cluster) {
 	c, err := coreclient.NewForConfig(kube.Admin)
 	require.NoError(t, err)
 	d.sets, d.pods = a.StatefulSets("default"), c.Pods("default")
-	replicas, yes, labels := int32(foundingMembers), true, map[string]string{"app": statefulSet}
+	replicas := int32(foundingMembers)
+	yes := true
+	labels := map[string]string{"app": statefulSet}
 	set, err := d.sets.Create(t.Context(), &apps.StatefulSet{
 		ObjectMeta: metav1.ObjectMeta{Name: statefulSet},
 		Spec: apps.StatefulSetSpec{
@@ -164,12 +167,14 @@ func (d *statefulSetTest) members(want ...int) (ids []string) {
 		ids = nil
 		for _, i := range want {
 			status, answer := ask(d.t, http.MethodGet, d.site.apiURL(i)+"/readyz", "", asJSON, nil)
-			if last.text = fmt.Sprintf("%s: %s", podName(i), answer); status != http.StatusOK {
+			last.text = fmt.Sprintf("%s: %s", podName(i), answer)
+			if status != http.StatusOK {
 				return false
 			}
 			var c wire.Cluster
 			status, answer = ask(d.t, http.MethodGet, d.site.apiURL(i)+"/v1/cluster", d.site.tokens.Viewer, asJSON, nil)
-			if last.text = string(answer); status != http.StatusOK || json.Unmarshal(answer, &c) != nil || len(c.Nodes) != len(want) {
+			last.text = string(answer)
+			if status != http.StatusOK || json.Unmarshal(answer, &c) != nil || len(c.Nodes) != len(want) {
 				return false
 			}
 			have := map[string]bool{}
@@ -240,7 +245,8 @@ func (d *statefulSetTest) load(prefix string) (stop func() (longest time.Duratio
 			name := prefix + strconv.Itoa(i)
 			if _, err := d.client.Projects().Create(ctx, wire.Project{Metadata: named(name)}); err == nil {
 				acknowledged = append(acknowledged, name)
-				longest, last = max(longest, time.Since(last)), time.Now()
+				longest = max(longest, time.Since(last))
+				last = time.Now()
 			} else if ctx.Err() == nil {
 				d.t.Errorf("project %s: %v", name, err)
 			}

@@ -15,7 +15,8 @@ import (
 // repeats and for messages that cannot be slashed.
 func TestNodeThatMissedRestoreSignsNothing(t *testing.T) {
 	t.Parallel()
-	l, book := newLauncher(t, 3), readRunbook(t)
+	l := newLauncher(t, 3)
+	book := readRunbook(t)
 	require.NoError(t, l.startNodes(t.Context()))
 	require.NoError(t, l.initSeed(t.Context()))
 	pod := l.signingPod(t, "validator")

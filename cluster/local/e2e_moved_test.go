@@ -14,12 +14,17 @@ import (
 // TestRunbookMovesMembers follows the runbook for all members, then for one.
 func TestRunbookMovesMembers(t *testing.T) {
 	t.Parallel()
-	const section, nodes = "Members have new addresses", 3
-	book, l := readRunbook(t), newLauncher(t, nodes)
+	const (
+		section = "Members have new addresses"
+		nodes   = 3
+	)
+	book := readRunbook(t)
+	l := newLauncher(t, nodes)
 	for i := range nodes {
 		l.startNode(t, i)
 	}
-	before, spare := l.awaitVoters(t, nodes), l.folder.freePorts(t, nodes+1).Raft
+	before := l.awaitVoters(t, nodes)
+	spare := l.folder.freePorts(t, nodes+1).Raft
 	shows := func(command string, wanted ...string) {
 		t.Helper()
 		var out string

@@ -101,7 +101,10 @@ func TestRequestIsFollowedToItsDeposits(t *testing.T) {
 	require.NoError(t, l.startNodes(t.Context()))
 	require.NoError(t, l.initSeed(t.Context()))
 
-	const trace, parent = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
+	const (
+		trace  = "0af7651916cd43dd8448eb211c80319c"
+		parent = "b7ad6b7169203331"
+	)
 	_, out := l.site.example(0)
 	traced := func(trace string, args ...string) {
 		cmd := command(t.Context(), l.binary, args)

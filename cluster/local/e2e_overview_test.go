@@ -76,7 +76,8 @@ func TestSessionOnFollowerOutlastsLeaders(t *testing.T) {
 		pod.signs(node, pod.keys[0], pod.file.Beacon.Attestation(pod.epoch(0), 0))
 	}
 	leader := l.awaitOtherLeader(t, -1)
-	follower, third := (leader+1)%3, (leader+2)%3
+	follower := (leader + 1) % 3
+	third := (leader + 2) % 3
 	b := &browserSession{l, t, http.Header{"Authorization": {"Bearer " + pod.token}}}
 	_, header, _ := b.send(third, http.MethodPost, "/v1/session", "")
 	b.header = http.Header{"Cookie": {strings.Split(header.Get("Set-Cookie"), ";")[0]}, "Content-Type": {asJSON}}

@@ -30,7 +30,8 @@ func (p *signingPod) call(method, path string, body any, status int) (answer []b
 	require.EventuallyWithT(p.t, func(c *assert.CollectT) {
 		var got int
 		for _, node := range p.file.Nodes {
-			if got, answer = ask(p.t, method, node.API+path, p.file.AdminTokenFile, asJSON, body); got != http.StatusTemporaryRedirect {
+			got, answer = ask(p.t, method, node.API+path, p.file.AdminTokenFile, asJSON, body)
+			if got != http.StatusTemporaryRedirect {
 				break
 			}
 		}
@@ -42,7 +43,8 @@ func (p *signingPod) call(method, path string, body any, status int) (answer []b
 // named is another pod with the same token.
 func (p *signingPod) named(name string) *signingPod {
 	other := *p
-	other.name, other.user = name, defaultNamespace+"/"+name+"/uid-"+name
+	other.name = name
+	other.user = defaultNamespace + "/" + name + "/uid-" + name
 	return &other
 }
 
@@ -67,8 +69,11 @@ func TestSignerServesPools(t *testing.T) {
 }
 
 func (p *signingPod) requireShares() {
-	t, chain, up := p.t, p.file.Beacon, wire.PoolPodReport{Pool: "ours", State: wire.PoolPodReportStateClientUp}
-	first, second := p.named("first"), p.named("second")
+	t := p.t
+	chain := p.file.Beacon
+	up := wire.PoolPodReport{Pool: "ours", State: wire.PoolPodReportStateClientUp}
+	first := p.named("first")
+	second := p.named("second")
 	status, _, text := first.report(1, up)
 	require.Equal(t, http.StatusNotFound, status, text)
 	p.call(http.MethodPut, "/v1/pools/ours", wire.PoolSpec{
@@ -84,7 +89,8 @@ func (p *signingPod) requireShares() {
 	first.report(1, up)
 	_, half, text := second.report(2, up)
 	require.NotEmpty(t, half.Keys, text)
-	moved, stays := half.Keys[0], all.Keys[slices.IndexFunc(all.Keys, func(key string) bool { return !slices.Contains(half.Keys, key) })]
+	stays := all.Keys[slices.IndexFunc(all.Keys, func(key string) bool { return !slices.Contains(half.Keys, key) })]
+	moved := half.Keys[0]
 	slot := chain.Slot(time.Now())
 	for node := range 3 {
 		first.report(node, up)
@@ -111,7 +117,8 @@ func (p *signingPod) requireShares() {
 }
 
 func (p *signingPod) requireOperations(l *launcher) {
-	t, owner := p.t, [20]byte{19: 7}
+	t := p.t
+	owner := [20]byte{19: 7}
 	p.call(http.MethodPut, "/v1/pools/theirs", wire.PoolSpec{
 		Namespaces: []string{"*"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: validator.FormatAddress(owner),
 	}, http.StatusOK)

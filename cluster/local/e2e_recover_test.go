@@ -40,7 +40,8 @@ func (l *launcher) awaitVoters(t *testing.T, want int) (c wire.Cluster) {
 	require.Eventually(t, func() bool {
 		var err error
 		c = wire.Cluster{}
-		if out, err = l.keysteward(t, "cluster", "status", "-o", "json"); err != nil || json.Unmarshal([]byte(out), &c) != nil || c.Leader == "" {
+		out, err = l.keysteward(t, "cluster", "status", "-o", "json")
+		if err != nil || json.Unmarshal([]byte(out), &c) != nil || c.Leader == "" {
 			return false
 		}
 		for _, n := range c.Nodes {
@@ -58,7 +59,8 @@ func (l *launcher) awaitVoters(t *testing.T, want int) (c wire.Cluster) {
 // changes members manually.
 func TestQuorumIsLostAndRecovered(t *testing.T) {
 	t.Parallel()
-	l, book := newLauncher(t, 3), readRunbook(t)
+	l := newLauncher(t, 3)
+	book := readRunbook(t)
 	require.NoError(t, l.startNodes(t.Context()))
 	require.NoError(t, l.initSeed(t.Context()))
 	require.Eventually(t, func() bool { status, _ := l.requestKeys(t, "before", 2); return status == http.StatusOK }, 2*patience, pollTime)
@@ -74,7 +76,8 @@ func TestQuorumIsLostAndRecovered(t *testing.T) {
 	for i := range 3 {
 		l.stopNode(t, i, syscall.SIGKILL)
 	}
-	newest, last := 0, ""
+	newest := 0
+	last := ""
 	number := regexp.MustCompile(`last entry +term (\d+), index (\d+)`)
 	for i := range 3 {
 		out, err = recoverFrom(i, "--inspect")
@@ -82,7 +85,8 @@ func TestQuorumIsLostAndRecovered(t *testing.T) {
 		m := number.FindStringSubmatch(out)
 		require.NotNil(t, m, out)
 		if at := strings.Repeat("0", 12-len(m[1])) + m[1] + strings.Repeat("0", 12-len(m[2])) + m[2]; at > last {
-			newest, last = i, at
+			newest = i
+			last = at
 		}
 	}
 	for i := range 3 {

@@ -156,7 +156,9 @@ func (d *restoreTest) requireConsistentLogs(minDropped int) {
 	common := uint64(math.MaxUint64)
 	for i := range d.site.ports.API {
 		hashes = append(hashes, make(map[uint64][sha256.Size]byte))
-		view, number, dropped := fsm.New().View(), uint64(0), 0
+		view := fsm.New().View()
+		number := uint64(0)
+		dropped := 0
 		replay(t, d.site.dataDir(i), func(now *fsm.View) {
 			n := now.Meta().GetRestore().GetNumber()
 			if n == number && view.Meta().GetStaging() != nil && now.Meta().GetStaging() == nil {

@@ -16,7 +16,8 @@ import (
 func TestCloudThroughRsync(t *testing.T) {
 	t.Parallel()
 	d := &cloudTest{t: t, files: t.TempDir(), launcher: newLauncher(t, 3)}
-	kube, store := kubetest.Start(t, kubetest.WithSigner()), kubetest.StartEtcd(t, "http")
+	kube := kubetest.Start(t, kubetest.WithSigner())
+	store := kubetest.StartEtcd(t, "http")
 	emcotest.StartMonitor(t, kube.Admin)
 	fake := emcotest.StartRsync(t, store, "acme+eu", kube.Admin)
 	require.NoError(t, d.startNodes(t.Context()))

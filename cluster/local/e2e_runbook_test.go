@@ -32,7 +32,8 @@ func newRunbookTest(t *testing.T) *runbookTest {
 	binary := programs.Path(t, "keysteward-failpoints")
 	d := &runbookTest{book: readRunbook(t), points: failpoint.Folder(t.TempDir())}
 	d.launcher = newLauncher(t, foundingMembers+1, func(l *launcher) {
-		l.binary, l.nodes.binary = binary, binary
+		l.binary = binary
+		l.nodes.binary = binary
 		l.site.env = []string{failpoint.Variable + "=" + string(d.points)}
 		for i := range foundingMembers {
 			l.site.founders = append(l.site.founders, nodeName(i)+"="+address(l.site.ports.Raft[i]))
@@ -82,7 +83,10 @@ func TestRunbook(t *testing.T) {
 // and of an imported key's validator.
 func (d *runbookTest) releaseQuarantinedKeys(t *testing.T) {
 	t.Helper()
-	const section, pod = "Keys stay in quarantine", "gone"
+	const (
+		section = "Keys stay in quarantine"
+		pod     = "gone"
+	)
 	d.allocate(t, pod, 1)
 	out, err := d.keysteward(t, "release", "--namespace", "default", "--pod", pod)
 	require.NoError(t, err, out)

@@ -89,7 +89,8 @@ func TestKeyEncryptionKeyIsReplaced(t *testing.T) {
 func (l *launcher) restartWithOneKey(t *testing.T, next string) {
 	t.Helper()
 	removed := l.site.kek
-	l.site.kek, l.site.more = next, nil
+	l.site.kek = next
+	l.site.more = nil
 	for i := range 3 {
 		p := l.nodes.process(i)
 		require.NoError(t, p.signal(syscall.SIGKILL))

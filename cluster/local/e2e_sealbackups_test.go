@@ -20,7 +20,8 @@ func TestReplacedKeyIsStillNeededByOlderBackup(t *testing.T) {
 	flags := []string{"--backup-every", "1h", "--backup-to", d.folder}
 	d.site.more = func(int) []string { return flags }
 	require.NoError(t, d.startNodes(t.Context()))
-	name, old := d.awaitBackups(1)[0], d.sealStatus(t).Keys[0].ID
+	name := d.awaitBackups(1)[0]
+	old := d.sealStatus(t).Keys[0].ID
 
 	next := d.launcher.folder.in("next-kek")
 	_, err := keepFile(next, randomHex)

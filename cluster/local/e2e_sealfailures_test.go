@@ -49,7 +49,9 @@ func newSealTest(t *testing.T) *sealTest {
 	}
 	d.passphrase = d.folder.in("passphrase")
 	d.writePassphrase(rightPassphrase)
-	phrase, tpm, kms := "passphrase:"+d.passphrase, "tpm:unix:"+d.tpm.socket(), "kms:unix://"+d.kms.socket()
+	tpm := "tpm:unix:" + d.tpm.socket()
+	kms := "kms:unix://" + d.kms.socket()
+	phrase := "passphrase:" + d.passphrase
 	d.site.seals = func(i int) []string { return [][]string{{phrase, kms}, {phrase, kms, tpm}, {phrase, kms}}[i] }
 	require.NoError(t, d.startNodes(t.Context()))
 	require.NoError(t, d.initSeed(t.Context()))
@@ -152,7 +154,8 @@ func (d *sealTest) leader() (index int, term int64) {
 			status, answer := ask(d.t, http.MethodGet, url+"/v1/cluster", d.site.tokens.Viewer, asJSON, nil)
 			var c wire.Cluster
 			if status == http.StatusOK && json.Unmarshal(answer, &c) == nil && strings.HasPrefix(c.Leader, nodeName(i)+"-") {
-				index, term = i, c.Term
+				index = i
+				term = c.Term
 				return true
 			}
 		}

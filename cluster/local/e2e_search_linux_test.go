@@ -168,7 +168,8 @@ func (r *secretSearch) requireTraffic(p places, s *searcher) {
 		}
 	}
 	for i, port := range r.ports() {
-		name, to := "control: marker of "+strconv.Itoa(port), "to "+strconv.Itoa(port)
+		name := "control: marker of " + strconv.Itoa(port)
+		to := "to " + strconv.Itoa(port)
 		require.True(r.t, slices.ContainsFunc(slices.Collect(maps.Keys(p)), func(place string) bool {
 			return strings.HasPrefix(place, "traffic "+to+",") && p[place].found[name]
 		}), "the marker for port %d was not captured", port)
@@ -219,7 +220,8 @@ func (r *secretSearch) requireControls(p places) {
 func (r *secretSearch) sendSecretsInInvalidRequests() {
 	t := r.t
 	t.Helper()
-	words, wrong := readText(t, r.site.mnemonic()), "ks_"+strings.Repeat("0f1e2d3c", 8)
+	words := readText(t, r.site.mnemonic())
+	wrong := "ks_" + strings.Repeat("0f1e2d3c", 8)
 	r.add(secretText("wrong token", wrong))
 	key := r.secrets[slices.IndexFunc(r.secrets, func(s secret) bool { return s.name == "validator key" })]
 	leaked := "0x" + string(key.forms[2]) + string(key.forms[len(key.forms)/2+2])

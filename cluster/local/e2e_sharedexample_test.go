@@ -48,10 +48,12 @@ func TestExampleValidatorsShareAPool(t *testing.T) {
 	awaitLoaded(2)
 
 	_, launcher := binaries(t)
-	added, log := exec.CommandContext(t.Context(), launcher, "validator", "--dir", l.dir, "--pool", examplePool,
-		"shared-new"), new(logtest.Log)
+	added := exec.CommandContext(t.Context(), launcher, "validator", "--dir", l.dir, "--pool", examplePool,
+		"shared-new")
+	log := new(logtest.Log)
 	require.Contains(t, l.out.String(), strings.Join(added.Args[1:], " "))
-	added.Stdout, added.Stderr = log, log
+	added.Stdout = log
+	added.Stderr = log
 	require.NoError(t, added.Start())
 	awaitLoaded(3)
 	require.NoError(t, added.Process.Signal(syscall.SIGINT))

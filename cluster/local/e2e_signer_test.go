@@ -136,7 +136,8 @@ func TestRemoteSignerMovesKeysAndStopsWithoutMajority(t *testing.T) {
 	require.NoError(t, l.startNodes(t.Context()))
 	require.NoError(t, l.initSeed(t.Context()))
 	old := l.signingPod(t, "old")
-	chain, slot := old.file.Beacon, old.epoch(0)
+	slot := old.epoch(0)
+	chain := old.file.Beacon
 	for node := range 3 {
 		old.signs(node, old.keys[0], chain.Attestation(slot, 0))
 		old.signs(node, old.keys[1], chain.Block(slot, 0))
@@ -174,7 +175,8 @@ func (p *signingPod) requireProxied(slot int64) {
 	var serving sync.WaitGroup
 	p.t.Cleanup(serving.Wait)
 	serving.Go(func() { assert.NoError(p.t, proxy.Serve(p.t.Context(), listener)) })
-	vote, other := p.file.Beacon.Attestation(slot, 0), p.file.Beacon.Attestation(slot, 1)
+	vote := p.file.Beacon.Attestation(slot, 0)
+	other := p.file.Beacon.Attestation(slot, 1)
 	kinds := []struct {
 		key     string
 		request []byte
@@ -258,7 +260,8 @@ func TestSealedNodeSignsNothing(t *testing.T) {
 	require.NoError(t, l.startNodes(t.Context()))
 	require.NoError(t, l.initSeed(t.Context()))
 	pod := l.signingPod(t, "validator")
-	right, wrong := l.site.kek, l.folder.in("wrong-kek")
+	wrong := l.folder.in("wrong-kek")
+	right := l.site.kek
 	_, err := keepFile(wrong, randomHex)
 	require.NoError(t, err)
 	restart := func(kek string) {

@@ -31,7 +31,8 @@ func replay(t *testing.T, data string, visit func(*fsm.View)) *fsm.StateMachine 
 	t.Helper()
 	copied := t.TempDir()
 	require.NoError(t, os.CopyFS(filepath.Join(copied, raftlog.Folder), os.DirFS(filepath.Join(data, raftlog.Folder))))
-	state, next := fsm.New(), uint64(1)
+	state := fsm.New()
+	next := uint64(1)
 	require.NoError(t, raftlog.Read(copied, slog.New(slog.DiscardHandler), func(entry *raft.Log) error {
 		require.Equal(t, next, entry.Index, "the log has no gaps")
 		next++
@@ -50,7 +51,8 @@ func replay(t *testing.T, data string, visit func(*fsm.View)) *fsm.StateMachine 
 func (r *secretSearch) snapshot(p places, s *searcher, i int) {
 	r.t.Helper()
 	machine := replay(r.t, r.folder.in(nodeName(i), "data"), func(*fsm.View) {})
-	w, whole := s.stream(), new(bytes.Buffer)
+	w := s.stream()
+	whole := new(bytes.Buffer)
 	_, err := machine.View().WriteTo(io.MultiWriter(w, whole))
 	require.NoError(r.t, err)
 	p["snapshot of "+nodeName(i)] = w
@@ -78,7 +80,8 @@ func (r *secretSearch) addKeyringSecrets() {
 	var last []byte
 	keys := map[string]string{}
 	replay(t, r.folder.in("n1", "data"), func(view *fsm.View) {
-		record, cluster := view.Secret(fsm.SecretKeyring).GetSealed(), view.Meta().GetClusterId()
+		record := view.Secret(fsm.SecretKeyring).GetSealed()
+		cluster := view.Meta().GetClusterId()
 		if bytes.Equal(record, last) {
 			return
 		}

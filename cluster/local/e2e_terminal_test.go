@@ -40,7 +40,8 @@ func openTerminal(t *testing.T, l *launcherProcess, shell string) terminal {
 
 func (w terminal) tmux(args ...string) string {
 	cmd := exec.Command("tmux", append([]string{"-f", os.DevNull, "-S", "socket"}, args...)...)
-	cmd.Dir, cmd.Env = w.folder, w.env
+	cmd.Dir = w.folder
+	cmd.Env = w.env
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		w.t.Errorf("tmux %s: %v: %s", args[0], err, out)
@@ -72,7 +73,8 @@ func TestNewUserInATerminal(t *testing.T) {
 	}
 	takeSlot(t)
 	l := launch(t, t.TempDir(), "--context", "local", "--examples", "1", "--funding-eth", "100").up()
-	status, user := openTerminal(t, l, "bash --norc"), openTerminal(t, l, "bash --norc")
+	status := openTerminal(t, l, "bash --norc")
+	user := openTerminal(t, l, "bash --norc")
 	status.press("keysteward status --watch", "Enter")
 	status.shows(`2 held by 1 pod`)
 

@@ -193,7 +193,8 @@ func TestProcessesEndWhenTheLauncherIsKilled(t *testing.T) {
 	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir, "--examples", "1").up()
-	before, file := l.assignments(), l.file()
+	before := l.assignments()
+	file := l.file()
 	l.signal(syscall.SIGKILL)
 	<-l.done
 	for _, n := range file.Nodes {

@@ -89,7 +89,9 @@ func requireRedirected(t *testing.T, l *launcherProcess, leader ClusterNode) {
 func servedCertificate(t *testing.T, address, protocol string, config *tls.Config) string {
 	t.Helper()
 	config = config.Clone()
-	config.NextProtos, config.ServerName, config.MinVersion = []string{protocol}, loopback, tls.VersionTLS13
+	config.NextProtos = []string{protocol}
+	config.ServerName = loopback
+	config.MinVersion = tls.VersionTLS13
 	conn, err := (&tls.Dialer{Config: config}).DialContext(t.Context(), "tcp", address)
 	require.NoError(t, err)
 	defer conn.Close()
@@ -154,7 +156,8 @@ func requireCertificatesReloaded(t *testing.T, l *launcherProcess) {
 func requireForeignNodeRejected(t *testing.T, l *launcherProcess) {
 	t.Helper()
 	keysteward, _ := binaries(t)
-	file, dir := l.file(), t.TempDir()
+	file := l.file()
+	dir := t.TempDir()
 	authority := func(name, kind string) []byte {
 		text, err := os.ReadFile(filepath.Join(l.dir, "tls", "ca", name+"."+kind))
 		require.NoError(t, err)

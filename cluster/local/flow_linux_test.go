@@ -30,7 +30,8 @@ func parseSegment(packet []byte) (s segment) {
 	tcp := packet[header:]
 	copy(s.ends[:], packet[12:20])
 	copy(s.ends[8:], tcp[:4])
-	s.sequence, s.begins = binary.BigEndian.Uint32(tcp[4:]), tcp[13]&2 != 0
+	s.sequence = binary.BigEndian.Uint32(tcp[4:])
+	s.begins = tcp[13]&2 != 0
 	if s.begins {
 		s.sequence++
 	}
@@ -40,7 +41,8 @@ func parseSegment(packet []byte) (s segment) {
 
 // place names the direction by the captured port.
 func (s segment) place(ports []int) string {
-	from, to := int(binary.BigEndian.Uint16(s.ends[8:])), int(binary.BigEndian.Uint16(s.ends[10:]))
+	from := int(binary.BigEndian.Uint16(s.ends[8:]))
+	to := int(binary.BigEndian.Uint16(s.ends[10:]))
 	if slices.Contains(ports, to) {
 		return fmt.Sprintf("to %d", to)
 	}
@@ -121,10 +123,12 @@ func TestCapture(t *testing.T) {
 		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", loopback+":0")
 		require.NoError(t, err)
 		defer l.Close()
-		listening, ports = append(listening, l), append(ports, l.Addr().(*net.TCPAddr).Port)
+		listening = append(listening, l)
+		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
 	}
 	c := startCapture(t, ports[:1])
-	question, answer := "what must not be sent unencrypted", strings.Repeat("nor answer ", 20_000)+"the end of it"
+	question := "what must not be sent unencrypted"
+	answer := strings.Repeat("nor answer ", 20_000) + "the end of it"
 	for i, l := range listening {
 		sendMarker(t, ports[i], question)
 		conn, err := l.Accept()

@@ -26,7 +26,8 @@ const (
 )
 
 func fundCommand() *cobra.Command {
-	dir, eth := DefaultDir, uint64(0)
+	dir := DefaultDir
+	eth := uint64(0)
 	cmd := &cobra.Command{
 		Use:   "fund --eth N",
 		Short: "Add ether to the funding account",

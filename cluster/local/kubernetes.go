@@ -37,7 +37,8 @@ func StartKubernetes(ctx context.Context, script, dir string) (*Kubernetes, erro
 	if err := k.run(ctx, "up", dir, port); err != nil {
 		return nil, err
 	}
-	if k.Kubeconfig, err = os.ReadFile(k.KubeconfigFile()); err != nil {
+	k.Kubeconfig, err = os.ReadFile(k.KubeconfigFile())
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("kubeconfig: %w", err), k.Close(ctx))
 	}
 	return k, nil

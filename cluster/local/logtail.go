@@ -38,7 +38,8 @@ func logTail(path string) string {
 	begin := max(0, len(lines)-tailLines)
 	for i, line := range lines { // the first lines of a crash matter
 		if i < begin && (strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ")) {
-			lines, begin = lines[:min(len(lines), i+tailLines)], i
+			lines = lines[:min(len(lines), i+tailLines)]
+			begin = i
 			break
 		}
 	}

@@ -46,14 +46,17 @@ func OpenNodes(ctx context.Context, n NodesOptions) (*Nodes, error) {
 	}
 	l := &launcher{options: o, console: &console{out: io.Discard}}
 	var err error
-	if l.binary, err = findKeysteward(n.Keysteward); err != nil {
+	l.binary, err = findKeysteward(n.Keysteward)
+	if err != nil {
 		return nil, err
 	}
-	if l.folder, err = openFolder(n.Dir); err != nil {
+	l.folder, err = openFolder(n.Dir)
+	if err != nil {
 		return nil, err
 	}
 	l.site = &site{folder: l.folder, withoutSigner: n.WithoutSigner}
-	if l.site.ports, err = choosePorts(ctx, o, l.folder, n.Count); err == nil {
+	l.site.ports, err = choosePorts(ctx, o, l.folder, n.Count)
+	if err == nil {
 		err = errors.Join(l.remember(n.Count), l.openSecrets(ctx))
 	}
 	if err != nil {
@@ -100,7 +103,9 @@ func (n *Nodes) AdminToken() string { return n.launcher.site.tokens.Admin }
 // is left to the flags.
 func (n *Nodes) Start(ctx context.Context, chain ClusterChain, flags func(i int) []string, env []string) error {
 	s := n.launcher.site
-	s.chain, s.more, s.env = chain, flags, env
+	s.chain = chain
+	s.more = flags
+	s.env = env
 	if err := n.launcher.startNodes(ctx); err != nil {
 		return err
 	}

@@ -44,14 +44,16 @@ func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, e
 	c := chooser{claims: &f.claims}
 	var p ports
 	var err error
-	if p.Raft, err = c.choose(ctx, flagRaftPort, o.RaftPort, before.Raft, nodes); err != nil {
+	p.Raft, err = c.choose(ctx, flagRaftPort, o.RaftPort, before.Raft, nodes)
+	if err != nil {
 		return p, err
 	}
 	if !f.fresh && !slices.Equal(p.Raft, before.Raft) {
 		return p, fmt.Errorf("%w: --%s %d: the cluster in %s uses the ports %d to %d: omit the flag, or use another --dir",
 			ErrUsage, flagRaftPort, o.RaftPort.Number, f.path, before.Raft[0], before.Raft[nodes-1])
 	}
-	if p.API, err = c.choose(ctx, flagAPIPort, o.APIPort, before.API, nodes); err != nil {
+	p.API, err = c.choose(ctx, flagAPIPort, o.APIPort, before.API, nodes)
+	if err != nil {
 		return p, err
 	}
 	var chainBefore []int

@@ -86,9 +86,11 @@ func TestPortsOfAnEarlierStartAreKept(t *testing.T) {
 
 func TestOnlyRaftPortsCannotChange(t *testing.T) {
 	t.Parallel()
-	before, other := freePorts(t, 1), freePorts(t, 1)
+	before := freePorts(t, 1)
+	other := freePorts(t, 1)
 	moved := freePortOptions
-	moved.APIPort.Number, moved.ChainPort.Number = other.API[0], other.Chain
+	moved.APIPort.Number = other.API[0]
+	moved.ChainPort.Number = other.Chain
 	p, err := chooseAndRelease(t, moved, folderWithPorts(before), 1)
 	require.NoError(t, err)
 	require.Equal(t, ports{API: other.API, Raft: before.Raft, Chain: other.Chain, Signer: before.Signer}, p)
@@ -149,7 +151,8 @@ func TestOverlappingPortsAreRefused(t *testing.T) {
 	t.Parallel()
 	base := freePorts(t, 1).API[0]
 	o := freePortOptions
-	o.APIPort.Number, o.ChainPort.Number = base, base
+	o.APIPort.Number = base
+	o.ChainPort.Number = base
 	_, err := chooseAndRelease(t, o, &folder{fresh: true}, 1)
 	require.ErrorIs(t, err, ErrPort)
 	require.ErrorContains(t, err, "duplicate")

@@ -46,7 +46,8 @@ func startProcess(ctx context.Context, s *spawner, name, binary string, args, en
 	// The process outlives the context of its start.
 	p := &process{name: name, cmd: command(context.WithoutCancel(ctx), binary, args), done: make(chan struct{})}
 	p.cmd.Env = append(p.cmd.Env, env...)
-	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd.Stdout = log
+	p.cmd.Stderr = log
 	if err := s.start(p.cmd); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
@@ -60,7 +61,8 @@ func startProcess(ctx context.Context, s *spawner, name, binary string, args, en
 // runCommand runs a child until it or the context ends.
 func runCommand(ctx context.Context, s *spawner, binary string, args []string, stdout, stderr io.Writer) error {
 	cmd := command(ctx, binary, args)
-	cmd.Stdout, cmd.Stderr = stdout, stderr
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
 	name := "keysteward " + args[0]
 	if err := s.start(cmd); err != nil {
 		return fmt.Errorf("start %s: %w", name, err)

@@ -44,10 +44,12 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 		return err
 	}
 	l := &launcher{options: o, console: &console{out: out}, killAfter: killAfter}
-	if l.binary, err = findKeysteward(o.Keysteward); err != nil {
+	l.binary, err = findKeysteward(o.Keysteward)
+	if err != nil {
 		return err
 	}
-	if l.folder, err = openFolder(o.Dir); err != nil {
+	l.folder, err = openFolder(o.Dir)
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, l.folder.close()) }()

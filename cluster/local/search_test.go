@@ -40,10 +40,12 @@ func secretBytes(name string, value []byte) secret {
 func formsOf(value []byte) [][]byte {
 	backwards := slices.Clone(value)
 	slices.Reverse(backwards)
-	digits, decimals := hex.EncodeToString(value), strings.Trim(fmt.Sprintf("%d", value), "[]")
+	digits := hex.EncodeToString(value)
+	decimals := strings.Trim(fmt.Sprintf("%d", value), "[]")
 	var syntax, quoted []string
 	for _, b := range value {
-		syntax, quoted = append(syntax, fmt.Sprintf("%#x", b)), append(quoted, fmt.Sprintf(`\x%02x`, b))
+		syntax = append(syntax, fmt.Sprintf("%#x", b))
+		quoted = append(quoted, fmt.Sprintf(`\x%02x`, b))
 	}
 	forms := [][]byte{
 		slices.Clone(value), backwards, []byte(digits), []byte(strings.ToUpper(digits)), []byte(hex.EncodeToString(backwards)),
@@ -278,7 +280,8 @@ func TestSearchAcrossPieces(t *testing.T) {
 // A secret in a file, a log, a command line and an environment is found in these places only.
 func TestSearchFindsSecretsInFilesAndProcesses(t *testing.T) {
 	t.Parallel()
-	dir, text := t.TempDir(), hex.EncodeToString(exampleSecret())
+	dir := t.TempDir()
+	text := hex.EncodeToString(exampleSecret())
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "data", "snapshots"), 0o700))
 	large := append(make([]byte, 1<<20-10), exampleSecret()...) // the secret is split between two reads
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "data", "snapshots", "state.bin"), large, 0o600))
@@ -294,7 +297,8 @@ func TestSearchFindsSecretsInFilesAndProcesses(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, child.signal(os.Kill)); <-child.done }()
 
-	s, p := newSearcher([]secret{secretBytes("example", exampleSecret())}), places{}
+	s := newSearcher([]secret{secretBytes("example", exampleSecret())})
+	p := places{}
 	p.addFolder(t, s, dir)
 	p.addProcess(t, s, child.pid())
 	for place, w := range p {

@@ -40,7 +40,8 @@ func (l *launcher) createPool(ctx context.Context) error {
 	var last error
 	err = await.Poll(ctx, func() (bool, error) { // an upgraded cluster has pools once its members know each other's versions
 		var pool wire.Pool
-		if pool, last = admin.Pool(examplePool).Get(ctx); last != nil {
+		pool, last = admin.Pool(examplePool).Get(ctx)
+		if last != nil {
 			pool, last = admin.Pool(examplePool).Put(ctx, spec)
 		}
 		return pool.CountedKeys > 0 && pool.Keys["generated"]+pool.Keys["depositing"] == 0, nil

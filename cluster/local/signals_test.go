@@ -30,7 +30,9 @@ func startWithSignals(t *testing.T, killAfter time.Duration, how ...string) (*la
 		awaitLog(t, v.site, i, "ready", 1)
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
-	signals, over, done := make(chan os.Signal), make(chan struct{}), make(chan struct{})
+	signals := make(chan os.Signal)
+	over := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		l.handleSignals(ctx, signals, over, cancel)
@@ -136,7 +138,9 @@ func TestRunFailsCleanlyWhenNodesFail(t *testing.T) {
 	dir := t.TempDir()
 	var out bytes.Buffer
 	o := freePortOptions
-	o.Dir, o.Nodes, o.Keysteward = dir, 1, "/bin/false"
+	o.Dir = dir
+	o.Nodes = 1
+	o.Keysteward = "/bin/false"
 	err := Run(t.Context(), o, &out, nil)
 	require.ErrorIs(t, err, ErrNode)
 	require.ErrorContains(t, err, "n1: exit code 1")

@@ -31,7 +31,8 @@ func (s summary) String() string {
 	for _, n := range s.Nodes {
 		note := ""
 		if n.ID == s.Leader {
-			leader, note = n, "   leader"
+			leader = n
+			note = "   leader"
 		}
 		fmt.Fprintf(&b, "  %-12s %s   PID %d%s\n", n.ID, n.API, n.PID, note)
 	}
@@ -80,7 +81,8 @@ func (s summary) moveKeys(b *strings.Builder) {
 	if len(s.Validators) == 0 || s.Validators[0].shared {
 		return
 	}
-	v, start := s.Validators[0], s.startValidator()
+	start := s.startValidator()
+	v := s.Validators[0]
 	s.try(b, "follow a validator that signs through the cluster", "tail -f "+quote(v.log))
 	s.try(b, "stop it and give its keys to another one, which signs at once",
 		fmt.Sprintf("kill %d; %s release %s --pod %s; %s", v.pid(), quote(s.Binary), s.access(), v.name, start+"signer-new"))

@@ -70,7 +70,8 @@ func nodesStep(count int) string {
 // folder, and removes the cluster.json of an earlier run.
 func (l *launcher) remember(count int) error {
 	m := l.folder.memory
-	m.Nodes, m.Ports = count, l.site.ports
+	m.Nodes = count
+	m.Ports = l.site.ports
 	m.TLS = m.TLS || l.options.TLS
 	if l.folder.fresh {
 		m.FundingETH = l.options.FundingETH
@@ -89,19 +90,23 @@ func (l *launcher) remember(count int) error {
 
 func (l *launcher) openSecrets(context.Context) (err error) {
 	s := l.site
-	if s.funding, err = openFunding(l.folder, "funding"); err != nil {
+	s.funding, err = openFunding(l.folder, "funding")
+	if err != nil {
 		return err
 	}
 	if l.folder.memory.FundingETH > 0 { // else the account has plenty
-		if s.faucet, err = openFunding(l.folder, faucetFolder); err != nil {
+		s.faucet, err = openFunding(l.folder, faucetFolder)
+		if err != nil {
 			return err
 		}
 	}
-	if s.tokens, err = openTokens(l.folder); err != nil {
+	s.tokens, err = openTokens(l.folder)
+	if err != nil {
 		return err
 	}
 	if l.folder.memory.TLS {
-		if s.tls, err = openCertificates(l.folder, l.folder.memory.Nodes); err != nil {
+		s.tls, err = openCertificates(l.folder, l.folder.memory.Nodes)
+		if err != nil {
 			return err
 		}
 	}
@@ -179,7 +184,8 @@ func seedInstalled(ctx context.Context, s *site) (bool, error) {
 	var last error
 	err = await.Poll(ctx, func() (bool, error) {
 		status, err := c.Seed(ctx)
-		installed, last = status.Installed, err
+		installed = status.Installed
+		last = err
 		return err == nil, nil
 	})
 	if err != nil {

@@ -36,7 +36,8 @@ With --pool it joins a shared pool and signs with its share. When it is stopped,
 hands its keys to the other pods; a second signal ends it at once.`
 
 func validatorCommand(signals <-chan os.Signal) *cobra.Command {
-	dir, pool := DefaultDir, ""
+	dir := DefaultDir
+	pool := ""
 	cmd := &cobra.Command{
 		Use:   "validator NAME",
 		Short: "Simulate a validator that uses the remote signer",

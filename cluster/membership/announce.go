@@ -107,7 +107,12 @@ var (
 )
 
 // Limits of an announcement: bytes, and number of keys.
-const maxURL, maxTerms, maxKeys, maxPublic = 2048, 1024, 16, 1024
+const (
+	maxURL    = 2048
+	maxTerms  = 1024
+	maxKeys   = 16
+	maxPublic = 1024
+)
 
 var keyID = regexp.MustCompile(`^[a-z]{1,16}:[0-9a-f]{8,64}$`)
 

@@ -69,7 +69,8 @@ func New(cfg Config) *Cluster {
 // Run answers other members, bootstraps or joins the cluster, and manages the members while this
 // node leads, until the context ends.
 func (c *Cluster) Run(ctx context.Context) error {
-	cfg, p := c.cfg, c.peers
+	cfg := c.cfg
+	p := c.peers
 	g, within := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.serve(within, cfg.Link.PeerListener()) })
 	g.Go(func() error { return discover(within, p) })

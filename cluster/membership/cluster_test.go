@@ -77,7 +77,8 @@ func terms(p *testNode) map[string]string {
 func TestChangedDepositSettingsAreAnnounced(t *testing.T) {
 	t.Parallel()
 	list := testNodes(t, "n1", "n2", "n3")
-	list[0].terms, list[1].terms = "amount=1", "amount=1"
+	list[0].terms = "amount=1"
+	list[1].terms = "amount=1"
 	for _, p := range list {
 		p.up()
 	}
@@ -188,7 +189,8 @@ func TestReasonNotToBootstrap(t *testing.T) {
 
 func TestNodeDoesNotBootstrapIfAnotherHasItsAddress(t *testing.T) {
 	t.Parallel()
-	list, twin := testNodes(t, "n1"), testNodes(t, "n1")
+	list := testNodes(t, "n1")
+	twin := testNodes(t, "n1")
 	list[0].peers = twin[0].peers
 	list[0].open()
 	twin[0].up() // same name and list, another disk
@@ -271,7 +273,8 @@ func TestRunRejectsInvalidURL(t *testing.T) {
 	p := testNodes(t, "n1")[0]
 	p.open()
 	cfg := p.config()
-	cfg.API, cfg.Logger = "localhost:80", nil
+	cfg.API = "localhost:80"
+	cfg.Logger = nil
 	require.ErrorIs(t, New(cfg).Run(t.Context()), errAnnouncement)
 }
 

@@ -73,7 +73,8 @@ func commonFeatureLevel(members []node.Peer) uint32 {
 }
 
 func (p *peers) raiseFeatureLevel(ctx context.Context, status node.Status) error {
-	level, now := commonFeatureLevel(status.Peers), p.node.View().Meta().GetFeatureLevel()
+	level := commonFeatureLevel(status.Peers)
+	now := p.node.View().Meta().GetFeatureLevel()
 	if level <= now {
 		return nil
 	}
@@ -113,7 +114,8 @@ func (p *peers) compareHashes(ctx context.Context, status node.Status, c *compar
 		c.waits++
 		return nil
 	}
-	c.last, c.waits = time.Now(), 0
+	c.last = time.Now()
+	c.waits = 0
 	_, err := p.node.Propose(ctx, &fsmpb.Command{
 		Caller: &fsmpb.Caller{Name: "members", Role: "duty"},
 		Body:   &fsmpb.Command_Checkpoint{Checkpoint: &fsmpb.Checkpoint{Confirmed: confirmed}},
@@ -135,7 +137,8 @@ func majorityMark(mark *fsmpb.Mark, members []node.Peer) (confirmed *fsmpb.Mark,
 	if mark == nil {
 		return nil, ""
 	}
-	votes, voters := map[string]int{}, 0
+	votes := map[string]int{}
+	voters := 0
 	var list strings.Builder
 	for _, m := range members {
 		if !m.Voter {

@@ -87,7 +87,8 @@ func TestEverythingIsComparedInAnIdleCluster(t *testing.T) {
 	}
 	lead := leader(t, list...)
 	eventually(t, "the level", func() bool { return lead.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
-	report, c := new(Report), new(comparison)
+	report := new(Report)
+	c := new(comparison)
 	p := newPeers(Config{Node: lead.node, Link: lead.link, Report: report, Logger: slog.New(slog.DiscardHandler)})
 	changed := lead.node.View().Meta().GetAppliedIndex()
 	eventually(t, "a round that logs nothing, with all entries compared", func() bool {

@@ -70,7 +70,8 @@ func (c *joinContext) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 			q.ID, q.FeatureLevel, c.level)
 	}
 	for _, m := range c.config.Members {
-		sameName, sameAddress := m.Name() == q.Name, m.Address == q.Raft
+		sameName := m.Name() == q.Name
+		sameAddress := m.Address == q.Raft
 		switch {
 		case sameName && !sameAddress:
 			return answer(verdictRefused, "%s at %s has the same name as %s at %s: if its disk is lost, run keysteward cluster remove %[1]s",

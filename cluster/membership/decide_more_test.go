@@ -46,7 +46,8 @@ func TestOnlyAReplaceableMemberIsRemoved(t *testing.T) {
 		if !found || lost.Name() != name || lost.Address != q.Raft {
 			t.Fatalf("%s is removed for %+v", does.remove, q)
 		}
-		voters, alive := 0, 0
+		voters := 0
+		alive := 0
 		for _, m := range c.config.Without(lost.ID).Members {
 			if m.Voter {
 				voters++

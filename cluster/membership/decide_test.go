@@ -45,21 +45,34 @@ func TestDecideJoin(t *testing.T) {
 			func(c *joinContext) { c.config = c.config.Without("ks-0-0000000a") }, asks("ks-0", "b"), verdictAdded, joinAction{add: true}, "",
 		},
 		"has to remember first": {
-			same, as(asks("ks-0", "b"), func(q *joinRequest) { q.ClusterID, q.Joining = "", false }), verdictInvited, joinAction{}, "",
+			same, as(asks("ks-0", "b"), func(q *joinRequest) {
+				q.ClusterID = ""
+				q.Joining = false
+			}), verdictInvited, joinAction{}, "",
 		},
 		"with a log, on its way": {
 			same, as(asks("ks-3", "b"), func(q *joinRequest) { q.HasState = true }), verdictAdded, joinAction{add: true}, "",
 		},
 		"with a log, and a member": {
-			same, as(asks("ks-2", "a"), func(q *joinRequest) { q.HasState, q.Joining = true, false }), verdictMember, joinAction{}, "",
+			same, as(asks("ks-2", "a"), func(q *joinRequest) {
+				q.HasState = true
+				q.Joining = false
+			}), verdictMember, joinAction{}, "",
 		},
 		"with a log, and removed": {
-			same, as(asks("ks-2", "b"), func(q *joinRequest) { q.HasState, q.Joining = true, false }), verdictRemoved,
+			same, as(asks("ks-2", "b"), func(q *joinRequest) {
+				q.HasState = true
+				q.Joining = false
+			}), verdictRemoved,
 			joinAction{},
 			"no longer a member of cluster c0de",
 		},
 		"with a log of nobody knows": {
-			same, as(asks("ks-2", "b"), func(q *joinRequest) { q.HasState, q.Joining, q.ClusterID = true, false, "" }), verdictOther,
+			same, as(asks("ks-2", "b"), func(q *joinRequest) {
+				q.HasState = true
+				q.Joining = false
+				q.ClusterID = ""
+			}), verdictOther,
 			joinAction{},
 			"has data of an unknown cluster",
 		},
@@ -120,7 +133,8 @@ func TestDecideJoin(t *testing.T) {
 			require.Equal(t, tc.want, a.Verdict, a.Detail)
 			require.Equal(t, tc.does, does)
 			require.Equal(t, "c0de", a.ClusterID)
-			if require.Contains(t, a.Detail, tc.says); tc.says == "" {
+			require.Contains(t, a.Detail, tc.says)
+			if tc.says == "" {
 				require.Empty(t, a.Detail)
 			}
 		})

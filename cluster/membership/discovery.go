@@ -94,7 +94,8 @@ func (s *discovery) noLeaderReason(ctx context.Context, config node.Configuratio
 // missingMembers describes members that are unreachable or lost their disks.
 func (s *discovery) missingMembers(ctx context.Context, config node.Configuration) string {
 	list := s.moveNotes(config)
-	lost, silent := 0, 0
+	lost := 0
+	silent := 0
 	for _, m := range config.Members {
 		if m.ID == s.node.ID() {
 			continue

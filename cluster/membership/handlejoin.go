@@ -84,7 +84,8 @@ func (p *peers) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
 	a.ClusterID = p.node.ClusterID()
 	switch {
 	case !p.node.HasState():
-		a.Verdict, a.Detail = verdictEmpty, p.node.ID()+" has no data either"
+		a.Detail = p.node.ID() + " has no data either"
+		a.Verdict = verdictEmpty
 	case q.ClusterID != "" && a.ClusterID != "" && q.ClusterID != a.ClusterID &&
 		q.ClusterID != p.node.View().Meta().GetRestore().GetReplacedCluster():
 		a.Verdict = verdictOther
@@ -96,7 +97,8 @@ func (p *peers) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
 				a.Leader = peer.Raft
 			}
 		}
-		if a.Detail = p.report.get(); a.Detail == "" && a.Leader == "" {
+		a.Detail = p.report.get()
+		if a.Detail == "" && a.Leader == "" {
 			a.Detail = p.node.ID() + " knows no leader"
 		}
 	}
@@ -125,7 +127,8 @@ func (p *peers) joinContext(ctx context.Context) (*joinContext, error) {
 		}
 	}
 	var err error
-	if c.config, err = p.node.Configuration(); err != nil {
+	c.config, err = p.node.Configuration()
+	if err != nil {
 		return nil, fmt.Errorf("read the configuration: %w", err)
 	}
 	return c, nil

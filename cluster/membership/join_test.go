@@ -22,7 +22,9 @@ func TestNodeWithoutItsDiskJoinsAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			list := testNodes(t, "n1", "n2", "n3")
-			list[0].terms, list[1].terms, list[2].terms = "amount=1", "amount=1", "amount=1"
+			list[0].terms = "amount=1"
+			list[1].terms = "amount=1"
+			list[2].terms = "amount=1"
 			founded(t, list)
 			cluster := list[0].node.View().Meta().GetClusterId()
 			lost := pick(list)
@@ -30,7 +32,8 @@ func TestNodeWithoutItsDiskJoinsAgain(t *testing.T) {
 			rest := slices.DeleteFunc(slices.Clone(list), func(p *testNode) bool { return p == lost })
 			lost.down()
 			stop := writers(t, rest)
-			lost.terms, lost.journal = "amount=2", new(logtest.Log)
+			lost.terms = "amount=2"
+			lost.journal = new(logtest.Log)
 			lost.wipe()
 			require.NotEqual(t, old, lost.node.ID())
 			requireMembers(t, list...)
@@ -136,15 +139,18 @@ func TestNodeRemovedWhileDownReportsItAndCausesNoElections(t *testing.T) {
 
 func TestNodeWithDataOfAnotherClusterChangesNothing(t *testing.T) {
 	t.Parallel()
-	list, twins := testNodes(t, "n1", "n2", "n3"), testNodes(t, "n1", "n2", "n3")
+	list := testNodes(t, "n1", "n2", "n3")
+	twins := testNodes(t, "n1", "n2", "n3")
 	founded(t, list)
 	founded(t, twins)
-	ours, theirs := list[0].node.View().Meta().GetClusterId(), twins[0].node.View().Meta().GetClusterId()
+	ours := list[0].node.View().Meta().GetClusterId()
+	theirs := twins[0].node.View().Meta().GetClusterId()
 	require.NotEqual(t, ours, theirs)
 	for _, p := range append(twins, list[2]) {
 		p.down()
 	}
-	voters, mixed := list[0].voters(), list[2]
+	voters := list[0].voters()
+	mixed := list[2]
 	mixed.folder = twins[2].folder
 	mixed.up()
 	requireWaits(t, mixed, "has data of cluster "+theirs)
@@ -213,7 +219,8 @@ func TestNodeOutsideThePatternOrWithoutCertificateCannotJoin(t *testing.T) {
 	list, scale := replicas(t, 3, 5)
 	founded(t, list[:3])
 	scale.replicas.Store(5)
-	list[3].name, list[3].folder = "other-4", t.TempDir()
+	list[3].name = "other-4"
+	list[3].folder = t.TempDir()
 	list[3].up()
 	requireWaits(t, list[3], "rejected: other-4 at "+list[3].address+" is not in --peers")
 	// n4 cannot send a request for n5, though both match the pattern.

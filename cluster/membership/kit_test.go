@@ -140,7 +140,8 @@ func (p *testNode) start() {
 	p.node.Start()
 	p.cluster = New(p.config())
 	ctx, stop := context.WithCancel(context.Background())
-	p.stop, p.done = stop, make(chan error, 1)
+	p.stop = stop
+	p.done = make(chan error, 1)
 	go func() { p.done <- p.cluster.Run(ctx) }()
 }
 
@@ -161,7 +162,8 @@ func (p *testNode) leave() error {
 	if e := p.node.Close(); err == nil {
 		err = e
 	}
-	p.node, p.stop = nil, nil
+	p.node = nil
+	p.stop = nil
 	return err
 }
 

@@ -52,7 +52,8 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 			continue
 		}
 		var moved bool
-		if moved, problem = p.hasMoved(ctx, m, address, id, address == listed); moved {
+		moved, problem = p.hasMoved(ctx, m, address, id, address == listed)
+		if moved {
 			p.log.Info("member found at new address", "node", m.ID, "old", m.Address, "new", address)
 			p.node.UseAddress(m, address)
 			break
@@ -115,7 +116,8 @@ func (t *reconciler) storeMove(c *joinContext) (changed bool, err error) {
 		if m.Stored == "" {
 			continue
 		}
-		if changed, err = t.node.StoreAddress(m, c.config.Index); changed {
+		changed, err = t.node.StoreAddress(m, c.config.Index)
+		if changed {
 			t.log.Info("new address of member stored", "node", m.ID, "old", m.Stored, "new", m.Address)
 		}
 		if changed || err != nil {

@@ -21,10 +21,12 @@ func configure(t *testing.T, ca *pkitest.Authority, list ...*testNode) {
 	t.Helper()
 	var peers, addresses []string
 	for _, p := range list {
-		peers, addresses = append(peers, p.name+"="+p.address), append(addresses, p.address)
+		peers = append(peers, p.name+"="+p.address)
+		addresses = append(addresses, p.address)
 	}
 	for _, p := range list {
-		if p.peers = peers; ca != nil {
+		p.peers = peers
+		if ca != nil {
 			host, _, _ := net.SplitHostPort(p.address)
 			p.security = &link.Security{Certificates: certificates(t, ca, host), Founders: addresses}
 		}
@@ -51,11 +53,13 @@ func TestAllMembersMove(t *testing.T) {
 	for _, how := range []string{"other hosts", "each other's addresses"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			ca, names := pkitest.NewAuthority(t, "members"), []string{"east", "south", "west"}
+			ca := pkitest.NewAuthority(t, "members")
+			names := []string{"east", "south", "west"}
 			list := testNodesAt(t, []string{"127.0.31.1", "127.0.31.2", "127.0.31.3"}, names...)
 			configure(t, ca, list...)
 			founded(t, list)
-			ids, next := idsOf(list...), []string{list[1].address, list[2].address, list[0].address}
+			ids := idsOf(list...)
+			next := []string{list[1].address, list[2].address, list[0].address}
 			if how == "other hosts" {
 				for i, p := range testNodesAt(t, []string{"127.0.32.1", "127.0.32.2", "127.0.32.3"}, names...) {
 					next[i] = p.address
@@ -108,7 +112,9 @@ func TestMemberCannotMoveAnotherToItsOwnHost(t *testing.T) {
 	list := testNodesAt(t, []string{"127.0.34.1", "127.0.34.2", "127.0.34.3"}, "east", "south", "west")
 	configure(t, ca, list...)
 	founded(t, list)
-	east, west, was := list[0], list[2], list[2].address
+	east := list[0]
+	west := list[2]
+	was := list[2].address
 	west.down()
 	west.address = testNodesAt(t, []string{"127.0.34.2"}, "spare")[0].address // with a certificate like that of south
 	configure(t, ca, list...)

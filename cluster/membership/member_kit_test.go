@@ -185,21 +185,25 @@ func replicas(t *testing.T, founders, all int) ([]*testNode, *fakeScale) {
 	require.NoError(t, probe.Close())
 	var hosts, names []string
 	for i := range all {
-		hosts, names = append(hosts, fmt.Sprintf("%s%d", net1, i+1)), append(names, fmt.Sprintf("n%d", i+1))
+		hosts = append(hosts, fmt.Sprintf("%s%d", net1, i+1))
+		names = append(names, fmt.Sprintf("n%d", i+1))
 	}
 	ca := pkitest.NewAuthority(t, "Raft CA")
-	list, scale := testNodesAt(t, hosts, names...), &fakeScale{}
+	list := testNodesAt(t, hosts, names...)
+	scale := &fakeScale{}
 	scale.replicas.Store(int64(founders))
 	var peers []string
 	for i, p := range list {
-		if p.address = hosts[i] + ":" + port; i < founders {
+		p.address = hosts[i] + ":" + port
+		if i < founders {
 			peers = append(peers, p.name+"="+p.address)
 		}
 	}
 	known, err := ParsePeers(peers)
 	require.NoError(t, err)
 	for i, p := range list {
-		p.peers, p.scale = peers, scale
+		p.peers = peers
+		p.scale = scale
 		p.security = &link.Security{Certificates: certificates(t, ca, hosts[i]), AllowHost: PatternOf(known).MatchesHost}
 		for _, f := range known {
 			p.security.Founders = append(p.security.Founders, f.Raft)

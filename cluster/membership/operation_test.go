@@ -54,7 +54,8 @@ func TestOperationsOfOperatorsAreAudited(t *testing.T) {
 func TestPromotionByOperatorIsAudited(t *testing.T) {
 	t.Parallel()
 	list := withOutsider(t)
-	founders, west := list[:3], list[3]
+	founders := list[:3]
+	west := list[3]
 	eventually(t, "operations can be audited", func() bool {
 		return founders[0].node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel
 	})

@@ -32,7 +32,8 @@ func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (
 			return err
 		}
 		var member bool
-		if joined, member = known.config.Find(q.ID); member && joined.Address == address {
+		joined, member = known.config.Find(q.ID)
+		if member && joined.Address == address {
 			return nil
 		}
 		if member {
@@ -86,7 +87,8 @@ func (c *Cluster) awaitJoin(ctx context.Context, q joinRequest) (node.Member, er
 
 func (c *Cluster) addInvited(ctx context.Context, by node.Requester, known *joinContext, q joinRequest) error {
 	if q.ClusterID == "" && !q.HasState {
-		q.ClusterID, q.Joining = known.clusterID, true
+		q.ClusterID = known.clusterID
+		q.Joining = true
 	}
 	known.invited = true
 	a, action := known.decideJoin(q)
@@ -147,7 +149,8 @@ func (c *joinContext) checkRemoval(m node.Member, force bool) error {
 	if !m.Voter {
 		return nil
 	}
-	voters, silent := c.config.Voters(), 0
+	voters := c.config.Voters()
+	silent := 0
 	for _, v := range c.config.Members {
 		if v.Voter && !c.alive[v.ID] {
 			silent++
@@ -253,7 +256,8 @@ func (c *Cluster) deleteRecord(ctx context.Context, by node.Requester, id string
 }
 
 func (c *Cluster) propose(ctx context.Context, by node.Requester, cmd *fsmpb.Command) error {
-	cmd.Caller, cmd.RequestId = by.Caller, by.RequestID
+	cmd.Caller = by.Caller
+	cmd.RequestId = by.RequestID
 	_, err := c.peers.node.Propose(ctx, cmd)
 	return err
 }

@@ -38,7 +38,8 @@ func byOperator(p *testNode, id string) (actions []string) {
 func TestOperatorAddsAndRemovesNodeOfAnyName(t *testing.T) {
 	t.Parallel()
 	list := withOutsider(t)
-	founders, west := list[:3], list[3]
+	founders := list[:3]
+	west := list[3]
 	l := leader(t, founders...)
 	join := func(l *testNode) error { return err2(l.cluster.Join(t.Context(), alice(), west.address)) }
 	requireKept(t, led(t, founders, join), node.CannotJoin, "does not answer")
@@ -128,7 +129,8 @@ func TestForcedRemovalNeverLosesTheQuorum(t *testing.T) {
 			rest = append(rest, p)
 		}
 	}
-	answers, gone := rest[0].node.ID(), rest[1].node.ID()
+	answers := rest[0].node.ID()
+	gone := rest[1].node.ID()
 	eventually(t, "all are known to answer", func() bool { return len(silentOf(l)) == 0 })
 	requireKept(t, l.cluster.Remove(t.Context(), alice(), answers, false), node.LessTolerant, "the loss of 0 voters instead of 1")
 	rest[1].down()

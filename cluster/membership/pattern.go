@@ -59,7 +59,8 @@ func candidates(base string, f Peer) (list []Pattern) {
 	}
 	ordinal := strings.TrimPrefix(f.Name, base)
 	for i := 0; i+len(ordinal) <= len(host); i++ {
-		before, rest := host[:i], host[i:]
+		before := host[:i]
+		rest := host[i:]
 		after, here := strings.CutPrefix(rest, ordinal)
 		if here && !endsInDigit(before) && !beginsWithDigit(after) {
 			list = append(list, Pattern{name: base, before: before, after: after, port: port, known: true})

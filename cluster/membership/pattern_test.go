@@ -59,7 +59,8 @@ func TestPatternMatchesPodsOfOneStatefulSetOnly(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		label := rapid.StringMatching(`[a-z]([a-z0-9-]{0,8}[a-z0-9])?`)
-		set, domain := label.Draw(t, "set"), label.Draw(t, "service")+"."+label.Draw(t, "namespace")+".svc"
+		set := label.Draw(t, "set")
+		domain := label.Draw(t, "service") + "." + label.Draw(t, "namespace") + ".svc"
 		pod := func(set string, i int) Peer {
 			name := set + "-" + strconv.Itoa(i)
 			return Peer{Name: name, Raft: name + "." + domain + ":8300"}

@@ -34,7 +34,8 @@ func TestOldMemberHearsOfRecoveryAndRemembersIt(t *testing.T) {
 	t.Parallel()
 	list := testNodes(t, "n1", "n2", "n3")
 	founded(t, list)
-	recovered, old := list[0], list[1]
+	recovered := list[0]
+	old := list[1]
 	for _, p := range list {
 		p.down()
 	}
@@ -93,7 +94,10 @@ func answering(t *testing.T, identity string) string {
 	require.NoError(t, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, identity) })}
 	go func() { _ = server.Serve(link.PeerListener()) }()
-	t.Cleanup(func() { _, _ = server.Close(), link.Close() })
+	t.Cleanup(func() {
+		_ = server.Close()
+		_ = link.Close()
+	})
 	return link.Advertised()
 }
 

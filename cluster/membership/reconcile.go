@@ -49,7 +49,10 @@ func reconcile(ctx context.Context, p *peers) error {
 	for {
 		if status := p.node.Status(); status.IsLeader {
 			if t.term != status.Term {
-				t.term, t.ready, t.silent, t.lastProblem = status.Term, map[string]int{}, map[string]int{}, ""
+				t.term = status.Term
+				t.ready = map[string]int{}
+				t.silent = map[string]int{}
+				t.lastProblem = ""
 			}
 			t.reconcile(ctx, status)
 		}
@@ -111,7 +114,8 @@ func (t *reconciler) promote(ctx context.Context, c *joinContext, status node.St
 			delete(t.ready, m.ID)
 			continue
 		}
-		if t.ready[m.ID]++; t.ready[m.ID] < requiredChecks {
+		t.ready[m.ID]++
+		if t.ready[m.ID] < requiredChecks {
 			continue
 		}
 		failpoint.Reach(PointBeforePromotion)
@@ -141,7 +145,8 @@ func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 		return fmt.Errorf("%w %s (%d replicas): %s", errNotRemoved, excess.ID, c.replicaCount, problem)
 	}
 	n, err := t.scale.Confirmed(ctx)
-	if at, _ = t.scale.Ordinal(excess.Name()); err != nil || at < n || n == 0 { // the first ordinal can change too
+	at, _ = t.scale.Ordinal(excess.Name())
+	if err != nil || at < n || n == 0 { // the first ordinal can change too
 		return err
 	}
 	t.log.Warn("removing excess member", "node", excess.ID, "replicas", c.replicaCount)
@@ -160,8 +165,10 @@ func (t *reconciler) excessMember(ctx context.Context, c *joinContext) (excess n
 			delete(t.silent, m.ID)
 			continue
 		}
-		if t.silent[m.ID]++; t.silent[m.ID] >= requiredChecks && i > ordinal {
-			excess, ordinal = m, i
+		t.silent[m.ID]++
+		if t.silent[m.ID] >= requiredChecks && i > ordinal {
+			excess = m
+			ordinal = i
 		}
 	}
 	return excess, ordinal

@@ -49,7 +49,8 @@ func (r *Report) set(reason string) (changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	changed = reason != r.reason
-	r.checked, r.reason = true, reason
+	r.checked = true
+	r.reason = reason
 	return changed
 }
 

@@ -66,10 +66,16 @@ func (s view) survey(t *testing.T) survey {
 }
 
 func fails(err error) func(*probeResult) {
-	return func(n *probeResult) { n.id, n.err = Identity{}, err }
+	return func(n *probeResult) {
+		n.id = Identity{}
+		n.err = err
+	}
 }
 func empty(n *probeResult) { n.err = nil }
-func state(n *probeResult) { n.err, n.id.HasState = nil, true }
+func state(n *probeResult) {
+	n.err = nil
+	n.id.HasState = true
+}
 
 func all(what func(*probeResult), ordinals ...int) map[int]func(*probeResult) {
 	m := map[int]func(*probeResult){}
@@ -86,7 +92,8 @@ func with(m map[int]func(*probeResult), i int, what func(*probeResult)) map[int]
 
 func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 	t.Parallel()
-	pods, ips := "ks-%d.peers", "10.0.0.%d"
+	pods := "ks-%d.peers"
+	ips := "10.0.0.%d"
 	for name, tc := range map[string]struct {
 		view
 		withState string // nodes
@@ -151,12 +158,15 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 		},
 		"other founders": {
 			view{host: pods, managed: true, known: true, n: 5, but: with(all(empty, 3), 4, func(n *probeResult) {
-				n.err, n.id.Founders = nil,
-					"x"
+				n.err = nil
+				n.id.Founders = "x"
 			})}, "", `ks-4 has other founders in its --peers: "x"`,
 		},
 		"another name": {
-			view{host: pods, but: all(func(n *probeResult) { n.err, n.id.Name = nil, "x" }, 4)}, "", `the node at ks-4.peers:1 has the name "x"`,
+			view{host: pods, but: all(func(n *probeResult) {
+				n.err = nil
+				n.id.Name = "x"
+			}, 4)}, "", `the node at ks-4.peers:1 has the name "x"`,
 		},
 		"another self": {
 			view{host: pods, but: all(func(n *probeResult) { n.id.ID = "x" }, 0)}, "", "another node answers at ks-0.peers:1",
@@ -184,7 +194,8 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 		})
 	}
 	v := view{host: pods, managed: true, known: true, n: 5}.survey(t)
-	v.hasPattern, v.others = false, nil
+	v.hasPattern = false
+	v.others = nil
 	require.Contains(t, v.decide().waiting, "cannot be derived from their names")
 	require.Empty(t, PatternOf(nil).others(nil, 9))
 }

@@ -28,7 +28,8 @@ func (c *Cluster) Transfer(ctx context.Context, by node.Requester, to string) (l
 }
 
 func (c *Cluster) transfer(ctx context.Context, by node.Requester, known *joinContext, to string) (leader string, err error) {
-	fit, reasons := map[string]bool{}, []string{}
+	fit := map[string]bool{}
+	reasons := []string{}
 	for _, m := range known.config.Members {
 		if m.ID == c.peers.node.ID() || to != "" && m.ID != to {
 			continue

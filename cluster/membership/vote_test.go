@@ -10,7 +10,8 @@ import (
 
 func TestPromotionNeedsACurrentMember(t *testing.T) {
 	t.Parallel()
-	c, m := &joinContext{clusterID: "c0de"}, node.Member{ID: "n4-0a", Address: "n4:8300"}
+	c := &joinContext{clusterID: "c0de"}
+	m := node.Member{ID: "n4-0a", Address: "n4:8300"}
 	const commit = 1000
 	for name, tc := range map[string]struct {
 		id   Identity
@@ -42,7 +43,8 @@ func TestPromotionNeedsACurrentMember(t *testing.T) {
 
 func TestLeadershipNeedsAHealthyVoter(t *testing.T) {
 	t.Parallel()
-	voter, healthy := node.Member{ID: "n4-0a", Address: "n4:8300", Voter: true}, Identity{ID: "n4-0a"}
+	voter := node.Member{ID: "n4-0a", Address: "n4:8300", Voter: true}
+	healthy := Identity{ID: "n4-0a"}
 	for name, tc := range map[string]struct {
 		change func(m *node.Member, id *Identity, err *error)
 		says   string // empty: none
@@ -52,12 +54,17 @@ func TestLeadershipNeedsAHealthyVoter(t *testing.T) {
 		"silent":       {func(_ *node.Member, _ *Identity, err *error) { *err = errSilent }, "does not answer"},
 		"another disk": {func(_ *node.Member, id *Identity, _ *error) { id.ID = "n4-0b" }, "lost its disk: n4-0b"},
 		"sealed":       {func(_ *node.Member, id *Identity, _ *error) { id.Sealed = true }, "is sealed"},
-		"low disk":     {func(_ *node.Member, id *Identity, _ *error) { id.LowDisk, id.Unfit = true, true }, "free disk space"},
-		"unfit":        {func(_ *node.Member, id *Identity, _ *error) { id.Unfit = true }, "should not lead"},
+		"low disk": {func(_ *node.Member, id *Identity, _ *error) {
+			id.LowDisk = true
+			id.Unfit = true
+		}, "free disk space"},
+		"unfit": {func(_ *node.Member, id *Identity, _ *error) { id.Unfit = true }, "should not lead"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m, id, err := voter, healthy, error(nil)
+			m := voter
+			id := healthy
+			err := error(nil)
 			tc.change(&m, &id, &err)
 			why := leadershipProblem(m, id, err)
 			if tc.says == "" {

@@ -66,7 +66,8 @@ func (o *backupOptions) store() (schedule.Store, error) {
 		return nil, errors.New("--backup-to: expected a folder, or s3://BUCKET/PREFIX")
 	}
 	cfg := o.s3
-	cfg.Bucket, cfg.Prefix = u.Host, strings.Trim(u.Path, "/")
+	cfg.Bucket = u.Host
+	cfg.Prefix = strings.Trim(u.Path, "/")
 	store, err := schedule.NewBucket(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("--backup-to %s: %w", o.to, err)

@@ -71,12 +71,14 @@ func (o *callerOptions) check() error {
 func (o *callerOptions) addTo(c *access.Config, log *slog.Logger) (err error) {
 	c.RateLimit = o.rateLimit
 	if o.tokenHashes != "" {
-		if c.Tokens, err = access.OpenTokens(o.tokenHashes, log); err != nil {
+		c.Tokens, err = access.OpenTokens(o.tokenHashes, log)
+		if err != nil {
 			return fmt.Errorf("--token-hashes: %w", err)
 		}
 	}
 	if o.certRoles != "" {
-		if c.Certificates, err = access.OpenCertificateRoles(o.certRoles, log); err != nil {
+		c.Certificates, err = access.OpenCertificateRoles(o.certRoles, log)
+		if err != nil {
 			return fmt.Errorf("--cert-roles: %w", err)
 		}
 	}
@@ -84,7 +86,8 @@ func (o *callerOptions) addTo(c *access.Config, log *slog.Logger) (err error) {
 		return nil
 	}
 	c.AllowedNamespaces = o.allowedNamespaces
-	if c.Pods, err = access.ParsePodRules(o.pods, o.maxKeysPerPod); err != nil {
+	c.Pods, err = access.ParsePodRules(o.pods, o.maxKeysPerPod)
+	if err != nil {
 		return fmt.Errorf("--pods: %w", err)
 	}
 	config, err := kubernetes.Config(o.kubernetes, log)

@@ -86,10 +86,12 @@ type components struct {
 // assemble opens the data folder last, so that wrong flags or used ports leave the data untouched.
 func (o *options) assemble(ctx context.Context, log *slog.Logger) (_ *components, err error) {
 	c := &components{log: log, origins: tracing.NewOrigins(), requestLevel: o.observability.level}
-	if c.founders, err = o.listen.founders(o.node.name); err != nil {
+	c.founders, err = o.listen.founders(o.node.name)
+	if err != nil {
 		return nil, cli.UsageError(err)
 	}
-	if c.sealer, err = o.openSeal(log); err != nil {
+	c.sealer, err = o.openSeal(log)
+	if err != nil {
 		return nil, cli.UsageError(err)
 	}
 	deposits, err := o.deposits.config(o.beaconAPI != "")
@@ -100,7 +102,8 @@ func (o *options) assemble(ctx context.Context, log *slog.Logger) (_ *components
 	if err := o.callers.addTo(&callers, log); err != nil {
 		return nil, err
 	}
-	if c.oidc, err = o.signIn.open(&callers, log); err != nil {
+	c.oidc, err = o.signIn.open(&callers, log)
+	if err != nil {
 		return nil, err
 	}
 	o.warn(log)
@@ -109,13 +112,15 @@ func (o *options) assemble(ctx context.Context, log *slog.Logger) (_ *components
 			c.abandon()
 		}
 	}()
-	if c.certificates, err = o.tls.open(o.listen.raftHost(), log); err != nil {
+	c.certificates, err = o.tls.open(o.listen.raftHost(), log)
+	if err != nil {
 		return nil, err
 	}
 	if err := o.listen.open(ctx, c); err != nil {
 		return nil, err
 	}
-	if c.tracing, err = o.observability.start(ctx, o.version, o.node.name, log); err != nil {
+	c.tracing, err = o.observability.start(ctx, o.version, o.node.name, log)
+	if err != nil {
 		return nil, cli.UsageError(err)
 	}
 	if err := o.node.open(c); err != nil {
@@ -129,24 +134,29 @@ func (o *options) assemble(ctx context.Context, log *slog.Logger) (_ *components
 
 // addServices creates the leader's controllers and the API.
 func (o *options) addServices(ctx context.Context, c *components, depositConfig deposits.Config, callers access.Config) (err error) {
-	if c.metrics, err = c.registry(); err != nil {
+	c.metrics, err = c.registry()
+	if err != nil {
 		return err
 	}
 	seeds := keys.NewStore(c.sealer, c.node)
-	depositConfig.Logger, depositConfig.Metrics = c.log, c.metrics
-	depositConfig.Tracer, depositConfig.Origins = c.tracing.Tracer(), c.origins
+	depositConfig.Logger = c.log
+	depositConfig.Metrics = c.metrics
+	depositConfig.Tracer = c.tracing.Tracer()
+	depositConfig.Origins = c.origins
 	depositConfig.IndexFile = filepath.Join(o.node.dataDir, "deposit-events.db")
 	if err := o.addBeaconToDeposits(&depositConfig); err != nil {
 		return cli.UsageError(err)
 	}
 	c.depositSettings = depositConfig.DepositSettings()
-	if c.deposits, err = deposits.New(depositConfig, seeds); err != nil {
+	c.deposits, err = deposits.New(depositConfig, seeds)
+	if err != nil {
 		return cli.UsageError(err)
 	}
 	c.secrets = clouds.NewSecrets(c.sealer, c.node)
-	if c.clouds, err = clouds.New(clouds.Config{
+	c.clouds, err = clouds.New(clouds.Config{
 		Secrets: c.secrets, Logger: c.log, Metrics: c.metrics, Tracer: c.tracing.Tracer(), Origins: c.origins,
-	}); err != nil {
+	})
+	if err != nil {
 		return fmt.Errorf("logical clouds: %w", err)
 	}
 	if err := o.addExitControllers(c); err != nil {
@@ -183,10 +193,13 @@ func (o *options) addAPI(
 	if err := o.addBeacon(&cfg.Validators); err != nil {
 		return cli.UsageError(err)
 	}
-	if cfg.Operation.CheckRestored, err = o.checkRestored(chain); err != nil {
+	cfg.Operation.CheckRestored, err = o.checkRestored(chain)
+	if err != nil {
 		return cli.UsageError(err)
 	}
-	cfg.Validators.Sealer, cfg.Validators.Chain, cfg.Operation.DepositEvents = seeds, chain, depositEvents
+	cfg.Validators.Sealer = seeds
+	cfg.Validators.Chain = chain
+	cfg.Operation.DepositEvents = depositEvents
 	cfg.Validators.Stakes, cfg.Validators.DefaultPool = c.deposits.StakePlanner(), o.deposits.defaultPool()
 	if len(o.deposits.rpc) > 0 {
 		cfg.Validators.MissingDeposits = c.deposits.Index().Missing
@@ -195,7 +208,8 @@ func (o *options) addAPI(
 		cfg.Validators.KeyDuties = c.watcher.Key
 	}
 	var holders *access.Holders
-	if c.api, holders, err = api.NewWithHolders(cfg); err != nil {
+	c.api, holders, err = api.NewWithHolders(cfg)
+	if err != nil {
 		return cli.UsageError(err)
 	}
 	if c.signer != nil {

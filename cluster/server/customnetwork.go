@@ -39,7 +39,8 @@ func (o *options) learnNetwork(ctx context.Context) error {
 	var p beacon.Parameters
 	var err error
 	for _, url := range o.beaconAPI.urls() {
-		if p, err = beacon.AskParameters(ctx, beacon.Config{URL: url, Timeout: networkTimeout}); err == nil {
+		p, err = beacon.AskParameters(ctx, beacon.Config{URL: url, Timeout: networkTimeout})
+		if err == nil {
 			break
 		}
 	}

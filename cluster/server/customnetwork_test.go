@@ -28,9 +28,11 @@ func minimalBeaconNode(t *testing.T) *httptest.Server {
 
 func TestCustomNetworkComesFromTheBeaconNode(t *testing.T) {
 	t.Parallel()
-	node, dir := minimalBeaconNode(t), t.TempDir()
+	node := minimalBeaconNode(t)
+	dir := t.TempDir()
 	learn := func(more ...string) (*depositOptions, error) {
-		o, f := &options{}, pflag.NewFlagSet("", pflag.ContinueOnError)
+		o := &options{}
+		f := pflag.NewFlagSet("", pflag.ContinueOnError)
 		o.bind(f)
 		require.NoError(t, f.Parse(append([]string{"--data-dir", dir, "--network", "custom", "--beacon-api", node.URL}, more...)))
 		return &o.deposits, o.learnNetwork(t.Context())

@@ -132,14 +132,17 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 		return cfg, fmt.Errorf("--max-fee-gwei %d: expected 1 to %d", o.maxFeeGwei, maxFeeGwei)
 	}
 	var err error
-	if cfg.Network, err = o.networkOf(); err != nil {
+	cfg.Network, err = o.networkOf()
+	if err != nil {
 		return cfg, err
 	}
 	watchOnly := o.off() && o.keystore+o.passwordFile+o.signer+o.signerAddress == ""
-	if cfg.Withdrawal, err = o.withdrawal(); err != nil && (!watchOnly || o.withdrawalAddress != "") {
+	cfg.Withdrawal, err = o.withdrawal()
+	if err != nil && (!watchOnly || o.withdrawalAddress != "") {
 		return cfg, err
 	}
-	if cfg.AllowedOwners, err = o.owners(); err != nil {
+	cfg.AllowedOwners, err = o.owners()
+	if err != nil {
 		return cfg, err
 	}
 	if watchOnly {

@@ -51,7 +51,8 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 		return cfg, errors.New("--beacon-api needs --network: exits on another network must not retire keys")
 	}
 	var err error
-	if cfg.Network, err = o.deposits.networkOf(); err != nil {
+	cfg.Network, err = o.deposits.networkOf()
+	if err != nil {
 		return cfg, err
 	}
 	if cfg.Network.Name == networkCustom {
@@ -72,8 +73,10 @@ func (o *options) addExitControllers(c *components) error {
 	if err != nil {
 		return err
 	}
-	cfg.Logger, cfg.Metrics = c.log, c.metrics
-	if c.beacon, err = beacon.New(cfg); err != nil {
+	cfg.Logger = c.log
+	cfg.Metrics = c.metrics
+	c.beacon, err = beacon.New(cfg)
+	if err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
 	c.optionalControllers = append(c.optionalControllers, node.ControllerFunc("exits", func(ctx context.Context, s *node.Session) error {
@@ -94,7 +97,8 @@ func (c *components) reportBeacon(r *overview.Report) {
 	}
 	problems, usable := c.beacon.Problems()
 	for _, p := range problems {
-		r.BeaconProblems, r.BeaconUsable = append(r.BeaconProblems, overview.BeaconProblem(p)), usable
+		r.BeaconProblems = append(r.BeaconProblems, overview.BeaconProblem(p))
+		r.BeaconUsable = usable
 	}
 }
 
@@ -122,7 +126,9 @@ func (o *options) beaconExits() (*beacon.Exits, error) {
 func (o *options) addBeacon(api *validators.Config) error {
 	e, err := o.beaconExits()
 	if e != nil {
-		api.Beacon, api.JustifiedEpoch, api.QueueObstacle = e, e.JustifiedEpoch, e.QueueObstacle
+		api.Beacon = e
+		api.JustifiedEpoch = e.JustifiedEpoch
+		api.QueueObstacle = e.QueueObstacle
 	}
 	return err
 }
@@ -133,7 +139,8 @@ func (o *options) addBeaconToDeposits(d *deposits.Config) error {
 	if e == nil {
 		return err
 	}
-	if d.Judge = e.Judge; o.deposits.indexAll {
+	d.Judge = e.Judge
+	if o.deposits.indexAll {
 		return nil
 	}
 	cfg, err := o.beaconConfig()

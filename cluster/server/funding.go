@@ -31,7 +31,8 @@ func (o *depositOptions) withdrawal() (deposits.Withdrawal, error) {
 
 // funding returns the funding account, from a keystore file or an external signer.
 func (o *depositOptions) funding() (funding.Signer, error) {
-	keystore, signer := o.keystore != "" || o.passwordFile != "", o.signer != "" || o.signerAddress != ""
+	keystore := o.keystore != "" || o.passwordFile != ""
+	signer := o.signer != "" || o.signerAddress != ""
 	switch {
 	case keystore && signer:
 		return nil, errors.New("--funding-keystore cannot be combined with --funding-signer")

@@ -80,7 +80,8 @@ type fileBench struct {
 
 func newFileBench(t *testing.T) *fileBench {
 	t.Helper()
-	ca, hosts := pkitest.NewAuthority(t, "ca"), []string{"127.0.0.1"}
+	ca := pkitest.NewAuthority(t, "ca")
+	hosts := []string{"127.0.0.1"}
 	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet && (r.URL.Path == "/v1/seed" || r.URL.Path == "/v1/keys") { // some commands ask before they read files
 			w.Header().Set("Content-Type", "application/json")
@@ -175,7 +176,8 @@ func (b *fileBench) flags(in input, path string) (args []string) {
 
 // run returns what the command prints when the input has this content.
 func (b *fileBench) run(in input, content string) string {
-	path, root := texttest.File(b, content), wholeCommand()
+	path := texttest.File(b, content)
+	root := wholeCommand()
 	var out bytes.Buffer
 	root.SetArgs(b.arguments(in, path))
 	root.SetIn(strings.NewReader(""))
@@ -187,7 +189,8 @@ func (b *fileBench) run(in input, content string) string {
 
 //nolint:paralleltest // replaces the process's standard error
 func TestInputFiles(t *testing.T) {
-	b, broken := newFileBench(t), texttest.Broken()
+	b := newFileBench(t)
+	broken := texttest.Broken()
 	tested := make(map[string]bool)
 	for _, in := range inputsOf(wholeCommand()) {
 		out := b.run(in, broken["code page"])

@@ -62,10 +62,12 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 		scheme = "https"
 	}
 	var lc net.ListenConfig
-	if c.listener, err = lc.Listen(ctx, "tcp", o.apiAddr); err != nil {
+	c.listener, err = lc.Listen(ctx, "tcp", o.apiAddr)
+	if err != nil {
 		return fmt.Errorf("--api-addr: %w", err)
 	}
-	if c.apiURL = strings.TrimSuffix(o.apiAdvertise, "/"); c.apiURL == "" {
+	c.apiURL = strings.TrimSuffix(o.apiAdvertise, "/")
+	if c.apiURL == "" {
 		c.apiURL = scheme + "://" + c.listener.Addr().String()
 	}
 	if c.certificates.raft != nil {

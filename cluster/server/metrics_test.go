@@ -23,8 +23,11 @@ import (
 func componentsWithEverything(t *testing.T) *components {
 	t.Helper()
 	dir := t.TempDir()
-	raft, api, clients := pkitest.NewAuthority(t, "Raft CA"), pkitest.NewAuthority(t, "API CA"), pkitest.NewAuthority(t, "Client CA")
-	members, servers := raft.Write(t, t.TempDir(), []string{"127.0.0.1"}), api.Write(t, t.TempDir(), []string{"127.0.0.1"})
+	raft := pkitest.NewAuthority(t, "Raft CA")
+	api := pkitest.NewAuthority(t, "API CA")
+	clients := pkitest.NewAuthority(t, "Client CA")
+	members := raft.Write(t, t.TempDir(), []string{"127.0.0.1"})
+	servers := api.Write(t, t.TempDir(), []string{"127.0.0.1"})
 	callers := clients.Write(t, t.TempDir(), []string{"127.0.0.1"})
 	kubeconfig := filepath.Join(dir, "kubeconfig")
 	require.NoError(t, os.WriteFile(kubeconfig, []byte(`{"apiVersion":"v1","kind":"Config","current-context":"c",
@@ -91,7 +94,8 @@ func table(t *testing.T) map[string]row {
 func TestEveryMetricIsInTheTable(t *testing.T) {
 	t.Parallel()
 	p := componentsWithEverything(t)
-	rows, shown := table(t), exported(p.metrics)
+	rows := table(t)
+	shown := exported(p.metrics)
 	families, err := p.metrics.Gather()
 	require.NoError(t, err)
 	for _, f := range families {

@@ -41,7 +41,8 @@ func (o *depositOptions) networkOf() (validator.Network, error) {
 		return n, fmt.Errorf("--fork-version %q: expected 0x and 8 hex digits", o.forkVersion)
 	}
 	n.ForkVersion = [4]byte(version)
-	if n.DepositContract, err = validator.ParseAddress(o.contract); err != nil {
+	n.DepositContract, err = validator.ParseAddress(o.contract)
+	if err != nil {
 		return n, fmt.Errorf("--deposit-contract: %w", err)
 	}
 	return n, nil
@@ -65,7 +66,8 @@ func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 			return nil, fmt.Errorf("--genesis-time %d, --genesis-validators-root %q: expected Unix seconds, and 0x with 64 hex digits",
 				o.genesisTime, o.genesisRoot)
 		}
-		c.GenesisTime, c.GenesisValidatorsRoot = time.Unix(o.genesisTime, 0), [32]byte(root)
+		c.GenesisTime = time.Unix(o.genesisTime, 0)
+		c.GenesisValidatorsRoot = [32]byte(root)
 		return c, nil
 	}
 	if o.genesisTime != 0 || o.genesisRoot != "" || o.secondsPerSlot != 12 || o.slotsPerEpoch != 32 || o.preset != "" {

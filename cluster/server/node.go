@@ -86,7 +86,9 @@ func (s *diskSpace) Set(text string) error {
 	if err != nil || q.Sign() < 0 {
 		return errSize
 	}
-	if s.text, s.bytes = text, q.Value(); s.bytes == 0 {
+	s.bytes = q.Value()
+	s.text = text
+	if s.bytes == 0 {
 		s.bytes = -1
 	}
 	return nil

@@ -174,7 +174,8 @@ func parseKEKs(descriptions []string) ([]seal.KEK, error) {
 	keks := make([]seal.KEK, len(descriptions))
 	for i, description := range descriptions {
 		var err error
-		if keks[i], err = seal.ParseKEK(description); err != nil {
+		keks[i], err = seal.ParseKEK(description)
+		if err != nil {
 			return nil, fmt.Errorf("--seal: %w", err)
 		}
 	}

@@ -24,7 +24,8 @@ func flagsOf(t *testing.T, more ...string) (flags []string, dataDir string) {
 	t.Helper()
 	dir := t.TempDir()
 	dataDir = filepath.Join(dir, "data")
-	tokens, kek := filepath.Join(dir, "tokens.json"), filepath.Join(dir, "kek")
+	tokens := filepath.Join(dir, "tokens.json")
+	kek := filepath.Join(dir, "kek")
 	require.NoError(t, os.WriteFile(tokens, []byte(`{"tokens":[]}`), 0o600))
 	require.NoError(t, os.WriteFile(kek, bytes.Repeat([]byte("ab"), 32), 0o600))
 	return append([]string{
@@ -230,7 +231,8 @@ func TestTokenHashesAreOptional(t *testing.T) {
 
 func TestServerRejectsUnusableCertificates(t *testing.T) {
 	t.Parallel()
-	raftCA, apiCA := pkitest.NewAuthority(t, "Raft CA"), pkitest.NewAuthority(t, "API CA")
+	raftCA := pkitest.NewAuthority(t, "Raft CA")
+	apiCA := pkitest.NewAuthority(t, "API CA")
 	raft := func(f pki.Files) []string {
 		return []string{"--raft-tls-cert", f.Cert, "--raft-tls-key", f.Key, "--raft-tls-ca", f.CA}
 	}

@@ -22,7 +22,8 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 		Reports: overview.NewReports(func() overview.Report { return c.ownReport(o.version) }, c.members),
 	}
 	if d.Configured() {
-		c.overview.KeyCost, c.overview.MaxFeeWei = d.KeyCost, d.MaxFee()
+		c.overview.MaxFeeWei = d.MaxFee()
+		c.overview.KeyCost = d.KeyCost
 	}
 }
 
@@ -65,7 +66,8 @@ func (c *components) ownReport(version string) overview.Report {
 		r.Backups = operation.BackupsOf(r.ID, status())
 	}
 	c.reportBeacon(&r)
-	if r.Signer = c.signer != nil; r.Signer {
+	r.Signer = c.signer != nil
+	if r.Signer {
 		r.Coverage = c.signer.Shares().Coverage()
 		c.reportDuties(&r)
 	}

@@ -167,7 +167,8 @@ func showInspection(w io.Writer, i node.Inspection) {
 }
 
 func counts(v *fsm.View) string {
-	keys, byState := uint64(0), v.Meta().GetKeyCounts()
+	keys := uint64(0)
+	byState := v.Meta().GetKeyCounts()
 	for _, n := range byState {
 		keys += n
 	}

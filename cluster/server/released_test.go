@@ -40,7 +40,8 @@ func listed(cmd *cobra.Command) (commands, variables []string) {
 	cmd.LocalFlags().VisitAll(flag)
 	for _, child := range cmd.Commands() {
 		c, v := listed(child)
-		commands, variables = append(commands, c...), append(variables, v...)
+		commands = append(commands, c...)
+		variables = append(variables, v...)
 	}
 	return commands, variables
 }

@@ -30,7 +30,9 @@ func TestSealID(t *testing.T) {
 	folder, err := os.MkdirTemp("", "ks") //nolint:usetesting // t.TempDir is too long for a socket
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(folder) })
-	file, phrase, socket := filepath.Join(folder, "kek"), filepath.Join(folder, "phrase"), filepath.Join(folder, "tpm")
+	file := filepath.Join(folder, "kek")
+	phrase := filepath.Join(folder, "phrase")
+	socket := filepath.Join(folder, "tpm")
 	require.NoError(t, os.WriteFile(file, bytes.Repeat([]byte("ab"), 32), 0o600))
 	require.NoError(t, os.WriteFile(phrase, []byte("correct horse battery staple"), 0o600))
 	tpm := exec.CommandContext(t.Context(), "swtpm", "socket", "--tpm2", "--tpmstate", "dir="+folder,

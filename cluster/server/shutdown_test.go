@@ -12,7 +12,8 @@ import (
 func TestShutdownAbandonsWhatHangs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		own, release := errors.New("its own error"), make(chan struct{})
+		own := errors.New("its own error")
+		release := make(chan struct{})
 		require.ErrorIs(t, within(time.Minute, func() error { <-time.After(time.Second); return own }), own)
 		begin := time.Now()
 		err := within(time.Minute, func() error { <-release; return nil })

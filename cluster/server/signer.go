@@ -69,7 +69,8 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 		return err
 	}
 	var lc net.ListenConfig
-	if c.signerListener, err = lc.Listen(ctx, "tcp", o.signer.addr); err != nil {
+	c.signerListener, err = lc.Listen(ctx, "tcp", o.signer.addr)
+	if err != nil {
 		return fmt.Errorf("--signer-addr: %w", err)
 	}
 	return nil

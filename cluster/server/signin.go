@@ -76,10 +76,12 @@ func securePath(text string) (path string, ok bool) {
 // open reads the files. It does not contact the provider.
 func (o *signInOptions) open(c *access.Config, log *slog.Logger) (_ signin.OIDC, err error) {
 	cfg := o.oidc
-	if c.SessionDuration = o.duration; cfg.Issuer == "" {
+	c.SessionDuration = o.duration
+	if cfg.Issuer == "" {
 		return cfg, nil
 	}
-	if c.Users, err = access.OpenUserRoles(o.roles, log); err != nil {
+	c.Users, err = access.OpenUserRoles(o.roles, log)
+	if err != nil {
 		return cfg, fmt.Errorf("--oidc-roles: %w", err)
 	}
 	if o.secretFile != "" {
@@ -90,7 +92,8 @@ func (o *signInOptions) open(c *access.Config, log *slog.Logger) (_ signin.OIDC,
 		cfg.ClientSecret = secret.Current
 	}
 	if o.caFile != "" {
-		if cfg.Transport, err = reload.NewTransport("--oidc-ca-file", log, o.transport); err != nil {
+		cfg.Transport, err = reload.NewTransport("--oidc-ca-file", log, o.transport)
+		if err != nil {
 			return cfg, fmt.Errorf("--oidc-ca-file: %w", err)
 		}
 	}

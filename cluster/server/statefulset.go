@@ -21,7 +21,9 @@ type statefulSetOptions struct {
 
 func (o *statefulSetOptions) bind(f *pflag.FlagSet) {
 	pod := ""
-	if namespace, name := os.Getenv("POD_NAMESPACE"), os.Getenv("POD_NAME"); namespace != "" && name != "" {
+	namespace := os.Getenv("POD_NAMESPACE")
+	name := os.Getenv("POD_NAME")
+	if namespace != "" && name != "" {
 		pod = namespace + "/" + name
 	}
 	f.StringVar(&o.name, "statefulset", "",
@@ -55,9 +57,10 @@ func (o *statefulSetOptions) open(c *components, source string) error {
 		return cli.UsageError(fmt.Errorf("--kubernetes: %w", err))
 	}
 	if namespace, name, ok := strings.Cut(o.name, "/"); ok {
-		if c.replicas, err = statefulset.New(statefulset.Config{
+		c.replicas, err = statefulset.New(statefulset.Config{
 			Kubernetes: config, Namespace: namespace, Name: name, Logger: c.log,
-		}); err != nil {
+		})
+		if err != nil {
 			return cli.UsageError(fmt.Errorf("--statefulset: %w", err))
 		}
 	}

@@ -58,14 +58,16 @@ type certificates struct {
 
 func (t *tlsOptions) open(raftHost string, log *slog.Logger) (c certificates, err error) {
 	if t.api.Cert != "" {
-		if c.api, err = pki.Open(pki.Config{Port: "api", Files: t.api, Logger: log}); err != nil {
+		c.api, err = pki.Open(pki.Config{Port: "api", Files: t.api, Logger: log})
+		if err != nil {
 			return c, fmt.Errorf("--tls-cert, --tls-key, --tls-client-ca: %w", err)
 		}
 	}
 	if t.raft.Cert == "" {
 		return c, nil
 	}
-	if c.raft, err = pki.Open(pki.Config{Port: "raft", Files: t.raft, Mutual: true, Host: raftHost, Logger: log}); err != nil {
+	c.raft, err = pki.Open(pki.Config{Port: "raft", Files: t.raft, Mutual: true, Host: raftHost, Logger: log})
+	if err != nil {
 		return c, fmt.Errorf("--raft-tls-cert, --raft-tls-key, --raft-tls-ca: %w", err)
 	}
 	if c.api == nil {

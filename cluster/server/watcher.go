@@ -16,7 +16,8 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 		return nil
 	}
 	slot := time.Duration(chain.SecondsPerSlot) * time.Second
-	c.overview.Genesis, c.overview.Epoch = chain.GenesisTime, slot*time.Duration(chain.SlotsPerEpoch)
+	c.overview.Genesis = chain.GenesisTime
+	c.overview.Epoch = slot * time.Duration(chain.SlotsPerEpoch)
 	if o.beaconAPI == "" {
 		return nil
 	}
@@ -24,7 +25,8 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	if err != nil {
 		return err
 	}
-	cfg.Logger, cfg.Metrics = c.log, c.metrics
+	cfg.Logger = c.log
+	cfg.Metrics = c.metrics
 	if c.watcher, err = beacon.NewWatcher(cfg, chain.GenesisTime, slot, uint64(chain.SlotsPerEpoch)); err != nil { //nolint:gosec // positive
 		return fmt.Errorf("--beacon-api: %w", err)
 	}

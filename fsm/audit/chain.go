@@ -87,7 +87,8 @@ func (c *Chain) Skip(anchor Head) error {
 }
 
 func (c *Chain) skip(anchor Head) {
-	c.head, c.blind = anchor, anchor.Seq > 0 && len(anchor.Hash) == 0
+	c.head = anchor
+	c.blind = anchor.Seq > 0 && len(anchor.Hash) == 0
 }
 
 // Head is the last verified record, or the anchor.

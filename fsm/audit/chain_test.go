@@ -44,7 +44,8 @@ func seal(list []Record, anchor Head) {
 		if err != nil {
 			panic(err)
 		}
-		list[i].Hash, before = sum, sum
+		list[i].Hash = sum
+		before = sum
 	}
 }
 
@@ -192,7 +193,8 @@ func TestEveryFieldIsCovered(t *testing.T) {
 			RequestID: "q", Action: "x", Object: "o", Detail: "d",
 		}, {Seq: 3}}
 		if version > 0 {
-			list[1].Term, list[1].Outcome = 4, OutcomeDone
+			list[1].Term = 4
+			list[1].Outcome = OutcomeDone
 		}
 		seal(list, Head{})
 		head := Head{Seq: 3, Hash: list[2].Hash}
@@ -222,12 +224,19 @@ func TestEveryFieldIsCovered(t *testing.T) {
 		for _, name := range []string{CallerName, CallerRole, CallerRemote, "new"} {
 			check("caller's "+name, func(r *Record) { r.Caller[name] += "x" })
 			check("caller's "+name, func(r *Record) {
-				if r.Caller["renamed"] = r.Caller[name]; name != "new" {
+				r.Caller["renamed"] = r.Caller[name]
+				if name != "new" {
 					delete(r.Caller, name)
 				}
 			})
 		}
-		check("what is before a border", func(r *Record) { r.Object, r.Detail = "", "od" })
-		check("two parts of the caller", func(r *Record) { r.Caller[CallerName], r.Caller[CallerRole] = "r", "n" })
+		check("what is before a border", func(r *Record) {
+			r.Object = ""
+			r.Detail = "od"
+		})
+		check("two parts of the caller", func(r *Record) {
+			r.Caller[CallerName] = "r"
+			r.Caller[CallerRole] = "n"
+		})
 	}
 }

@@ -26,7 +26,8 @@ func appendRecord(to []byte, r *Record) ([]byte, error) {
 		{`,"outcome":`, r.Outcome},
 		{`,"detail":`, r.Detail},
 	} {
-		if to, err = appendText(append(to, field.begin...), field.text); err != nil {
+		to, err = appendText(append(to, field.begin...), field.text)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -45,10 +46,12 @@ func appendCaller(to []byte, caller map[string]string) (_ []byte, err error) {
 		if i > 0 {
 			to = append(to, ',')
 		}
-		if to, err = appendText(to, name); err != nil {
+		to, err = appendText(to, name)
+		if err != nil {
 			return nil, err
 		}
-		if to, err = appendText(append(to, ':'), caller[name]); err != nil {
+		to, err = appendText(append(to, ':'), caller[name])
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -99,7 +99,8 @@ func ReadLines(in io.Reader) iter.Seq2[Line, error] {
 			}
 			var l Line
 			if err == nil {
-				if l, err = ParseLine(text); err != nil {
+				l, err = ParseLine(text)
+				if err != nil {
 					err = fmt.Errorf("line %d: %w", n, err)
 				}
 			}

@@ -85,7 +85,8 @@ func (s *State) apply(cmd *fsmpb.Command, session uint64) (any, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	cmd = proto.CloneOf(cmd)
-	cmd.Version, cmd.Session = fsm.CommandVersion, session
+	cmd.Version = fsm.CommandVersion
+	cmd.Session = session
 	if s.Clock != nil {
 		cmd.WallMs = s.Clock()
 	}

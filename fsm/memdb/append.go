@@ -109,7 +109,8 @@ func (c *change) indexPending() {
 		if p.unsorted[n] {
 			list = sortEntries(list)
 		}
-		c.table.indexes[n], c.own[n] = buildTree(list), true
+		c.table.indexes[n] = buildTree(list)
+		c.own[n] = true
 	}
 }
 

@@ -20,7 +20,8 @@ func TestEntriesSortLikeTheirKeys(t *testing.T) {
 		var list []entry
 		last := map[string]int{}
 		for i, k := range rapid.SliceOfN(key, 0, 100).Draw(t, "keys") {
-			list, last[string(k)] = append(list, entryOf(k, i)), i
+			list = append(list, entryOf(k, i))
+			last[string(k)] = i
 			require.Equal(t, bytes.Compare([]byte(list[0].key), k), max(-1, min(compare(&list[0], &list[i]), 1)))
 		}
 		got := sortEntries(list)

@@ -126,7 +126,8 @@ func TestVersions(t *testing.T) {
 		words := map[string]word{}
 		var versions []version
 		for range rapid.IntRange(1, 12).Draw(t, "transactions") {
-			txn, next := db.Txn(true), maps.Clone(words)
+			txn := db.Txn(true)
+			next := maps.Clone(words)
 			for range rapid.IntRange(0, 40).Draw(t, "changes") {
 				alter(t, txn, next)
 			}
@@ -149,7 +150,8 @@ func TestVersions(t *testing.T) {
 func TestAppend(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		db, words := newWords(t), map[string]word{}
+		db := newWords(t)
+		words := map[string]word{}
 		txn := db.Txn(true)
 		var list []word
 		for i := range rapid.IntRange(0, 100).Draw(t, "words") {
@@ -303,7 +305,9 @@ func TestReadersBesideAWriter(t *testing.T) {
 		readers.Go(func() {
 			for !closed(stop) {
 				txn := db.Txn(false)
-				if a, b := len(all(t, txn, IDIndex, "")), len(all(t, txn, "rank", "")); a != b {
+				a := len(all(t, txn, IDIndex, ""))
+				b := len(all(t, txn, "rank", ""))
+				if a != b {
 					t.Errorf("%d rows by ID and %d by rank", a, b)
 					return
 				}

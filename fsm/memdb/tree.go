@@ -82,7 +82,8 @@ func (t *tree) Len() int { return t.size }
 
 // find returns the position of the first entry that is not less than e, and whether it has the same key.
 func (n *node) find(e *entry) (int, bool) {
-	low, high := 0, len(n.entries)
+	low := 0
+	high := len(n.entries)
 	for low < high {
 		middle := int(uint(low+high) >> 1)
 		switch c := compare(&n.entries[middle], e); {
@@ -134,7 +135,8 @@ func (t *tree) AscendGreaterOrEqual(from entry, yield func(entry) bool) {
 
 // ascend begins with the first entry if from is nil.
 func (n *node) ascend(from *entry, yield func(entry) bool) bool {
-	at, found := 0, false
+	at := 0
+	found := false
 	if from != nil {
 		at, found = n.find(from)
 	}
@@ -148,7 +150,8 @@ func (n *node) ascend(from *entry, yield func(entry) bool) bool {
 		if !yield(n.entries[at]) {
 			return false
 		}
-		from, found = nil, false
+		from = nil
+		found = false
 	}
 	return len(n.children) == 0 || n.children[at].ascend(from, yield)
 }
@@ -172,7 +175,8 @@ func (n *node) ownEntries() *node {
 	if n.shared {
 		entries := make([]entry, len(n.entries), min(2*len(n.entries)+1, mostEntries))
 		copy(entries, n.entries)
-		n.entries, n.shared = entries, false
+		n.entries = entries
+		n.shared = false
 	}
 	return n
 }

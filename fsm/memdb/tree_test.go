@@ -59,7 +59,8 @@ func TestTreeIsBuilt(t *testing.T) {
 		var entries []entry
 		var want []int
 		for i := range size {
-			entries, want = append(entries, numbered(i)), append(want, i)
+			entries = append(entries, numbered(i))
+			want = append(want, i)
 		}
 		require.Equal(t, want, listed(t, buildTree(entries)), "%d entries", size)
 	}

@@ -42,7 +42,8 @@ func (n *node) insert(e entry) (old entry, replaced bool) {
 		at, found := n.find(&e)
 		if found {
 			n.ownEntries()
-			old, n.entries[at] = n.entries[at], e
+			old = n.entries[at]
+			n.entries[at] = e
 			return old, true
 		}
 		if len(n.children) == 0 {
@@ -83,7 +84,8 @@ func (t *tree) Delete(e entry) (entry, bool) {
 // is the root, or has more than leastEntries.
 func (n *node) remove(e *entry) (entry, bool) {
 	for {
-		at, found := len(n.entries), false
+		at := len(n.entries)
+		found := false
 		if e != nil {
 			at, found = n.find(e)
 		}
@@ -114,7 +116,8 @@ func (n *node) fill(at int) {
 	n.ownEntries()
 	switch {
 	case at > 0 && len(n.children[at-1].entries) > leastEntries:
-		left, c := n.child(at-1).ownEntries(), n.child(at).ownEntries()
+		left := n.child(at - 1).ownEntries()
+		c := n.child(at).ownEntries()
 		last := len(left.entries) - 1
 		c.entries = slices.Insert(c.entries, 0, n.entries[at-1])
 		n.entries[at-1] = left.entries[last]
@@ -124,7 +127,8 @@ func (n *node) fill(at int) {
 			left.children = slices.Delete(left.children, last+1, last+2)
 		}
 	case at < len(n.entries) && len(n.children[at+1].entries) > leastEntries:
-		c, right := n.child(at).ownEntries(), n.child(at+1).ownEntries()
+		c := n.child(at).ownEntries()
+		right := n.child(at + 1).ownEntries()
 		c.entries = append(c.entries, n.entries[at])
 		n.entries[at] = right.entries[0]
 		right.entries = slices.Delete(right.entries, 0, 1)
@@ -136,7 +140,8 @@ func (n *node) fill(at int) {
 		if at == len(n.entries) {
 			at--
 		}
-		c, right := n.child(at).ownEntries(), n.children[at+1]
+		c := n.child(at).ownEntries()
+		right := n.children[at+1]
 		c.entries = append(append(c.entries, n.entries[at]), right.entries...)
 		c.children = append(c.children, right.children...)
 		n.entries = slices.Delete(n.entries, at, at+1)

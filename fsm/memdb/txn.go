@@ -169,7 +169,8 @@ func (t *Txn) Delete(tableName string, row any) error {
 
 // changeOf returns the change of the row's table, and the row's ID.
 func (t *Txn) changeOf(tableName string, row any) (c *change, id []byte, err error) {
-	if c, err = t.change(tableName); err != nil {
+	c, err = t.change(tableName)
+	if err != nil {
 		return nil, nil, err
 	}
 	id, _, err = c.table.layout.indexes[0].key(tableName, row)
@@ -205,7 +206,8 @@ func (t *Txn) changeUnindexed(tableName string) (*change, error) {
 // index returns an index that the transaction can change.
 func (c *change) index(n int) *tree {
 	if !c.own[n] {
-		c.table.indexes[n], c.own[n] = c.table.indexes[n].Clone(), true
+		c.table.indexes[n] = c.table.indexes[n].Clone()
+		c.own[n] = true
 	}
 	return c.table.indexes[n]
 }

@@ -15,7 +15,8 @@ import (
 //
 // Any other detail is returned unchanged, like the texts in records below feature level 2.
 func Of(detail string) string {
-	reason, earlier := detail, ""
+	reason := detail
+	earlier := ""
 	if counted, ok := strings.CutPrefix(detail, "left-out="); ok {
 		earlier, reason, _ = strings.Cut(counted, " ")
 		earlier = "earlier refusals without a record: " + earlier + "; "
@@ -54,12 +55,14 @@ func arguments(list string) (values map[string]string, ok bool) {
 			if err != nil {
 				return nil, false
 			}
-			if value, err = strconv.Unquote(quoted); err != nil {
+			value, err = strconv.Unquote(quoted)
+			if err != nil {
 				return nil, false
 			}
 			after = strings.TrimPrefix(rest[len(quoted):], " ")
 		}
-		values[name], list = value, after
+		values[name] = value
+		list = after
 	}
 	return values, true
 }

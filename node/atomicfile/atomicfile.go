@@ -52,10 +52,12 @@ func MakeFolder(path string) (made []string, err error) {
 		return nil, err
 	}
 	parent := filepath.Dir(path)
-	if made, err = MakeFolder(parent); err != nil {
+	made, err = MakeFolder(parent)
+	if err != nil {
 		return made, err
 	}
-	if err = os.Mkdir(path, 0o700); err != nil {
+	err = os.Mkdir(path, 0o700)
+	if err != nil {
 		if info, _ := os.Stat(path); info != nil && info.IsDir() { // created by another process meanwhile
 			return made, nil
 		}

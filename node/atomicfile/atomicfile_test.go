@@ -89,7 +89,8 @@ func TestReplaceClosesTheFileWhenItFails(t *testing.T) {
 func TestMakeFolderReturnsNewFolders(t *testing.T) {
 	t.Parallel()
 	parent := t.TempDir()
-	outer, inner := filepath.Join(parent, "outer"), filepath.Join(parent, "outer", "inner")
+	outer := filepath.Join(parent, "outer")
+	inner := filepath.Join(parent, "outer", "inner")
 	made, err := atomicfile.MakeFolder(inner)
 	require.NoError(t, err)
 	require.Equal(t, []string{outer, inner}, made)
@@ -105,7 +106,8 @@ func TestMakeFolderReturnsNewFolders(t *testing.T) {
 func TestMakeFolderKeepsOtherFiles(t *testing.T) {
 	t.Parallel()
 	parent := t.TempDir()
-	file, link := filepath.Join(parent, "file"), filepath.Join(parent, "link")
+	file := filepath.Join(parent, "file")
+	link := filepath.Join(parent, "link")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	require.NoError(t, os.Symlink("missing", link))
 	for path, want := range map[string]error{file: syscall.ENOTDIR, filepath.Join(file, "folder"): syscall.ENOTDIR, link: fs.ErrExist} {

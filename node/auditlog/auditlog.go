@@ -102,7 +102,8 @@ func (s *Shipper) Run(ctx context.Context) error {
 		view := s.cfg.View()
 		changes := view.WatchAudit()
 		more, err := s.ship(view)
-		switch s.logTrouble(err); {
+		s.logTrouble(err)
+		switch {
 		case err != nil:
 			_ = sleep.For(ctx, retry)
 			retry = min(2*retry, lastRetry)
@@ -129,7 +130,8 @@ func (s *Shipper) ship(view *fsm.View) (more bool, err error) {
 		return false, err
 	}
 	if reopened { // the file may end with another record
-		if batch, more = s.next(view); len(batch) == 0 {
+		batch, more = s.next(view)
+		if len(batch) == 0 {
 			return false, nil
 		}
 	}
@@ -144,7 +146,9 @@ func (s *Shipper) ship(view *fsm.View) (more bool, err error) {
 // next returns the next batch of lines. After a restore the history is another one, and
 // record numbers can be lower than before.
 func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
-	last, anchor, head := *s.last.Load(), view.AuditAnchor(), view.AuditHead()
+	last := *s.last.Load()
+	anchor := view.AuditAnchor()
+	head := view.AuditHead()
 	if n := view.Meta().GetRestore().GetNumber(); n > s.restores && last.Seq > 0 {
 		lines = append(lines, audit.Line{Gap: &audit.Gap{
 			First: anchor.Seq + 1, Last: anchor.Seq, Anchor: anchor.Hash,
@@ -158,7 +162,8 @@ func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 	}
 	from := last.Seq + 1
 	if g := gapAfter(view, last, anchor); g != nil {
-		lines, from = append(lines, audit.Line{Gap: g}), g.Last+1
+		lines = append(lines, audit.Line{Gap: g})
+		from = g.Last + 1
 	}
 	return appendRecords(view, lines, from)
 }
@@ -243,13 +248,15 @@ func (s *Shipper) Check() node.Check {
 		c.Detail += fmt.Sprintf("; this node has applied records up to %d", head)
 	}
 	if t := s.trouble.Load(); t != nil {
-		c.OK, c.Detail = false, fmt.Sprintf("not written since record %d: %s", s.last.Load().Seq, *t)
+		c.Detail = fmt.Sprintf("not written since record %d: %s", s.last.Load().Seq, *t)
+		c.OK = false
 	}
 	return c
 }
 
 // Lag returns the number of applied records that are not in the file.
 func (s *Shipper) Lag() uint64 {
-	head, last := s.cfg.View().AuditHead().Seq, s.last.Load().Seq
+	head := s.cfg.View().AuditHead().Seq
+	last := s.last.Load().Seq
 	return max(head, last) - last
 }

@@ -150,7 +150,8 @@ func TestFileNotesAnotherHistory(t *testing.T) {
 	s := newStage(t)
 	s.change(5)
 	s.ship()
-	s.State, s.spare = newStage(t).State, 100
+	s.State = newStage(t).State
+	s.spare = 100
 	s.change(2)
 	s.ship()
 	require.Len(t, s.lines(s.path()), 6, "shorter than the file: nothing is known yet")

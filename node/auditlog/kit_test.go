@@ -133,7 +133,8 @@ func forget(t *testing.T, in *bytes.Buffer, kept uint64) *bytes.Buffer {
 		records = append(records, &r)
 	}
 	meta := records[1].GetMeta()
-	meta.AuditKept, meta.FirstAudit = kept, meta.GetNextAudit()-kept+1
+	meta.AuditKept = kept
+	meta.FirstAudit = meta.GetNextAudit() - kept + 1
 	n := uint64(0)
 	for _, r := range records {
 		if a := r.GetAudit(); a != nil && a.GetSeq() == meta.GetFirstAudit()-1 {

@@ -80,7 +80,8 @@ func (o *output) append(lines []audit.Line) error {
 	text := make([]byte, 0, len(lines)*typicalLine)
 	for _, l := range lines {
 		var err error
-		if text, err = l.Append(text); err != nil {
+		text, err = l.Append(text)
+		if err != nil {
 			return err
 		}
 	}
@@ -117,7 +118,8 @@ func openOutput(path string) (o *output, last *audit.Head, err error) {
 	case err != nil:
 		return nil, nil, fmt.Errorf("lock: %w", err)
 	}
-	if last, err = repair(f, info.Size()); err != nil {
+	last, err = repair(f, info.Size())
+	if err != nil {
 		return nil, nil, err
 	}
 	if err := atomicfile.SyncFolder(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrPermission) {

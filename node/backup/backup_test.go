@@ -254,7 +254,8 @@ type smallDisk struct {
 }
 
 func (d *smallDisk) Write(p []byte) (int, error) {
-	if d.room -= len(p); d.room < 0 {
+	d.room -= len(p)
+	if d.room < 0 {
 		return 0, d.full
 	}
 	return len(p), nil

@@ -133,7 +133,8 @@ func (r *Reader) next() error {
 	if err != nil {
 		return err
 	}
-	length, last := head&^lastPart, head&lastPart != 0
+	length := head &^ lastPart
+	last := head&lastPart != 0
 	if length == 0 || length > maxChunk || last && length > maxTrailer {
 		return fmt.Errorf("%w: part of %d bytes after byte %d", ErrDamaged, length, r.n)
 	}

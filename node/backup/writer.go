@@ -52,7 +52,8 @@ func NewWriter(out io.Writer, key Key, m *Manifest) (*Writer, error) {
 		return nil, fmt.Errorf("manifest of a backup: %d bytes, at most %d", len(encoded), maxManifest)
 	}
 	w := &Writer{out: out, chain: newChain(key), sum: sha256.New(), head: sha256.Sum256(encoded), chunk: make([]byte, 0, maxChunk)}
-	if w.err = writeAll(out, []byte(first)); w.err == nil {
+	w.err = writeAll(out, []byte(first))
+	if w.err == nil {
 		w.part(first, 0, encoded)
 	}
 	return w, w.err
@@ -64,7 +65,8 @@ func (w *Writer) Write(p []byte) (int, error) {
 	for len(p) > 0 && w.err == nil {
 		n := min(len(p), maxChunk-len(w.chunk))
 		w.chunk = append(w.chunk, p[:n]...)
-		p, written = p[n:], written+n
+		p = p[n:]
+		written += n
 		if len(w.chunk) == maxChunk {
 			w.flush()
 		}
@@ -74,14 +76,16 @@ func (w *Writer) Write(p []byte) (int, error) {
 
 // Close writes the remaining data and the trailer. It does not close the underlying writer.
 func (w *Writer) Close() error {
-	if w.flush(); w.err != nil {
+	w.flush()
+	if w.err != nil {
 		return w.err
 	}
 	trailer, err := json.Marshal(Trailer{Bytes: w.n, SHA256: w.sum.Sum(nil), ManifestSHA256: w.head[:]})
 	if err != nil {
 		return fmt.Errorf("end of a backup: %w", err)
 	}
-	if w.part("", lastPart, trailer); w.err != nil {
+	w.part("", lastPart, trailer)
+	if w.err != nil {
 		return w.err
 	}
 	w.err = io.ErrClosedPipe

@@ -23,7 +23,11 @@ func TestAppliedFieldsAreThoseOfClientGo(t *testing.T) {
 	}, map[string]string{"limits.cpu": "4", "pods": "5"}))
 	require.NoError(t, err)
 	require.Len(t, list, 5)
-	quota, role, clusterRole, binding, clusterBinding := list[0], list[1], list[2], list[3], list[4]
+	quota := list[0]
+	role := list[1]
+	clusterRole := list[2]
+	binding := list[3]
+	clusterBinding := list[4]
 	rule := func(p policyObject) *rbacapply.PolicyRuleApplyConfiguration {
 		return rbacapply.PolicyRule().WithAPIGroups(p.rule.APIGroups...).WithResources(p.rule.Resources...).WithVerbs(p.rule.Verbs...)
 	}
@@ -31,7 +35,8 @@ func TestAppliedFieldsAreThoseOfClientGo(t *testing.T) {
 	ref := func(kind, name string) *rbacapply.RoleRefApplyConfiguration {
 		return rbacapply.RoleRef().WithAPIGroup(rbac.GroupName).WithKind(kind).WithName(name)
 	}
-	labels, notes := who.Labels(), who.Annotations()
+	labels := who.Labels()
+	notes := who.Annotations()
 	for i, want := range []any{
 		coreapply.ResourceQuota(quota.name,
 			"ns").WithLabels(labels).WithAnnotations(notes).WithSpec(coreapply.ResourceQuotaSpec().WithHard(quota.hard)),

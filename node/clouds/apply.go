@@ -74,7 +74,8 @@ func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cl
 		return err
 	}
 	defer release()
-	if t.namespace, err = t.worker.prepareNamespace(ctx, c, cloud); err != nil {
+	t.namespace, err = t.worker.prepareNamespace(ctx, c, cloud)
+	if err != nil {
 		return err
 	}
 	var errs []error // a permission with a missing namespace must not stop the others
@@ -106,7 +107,8 @@ func (t *task) waitForCertificates(ctx context.Context) {
 func (w *worker) applyObject(ctx context.Context, c *connection, p *policyObject, cloud *fsmpb.LogicalCloud) error {
 	err := p.apply(ctx, c)
 	if apierrors.IsInvalid(err) && p.role.Name != "" { // the role of a binding cannot be changed
-		if err = c.metadata.Resource(p.resource).Namespace(p.namespace).Delete(ctx, p.name, metav1.DeleteOptions{}); err == nil ||
+		err = c.metadata.Resource(p.resource).Namespace(p.namespace).Delete(ctx, p.name, metav1.DeleteOptions{})
+		if err == nil ||
 			apierrors.IsNotFound(err) {
 			err = p.apply(ctx, c)
 		}

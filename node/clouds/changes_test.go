@@ -71,15 +71,23 @@ func noDriftChecks(c *Config) { c.DriftCheckEvery = time.Hour }
 func testSeveralUsers(t *testing.T, s *scene) {
 	t.Helper()
 	s.lead(noDriftChecks)
-	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) { c.User, c.Users = "alice", []string{"bob"} })
+	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) {
+		c.User = "alice"
+		c.Users = []string{"bob"}
+	})
 	s.instantiate("c")
 	s.awaitUp("c")
-	space, alice, bob := s.namespace("c"), s.logInAs("alice"), s.logInAs("bob")
+	space := s.namespace("c")
+	alice := s.logInAs("alice")
+	bob := s.logInAs("bob")
 	s.requireMay(alice, "c", space)
 	s.requireMay(bob, "c", space)
 	require.NotEqual(t, s.get("c").GetKey().GetPublicKey(), cloudOf(s.View(), s.userRow("bob")).GetKey().GetPublicKey())
 
-	s.change(func(c *fsmpb.LogicalCloud) { c.User, c.Users = "bob", nil })
+	s.change(func(c *fsmpb.LogicalCloud) {
+		c.User = "bob"
+		c.Users = nil
+	})
 	s.update()
 	s.awaitLockedOut(alice)
 	require.True(t, mayList(t.Context(), bob, space), "the kubeconfig of bob stays valid")
@@ -106,7 +114,8 @@ func testGroupsAndRoles(t *testing.T, s *scene) {
 	}
 	must(s.admin(0).RbacV1().ClusterRoles().Create(t.Context(), role, metav1.CreateOptions{}))(t)
 	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) {
-		c.Groups, c.ClusterRoles = []string{"team"}, []*fsmpb.ClusterRoleGrant{{Name: role.Name, Groups: []string{"team"}}}
+		c.Groups = []string{"team"}
+		c.ClusterRoles = []*fsmpb.ClusterRoleGrant{{Name: role.Name, Groups: []string{"team"}}}
 	})
 	s.put(false, &fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{
 		Project: project, Cloud: "c", Metadata: named("one"), Namespace: s.namespace("c"),
@@ -154,7 +163,8 @@ func testClusterTakenOut(t *testing.T, s *scene) {
 	s.cloud("c", []int{0, 1})
 	s.instantiate("c")
 	s.awaitUp("c")
-	objects, serial := s.holdings(0), s.row("c", 0).GetSerial()
+	objects := s.holdings(0)
+	serial := s.row("c", 0).GetSerial()
 	s.deleteReference(1)
 	s.update()
 	s.eventually(func() bool { return s.row("c", 1) == nil }, "c", "it should leave the cluster")

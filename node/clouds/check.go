@@ -49,7 +49,8 @@ func (w directRoute) check(ctx context.Context, r *Report) error {
 		return err
 	}
 	defer c.close()
-	if err = w.identify(ctx, c); err == nil {
+	err = w.identify(ctx, c)
+	if err == nil {
 		r.Version, err = c.probe(ctx)
 	}
 	w.recordHealth(ctx, r.Version, explain(err))
@@ -57,7 +58,8 @@ func (w directRoute) check(ctx context.Context, r *Report) error {
 		return err
 	}
 	w.reconnectIfUnreachable()
-	if r.Problems, err = c.missingRights(ctx, c.neededRights()); err != nil || len(r.Problems) > 0 {
+	r.Problems, err = c.missingRights(ctx, c.neededRights())
+	if err != nil || len(r.Problems) > 0 {
 		return err
 	}
 	optional, err := c.missingRights(ctx, defaultsRights)
@@ -94,7 +96,8 @@ func (w *worker) checkCredential(ctx context.Context, c *connection, r *Report) 
 		return reasonErrorf(CodeSignerSilent, "%v: upgrade all members to use tokens instead", err)
 	}
 	r.Notes = append(r.Notes, err.Error()+"; its users need service-account tokens, which kubeconfig get --exec renews")
-	if r.Problems, err = c.missingRights(ctx, tokenRights); err == nil && len(r.Problems) == 0 {
+	r.Problems, err = c.missingRights(ctx, tokenRights)
+	if err == nil && len(r.Problems) == 0 {
 		r.Credential = fsmpb.UserCredential_USER_CREDENTIAL_TOKEN
 	}
 	return err
@@ -114,7 +117,8 @@ func (w *worker) tryCertificate(ctx context.Context, c *connection) error {
 		Name: nextRequest(view, nil).GetName(), Owner: who, CommonName: who.CommonName("keysteward-check"),
 		SPKI: key.SPKI(), ExpirationSeconds: certificate.MinExpirationSeconds,
 	}
-	if wanted.Request, err = certificate.Request(key, wanted.CommonName); err != nil {
+	wanted.Request, err = certificate.Request(key, wanted.CommonName)
+	if err != nil {
 		return err
 	}
 	sign := w.awaitSigner

@@ -42,7 +42,10 @@ func testCheck(t *testing.T, s *scene) {
 // The cluster approves requests and never signs them.
 func testTokens(t *testing.T, s *scene) {
 	t.Helper()
-	d, _ := s.lead(func(c *Config) { c.SilentAfter, c.FailAfter = 300*time.Millisecond, time.Second })
+	d, _ := s.lead(func(c *Config) {
+		c.SilentAfter = 300 * time.Millisecond
+		c.FailAfter = time.Second
+	})
 	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) { c.Users = []string{"bob"} })
 	s.instantiate("c")
 	s.await("c", fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED)
@@ -55,11 +58,13 @@ func testTokens(t *testing.T, s *scene) {
 	s.update()
 	withToken := func(row *fsmpb.Certificate) *kubernetes.Clientset {
 		config := rest.AnonymousClientConfig(s.kube[0].Admin)
-		config.BearerToken, config.QPS = must(d.Token(t.Context(), row))(t), -1
+		config.BearerToken = must(d.Token(t.Context(), row))(t)
+		config.QPS = -1
 		return must(kubernetes.NewForConfig(config))(t)
 	}
 	row := s.userRow("bob")
-	user, bob := withToken(s.userRow("user")), withToken(row)
+	user := withToken(s.userRow("user"))
+	bob := withToken(row)
 	s.requireMay(bob, "c", s.namespace("c"))
 	s.requireMayNot(bob, AccountNamespace)
 
@@ -84,9 +89,13 @@ func testCertificateRejected(t *testing.T, s *scene) {
 	s.propose(&fsmpb.Command{Body: &fsmpb.Command_RequestCertificates{RequestCertificates: &fsmpb.RequestCertificates{
 		Requests: []*fsmpb.CertificateRequest{nextRequest(s.View(), s.row("c", 0))},
 	}}})
-	o, other := newObservation(s.row("c", 0), fsmpb.CertificateObservation_KIND_ISSUED, reason{}), s.row("c", 1)
-	o.RequestUid, o.Pem, o.Serial, o.NotBeforeWallMs, o.NotAfterWallMs = "uid", other.GetPem(), other.GetSerial(), other.GetNotBeforeWallMs(),
-		other.GetNotAfterWallMs()
+	o := newObservation(s.row("c", 0), fsmpb.CertificateObservation_KIND_ISSUED, reason{})
+	other := s.row("c", 1)
+	o.RequestUid = "uid"
+	o.Pem = other.GetPem()
+	o.Serial = other.GetSerial()
+	o.NotBeforeWallMs = other.GetNotBeforeWallMs()
+	o.NotAfterWallMs = other.GetNotAfterWallMs()
 	s.propose(&fsmpb.Command{
 		Body: &fsmpb.Command_ObserveCertificates{
 			ObserveCertificates: &fsmpb.ObserveCertificates{Observations: []*fsmpb.CertificateObservation{o}},

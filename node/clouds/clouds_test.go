@@ -94,7 +94,8 @@ func testLifecycle(t *testing.T, s *scene) {
 		require.Len(t, s.holdings(k), 7, "%v", s.holdings(k)) // namespace, quota, CSR, two roles, two bindings
 	}
 	require.NotEqual(t, s.row("c", 0).GetRequestName(), s.row("c", 1).GetRequestName())
-	old, pem := must(s.secrets.CloudKey(t.Context(), cloud))(t), s.row("c", 0).GetPem()
+	old := must(s.secrets.CloudKey(t.Context(), cloud))(t)
+	pem := s.row("c", 0).GetPem()
 	s.terminate("c")
 	s.awaitTerminated("c")
 	for k := range 2 {
@@ -127,7 +128,8 @@ func testOneUser(t *testing.T, s *scene) {
 	s.instantiate("a", "b")
 	s.lead()
 	s.awaitUp("a", "b")
-	a, b := s.user("a", 0), s.user("b", 0)
+	a := s.user("a", 0)
+	b := s.user("b", 0)
 	s.requireMay(a, "a", s.namespace("a"))
 	s.requireMay(b, "b", s.namespace("b"))
 	s.requireMayNot(a, s.namespace("b"))
@@ -195,7 +197,8 @@ func testSharedNamespace(t *testing.T, s *scene) {
 	space := s.namespace("shared")
 	for _, name := range []string{"a", "b"} {
 		s.cloud(name, []int{0}, func(c *fsmpb.LogicalCloud) {
-			c.Namespace, c.Labels = space, map[string]string{name: "yes"}
+			c.Namespace = space
+			c.Labels = map[string]string{name: "yes"}
 		})
 	}
 	s.instantiate("a", "b")
@@ -318,7 +321,10 @@ func testAlgorithms(t *testing.T, s *scene) {
 	t.Helper()
 	s.lead()
 	for _, algorithm := range []string{"Ed25519", "RSA-4096"} {
-		s.cloud(algorithm, []int{0}, func(c *fsmpb.LogicalCloud) { c.Algorithm, c.Namespace = algorithm, s.namespace("algorithms") })
+		s.cloud(algorithm, []int{0}, func(c *fsmpb.LogicalCloud) {
+			c.Namespace = s.namespace("algorithms")
+			c.Algorithm = algorithm
+		})
 		s.instantiate(algorithm)
 	}
 	s.awaitUp("Ed25519", "RSA-4096")

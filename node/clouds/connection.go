@@ -66,7 +66,8 @@ func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) ht
 	if wrap != nil {
 		config.Wrap(wrap)
 	}
-	if c.transport, err = rest.TransportFor(config); err == nil {
+	c.transport, err = rest.TransportFor(config)
+	if err == nil {
 		err = c.clients(config)
 	}
 	if err != nil {
@@ -83,7 +84,8 @@ func ownedBy(clusterID string) string {
 // setClientOptions sets what the kubeconfig leaves open. Callers limit concurrent requests
 // themselves.
 func setClientOptions(config *rest.Config) {
-	config.QPS, config.UserAgent = -1, certificate.FieldManager
+	config.QPS = -1
+	config.UserAgent = certificate.FieldManager
 	config.WarningHandler = rest.NoWarnings{}
 	config.Dial = (&net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
 	config.ContentType = runtime.ContentTypeProtobuf
@@ -93,16 +95,20 @@ func setClientOptions(config *rest.Config) {
 func (c *connection) clients(config *rest.Config) error {
 	short := &http.Client{Transport: c.transport, Timeout: requestTimeout}
 	var err error
-	if c.requests, err = kubeclient.NewSigningRequests(config, short); err != nil {
+	c.requests, err = kubeclient.NewSigningRequests(config, short)
+	if err != nil {
 		return err
 	}
-	if c.watched, err = kubeclient.NewSigningRequests(config, &http.Client{Transport: c.transport}); err != nil {
+	c.watched, err = kubeclient.NewSigningRequests(config, &http.Client{Transport: c.transport})
+	if err != nil {
 		return err
 	}
-	if c.core, err = kubeclient.NewCore(config, short); err != nil {
+	c.core, err = kubeclient.NewCore(config, short)
+	if err != nil {
 		return err
 	}
-	if c.rbac, err = kubeclient.NewRBAC(config, short); err != nil {
+	c.rbac, err = kubeclient.NewRBAC(config, short)
+	if err != nil {
 		return err
 	}
 	c.metadata, err = metadata.NewForConfigAndClient(metadata.ConfigFor(config), short)

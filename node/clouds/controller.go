@@ -145,7 +145,8 @@ func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
 // renewals returns the certificates to renew by cluster, and the time until more may be due.
 func (r *run) renewals(view *fsm.View) (due map[clusterKey][]rowKey, next time.Duration) {
 	now := r.controller.cfg.Now()
-	due, next = make(map[clusterKey][]rowKey), renewCheckEvery
+	due = make(map[clusterKey][]rowKey)
+	next = renewCheckEvery
 	for row := range view.Renewals() {
 		if left := time.UnixMilli(row.GetRenewWallMs()).Sub(now); left > 0 {
 			next = min(next, left)

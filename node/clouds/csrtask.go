@@ -220,7 +220,8 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 		case !r.silent:
 			pause = r.worker.cfg.SilentAfter - time.Since(began)
 		case r.row.GetPem() == "": // a renewal keeps waiting: it must not need an operator
-			if pause = r.worker.cfg.FailAfter - time.Since(began); pause <= 0 {
+			pause = r.worker.cfg.FailAfter - time.Since(began)
+			if pause <= 0 {
 				return r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, r.neverSigned())
 			}
 		}
@@ -229,7 +230,8 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 			return ctx.Err()
 		}
 		var err error
-		if got, err = r.refresh(ctx, got, byTime); err != nil {
+		got, err = r.refresh(ctx, got, byTime)
+		if err != nil {
 			return err
 		}
 	}

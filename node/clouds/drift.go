@@ -119,7 +119,8 @@ func (s *driftCheck) want(view *fsm.View, row *fsmpb.Certificate) {
 	}
 	for _, p := range list {
 		if s.rows[p.objectID] == nil || clusterOf(row) == s.worker.key {
-			s.policyObjects[p.objectID], s.rows[p.objectID] = p, row
+			s.policyObjects[p.objectID] = p
+			s.rows[p.objectID] = row
 		}
 	}
 }

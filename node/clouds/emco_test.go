@@ -37,7 +37,8 @@ type emco struct {
 // TestWithEMCO uses a real etcd, API server and signer. rsync and monitor are fakes.
 func TestWithEMCO(t *testing.T) {
 	t.Parallel()
-	kube, store := kubetest.Start(t, kubetest.WithSigner()), kubetest.StartEtcd(t, "http")
+	kube := kubetest.Start(t, kubetest.WithSigner())
+	store := kubetest.StartEtcd(t, "http")
 	blind := blindKubeconfig(kube)
 	testWithoutCRD(t, newScene(t, kube), blind)
 	agent := emcotest.StartMonitor(t, kube.Admin)
@@ -184,14 +185,16 @@ func testLifeWithEMCO(t *testing.T, s emco) {
 	require.Len(t, s.found().policyObjects, 5)
 
 	s.change(func(c *fsmpb.LogicalCloud) {
-		c.Users, c.Labels = []string{"bob", "eve"}, map[string]string{"team": "a"}
+		c.Users = []string{"bob", "eve"}
+		c.Labels = map[string]string{"team": "a"}
 		c.ClusterRoles = []*fsmpb.ClusterRoleGrant{{Name: "view"}}
 	})
 	s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: s.View().UserPermission(project, "c", "wide")}})
 	s.update()
 	require.Len(t, s.found().policyObjects, 4)
 	require.Equal(t, s.rsync == nil, s.requireNamespace().Labels["team"] == "a", "rsync must not patch a namespace that existed")
-	bob, eve := s.requireAccess("bob"), s.requireAccess("eve")
+	bob := s.requireAccess("bob")
+	eve := s.requireAccess("eve")
 	s.eventually(func() bool {
 		_, err := bob.CoreV1().Services(s.namespace("c")).List(t.Context(), metav1.ListOptions{})
 		return err == nil

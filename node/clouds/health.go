@@ -28,7 +28,8 @@ func (w directRoute) reportHealth(ctx context.Context) {
 	var tested *connection // whose logins were tested, without a failure since
 	var testedAt time.Time
 	for ctx.Err() == nil {
-		called, pause := w.called(), healthEvery
+		called := w.called()
+		pause := healthEvery
 		c, why := w.connection()
 		version := ""
 		if c != nil {
@@ -43,7 +44,8 @@ func (w directRoute) reportHealth(ctx context.Context) {
 		case c == nil || why.code != "":
 			tested = nil
 		case c != tested || time.Since(testedAt) > loginsEvery:
-			tested, testedAt = c, time.Now()
+			tested = c
+			testedAt = time.Now()
 			if err := w.checkLogins(ctx, c); err != nil && ctx.Err() == nil {
 				w.log.Warn("cannot test certificates", "error", err)
 			}
@@ -90,7 +92,8 @@ func (w *worker) observeCluster(ctx context.Context, seen *fsmpb.ObserveCluster)
 	if !fsm.LiveChanges(w.session.View().Meta()) {
 		return nil
 	}
-	seen.Provider, seen.Cluster = w.key.provider, w.key.name
+	seen.Provider = w.key.provider
+	seen.Cluster = w.key.name
 	_, err := w.session.Propose(ctx, &fsmpb.Command{Caller: controllerCaller(), Body: &fsmpb.Command_ObserveCluster{ObserveCluster: seen}})
 	if err != nil {
 		return fmt.Errorf("record the state of Kubernetes cluster %s: %w", w.key, err)

@@ -30,7 +30,8 @@ func listAll(what string, selector string, list func(metav1.ListOptions) (next s
 		if err != nil {
 			return fmt.Errorf("list %s: %w", what, err)
 		}
-		if o.Continue = next; next == "" {
+		o.Continue = next
+		if next == "" {
 			return nil
 		}
 	}

@@ -54,7 +54,8 @@ func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigni
 	why := r.otherReason()
 	o := newObservation(r.row, fsmpb.CertificateObservation_KIND_ISSUED, why)
 	o.RequestUid = string(got.UID)
-	o.Pem, o.Serial = string(leaf.PEM), leaf.Serial
+	o.Pem = string(leaf.PEM)
+	o.Serial = leaf.Serial
 	o.NotBeforeWallMs, o.NotAfterWallMs = leaf.NotBefore.UnixMilli(), leaf.NotAfter.UnixMilli()
 	if fsm.LiveChanges(r.worker.session.View().Meta()) {
 		o.RenewWallMs = earliestRenewal(r.worker.cfg.Now(), leaf.NotAfter).UnixMilli()

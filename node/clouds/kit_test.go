@@ -54,7 +54,8 @@ var sceneCount atomic.Int64
 func newScene(t testing.TB, kube ...*kubetest.Cluster) *scene {
 	t.Helper()
 	s := &scene{t: t, State: fsmtest.New(fmt.Sprintf("scene-%d", sceneCount.Add(1))), kube: kube, patience: patience}
-	s.Caller, s.Clock = &fsmpb.Caller{Name: "operator", Role: "admin"}, func() int64 { return time.Now().UnixMilli() }
+	s.Caller = &fsmpb.Caller{Name: "operator", Role: "admin"}
+	s.Clock = func() int64 { return time.Now().UnixMilli() }
 	s.RaiseFeatureLevel()
 	path := filepath.Join(t.TempDir(), "kek")
 	require.NoError(t, os.WriteFile(path, []byte(hex.EncodeToString(bytes.Repeat([]byte{7}, seal.KeySize))), 0o600))

@@ -88,7 +88,8 @@ func testDefaults(t *testing.T, s *scene) {
 	t.Helper()
 	s.lead(frequentDriftChecks)
 	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) {
-		c.DefaultRequests, c.DefaultLimits = map[string]string{"cpu": "0.1"}, map[string]string{"cpu": "500m", "memory": "64Mi"}
+		c.DefaultRequests = map[string]string{"cpu": "0.1"}
+		c.DefaultLimits = map[string]string{"cpu": "500m", "memory": "64Mi"}
 	})
 	s.instantiate("c")
 	s.awaitUp("c")
@@ -100,7 +101,10 @@ func testDefaults(t *testing.T, s *scene) {
 	require.True(t, planned.matches(&found[0]), "it would be applied again and again: %v", found[0].Spec)
 	require.Equal(t, "100m", found[0].Spec.Limits[0].DefaultRequest.Cpu().String())
 
-	s.change(func(c *fsmpb.LogicalCloud) { c.DefaultRequests, c.DefaultLimits = nil, map[string]string{"cpu": "1"} })
+	s.change(func(c *fsmpb.LogicalCloud) {
+		c.DefaultRequests = nil
+		c.DefaultLimits = map[string]string{"cpu": "1"}
+	})
 	s.update()
 	found = must(limits.List(t.Context(), metav1.ListOptions{}))(t).Items
 	require.Len(t, found, 1)
@@ -119,7 +123,8 @@ func testOtherClusterBehindRsync(t *testing.T, s *scene) {
 	edge := &fsmpb.Object{Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: named("edge"), Rsync: &fsmpb.Rsync{}}}}
 	must(s.secrets.PutProvider(t.Context(), &fsmpb.PutObject{Object: edge}, config, nil, ""))(t)
 	register := func(server, ca int, replace bool) {
-		at, of := s.View().KubernetesCluster(provider, clusterName(server)), s.View().KubernetesCluster(provider, clusterName(ca))
+		at := s.View().KubernetesCluster(provider, clusterName(server))
+		of := s.View().KubernetesCluster(provider, clusterName(ca))
 		k := &fsmpb.KubernetesCluster{Provider: "edge", Metadata: named("site"), Server: at.GetServer(), Authority: of.GetAuthority()}
 		put := &fsmpb.PutObject{Object: &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: k}}, Replace: replace}
 		must(s.secrets.PutCluster(t.Context(), put, []byte("never opened"), nil, ""))(t)

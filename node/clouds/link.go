@@ -60,7 +60,8 @@ func (w *worker) keepConnected(ctx context.Context) {
 		w.mu.Unlock()
 		c, err := w.open(ctx, cluster)
 		if err == nil {
-			if err = w.identify(ctx, c); err != nil {
+			err = w.identify(ctx, c)
+			if err != nil {
 				c.close()
 			}
 		}
@@ -83,8 +84,10 @@ func (w *worker) use(ctx context.Context, c *connection, sealed []byte, reconnec
 	defer stop()
 	c.lifetime = watching
 	w.mu.Lock()
-	w.link.conn, w.link.sealed = c, sealed
-	w.link.ready, w.link.watchProblem = false, reason{}
+	w.link.conn = c
+	w.link.sealed = sealed
+	w.link.ready = false
+	w.link.watchProblem = reason{}
 	w.mu.Unlock()
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
@@ -140,7 +143,9 @@ func (w *worker) noteWatch(c *connection, err error) {
 	if !w.link.ready {
 		w.checkDriftSoon() // what remained there meanwhile
 	}
-	w.link.ready, w.link.unreachable, w.link.watchProblem = true, reason{}, why
+	w.link.ready = true
+	w.link.unreachable = reason{}
+	w.link.watchProblem = why
 	w.link.tried = w.link.sealed
 	w.controller.metrics.reach(w.key, true)
 	w.link.wakeAll()
@@ -156,7 +161,9 @@ func (w *worker) setUnreachable(c *connection, why reason) {
 	if w.link.unreachable.code != why.code {
 		w.log.Warn("cluster unreachable", "code", why.code, "reason", why.detail)
 	}
-	w.link.ready, w.link.unreachable, w.link.tried = false, why, w.link.sealed
+	w.link.ready = false
+	w.link.unreachable = why
+	w.link.tried = w.link.sealed
 	w.otherClusterSeen = w.otherClusterSeen || why.code == CodeOtherCluster
 	w.controller.metrics.reach(w.key, false)
 }
@@ -174,7 +181,9 @@ func (w *worker) reconnectIfUnreachable() {
 func (w *worker) connected(ctx context.Context) (*connection, error) {
 	for {
 		w.mu.Lock()
-		c, ready, changed := w.link.conn, w.link.ready, w.link.changed
+		c := w.link.conn
+		ready := w.link.ready
+		changed := w.link.changed
 		w.mu.Unlock()
 		if ready {
 			return c, nil

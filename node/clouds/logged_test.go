@@ -17,7 +17,9 @@ import (
 // before the task gets its response.
 func testResultIsLogged(t *testing.T, s *scene) {
 	t.Helper()
-	lines, in, leads := &logtest.Log{}, s.Begin(), make(chan *Controller, 1)
+	lines := &logtest.Log{}
+	in := s.Begin()
+	leads := make(chan *Controller, 1)
 	in.After = func(cmd *fsmpb.Command) bool {
 		if len(cmd.GetObserveCertificates().GetObservations()) > 0 {
 			d := <-leads

@@ -91,8 +91,10 @@ func (c *connection) authenticate(ctx context.Context, user string, key certific
 		return fmt.Errorf("test certificate: %w", err)
 	}
 	setClientOptions(config)
-	config.Timeout, config.BearerToken = requestTimeout, ""
-	config.CertData, config.KeyData = chain, key.PEM()
+	config.Timeout = requestTimeout
+	config.BearerToken = ""
+	config.KeyData = key.PEM()
+	config.CertData = chain
 	defer clear(config.KeyData)
 	var transport http.RoundTripper
 	config.Wrap(func(t http.RoundTripper) http.RoundTripper { transport = t; return t })

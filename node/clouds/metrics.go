@@ -97,7 +97,9 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	view := (*s).View()
-	states, waits, first := make(map[fsmpb.CertificateState]int), make(map[string]int), int64(0)
+	states := make(map[fsmpb.CertificateState]int)
+	waits := make(map[string]int)
+	first := int64(0)
 	for c := range view.AllKubernetesClusters() {
 		collectHealth(ch, c)
 		for row := range view.CertificatesOn(c.GetProvider(), c.GetMetadata().GetName()) {
@@ -133,7 +135,8 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 }
 
 func collectHealth(ch chan<- prometheus.Metric, c *fsmpb.KubernetesCluster) {
-	emit, health := gauge.To(ch), c.GetHealth()
+	emit := gauge.To(ch)
+	health := c.GetHealth()
 	if health != nil {
 		emit(descClusterState, 1, c.GetProvider(), c.GetMetadata().GetName(), cmp.Or(health.GetCode(), "ready"))
 	}

@@ -43,8 +43,10 @@ func (s *emco) awaitSigned() (csr entry) {
 func testForeignEntries(t *testing.T, s emco) {
 	t.Helper()
 	foreign := func(own entry) []entry {
-		otherName, otherRequest := own.DeepCopy(), own.DeepCopy()
-		otherName.Name, otherRequest.Spec.Request = "earlier-round", []byte("another")
+		otherName := own.DeepCopy()
+		otherRequest := own.DeepCopy()
+		otherName.Name = "earlier-round"
+		otherRequest.Spec.Request = []byte("another")
 		return []entry{otherName, otherRequest}
 	}
 	s.monitor.SetEdit(s.id(), foreign)
@@ -88,7 +90,8 @@ func testForgedCertificate(t *testing.T, s emco) {
 func testDeniedEntry(t *testing.T, s emco) {
 	t.Helper()
 	s.monitor.SetEdit(s.id(), func(own entry) []entry {
-		own.Status.Certificate, own.Status.Conditions = nil, []certificates.CertificateSigningRequestCondition{
+		own.Status.Certificate = nil
+		own.Status.Conditions = []certificates.CertificateSigningRequestCondition{
 			{Type: certificates.CertificateDenied, Message: "policy"},
 		}
 		return []entry{own}
@@ -127,7 +130,8 @@ func testMonitorNameTaken(t *testing.T, s emco) {
 	s.eventually(func() bool { return s.row("c", 0).GetRequestName() != "" }, "c", "a name should be recorded")
 	stop()
 	request := must(certificate.Request(must(certificate.GenerateKey(certificate.ECDSAP256))(t), "other"))(t)
-	csrs, name := s.admin(0).CertificatesV1().CertificateSigningRequests(), s.row("c", 0).GetRequestName()
+	csrs := s.admin(0).CertificatesV1().CertificateSigningRequests()
+	name := s.row("c", 0).GetRequestName()
 	must(csrs.Create(t.Context(), certificate.Object(certificate.Wanted{Name: name, Request: request}), metav1.CreateOptions{}))(t)
 	s.lead(noDriftChecks)
 	s.requireAccess("user")
@@ -139,7 +143,8 @@ func testMonitorLeaderDies(t *testing.T, s emco) {
 	s.describe()
 	for step, more := 1, true; more; step++ {
 		s.instantiate("c")
-		in, x := s.Begin(), newTrap(step, func() bool { return false })
+		in := s.Begin()
+		x := newTrap(step, func() bool { return false })
 		_, stop := s.leadIn(in, x.before(in))
 		s.untilIdle(x.sprung)
 		stop()

@@ -70,7 +70,8 @@ func (w *worker) prepareNamespace(ctx context.Context, c *connection, cloud *fsm
 	}}, metav1.CreateOptions{FieldManager: certificate.FieldManager})
 	switch {
 	case apierrors.IsAlreadyExists(err):
-		if found, err = c.getUnshared(ctx, name, id); err == nil {
+		found, err = c.getUnshared(ctx, name, id)
+		if err == nil {
 			err = w.takeOverLabels(ctx, c, view, found, labels)
 		}
 		if err != nil {
@@ -98,7 +99,8 @@ func (c *connection) labelNamespace(ctx context.Context, name, id string, labels
 	options.Force = false // keep labels of others in their namespace
 	done, err := c.core.Namespaces().Apply(ctx, configuration, options)
 	if apierrors.IsConflict(err) {
-		if err = c.mayForce(ctx, name, id, err); err == nil {
+		err = c.mayForce(ctx, name, id, err)
+		if err == nil {
 			done, err = c.core.Namespaces().Apply(ctx, configuration, applyOptions)
 		}
 	}
@@ -177,7 +179,8 @@ func (w *worker) releaseNamespace(ctx context.Context, c *connection, name strin
 	labels, usedBy := w.namespaceLabels(view, name)
 	switch ours := found.Annotations[annotationCreatedBy] == id; {
 	case usedBy != "":
-		if _, err = c.labelNamespace(ctx, name, id, labels); ours {
+		_, err = c.labelNamespace(ctx, name, id, labels)
+		if ours {
 			kept = usedBy
 		}
 		return kept, err

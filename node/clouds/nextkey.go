@@ -69,7 +69,8 @@ func nextGeneration(view *fsm.View, project, name string, action fsmpb.ActOnClou
 			references = append(references, r.GetMetadata().GetName())
 		}
 	case action == fsmpb.ActOnCloud_ACTION_ROTATE_KEY && fsm.IsUp(now):
-		references, user = now.GetPlan().GetReferences(), fsm.PlannedSettings(now).GetUsers()[0].GetName()
+		user = fsm.PlannedSettings(now).GetUsers()[0].GetName()
+		references = now.GetPlan().GetReferences()
 	}
 	if len(references) == 0 {
 		return nil, nil

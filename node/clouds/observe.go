@@ -88,7 +88,8 @@ func (o *observer) run(ctx context.Context) {
 func (o *observer) take() []*observation {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	n, size := 0, 0
+	n := 0
+	size := 0
 	for n < len(o.pending) && n < maxObservations {
 		size += proto.Size(o.pending[n].CertificateObservation)
 		if n > 0 && size > maxObservationBytes {

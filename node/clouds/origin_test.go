@@ -24,7 +24,9 @@ func linesWith(log *logtest.Log, text string) []string {
 // whose request another leader received is applied, too.
 func testTraced(t *testing.T, s *scene) {
 	t.Helper()
-	spans, lines, origins := tracetest.NewSpanRecorder(), &logtest.Log{}, tracing.NewOrigins()
+	spans := tracetest.NewSpanRecorder()
+	lines := &logtest.Log{}
+	origins := tracing.NewOrigins()
 	s.cloud("c", []int{0})
 	s.cloud("other", []int{0})
 	s.instantiate("c", "other")
@@ -32,7 +34,8 @@ func testTraced(t *testing.T, s *scene) {
 	origins.Note(tracing.Cloud(project, "c"), tracing.Origin{RequestID: "r1", Span: of})
 	_, stop := s.lead(func(c *Config) {
 		c.Tracer = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
-		c.Origins, c.Logger = origins, slog.New(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		c.Logger = slog.New(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		c.Origins = origins
 	})
 	s.awaitUp("c", "other")
 	for _, words := range []string{"CSR approved", "logical cloud certificate stored", "logical cloud objects applied"} {

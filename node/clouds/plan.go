@@ -42,9 +42,13 @@ func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, withTokens 
 		}
 	}
 	for _, p := range cloud.GetPlan().GetPermissions() {
-		role, binding, kind := roles, roleBindings, "Role"
+		role := roles
+		binding := roleBindings
+		kind := "Role"
 		if p.GetNamespace() == "" {
-			role, binding, kind = clusterRoles, clusterRoleBindings, "ClusterRole"
+			role = clusterRoles
+			binding = clusterRoleBindings
+			kind = "ClusterRole"
 		}
 		name := who.ObjectName(kindPermission, p.GetMetadata().GetName())
 		list = append(list, policyObject{objectID: objectID{role, p.GetNamespace(), name}, owner: who, rule: ruleOf(p)})

@@ -105,7 +105,8 @@ func (p *policyObject) configuration() *kubeclient.ApplyConfiguration {
 	}
 	bind := func(kind string) *kubeclient.ApplyConfiguration {
 		binding := of(kind)
-		binding.Subjects, binding.RoleRef = p.subjects, &p.role
+		binding.Subjects = p.subjects
+		binding.RoleRef = &p.role
 		return binding
 	}
 	switch p.resource {

@@ -52,7 +52,9 @@ func TestChangedObjectsDoNotMatch(t *testing.T) {
 		{Metadata: named("here"), Namespace: "ns", Resources: []string{"pods"}, Verbs: []string{"get"}},
 	}, map[string]string{"limits.cpu": "4"}))
 	require.NoError(t, err)
-	quota, role, binding := list[0], list[1], list[2]
+	quota := list[0]
+	role := list[1]
+	binding := list[2]
 	meta := metav1.ObjectMeta{Labels: who.Labels()}
 	user := binding.subjects[0]
 	require.True(t, quota.matches(&core.ResourceQuota{ObjectMeta: meta, Spec: core.ResourceQuotaSpec{Hard: quota.hard}}))

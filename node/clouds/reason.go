@@ -133,7 +133,8 @@ func reasonOf(err error) reason {
 
 // reasonOfStatus returns the reason for an error of the API server.
 func reasonOfStatus(err error, status apierrors.APIStatus) reason {
-	code, message := status.Status().Code, status.Status().Message
+	code := status.Status().Code
+	message := status.Status().Message
 	switch {
 	case apierrors.IsUnauthorized(err):
 		return reason{CodeUnauthorized, "the API server rejected the registered credentials (401): register the cluster's kubeconfig again"}

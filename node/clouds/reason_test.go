@@ -76,7 +76,8 @@ func TestReasonsAreBounded(t *testing.T) {
 // Of several errors, one that concerns the whole cluster is reported.
 func TestErrorOfWholeClusterIsPreferred(t *testing.T) {
 	t.Parallel()
-	forbidden, away := apierrors.NewForbidden(schema.GroupResource{}, "p", nil), apierrors.NewUnauthorized("no")
+	forbidden := apierrors.NewForbidden(schema.GroupResource{}, "p", nil)
+	away := apierrors.NewUnauthorized("no")
 	require.NoError(t, mainError(nil))
 	require.NoError(t, mainError([]error{nil, nil}))
 	require.Equal(t, error(forbidden), mainError([]error{nil, forbidden, errors.Join()}))
@@ -85,7 +86,8 @@ func TestErrorOfWholeClusterIsPreferred(t *testing.T) {
 
 func TestJoinedErrorsHaveAllTexts(t *testing.T) {
 	t.Parallel()
-	one, two := reasonErrorf(CodeNamespaceMissing, "no namespace a"), reasonErrorf(CodeApplyFailed, "no such quota")
+	one := reasonErrorf(CodeNamespaceMissing, "no namespace a")
+	two := reasonErrorf(CodeApplyFailed, "no such quota")
 	err := joinErrors([]error{nil, one, two, one})
 	require.Equal(t, reason{CodeNamespaceMissing, "no namespace a; no such quota"}, explain(err))
 	require.ErrorIs(t, err, two)

@@ -144,7 +144,10 @@ func testRsyncSharedNamespace(t *testing.T, s emco) {
 	leader, _ := s.lead()
 	s.created = 1
 	for _, name := range []string{"c", "d"} {
-		s.cloud(name, []int{0}, func(c *fsmpb.LogicalCloud) { c.Namespace, c.Labels = s.namespace("c"), map[string]string{name: "yes"} })
+		s.cloud(name, []int{0}, func(c *fsmpb.LogicalCloud) {
+			c.Namespace = s.namespace("c")
+			c.Labels = map[string]string{name: "yes"}
+		})
 	}
 	s.instantiate("c", "d")
 	s.awaitUp("c", "d")

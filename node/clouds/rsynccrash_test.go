@@ -57,7 +57,8 @@ func rsyncFaults(kind fault) func(*testing.T, emco) {
 	return func(t *testing.T, s emco) {
 		t.Helper()
 		s.describe()
-		wake, faults := func() {}, 0
+		wake := func() {}
+		faults := 0
 		for step, more := 1, true; more; step++ {
 			more = false
 			for _, action := range []fsmpb.ActOnCloud_Action{
@@ -68,7 +69,8 @@ func rsyncFaults(kind fault) func(*testing.T, emco) {
 				s.act("c", action)
 				sprung, resume := s.leadWithFault(kind, step)
 				if sprung {
-					more, faults = true, faults+1
+					more = true
+					faults++
 				}
 				_, stop := s.lead()
 				s.untilIdle(nil)
@@ -93,7 +95,8 @@ func rsyncFaults(kind fault) func(*testing.T, emco) {
 // leadWithFault runs a leader up to the fault, or to the end if it survives that.
 func (s *emco) leadWithFault(kind fault, step int) (sprung bool, resume func()) {
 	paused, wake := context.WithCancel(s.t.Context())
-	in, x := s.Begin(), newTrap(step, func() bool {
+	in := s.Begin()
+	x := newTrap(step, func() bool {
 		if kind != responseLost {
 			<-paused.Done()
 		}

@@ -50,9 +50,11 @@ func (p *rsyncPass) obtain(ctx context.Context, t *task, row *fsmpb.Certificate,
 	progress, err := p.cluster.Install(ctx, c)
 	installed := p.note(progress, err)
 	if t.request.name != r.wanted.Name || installed.pending() {
-		t.request.name, t.request.since = r.wanted.Name, time.Now()
+		t.request.name = r.wanted.Name
+		t.request.since = time.Now()
 	}
-	got, waited := progress.Reported.Find(r.wanted), time.Since(t.request.since)
+	got := progress.Reported.Find(r.wanted)
+	waited := time.Since(t.request.since)
 	if decided, err := r.conclude(ctx, got); decided {
 		return err
 	}
@@ -63,7 +65,8 @@ func (p *rsyncPass) obtain(ctx context.Context, t *task, row *fsmpb.Certificate,
 		}
 	case installed.open:
 		// A restarted rsync fails at its second approval, and the certificate arrives all the same.
-		if t.setReason(installed.why); waited > p.worker.cfg.SilentAfter {
+		t.setReason(installed.why)
+		if waited > p.worker.cfg.SilentAfter {
 			return r.fail(ctx, installed.why)
 		}
 	case row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED:

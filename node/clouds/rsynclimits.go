@@ -22,7 +22,8 @@ func (p *rsyncPass) installLimit(ctx context.Context, c *rsync.Context, namespac
 			"; it does not report whether the cluster accepts a patch: check it with kubectl")
 	}
 	result := p.install(ctx, c, namespace)
-	if p.limiting[c.Slot] = result.open; !inPlace && result.why.code != "" && p.cluster.Has(c.ID) {
+	p.limiting[c.Slot] = result.open
+	if !inPlace && result.why.code != "" && p.cluster.Has(c.ID) {
 		p.blocked = append(p.blocked, c)
 	}
 	return result
@@ -39,7 +40,8 @@ func (p *rsyncPass) replaceBlocked(ctx context.Context) {
 				return
 			}
 			var exists bool
-			if exists, p.err = p.cluster.Exists(ctx, r.ID); exists {
+			exists, p.err = p.cluster.Exists(ctx, r.ID)
+			if exists {
 				p.install(ctx, c.InPlaceOf(r), stage{})
 				break
 			}

@@ -99,7 +99,8 @@ func (p *rsyncPass) note(progress rsync.Progress, err error) stage {
 	if progress.Done {
 		return stage{}
 	}
-	p.err, p.waiting = err, true
+	p.err = err
+	p.waiting = true
 	if progress.Unreachable {
 		p.health = reason{CodeUnreachable, "rsync cannot reach the cluster"}
 	}
@@ -112,10 +113,13 @@ func (p *rsyncPass) note(progress rsync.Progress, err error) stage {
 // applyPlan installs the quotas, then the permissions.
 func (p *rsyncPass) applyPlan(ctx context.Context, row *fsmpb.Certificate, namespace stage) stage {
 	limits, access, err := p.planContexts(row)
-	name, all, earlier := cloudName{row.GetProject(), row.GetCloud()}, namespace.and(stage{err != nil, explain(err)}), namespace
+	all := namespace.and(stage{err != nil, explain(err)})
+	name := cloudName{row.GetProject(), row.GetCloud()}
+	earlier := namespace
 	for _, c := range limits {
 		quota := p.installLimit(ctx, c, namespace)
-		if all = all.and(quota); quota.pending() {
+		all = all.and(quota)
+		if quota.pending() {
 			earlier = quota
 		}
 	}
@@ -153,11 +157,15 @@ func (p *rsyncPass) report(ctx context.Context, tasks []*task) error {
 		if t.key.kind == taskCertificate {
 			continue
 		}
-		name, row := cloudName{t.key.project, t.key.cloud}, p.worker.rowIn(p.view, t.key.rowKey)
-		result, o := p.objects[name], newObservation(row, fsmpb.CertificateObservation_KIND_APPLIED, t.otherReason())
-		o.Revision, o.Remarks = row.GetWanted(), p.remarks[name]
+		row := p.worker.rowIn(p.view, t.key.rowKey)
+		name := cloudName{t.key.project, t.key.cloud}
+		o := newObservation(row, fsmpb.CertificateObservation_KIND_APPLIED, t.otherReason())
+		result := p.objects[name]
+		o.Revision = row.GetWanted()
+		o.Remarks = p.remarks[name]
 		if t.key.kind == taskRemoval {
-			result, o = result.and(p.requests[name]), p.worker.removed(p.view, row, "no namespace is deleted through rsync")
+			result = result.and(p.requests[name])
+			o = p.worker.removed(p.view, row, "no namespace is deleted through rsync")
 		}
 		if !result.open {
 			seen = append(seen, o)

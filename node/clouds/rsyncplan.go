@@ -31,13 +31,16 @@ func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...a
 // installNamespace takes a step with the namespace that the clouds of these rows share. Its context
 // keeps its ID, which remembers whether we created it.
 func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result stage) {
-	labels, revision := make(map[string]string), uint64(0)
+	labels := make(map[string]string)
+	revision := uint64(0)
 	for _, row := range rows {
 		maps.Copy(labels, fsm.PlannedSettings(cloudOf(p.view, row)).GetLabels())
 		revision = max(revision, row.GetWanted())
 	}
 	r := p.newContext(nil, "namespace "+name).Record
-	if r.Version, p.wanted[r.ID] = rsync.ID(labels, revision), true; p.err != nil {
+	r.Version = rsync.ID(labels, revision)
+	p.wanted[r.ID] = true
+	if p.err != nil {
 		return r.ID, stage{open: true}
 	}
 	progress, err := p.cluster.InstallNamespace(ctx, r, name, labels)

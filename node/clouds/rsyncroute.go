@@ -62,11 +62,14 @@ func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time
 	}
 	cluster.Pause = w.cfg.pauseAfter
 	for claimed, checked := time.Now(), time.Now(); w.usesRsync(ctx, via); worked = time.Since(claimed) {
-		began, p := time.Now(), newRsyncPass(w, cluster)
+		began := time.Now()
+		p := newRsyncPass(w, cluster)
 		if began.Sub(checked) >= healthEvery {
-			checked, p.err = began, cluster.Check(ctx)
+			checked = began
+			p.err = cluster.Check(ctx)
 		}
-		if p.run(ctx); p.err != nil {
+		p.run(ctx)
+		if p.err != nil {
 			return worked, rsyncError(p.err)
 		}
 		w.noteRsync(ctx, p.health)
@@ -110,7 +113,8 @@ func (w rsyncRoute) noteRsync(ctx context.Context, why reason) {
 		w.setUnreachable(nil, why)
 	} else {
 		w.mu.Lock()
-		w.link.ready, w.link.unreachable = true, reason{}
+		w.link.ready = true
+		w.link.unreachable = reason{}
 		w.mu.Unlock()
 		w.controller.metrics.reach(w.key, true)
 	}

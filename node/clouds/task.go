@@ -126,7 +126,8 @@ func (t *task) planChangedLocked(wanted uint64) {
 func (t *task) setReason(r reason) {
 	t.worker.mu.Lock()
 	defer t.worker.mu.Unlock()
-	if t.reason = r; r.code != "" {
+	t.reason = r
+	if r.code != "" {
 		t.worker.waited[t.key.rowKey] = true
 	}
 }

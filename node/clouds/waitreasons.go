@@ -28,7 +28,8 @@ func (w *worker) reportReasons(ctx context.Context) {
 
 // unreportedReasons returns the reasons that the state does not have.
 func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
-	view, now := w.session.View(), time.Now()
+	view := w.session.View()
+	now := time.Now()
 	var list []*fsmpb.CertificateObservation
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -53,7 +54,8 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 		cloud := cloudOf(view, row)
 		kind, why, settled := w.waitReasonLocked(row, cloud, now)
 		if settled && (why.code != row.GetCode() || why.detail != row.GetDetail()) {
-			w.reportedAt[key], w.waited[key] = now, true
+			w.reportedAt[key] = now
+			w.waited[key] = true
 			list = append(list, newObservation(row, kind, why))
 			if why.code != "" && why.code != row.GetCode() {
 				w.log.Warn("logical cloud waits", "certificate", key.String(), "code", why.code, "reason", why.detail)

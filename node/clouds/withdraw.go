@@ -139,7 +139,8 @@ func (c *connection) deleteObject(ctx context.Context, id objectID, found metav1
 	if id.resource == requestsResource && c.monitor != nil {
 		return c.deleteTracked(ctx, id.name)
 	}
-	uid, version := found.GetUID(), found.GetResourceVersion()
+	uid := found.GetUID()
+	version := found.GetResourceVersion()
 	err := c.metadata.Resource(id.resource).Namespace(id.namespace).Delete(ctx, id.name, deleteOptions(uid, version))
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete %s: %w", id, err)

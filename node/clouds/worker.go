@@ -130,7 +130,8 @@ func (w directRoute) assign(ctx context.Context, owned *sync.WaitGroup) {
 
 // wantedLocked returns the tasks that should exist.
 func (w *worker) wantedLocked(view *fsm.View) map[taskKey]bool {
-	wanted, now := make(map[taskKey]bool), w.cfg.Now()
+	wanted := make(map[taskKey]bool)
+	now := w.cfg.Now()
 	want := func(row *fsmpb.Certificate) {
 		cloud := cloudOf(view, row)
 		add := func(kind taskKind) { wanted[taskKey{keyOf(row), kind, row.GetGeneration()}] = true }
@@ -177,13 +178,15 @@ func (w *worker) ended(t *task) {
 func (w *worker) prioritize() (done func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.expected++; w.expected == 1 {
+	w.expected++
+	if w.expected == 1 {
 		w.idle = make(chan struct{})
 	}
 	return sync.OnceFunc(func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.expected--; w.expected == 0 {
+		w.expected--
+		if w.expected == 0 {
 			close(w.idle)
 		}
 	})

@@ -19,7 +19,8 @@ func TestLogFails(t *testing.T) {
 	}{LogBroken: {syscall.EIO, false}, LogUnsynced: {syscall.EIO, true}, LogFull: {syscall.ENOSPC, false}, "nonsense": {errLogFault, false}} {
 		t.Run(string(fault), func(t *testing.T) {
 			t.Parallel()
-			f, written := Folder(t.TempDir()), false
+			f := Folder(t.TempDir())
+			written := false
 			do := func() error { written = true; return nil }
 			require.NoError(t, f.FailLog("n2", fault))
 			require.NoError(t, f.write("n1", do), "another node's log")
@@ -103,7 +104,8 @@ func TestWriteAndNow(t *testing.T) {
 	SetNode("n1")
 	require.NoError(t, f.FailLog("n1", LogFull))
 	require.NoError(t, f.SetClock("n1", -time.Hour))
-	err, ago := Write(func() error { return nil }), time.Since(Now())
+	err := Write(func() error { return nil })
+	ago := time.Since(Now())
 	if Enabled {
 		require.ErrorIs(t, err, syscall.ENOSPC)
 		require.InDelta(t, time.Hour, ago, float64(time.Minute))

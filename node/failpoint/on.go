@@ -31,7 +31,8 @@ func Armed(n Name) bool {
 
 // Write performs a write to this node's log, with the configured fault.
 func Write(do func() error) error {
-	folder, node := os.Getenv(Variable), here.Load()
+	folder := os.Getenv(Variable)
+	node := here.Load()
 	if folder != "" && node != nil {
 		return Folder(folder).write(*node, do)
 	}
@@ -41,7 +42,8 @@ func Write(do func() error) error {
 // BeforeRaft is called before a request is passed to Raft. It returns unless requests are
 // held.
 func BeforeRaft() {
-	folder, node := os.Getenv(Variable), here.Load()
+	folder := os.Getenv(Variable)
+	node := here.Load()
 	if folder != "" && node != nil {
 		Folder(folder).awaitRelease(*node)
 	}
@@ -55,7 +57,9 @@ func SetNode(node string) { here.Store(&node) }
 // Now returns the wall clock with the configured offset. It is for times that are stored or
 // compared with stored ones; durations are measured with time.Now.
 func Now() time.Time {
-	now, folder, node := time.Now(), os.Getenv(Variable), here.Load()
+	now := time.Now()
+	folder := os.Getenv(Variable)
+	node := here.Load()
 	if folder == "" || node == nil {
 		return now
 	}
@@ -69,7 +73,8 @@ var unknownField = []byte{0xc0, 0x3e, 1}
 // Entry returns the log entry that this node applies, which is another one if it should
 // diverge.
 func Entry(data []byte) []byte {
-	folder, node := os.Getenv(Variable), here.Load()
+	folder := os.Getenv(Variable)
+	node := here.Load()
 	if folder == "" || node == nil {
 		return data
 	}
@@ -81,7 +86,8 @@ func Entry(data []byte) []byte {
 
 // ClockFactor returns how many times longer this node's Raft timeouts are.
 func ClockFactor() int {
-	folder, node := os.Getenv(Variable), here.Load()
+	folder := os.Getenv(Variable)
+	node := here.Load()
 	if folder == "" || node == nil {
 		return 1
 	}

@@ -12,7 +12,8 @@ import (
 //nolint:paralleltest // changes a limit of the process
 func TestPagesBeyondTheLimitAreUsableAndReported(t *testing.T) {
 	runtime.LockOSThread() // never unlocked: the thread ends with the test, since it gives up root's exemption
-	header, capabilities := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
+	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	capabilities := [2]unix.CapUserData{}
 	require.NoError(t, unix.Capget(&header, &capabilities[0]))
 	capabilities[0].Effective &^= 1 << unix.CAP_IPC_LOCK
 	require.NoError(t, unix.Capset(&header, &capabilities[0]))

@@ -55,7 +55,8 @@ func fromFile(name string, files *reload.Files) (*rest.Config, error) {
 	embedMarked(&config.KeyFile, &config.KeyData)
 	kubeconfig.DecodePEM(&config.CAData, &config.CertData, &config.KeyData)
 	var token []byte
-	if embedMarked(&config.BearerTokenFile, &token); token != nil {
+	embedMarked(&config.BearerTokenFile, &token)
+	if token != nil {
 		config.BearerToken = string(bytes.TrimSpace(token))
 	}
 	return config, nil

@@ -58,7 +58,8 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		if first = cmp.Or(first, config); config.Host != first.Host {
+		first = cmp.Or(first, config)
+		if config.Host != first.Host {
 			return nil, errors.New("the server has changed: restart this node")
 		}
 		config.Dial = (&net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
@@ -169,7 +170,8 @@ func (r *Reviewer) podOf(status authentication.TokenReviewStatus) (podtoken.Pod,
 	if !found || !both || namespace == "" || name == "" {
 		return reject("not a service account token")
 	}
-	podName, podUID := status.User.Extra[extraPodName], status.User.Extra[extraPodUID]
+	podName := status.User.Extra[extraPodName]
+	podUID := status.User.Extra[extraPodUID]
 	if len(podName) != 1 || len(podUID) != 1 || podName[0] == "" || podUID[0] == "" {
 		return reject("not bound to a pod")
 	}

@@ -40,7 +40,8 @@ func readHello(r io.Reader) (protocol byte, target string, err error) {
 	if _, err := io.ReadFull(r, b); err != nil {
 		return 0, "", fmt.Errorf("%w: %w", errHello, err)
 	}
-	switch protocol = b[0]; protocol {
+	protocol = b[0]
+	switch protocol {
 	case protocolPeer:
 		return protocol, "", nil
 	case protocolRaft, protocolTerm:

@@ -175,7 +175,8 @@ func (k *Link) register(conn net.Conn) *linkConn {
 	k.open[c] = struct{}{}
 	k.accepted++
 	var oldest *linkConn
-	if k.pending = append(k.pending, c); len(k.pending) > maxPending {
+	k.pending = append(k.pending, c)
+	if len(k.pending) > maxPending {
 		oldest = k.pending[0]
 		k.pending = k.pending[1:]
 	}
@@ -225,7 +226,8 @@ func (k *Link) receiveHello(c *linkConn) (protocol byte, target string, err erro
 			return 0, "", fmt.Errorf("handshake: %w", err)
 		}
 	}
-	if protocol, target, err = readHello(c); err != nil {
+	protocol, target, err = readHello(c)
+	if err != nil {
 		return 0, "", err
 	}
 	if ok && secured.ConnectionState().NegotiatedProtocol != alpnOf(protocol) {

@@ -222,7 +222,8 @@ func TestManyConnections(t *testing.T) {
 
 func TestClosedLink(t *testing.T) {
 	t.Parallel()
-	k, other := listen(t), listen(t)
+	k := listen(t)
+	other := listen(t)
 	c, err := k.Dial(t.Context(), other.Advertised())
 	require.NoError(t, err)
 	incoming, err := other.PeerListener().Accept()

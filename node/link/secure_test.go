@@ -83,7 +83,8 @@ func TestMembersProveThemselves(t *testing.T) {
 // Servers reject these clients.
 func TestHandshakesThatAreRefused(t *testing.T) {
 	t.Parallel()
-	ca, apiCA := pkitest.NewAuthority(t, "Raft CA"), pkitest.NewAuthority(t, "API CA")
+	ca := pkitest.NewAuthority(t, "Raft CA")
+	apiCA := pkitest.NewAuthority(t, "API CA")
 	member := []string{"n1.example"}
 	with := func(pair tls.Certificate) *tls.Config {
 		return &tls.Config{
@@ -92,8 +93,14 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 		}
 	}
 	good := with(ca.Pair(t, member))
-	old, silent, foreign, none := good.Clone(), good.Clone(), good.Clone(), good.Clone()
-	old.MaxVersion, silent.NextProtos, foreign.NextProtos, none.Certificates = tls.VersionTLS12, nil, []string{"h2", "http/1.1"}, nil
+	old := good.Clone()
+	silent := good.Clone()
+	foreign := good.Clone()
+	none := good.Clone()
+	old.MaxVersion = tls.VersionTLS12
+	silent.NextProtos = nil
+	foreign.NextProtos = []string{"h2", "http/1.1"}
+	none.Certificates = nil
 	raftAsPeer := good.Clone()
 	raftAsPeer.NextProtos = []string{alpnRaft}
 	intermediate := pkitest.NewAuthority(t, "Raft CA") // same name, another key
@@ -263,7 +270,8 @@ func BenchmarkRoundTrip(b *testing.B) {
 				require.NoError(b, err)
 				return k
 			}
-			from, to := open(), open()
+			from := open()
+			to := open()
 			defer from.Close()
 			defer to.Close()
 			c, err := from.Dial(b.Context(), to.Advertised())
@@ -321,7 +329,8 @@ func TestProbeFindsAClosedPortAndIsNoRejectedConnection(t *testing.T) {
 		t.Cleanup(func() { _ = k.Close() })
 		return k
 	}
-	follower, leader := open(), open()
+	follower := open()
+	leader := open()
 	require.False(t, follower.Refuses(t.Context(), leader.Advertised()))
 	eventually(t, "the probes have ended", func() bool {
 		leader.mu.Lock()

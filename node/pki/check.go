@@ -98,7 +98,8 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 		if code == codeFine && c.NotAfter.After(last) {
 			last = c.NotAfter
 		} else if code != codeFine {
-			worst, why = code, detail
+			worst = code
+			why = detail
 		}
 	}
 	if len(m.authorities) > 0 && last.IsZero() {

@@ -28,7 +28,8 @@ func (*Source) Describe(chan<- *prometheus.Desc) {
 func (s *Source) Collect(ch chan<- prometheus.Metric) {
 	m := s.current.Load()
 	s.mu.Lock()
-	failing, reloads := s.failure != nil, s.reloads
+	failing := s.failure != nil
+	reloads := s.reloads
 	s.mu.Unlock()
 	_, usable := s.State()
 	tell := func(d *prometheus.Desc, value float64, labels ...string) {

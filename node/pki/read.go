@@ -57,7 +57,8 @@ func (f Files) read() (*Material, error) {
 	}
 	defer clear(key)
 	m := &Material{}
-	if m.Certificate, err = tls.X509KeyPair(certificate, key); err != nil {
+	m.Certificate, err = tls.X509KeyPair(certificate, key)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %s and %s: %w", ErrFiles, f.Cert, f.Key, err)
 	}
 	for _, der := range m.Certificate.Certificate {
@@ -75,7 +76,8 @@ func (f Files) read() (*Material, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.authorities, err = parseBundle(bundle); err != nil {
+	m.authorities, err = parseBundle(bundle)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrFiles, f.CA, err)
 	}
 	m.Authorities = x509.NewCertPool()

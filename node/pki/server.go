@@ -32,7 +32,8 @@ func (s *Source) serverConfig() *tls.Config {
 		SessionTicketsDisabled: true,
 	}
 	if m.Authorities != nil {
-		c.ClientAuth, c.ClientCAs = tls.VerifyClientCertIfGiven, m.Authorities
+		c.ClientAuth = tls.VerifyClientCertIfGiven
+		c.ClientCAs = m.Authorities
 	}
 	// Not cached if the files were replaced meanwhile.
 	s.mu.Lock()

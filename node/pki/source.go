@@ -120,7 +120,8 @@ func (s *Source) reload() {
 	s.mu.Lock()
 	// Checks continue if the clock was set back.
 	due := now.Sub(s.lastLook) >= reloadInterval || now.Before(s.lastLook)
-	seen, failed := s.seen, s.failure != nil
+	seen := s.seen
+	failed := s.failure != nil
 	if due {
 		s.lastLook = now
 	}
@@ -146,7 +147,8 @@ func (s *Source) replace(now time.Time) {
 	}
 	differs := err == nil && !m.equal(s.current.Load())
 	s.mu.Lock()
-	s.seen, s.failure = seen, err
+	s.seen = seen
+	s.failure = err
 	if differs {
 		s.reloads++
 		s.current.Store(m)
@@ -203,7 +205,8 @@ func (s *Source) logState() {
 	was := s.said
 	due := code != was || code != codeFine && now.Sub(s.saidAt) >= repeat
 	if due {
-		s.said, s.saidAt = code, now
+		s.said = code
+		s.saidAt = now
 	}
 	s.mu.Unlock()
 	switch {

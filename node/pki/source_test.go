@@ -289,7 +289,8 @@ keysteward_tls_reloads_total{port="raft"} 0
 
 func TestShared(t *testing.T) {
 	t.Parallel()
-	a, b := newBench(t), newBench(t)
+	a := newBench(t)
+	b := newBench(t)
 	require.Nil(t, a.source.Shared(b.source))
 	require.NotNil(t, a.source.Shared(a.source))
 }

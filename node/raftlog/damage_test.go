@@ -102,7 +102,8 @@ func TestDamageIsFound(t *testing.T) {
 			return s.db.Set(valueKey([]byte(KeyNodeID)), AddChecksum([]byte(KeyNodeID), []byte("n2")), nil)
 		}), "belongs to node n2"},
 		"an older term in a newer entry": {written(func(s *Store) error {
-			key, value := make([]byte, 1+indexBytes), make([]byte, headBytes)
+			key := make([]byte, 1+indexBytes)
+			value := make([]byte, headBytes)
 			putEntry(key, value, entry(70, 2))
 			_ = key
 			b := s.db.NewBatch()

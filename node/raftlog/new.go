@@ -48,7 +48,8 @@ func writeEmpty(disk vfs.FS, path string, log *slog.Logger) error {
 		return err
 	}
 	closed := recovered(db.Close)
-	if err = errors.Join(failed.failure(), closed); err != nil {
+	err = errors.Join(failed.failure(), closed)
+	if err != nil {
 		return err
 	}
 	k, err := openMarker(path, mark{})

@@ -69,7 +69,8 @@ func openUnless(endless <-chan error, path string, options *pebble.Options) (*pe
 		db  *pebble.DB
 		err error
 	}
-	opened, left := make(chan result), make(chan struct{})
+	opened := make(chan result)
+	left := make(chan struct{})
 	go func() {
 		var r result
 		r.err = recovered(func() (err error) {

@@ -32,7 +32,8 @@ func TestPowerCuts(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, root.Sync())
 		s := onDisk(t, disk, marks)
-		list, term := map[uint64]*raft.Log{}, uint64(1)
+		list := map[uint64]*raft.Log{}
+		term := uint64(1)
 		last := func() uint64 {
 			if all := keysOf(list); len(all) > 0 {
 				return all[len(all)-1]

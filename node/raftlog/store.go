@@ -98,7 +98,8 @@ func OpenReadOnly(dataDir string, log *slog.Logger, fail func(error)) (*Store, e
 var errReadOnly = errors.New("opened read-only")
 
 func (s *Store) open(readOnly bool, log *slog.Logger) (err error) {
-	if s.db, err = openOn(s.disk, s.path, readOnly, log, func(err error) { s.fail(s.unwritten(err)) }); err != nil {
+	s.db, err = openOn(s.disk, s.path, readOnly, log, func(err error) { s.fail(s.unwritten(err)) })
+	if err != nil {
 		return err
 	}
 	return s.readBounds()
@@ -124,7 +125,8 @@ func (s *Store) readBounds() error {
 
 // currentMark returns the mark of the store's content.
 func (s *Store) currentMark() (m mark, err error) {
-	if m.last = s.last.Load(); m.last > 0 {
+	m.last = s.last.Load()
+	if m.last > 0 {
 		var l raft.Log
 		if err := s.GetLog(m.last, &l); err != nil {
 			return m, err
@@ -132,7 +134,8 @@ func (s *Store) currentMark() (m mark, err error) {
 		m.lastTerm = l.Term
 	}
 	for name, v := range map[string]*uint64{KeyCurrentTerm: &m.term, KeyLastVoteTerm: &m.voteTerm} {
-		if *v, err = s.GetUint64([]byte(name)); err != nil && !errors.Is(err, ErrNotFound) {
+		*v, err = s.GetUint64([]byte(name))
+		if err != nil && !errors.Is(err, ErrNotFound) {
 			return m, err
 		}
 	}
@@ -216,7 +219,8 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	}
 	return s.change(func() error {
 		for len(logs) > 0 {
-			n, bytes := 0, 0
+			n := 0
+			bytes := 0
 			for n < len(logs) && bytes < partBytes {
 				bytes += len(logs[n].Data)
 				n++
@@ -250,7 +254,8 @@ func (s *Store) append(logs []*raft.Log) error {
 	newest := logs[len(logs)-1]
 	s.last.Store(newest.Index)
 	m := s.marker.mark
-	m.last, m.lastTerm = newest.Index, newest.Term
+	m.last = newest.Index
+	m.lastTerm = newest.Term
 	return s.marker.raise(m)
 }
 
@@ -299,7 +304,9 @@ func (s *Store) DeleteRange(from, to uint64) error {
 // lowerMark lowers the mark to the future last entry, 0 for an empty log.
 func (s *Store) lowerMark(last uint64) error {
 	m := s.marker.mark
-	if m.last, m.lastTerm = last, 0; last > 0 {
+	m.last = last
+	m.lastTerm = 0
+	if last > 0 {
 		var l raft.Log
 		if err := s.GetLog(last, &l); err != nil {
 			return err

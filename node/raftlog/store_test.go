@@ -20,7 +20,8 @@ func TestStoreIsAList(t *testing.T) {
 		dir, err := os.MkdirTemp(root, "data") //nolint:usetesting // one for each draw
 		require.NoError(t, err)
 		s := open(t, dir)
-		list, term := map[uint64]*raft.Log{}, uint64(1)
+		list := map[uint64]*raft.Log{}
+		term := uint64(1)
 		last := func() uint64 {
 			if all := keysOf(list); len(all) > 0 {
 				return all[len(all)-1]
@@ -144,7 +145,8 @@ func TestTornEnd(t *testing.T) {
 	s := open(t, whole)
 	require.NoError(t, s.SetUint64([]byte(KeyCurrentTerm), 1))
 	require.NoError(t, s.StoreLogs(entries(1, 10, 1)))
-	said, begin := s.marker.mark, writtenTo(t, whole)
+	begin := writtenTo(t, whole)
+	said := s.marker.mark
 	require.NoError(t, s.StoreLogs(entries(11, 30, 1)))
 	after := content(t, copied(t, whole)) // as after kill -9
 	end := writtenTo(t, whole)
@@ -209,7 +211,8 @@ func TestMarkFollows(t *testing.T) {
 }
 
 func FuzzReadEntry(f *testing.F) {
-	key, value := make([]byte, 1+indexBytes), make([]byte, headBytes+3)
+	key := make([]byte, 1+indexBytes)
+	value := make([]byte, headBytes+3)
 	putEntry(key, value, &raft.Log{Index: 7, Term: 2, Data: []byte("abc")})
 	f.Add(key, value)
 	f.Add([]byte("e"), []byte{})
@@ -217,7 +220,8 @@ func FuzzReadEntry(f *testing.F) {
 		var l raft.Log
 		if readEntry(key, value, &l) == nil {
 			require.Equal(t, binary.BigEndian.Uint64(key[1:]), l.Index)
-			again, as := make([]byte, len(key)), make([]byte, len(value))
+			again := make([]byte, len(key))
+			as := make([]byte, len(value))
 			again[0] = kindEntry
 			putEntry(again, as, &l)
 			if key[0] == kindEntry {

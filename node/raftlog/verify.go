@@ -34,7 +34,8 @@ func Verify(dataDir string, want Expected, log *slog.Logger) (Found, error) {
 	path := filepath.Join(dataDir, Folder)
 	k := &verifier{want: want}
 	var err error
-	if k.mark, err = readMark(path); err == nil {
+	k.mark, err = readMark(path)
+	if err == nil {
 		err = walk(path, log, k.entry, k.value)
 	}
 	if err == nil {
@@ -119,7 +120,8 @@ func (k *verifier) entry(key, value []byte) error {
 		k.markTerm = l.Term
 	}
 	f.Entries++
-	f.Last, f.LastTerm = l.Index, l.Term
+	f.Last = l.Index
+	f.LastTerm = l.Term
 	return nil
 }
 
@@ -152,7 +154,8 @@ func (k *verifier) value(name, b []byte) error {
 
 // check compares the parts of the log with each other and with what is expected.
 func (k *verifier) check() error {
-	f, want := k.found, k.want
+	f := k.found
+	want := k.want
 	least := max(f.LastTerm, want.SnapshotTerm, k.mark.term)
 	lost := k.mark.last > f.Last || k.markTerm != 0 && k.markTerm != k.mark.lastTerm
 	if want.Covered != nil && k.mark.last <= want.SnapshotIndex {

@@ -29,7 +29,8 @@ type Files struct {
 // Add remembers files; call it before reading them. It ignores empty paths.
 func (f *Files) Add(paths ...string) {
 	if f.seen == nil {
-		f.generation, f.seen = generation.Load(), make(map[string]fs.FileInfo)
+		f.generation = generation.Load()
+		f.seen = make(map[string]fs.FileInfo)
 	}
 	for _, path := range paths {
 		if path != "" {
@@ -79,7 +80,8 @@ func Watch[T any](what string, log *slog.Logger, read func(*Files) (T, error)) (
 		log = slog.New(slog.DiscardHandler)
 	}
 	v := &Value[T]{what: what, log: log, read: read, checked: time.Now()}
-	if v.value, err = read(&v.files); err != nil {
+	v.value, err = read(&v.files)
+	if err != nil {
 		return nil, err
 	}
 	return v, nil
@@ -104,7 +106,8 @@ func (v *Value[T]) replace() {
 	value, err := v.read(&v.files)
 	switch {
 	case err == nil:
-		v.value, v.failure = value, ""
+		v.value = value
+		v.failure = ""
 		v.log.Info("file reloaded", "what", v.what)
 	case err.Error() != v.failure:
 		v.failure = err.Error()

@@ -18,7 +18,8 @@ import (
 //nolint:paralleltest // All concerns the whole process
 func TestValueFollowsItsFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dir, log := t.TempDir(), new(bytes.Buffer)
+		dir := t.TempDir()
+		log := new(bytes.Buffer)
 		path := filepath.Join(dir, "number")
 		write := func(path, text string) { // always with the same time, as files of some images and stores have
 			require.NoError(t, os.WriteFile(path, []byte(text), 0o600))

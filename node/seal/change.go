@@ -229,7 +229,8 @@ func (s *Sealer) Verify(ctx context.Context, view *fsm.View) ([]Verified, error)
 			continue
 		}
 		r, err := openBy(ctx, view.Meta().GetClusterId(), rec, kek)
-		if results[i].Err = err; err == nil {
+		results[i].Err = err
+		if err == nil {
 			r.zero()
 		}
 	}

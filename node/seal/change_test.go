@@ -160,7 +160,9 @@ func TestAutomaticRotation(t *testing.T) {
 
 func TestAddKey(t *testing.T) {
 	t.Parallel()
-	a, b, c := kekOf(t, keyOf("a")), kekOf(t, keyOf("b")), kekOf(t, keyOf("c"))
+	a := kekOf(t, keyOf("a"))
+	b := kekOf(t, keyOf("b"))
+	c := kekOf(t, keyOf("c"))
 	s, _ := newSolo(t, a)
 	v := NewSealer(nil, a, b) // after a restart with one more --seal
 	require.NoError(t, v.Add(t.Context(), s, Requester{}, idOf(t, b), false))
@@ -181,7 +183,8 @@ func TestAddKey(t *testing.T) {
 // A removed key cannot decrypt later secrets, not even together with an old backup.
 func TestRemoveKey(t *testing.T) {
 	t.Parallel()
-	a, b := kekOf(t, keyOf("a")), kekOf(t, keyOf("b"))
+	a := kekOf(t, keyOf("a"))
+	b := kekOf(t, keyOf("b"))
 	s, v := newSolo(t, a, b)
 	stolen := s.View() // a backup
 	oldRoot, err := decryptKeyring(t.Context(), testCluster, stolen.Secret(fsm.SecretKeyring).GetSealed(), []KEK{a})
@@ -222,7 +225,8 @@ func TestRemoveKey(t *testing.T) {
 // A member that has not applied a removal yet cannot encrypt for the removed key.
 func TestRemovedKeyGetsNoNewSecrets(t *testing.T) {
 	t.Parallel()
-	a, b := kekOf(t, keyOf("a")), kekOf(t, keyOf("b"))
+	a := kekOf(t, keyOf("a"))
+	b := kekOf(t, keyOf("b"))
 	s, v := newSolo(t, a, b)
 	late, err := v.Keyring(s.View())
 	require.NoError(t, err)
@@ -253,7 +257,8 @@ func TestLeaderThatRemovesItsOwnKey(t *testing.T) {
 // Concurrent changes do not revert each other.
 func TestConcurrentChanges(t *testing.T) {
 	t.Parallel()
-	a, b := kekOf(t, keyOf("a")), kekOf(t, keyOf("b"))
+	a := kekOf(t, keyOf("a"))
+	b := kekOf(t, keyOf("b"))
 	s, v := newSolo(t, a)
 	other := NewSealer(nil, a, b)
 	s.before = func() { require.NoError(t, other.Add(t.Context(), s, Requester{}, idOf(t, b), false)) }

@@ -175,7 +175,8 @@ func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 		c.Records = append(c.Records, r)
 	}
 	body := &fsmpb.Command_Reseal{Reseal: c}
-	if _, err = p.Propose(ctx, &fsmpb.Command{Caller: controllerRequester().Caller, KeyringRestore: RestoreOf(view), Body: body}); err != nil {
+	_, err = p.Propose(ctx, &fsmpb.Command{Caller: controllerRequester().Caller, KeyringRestore: RestoreOf(view), Body: body})
+	if err != nil {
 		return fmt.Errorf("re-encrypt: %w", err)
 	}
 	return nil

@@ -52,7 +52,8 @@ func decodeDataKeys(b []byte) (current uint32, keys dataKeys, err error) {
 	if len(b) < versionBytes || (len(b)-versionBytes)%dataKeyBytes != 0 {
 		return 0, nil, fmt.Errorf("data keys of %d bytes: %w", len(b), ErrOpen)
 	}
-	current, keys = binary.BigEndian.Uint32(b), make(dataKeys)
+	current = binary.BigEndian.Uint32(b)
+	keys = make(dataKeys)
 	for entry := range slices.Chunk(b[versionBytes:], dataKeyBytes) {
 		keys[binary.BigEndian.Uint32(entry)] = takeSecret(slices.Clone(entry[versionBytes:]))
 	}

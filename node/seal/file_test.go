@@ -103,7 +103,8 @@ func TestKeyID(t *testing.T) {
 
 func TestWrap(t *testing.T) {
 	t.Parallel()
-	kek, other := kekOf(t, keyOf("a")), kekOf(t, keyOf("b"))
+	kek := kekOf(t, keyOf("a"))
+	other := kekOf(t, keyOf("b"))
 	wrapped, err := kek.Wrap(t.Context(), testCluster, []byte("root"), []byte("here"))
 	require.NoError(t, err)
 	plain, err := kek.Unwrap(t.Context(), testCluster, wrapped, []byte("here"))

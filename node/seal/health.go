@@ -20,7 +20,8 @@ func (s *Sealer) Check(view *fsm.View) node.Check {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	opening, waiting := 0, []string{}
+	opening := 0
+	waiting := []string{}
 	failing := []string{}
 	for i, identity := range s.mine {
 		switch {

@@ -11,7 +11,8 @@ import (
 // An unavailable key is reported while the node is still unsealed, with the consequence.
 func TestHealth(t *testing.T) {
 	t.Parallel()
-	a, b := &failingKEK{KEK: kekOf(t, keyOf("a"))}, kekOf(t, keyOf("b"))
+	a := &failingKEK{KEK: kekOf(t, keyOf("a"))}
+	b := kekOf(t, keyOf("b"))
 	s, _ := newSolo(t, a)
 	v := NewSealer(nil, a, b)
 	registry := prometheus.NewRegistry()

@@ -21,7 +21,8 @@ func TestKeyringRoundTrip(t *testing.T) {
 	again, err := openKeyring(t.Context(), kek, testCluster, encoded)
 	require.NoError(t, err)
 	rapid.Check(t, func(t *rapid.T) {
-		kind, id := rapid.String().Draw(t, "kind"), rapid.String().Draw(t, "id")
+		kind := rapid.String().Draw(t, "kind")
+		id := rapid.String().Draw(t, "id")
 		plain := rapid.SliceOf(rapid.Byte()).Draw(t, "plain")
 		sealed, err := ring.Seal(kind, id, plain)
 		if err != nil {

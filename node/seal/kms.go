@@ -32,7 +32,8 @@ func newKMS(rest string) (KEK, error) {
 	if named {
 		endpoint = "unix:" + endpoint
 	} else {
-		name, endpoint = rest, rest
+		name = rest
+		endpoint = rest
 	}
 	socket, ok := strings.CutPrefix(endpoint, "unix://")
 	if !ok || len(socket) < 2 || socket[0] != '/' || name == "" || strings.ContainsAny(socket, "?#\x00") {
@@ -104,7 +105,8 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 	if err != nil {
 		return nil, k.fault(err)
 	}
-	if box.Sealed, err = encrypt(key, plaintext, box.bind(additional)); err != nil {
+	box.Sealed, err = encrypt(key, plaintext, box.bind(additional))
+	if err != nil {
 		return nil, err
 	}
 	return box.encode()

@@ -73,7 +73,11 @@ func TestKeyRotatedBehindTheID(t *testing.T) {
 	require.Equal(t, "key-1", before.Version)
 	old, err := kek.Wrap(t.Context(), testCluster, []byte("root"), nil)
 	require.NoError(t, err)
-	plugin.set(func(s *pluginState) { s.Current, s.KeyID, s.Keys["two"] = "two", "key-2", randomKey() })
+	plugin.set(func(s *pluginState) {
+		s.Keys["two"] = randomKey()
+		s.Current = "two"
+		s.KeyID = "key-2"
+	})
 	after := identityOf(t, kek)
 	require.Equal(t, Identity{ID: before.ID, Version: "key-2"}, after)
 	fresh, err := kek.Wrap(t.Context(), testCluster, []byte("root"), nil)

@@ -128,7 +128,8 @@ func (r *openedKeyring) encode() ([]byte, error) {
 		return nil, err
 	}
 	defer clear(plain)
-	if r.rec.Keys, err = encrypt(r.root, plain, r.rec.bound(r.clusterID)); err != nil {
+	r.rec.Keys, err = encrypt(r.root, plain, r.rec.bound(r.clusterID))
+	if err != nil {
 		return nil, fmt.Errorf("seal data keys: %w", err)
 	}
 	return encodeRecord(r.rec)

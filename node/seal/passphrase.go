@@ -159,7 +159,9 @@ func (d *derivedKeys) derive(phrase []byte, clusterID string) error {
 		if d.wrap != nil {
 			d.wrap.destroy()
 		}
-		d.of, d.wrap, d.id = of, takeSecret(wrap), "passphrase:"+hex.EncodeToString(id)
+		d.wrap = takeSecret(wrap)
+		d.of = of
+		d.id = "passphrase:" + hex.EncodeToString(id)
 	}
 	return nil
 }

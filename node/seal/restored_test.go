@@ -52,7 +52,9 @@ func TestSealedBeforeARestoreAndProposedAfterIt(t *testing.T) {
 		require.NoError(t, leader.Open(t.Context(), s.View()))
 	}
 
-	pubkey, id, tried := bytes.Repeat([]byte{9}, fsm.PubkeyLength), strings.Repeat("09", fsm.PubkeyLength), 0
+	pubkey := bytes.Repeat([]byte{9}, fsm.PubkeyLength)
+	id := strings.Repeat("09", fsm.PubkeyLength)
+	tried := 0
 	s.before = restore
 	_, err := ProposeSealed(t.Context(), leader, s, func(ring *Keyring) (*fsmpb.Command, error) {
 		tried++

@@ -117,18 +117,24 @@ func (s *Sealer) Keyring(view *fsm.View) (*Keyring, error) {
 // the same versions for other data keys.
 func (s *Sealer) setOpened(view *fsm.View, record []byte, ring *Keyring) {
 	s.restores = view.Meta().GetRestore().GetNumber()
-	s.ring, s.ringOf, s.tried, s.failure, s.prepared = ring, record, record, nil, nil
+	s.ring = ring
+	s.ringOf = record
+	s.tried = record
+	s.failure = nil
+	s.prepared = nil
 }
 
 // Open opens the keyring of this state, unless it is open. Without a keyring it checks
 // whether a key-encryption key is available.
 func (s *Sealer) Open(ctx context.Context, view *fsm.View) error {
-	record, clusterID := view.Secret(fsm.SecretKeyring).GetSealed(), view.Meta().GetClusterId()
+	record := view.Secret(fsm.SecretKeyring).GetSealed()
+	clusterID := view.Meta().GetClusterId()
 	if record == nil {
 		err := s.checkKeys(ctx)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.unusable, s.checked = err, true
+		s.unusable = err
+		s.checked = true
 		return err
 	}
 	s.mu.Lock()
@@ -141,7 +147,8 @@ func (s *Sealer) Open(ctx context.Context, view *fsm.View) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
-		s.tried, s.failure = record, err
+		s.tried = record
+		s.failure = err
 		return err
 	}
 	r.zero()
@@ -195,7 +202,8 @@ func (s *Sealer) identify(ctx context.Context, view *fsm.View) {
 			return
 		}
 		s.mu.Lock()
-		if s.away[i] = err; err == nil {
+		s.away[i] = err
+		if err == nil {
 			s.mine[i] = identity
 		}
 		s.mu.Unlock()
@@ -205,7 +213,9 @@ func (s *Sealer) identify(ctx context.Context, view *fsm.View) {
 // Run opens the keyring whenever it changes, and retries with growing pauses, until the
 // context ends.
 func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
-	wait, said, saidAway := retryFirst, "", ""
+	wait := retryFirst
+	said := ""
+	saidAway := ""
 	for ctx.Err() == nil {
 		view := views()
 		changed := view.WatchSecrets()
@@ -214,7 +224,8 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 		s.identify(ctx, view)
 		pause := lookAgain
 		if err != nil {
-			pause, wait = wait, min(2*wait, retryMost)
+			pause = wait
+			wait = min(2*wait, retryMost)
 		} else {
 			wait = retryFirst
 		}

@@ -35,7 +35,8 @@ type failingKEK struct {
 func (k *failingKEK) mood(broken error, version string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.broken, k.version = broken, version
+	k.broken = broken
+	k.version = version
 }
 
 func (k *failingKEK) used() int {
@@ -181,7 +182,8 @@ func TestSealerThatCanNotOpen(t *testing.T) {
 // One usable key is enough. The error names all keys that fail.
 func TestSeveralKeys(t *testing.T) {
 	t.Parallel()
-	a, b := kekOf(t, keyOf("a")), kekOf(t, keyOf("b"))
+	a := kekOf(t, keyOf("a"))
+	b := kekOf(t, keyOf("b"))
 	record, err := NewKeyring(t.Context(), testCluster, a, kekOf(t, "no key"), b)
 	require.NoError(t, err)
 	state := stateWith(t, record)

@@ -44,7 +44,8 @@ func TestAllFormsOfAFileAreOneKey(t *testing.T) {
 		require.Equal(t, idIn(t, kekOf(t, keyOf("a")), testCluster), idIn(t, kekOf(t, saved), testCluster), name)
 	}
 	path := kekFile(t, "", 0o600)
-	kek, want := parsed(t, "passphrase:"+path), earlier(t, composed).id
+	kek := parsed(t, "passphrase:"+path)
+	want := earlier(t, composed).id
 	for name, saved := range texttest.Forms(t, decomposed) {
 		require.NoError(t, os.WriteFile(path, []byte(saved), 0o600))
 		require.Equal(t, want, idIn(t, kek, testCluster), name)
@@ -61,7 +62,8 @@ func TestPassphraseOfEarlierVersionKeepsItsKey(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			old, other := earlier(t, c.then), kekOf(t, keyOf("a"))
+			old := earlier(t, c.then)
+			other := kekOf(t, keyOf("a"))
 			s, _ := newSolo(t, old, other)
 			s.announce("old-member", old)
 			upgraded := openSealer(t, s.View(), phraseKEK(t, c.now))
@@ -80,7 +82,8 @@ func TestPassphraseOfEarlierVersionKeepsItsKey(t *testing.T) {
 
 func TestRemovedPassphraseGetsNoNewID(t *testing.T) {
 	t.Parallel()
-	old, other := earlier(t, decomposed), kekOf(t, keyOf("a"))
+	old := earlier(t, decomposed)
+	other := kekOf(t, keyOf("a"))
 	s, v := newSolo(t, old, other)
 	require.NoError(t, v.Remove(t.Context(), s, Requester{}, old.id, false))
 	upgraded := NewSealer(nil, other, phraseKEK(t, decomposed))

@@ -177,7 +177,8 @@ func (t tpmKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte
 	if len(wrapped) < tpmWrapHead || wrapped[0] != tpmWrapVersion {
 		return nil, fmt.Errorf("wrapped for a TPM: %w", ErrOpen)
 	}
-	point, sealed := wrapped[1:tpmWrapHead], wrapped[tpmWrapHead:]
+	point := wrapped[1:tpmWrapHead]
+	sealed := wrapped[tpmWrapHead:]
 	if _, err := ecdh.P256().NewPublicKey(point); err != nil { // before using the TPM
 		return nil, fmt.Errorf("wrapped for a TPM: %w: %w", ErrOpen, err)
 	}
@@ -190,7 +191,8 @@ func (t tpmKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte
 		if err != nil {
 			return fmt.Errorf("HPKE: %w", err)
 		}
-		if plaintext, err = recipient.Open(additional, sealed); err != nil {
+		plaintext, err = recipient.Open(additional, sealed)
+		if err != nil {
 			return fmt.Errorf("%w: %w", ErrOpen, err)
 		}
 		return nil

@@ -35,7 +35,8 @@ func Create(dataDir string, values Values) error {
 	err := fill(unfinished, values)
 	if err == nil {
 		var written Values
-		if written, err = readFile(unfinished); err == nil && !written.Equal(values) {
+		written, err = readFile(unfinished)
+		if err == nil && !written.Equal(values) {
 			err = fmt.Errorf("%w: %s does not contain the values written to it", raftlog.ErrDamaged, unfinished)
 		}
 	}

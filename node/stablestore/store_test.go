@@ -187,10 +187,12 @@ func TestVoteSurvivesPowerCut(t *testing.T) {
 		require.NoError(t, err)
 		defer func() { require.NoError(t, os.RemoveAll(dir)) }()
 		b := bytes.Clone(before)
-		from, to := metas, len(b)
+		from := metas
+		to := len(b)
 		if rapid.Bool().Draw(t, "rest synced") {
 			copy(b[metas:], after[metas:])
-			from, to = 0, metas
+			from = 0
+			to = metas
 		}
 		for ; from < to; from += sector {
 			if !bytes.Equal(before[from:from+sector], after[from:from+sector]) && rapid.Bool().Draw(t, "kept") {

@@ -48,20 +48,23 @@ func (e *encoding) next(src []byte) (r rune, size int) {
 	case len(src) < e.unit, e.unit == 1 && !utf8.FullRune(src):
 		return invalid, 0
 	case e.unit == 1:
-		if r, size = utf8.DecodeRune(src); r == utf8.RuneError && size == 1 {
+		r, size = utf8.DecodeRune(src)
+		if r == utf8.RuneError && size == 1 {
 			r = invalid
 		}
 		return r, size
 	case e.unit == 4:
 		return rune(e.order.Uint32(src)), 4 //nolint:gosec // the caller checks the range
 	}
-	if r = rune(e.order.Uint16(src)); !utf16.IsSurrogate(r) {
+	r = rune(e.order.Uint16(src))
+	if !utf16.IsSurrogate(r) {
 		return r, 2
 	}
 	if len(src) < 4 {
 		return invalid, 0
 	}
-	if r = utf16.DecodeRune(r, rune(e.order.Uint16(src[2:]))); r == utf8.RuneError {
+	r = utf16.DecodeRune(r, rune(e.order.Uint16(src[2:])))
+	if r == utf8.RuneError {
 		r = invalid
 	}
 	return r, 4

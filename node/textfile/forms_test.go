@@ -82,10 +82,12 @@ func TestErrorsNameThePositionAndNoContent(t *testing.T) {
 	var original, replaced string
 	for _, broken := range texttest.Broken() {
 		if err := json.Unmarshal([]byte(broken), &into); err != nil {
-			original, replaced = original+err.Error(), replaced+JSONError(err, []byte(broken)).Error()
+			original += err.Error()
+			replaced += JSONError(err, []byte(broken)).Error()
 		}
 		if err := yaml.Unmarshal([]byte(broken), &into); err != nil {
-			original, replaced = original+err.Error(), replaced+YAMLError(err).Error()
+			original += err.Error()
+			replaced += YAMLError(err).Error()
 		}
 	}
 	require.True(t, texttest.Leaks(original))

@@ -67,7 +67,8 @@ func memberAt(text []byte, name string) int {
 		if i < 0 {
 			return -1
 		}
-		if from += i + len(name); bytes.HasPrefix(bytes.TrimLeft(text[from:], " \t\r\n"), []byte(":")) {
+		from += i + len(name)
+		if bytes.HasPrefix(bytes.TrimLeft(text[from:], " \t\r\n"), []byte(":")) {
 			return from - len(name)
 		}
 	}
@@ -104,7 +105,8 @@ func position(text []byte, count int64) string {
 
 // YAMLError is JSONError for the YAML parsers.
 func YAMLError(err error) error {
-	text, where := err.Error(), ""
+	text := err.Error()
+	where := ""
 	if match := yamlLine.FindStringSubmatch(text); match != nil {
 		where = " at " + match[1]
 	}

@@ -27,7 +27,8 @@ type exporter struct {
 func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter, error) {
 	transport, err := reload.NewTransport("OTEL_EXPORTER_OTLP_CERTIFICATE", log, func(files *reload.Files) (_ reload.Transport, err error) {
 		secure := &tls.Config{MinVersion: tls.VersionTLS13}
-		if files.Add(s.caFile); s.caFile != "" {
+		files.Add(s.caFile)
+		if s.caFile != "" {
 			secure.RootCAs, err = textfile.ReadAuthorities(s.caFile)
 		}
 		return &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, IdleConnTimeout: time.Minute}, err

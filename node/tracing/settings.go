@@ -64,7 +64,8 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 		}
 		s.timeout = time.Duration(ms) * time.Millisecond
 	}
-	if s.headers, err = parseHeaders(of("HEADERS")); err != nil {
+	s.headers, err = parseHeaders(of("HEADERS"))
+	if err != nil {
 		return nil, err
 	}
 	if password, _ := u.User.Password(); u.User != nil && s.headers["Authorization"] == "" { // the exporter drops them from the URL
@@ -85,7 +86,8 @@ func parseHeaders(text string) (map[string]string, error) {
 		}
 		name, value, ok := strings.Cut(pair, "=")
 		decoded, err := url.PathUnescape(strings.TrimSpace(value))
-		if name = strings.TrimSpace(name); !ok || name == "" || err != nil {
+		name = strings.TrimSpace(name)
+		if !ok || name == "" || err != nil {
 			return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_HEADERS: expected NAME=VALUE,…", ErrConfig)
 		}
 		headers[http.CanonicalHeaderKey(name)] = decoded

@@ -117,7 +117,8 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
-	r.header, r.got = request.Header.Clone(), append(r.got, data)
+	r.header = request.Header.Clone()
+	r.got = append(r.got, data)
 }
 
 func start(t *testing.T, r *receiver, log io.Writer) *Tracing {
@@ -163,7 +164,8 @@ func TestSpansArrive(t *testing.T) {
 	require.Len(t, resource.GetScopeSpans(), 1)
 	spans := resource.GetScopeSpans()[0].GetSpans()
 	require.Len(t, spans, 2)
-	commit, request := spans[0], spans[1]
+	commit := spans[0]
+	request := spans[1]
 	require.Equal(t, request.GetTraceId(), commit.GetTraceId())
 	require.Equal(t, request.GetSpanId(), commit.GetParentSpanId())
 	require.Equal(t, request.GetSpanId(), commit.GetLinks()[0].GetSpanId())
@@ -194,7 +196,8 @@ func TestReceiverInTrouble(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r, log := &receiver{answers: c.answers}, &bytes.Buffer{}
+			r := &receiver{answers: c.answers}
+			log := &bytes.Buffer{}
 			made := start(t, r, log)
 			_, span := made.Tracer().Start(t.Context(), "x")
 			span.End()

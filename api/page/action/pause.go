@@ -21,13 +21,17 @@ func parseTarget(object string) (t *fsmpb.PauseTarget, named wire.PauseTargets) 
 	t = &fsmpb.PauseTarget{Name: name}
 	switch scope {
 	case "all":
-		t.Scope, named.All = fsmpb.PauseTarget_SCOPE_ALL, true
+		t.Scope = fsmpb.PauseTarget_SCOPE_ALL
+		named.All = true
 	case "pool":
-		t.Scope, named.Pools = fsmpb.PauseTarget_SCOPE_POOL, []string{name}
+		t.Scope = fsmpb.PauseTarget_SCOPE_POOL
+		named.Pools = []string{name}
 	case "pod":
-		t.Scope, named.Pods = fsmpb.PauseTarget_SCOPE_POD, []string{name}
+		t.Scope = fsmpb.PauseTarget_SCOPE_POD
+		named.Pods = []string{name}
 	case "key":
-		t.Scope, named.Pubkeys = fsmpb.PauseTarget_SCOPE_KEY, []string{name}
+		t.Scope = fsmpb.PauseTarget_SCOPE_KEY
+		named.Pubkeys = []string{name}
 	}
 	return t, named
 }

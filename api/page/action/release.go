@@ -28,13 +28,15 @@ func release(r Request) (*Dialog, error) {
 	d.Text = "The pod with UID " + a.GetPod().GetUid() + " has the keys as files."
 	switch {
 	case a.GetRemote():
-		d.Danger, d.Button = nil, "Release "+keys
+		d.Danger = nil
+		d.Button = "Release " + keys
 		d.Text = "The cluster signs for this pod, so it stops signing at once and cannot be slashed. " +
 			"Its validators miss duties until another pod gets the keys."
 	case r.ReleaseIsProof || a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING:
 		d.Text += " You confirm that it is stopped permanently."
 	default:
-		d.Danger.Optional, d.Button = true, "Quarantine "+keys
+		d.Danger.Optional = true
+		d.Button = "Quarantine " + keys
 		d.Choices = []Choice{
 			{Value: "proof", Label: "Wait for proof that the pod has stopped", Text: "Until then the keys are quarantined. No risk of slashing."},
 			{Value: confirmed, Label: "Free the keys without proof", Text: "You confirm that the pod is stopped permanently."},

@@ -13,7 +13,8 @@ import (
 
 func resume(r Request) (*Dialog, error) {
 	for a := range r.View.Accounts() {
-		address, stop := httpserver.Hex(a.GetAddress()), a.GetStop()
+		address := httpserver.Hex(a.GetAddress())
+		stop := a.GetStop()
 		if stop == nil || !strings.EqualFold(address, r.Object) {
 			continue
 		}

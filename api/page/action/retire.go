@@ -19,7 +19,8 @@ func retire(r Request) (*Dialog, error) {
 	if err != nil || k == nil {
 		return nil, problem.New(problem.NotFound, "the key does not exist")
 	}
-	name, risks := httpserver.Hex(pubkey), retirementRisks(k)
+	name := httpserver.Hex(pubkey)
+	risks := retirementRisks(k)
 	return &Dialog{
 		Title: "Retire key " + name[:10] + "…", Text: "The key is never assigned again.", Reason: true,
 		Seen: fmt.Sprint(k.GetState(), k.GetFence()),

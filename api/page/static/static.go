@@ -29,7 +29,8 @@ var contentTypes = map[string]string{
 }
 
 var load = sync.OnceValues(func() (map[string]File, string) {
-	all, hash := make(map[string]File), sha256.New()
+	all := make(map[string]File)
+	hash := sha256.New()
 	entries, _ := files.ReadDir("files") // embedded files are always readable
 	for _, e := range entries {
 		plain, _ := files.ReadFile("files/" + e.Name())

@@ -39,9 +39,11 @@ func Read(path string, kind yaml.Kind) (*File, error) {
 		return nil, f.invalid(textfile.YAMLError(err))
 	}
 	if len(f.document.Content) == 0 || f.document.Content[0].Tag == "!!null" {
-		f.document.Kind, f.document.Content = yaml.DocumentNode, []*yaml.Node{{Kind: kind}}
+		f.document.Kind = yaml.DocumentNode
+		f.document.Content = []*yaml.Node{{Kind: kind}}
 	}
-	if f.Root = f.document.Content[0]; f.Root.Kind != kind {
+	f.Root = f.document.Content[0]
+	if f.Root.Kind != kind {
 		return nil, f.invalid(fmt.Errorf("line %d: expected %s", f.Root.Line, map[yaml.Kind]string{
 			yaml.SequenceNode: "a list", yaml.MappingNode: "options with their values",
 		}[kind]))
@@ -126,7 +128,8 @@ func Set(mapping *yaml.Node, name string, value *yaml.Node) {
 		mapping.Content = append(mapping.Content, Text(name), value)
 		return
 	}
-	value.Anchor, value.LineComment = mapping.Content[i+1].Anchor, mapping.Content[i+1].LineComment
+	value.Anchor = mapping.Content[i+1].Anchor
+	value.LineComment = mapping.Content[i+1].LineComment
 	mapping.Content[i+1] = value
 }
 

@@ -47,7 +47,8 @@ func (p Proposer) Write(dir, layout string, remote bool, keys []validator.Public
 	case layout == "nimbus":
 		err = p.nimbus(dir, keys)
 	default:
-		if options = filepath.Join(dir, ProposerFile); remote {
+		options = filepath.Join(dir, ProposerFile)
+		if remote {
 			options = filepath.Join(dir, RemoteSignerFile)
 		}
 		err = p.options(options, layout)
@@ -92,7 +93,8 @@ func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) error {
 	if err != nil {
 		return err
 	}
-	if dir, err = filepath.Abs(dir); err != nil {
+	dir, err = filepath.Abs(dir)
+	if err != nil {
 		return err
 	}
 	entries := map[validator.PublicKey][]*yaml.Node{}
@@ -104,7 +106,8 @@ func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) error {
 			entry := NewDefinition(key, "local_keystore")
 			Set(entry, "voting_keystore_path", Text(filepath.Join(dir, "validators", key.String(), "voting-keystore.json")))
 			Set(entry, "voting_keystore_password_path", Text(filepath.Join(dir, "secrets", key.String())))
-			entries[key], file.Root.Content = []*yaml.Node{entry}, append(file.Root.Content, entry)
+			file.Root.Content = append(file.Root.Content, entry)
+			entries[key] = []*yaml.Node{entry}
 		}
 		for _, entry := range entries[key] {
 			p.set(entry, proposerNames{feeRecipient: "suggested_fee_recipient", gasLimit: "gas_limit"})

@@ -48,13 +48,15 @@ func (p *Plan) Apply(ctx context.Context) error {
 
 // onlyRemovals returns a cloud without the users, groups and ClusterRoles that are not wanted.
 func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.LogicalCloud {
-	s, old := &cloud.Spec, cloud.Spec
+	s := &cloud.Spec
+	old := cloud.Spec
 	users := common(Users(old), Users(wanted))
 	if len(users) == 0 { // a cloud needs one
 		users = Users(wanted)[:1]
 	}
 	SetUsers(s, users)
-	s.Groups, s.ClusterRoles = common(old.Groups, wanted.Groups), nil
+	s.Groups = common(old.Groups, wanted.Groups)
+	s.ClusterRoles = nil
 	for _, was := range old.ClusterRoles {
 		for _, is := range wanted.ClusterRoles {
 			both := wire.CloudClusterRole{Name: was.Name, Users: common(was.Users, is.Users), Groups: common(was.Groups, is.Groups)}
@@ -93,7 +95,8 @@ func (p *Plan) awaitTermination(ctx context.Context) (wire.LogicalCloudStatus, e
 // PlanOthers returns plans that terminate the other clouds in the projects of these documents.
 func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud) ([]*Plan, error) {
 	var plans []*Plan
-	stays, listed := map[string]bool{}, map[string]bool{}
+	stays := map[string]bool{}
+	listed := map[string]bool{}
 	for _, cloud := range wanted {
 		stays[cloud.Path()] = true
 	}

@@ -47,14 +47,16 @@ func within(kind, name string, err error) error {
 
 // expand replaces short forms by the fields of the API.
 func (s *spec) expand() (err error) {
-	if s.KeyAlgorithm, err = KeyAlgorithm(cmp.Or(string(s.KeyAlgorithm), KeyAlgorithms[0])); err != nil {
+	s.KeyAlgorithm, err = KeyAlgorithm(cmp.Or(string(s.KeyAlgorithm), KeyAlgorithms[0]))
+	if err != nil {
 		return fmt.Errorf("spec.keyAlgorithm %w", err)
 	}
 	if s.Expiration != "" {
 		if s.ExpirationSeconds != 0 {
 			return errors.New("spec.expiration and spec.expirationSeconds exclude each other")
 		}
-		if s.ExpirationSeconds, err = Expiration(s.Expiration); err != nil {
+		s.ExpirationSeconds, err = Expiration(s.Expiration)
+		if err != nil {
 			return fmt.Errorf("spec.expiration %w", err)
 		}
 	}
@@ -62,7 +64,8 @@ func (s *spec) expand() (err error) {
 		if s.Labels[PodSecurityPrefix+"enforce"]+s.Labels[PodSecurityPrefix+"warn"] != "" {
 			return errors.New("spec.podSecurity and the labels " + PodSecurityPrefix + "enforce and warn exclude each other")
 		}
-		if s.Labels, err = WithPodSecurity(s.Labels, s.PodSecurity); err != nil {
+		s.Labels, err = WithPodSecurity(s.Labels, s.PodSecurity)
+		if err != nil {
 			return fmt.Errorf("spec.podSecurity %w", err)
 		}
 	}

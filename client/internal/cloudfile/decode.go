@@ -32,7 +32,8 @@ func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error 
 	if node.Kind == yaml.AliasNode {
 		node = node.Alias
 	}
-	if d.values++; d.values > maxValues {
+	d.values++
+	if d.values > maxValues {
 		return fmt.Errorf("line %d: more than %d values: split the file", node.Line, maxValues)
 	}
 	target := to.Addr().Interface()
@@ -124,7 +125,8 @@ func (d *decoder) raw(node *yaml.Node, to *json.RawMessage, field string) error 
 	if err == nil {
 		*to, err = json.Marshal(object)
 	}
-	if d.values += len(*to); err != nil || object == nil {
+	d.values += len(*to)
+	if err != nil || object == nil {
 		return fmt.Errorf("line %d: %s: expected objects that JSON can express", node.Line, field)
 	}
 	return nil

@@ -12,7 +12,8 @@ import (
 // Differences returns a line for each field in which two objects of the API differ, without status
 // and the constants that servers add. If old is nil, it lists the fields of the new object.
 func Differences(old, wanted any) []string {
-	was, is := fieldsOf(old), fieldsOf(wanted)
+	was := fieldsOf(old)
+	is := fieldsOf(wanted)
 	all := maps.Clone(was)
 	maps.Copy(all, is)
 	var lines []string

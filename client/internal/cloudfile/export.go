@@ -10,8 +10,10 @@ import (
 // Export reads the parts of a cloud and returns its document.
 func Export(ctx context.Context, c *client.Client, project string, from wire.LogicalCloud) (*Cloud, error) {
 	cloud := &Cloud{APIVersion: apiVersion, Kind: kindCloud, Spec: spec{LogicalCloudSpec: from.Spec}, Status: from.Status}
-	cloud.Metadata.Project, cloud.Metadata.ObjectMetadata = project, from.Metadata
-	s, name := &cloud.Spec, from.Metadata.Name
+	cloud.Metadata.Project = project
+	cloud.Metadata.ObjectMetadata = from.Metadata
+	s := &cloud.Spec
+	name := from.Metadata.Name
 	err := visit(ctx, c.References(project, name), func(r wire.ClusterReference) {
 		s.Clusters = append(s.Clusters, cluster{named{r.Metadata}, r.Spec.ClusterProvider, r.Spec.Cluster, r.Spec.LoadBalancerIP})
 	})

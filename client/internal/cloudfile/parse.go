@@ -26,7 +26,8 @@ func Parse(raw []byte) (*Documents, error) {
 		return nil, err
 	}
 	all := &Documents{}
-	documents, d := yaml.NewDecoder(bytes.NewReader(text)), &decoder{}
+	documents := yaml.NewDecoder(bytes.NewReader(text))
+	d := &decoder{}
 	for {
 		var document yaml.Node
 		switch err := documents.Decode(&document); {

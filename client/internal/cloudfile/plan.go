@@ -64,7 +64,8 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, prune bool) (
 	// The server checks permissions against the cloud's users and clusters, so those come first.
 	p.compareCloud()
 	p.compareClusters(ctx, prune)
-	was, is := p.old.Spec, wanted.Spec
+	was := p.old.Spec
+	is := wanted.Spec
 	compare(p, "permission", c.Permissions(p.Project, p.Cloud), was.Permissions, is.Permissions)
 	compare(p, "quota", c.Quotas(p.Project, p.Cloud), was.Quotas, is.Quotas)
 	compare(p, "key-values", c.KeyValues(p.Project, p.Cloud), was.KeyValues, is.KeyValues)
@@ -96,7 +97,9 @@ func (p *Plan) read(ctx context.Context) (pending []wire.CloudChange, err error)
 	}
 	status, err := p.client.CloudStatus(ctx, p.Project, p.Cloud)
 	p.state = status.State
-	if was, is := cloud.Spec, p.wanted.Spec; IsLive(p.state) && was.Namespace != is.Namespace {
+	was := cloud.Spec
+	is := p.wanted.Spec
+	if IsLive(p.state) && was.Namespace != is.Namespace {
 		return nil, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: keep it, or terminate the cloud first",
 			was.Namespace, is.Namespace)
 	}
@@ -145,7 +148,8 @@ func (p *Plan) compareCloud() {
 }
 
 func (p *Plan) compareClusters(ctx context.Context, prune bool) {
-	first, wanted := len(p.Changes), p.wanted.Spec.Clusters
+	first := len(p.Changes)
+	wanted := p.wanted.Spec.Clusters
 	compare(p, "cluster", p.client.References(p.Project, p.Cloud), p.old.Spec.Clusters, wanted)
 	for i := first; i < len(p.Changes) && IsLive(p.state); i++ {
 		c := &p.Changes[i]
@@ -159,7 +163,9 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 			effect = fmt.Sprintf("withdraws access in %s/%s; through rsync, namespace %s stays", was.Provider, was.Cluster, p.old.Spec.Namespace)
 		}
 		if !prune {
-			c.Operation, c.send, effect = Keep, nil, "needs --prune, which "+effect
+			c.Operation = Keep
+			c.send = nil
+			effect = "needs --prune, which " + effect
 		}
 		c.Details = append(c.Details, effect)
 	}

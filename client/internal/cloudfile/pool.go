@@ -54,7 +54,8 @@ func (d *decoder) pool(node *yaml.Node) (*Pool, error) {
 // NewPoolPlan lets the servers check a document, compares it with their pool, and changes nothing.
 func NewPoolPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, error) {
 	name := wanted.Metadata.Name
-	pool, plan := c.Pool(name), &Plan{Pool: name, Changes: []Change{}}
+	pool := c.Pool(name)
+	plan := &Plan{Pool: name, Changes: []Change{}}
 	old, err := pool.Get(ctx)
 	exists := err == nil
 	if !exists && !client.IsType(err, client.TypeNotFound) {
@@ -72,7 +73,8 @@ func NewPoolPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, er
 	}
 	change := Change{Operation: Add, Kind: "pool", Name: name, Details: Differences(nil, ExportPool(checked))}
 	if exists {
-		change.Operation, change.Details = Modify, Differences(ExportPool(old), ExportPool(checked))
+		change.Details = Differences(ExportPool(old), ExportPool(checked))
+		change.Operation = Modify
 	}
 	change.send = func(ctx context.Context) error {
 		_, err := pool.Put(ctx, wanted.Spec)

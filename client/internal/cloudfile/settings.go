@@ -24,7 +24,10 @@ func KeyAlgorithm(text string) (wire.KeyAlgorithm, error) {
 
 // Expiration reads the lifetime of certificates, a Go duration or days, and returns seconds.
 func Expiration(text string) (int64, error) {
-	const least, most = 10 * time.Minute, 3650 * 24 * time.Hour
+	const (
+		least = 10 * time.Minute
+		most  = 3650 * 24 * time.Hour
+	)
 	life, err := time.ParseDuration(text)
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		life, err = time.ParseDuration(days + "h")
@@ -50,7 +53,8 @@ func WithPodSecurity(labels map[string]string, level string) (map[string]string,
 	}
 	all := map[string]string{}
 	maps.Copy(all, labels)
-	all[PodSecurityPrefix+"enforce"], all[PodSecurityPrefix+"warn"] = level, level
+	all[PodSecurityPrefix+"enforce"] = level
+	all[PodSecurityPrefix+"warn"] = level
 	maps.DeleteFunc(all, func(name, _ string) bool { return level == "none" && strings.HasPrefix(name, PodSecurityPrefix) })
 	return all, nil
 }
@@ -60,7 +64,8 @@ func Users(s wire.LogicalCloudSpec) []string { return append([]string{s.User.Use
 
 // SetUsers replaces the users of a cloud, without duplicates and empty names.
 func SetUsers(s *wire.LogicalCloudSpec, users []string) {
-	s.User.UserName, s.Users = "", nil
+	s.User.UserName = ""
+	s.Users = nil
 	for _, user := range users {
 		if s.User.UserName == "" {
 			s.User.UserName = user

@@ -51,11 +51,13 @@ func (im *importer) references(ctx context.Context, to store[wire.ClusterReferen
 }
 
 func convertCloud(from wire.LogicalCloud) (cloud wire.LogicalCloud, notes []string) {
-	cloud.Metadata, cloud.Spec.Level = from.Metadata, cmp.Or(from.Spec.Level, "1")
+	cloud.Metadata = from.Metadata
+	cloud.Spec.Level = cmp.Or(from.Spec.Level, "1")
 	if cloud.Spec.Level == "0" {
 		return cloud, nil
 	}
-	cloud.Spec.Namespace, cloud.Spec.Labels = from.Spec.Namespace, from.Spec.Labels
+	cloud.Spec.Namespace = from.Spec.Namespace
+	cloud.Spec.Labels = from.Spec.Labels
 	cloud.Spec.User = wire.CloudUser{UserName: cmp.Or(from.Spec.User.UserName, from.Metadata.Name), Type: "certificate"}
 	if from.Spec.User.UserName == "" {
 		notes = append(notes, "it has no user in EMCO; here its user is "+cloud.Spec.User.UserName)

@@ -24,7 +24,8 @@ func (im *importer) provider(ctx context.Context, m wire.ObjectMetadata) {
 	if e.Result == Failed {
 		return
 	}
-	list, to := im.from.CLM+"/cluster-providers/"+m.Name+"/clusters", im.to.KubernetesClusters(m.Name)
+	to := im.to.KubernetesClusters(m.Name)
+	list := im.from.CLM + "/cluster-providers/" + m.Name + "/clusters"
 	for k := range each[cluster](ctx, im, list) {
 		name := k.Metadata.Name
 		address := list + "/" + name
@@ -43,7 +44,8 @@ func (im *importer) provider(ctx context.Context, m wire.ObjectMetadata) {
 // cluster reports whether clouds can refer to the cluster. One that is registered already is not
 // replaced, so its kubeconfig in EMCO need not be usable.
 func (im *importer) cluster(ctx context.Context, provider string, viaRsync bool, address string, k cluster) bool {
-	to, name := im.to.KubernetesClusters(provider), k.Metadata.Name
+	to := im.to.KubernetesClusters(provider)
+	name := k.Metadata.Name
 	e := im.add("cluster", provider+"/"+name)
 	if err := client.CheckObject("cluster", name); err != nil {
 		e.end(Failed, err.Error())

@@ -122,7 +122,8 @@ func (im *importer) fail(e *Entry, err error) *Entry {
 }
 
 func (e *Entry) end(result string, notes ...string) *Entry {
-	e.Result, e.Notes = result, append(e.Notes, notes...)
+	e.Result = result
+	e.Notes = append(e.Notes, notes...)
 	return e
 }
 

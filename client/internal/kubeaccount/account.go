@@ -80,14 +80,22 @@ func connect(from *clientcmdapi.Config) (*rest.RESTClient, error) {
 	scheme := runtime.NewScheme()
 	metav1.AddToGroupVersion(scheme, core.SchemeGroupVersion) // for errors
 	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
-	config.WarningHandler, config.UserAgent, config.QPS = rest.NoWarnings{}, "keysteward", -1
+	config.WarningHandler = rest.NoWarnings{}
+	config.UserAgent = "keysteward"
+	config.QPS = -1
 	return rest.UnversionedRESTClientFor(config)
 }
 
 // applyAll returns the token once Kubernetes has put it into the Secret.
 func applyAll(ctx context.Context, api *rest.RESTClient) (string, error) {
-	const system, rbac = "/api/v1/namespaces/kube-system", "/apis/rbac.authorization.k8s.io/v1"
-	const pause, patience = 100 * time.Millisecond, 30 * time.Second
+	const (
+		system = "/api/v1/namespaces/kube-system"
+		rbac   = "/apis/rbac.authorization.k8s.io/v1"
+	)
+	const (
+		pause    = 100 * time.Millisecond
+		patience = 30 * time.Second
+	)
 	documents := strings.Split(manifests, "---\n")
 	var account, other metav1.PartialObjectMetadata
 	if err := apply(ctx, api, system, "serviceaccounts", documents[0], &account); err != nil {

@@ -242,10 +242,12 @@ func (s *site) awaitResting(t *testing.T, pod corev1.Pod) {
 // awaitSilent waits until a pod's container has stopped signing.
 func (s *site) awaitSilent(t *testing.T, pod corev1.Pod) {
 	t.Helper()
-	last, since := s.lastSign(t, string(pod.UID)), time.Now()
+	last := s.lastSign(t, string(pod.UID))
+	since := time.Now()
 	await(t, time.Minute, pod.Name+" is silent", func(c *assert.CollectT) {
 		if now := s.lastSign(t, string(pod.UID)); now != last {
-			last, since = now, time.Now()
+			last = now
+			since = time.Now()
 		}
 		require.Greater(c, time.Since(since), 2*time.Second)
 	})

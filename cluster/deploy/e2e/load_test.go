@@ -61,7 +61,8 @@ func (s *site) pauses(t *testing.T) (count int, longest time.Duration) {
 		}
 		at, err := strconv.ParseFloat(fields[1], 64)
 		require.NoError(t, err)
-		if count++; last > 0 {
+		count++
+		if last > 0 {
 			longest = max(longest, time.Duration((at-last)*float64(time.Second)))
 		}
 		last = at

@@ -159,7 +159,8 @@ func (b *beacon) awaitEpoch(t *testing.T, epoch int64) {
 // requireAllAttested checks the epochs since its last call, up to the present one.
 func (b *beacon) requireAllAttested(t *testing.T, step string) {
 	t.Helper()
-	first, last := b.checked+1, b.epoch()
+	last := b.epoch()
+	first := b.checked + 1
 	b.awaitEpoch(t, last+1)
 	for b.checked < last {
 		b.checked++

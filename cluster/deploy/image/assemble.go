@@ -50,7 +50,9 @@ func assemble(c content, d description) (v1.Image, error) {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
 	file = file.DeepCopy()
-	file.OS, file.Architecture, file.Created = "linux", d.arch, v1.Time{Time: d.created}
+	file.OS = "linux"
+	file.Architecture = d.arch
+	file.Created = v1.Time{Time: d.created}
 	file.Config = v1.Config{
 		User:       fmt.Sprintf("%d:%d", user, user),
 		Entrypoint: []string{"/keysteward"},
@@ -58,7 +60,8 @@ func assemble(c content, d description) (v1.Image, error) {
 		WorkingDir: "/",
 		Labels:     d.labels(),
 	}
-	if img, err = mutate.ConfigFile(img, file); err != nil {
+	img, err = mutate.ConfigFile(img, file)
+	if err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
 	return img, nil

@@ -58,7 +58,8 @@ func certificates(t *testing.T) string {
 
 func TestImageContent(t *testing.T) {
 	t.Parallel()
-	out, files := t.TempDir(), t.TempDir()
+	out := t.TempDir()
+	files := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(files, "usr"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(files, "usr", "page.1"), []byte("a man page"), 0o600))
 	said, err := build(t, "--out", out, "--binary", "amd64="+program(t, elf.EM_X86_64, elf.PT_LOAD), "--tag", "keysteward:dev,keysteward:v1",
@@ -119,7 +120,8 @@ func list[T any](t *testing.T, img v1.Image, show func(*tar.Header) T) map[strin
 
 func TestImagesAreReproducible(t *testing.T) {
 	t.Parallel()
-	binary, roots := program(t, elf.EM_X86_64, elf.PT_LOAD), certificates(t)
+	binary := program(t, elf.EM_X86_64, elf.PT_LOAD)
+	roots := certificates(t)
 	once := func() map[string]string {
 		out := t.TempDir()
 		// Several tags and builds, to detect a random order of names.

@@ -106,7 +106,8 @@ func (o *options) image(arch, path string) (v1.Image, error) {
 	}
 	var roots []byte
 	if o.certificates != "" {
-		if roots, err = os.ReadFile(o.certificates); err != nil && !errors.Is(err, os.ErrNotExist) {
+		roots, err = os.ReadFile(o.certificates)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, fmt.Errorf("--certificates: %w", err)
 		}
 	}

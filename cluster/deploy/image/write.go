@@ -28,7 +28,8 @@ func parseTags(texts []string) ([]name.Tag, error) {
 	tags := make([]name.Tag, len(texts))
 	for i, text := range texts {
 		var err error
-		if tags[i], err = name.NewTag(text); err != nil {
+		tags[i], err = name.NewTag(text)
+		if err != nil {
 			return nil, fmt.Errorf("--tag: %w", err)
 		}
 	}

@@ -39,7 +39,8 @@ func (s *store) ensureKEK(ctx context.Context, p Plan) error {
 			"Restore the Secret from your copy. "+
 			"Only if the cluster has no data yet, delete Secret %s to create a new key", ErrKEKLost, p.KEK, record.Data[kekIDKey], p.record())
 	default:
-		if secret, err = s.createKEK(ctx, p.KEK); err != nil {
+		secret, err = s.createKEK(ctx, p.KEK)
+		if err != nil {
 			return err
 		}
 	}

@@ -82,7 +82,8 @@ type certificate struct {
 }
 
 func (p Plan) certificates() ([]certificate, error) {
-	api, raft := p.Prefix+"-api-ca", p.Prefix+"-raft-ca"
+	api := p.Prefix + "-api-ca"
+	raft := p.Prefix + "-raft-ca"
 	var list []certificate
 	if p.APITLS != "" {
 		hosts := append(append([]string(nil), p.Hosts...), p.APINames...)

@@ -97,7 +97,8 @@ func TestCertificatesHaveNamesAndUsages(t *testing.T) {
 		require.True(t, pool.AppendCertsFromPEM(s.Data["ca.crt"]))
 		return pair.Leaf, pool
 	}
-	server, client := x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth
+	server := x509.ExtKeyUsageServerAuth
+	client := x509.ExtKeyUsageClientAuth
 	api, apiPool := leaf("ks-api-tls")
 	raft, raftPool := leaf("ks-raft-tls")
 	admin, adminPool := leaf("ks-admin")
@@ -296,7 +297,9 @@ func TestNothingIsCreatedIfAGivenSecretIsMissing(t *testing.T) {
 	t.Parallel()
 	_, secrets := namespace()
 	p := plan()
-	p.KEK, p.RaftTLS, p.Given = "his-kek", "his-raft", []string{"his-kek", "his-raft"}
+	p.KEK = "his-kek"
+	p.RaftTLS = "his-raft"
+	p.Given = []string{"his-kek", "his-raft"}
 	_, err := ensure(t, secrets, p)
 	require.ErrorIs(t, err, ErrMissing)
 	require.ErrorContains(t, err, "his-kek")
@@ -304,7 +307,8 @@ func TestNothingIsCreatedIfAGivenSecretIsMissing(t *testing.T) {
 	require.Empty(t, all(t, secrets))
 
 	made := plan()
-	made.KEK, made.RaftTLS = p.KEK, p.RaftTLS
+	made.KEK = p.KEK
+	made.RaftTLS = p.RaftTLS
 	_, err = ensure(t, secrets, made)
 	require.NoError(t, err)
 	before := all(t, secrets)

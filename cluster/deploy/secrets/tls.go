@@ -56,7 +56,8 @@ func (s *store) ensureAuthority(ctx context.Context, name, commonName string, no
 			return nil, fmt.Errorf("CA for Secret %s: %w", name, err)
 		}
 		defer clear(pair.Key)
-		if secret, err = s.create(ctx, tlsSecret(name, pair, authority.PEM()), commonName); err != nil {
+		secret, err = s.create(ctx, tlsSecret(name, pair, authority.PEM()), commonName)
+		if err != nil {
 			return nil, err
 		}
 	}

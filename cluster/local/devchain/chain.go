@@ -74,7 +74,8 @@ func open(ctx context.Context, config Config, first *core.Genesis, listener net.
 	if err := c.awaitIndex(ctx); err != nil {
 		return nil, errors.Join(err, c.stack.Close())
 	}
-	if c.server, err = serveRPC(listener, apis, &c.durable); err != nil {
+	c.server, err = serveRPC(listener, apis, &c.durable)
+	if err != nil {
 		return nil, errors.Join(err, c.stack.Close())
 	}
 	go c.sealBlocks(c.seal)

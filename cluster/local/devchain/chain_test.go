@@ -95,7 +95,8 @@ func TestPeriod(t *testing.T) {
 	const period = 30 * time.Millisecond
 	d := newDepositor(t, start(t, devchain.Config{Dir: t.TempDir(), Funded: address(key), Period: period}).RPC(), key)
 
-	first, began := d.head(), time.Now()
+	first := d.head()
+	began := time.Now()
 	const blocks = 70 // includes the second finalized block
 	require.Eventually(t, func() bool {
 		return d.head().Number.Uint64() >= first.Number.Uint64()+blocks

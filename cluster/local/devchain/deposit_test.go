@@ -78,8 +78,12 @@ func newDepositor(t *testing.T, url string, key *ecdsa.PrivateKey) *depositor {
 // data root but not the BLS signature, so arbitrary bytes stand for both.
 func (d *depositor) input(n byte, flip bool) []byte {
 	d.t.Helper()
-	pubkey, signature, credentials := make([]byte, 48), make([]byte, 96), make([]byte, 32)
-	pubkey[0], signature[0], credentials[0] = n, n, 1
+	pubkey := make([]byte, 48)
+	signature := make([]byte, 96)
+	credentials := make([]byte, 32)
+	pubkey[0] = n
+	signature[0] = n
+	credentials[0] = 1
 	root := dataRoot(pubkey, credentials, signature, 32_000_000_000)
 	if flip {
 		root[0] ^= 1

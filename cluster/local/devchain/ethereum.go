@@ -42,7 +42,9 @@ func (c *Chain) openEthereum(first *core.Genesis) ([]rpc.API, error) {
 		return nil, errors.Join(fmt.Errorf("start sealing the development chain: %w", err), stack.Close())
 	}
 	logs := filters.NewFilterAPI(filters.NewFilterSystem(backend.APIBackend, filters.Config{}))
-	c.stack, c.backend, c.beacon = stack, backend, beacon
+	c.stack = stack
+	c.backend = backend
+	c.beacon = beacon
 	return append(backend.APIs(), rpc.API{Namespace: "eth", Service: logs}), nil
 }
 
@@ -68,8 +70,11 @@ func ethereumConfig(first *core.Genesis) *ethconfig.Config {
 	config.LogNoHistory = true    // no log index, which takes four times as long as sealing
 
 	// In megabytes. The defaults are for mainnet.
-	config.DatabaseCache, config.DatabaseHandles = 16, 64
-	config.TrieCleanCache, config.TrieDirtyCache, config.SnapshotCache = 16, 0, 0
+	config.DatabaseCache = 16
+	config.DatabaseHandles = 64
+	config.TrieCleanCache = 16
+	config.TrieDirtyCache = 0
+	config.SnapshotCache = 0
 
 	config.Miner.GasCeil = gasLimit
 	config.TxPool.NoLocals = true

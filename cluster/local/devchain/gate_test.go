@@ -37,7 +37,8 @@ func TestGatePassesResponses(t *testing.T) {
 func TestGateDelaysResponses(t *testing.T) {
 	t.Parallel()
 	var durable gate
-	computed, answered := make(chan struct{}), make(chan struct{})
+	computed := make(chan struct{})
+	answered := make(chan struct{})
 	handler := durable.hold(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { close(computed) }))
 	err := durable.seal(func() error {
 		go func() {
@@ -77,7 +78,8 @@ func TestSealingEndsAfterADiskError(t *testing.T) {
 	}
 	calls := 0
 	chain.sealBlocks(func() error {
-		if calls++; calls == 3 {
+		calls++
+		if calls == 3 {
 			return disk
 		}
 		return nil

@@ -15,9 +15,15 @@ func GethGenesis(chainID uint64, funded common.Address, alsoFunded ...common.Add
 		first.Alloc[account] = first.Alloc[funded]
 	}
 	config := *first.Config
-	config.OsakaTime, config.BPO1Time, config.BPO2Time = nil, nil, nil
-	config.BPO3Time, config.BPO4Time, config.BPO5Time = nil, nil, nil
-	config.AmsterdamTime, config.BogotaTime, config.UBTTime = nil, nil, nil
+	config.OsakaTime = nil
+	config.BPO1Time = nil
+	config.BPO2Time = nil
+	config.BPO3Time = nil
+	config.BPO4Time = nil
+	config.BPO5Time = nil
+	config.AmsterdamTime = nil
+	config.BogotaTime = nil
+	config.UBTTime = nil
 	first.Config = &config
 	raw, err := json.MarshalIndent(first, "", "  ")
 	if err != nil {

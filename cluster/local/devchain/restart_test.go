@@ -77,13 +77,15 @@ func requireGoesOn(t *testing.T, before seen, d *depositor) {
 	same, err := d.client.HeaderByNumber(t.Context(), before.head.Number)
 	require.NoError(t, err)
 	require.Equal(t, before.head.Hash(), same.Hash(), "the newest block is lost")
-	after.head, before.head = nil, nil
+	after.head = nil
+	before.head = nil
 	require.Equal(t, before, after)
 }
 
 func TestRestart(t *testing.T) {
 	t.Parallel()
-	key, dir := newKey(t), filepath.Join(t.TempDir(), "made", "by", "start")
+	key := newKey(t)
+	dir := filepath.Join(t.TempDir(), "made", "by", "start")
 	var before seen
 	for round := range byte(3) {
 		chain := start(t, devchain.Config{Dir: dir, Funded: address(key)})
@@ -105,7 +107,8 @@ func TestRestart(t *testing.T) {
 
 func TestKill(t *testing.T) {
 	t.Parallel()
-	key, dir := newKey(t), t.TempDir()
+	key := newKey(t)
+	dir := t.TempDir()
 	var before seen
 	for round := range byte(4) {
 		process, url := spawn(t, dir, key)
@@ -144,7 +147,8 @@ func spawn(t *testing.T, dir string, key *ecdsa.PrivateKey) (*os.Process, string
 
 func TestForeignFolder(t *testing.T) {
 	t.Parallel()
-	dir, other := t.TempDir(), t.TempDir()
+	dir := t.TempDir()
+	other := t.TempDir()
 	ours := devchain.Config{Dir: dir, Funded: common.Address{1}}
 	require.NoError(t, start(t, ours).Close())
 	require.NoError(t, os.WriteFile(filepath.Join(other, "precious"), nil, 0o600))

@@ -44,7 +44,8 @@ func (c *localCluster) measureClouds(ctx context.Context, o options) (figures []
 	}
 	defer func() { err = errors.Join(err, k.Close(ctx)) }()
 	b := &cloudBench{localCluster: c}
-	if b.leader, err = c.leader(ctx); err != nil {
+	b.leader, err = c.leader(ctx)
+	if err != nil {
 		return nil, err
 	}
 	client, err := kubernetesClient(k.Kubeconfig)
@@ -84,11 +85,14 @@ func (b *cloudBench) inTurns(ctx context.Context, turns int) ([]figure, error) {
 		if err != nil {
 			return nil, err
 		}
-		if bareTime, err = b.bareCertificate(ctx); err != nil {
+		bareTime, err = b.bareCertificate(ctx)
+		if err != nil {
 			return nil, err
 		}
 		if i >= warmUps {
-			fromCall, fromResponse, bare = append(fromCall, call), append(fromResponse, response), append(bare, bareTime)
+			fromCall = append(fromCall, call)
+			fromResponse = append(fromResponse, response)
+			bare = append(bare, bareTime)
 		}
 	}
 	return []figure{
@@ -117,7 +121,8 @@ func (b *cloudBench) cloudCertificate(
 	if err := b.await(ctx, b.leader, name, fastPoll, isStored); err != nil {
 		return 0, 0, err
 	}
-	fromCall, fromResponse = time.Since(begin), time.Since(answered)
+	fromCall = time.Since(begin)
+	fromResponse = time.Since(answered)
 	return fromCall, fromResponse, b.awaitIdle(ctx, name)
 }
 

@@ -85,7 +85,8 @@ func startClusterWith(ctx context.Context, bin, dir string, secure bool, flags .
 		args = append(args, "--node-flag="+flag)
 	}
 	c.cmd = exec.Command(filepath.Join(bin, "keysteward-local"), args...) //nolint:gosec,noctx // our own binary, stopped by its own signal
-	c.cmd.Stdout, c.cmd.Stderr = c.output, c.output
+	c.cmd.Stdout = c.output
+	c.cmd.Stderr = c.output
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := c.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start cluster: %w", err)
@@ -145,7 +146,8 @@ func (c *localCluster) keysteward(ctx context.Context, args ...string) (out []by
 	cmd := exec.CommandContext(ctx, filepath.Join(c.bin, "keysteward"), args...) //nolint:gosec // our own binary
 	cmd.Stderr = os.Stderr
 	start := time.Now()
-	if out, err = cmd.Output(); err != nil {
+	out, err = cmd.Output()
+	if err != nil {
 		return nil, 0, fmt.Errorf("keysteward %s: %w", args[0], err)
 	}
 	return out, time.Since(start), nil

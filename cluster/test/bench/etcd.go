@@ -53,10 +53,12 @@ func tool(ctx context.Context, script, name string) (string, error) {
 func startEtcd(ctx context.Context, dir, script string) (*etcdCluster, error) {
 	c := &etcdCluster{jsonClient: jsonClient{http: &http.Client{Timeout: time.Second}}}
 	var err error
-	if c.server, err = tool(ctx, script, "etcd"); err != nil {
+	c.server, err = tool(ctx, script, "etcd")
+	if err != nil {
 		return nil, err
 	}
-	if c.load, err = tool(ctx, script, "benchmark"); err != nil {
+	c.load, err = tool(ctx, script, "benchmark")
+	if err != nil {
 		return nil, err
 	}
 	addresses, err := freeAddresses(ctx, 2*raftMembers)
@@ -68,7 +70,8 @@ func startEtcd(ctx context.Context, dir, script string) (*etcdCluster, error) {
 		all = append(all, fmt.Sprintf("e%d=http://%s", i, addresses[i]))
 	}
 	for i := range raftMembers {
-		peer, client := "http://"+addresses[i], "http://"+addresses[raftMembers+i]
+		peer := "http://" + addresses[i]
+		client := "http://" + addresses[raftMembers+i]
 		c.members = append(c.members, &etcdMember{client: client, args: []string{
 			"--name", "e" + strconv.Itoa(i), "--data-dir", filepath.Join(dir, strconv.Itoa(i)), "--log-level", "error",
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
@@ -118,7 +121,8 @@ func (c *etcdCluster) post(ctx context.Context, m *etcdMember, path string, body
 func (c *etcdCluster) put(ctx context.Context, members ...*etcdMember) error {
 	var err error
 	for _, m := range members {
-		if err = c.post(ctx, m, "/v3/kv/put", map[string][]byte{"key": []byte("put"), "value": make([]byte, commitBytes)}, nil); err == nil {
+		err = c.post(ctx, m, "/v3/kv/put", map[string][]byte{"key": []byte("put"), "value": make([]byte, commitBytes)}, nil)
+		if err == nil {
 			return nil
 		}
 	}

@@ -45,7 +45,8 @@ func (c *etcdCluster) run(ctx context.Context, name string, clients, total int, 
 		if m == nil {
 			return figure{}, fmt.Errorf("%w: load of %s: no %s in its report: %s", errEtcd, name, what, out)
 		}
-		if numbers[what], err = strconv.ParseFloat(string(m[1]), 64); err != nil {
+		numbers[what], err = strconv.ParseFloat(string(m[1]), 64)
+		if err != nil {
 			return figure{}, fmt.Errorf("%w: load of %s: %w", errEtcd, name, err)
 		}
 	}
@@ -72,9 +73,11 @@ func (c *etcdCluster) puts(ctx context.Context, clients int, duration time.Durat
 }
 
 func (c *etcdCluster) reads(ctx context.Context, clients int, duration time.Duration, linearizable bool) (figure, error) {
-	name, level := "etcd serializable range", "s"
+	name := "etcd serializable range"
+	level := "s"
 	if linearizable {
-		name, level = "etcd linearizable range", "l"
+		name = "etcd linearizable range"
+		level = "l"
 	}
 	return c.runFor(ctx, name, clients, duration, "--target-leader", "range", "put", "--consistency", level)
 }

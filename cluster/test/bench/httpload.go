@@ -43,7 +43,8 @@ func (c *localCluster) load(ctx context.Context, name, kind string, clients int,
 	l := &httpClients{host: strings.TrimPrefix(leader.API, "http://"), token: c.token}
 	conns := make([]net.Conn, clients) // etcd's generator also creates its clients before the time counts
 	for i := range conns {
-		if conns[i], err = new(net.Dialer).DialContext(ctx, "tcp", l.host); err != nil {
+		conns[i], err = new(net.Dialer).DialContext(ctx, "tcp", l.host)
+		if err != nil {
 			return figure{}, fmt.Errorf("%w: %w", errHTTPLoad, err)
 		}
 		defer conns[i].Close()
@@ -151,19 +152,23 @@ func (h *httpClient) readResponse() (status int, body []byte, err error) {
 	if len(line) < len(version)+3 || string(line[:len(version)]) != version {
 		return 0, nil, errResponseFormat
 	}
-	if status, err = strconv.Atoi(string(line[len(version) : len(version)+3])); err != nil {
+	status, err = strconv.Atoi(string(line[len(version) : len(version)+3]))
+	if err != nil {
 		return 0, nil, errResponseFormat
 	}
 	length := 0
 	for {
-		if line, err = h.in.ReadSlice('\n'); err != nil {
+		line, err = h.in.ReadSlice('\n')
+		if err != nil {
 			return 0, nil, err
 		}
-		if line = bytes.TrimRight(line, "\r\n"); len(line) == 0 {
+		line = bytes.TrimRight(line, "\r\n")
+		if len(line) == 0 {
 			break
 		}
 		if value, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
-			if length, err = strconv.Atoi(string(value)); err != nil {
+			length, err = strconv.Atoi(string(value))
+			if err != nil {
 				return 0, nil, errResponseFormat
 			}
 		}

@@ -65,7 +65,8 @@ func awaitSigned(watcher watch.Interface, n int, begin time.Time) ([]time.Durati
 			continue
 		}
 		seen[r.Name] = true
-		if signed = append(signed, time.Since(begin)); len(signed) == n {
+		signed = append(signed, time.Since(begin))
+		if len(signed) == n {
 			return signed, nil
 		}
 	}

@@ -67,7 +67,8 @@ func (c *nodeCluster) memoryFigures(keys int, empty nodeResponse) ([]figure, err
 		if err != nil {
 			return nil, err
 		}
-		heap, rss = append(heap, t.Heap), append(rss, t.RSS)
+		heap = append(heap, t.Heap)
+		rss = append(rss, t.RSS)
 	}
 	name := fmt.Sprintf("%d keys: ", keys)
 	return []figure{
@@ -119,7 +120,8 @@ func (c *nodeCluster) restartFigures(ctx context.Context, keys int) ([]figure, e
 		return nil, fmt.Errorf("%w: not ready again, with %d keys, %s: %w", errNode, t.Keys, t.NotReady, err)
 	}
 	took := time.Since(begin).Seconds()
-	if t, err = leader.call(nodeRequest{Op: "memory"}); err != nil {
+	t, err = leader.call(nodeRequest{Op: "memory"})
+	if err != nil {
 		return nil, err
 	}
 	return []figure{

@@ -60,7 +60,8 @@ func releaseWithoutProof(ctx context.Context, l *fsmtest.State, part int) error 
 	var releases []*fsmpb.Command
 	n := 0
 	for a := range l.View().Allocations() {
-		if n++; n%part == 0 {
+		n++
+		if n%part == 0 {
 			c := releaseOf(a.GetPod().GetName(), a.GetFence())
 			c.GetRelease().Proof = nil
 			releases = append(releases, c)
@@ -89,7 +90,8 @@ func saveLargeState(ctx context.Context, path string, keys, keysPerPod int) (err
 		return fmt.Errorf("%w: %w", errState, err)
 	}
 	_, err = l.View().WriteTo(f)
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return fmt.Errorf("%w: %w", errState, err)
 	}
 	return os.Rename(f.Name(), path)
@@ -118,7 +120,8 @@ func installSnapshot(path, folder string, servers []nodeServer) (size int64, err
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", errState, err)
 	}
-	if _, err = f.Seek(0, io.SeekStart); err == nil {
+	_, err = f.Seek(0, io.SeekStart)
+	if err == nil {
 		size, err = io.Copy(sink, f)
 	}
 	if err != nil {
@@ -143,7 +146,8 @@ func storeTerm(folder string, term uint64) error {
 func (c *nodeCluster) startFromState(path string) (size int64, err error) {
 	for _, m := range c.members {
 		m.stop(false)
-		if size, err = installSnapshot(path, m.args[2], c.servers); err != nil {
+		size, err = installSnapshot(path, m.args[2], c.servers)
+		if err != nil {
 			return 0, err
 		}
 	}

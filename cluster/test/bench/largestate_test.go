@@ -35,7 +35,8 @@ func TestLargeState(t *testing.T) {
 // TestInstallSnapshot: a saved state becomes the snapshot in a node's folder.
 func TestInstallSnapshot(t *testing.T) {
 	t.Parallel()
-	file, folder := filepath.Join(t.TempDir(), "state"), t.TempDir()
+	file := filepath.Join(t.TempDir(), "state")
+	folder := t.TempDir()
 	require.NoError(t, saveLargeState(t.Context(), file, 200, 10))
 	require.NoError(t, saveLargeState(t.Context(), file, 1, 1), "the file exists")
 	want, err := os.ReadFile(file)

@@ -107,7 +107,8 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	defer b.stop()
 	for _, s := range chosen {
 		logProgress(s.what(o))
-		if err = s.measure(ctx, b); err != nil {
+		err = s.measure(ctx, b)
+		if err != nil {
 			err = fmt.Errorf("%s: %w", s.name, err)
 			break // with the figures so far
 		}
@@ -133,7 +134,8 @@ func printTable(out io.Writer, figures []figure) {
 func printMarkdown(out io.Writer, figures []figure) {
 	_, _ = fmt.Fprintln(out, "| what | value | 50th / 99th percentile, ms | of etcd's |\n| --- | --- | --- | --- |")
 	for _, f := range figures {
-		percentiles, compared := "", ""
+		percentiles := ""
+		compared := ""
 		if f.P99ms > 0 {
 			percentiles = fmt.Sprintf("%.2f / %.2f", f.P50ms, f.P99ms)
 		}

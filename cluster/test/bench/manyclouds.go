@@ -43,7 +43,8 @@ func measureManyClouds(ctx context.Context, b *bench) (err error) {
 	}
 	defer c.stop()
 	m := &manyClouds{cloudBench: cloudBench{localCluster: c}}
-	if m.leader, err = c.leader(ctx); err != nil {
+	m.leader, err = c.leader(ctx)
+	if err != nil {
 		return err
 	}
 	for i := range b.apiServers {
@@ -54,7 +55,8 @@ func measureManyClouds(ctx context.Context, b *bench) (err error) {
 		}
 		defer func() { err = errors.Join(err, k.Close(ctx)) }()
 		if i == 0 {
-			name, err = benchCluster, b.add(m.measureChanges(ctx, k.Kubeconfig))
+			name = benchCluster
+			err = b.add(m.measureChanges(ctx, k.Kubeconfig))
 		} else {
 			err = c.registerCluster(ctx, m.leader, name, k.Kubeconfig)
 		}
@@ -74,7 +76,8 @@ func measureManyClouds(ctx context.Context, b *bench) (err error) {
 }
 
 func (m *manyClouds) fill(ctx context.Context, prefix, cluster string) (err error) {
-	if m.names, err = m.createClouds(ctx, m.leader, prefix, cluster, cloudsPerServer); err != nil {
+	m.names, err = m.createClouds(ctx, m.leader, prefix, cluster, cloudsPerServer)
+	if err != nil {
 		return err
 	}
 	if _, err := m.instantiateAll(ctx, m.names); err != nil {
@@ -84,7 +87,8 @@ func (m *manyClouds) fill(ctx context.Context, prefix, cluster string) (err erro
 }
 
 func (m *manyClouds) measureChanges(ctx context.Context, kubeconfig []byte) (figures []figure, err error) {
-	if m.kube, err = kubernetesClient(kubeconfig); err != nil {
+	m.kube, err = kubernetesClient(kubeconfig)
+	if err != nil {
 		return nil, err
 	}
 	if err := m.registerKubernetes(ctx, m.leader, kubeconfig); err != nil {

@@ -82,7 +82,8 @@ func (m *nodeProcess) start() error {
 	m.cmd.Stderr = os.Stderr
 	m.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must reach only the parent
 	var err error
-	if m.in, err = m.cmd.StdinPipe(); err != nil {
+	m.in, err = m.cmd.StdinPipe()
+	if err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
 	out, err := m.cmd.StdoutPipe()

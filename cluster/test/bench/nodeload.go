@@ -25,7 +25,8 @@ const (
 // runNodeLoad runs clients within the node's process. For writes, an allocation and its release
 // count as two operations. With a snapshot, the clients continue until it is complete.
 func runNodeLoad(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse, error) {
-	begin, length := time.Now(), time.Duration(o.Seconds*float64(time.Second))
+	begin := time.Now()
+	length := time.Duration(o.Seconds * float64(time.Second))
 	var stopped atomic.Bool
 	var workers errgroup.Group
 	clients := make([]*nodeClient, o.Clients)
@@ -47,7 +48,8 @@ func runNodeLoad(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse
 	took := time.Since(begin)
 	var latencies, acknowledged []time.Duration
 	for _, c := range clients {
-		latencies, acknowledged = append(latencies, c.latencies...), append(acknowledged, c.acknowledged...)
+		latencies = append(latencies, c.latencies...)
+		acknowledged = append(acknowledged, c.acknowledged...)
 	}
 	t := nodeResponse{Figure: rate("", "ops/s", latencies, took)}
 	if o.Snapshot {
@@ -155,7 +157,8 @@ func longestGap(acknowledged []time.Duration, from, to time.Duration) float64 {
 	last := from
 	for _, at := range acknowledged {
 		at = min(max(at, from), to)
-		gap, last = max(gap, at-last), at
+		gap = max(gap, at-last)
+		last = at
 	}
 	return float64(max(gap, to-last).Microseconds()) / 1000
 }

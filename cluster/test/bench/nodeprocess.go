@@ -135,7 +135,8 @@ func status(ctx context.Context, n *node.Node) nodeResponse {
 	t := nodeResponse{ID: n.ID(), Leader: n.Barrier(ctx) == nil, Ready: true}
 	for _, c := range n.Checks() {
 		if !c.OK {
-			t.Ready, t.NotReady = false, c.Name+": "+c.Detail
+			t.Ready = false
+			t.NotReady = c.Name + ": " + c.Detail
 		}
 	}
 	for _, count := range n.View().Meta().GetKeyCounts() {

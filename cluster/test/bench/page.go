@@ -38,7 +38,8 @@ func measurePage(ctx context.Context, b *bench) error {
 	}
 	defer c.stop()
 	p := &pageBench{localCluster: c}
-	if p.api, err = c.apiClient(ctx); err != nil {
+	p.api, err = c.apiClient(ctx)
+	if err != nil {
 		return err
 	}
 	defer p.api.Close()
@@ -46,7 +47,8 @@ func measurePage(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	if p.node, err = c.leader(ctx); err != nil {
+	p.node, err = c.leader(ctx)
+	if err != nil {
 		return err
 	}
 	if p.awaitIdle(ctx) != nil {
@@ -114,7 +116,8 @@ func (p *pageBench) assign(ctx context.Context, namespace, pod string, keys int6
 // change assigns the free key to the pod bench/change-N, or releases it again.
 func (p *pageBench) change(ctx context.Context) error {
 	pod := fmt.Sprint("change-", p.changes/2)
-	if p.changes++; p.changes%2 == 1 {
+	p.changes++
+	if p.changes%2 == 1 {
 		_, err := p.assign(ctx, "bench", pod, 1)
 		return err
 	}
@@ -157,7 +160,8 @@ func (p *pageBench) inBrowser(ctx context.Context) ([]figure, error) {
 	}
 	sizes, err := browser.Evaluate[[]float64](tab, `["encodedBodySize", "decodedBodySize"].map(size =>
 		performance.getEntries().reduce((sum, e) => sum + (e[size] ?? 0), 0) / 1000)`)
-	if err = errors.Join(err, chromedp.Do(tab, chromedp.Navigate(p.node.API+"/assignments"))); err != nil {
+	err = errors.Join(err, chromedp.Do(tab, chromedp.Navigate(p.node.API+"/assignments")))
+	if err != nil {
 		return nil, err
 	}
 	runs := make([]time.Duration, pageRuns)

@@ -18,7 +18,8 @@ const (
 	openPages    = 200
 	pageDuration = 30 * time.Second
 	// As in api/page/static/files/live.js.
-	refreshPause, refreshInterval = time.Second, 10 * time.Second
+	refreshPause    = time.Second
+	refreshInterval = 10 * time.Second
 )
 
 // openPage sends the requests of a browser, with a session and connections of its own.
@@ -135,7 +136,8 @@ func (p *pageBench) leaderLoad(ctx context.Context, pages int, changeEvery time.
 			return o.refresh(open, pageViews[i%len(pageViews)], changed, refreshInterval*time.Duration(i)/openPages)
 		})
 	}
-	begin, before := time.Now(), processorTimeOf(p.node.PID)
+	begin := time.Now()
+	before := processorTimeOf(p.node.PID)
 	for time.Since(begin) < pageDuration {
 		if err := p.change(ctx); err != nil {
 			return 0, err

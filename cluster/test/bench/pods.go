@@ -55,7 +55,8 @@ func measurePods(ctx context.Context, b *bench) (err error) {
 	}
 	defer c.stop()
 	p := &podBench{localCluster: c}
-	if p.kubernetes, err = kubernetesClient(k.Kubeconfig); err != nil {
+	p.kubernetes, err = kubernetesClient(k.Kubeconfig)
+	if err != nil {
 		return err
 	}
 	return b.add(p.measure(ctx, b.options))
@@ -77,7 +78,8 @@ func (b *bench) startKwok(ctx context.Context, k *local.Kubernetes) (func(), err
 	}
 	//nolint:gosec,noctx // stopped by its own signal
 	cmd := exec.Command(kwok, "--kubeconfig", k.KubeconfigFile(), "--config", config, "--manage-all-nodes")
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("kwok: %w", err), log.Close())
 	}
@@ -99,7 +101,8 @@ type podBench struct {
 func podName(i int) string { return "pod-" + strconv.Itoa(i) }
 
 func (p *podBench) measure(ctx context.Context, o options) (figures []figure, err error) {
-	if err = p.fillPoolForPods(ctx, o.holders); err != nil {
+	err = p.fillPoolForPods(ctx, o.holders)
+	if err != nil {
 		return nil, err
 	}
 	logProgress("creating pods")
@@ -110,7 +113,8 @@ func (p *podBench) measure(ctx context.Context, o options) (figures []figure, er
 	if err != nil {
 		return nil, err
 	}
-	if p.leader, err = p.localCluster.leader(ctx); err != nil {
+	p.leader, err = p.localCluster.leader(ctx)
+	if err != nil {
 		return nil, err
 	}
 	for i := range o.holders {
@@ -165,7 +169,8 @@ func (p *podBench) createPods(ctx context.Context, n int) ([]string, error) {
 	}); err != nil {
 		return nil, fmt.Errorf("service account for pods: %w", err)
 	}
-	uids, disabled := make([]string, n), false
+	uids := make([]string, n)
+	disabled := false
 	g, groupCtx := errgroup.WithContext(ctx)
 	g.SetLimit(concurrentPods)
 	for i := range n {

@@ -41,7 +41,8 @@ func (c *localCluster) measureRolling(ctx context.Context) ([]figure, error) {
 	}
 	took, err := c.rollAll(ctx)
 	stop()
-	if err = errors.Join(err, load.failed); err != nil {
+	err = errors.Join(err, load.failed)
+	if err != nil {
 		return nil, err
 	}
 	gaps := load.gaps()

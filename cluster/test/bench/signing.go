@@ -67,7 +67,8 @@ func measureSigning(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.api, err = c.apiClient(ctx); err != nil {
+	s.api, err = c.apiClient(ctx)
+	if err != nil {
 		return err
 	}
 	defer s.api.Close()
@@ -120,12 +121,14 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 		return err
 	}
 	s.votes = &attestations{chain: f.Beacon}
-	s.votes.chain.SecondsPerSlot, s.votes.chain.SlotsPerEpoch = secondsPerSlot, slotsPerEpoch
+	s.votes.chain.SecondsPerSlot = secondsPerSlot
+	s.votes.chain.SlotsPerEpoch = slotsPerEpoch
 	// Imported keys sign from the epoch after their confirmation, which the signer dates two slots later. It counts back from the
 	// slot of the first request, which is an epoch ahead here, so these slots must have passed by then.
 	defer func(at time.Time) { time.Sleep(time.Until(at)) }(time.Now().Add(3 * secondsPerSlot * time.Second))
 	s.votes.epoch = (s.votes.chain.Slot(time.Now()) + 3) / slotsPerEpoch
-	if s.votes.keys, err = s.startPods(ctx, k, s.api); err != nil {
+	s.votes.keys, err = s.startPods(ctx, k, s.api)
+	if err != nil {
 		return fmt.Errorf("start pods: %w", err)
 	}
 	list := make([]duty, len(s.votes.keys)) // until every node has loaded the secrets
@@ -146,7 +149,8 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 
 // attestOnce gives each key a signing history.
 func (s *signingBench) attestOnce(ctx context.Context) error {
-	s.votes.epoch, s.votes.used = s.votes.chain.Slot(time.Now())/slotsPerEpoch+1, 0
+	s.votes.epoch = s.votes.chain.Slot(time.Now())/slotsPerEpoch + 1
+	s.votes.used = 0
 	list, err := s.votes.take(ctx, len(s.votes.keys))
 	if err == nil {
 		_, err = s.conns.attestAll(ctx, list, slotDuties, time.Hour)
@@ -208,7 +212,8 @@ func (s *signingBench) failovers(ctx context.Context) ([]figure, error) {
 		var all errgroup.Group
 		all.Go(func() error {
 			latencies, late, _ := s.conns.attest(ctx, spread(list, time.Second))
-			missed, votes = missed+late, append(votes, slices.Max(latencies))
+			missed += late
+			votes = append(votes, slices.Max(latencies))
 			return nil
 		})
 		time.Sleep(time.Second / 2)
@@ -351,7 +356,8 @@ func (s *signingBench) rates(
 			return direct.attestAll(ctx, list, workers, s.duration)
 		}},
 	}
-	rates, costs := make([]figure, len(all)), make([]figure, len(all))
+	rates := make([]figure, len(all))
+	costs := make([]figure, len(all))
 	for range s.rounds {
 		list, err := s.votes.take(ctx, s.signingKeys/part)
 		if err != nil {

@@ -64,15 +64,18 @@ func (p *signerConns) sign(ctx context.Context, d duty) (err error) {
 	var c *signerConn
 	p.mu.Lock()
 	if list := p.idle[address]; len(list) > 0 {
-		c, p.idle[address] = list[len(list)-1], list[:len(list)-1]
+		c = list[len(list)-1]
+		p.idle[address] = list[:len(list)-1]
 	}
 	p.mu.Unlock()
 	if c == nil {
-		if c, err = dialSigner(ctx, address); err != nil {
+		c, err = dialSigner(ctx, address)
+		if err != nil {
 			return err
 		}
 	}
-	if err = c.sign(d); err != nil {
+	err = c.sign(d)
+	if err != nil {
 		return errors.Join(err, c.Close())
 	}
 	p.mu.Lock()

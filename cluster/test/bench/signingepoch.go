@@ -41,7 +41,8 @@ func (a *attestations) measureEpoch(ctx context.Context, who string, conns *sign
 	l := &epochLoad{attestations: a, conns: conns, took: map[string][]time.Duration{}}
 	// The signer accepts the next epoch too, so this need not wait for a beginning.
 	begin := time.Now()
-	a.epoch, a.used = max(a.epoch+1, a.chain.Slot(begin)/slotsPerEpoch+1), len(a.keys)
+	a.epoch = max(a.epoch+1, a.chain.Slot(begin)/slotsPerEpoch+1)
+	a.used = len(a.keys)
 	begin = a.chain.Start(max(a.chain.Slot(begin)+1, (a.epoch-1)*slotsPerEpoch))
 	first := a.chain.Slot(begin)
 	var all sync.WaitGroup
@@ -94,7 +95,8 @@ func (l *epochLoad) burst(ctx context.Context, begin time.Time, first int64, key
 
 // slot starts the duties of the i-th slot. Each key attests in one slot of the epoch.
 func (l *epochLoad) slot(ctx context.Context, all *sync.WaitGroup, begin time.Time, present, i int64) {
-	slot, n := l.epoch*slotsPerEpoch+i, int64(len(l.keys))
+	slot := l.epoch*slotsPerEpoch + i
+	n := int64(len(l.keys))
 	due := func(kind string, d duty) {
 		all.Go(func() { l.ask(ctx, kind, begin.Add(d.due), d) })
 	}
@@ -106,12 +108,15 @@ func (l *epochLoad) slot(ctx context.Context, all *sync.WaitGroup, begin time.Ti
 	for _, k := range l.keys[:min(syncMembers, n)] {
 		due("", duty{k, l.chain.SyncMessage(present), third})
 	}
-	kind, list, vote := "attestations at one instant", make([]duty, len(keys)), l.chain.Attestation(slot, 0)
+	kind := "attestations at one instant"
+	list := make([]duty, len(keys))
+	vote := l.chain.Attestation(slot, 0)
 	for j, k := range keys {
 		list[j] = duty{validatorKey: k, message: vote}
 	}
 	if i%2 == 0 {
-		kind, list = "attestations spread over a second", spread(list, time.Second)
+		kind = "attestations spread over a second"
+		list = spread(list, time.Second)
 	}
 	for _, d := range list {
 		d.due += third
@@ -129,7 +134,8 @@ func (l *epochLoad) note(kind string, took time.Duration, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		l.failed, l.first = l.failed+1, cmp.Or(l.first, err)
+		l.failed++
+		l.first = cmp.Or(l.first, err)
 	}
 	if kind != "" {
 		l.took[kind] = append(l.took[kind], took)

@@ -35,7 +35,8 @@ func makeSecrets(n int) ([]*validator.SecretKey, error) {
 	secrets := make([]*validator.SecretKey, n)
 	for i := range secrets {
 		var err error
-		if secrets[i], err = validator.SecretKeyFromBytes(secretBytes(i)); err != nil {
+		secrets[i], err = validator.SecretKeyFromBytes(secretBytes(i))
+		if err != nil {
 			return nil, fmt.Errorf("key %d: %w", i, err)
 		}
 	}

@@ -33,8 +33,10 @@ type duty struct {
 // take returns attestations of one slot for the next n keys. All vote alike. It waits until the
 // signer accepts the epoch, at most one ahead of the clock.
 func (a *attestations) take(ctx context.Context, n int) ([]duty, error) {
-	if n = min(n, len(a.keys)); a.used+n > len(a.keys) {
-		a.epoch, a.used = a.epoch+1, 0
+	n = min(n, len(a.keys))
+	if a.used+n > len(a.keys) {
+		a.epoch++
+		a.used = 0
 	}
 	if err := poll(ctx, 2*slotsPerEpoch*secondsPerSlot*time.Second, func() bool {
 		return a.chain.Slot(time.Now())/a.chain.SlotsPerEpoch >= a.epoch-1
@@ -42,7 +44,8 @@ func (a *attestations) take(ctx context.Context, n int) ([]duty, error) {
 		return nil, err
 	}
 	a.slot = a.epoch*a.chain.SlotsPerEpoch + int64(a.used)*a.chain.SlotsPerEpoch/int64(len(a.keys))
-	message, list := a.chain.Attestation(a.slot, 0), make([]duty, n)
+	message := a.chain.Attestation(a.slot, 0)
+	list := make([]duty, n)
 	for i := range list {
 		list[i] = duty{validatorKey: a.keys[a.used+i], message: message}
 	}
@@ -86,7 +89,8 @@ func (p *signerConns) attest(ctx context.Context, list []duty) (latencies []time
 // attestAll has every worker ask for one signature after the other, until the time or the list ends.
 func (p *signerConns) attestAll(ctx context.Context, list []duty, workers int, duration time.Duration) (figure, error) {
 	var next atomic.Int64
-	latencies, failures := make([][]time.Duration, workers), make([]error, workers)
+	latencies := make([][]time.Duration, workers)
+	failures := make([]error, workers)
 	begin := time.Now()
 	var all sync.WaitGroup
 	for worker := range workers {

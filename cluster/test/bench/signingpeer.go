@@ -37,7 +37,8 @@ func startPostgresSigner(ctx context.Context, b *bench, keys int) (*postgresSign
 	}
 	// Its parent folder is open to the unprivileged user, unlike that of the other files.
 	p := &postgresSigner{address: addresses[0]}
-	if p.dir, err = os.MkdirTemp("", "keysteward-postgresql-"); err != nil {
+	p.dir, err = os.MkdirTemp("", "keysteward-postgresql-")
+	if err != nil {
 		return nil, fmt.Errorf("folder of PostgreSQL: %w", err)
 	}
 	if err := p.start(ctx, programs, program, keys); err != nil {
@@ -48,7 +49,8 @@ func startPostgresSigner(ctx context.Context, b *bench, keys int) (*postgresSign
 }
 
 func (p *postgresSigner) start(ctx context.Context, programs, program string, keys int) error {
-	data, secrets := filepath.Join(p.dir, "data"), filepath.Join(p.dir, "secrets")
+	data := filepath.Join(p.dir, "data")
+	secrets := filepath.Join(p.dir, "secrets")
 	var all []byte
 	for i := range keys {
 		all = append(all, secretBytes(i)...)
@@ -58,7 +60,8 @@ func (p *postgresSigner) start(ctx context.Context, programs, program string, ke
 	}
 	server := func(name string, arguments ...string) *exec.Cmd {
 		cmd := exec.Command(filepath.Join(programs, name), arguments...) //nolint:gosec,noctx // stopped by stop
-		cmd.Dir, cmd.SysProcAttr = p.dir, &syscall.SysProcAttr{Setpgid: true}
+		cmd.Dir = p.dir
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		if os.Geteuid() == 0 {
 			cmd.SysProcAttr.Credential = &syscall.Credential{Uid: unprivileged, Gid: unprivileged}
 		}

@@ -57,7 +57,8 @@ func (c *localCluster) secondsInHistograms(ctx context.Context) (map[string]floa
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%w: read metrics: %s", errHTTPLoad, resp.Status)
 	}
-	sums, lines := map[string]float64{}, bufio.NewScanner(resp.Body)
+	sums := map[string]float64{}
+	lines := bufio.NewScanner(resp.Body)
 	for lines.Scan() {
 		if name, rest, ok := strings.Cut(lines.Text(), "_duration_seconds_sum"); ok {
 			seconds, err := strconv.ParseFloat(rest[strings.LastIndexByte(rest, ' ')+1:], 64)

@@ -157,7 +157,8 @@ func TestLeaderIsKilled(t *testing.T) {
 	b.sees("Leadership was transferred")
 
 	first := c.leader(t, -1)
-	serving, third := c.Nodes[(first+1)%3], c.Nodes[(first+2)%3]
+	serving := c.Nodes[(first+1)%3]
+	third := c.Nodes[(first+2)%3]
 	b.server = serving.API // the session is valid on every node
 	b.open("/")
 	b.await(`window.notReloaded = true`)

@@ -144,7 +144,8 @@ func (f *fixture) assign(namespace, name, kubernetesNode string, keys uint32) {
 
 func (f *fixture) observe(namespace, name string, o *fsmpb.PodObservation) {
 	a := f.View().Allocation(namespace, name)
-	o.Pod, o.Fence = a.GetPod(), a.GetFence()
+	o.Pod = a.GetPod()
+	o.Fence = a.GetFence()
 	f.Must(&fsmpb.Command{
 		Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}},
 	})
@@ -226,6 +227,7 @@ func (f *fixture) addClouds(t *testing.T) {
 	}
 	f.ObserveCertificate("retail", "cache", "west", fsmpb.CertificateObservation_KIND_APPROVED)
 	f.ObserveCertificate("retail", "cache", "edge", fsmpb.CertificateObservation_KIND_DENIED, func(o *fsmpb.CertificateObservation) {
-		o.Code, o.Detail = "denied", markup
+		o.Code = "denied"
+		o.Detail = markup
 	})
 }

@@ -19,7 +19,8 @@ import (
 )
 
 func chainSummary(now time.Time) *beacon.Summary {
-	stopped, working := beacon.Holder{Pool: "default", Namespace: "core", Pod: "remote-0"}, beacon.Holder{Namespace: "core", Pod: "files-0"}
+	stopped := beacon.Holder{Pool: "default", Namespace: "core", Pod: "remote-0"}
+	working := beacon.Holder{Namespace: "core", Pod: "files-0"}
 	s := &beacon.Summary{
 		Epoch: 41_230, Ended: now,
 		Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}, Counts: beacon.Counts{Attested: 4, MissedAttestations: 4}}},

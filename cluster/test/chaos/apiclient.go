@@ -116,14 +116,16 @@ func (a apiClient) state(ctx context.Context, api string) (nodeState, error) {
 		if err := a.ask(ctx, api, "/v1/keys", staleQuery(cursor), &page); err != nil {
 			return said, err
 		}
-		said.Keys, cursor = append(said.Keys, page.Keys...), page.NextCursor
+		said.Keys = append(said.Keys, page.Keys...)
+		cursor = page.NextCursor
 	}
 	for cursor, more := "", true; more; more = cursor != "" {
 		var page wire.DepositPage
 		if err := a.ask(ctx, api, "/v1/deposits", staleQuery(cursor), &page); err != nil {
 			return said, err
 		}
-		said.Deposits, cursor = append(said.Deposits, page.Deposits...), page.NextCursor
+		said.Deposits = append(said.Deposits, page.Deposits...)
+		cursor = page.NextCursor
 		said.Accounts = page.Accounts
 	}
 	for cursor, more := "", true; more; more = cursor != "" {
@@ -131,7 +133,8 @@ func (a apiClient) state(ctx context.Context, api string) (nodeState, error) {
 		if err := a.ask(ctx, api, "/v1/stake-changes", staleQuery(cursor), &page); err != nil {
 			return said, err
 		}
-		said.Changes, cursor = append(said.Changes, page.Changes...), page.NextCursor
+		said.Changes = append(said.Changes, page.Changes...)
+		cursor = page.NextCursor
 	}
 	var assignments wire.Assignments
 	if err := a.ask(ctx, api, "/assignments", staleQuery(""), &assignments); err != nil {

@@ -69,7 +69,8 @@ func (c *caller) send(ctx context.Context, node int, method, path string, query 
 		target += "?" + query.Encode()
 	}
 	limit := shortTime
-	if c.calls++; c.calls%longEach == 0 {
+	c.calls++
+	if c.calls%longEach == 0 {
 		limit = callTime
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -101,7 +102,8 @@ func (c *caller) try(ctx context.Context, node int, method, target string, body 
 	r := reply{node: node, pid: c.pids(node), outcome: history.Unknown}
 	request, err := c.request(ctx, method, target, body)
 	if err != nil {
-		r.outcome, r.reason = history.Refused, err.Error()
+		r.reason = err.Error()
+		r.outcome = history.Refused
 		return r
 	}
 	response, err := c.http.Do(request)
@@ -113,8 +115,10 @@ func (c *caller) try(ctx context.Context, node int, method, target string, body 
 		return r
 	}
 	defer response.Body.Close()
-	r.status, r.header = response.StatusCode, response.Header
-	if r.body, err = io.ReadAll(response.Body); err != nil {
+	r.status = response.StatusCode
+	r.header = response.Header
+	r.body, err = io.ReadAll(response.Body)
+	if err != nil {
 		r.reason = err.Error()
 		return r
 	}
@@ -146,7 +150,12 @@ func (c *caller) classify(r reply) (history.Outcome, string) {
 
 // note records an operation with its result.
 func (c *caller) note(o history.Op, r reply) history.Op {
-	o.Client, o.Outcome, o.Why, o.Node, o.PID, o.End = c.id, r.outcome, r.reason, r.node, r.pid, c.rec.Now()
+	o.End = c.rec.Now()
+	o.Client = c.id
+	o.Outcome = r.outcome
+	o.Why = r.reason
+	o.Node = r.node
+	o.PID = r.pid
 	o.Index, _ = strconv.ParseUint(r.header.Get("X-Keysteward-Applied-Index"), 10, 64) // 0 for a change
 	c.rec.Note(o)
 	return o

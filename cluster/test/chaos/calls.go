@@ -24,7 +24,8 @@ func (c *caller) allocate(ctx context.Context, node int, pod, uid string, keys i
 	if r.outcome == history.Done && r.status == http.StatusOK {
 		var a wire.Allocation
 		if err := json.Unmarshal(r.body, &a); err != nil {
-			r.outcome, r.reason = history.Unknown, err.Error()
+			r.reason = err.Error()
+			r.outcome = history.Unknown
 		} else {
 			o.Held = holding(a)
 		}
@@ -51,13 +52,16 @@ func (c *caller) read(ctx context.Context, node int, pod string, kind history.Ki
 	}
 	r := c.send(ctx, node, http.MethodGet, podPath(pod), q, nil)
 	if r.reason == history.NotFound {
-		r.outcome, r.reason = history.Done, ""
+		r.outcome = history.Done
+		r.reason = ""
 	} else if r.outcome == history.Done {
 		var s wire.PodStatus
 		if err := json.Unmarshal(r.body, &s); err != nil {
-			r.outcome, r.reason = history.Unknown, err.Error()
+			r.reason = err.Error()
+			r.outcome = history.Unknown
 		}
-		o.Held, o.Waiting = holding(s.Allocation), s.Pending.PodUID
+		o.Held = holding(s.Allocation)
+		o.Waiting = s.Pending.PodUID
 	}
 	return c.note(o, r)
 }

@@ -49,7 +49,8 @@ func runPhase(t *testing.T, phase string) {
 	}
 	dir := p.keep
 	if phase == phaseRestores {
-		p.duration, dir = p.duration/restoreShare, filepath.Join(dir, phaseRestores)
+		p.duration /= restoreShare
+		dir = filepath.Join(dir, phaseRestores)
 	}
 	var out bytes.Buffer
 	err = p.run(t.Context(), &out)

@@ -22,8 +22,10 @@ import (
 )
 
 const (
-	project, provider, home = "chaos", "acme", "here"
-	cloudUser               = "dev"
+	project   = "chaos"
+	provider  = "acme"
+	home      = "here"
+	cloudUser = "dev"
 	// cloudTime limits one step of a cloud during faults.
 	cloudTime = 40 * time.Second
 	builders  = 2
@@ -47,7 +49,8 @@ type identity struct{ cloud, commonName, key string }
 func newClouds(ctx context.Context, s *testCluster) (*clouds, error) {
 	c := &clouds{kubeconfig: s.kubernetes.Kubeconfig, identities: map[int64]identity{}}
 	var err error
-	if c.client, err = s.newClient(0, cloudTime); err != nil {
+	c.client, err = s.newClient(0, cloudTime)
+	if err != nil {
 		return nil, err
 	}
 	_, err = c.client.ClusterProviders().Create(ctx, wire.ClusterProvider{Metadata: named(provider)})

@@ -38,13 +38,16 @@ func TestEveryFaultIsTriedAtEveryPoint(t *testing.T) {
 // A paused or isolated leader continues only after another one has led.
 func TestMoments(t *testing.T) {
 	t.Parallel()
-	healed, wentOn := map[string]map[moment]bool{}, map[string]map[moment]bool{}
+	healed := map[string]map[moment]bool{}
+	wentOn := map[string]map[moment]bool{}
 	for _, fault := range crashFaults() {
-		healed[fault], wentOn[fault] = map[moment]bool{}, map[moment]bool{}
+		healed[fault] = map[moment]bool{}
+		wentOn[fault] = map[moment]bool{}
 	}
 	for seed := range uint64(50) {
 		for _, c := range planned(seed) {
-			healed[c.fault][c.heal], wentOn[c.fault][c.resume] = true, true
+			healed[c.fault][c.heal] = true
+			wentOn[c.fault][c.resume] = true
 		}
 	}
 	require.Equal(t, map[string]map[moment]bool{
@@ -95,7 +98,8 @@ func TestAuditOfAllDepositors(t *testing.T) {
 		says  string
 	}{
 		"unanswered": {func(_ *nodeState, d *depositors) {
-			d.all[0].got, d.all[0].err = nil, errors.New("no leader")
+			d.all[0].got = nil
+			d.all[0].err = errors.New("no leader")
 		}, "a requested 1 keys and has none: no leader"},
 		"too few": {func(_ *nodeState, d *depositors) { d.all[1].got = d.all[1].got[:1] }, "b requested 2 keys and received [k1]"},
 		"other keys": {

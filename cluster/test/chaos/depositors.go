@@ -67,7 +67,8 @@ func (d *depositors) request(ctx context.Context, keys ...int64) {
 			got, err := d.allocate(ctx, one, first)
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			one.got, one.err = got, err
+			one.got = got
+			one.err = err
 		})
 	}
 }

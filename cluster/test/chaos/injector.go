@@ -44,7 +44,8 @@ type injectedFault struct {
 
 func newInjector(s *testCluster, seen *observations, out io.Writer) *injector {
 	t := &injector{cluster: s, seen: seen, out: out, began: time.Now(), busy: map[int]bool{}}
-	s.reserve, s.unreserve = t.reserve, t.unreserve
+	s.reserve = t.reserve
+	s.unreserve = t.unreserve
 	return t
 }
 
@@ -91,7 +92,8 @@ func (t *injector) inject(ctx context.Context, s plannedFault) {
 		t.log("#%d %s: skipped, the members have other faults", s.number, s.kind.name)
 		return
 	}
-	healed, began := false, time.Now()
+	healed := false
+	began := time.Now()
 	leaderKilled := s.kind.name == "kill" && member == int(t.seen.leader.Load())
 	defer func() {
 		t.release(s, member, healed)

@@ -48,7 +48,10 @@ func random(fault func(s faults.Cluster, member int, r *rand.Rand) faults.Fault)
 // kinds returns all faults. The weights let the test detect each of the broken builds soon: most bugs
 // need a leader that was paused.
 func kinds() []kind {
-	const ms, sec = time.Millisecond, time.Second
+	const (
+		ms  = time.Millisecond
+		sec = time.Second
+	)
 	return []kind{
 		{name: "kill", weight: 10, scope: process, shortest: 100 * ms, longest: 5 * sec, leaders: 5, make: fixed(faults.Cluster.Kill)},
 		{name: "short-pause", weight: 6, scope: process, shortest: 50 * ms, longest: 400 * ms, leaders: 7, make: fixed(faults.Cluster.Pause)},

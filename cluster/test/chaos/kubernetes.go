@@ -20,7 +20,8 @@ func clientOf(kubeconfig []byte) (kubernetes.Interface, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
-	config.QPS, config.Timeout = -1, callTime
+	config.QPS = -1
+	config.Timeout = callTime
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, fmt.Errorf("client of Kubernetes: %w", err)

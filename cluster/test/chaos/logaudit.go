@@ -166,7 +166,8 @@ func disagrees(view *fsm.View, said nodeState) (found []string) {
 			found = append(found, fmt.Sprintf("the nodes have %s (%s) at fence %d, the replayed log has %v", a.Pod, a.PodUID, a.Fence, row))
 		}
 	}
-	keys, deposits := 0, 0
+	keys := 0
+	deposits := 0
 	for range view.Keys(nil) {
 		keys++
 	}

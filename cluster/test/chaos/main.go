@@ -40,7 +40,10 @@ func main() {
 }
 
 // Values of --phase.
-const phaseFaults, phaseRestores = "faults", "restores"
+const (
+	phaseFaults   = "faults"
+	phaseRestores = "restores"
+)
 
 // program is the command line.
 type program struct {

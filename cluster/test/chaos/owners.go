@@ -31,9 +31,11 @@ import (
 
 const (
 	// Each ownerGap a pod of each pool asks for a key. The pool `limited` reaches its limit around the time of a backup.
-	ownerGap, ownerPods = time.Second, 16
+	ownerGap  = time.Second
+	ownerPods = 16
 	// batchGap is the time between batches of offered keys, latePayment the mean delay of a late payer.
-	batchGap, latePayment = 3 * time.Second, 8 * time.Second
+	batchGap    = 3 * time.Second
+	latePayment = 8 * time.Second
 )
 
 // The fates of offered keys. Each batch has one key with each.
@@ -87,7 +89,8 @@ func newOwners(ctx context.Context, s *testCluster, seen *observations) (*owners
 // toLeader tries each node once.
 func (o *owners) toLeader(ctx context.Context, method, path string, body, into any) (err error) {
 	encoded, _ := json.Marshal(body) //nolint:errchkjson // types of the API
-	apis, first := o.cluster.Nodes.APIs(), max(0, int(o.seen.leader.Load()))
+	apis := o.cluster.Nodes.APIs()
+	first := max(0, int(o.seen.leader.Load()))
 	for i := range apis {
 		failed := o.cluster.send(ctx, method, apis[(first+i)%len(apis)]+path, encoded, into)
 		if failed == nil {
@@ -130,7 +133,8 @@ func (o *owners) pay(ctx context.Context, r *rand.Rand) {
 		var page wire.DepositDataPage
 		offer := wire.OfferRequest{ID: fmt.Sprint("batch-", batch), Count: fates}
 		if time.Now().After(next) && o.toLeader(ctx, http.MethodPost, "/v1/pools/"+ledger.External+"/offers", offer, &page) == nil {
-			batch, next = batch+1, time.Now().Add(batchGap)
+			batch++
+			next = time.Now().Add(batchGap)
 			for fate, d := range page.Deposits {
 				queue = append(queue, o.plan(d, fate, r)...)
 			}
@@ -162,7 +166,8 @@ func (o *owners) plan(file wire.DepositData, fate int, r *rand.Rand) []payment {
 		d.Verify(devchain.ForkVersion) != nil {
 		o.found = append(o.found, fmt.Sprintf("wrong deposit data: %+v", file))
 	}
-	late, stolen := time.Now().Add(about(r, latePayment)), d
+	late := time.Now().Add(about(r, latePayment))
+	stolen := d
 	stolen.Credentials = validator.AddressCredentials([20]byte{6})
 	switch fate {
 	case paidLate:

@@ -44,14 +44,16 @@ func plan(p program, kinds []kind) []plannedFault {
 		s := plannedFault{number: len(list) + 1, kind: pick(kinds, r.IntN(weight)), at: at, member: r.IntN(p.nodes), draw: r.Uint64()}
 		s.duration = s.kind.shortest + time.Duration(r.Int64N(int64(s.kind.longest-s.kind.shortest)+1))
 		s.leader = r.IntN(10) < s.kind.leaders
-		list, ends = append(list, s), append(ends, at+s.duration)
+		list = append(list, s)
+		ends = append(ends, at+s.duration)
 	}
 	return nil
 }
 
 func pick(kinds []kind, at int) kind {
 	for _, k := range kinds {
-		if at -= k.weight; at < 0 {
+		at -= k.weight
+		if at < 0 {
 			return k
 		}
 	}

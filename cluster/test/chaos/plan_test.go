@@ -32,7 +32,8 @@ func TestSameSeedSamePlan(t *testing.T) {
 func TestPlan(t *testing.T) {
 	t.Parallel()
 	list := plan(someProgram(), kinds())
-	seen, together := map[string]int{}, 0
+	seen := map[string]int{}
+	together := 0
 	var last time.Duration
 	for i, s := range list {
 		require.Equal(t, i+1, s.number)
@@ -94,7 +95,10 @@ func TestClaims(t *testing.T) {
 		require.NoError(t, err)
 		return plannedFault{kind: some[0]}
 	}
-	kill, replace, part, roll := named("kill"), named("empty-disk"), named("disconnect-pair"), named("rolling-restart")
+	kill := named("kill")
+	replace := named("empty-disk")
+	part := named("disconnect-pair")
+	roll := named("rolling-restart")
 	kill.leader = true
 	first, ok := x.claim(kill)
 	require.True(t, ok)

@@ -44,7 +44,8 @@ func (p *pod) anyNode() int { return p.r.IntN(len(p.apis)) }
 
 // simulate simulates one pod from its first request to the confirmation that it stopped.
 func (p *pod) simulate(ctx context.Context) {
-	uid, keys := p.newUID(), 1+p.r.Int64N(3)
+	uid := p.newUID()
+	keys := 1 + p.r.Int64N(3)
 	mine := p.obtain(ctx, uid, keys)
 	if mine == nil {
 		p.withdraw(ctx, uid)

@@ -82,7 +82,8 @@ func (s *testCluster) interruptAtPoint(_ int, r *rand.Rand) faults.Fault {
 			if err == nil && how == crashPause { // it continues after it is resumed
 				return s.healAndRelease(heal, point, member), nil
 			}
-			if err = errors.Join(err, s.Points.Release(point)); err != nil {
+			err = errors.Join(err, s.Points.Release(point))
+			if err != nil {
 				s.unreserve(member)
 				return nil, err
 			}

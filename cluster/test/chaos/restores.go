@@ -50,16 +50,19 @@ type restoreRound struct {
 // restoreBackups runs one round and returns the violations.
 func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testCluster) (found []string, err error) {
 	x := &restoreRound{program: p, cluster: s, r: rand.New(rand.NewPCG(p.seed, 2))} //nolint:gosec // not a secret
-	if x.kinds, err = kindsNamed(p.only); err != nil {
+	x.kinds, err = kindsNamed(p.only)
+	if err != nil {
 		return nil, err
 	}
 	// These wait for deposits and commands, which a restore stops.
 	x.kinds = slices.DeleteFunc(x.kinds, func(k kind) bool { return k.scope == place })
-	if x.operator, err = s.newClient(0, callTime); err != nil {
+	x.operator, err = s.newClient(0, callTime)
+	if err != nil {
 		return nil, err
 	}
 	defer x.operator.Close()
-	if x.clients, err = startRestoreWorkload(ctx, s, p); err != nil {
+	x.clients, err = startRestoreWorkload(ctx, s, p)
+	if err != nil {
 		return nil, err
 	}
 	x.injector = newInjector(s, x.clients.seen, out)
@@ -128,10 +131,12 @@ func (x *restoreRound) auditPools(ctx context.Context, out io.Writer) (found []s
 	var said nodeState
 	_ = await.For(ctx, workTime, errUnsettled, func() bool {
 		chain, err := x.cluster.ledger.Read(ctx)
-		if err = cmp.Or(err, x.clients.owners.placeAdopted(ctx, x.operator)); err == nil {
+		err = cmp.Or(err, x.clients.owners.placeAdopted(ctx, x.operator))
+		if err == nil {
 			said, err = x.cluster.state(ctx, x.cluster.Nodes.APIs()[0])
 		}
-		if found = []string{fmt.Sprint(err)}; err == nil {
+		found = []string{fmt.Sprint(err)}
+		if err == nil {
 			found = x.clients.owners.misjudged(chain, said)
 		}
 		return len(found) == 0
@@ -170,7 +175,9 @@ func (x *restoreRound) restoreWithFaults(ctx context.Context) error {
 // The step's end heals all faults.
 func (x *restoreRound) withFaults(ctx context.Context, step func(context.Context) error) error {
 	p := x.program
-	p.seed, p.duration, p.gap = x.r.Uint64(), restoreFaultTime, p.gap/2
+	p.seed = x.r.Uint64()
+	p.duration = restoreFaultTime
+	p.gap /= 2
 	planned := plan(p, x.kinds)
 	faultTime, heal := context.WithCancel(ctx)
 	var injecting sync.WaitGroup
@@ -227,7 +234,8 @@ var errOperator = errors.New("a command keeps failing")
 func (x *restoreRound) repeat(ctx context.Context, name string, command func() error) error {
 	var last error
 	if err := await.For(ctx, restoreStepTime, errOperator, func() bool {
-		if last = command(); last != nil {
+		last = command()
+		if last != nil {
 			_ = sleep.For(ctx, operatorGap)
 		}
 		return last == nil

@@ -24,7 +24,8 @@ type restoreWorkload struct {
 
 func startRestoreWorkload(ctx context.Context, s *testCluster, p program) (_ *restoreWorkload, err error) {
 	w := &restoreWorkload{}
-	if w.workload, err = newWorkload(ctx, s, p); err != nil {
+	w.workload, err = newWorkload(ctx, s, p)
+	if err != nil {
 		return nil, err
 	}
 	ctx, w.cancel = context.WithCancel(ctx)

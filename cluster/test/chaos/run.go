@@ -38,7 +38,8 @@ func (p program) run(ctx context.Context, out io.Writer) (err error) {
 	fmt.Fprintf(out, "chaos: SEED=%d NODES=%d DURATION=%s\n", p.seed, p.nodes, p.duration)
 	dir := p.keep
 	if dir == "" {
-		if dir, err = os.MkdirTemp("", "keysteward-chaos-"); err != nil {
+		dir, err = os.MkdirTemp("", "keysteward-chaos-")
+		if err != nil {
 			return fmt.Errorf("temporary folder: %w", err)
 		}
 	}
@@ -101,7 +102,8 @@ func (p program) withCluster(
 // restoreRounds runs at least one round, and keeps the folder of the last. Each has a new cluster: every
 // restore makes the search for deposits after the next one longer.
 func (p program) restoreRounds(ctx context.Context, out io.Writer, dir string, duration time.Duration) ([]string, error) {
-	p.kubernetes, dir = "", filepath.Join(dir, phaseRestores)
+	p.kubernetes = ""
+	dir = filepath.Join(dir, phaseRestores)
 	for began := time.Now(); ; p.seed++ {
 		fmt.Fprintf(out, "chaos: PHASE=%s SEED=%d\n", phaseRestores, p.seed)
 		found, err := p.withCluster(ctx, out, dir, p.restoreBackups)
@@ -171,7 +173,8 @@ func (p program) chaos(ctx context.Context, w *workload, t *injector, k *supervi
 		return []string{err.Error()}
 	}
 	t.log("the cluster is healthy")
-	before, signed := w.seen.changes.Load(), w.validators.signed.Load()
+	before := w.seen.changes.Load()
+	signed := w.validators.signed.Load()
 	if err := await.For(ctx, workTime, errNoWork, func() bool { return w.seen.changes.Load() > before+pods }); err != nil {
 		return []string{err.Error()}
 	}

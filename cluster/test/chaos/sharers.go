@@ -122,7 +122,8 @@ func (p *sharer) spend(ctx context.Context, d time.Duration, state wire.PoolPodR
 		}
 		works := state == wire.PoolPodReportStateClientUp && signs
 		p.all.mu.Lock()
-		if delete(p.all.loaded, p.pod); works {
+		delete(p.all.loaded, p.pod)
+		if works {
 			p.all.loaded[p.pod] = p.keys
 		}
 		others := p.all.keys
@@ -172,7 +173,8 @@ func (p *sharer) report(ctx context.Context, state wire.PoolPodReportState) bool
 	if share.ShareVersion != p.share.ShareVersion {
 		p.keys = share.Keys
 	}
-	p.share, p.known = share, share.LoadedVersion
+	p.share = share
+	p.known = share.LoadedVersion
 	p.all.mu.Lock()
 	defer p.all.mu.Unlock()
 	for _, key := range p.keys {
@@ -213,7 +215,8 @@ func (p *sharer) post(ctx context.Context, r wire.PoolPodReport, share *wire.Poo
 // awaitCopies calms the pods, and waits until each key is loaded by as many as its pool has copies, and has signed anew.
 func (s *sharers) awaitCopies(ctx context.Context) error {
 	s.calm.Store(true)
-	slot, lacks := s.validators.chain.Slot(time.Now())+1, ""
+	slot := s.validators.chain.Slot(time.Now()) + 1
+	lacks := ""
 	if err := await.For(ctx, healthTime, errCopies, func() bool { lacks = s.lacking(slot); return lacks == "" }); err != nil {
 		return fmt.Errorf("%w: %s", err, lacks)
 	}

@@ -29,13 +29,15 @@ type stakers struct {
 func (s *stakers) run(ctx context.Context, d *depositors, r *rand.Rand) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	s.asked, s.acknowledged = map[string]wire.StakeOperation{}, map[string]bool{}
+	s.asked = map[string]wire.StakeOperation{}
+	s.acknowledged = map[string]bool{}
 	for n := 0; sleep.For(ctx, changeGap) == nil; n++ {
 		keys := d.keys()
 		if len(keys) == 0 {
 			continue
 		}
-		id, op := fmt.Sprint("change-", n), randomOperation(r, keys)
+		id := fmt.Sprint("change-", n)
+		op := randomOperation(r, keys)
 		s.asked[id] = op
 		for i := range changeRepeats {
 			delay := time.Duration(i*r.IntN(3)) * time.Second
@@ -59,9 +61,12 @@ func randomOperation(r *rand.Rand, keys []string) wire.StakeOperation {
 	case 0:
 		op.Kind = wire.StakeOperationKindWithdrawal
 	case 1:
-		op.Kind, op.AmountGwei = wire.StakeOperationKindExit, 0
+		op.Kind = wire.StakeOperationKindExit
+		op.AmountGwei = 0
 	case 2:
-		op.Kind, op.AmountGwei, op.Target = wire.StakeOperationKindConsolidation, 0, keys[r.IntN(len(keys))]
+		op.Target = keys[r.IntN(len(keys))]
+		op.Kind = wire.StakeOperationKindConsolidation
+		op.AmountGwei = 0
 	}
 	return op
 }
@@ -81,7 +86,8 @@ func (*stakers) ask(ctx context.Context, cluster *testCluster, node int, id stri
 func (s *stakers) violations(said nodeState) (found []string) {
 	recorded := map[string]bool{}
 	for _, change := range said.Changes {
-		if recorded[change.ID] = true; change.Operation != s.asked[change.ID] {
+		recorded[change.ID] = true
+		if change.Operation != s.asked[change.ID] {
 			found = append(found, fmt.Sprintf("stake change %s is %+v, but %+v was asked for", change.ID, change.Operation,
 				s.asked[change.ID]))
 		}

@@ -61,7 +61,8 @@ func startCluster(ctx context.Context, p program, dir string) (s *testCluster, e
 			err = errors.Join(err, s.close(ctx))
 		}
 	}()
-	if s.Cluster, err = faults.Open(ctx, dir, p.keysteward, p.nodes); err != nil {
+	s.Cluster, err = faults.Open(ctx, dir, p.keysteward, p.nodes)
+	if err != nil {
 		return s, err
 	}
 	if err := s.authenticate(); err != nil {
@@ -76,14 +77,17 @@ func startCluster(ctx context.Context, p program, dir string) (s *testCluster, e
 		}
 	}
 	if p.kubernetes != "" {
-		if s.kubernetes, err = local.StartKubernetes(ctx, p.kubernetes, filepath.Join(dir, "kubernetes")); err != nil {
+		s.kubernetes, err = local.StartKubernetes(ctx, p.kubernetes, filepath.Join(dir, "kubernetes"))
+		if err != nil {
 			return s, err
 		}
 	}
-	if s.chain, err = ledger.StartGeth(ctx, p.geth, dir, s.Nodes); err != nil {
+	s.chain, err = ledger.StartGeth(ctx, p.geth, dir, s.Nodes)
+	if err != nil {
 		return s, err
 	}
-	if s.ledger, err = ledger.Open(ctx, s.chain, s.Nodes.FundedAddress()); err != nil {
+	s.ledger, err = ledger.Open(ctx, s.chain, s.Nodes.FundedAddress())
+	if err != nil {
 		return s, err
 	}
 	return s, s.Start(ctx, ledger.ChainOf(s.Nodes), append(flags, ledger.Flags(s.Nodes)...)...)
@@ -126,12 +130,14 @@ func mayMount() bool { return runtime.GOOS == "linux" && os.Geteuid() == 0 }
 // keep the whole log for the audit. Each member gets a separate disk that can be filled.
 func (s *testCluster) setUp(p program) error {
 	err := s.Points.SlowClock(faults.NodeName(s.slow), slowTimes)
-	if s.snapshots = p.seed/2%2 == 0; s.snapshots {
+	s.snapshots = p.seed/2%2 == 0
+	if s.snapshots {
 		err = errors.Join(err, s.Points.SnapshotOften(), s.Points.KeepLog())
 	}
 	for i := 0; p.disks && err == nil && i < s.count; i++ {
 		var unmount func() error
-		if unmount, err = s.MountDisk(i, diskBytes); err == nil {
+		unmount, err = s.MountDisk(i, diskBytes)
+		if err == nil {
 			s.disks = append(s.disks, unmount)
 		}
 	}

@@ -25,10 +25,12 @@ const (
 	// signerPods is the number of pod names whose keys stay in the cluster.
 	signerPods = 4
 	// Short epochs let keys of which the cluster has no complete history sign within seconds.
-	secondsPerSlot, slotsPerEpoch = 1, 2
+	secondsPerSlot = 1
+	slotsPerEpoch  = 2
 	// holdTime is the mean time for which a validator has its keys, lateTime that for which it continues
 	// to ask after it lost them.
-	holdTime, lateTime = 6 * time.Second, 2 * time.Second
+	holdTime = 6 * time.Second
+	lateTime = 2 * time.Second
 	// dutyGap is the mean time between duties of a validator.
 	dutyGap = 200 * time.Millisecond
 	// dutyTime is the limit for a request.
@@ -58,7 +60,8 @@ type validators struct {
 
 func newValidators(s *testCluster) *validators {
 	chain := s.Nodes.Beacon()
-	chain.SecondsPerSlot, chain.SlotsPerEpoch = secondsPerSlot, slotsPerEpoch
+	chain.SecondsPerSlot = secondsPerSlot
+	chain.SlotsPerEpoch = slotsPerEpoch
 	return &validators{cluster: s, chain: chain, received: slashing.New()}
 }
 
@@ -67,11 +70,13 @@ func (v *validators) run(ctx context.Context, p *pod) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	for uid := p.newUID(); ctx.Err() == nil; {
-		keys, next := 1+p.r.Int64N(3), p.newUID()
+		keys := 1 + p.r.Int64N(3)
+		next := p.newUID()
 		if mine := p.obtain(ctx, uid, keys); mine == nil {
 			p.withdraw(ctx, uid)
 		} else {
-			hold, late := about(p.r, holdTime), about(p.r, lateTime)
+			hold := about(p.r, holdTime)
+			late := about(p.r, lateTime)
 			c := v.newClient(p, uid, mine.Keys)
 			asking.Go(func() { c.run(ctx, hold+late) })
 			_ = sleep.For(ctx, hold)
@@ -207,7 +212,8 @@ func outages(rec *history.Recorder, signed []time.Duration, injected []injectedF
 		if !kill.leaderKilled || next == 0 || next == len(signed) {
 			continue
 		}
-		before, after := signed[next-1], signed[next]
+		before := signed[next-1]
+		after := signed[next]
 		longest := &alone
 		for j, other := range injected {
 			if i != j && rec.At(other.since) < after && rec.At(other.until) > before {

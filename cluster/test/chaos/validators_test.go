@@ -12,7 +12,8 @@ import (
 func TestOutages(t *testing.T) {
 	t.Parallel()
 	const second = time.Second
-	rec, now := history.NewRecorder(), time.Now()
+	rec := history.NewRecorder()
+	now := time.Now()
 	began := now.Add(-rec.At(now))
 	fault := func(leaderKilled bool, since, until time.Duration) injectedFault {
 		return injectedFault{leaderKilled, began.Add(since), began.Add(until)}

@@ -62,7 +62,8 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 		w.running.Go(func() { one.read(ctx) })
 	}
 	if s.kubernetes != nil {
-		if w.clouds, err = newClouds(ctx, s); err != nil {
+		w.clouds, err = newClouds(ctx, s)
+		if err != nil {
 			w.stop()
 			return nil, err
 		}

@@ -44,7 +44,11 @@ func (d *Devnet) startChain(ctx context.Context, geth string) error {
 		return err
 	}
 	port := func(i int) string { return strconv.Itoa(ports[i]) }
-	engine, api, rpc, p2p, execution := port(0), port(1), port(2), port(3), port(4)
+	engine := port(0)
+	api := port(1)
+	rpc := port(2)
+	p2p := port(3)
+	execution := port(4)
 	d.BeaconRPC = net.JoinHostPort(loopback, rpc)
 	d.BeaconAPI, d.ExecutionRPC = "http://"+net.JoinHostPort(loopback, api), "http://"+net.JoinHostPort(loopback, execution)
 	if err := Run(ctx, geth, "init", "--datadir", d.Path("geth"), d.Path("genesis.json")); err != nil {
@@ -122,7 +126,9 @@ func (d *Devnet) writeGenesis(ctx context.Context) error {
 // executionGenesis has Hoodi's rules and deposit contract. prysmctl sets the times of the forks.
 func (d *Devnet) executionGenesis() *core.Genesis {
 	config := *params.HoodiChainConfig
-	config.ChainID, config.BPO1Time, config.BPO2Time = big.NewInt(chainID), nil, nil
+	config.ChainID = big.NewInt(chainID)
+	config.BPO1Time = nil
+	config.BPO2Time = nil
 	alloc := core.SystemContractAllocs()
 	alloc[depositContract] = core.DefaultHoodiGenesisBlock().Alloc[depositContract]
 	alloc[d.Nodes.FundedAddress()] = types.Account{Balance: new(big.Int).Mul(big.NewInt(1_000_000), big.NewInt(params.Ether))}

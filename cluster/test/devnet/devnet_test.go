@@ -75,7 +75,8 @@ func TestOnlyADevnetIsDeleted(t *testing.T) {
 	program, err := os.Executable() // never started
 	require.NoError(t, err)
 	options := Options{Dir: t.TempDir()}
-	first, second := &Devnet{Options: options, Program: program}, &Devnet{Options: options, Program: program}
+	first := &Devnet{Options: options, Program: program}
+	second := &Devnet{Options: options, Program: program}
 	require.NoError(t, first.open(t.Context()))
 	require.ErrorContains(t, second.open(t.Context()), "neither empty nor a devnet")
 	require.NoError(t, os.WriteFile(first.Path(configFile), nil, 0o600))

@@ -42,13 +42,16 @@ func (j *Judge) Verdict(out io.Writer, first uint64, epochs [][]Duty) error {
 	for i, duties := range epochs {
 		control := tally(duties, func(d Duty) bool { return d.Validator < ControlKeys })
 		for _, d := range control.missed {
-			busy[d.Slot-1], busy[d.Slot], busy[d.Slot+1] = true, true, true
+			busy[d.Slot-1] = true
+			busy[d.Slot] = true
+			busy[d.Slot+1] = true
 		}
 		fmt.Fprintf(out, "epoch %2d  control: %v  ours: %v\n", first+uint64(i), control, tally(duties, j.covers("")))
 	}
 	all := slices.Concat(epochs...)
 	judged := slices.DeleteFunc(slices.Clone(all), func(d Duty) bool { return busy[d.Slot] })
-	count, total := countSlots(judged), countSlots(all)
+	count := countSlots(judged)
+	total := countSlots(all)
 	var failures []error
 	if count == 0 || 3*count < 2*total {
 		failures = append(failures, fmt.Errorf("only %d of %d slots can be judged: use an idle machine or a longer SLOT", count, total))

@@ -24,8 +24,10 @@ import (
 func TestLife(t *testing.T) {
 	w := newWorld(t)
 	alarms := w.watchStatus(t)
-	staker, files := w.pod("staker", 4), w.pod("files", 6)
-	first, second := w.pod("remote-a", OutsideKeys-files.count), w.pod("remote-b", OutsideKeys-files.count)
+	staker := w.pod("staker", 4)
+	files := w.pod("files", 6)
+	first := w.pod("remote-a", OutsideKeys-files.count)
+	second := w.pod("remote-b", OutsideKeys-files.count)
 	begin := w.EpochOf(w.Now()) + 2 // no key is free before
 
 	var moved uint64
@@ -58,13 +60,15 @@ func moveIn(t *testing.T, w *world) {
 // good if an imported file contradicts its own history.
 func restartWithKeystores(t *testing.T, p *pod) {
 	t.Helper()
-	from, name := p.startKeystores(t), "keystores"
+	from := p.startKeystores(t)
+	name := "keystores"
 	for _, restarts := range []int{2, 1} {
 		p.awaitSlot(t, p.FirstSlot(p.EpochOf(from)+2)-p.FirstSlot(1)/2)
 		p.expect(t, name, from, p.Now())
 		for range restarts {
 			p.stop(t)
-			from, name = p.startKeystores(t), "keystores, restarted"
+			from = p.startKeystores(t)
+			name = "keystores, restarted"
 		}
 	}
 	p.expect(t, name, from, Forever)
@@ -102,7 +106,10 @@ func signRemotely(t *testing.T, first, second *pod) uint64 {
 func depositToRetirement(t *testing.T, p *pod) {
 	t.Helper()
 	p.expect(t, "signer, new keys", p.startRemote(t), Forever)
-	source, target, voluntary, requested := p.keys[0], p.keys[1], p.keys[2], p.keys[3]
+	source := p.keys[0]
+	target := p.keys[1]
+	voluntary := p.keys[2]
+	requested := p.keys[3]
 	p.keysteward(t, "keys", "exit", voluntary, "--yes")
 	p.keysteward(t, "deposits", "withdraw", requested, "--exit", "--yes")
 	p.keysteward(t, "deposits", "consolidate", source, "--into", target, "--yes")

@@ -45,13 +45,15 @@ func ReadOptions(getenv func(string) string, root string) (Options, error) {
 	o := Options{Dir: absolute(cmp.Or(getenv("DEVNET_DIR"), ".devnet")), Preset: getenv("DEVNET_PRESET")}
 	var err error
 	slot := cmp.Or(getenv("DEVNET_SLOT"), "3s")
-	if o.Slot, err = time.ParseDuration(slot); err != nil || o.Slot < 2*time.Second || o.Slot > time.Minute || o.Slot%time.Second != 0 {
+	o.Slot, err = time.ParseDuration(slot)
+	if err != nil || o.Slot < 2*time.Second || o.Slot > time.Minute || o.Slot%time.Second != 0 {
 		return o, fmt.Errorf("SLOT=%s: expected whole seconds from 2s to 60s", slot)
 	}
 	if o.Preset != "" && slotsPerEpoch[o.Preset] == 0 {
 		return o, fmt.Errorf("PRESET=%s: expected %s or %s", o.Preset, minimal, mainnet)
 	}
-	if o.Prysm, err = findPrysm(absolute(getenv("DEVNET_CLIENTS"))); err != nil {
+	o.Prysm, err = findPrysm(absolute(getenv("DEVNET_CLIENTS")))
+	if err != nil {
 		return o, err
 	}
 	if o.Preset == "" {

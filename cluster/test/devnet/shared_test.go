@@ -40,12 +40,14 @@ func TestShared(t *testing.T) {
 	s.await(t, "the end of the quarantine", 6, func() bool { return len(s.keysIn(t, wire.KeyStateFree)) == OutsideKeys })
 	all := s.keysIn(t, wire.KeyStateFree)
 	s.add(all[addedKeys:])
-	a, b := s.start("a"), s.start("b")
+	a := s.start("a")
+	b := s.start("b")
 	s.settle(a, b)
 	s.from = s.Now() + 1
 	begin := s.EpochOf(s.from)
 
-	c, d := s.start("c"), s.start("d")
+	c := s.start("c")
+	d := s.start("d")
 	s.settle(a, b, c, d)
 	s.noneMissed("scale from 2 to 4")
 	c.terminate(d)
@@ -114,7 +116,8 @@ func (s *sharedPool) configure(copies int64) {
 
 func (s *sharedPool) add(keys []string) {
 	require.NoError(s, s.client.Pool(poolName).MoveKeys(s.Context(), keys))
-	s.keys, s.size = keys, s.size+int64(len(keys))
+	s.keys = keys
+	s.size += int64(len(keys))
 }
 
 func (s *sharedPool) expectKeys(name string, keys []string, from, to uint64) {

@@ -50,7 +50,8 @@ func startCluster(t *testing.T) *cluster {
 		return err == nil
 	}, patience, 20*time.Millisecond, "the cluster does not start")
 	c.chain = c.Beacon
-	c.chain.SecondsPerSlot, c.chain.SlotsPerEpoch = secondsPerSlot, slotsPerEpoch
+	c.chain.SecondsPerSlot = secondsPerSlot
+	c.chain.SlotsPerEpoch = slotsPerEpoch
 	var servers []string
 	for _, n := range c.Nodes {
 		servers = append(servers, n.API)
@@ -128,8 +129,11 @@ func (o *output) String() string {
 // start runs a program until the test ends. Its standard output goes to lines, if that is given.
 func start(t *testing.T, lines *output, program string, args ...string) (log *output) {
 	t.Helper()
-	cmd, log := exec.Command(program, args...), new(output)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = t.TempDir(), log, log
+	cmd := exec.Command(program, args...)
+	log = new(output)
+	cmd.Dir = t.TempDir()
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if lines != nil {
 		cmd.Stdout = lines
 	}

@@ -28,7 +28,8 @@ const settings = `{"version": 1, "nodes": 3, "ports": {"api": [P21, P22, P23], "
 // TestRecord writes the data of the newest release. README.md in testdata has the command.
 func TestRecord(t *testing.T) {
 	t.Parallel()
-	from, dir := releases[len(releases)-1], filepath.Join(t.TempDir(), "cluster")
+	from := releases[len(releases)-1]
+	dir := filepath.Join(t.TempDir(), "cluster")
 	require.NoError(t, os.MkdirAll(dir, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "launcher.json"), []byte(strings.ReplaceAll(settings, "P", from.ports)), 0o600))
 	program := from.program(t)
@@ -226,7 +227,9 @@ func named(name string) wire.ObjectMetadata {
 // createClouds creates a logical cloud that is not instantiated, and one that waits for an unreachable
 // Kubernetes.
 func (r *recording) createClouds() {
-	t, ctx, c := r.t, r.t.Context(), r.client
+	t := r.t
+	ctx := r.t.Context()
+	c := r.client
 	t.Helper()
 	_, err := c.ClusterProviders().Create(ctx, wire.ClusterProvider{Metadata: named("acme")})
 	require.NoError(t, err)
@@ -249,7 +252,9 @@ func (r *recording) createClouds() {
 
 // createCloud creates a cloud with one object of each kind.
 func (r *recording) createCloud(cloud, cluster string) {
-	t, ctx, c := r.t, r.t.Context(), r.client
+	t := r.t
+	ctx := r.t.Context()
+	c := r.client
 	t.Helper()
 	_, err := c.LogicalClouds("shop").Create(ctx, wire.LogicalCloud{Metadata: named(cloud), Spec: wire.LogicalCloudSpec{
 		Namespace: cloud, Labels: map[string]string{"team": cloud}, User: wire.CloudUser{UserName: "alice"}, ExpirationSeconds: 315360000,

@@ -136,7 +136,8 @@ func (c *cluster) requireSameAnswers(api, file string, except ...*regexp.Regexp)
 	var differences []string
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); { // members announce their keys and addresses after the start
 		now := readAll(t, api, c.nodes.AdminToken())
-		if differences = missing(map[string]any(before), map[string]any(now), "", growingLists, except...); len(differences) == 0 {
+		differences = missing(map[string]any(before), map[string]any(now), "", growingLists, except...)
+		if len(differences) == 0 {
 			return
 		}
 	}

@@ -282,13 +282,15 @@ func TestBackupUnderLoadAndBack(t *testing.T) {
 func TestRestoreOverAnotherCluster(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, "1")
-	c, other := bootstrap(t, kek), bootstrap(t, kek, kekOf(t, "2"))
+	c := bootstrap(t, kek)
+	other := bootstrap(t, kek, kekOf(t, "2"))
 	for _, some := range []*cluster{c, other} {
 		stop := some.load()
 		eventually(t, "keys", func() bool { return keysOf(some.leader().View()) > 3 })
 		stop()
 	}
-	file, mine := c.backup(c.leader()), other.agree().Meta().GetClusterId()
+	file := c.backup(c.leader())
+	mine := other.agree().Meta().GetClusterId()
 	require.ErrorIs(t, other.restore(file, restore.Options{}), restore.ErrOtherCluster)
 	require.ErrorIs(t, other.restore(file, restore.Options{Force: true}), restore.ErrOtherCluster)
 	require.ErrorIs(t, other.restore(file, restore.Options{Replace: "x"}), restore.ErrOtherCluster)

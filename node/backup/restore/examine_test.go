@@ -121,7 +121,8 @@ func TestAwaitLevel(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			before, raised := at(0), at(1)
+			before := at(0)
+			raised := at(1)
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				f := &File{Manifest: backup.Manifest{FeatureLevel: tc.backup}}

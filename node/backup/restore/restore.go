@@ -158,7 +158,8 @@ func (f *File) receive(ctx context.Context, keySource KeySource, in io.Reader) e
 	if err != nil {
 		return err
 	}
-	if f.key, err = keySource.OpenBackup(ctx, &h.Manifest); err != nil {
+	f.key, err = keySource.OpenBackup(ctx, &h.Manifest)
+	if err != nil {
 		return err
 	}
 	f.Manifest, f.Trailer, err = f.verify(&f.key)
@@ -190,7 +191,8 @@ type Options struct {
 // Check returns an error if the restore would discard more than the options allow. The
 // state machine checks that again.
 func (f *File) Check(view *fsm.View, w Options) error {
-	mine, m := view.Meta().GetClusterId(), f.Manifest
+	mine := view.Meta().GetClusterId()
+	m := f.Manifest
 	switch {
 	case m.SnapshotFormat > fsm.SnapshotFormat, m.FeatureLevel > fsm.FeatureLevel:
 		return fmt.Errorf("%w: snapshot format %d and feature level %d, this program supports %d and %d",
@@ -229,7 +231,9 @@ func isEmptyState(view *fsm.View) bool {
 
 // contentText describes what a cluster would lose.
 func contentText(view *fsm.View) string {
-	keys, deposits, clouds := uint64(0), uint64(0), 0
+	keys := uint64(0)
+	deposits := uint64(0)
+	clouds := 0
 	for _, n := range view.Meta().GetKeyCounts() {
 		keys += n
 	}

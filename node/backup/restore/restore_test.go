@@ -143,7 +143,8 @@ func (s *shrinking) free() (uint64, error) {
 func TestFilesOfAKilledProcessAreRemoved(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	left, other := filepath.Join(dir, prefix+"1"), filepath.Join(dir, "raft.db")
+	left := filepath.Join(dir, prefix+"1")
+	other := filepath.Join(dir, "raft.db")
 	for _, path := range []string{left, other} {
 		require.NoError(t, os.WriteFile(path, nil, 0o600))
 	}
@@ -169,10 +170,12 @@ func (m *machine) Propose(_ context.Context, cmd *fsmpb.Command) (value any, err
 		switch b := cmd.GetBody().(type) {
 		case *fsmpb.Command_StageRestore:
 			if s := b.StageRestore; int(s.GetSequence()) == m.parts {
-				m.staged, m.parts = append(m.staged, s.GetData()...), m.parts+1
+				m.staged = append(m.staged, s.GetData()...)
+				m.parts++
 			}
 		case *fsmpb.Command_FinishRestore:
-			m.finished, value = b.FinishRestore, fsm.Restored(3)
+			m.finished = b.FinishRestore
+			value = fsm.Restored(3)
 		case *fsmpb.Command_AbandonRestore:
 			m.abandoned++
 		}
@@ -254,7 +257,8 @@ func TestRestoreAfterErrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := receive(t, newRestorer(t), fileOf(t, 2*fsm.MaxStagePart))
-			m, n := &machine{state: fsm.New()}, 0
+			m := &machine{state: fsm.New()}
+			n := 0
 			m.outcome = func(cmd *fsmpb.Command, apply func()) (any, error) {
 				n++
 				return c.outcome(n, cmd, apply)

@@ -105,7 +105,8 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 	if err != nil {
 		return err
 	}
-	told, sent := time.Now(), int64(0)
+	told := time.Now()
+	sent := int64(0)
 	for sequence := uint32(0); ; sequence++ {
 		data := make([]byte, fsm.MaxStagePart) // kept by the command
 		n, err := io.ReadFull(in, data)
@@ -124,7 +125,8 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 			return fmt.Errorf("stage part %d of the backup: %w", sequence, err)
 		}
 		failpoint.Reach(PointPartStaged)
-		if sent += int64(n); time.Since(told) >= logEvery {
+		sent += int64(n)
+		if time.Since(told) >= logEvery {
 			told = time.Now()
 			f.of.Logger.Info("staging backup", "restore", id, "bytes", sent, "of", f.Trailer.Bytes)
 		}
@@ -135,7 +137,8 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 func repeat(ctx context.Context, p Proposer, cmd *fsmpb.Command, tries int) error {
 	for {
 		_, err := p.Propose(ctx, cmd)
-		if tries--; tries == 0 || ctx.Err() != nil || !errors.Is(err, node.ErrUnknownOutcome) {
+		tries--
+		if tries == 0 || ctx.Err() != nil || !errors.Is(err, node.ErrUnknownOutcome) {
 			return err
 		}
 	}

@@ -61,14 +61,16 @@ var errEndpoint = errors.New("expected https://HOST[:PORT], or http:// on loopba
 
 // NewBucket checks the configuration without connecting.
 func NewBucket(cfg BucketConfig) (*Bucket, error) {
-	endpoint, secure := "s3.amazonaws.com", true
+	endpoint := "s3.amazonaws.com"
+	secure := true
 	if cfg.Endpoint != "" {
 		u, err := url.Parse(cfg.Endpoint)
 		if err != nil || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil ||
 			u.Scheme != "https" && (u.Scheme != "http" || !isLoopback(u.Hostname())) {
 			return nil, fmt.Errorf("endpoint of the bucket: %w", errEndpoint)
 		}
-		endpoint, secure = u.Host, u.Scheme == "https"
+		endpoint = u.Host
+		secure = u.Scheme == "https"
 	}
 	lookup := minio.BucketLookupAuto
 	if cfg.PathStyle {
@@ -149,7 +151,8 @@ const credentialsLife = 5 * time.Minute
 
 // Retrieve implements credentials.Provider.
 func (f *fileCredentials) Retrieve() (credentials.Value, error) {
-	f.seen, f.read = reload.Files{}, time.Time{}
+	f.seen = reload.Files{}
+	f.read = time.Time{}
 	f.seen.Add(f.path)
 	v, err := readCredentials(f.path, f.profile)
 	if err != nil {

@@ -41,7 +41,8 @@ func newGateway(t *testing.T, flags ...string) *gateway {
 	require.NoError(t, err)
 	server := exec.Command(versitygw, slices.Concat([]string{"--access", accessKey, "--secret", secretKey, "--port", address}, flags,
 		[]string{"posix", "--sidecar", filepath.Join(dir, "meta"), filepath.Join(dir, "data")})...)
-	server.Stdout, server.Stderr = out, out
+	server.Stdout = out
+	server.Stderr = out
 	require.NoError(t, server.Start())
 	t.Cleanup(func() {
 		_ = server.Process.Kill()

@@ -42,7 +42,8 @@ func newAuthority(t *testing.T, name string) *authority {
 func (a *authority) server(t *testing.T) (cert, key string) {
 	t.Helper()
 	dir := t.TempDir()
-	cert, key = filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key")
+	cert = filepath.Join(dir, "tls.crt")
+	key = filepath.Join(dir, "tls.key")
 	_, secret := a.issue(t, &x509.Certificate{
 		Subject: pkix.Name{CommonName: "s3"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
@@ -60,9 +61,11 @@ func (a *authority) issue(t *testing.T, template *x509.Certificate, file string)
 	require.NoError(t, err)
 	template.SerialNumber = big.NewInt(time.Now().UnixNano())
 	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	parent, signer := a.cert, a.key
+	parent := a.cert
+	signer := a.key
 	if parent == nil {
-		parent, signer = template, key
+		parent = template
+		signer = key
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
 	require.NoError(t, err)
@@ -76,7 +79,8 @@ func (a *authority) issue(t *testing.T, template *x509.Certificate, file string)
 // names the certificate, and does not call them unreachable.
 func TestBucketOverTLS(t *testing.T) {
 	t.Parallel()
-	right, wrong := newAuthority(t, "right"), newAuthority(t, "wrong")
+	right := newAuthority(t, "right")
+	wrong := newAuthority(t, "wrong")
 	cert, key := right.server(t)
 	g := newGateway(t, "--cert", cert, "--key", key)
 	g.endpoint = "https://" + g.address

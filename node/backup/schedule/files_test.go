@@ -12,11 +12,13 @@ import (
 
 func TestFilesHaveTheirKeys(t *testing.T) {
 	t.Parallel()
-	store, at := NewFolder(t.TempDir()), time.Unix(1e9, 0)
+	store := NewFolder(t.TempDir())
+	at := time.Unix(1e9, 0)
 	put := func(clusterID, history, wraps string) {
 		at = at.Add(time.Hour)
 		b := made(t, clusterID, at)
-		b.Manifest.History, b.Manifest.Keyring = history, []byte(`{"wraps":{`+wraps+`}}`)
+		b.Manifest.History = history
+		b.Manifest.Keyring = []byte(`{"wraps":{` + wraps + `}}`)
 		require.NoError(t, store.Put(t.Context(), b.Manifest.Name(), b))
 	}
 	require.NoError(t, store.Put(t.Context(), made(t, "c1", at).Manifest.Name(), strings.NewReader("overwritten")))

@@ -45,13 +45,16 @@ func (f *Folder) Put(ctx context.Context, name string, content io.WriterTo) (err
 		}
 	}()
 	buffered := bufio.NewWriterSize(contextWriter{ctx, out}, 1<<20)
-	if _, err = content.WriteTo(buffered); err != nil {
+	_, err = content.WriteTo(buffered)
+	if err != nil {
 		return diskError(err)
 	}
-	if err = buffered.Flush(); err != nil {
+	err = buffered.Flush()
+	if err != nil {
 		return diskError(err)
 	}
-	if err = atomicfile.Replace(out, filepath.Join(f.path, name)); err != nil {
+	err = atomicfile.Replace(out, filepath.Join(f.path, name))
+	if err != nil {
 		return diskError(err)
 	}
 	return nil

@@ -16,7 +16,10 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 )
 
-const accessKey, secretKey = "test-access", "test-secret-key"
+const (
+	accessKey = "test-access"
+	secretKey = "test-secret-key"
+)
 
 // text writes itself, and then fails if configured.
 type text struct {

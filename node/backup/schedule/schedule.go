@@ -33,7 +33,8 @@ const (
 	retryFirst = 30 * time.Second // after a failure, doubled each time
 	retryMost  = 30 * time.Minute
 	// An attempt has a timeout, so that it is repeated if the destination hangs.
-	attemptLeast, attemptMost = 10 * time.Minute, 12 * time.Hour
+	attemptLeast = 10 * time.Minute
+	attemptMost  = 12 * time.Hour
 	// removeTimeout bounds the removal of an invalid backup.
 	removeTimeout = 10 * time.Second
 	// keyringPoll is the time between two checks whether a new cluster has a keyring.
@@ -166,9 +167,14 @@ func (s *Schedule) work(ctx context.Context, view func() *fsm.View) {
 			return
 		case err != nil:
 			s.failed(err, retry)
-			due, retry = time.Now().Add(retry), min(2*retry, retryMost)
+			due = time.Now().Add(retry)
+			retry = min(2*retry, retryMost)
 		default:
-			s.note(func(st *Status) { st.Failures, st.Code, st.Detail = 0, "", "" })
+			s.note(func(st *Status) {
+				st.Failures = 0
+				st.Code = ""
+				st.Detail = ""
+			})
 			retry = retryFirst
 		}
 		s.note(func(st *Status) { st.Next = due })
@@ -294,7 +300,11 @@ func (s *Schedule) failed(err error, retry time.Duration) {
 	code := reasonOf(err)
 	s.metrics.failures.WithLabelValues(code).Inc()
 	s.log.Error("scheduled backup failed", "to", s.cfg.Store.String(), "reason", code, "error", err, "again", retry)
-	s.note(func(st *Status) { st.Failures, st.Code, st.Detail = st.Failures+1, code, err.Error() })
+	s.note(func(st *Status) {
+		st.Detail = err.Error()
+		st.Failures++
+		st.Code = code
+	})
 }
 
 func (s *Schedule) note(change func(*Status)) {

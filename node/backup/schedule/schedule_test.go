@@ -29,7 +29,8 @@ func wait(d time.Duration) {
 func TestBackupsAreMadeAndKept(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m, registry := newMemory(), prometheus.NewRegistry()
+		m := newMemory()
+		registry := prometheus.NewRegistry()
 		s, stop := run(t, Config{Store: m, Every: time.Hour, Keep: 3, Metrics: registry}, "c1")
 		defer stop()
 		wait(time.Second)
@@ -76,7 +77,9 @@ func TestOtherFilesAreKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		other := made(t, "c2", time.Now()).Manifest.Name()
-		m.files[other], m.files["notes.txt"], m.files["keysteward-c1-x"] = []byte{1}, []byte{2}, []byte{3}
+		m.files[other] = []byte{1}
+		m.files["notes.txt"] = []byte{2}
+		m.files["keysteward-c1-x"] = []byte{3}
 		_, stop := run(t, Config{Store: m, Every: time.Hour, Keep: 1}, "c1")
 		defer stop()
 		wait(5*time.Hour + time.Second)
@@ -95,7 +98,8 @@ func TestRestoredClusterInTheSameStore(t *testing.T) {
 		m := newMemory()
 		genuine := made(t, "c1", time.Now()).Manifest
 		rehearsal := genuine
-		rehearsal.MadeAt, rehearsal.History = time.Now().Add(time.Minute).UTC(), backup.HistoryOf("some restore")
+		rehearsal.MadeAt = time.Now().Add(time.Minute).UTC()
+		rehearsal.History = backup.HistoryOf("some restore")
 		m.files[genuine.Name()], m.files[rehearsal.Name()] = []byte{1}, []byte{2}
 		require.Equal(t, []string{rehearsal.Name()}, m.names(backup.Lineage("c1", rehearsal.History)))
 		wait(30 * time.Minute)
@@ -167,7 +171,8 @@ func TestFailures(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				m, v := newMemory(), &testSealer{}
+				m := newMemory()
+				v := &testSealer{}
 				old := made(t, "c1", time.Now().Add(-3*time.Hour))
 				m.files[old.Manifest.Name()] = []byte("old")
 				c.trouble(m, v)
@@ -180,7 +185,12 @@ func TestFailures(t *testing.T) {
 				require.NotEmpty(t, st.Detail)
 				require.Contains(t, m.files, old.Manifest.Name(), "nothing is removed for a backup that failed")
 				require.InDelta(t, 1, testutil.ToFloat64(s.metrics.failures.WithLabelValues(c.reason)), 0)
-				m.set(func() { m.onList, m.onPut, m.spoil, m.onRemove = nil, nil, nil, nil })
+				m.set(func() {
+					m.onList = nil
+					m.onPut = nil
+					m.spoil = nil
+					m.onRemove = nil
+				})
 				v.set(nil)
 				wait(time.Minute)
 				st = s.Status()

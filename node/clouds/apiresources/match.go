@@ -42,7 +42,8 @@ func (c *Catalog) match(groups []string, name string, namespaced bool) (text str
 	permanent = !slices.ContainsFunc(groups, isExtensible)
 	for _, r := range c.resources {
 		if r.Resource == base && inGroups(r) {
-			if text = r.mismatch(sub, namespaced); text == "" {
+			text = r.mismatch(sub, namespaced)
+			if text == "" {
 				return "", false
 			}
 		}
@@ -82,7 +83,8 @@ func isExtensible(group string) bool { return group == "*" || strings.Contains(g
 func groupsText(groups ...string) string {
 	names := make([]string, len(groups))
 	for i, group := range groups {
-		if names[i] = strconv.Quote(group); group == "" {
+		names[i] = strconv.Quote(group)
+		if group == "" {
 			names[i] += " (core)"
 		}
 	}

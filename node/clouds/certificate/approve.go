@@ -84,7 +84,8 @@ func sameSigner(w Wanted, got *certificates.CertificateSigningRequest) error {
 }
 
 func sameUsages(w Wanted, got *certificates.CertificateSigningRequest) error {
-	want, have := Usages(), slices.Clone(got.Spec.Usages)
+	want := Usages()
+	have := slices.Clone(got.Spec.Usages)
 	slices.Sort(want)
 	slices.Sort(have)
 	if !slices.Equal(have, want) {

@@ -101,7 +101,8 @@ func parseChain(text []byte) ([]*x509.Certificate, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrUnreadable, err)
 		}
-		if chain = append(chain, link); len(chain) > maxLinks {
+		chain = append(chain, link)
+		if len(chain) > maxLinks {
 			return nil, fmt.Errorf("%w: more than %d certificates", ErrTooLarge, maxLinks)
 		}
 	}
@@ -140,7 +141,8 @@ func checkChain(i Issued, chain []*x509.Certificate) error {
 	if len(i.Authority) == 0 {
 		return nil
 	}
-	roots, between := x509.NewCertPool(), x509.NewCertPool()
+	roots := x509.NewCertPool()
+	between := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(i.Authority) {
 		return fmt.Errorf("%w: cannot parse the CA", ErrOtherAuthority)
 	}

@@ -37,7 +37,10 @@ func FuzzApprove(f *testing.F) {
 	f.Add(wanted().Name, "uid-2", []byte("x"), "a/b", "server auth", int32(-1), "4", "Denied", "\x1b[0m\xff\n")
 	f.Fuzz(func(t *testing.T, name, uid string, request []byte, signer, usage string, seconds int32, generation, kind, message string) {
 		got := held(nil)
-		got.Name, got.UID, got.Spec.Request, got.Spec.SignerName = name, types.UID(uid), request, signer
+		got.UID = types.UID(uid)
+		got.Name = name
+		got.Spec.Request = request
+		got.Spec.SignerName = signer
 		got.Spec.Usages[1] = certificates.KeyUsage(usage)
 		got.Spec.ExpirationSeconds = &seconds
 		got.Labels[certificate.LabelGeneration] = generation

@@ -92,7 +92,9 @@ func TestParseKeyRefuses(t *testing.T) {
 func TestZero(t *testing.T) {
 	t.Parallel()
 	key := generate(certificate.ECDSAP256)
-	copied, spki, kept := key, key.SPKI(), key.PKCS8()
+	copied := key
+	spki := key.SPKI()
+	kept := key.PKCS8()
 	key.Zero()
 	key.Zero()
 	require.Nil(t, copied.PKCS8(), "copies of a key are the key")

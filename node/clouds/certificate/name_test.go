@@ -59,14 +59,16 @@ func anyIdentity(t *rapid.T, label string) identity {
 func TestCommonNames(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		a, b := anyIdentity(t, "a"), anyIdentity(t, "b")
+		a := anyIdentity(t, "a")
+		b := anyIdentity(t, "b")
 		require.LessOrEqual(t, len(a.name()), 64)
 		require.True(t, utf8.ValidString(a.name()) || !utf8.ValidString(a.user))
 		require.Equal(t, a == b, a.name() == b.name())
 		// A part that moves to its neighbor, and another generation.
 		if a.project != "" {
 			moved := a
-			moved.cluster, moved.project = a.cluster+a.project[:1], a.project[1:]
+			moved.cluster = a.cluster + a.project[:1]
+			moved.project = a.project[1:]
 			require.NotEqual(t, a.name(), moved.name())
 		}
 		next := a
@@ -90,7 +92,8 @@ func TestObjectNames(t *testing.T) {
 				called.Draw(t, label),
 			}
 		}
-		a, b := draw("a"), draw("b")
+		a := draw("a")
+		b := draw("b")
 		nameOf := func(o object) string { return certificate.ObjectName(cloud, o.generation, o.kind, o.name) }
 		require.Empty(t, validation.IsDNS1123Label(nameOf(a)))
 		require.Empty(t, validation.IsValidLabelValue(cloud))
@@ -105,8 +108,11 @@ func TestRequestNames(t *testing.T) {
 	t.Parallel()
 	called := rapid.StringMatching(`([A-Za-z0-9][-A-Za-z0-9_.]{0,126})?[A-Za-z0-9]`)
 	rapid.Check(t, func(t *rapid.T) {
-		project, cloud, reference := called.Draw(t, "project"), called.Draw(t, "cloud"), called.Draw(t, "reference")
-		generation, round := rapid.Uint64().Draw(t, "generation"), rapid.Uint64().Draw(t, "round")
+		project := called.Draw(t, "project")
+		cloud := called.Draw(t, "cloud")
+		reference := called.Draw(t, "reference")
+		generation := rapid.Uint64().Draw(t, "generation")
+		round := rapid.Uint64().Draw(t, "round")
 		random := [8]byte(rapid.SliceOfN(rapid.Byte(), 8, 8).Draw(t, "random"))
 		text := certificate.RequestName("id", project, cloud, reference, generation, round, random)
 		require.Empty(t, validation.IsDNS1123Subdomain(text))

@@ -28,9 +28,13 @@ func (r *Rsync) handle(id string, install bool) {
 	root := "/context/" + id + "/"
 	app := strings.Join(readText[map[string][]string](r, root+"app/instruction/order/")["apporder"], "")
 	j := job{r, id, root, root + "app/" + app + "/cluster/" + r.cluster + "/", id + "-" + app}
-	verb, do, from := "Terminat", j.uninstall, "TerminateFailed"
+	verb := "Terminat"
+	do := j.uninstall
+	from := "TerminateFailed"
 	if install {
-		verb, do, from = "Instantiat", j.install, "Created"
+		verb = "Instantiat"
+		do = j.install
+		from = "Created"
 	}
 	if now := r.status(root); now != from && !strings.HasPrefix(now, "Instantiat") {
 		return
@@ -52,7 +56,8 @@ func (j job) connect() bool {
 	}
 	for j.Away.Load() {
 		j.write(j.key+"readystatus/", "Retrying")
-		if <-time.After(50 * time.Millisecond); j.interrupted(j.id) {
+		<-time.After(50 * time.Millisecond)
+		if j.interrupted(j.id) {
 			return false
 		}
 	}
@@ -62,7 +67,8 @@ func (j job) connect() bool {
 
 func (j job) install(createOnly, names []string) bool {
 	for i, name := range slices.Concat(createOnly, names) {
-		key, send := j.key+"resource/"+name+"/", j.create
+		key := j.key + "resource/" + name + "/"
+		send := j.create
 		if i >= len(createOnly) {
 			j.setStatus(key, "Pending")
 			send = j.apply
@@ -140,7 +146,8 @@ func (j job) approve(csr *unstructured.Unstructured, approval object) error {
 
 func (j job) uninstall(createOnly, names []string) bool {
 	for _, name := range slices.Concat(names, createOnly) {
-		key, result := j.key+"resource/"+name+"/", "Deleted"
+		key := j.key + "resource/" + name + "/"
+		result := "Deleted"
 		o := &unstructured.Unstructured{Object: readText[object](j.Rsync, key)}
 		if j.NoDelete.Load() || resourceOf(j.kube, o).Delete(j.ctx, o.GetName(), metav1.DeleteOptions{}) != nil {
 			result = "Failed"

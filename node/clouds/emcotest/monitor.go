@@ -53,7 +53,8 @@ type Edit func(*certificates.CertificateSigningRequest) []*certificates.Certific
 // StartMonitor installs the CRD, and runs a monitor until the test ends.
 func StartMonitor(t testing.TB, admin *rest.Config) *Monitor {
 	t.Helper()
-	ctx, m := t.Context(), &Monitor{kube: dynamic.NewForConfigOrDie(admin), edits: make(map[string]Edit)}
+	ctx := t.Context()
+	m := &Monitor{kube: dynamic.NewForConfigOrDie(admin), edits: make(map[string]Edit)}
 	var definition unstructured.Unstructured
 	require.NoError(t, yaml.Unmarshal(crd, &definition))
 	_, err := resourceOf(m.kube, &definition).Create(ctx, &definition, metav1.CreateOptions{})

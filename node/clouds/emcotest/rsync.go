@@ -93,7 +93,8 @@ func (r *Rsync) Queue(id string, install bool) error {
 	if r.status(root) == "" {
 		r.setStatus(root, "Created")
 	}
-	if r.queues[id] = append(r.queues[id], install); len(r.queues[id]) == 1 {
+	r.queues[id] = append(r.queues[id], install)
+	if len(r.queues[id]) == 1 {
 		r.owned.Go(func() {
 			for more := true; more; install, more = r.next(id) {
 				r.handle(id, install)
@@ -106,7 +107,8 @@ func (r *Rsync) Queue(id string, install bool) error {
 func (r *Rsync) next(id string) (install, more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.queues[id] = r.queues[id][1:]; len(r.queues[id]) > 0 {
+	r.queues[id] = r.queues[id][1:]
+	if len(r.queues[id]) > 0 {
 		return r.queues[id][0], true
 	}
 	delete(r.queues, id)

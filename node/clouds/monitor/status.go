@@ -20,7 +20,8 @@ type Status struct {
 // Find returns the recorded CSR with the status of its most advanced entry, nil without one. It
 // compares only name and request: depending on its version, the CRD drops UID and lifetime.
 func (s Status) Find(w certificate.Wanted) *certificates.CertificateSigningRequest {
-	found, best := certificate.Object(w), -1
+	found := certificate.Object(w)
+	best := -1
 	found.UID = w.UID
 	for _, raw := range s.Requests {
 		var entry certificates.CertificateSigningRequest
@@ -28,7 +29,8 @@ func (s Status) Find(w certificate.Wanted) *certificates.CertificateSigningReque
 			continue
 		}
 		if progress := len(entry.Status.Conditions) + len(entry.Status.Certificate); progress > best {
-			found.Status, best = entry.Status, progress
+			found.Status = entry.Status
+			best = progress
 		}
 	}
 	if best < 0 {

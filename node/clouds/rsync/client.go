@@ -41,14 +41,17 @@ type Client struct {
 // Dial connects, and returns an error unless both servers respond.
 func Dial(ctx context.Context, config *Config, options ...grpc.DialOption) (c *Client, err error) {
 	c = &Client{}
-	if c.rsync, err = dial(config.Address, config.TLS, options); err != nil {
+	c.rsync, err = dial(config.Address, config.TLS, options)
+	if err != nil {
 		return nil, err
 	}
 	for _, endpoint := range config.EtcdEndpoints {
-		if c.etcd, err = dial(endpoint, config.EtcdTLS, options); err != nil {
+		c.etcd, err = dial(endpoint, config.EtcdTLS, options)
+		if err != nil {
 			break
 		}
-		if err = c.logIn(ctx, config); err == nil {
+		err = c.logIn(ctx, config)
+		if err == nil {
 			break
 		}
 		_ = c.etcd.Close()

@@ -42,7 +42,9 @@ func isLeader() error { return nil }
 
 func TestTLSAndPassword(t *testing.T) {
 	t.Parallel()
-	ctx, ca, hosts := t.Context(), pkitest.NewAuthority(t, "ca"), []string{"127.0.0.1"}
+	ctx := t.Context()
+	ca := pkitest.NewAuthority(t, "ca")
+	hosts := []string{"127.0.0.1"}
 	chain, key := ca.Issue(t, hosts)
 	good := &TLS{CA: string(ca.PEM()), Certificate: string(chain), Key: string(key)}
 	store := kubetest.StartEtcd(t, "https", "--client-cert-auth", "--trusted-ca-file", texttest.File(t, good.CA),
@@ -54,7 +56,8 @@ func TestTLSAndPassword(t *testing.T) {
 	config := Config{
 		Address: server, TLS: good, EtcdEndpoints: []string{server, store}, EtcdTLS: good, EtcdUser: "ours", EtcdPassword: "secret",
 	}
-	auth, must := etcd.NewAuthClient(connect(t, &config).etcd), func(_ any, err error) { require.NoError(t, err) }
+	auth := etcd.NewAuthClient(connect(t, &config).etcd)
+	must := func(_ any, err error) { require.NoError(t, err) }
 	for _, name := range []string{"root", "ours"} {
 		must(auth.UserAdd(ctx, &etcd.AuthUserAddRequest{Name: name, Password: "secret"}))
 		must(auth.RoleAdd(ctx, &etcd.AuthRoleAddRequest{Name: name}))
@@ -90,7 +93,8 @@ func TestTLSAndPassword(t *testing.T) {
 
 func TestFormerLeaderCannotWrite(t *testing.T) {
 	t.Parallel()
-	ctx, c := t.Context(), connect(t, &Config{Address: emptyServer(t), EtcdEndpoints: []string{kubetest.StartEtcd(t, "http")}})
+	ctx := t.Context()
+	c := connect(t, &Config{Address: emptyServer(t), EtcdEndpoints: []string{kubetest.StartEtcd(t, "http")}})
 	former, err := c.Claim(ctx, "id", "p", "k", isLeader)
 	require.NoError(t, err)
 	s, err := former.read(ctx, "1")

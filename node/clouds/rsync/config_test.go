@@ -16,7 +16,10 @@ func TestInvalidConfig(t *testing.T) {
 		field  string
 		change func(*Config)
 	}{
-		{"", func(c *Config) { c.Address, c.TLS = "[::1]:1", &TLS{} }},
+		{"", func(c *Config) {
+			c.Address = "[::1]:1"
+			c.TLS = &TLS{}
+		}},
 		{"address", func(c *Config) { c.Address = "rsync" }},
 		{"address", func(c *Config) { c.Address = "rsync:65536" }},
 		{"address", func(c *Config) { c.Address = "secret@rsync:1" }},

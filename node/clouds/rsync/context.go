@@ -71,14 +71,17 @@ func ID(parts ...any) string {
 
 // Add adds an object.
 func (c *Context) Add(o *kubeclient.ApplyConfiguration) {
-	c.Resources, c.objects = append(c.Resources, o.Metadata.Name+"+"+o.Kind), append(c.objects, o)
+	c.Resources = append(c.Resources, o.Metadata.Name+"+"+o.Kind)
+	c.objects = append(c.objects, o)
 }
 
 // InPlaceOf returns a context that patches the only object of an old one to become the only one of c.
 // Its version is the ID of c.
 func (c *Context) InPlaceOf(old Record) *Context {
 	next := &Context{Record: c.Record}
-	next.ID, next.Version, next.Resources = old.ID, c.ID, nil
+	next.Version = c.ID
+	next.ID = old.ID
+	next.Resources = nil
 	if o, ok := c.objects[0].(*kubeclient.ApplyConfiguration); ok {
 		renamed := *o
 		renamed.Metadata.Name, _, _ = strings.Cut(old.Resources[0], "+")
@@ -94,7 +97,8 @@ func (c *Context) AddRequest(w certificate.Wanted) error {
 	if err := certificate.Approve(w, csr); err != nil {
 		return err
 	}
-	c.Resources, c.objects = append(c.Resources, w.Name+"+"+KindRequest), append(c.objects, csr)
+	c.Resources = append(c.Resources, w.Name+"+"+KindRequest)
+	c.objects = append(c.objects, csr)
 	return nil
 }
 

@@ -53,7 +53,9 @@ func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) 
 		t.problem = ""
 		err = c.write(ctx, s, t, want)
 	case s.status() == instantiated:
-		done, t.appliedAt, t.problem = true, time.Now(), ""
+		done = true
+		t.appliedAt = time.Now()
+		t.problem = ""
 	default:
 		err = c.installAgain(ctx, s, t)
 	}
@@ -64,7 +66,8 @@ func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) 
 func (t *tracked) progress(s *state, done bool, err error) (Progress, error) {
 	p := Progress{Done: done && err == nil, Unreachable: !done && s.unreachable(), Reported: s.reported()}
 	if errors.Is(err, errRejected) {
-		t.problem, err = err.Error(), nil
+		t.problem = err.Error()
+		err = nil
 	}
 	if t.problem != "" {
 		p.Problem = "AppContext " + t.ID + ": " + t.problem

@@ -36,7 +36,8 @@ func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string
 	if err != nil {
 		return Progress{}, err
 	}
-	namespace, marker := s.resource(name+"+"+KindNamespace), s.resource(markerName(want.ID)+"+"+kindMarker)
+	namespace := s.resource(name + "+" + KindNamespace)
+	marker := s.resource(markerName(want.ID) + "+" + kindMarker)
 	want.Created, want.Labels = s.namespaceResult(&t.Record, namespace, marker)
 	attempted := s.status() == instantiated || s.status() == instantiateFailed && s.statusOf(namespace)+s.statusOf(marker) != ""
 	done := false
@@ -50,7 +51,8 @@ func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string
 	case t.Step == stepCreate && want.Created && s.statusOf(marker) != applied:
 		err = c.write(ctx, s, t, labeling(want, name, labels))
 	default:
-		done, err = true, c.keepResult(ctx, s, t, want)
+		done = true
+		err = c.keepResult(ctx, s, t, want)
 	}
 	p, err := t.progress(s, done, err)
 	p.Labels = want.Labels
@@ -61,7 +63,8 @@ func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string
 // whether a creation failed because the namespace exists.
 func (c *Cluster) RetryNamespace(id string) {
 	if t := c.contexts[id]; t != nil && c.due(&t.rewrite) {
-		t.again, t.appliedAt = true, time.Time{}
+		t.again = true
+		t.appliedAt = time.Time{}
 	}
 }
 
@@ -80,19 +83,24 @@ func (s *state) namespaceResult(r *Record, namespace, marker string) (created bo
 
 func (c *Cluster) keepResult(ctx context.Context, s *state, t *tracked, result Record) error {
 	r := t.Record
-	if r.Created, r.Labels = result.Created, result.Labels; r.Created != t.Created || !maps.Equal(r.Labels, t.Labels) {
+	r.Created = result.Created
+	r.Labels = result.Labels
+	if r.Created != t.Created || !maps.Equal(r.Labels, t.Labels) {
 		if err := c.commit(ctx, s, put(c.prefix+r.ID, r)); err != nil {
 			return err
 		}
 	}
-	t.Record, t.appliedAt, t.problem = r, time.Now(), ""
+	t.Record = r
+	t.appliedAt = time.Now()
+	t.problem = ""
 	return nil
 }
 
 func creating(r Record, name string, labels map[string]string) *Context {
 	c := &Context{Record: r}
 	c.Step = stepCreate
-	namespace, marker := namespaceObject(name, labels), markerObject(r.ID, name)
+	namespace := namespaceObject(name, labels)
+	marker := markerObject(r.ID, name)
 	// Without this, a later patch would not remove labels.
 	namespace.Metadata.Annotations = map[string]string{core.LastAppliedConfigAnnotation: jsonText(namespace)}
 	marker.RoleRef = &rbac.RoleRef{APIGroup: rbac.GroupName, Kind: "Role", Name: marker.Metadata.Name}

@@ -21,7 +21,8 @@ func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 	if !t.finished(s) {
 		return t.progress(s, false, c.uninstall(ctx, s, t))
 	}
-	if err = c.commit(ctx, s, dropAll(s.root), drop(c.prefix+id)); err == nil {
+	err = c.commit(ctx, s, dropAll(s.root), drop(c.prefix+id))
+	if err == nil {
 		delete(c.contexts, id)
 	}
 	return t.progress(s, true, err)
@@ -72,11 +73,13 @@ func (c *Cluster) retire(ctx context.Context, s *state, t *tracked) error {
 		return nil
 	}
 	r := t.Record
-	r.Retired, r.Incomplete = true, !r.patches() && !s.uninstalled() && !s.complete(&r)
+	r.Incomplete = !r.patches() && !s.uninstalled() && !s.complete(&r)
+	r.Retired = true
 	if err := c.commit(ctx, s, put(c.prefix+r.ID, r)); err != nil {
 		return err
 	}
-	if t.Record = r; !r.Emptied {
+	t.Record = r
+	if !r.Emptied {
 		t.problem = ""
 	}
 	return nil

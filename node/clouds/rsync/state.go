@@ -81,10 +81,14 @@ func (s *state) object(key string) (o kubeclient.ApplyConfiguration) {
 // emptied returns the context with objects that grant and limit nothing.
 func (s *state) emptied(r *Record) *Context {
 	c := &Context{Record: *r}
-	c.Retired, c.Incomplete, c.Emptied = false, false, true
+	c.Retired = false
+	c.Incomplete = false
+	c.Emptied = true
 	for _, name := range r.Resources {
 		o := s.object(s.resource(name))
-		o.Rules, o.Subjects, o.Spec = nil, nil, nil
+		o.Rules = nil
+		o.Subjects = nil
+		o.Spec = nil
 		c.objects = append(c.objects, &o)
 	}
 	return c

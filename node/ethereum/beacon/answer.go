@@ -75,7 +75,8 @@ func parseValidator(raw json.RawMessage) (pubkey validator.PublicKey, v beaconVa
 	if err := json.Unmarshal(raw, &v); err != nil {
 		return pubkey, v, fmt.Errorf("decode validator: %w", err)
 	}
-	if pubkey, err = validator.ParsePublicKey(v.Validator.Pubkey); err != nil {
+	pubkey, err = validator.ParsePublicKey(v.Validator.Pubkey)
+	if err != nil {
 		return pubkey, v, fmt.Errorf("decode validator: %w", err)
 	}
 	if len(v.Status) > maxStatus || !statusForm.MatchString(v.Status) {
@@ -93,7 +94,8 @@ func parseValidator(raw json.RawMessage) (pubkey validator.PublicKey, v beaconVa
 
 // isConsistent reports whether status, epochs and slashed flag are consistent.
 func (v beaconValidator) isConsistent() bool {
-	leaves, withdrawable := *v.Validator.ExitEpoch != farFuture, *v.Validator.WithdrawableEpoch != farFuture
+	leaves := *v.Validator.ExitEpoch != farFuture
+	withdrawable := *v.Validator.WithdrawableEpoch != farFuture
 	slashed := *v.Validator.Slashed
 	switch {
 	case strings.HasSuffix(v.Status, "_slashed"):

@@ -59,7 +59,8 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 		return nil
 	}
 	if !head.final {
-		if head, err = c.ask(ctx, stateFinalized, over); err != nil {
+		head, err = c.ask(ctx, stateFinalized, over)
+		if err != nil {
 			return err
 		}
 	}
@@ -75,14 +76,16 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 func (c *Controller) retireFrontRun(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) error {
 	view := s.View()
 	for _, k := range keys {
-		pubkey, d := validator.PublicKey(k.GetPubkey()), view.Deposit(k.GetPubkey())
+		pubkey := validator.PublicKey(k.GetPubkey())
+		d := view.Deposit(k.GetPubkey())
 		var actual bytes32
 		if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != c.cfg.Network.ChainID || k.GetReturned() ||
 			k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED ||
 			actual.UnmarshalText([]byte(of[pubkey].Validator.WithdrawalCredentials)) != nil {
 			continue
 		}
-		ours, theirs := validator.Credentials(d.GetCredentials()), validator.Credentials(actual)
+		ours := validator.Credentials(d.GetCredentials())
+		theirs := validator.Credentials(actual)
 		if ours.CanBecome(theirs) {
 			continue
 		}

@@ -16,7 +16,10 @@ func TestKeysAreRetiredByTheFinalizedCheckpoint(t *testing.T) {
 	s.stake(keys[0], "exited_unslashed") // in epoch 90
 	s.stake(keys[1], "active_slashed")
 	s.stake(keys[2], "exited_unslashed").finalized = "active_exiting"
-	s.set(func(s *server) { s.notFinal, s.finalizedEpoch = true, 89 })
+	s.set(func(s *server) {
+		s.notFinal = true
+		s.finalizedEpoch = 89
+	})
 	d, _ := newController(t, s)
 	require.ErrorIs(t, d.sweep(t.Context(), c), errNotFinal)
 	require.Empty(t, c.reason(keys[0]))

@@ -91,7 +91,8 @@ func ask[T any](ctx context.Context, c *client, method, path string, body []byte
 
 func (c *client) send(ctx context.Context, method, path string, body []byte) (data []byte, err error) {
 	err = c.stream(ctx, method, path, body, func(response io.Reader) (err error) {
-		if data, err = io.ReadAll(io.LimitReader(response, maxResponse+1)); err != nil {
+		data, err = io.ReadAll(io.LimitReader(response, maxResponse+1))
+		if err != nil {
 			return fmt.Errorf("response interrupted: %w", err)
 		}
 		if len(data) > maxResponse {

@@ -100,7 +100,8 @@ const maxInvalidLogged = 10
 
 // logInvalid logs an invalid key.
 func (c *Controller) logInvalid(what string, reason error) {
-	if c.left--; c.left >= 0 {
+	c.left--
+	if c.left >= 0 {
 		c.log.Warn(what, "beacon", c.client.host, "reason", reason) //nolint:sloglint // one of two constants
 	}
 	if c.left == 0 {
@@ -113,9 +114,12 @@ const maxFailures = 3
 
 // sweep checks all keys from c.from on. An error means that some were not checked.
 func (c *Controller) sweep(ctx context.Context, s Session) error {
-	from, counted := c.from, maps.Clone(c.metrics.counting)
+	from := c.from
+	counted := maps.Clone(c.metrics.counting)
 	return c.nodes.try(ctx, func(node *client) error {
-		c.client, c.from, c.metrics.counting = node, from, maps.Clone(counted)
+		c.metrics.counting = maps.Clone(counted)
+		c.client = node
+		c.from = from
 		err := c.sweepNode(ctx, s)
 		c.health.recordSweep(node, err)
 		return err
@@ -146,10 +150,12 @@ func (c *Controller) sweepNode(ctx context.Context, s Session) error {
 			failed = 0
 			continue
 		}
-		if last = err; errors.Is(err, errNotFinal) {
+		last = err
+		if errors.Is(err, errNotFinal) {
 			continue // other batches can succeed
 		}
-		if failed++; failed == maxFailures {
+		failed++
+		if failed == maxFailures {
 			return fmt.Errorf("stopped after %d consecutive failed batches: %w", failed, err)
 		}
 	}

@@ -42,7 +42,10 @@ func TestOnlyChangesAreProposed(t *testing.T) {
 
 	require.NoError(t, d.sweep(t.Context(), c))
 	require.Empty(t, c.proposals(), "nothing is new")
-	s.set(func(*server) { v.head, v.effective = "active_ongoing", 31e9 })
+	s.set(func(*server) {
+		v.head = "active_ongoing"
+		v.effective = 31e9
+	})
 	require.NoError(t, d.sweep(t.Context(), c))
 	list := c.proposals()
 	require.Len(t, list, 1)
@@ -83,7 +86,8 @@ func TestRetiredKeys(t *testing.T) {
 			v := s.stake(keys[0], x.head)
 			s.stake(keys[1], "active_ongoing")
 			s.set(func(s *server) {
-				v.finalized, v.slashed = x.finalized, x.slashed
+				v.finalized = x.finalized
+				v.slashed = x.slashed
 				s.spoil = func(list []any) []any { return list } // allow statuses that the interface does not define
 			})
 			d, j := newController(t, s)
@@ -119,7 +123,10 @@ func TestKeyIsRetiredWhenItsExitIsFinal(t *testing.T) {
 		{"withdrawal_possible", "exited_unslashed", fsm.RetiredExited},
 		{"withdrawal_done", "withdrawal_done", fsm.RetiredExited},
 	} {
-		s.set(func(*server) { v.head, v.finalized = step.head, step.finalized })
+		s.set(func(*server) {
+			v.head = step.head
+			v.finalized = step.finalized
+		})
 		require.NoError(t, d.sweep(t.Context(), c))
 		require.Equal(t, step.head, c.status(keys[0]))
 		require.Equal(t, step.reason, c.reason(keys[0]), "%v", step)

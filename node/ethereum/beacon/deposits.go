@@ -16,7 +16,8 @@ import (
 
 const (
 	// maxBlock and maxQueue limit responses, in bytes. A pending deposit has about 450.
-	maxBlock, maxQueue = 64 << 20, 1 << 30
+	maxBlock = 64 << 20
+	maxQueue = 1 << 30
 	// bridgeEpochs is how long after the Electra fork earlier deposits may still be missing from the
 	// state (EIP-6110). It takes about 200 epochs without a backlog.
 	bridgeEpochs = 2048
@@ -86,7 +87,8 @@ func (d *Deposits) FinalBlock(ctx context.Context) (uint64, [32]byte, error) {
 	}
 	var err error
 	if d.queueRead {
-		d.queueRead, err = false, read(d.client)
+		err = read(d.client)
+		d.queueRead = false
 	} else {
 		err = d.nodes.try(ctx, read)
 	}
@@ -164,7 +166,8 @@ func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) (
 		if err := json.Unmarshal(raw, &v); err != nil {
 			return nil, fmt.Errorf("decode validator: %w", err)
 		}
-		if found[i], err = v.Validator.data(); err != nil {
+		found[i], err = v.Validator.data()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -198,7 +201,8 @@ func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)
 		each(data)
 		return err
 	})
-	if d.queueRead = err == nil; err != nil {
+	d.queueRead = err == nil
+	if err != nil {
 		d.nodes.leave(d.client)
 	}
 	return d.toReason(err)

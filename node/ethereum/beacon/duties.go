@@ -119,7 +119,8 @@ type Summary struct {
 func holderOf(view *fsm.View, k *fsmpb.Key) Holder {
 	h := Holder{Pool: view.PoolOf(k)}
 	if k.GetState() == fsmpb.KeyState_KEY_STATE_HELD {
-		h.Namespace, h.Pod = k.GetHolder().GetNamespace(), k.GetHolder().GetName()
+		h.Namespace = k.GetHolder().GetNamespace()
+		h.Pod = k.GetHolder().GetName()
 	}
 	return h
 }
@@ -174,7 +175,8 @@ func (w *Watcher) judgeEpoch(ctx context.Context, c *client, s Session, epoch ui
 	elsewhere := 0
 	if len(active) > maxPausedAtOnce {
 		w.log.Error("many keys seem to run elsewhere: none paused", "keys", len(active), "epoch", epoch)
-		elsewhere, active = len(active), nil
+		elsewhere = len(active)
+		active = nil
 	}
 	if err := w.report(ctx, s, epoch, active, nil); err != nil {
 		return err
@@ -187,13 +189,15 @@ func (w *Watcher) judgeEpoch(ctx context.Context, c *client, s Session, epoch ui
 func (w *Watcher) blocks(ctx context.Context, c *client, epoch uint64, keys map[uint64]*fsmpb.Key) (_ map[uint64][]block, err error) {
 	duties, known := w.proposers[epoch]
 	if !known && len(keys) > 0 {
-		if duties, err = c.proposers(ctx, epoch); err != nil && !isUnsupported(err) && !rejectsKeys(err) {
+		duties, err = c.proposers(ctx, epoch)
+		if err != nil && !isUnsupported(err) && !rejectsKeys(err) {
 			return nil, err
 		}
 	}
 	blocks := make(map[uint64][]block)
 	for _, d := range duties[:min(uint64(len(duties)), w.clock.perEpoch)] {
-		index, slot := uint64(d.Index), uint64(d.Slot)
+		index := uint64(d.Index)
+		slot := uint64(d.Slot)
 		if keys[index] == nil || slot/w.clock.perEpoch != epoch {
 			continue
 		}
@@ -226,22 +230,27 @@ type podTally struct {
 }
 
 func (t *tally) add(k *fsmpb.Key, o outcome, blocks []block) {
-	h, counts := holderOf(t.view, k), Counts{}
+	h := holderOf(t.view, k)
+	counts := Counts{}
 	a := t.view.Allocation(h.Namespace, h.Pod)
 	settled := a.GetSinceWallMs() <= t.w.clock.startOf(t.epoch).UnixMilli()
 	if !settled {
-		h.Namespace, h.Pod = "", ""
+		h.Namespace = ""
+		h.Pod = ""
 	}
 	d := t.before[k.GetValidatorIndex()]
 	if d.Epoch+1 != t.epoch || d.since != a.GetSinceWallMs() || o != missed || !settled {
 		d.MissedInRow = 0
 	}
-	d.Epoch, d.since, d.Why = t.epoch, a.GetSinceWallMs(), ""
+	d.Epoch = t.epoch
+	d.since = a.GetSinceWallMs()
+	d.Why = ""
 	switch {
 	case o == included, o == unclear:
 		counts.Attested++
 	case o == missed && settled:
-		d.MissedInRow, d.Why = d.MissedInRow+1, t.why(k, a)
+		d.Why = t.why(k, a)
+		d.MissedInRow++
 		fallthrough
 	case o == missed:
 		counts.MissedAttestations++
@@ -328,7 +337,8 @@ func (t *tally) publish(elsewhere int) {
 	w.counted = t.epoch
 	w.update(func(s *Summary) {
 		s.Epoch, s.Began, s.Ended, s.Elsewhere = t.epoch, w.clock.startOf(t.epoch).UTC(), w.clock.startOf(t.epoch+1).UTC(), elsewhere
-		s.Pools, s.Pods = pools[:min(len(pools), maxPods)], slices.Clone(pods[:min(len(pods), maxPods)])
+		s.Pods = slices.Clone(pods[:min(len(pods), maxPods)])
+		s.Pools = pools[:min(len(pools), maxPods)]
 		if fresh {
 			t.addToDay(s, pools)
 		}

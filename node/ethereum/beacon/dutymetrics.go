@@ -37,14 +37,18 @@ func (m *dutyMetrics) reset() {
 // count only creates the series if an earlier leader has counted the epoch.
 func (m *dutyMetrics) count(epoch uint64, pods []Group, fresh bool) {
 	m.epoch.WithLabelValues().Set(float64(epoch))
-	present, room := make(map[Holder]bool), maxMetricPods-len(m.pods)
+	present := make(map[Holder]bool)
+	room := maxMetricPods - len(m.pods)
 	for _, p := range pods {
 		if !m.pods[p.Holder] {
-			if room--; room < 0 {
-				p.Namespace, p.Pod = "", "(other)"
+			room--
+			if room < 0 {
+				p.Namespace = ""
+				p.Pod = "(other)"
 			}
 		}
-		if present[p.Holder] = true; !fresh {
+		present[p.Holder] = true
+		if !fresh {
 			p.Counts = Counts{}
 		}
 		for i, n := range []int64{p.Attested, p.MissedAttestations, p.Proposed, p.MissedProposals} {

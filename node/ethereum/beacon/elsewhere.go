@@ -121,12 +121,14 @@ func (w *Watcher) checkQuarantines(ctx context.Context, c *client, s Session, pr
 	if err != nil {
 		return fmt.Errorf("activity of keys in quarantine: %w", err)
 	}
-	w.checked, w.quiet = present, q.quiet
+	w.checked = present
+	w.quiet = q.quiet
 	return nil
 }
 
 func (q *quarantineCheck) ask(ctx context.Context, c *client, keys []*fsmpb.Key, present uint64) error {
-	recent, settled := present-1, present-rewardsDelay
+	recent := present - 1
+	settled := present - rewardsDelay
 	started, waiting, err := c.started(ctx, keys)
 	if err != nil {
 		return err
@@ -173,7 +175,8 @@ func (q *quarantineCheck) ask(ctx context.Context, c *client, keys []*fsmpb.Key,
 
 func (q *quarantineCheck) wasQuiet(k *fsmpb.Key, epoch uint64) {
 	proof := proofOf{validator.PublicKey(k.GetPubkey()), k.GetProvenWallMs()}
-	if q.quiet[proof] = epoch; q.w.quiet[proof]+1 == epoch {
+	q.quiet[proof] = epoch
+	if q.w.quiet[proof]+1 == epoch {
 		q.cleared[epoch] = append(q.cleared[epoch], findingOf(k, 0))
 	}
 }

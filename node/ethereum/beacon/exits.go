@@ -153,7 +153,9 @@ func (x Exit) MarshalJSON() ([]byte, error) {
 		} `json:"message"`
 		Signature validator.Signature `json:"signature"`
 	}
-	signed.Message.Epoch, signed.Message.ValidatorIndex, signed.Signature = x.Epoch, x.ValidatorIndex, x.Signature
+	signed.Message.Epoch = x.Epoch
+	signed.Message.ValidatorIndex = x.ValidatorIndex
+	signed.Signature = x.Signature
 	return json.Marshal(signed)
 }
 

@@ -47,7 +47,8 @@ func TestValidatorBeforeItsExit(t *testing.T) {
 
 func TestSubmitExit(t *testing.T) {
 	t.Parallel()
-	s, exit := newServer(t), Exit{Epoch: 7, ValidatorIndex: 12}
+	s := newServer(t)
+	exit := Exit{Epoch: 7, ValidatorIndex: 12}
 	require.NoError(t, newExits(t, s).Submit(t.Context(), exit))
 	require.JSONEq(t, `{"message":{"epoch":"7","validator_index":"12"},"signature":"`+validator.Signature{}.String()+`"}`, s.exits[0])
 

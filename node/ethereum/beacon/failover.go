@@ -43,7 +43,8 @@ func (n *nodes) leave(failed *client) {
 
 // try calls do with each node, from the serving one on, until one does not fail.
 func (n *nodes) try(ctx context.Context, do func(*client) error) (err error) {
-	first, count := n.serving.Load(), int64(len(n.clients))
+	first := n.serving.Load()
+	count := int64(len(n.clients))
 	for i := range count {
 		at := (first + i) % count
 		failure := do(n.clients[at])

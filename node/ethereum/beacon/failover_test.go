@@ -25,7 +25,8 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, keys := newCluster(t, 2)
-			bad, good := newServer(t), newServer(t)
+			bad := newServer(t)
+			good := newServer(t)
 			bad.stake(keys[1], "exited_unslashed")
 			good.stake(keys[0], "exited_unslashed")
 			bad.set(fault)
@@ -52,7 +53,8 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 
 func TestUnusableBeaconNodesAreReported(t *testing.T) {
 	t.Parallel()
-	serving, standby := newServer(t), newServer(t)
+	serving := newServer(t)
+	standby := newServer(t)
 	standby.Close()
 	d, _ := newController(t, serving, func(cfg *Config) { cfg.Fallbacks = []string{standby.URL} })
 	ctx, cancel := context.WithCancel(t.Context())

@@ -131,7 +131,8 @@ func TestInvalidValidatorDoesNotAffectOthers(t *testing.T) {
 			if _, inner := v["validator"].(map[string]any)[name]; inner {
 				where = v["validator"].(map[string]any)
 			}
-			if where[name] = value; value == nil {
+			where[name] = value
+			if value == nil {
 				delete(where, name)
 			}
 		}
@@ -169,7 +170,8 @@ func TestInvalidValidatorDoesNotAffectOthers(t *testing.T) {
 			require.NoError(t, d.sweep(t.Context(), c))
 			s.set(func(s *server) {
 				for _, v := range s.validators {
-					v.head, v.finalized = "exited_unslashed", "exited_unslashed"
+					v.head = "exited_unslashed"
+					v.finalized = "exited_unslashed"
 				}
 				s.spoil = func(list []any) []any {
 					for _, item := range list {

@@ -22,7 +22,8 @@ func restoredState(t *testing.T, remote bool) *fsm.View {
 	m := fsmtest.New("c")
 	m.Clock = func() int64 { return 100_000 }
 	apply := m.Must
-	key, outside := make([]byte, 48), bytes.Repeat([]byte{8}, 48)
+	key := make([]byte, 48)
+	outside := bytes.Repeat([]byte{8}, 48)
 	apply(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
 	apply(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("k")}}})
 	apply(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{
@@ -42,7 +43,8 @@ func restoredState(t *testing.T, remote bool) *fsm.View {
 	var backup strings.Builder
 	_, err := m.View().WriteTo(&backup)
 	require.NoError(t, err)
-	data, at := []byte(backup.String()), m.View().Meta().GetAppliedIndex()
+	data := []byte(backup.String())
+	at := m.View().Meta().GetAppliedIndex()
 	sum := sha256.Sum256(data)
 	apply(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data}}})
 	apply(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{

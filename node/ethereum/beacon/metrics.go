@@ -66,9 +66,11 @@ func (m *metrics) count(status string) {
 // swept records a sweep. whole is set if it reached the last key; otherwise the next sweep adds
 // to its counts.
 func (m *metrics) swept(err error, took time.Duration, whole bool) {
-	result, up := "done", 1.0
+	result := "done"
+	up := 1.0
 	if err != nil {
-		result, up = "incomplete", 0
+		result = "incomplete"
+		up = 0
 	}
 	m.up.WithLabelValues().Set(up)
 	m.problem.Reset()

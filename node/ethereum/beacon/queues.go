@@ -54,7 +54,8 @@ func (c *client) addPending(ctx context.Context, v *Validator) error {
 	}
 	_, err := readList(ctx, c, pathWithdrawals, func(w pendingWithdrawal) error {
 		if uint64(w.Index) == v.Index {
-			v.PendingGwei, v.LastPendingEpoch = v.PendingGwei+uint64(w.Gwei), max(v.LastPendingEpoch, uint64(w.Epoch))
+			v.PendingGwei += uint64(w.Gwei)
+			v.LastPendingEpoch = max(v.LastPendingEpoch, uint64(w.Epoch))
 		}
 		return nil
 	})
@@ -72,9 +73,13 @@ func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (st
 		if err != nil {
 			return "", err
 		}
-		path, limit, name := pathWithdrawals, rules.MaxWithdrawals, "partial withdrawals"
+		path := pathWithdrawals
+		limit := rules.MaxWithdrawals
+		name := "partial withdrawals"
 		if moves {
-			path, limit, name = pathConsolidations, rules.MaxConsolidations, "consolidations"
+			path = pathConsolidations
+			limit = rules.MaxConsolidations
+			name = "consolidations"
 		}
 		var length number
 		fork, err := readList(ctx, c, path, func(struct{}) error { length++; return nil })
@@ -126,7 +131,8 @@ func (c *client) churnObstacle(ctx context.Context, rules queueRules, fork strin
 // consolidationChurn is get_consolidation_churn_limit of the consensus specifications, in gwei.
 func (r queueRules) consolidationChurn(totalGwei number, fork string) (churn number, known bool) {
 	whole := func(gwei number) number { return gwei - gwei%number(validator.GweiPerETH) }
-	switch fork = strings.ToLower(fork); {
+	fork = strings.ToLower(fork)
+	switch {
 	case (fork == "electra" || fork == "fulu") && r.Quotient > 0 && r.LeastChurn > 0 && r.MostExitChurn > 0:
 		all := whole(max(r.LeastChurn, totalGwei/r.Quotient))
 		return all - min(all, r.MostExitChurn), true

@@ -94,7 +94,8 @@ func (q *batchRequest) decode(keys []*fsmpb.Key, a validatorsAnswer) error {
 		}
 		delete(q.answer.of, pubkey)
 		q.controller.logInvalid("invalid beacon node data ignored", err)
-		if q.answer.unknown[pubkey] = true; !asked[pubkey] {
+		q.answer.unknown[pubkey] = true
+		if !asked[pubkey] {
 			unread++
 		}
 	}

@@ -87,7 +87,8 @@ func (c *client) attestations(ctx context.Context, epoch uint64, indexes []uint6
 			if r.Index == nil {
 				continue
 			}
-			if outcomes[uint64(*r.Index)], err = r.outcome(paid); err != nil {
+			outcomes[uint64(*r.Index)], err = r.outcome(paid)
+			if err != nil {
 				return nil, fmt.Errorf("rewards of validator %d in epoch %d from beacon node %s: %w", *r.Index, epoch, c.url, err)
 			}
 		}

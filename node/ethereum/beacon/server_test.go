@@ -203,7 +203,8 @@ func (s *server) answer(path, state string, body []byte) (status int, answer []b
 	}
 	list := s.list(state, q.IDs)
 	if s.spoil != nil {
-		list, wrong = s.spoil(list), true
+		list = s.spoil(list)
+		wrong = true
 	}
 	return http.StatusOK, encode(map[string]any{
 		"execution_optimistic": s.optimistic, "finalized": state == stateFinalized && !s.notFinal, "data": list,
@@ -234,9 +235,11 @@ func (s *server) list(state string, ids []string) []any {
 // response returns a ValidatorResponse with epochs that match the status.
 func (v *staked) response(pubkey, status string) map[string]any {
 	const never = "18446744073709551615"
-	exit, withdrawable := never, never
+	exit := never
+	withdrawable := never
 	if v.slashed || !strings.HasPrefix(status, "pending_") && status != "active_ongoing" {
-		exit, withdrawable = "90", "95"
+		exit = "90"
+		withdrawable = "95"
 	}
 	return map[string]any{
 		"index": strconv.Itoa(v.index), "balance": "32000000001", "status": status,

@@ -31,7 +31,11 @@ func verdict(kind fsmpb.Verdict, format string, args ...any) Verdict {
 	return Verdict{kind, fmt.Sprintf(format, args...)}
 }
 
-const accepted, ignored, unknown = fsmpb.Verdict_VERDICT_ACCEPTED, fsmpb.Verdict_VERDICT_IGNORED, fsmpb.Verdict_VERDICT_UNKNOWN
+const (
+	accepted = fsmpb.Verdict_VERDICT_ACCEPTED
+	ignored  = fsmpb.Verdict_VERDICT_IGNORED
+	unknown  = fsmpb.Verdict_VERDICT_UNKNOWN
+)
 
 // Judge looks for the effect of a request in the head state: the beacon chain records no refusals.
 // A missing effect counts only once the request has reached that state.

@@ -14,7 +14,10 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-var sourceKey, targetKey = validator.PublicKey{1}, validator.PublicKey{2}
+var (
+	sourceKey = validator.PublicKey{1}
+	targetKey = validator.PublicKey{2}
+)
 
 // giveValidators has the validators 0 and 1. The source's credentials begin with the prefix.
 func (r *replay) giveValidators(prefix byte, status, withdrawable string) {
@@ -26,7 +29,11 @@ func (r *replay) giveValidators(prefix byte, status, withdrawable string) {
 
 func TestWhatTheBeaconChainDidWithARequest(t *testing.T) {
 	t.Parallel()
-	const active, exiting, awaited = "active_ongoing", "active_exiting", fsmpb.Verdict_VERDICT_AWAITED
+	const (
+		active  = "active_ongoing"
+		exiting = "active_exiting"
+		awaited = fsmpb.Verdict_VERDICT_AWAITED
+	)
 	exit := &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT, Pubkey: sourceKey[:]}
 	withdraw := &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_WITHDRAWAL, Pubkey: sourceKey[:], AmountGwei: 5}
 	compound := &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: sourceKey[:], Target: sourceKey[:]}
@@ -94,7 +101,10 @@ func TestFullQueuesAndTooLittleStakeAreObstacles(t *testing.T) {
 		require.NoError(t, err)
 		return text
 	}
-	const withdraw, consolidate = fsmpb.StakeOperation_KIND_WITHDRAWAL, fsmpb.StakeOperation_KIND_CONSOLIDATION
+	const (
+		withdraw    = fsmpb.StakeOperation_KIND_WITHDRAWAL
+		consolidate = fsmpb.StakeOperation_KIND_CONSOLIDATION
+	)
 	require.Empty(t, obstacle(withdraw, nil))
 	r.give("/eth/v1/config/spec",
 		`{"PENDING_PARTIAL_WITHDRAWALS_LIMIT":"2","PENDING_CONSOLIDATIONS_LIMIT":"1","CHURN_LIMIT_QUOTIENT":"65536",

@@ -93,7 +93,8 @@ func (w *Watcher) begin(earlier *Summary) {
 // step does what is left to do in the present epoch. It waits for the second slot, when the epoch has a block.
 func (w *Watcher) step(ctx context.Context, s Session, now time.Time) error {
 	slot := w.clock.slotAt(now)
-	epoch, first := slot/w.clock.perEpoch, slot%w.clock.perEpoch == 0
+	epoch := slot / w.clock.perEpoch
+	first := slot%w.clock.perEpoch == 0
 	if epoch <= rewardsDelay {
 		return nil
 	}
@@ -106,7 +107,8 @@ func (w *Watcher) step(ctx context.Context, s Session, now time.Time) error {
 	}
 	reached := false
 	_, err := askSynced(ctx, w.nodes, func(c *client, head uint64) (none struct{}, err error) {
-		if reached = true; head < epoch*w.clock.perEpoch {
+		reached = true
+		if head < epoch*w.clock.perEpoch {
 			return none, fmt.Errorf("%w: it has no block of epoch %d", errSyncing, epoch)
 		}
 		if head > slot+w.clock.perEpoch {
@@ -193,7 +195,8 @@ func (w *Watcher) plan(ctx context.Context, c *client, view *fsm.View, epoch uin
 	if w.planned >= epoch {
 		return nil
 	}
-	keys, upcoming := inUse(view), []Proposal(nil)
+	keys := inUse(view)
+	upcoming := []Proposal(nil)
 	if len(keys) > 0 {
 		present, err := c.proposers(ctx, epoch)
 		if err != nil {

@@ -56,7 +56,8 @@ func newWatched(t testing.TB, keys uint64) *watched {
 	w.RaiseFeatureLevel()
 	w.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("k")}}})
 	for from := uint64(0); from < keys; from += 1000 {
-		imports, active := &fsmpb.ImportKeys{}, &fsmpb.ObserveValidators{}
+		imports := &fsmpb.ImportKeys{}
+		active := &fsmpb.ObserveValidators{}
 		for i := from; i < min(keys, from+1000); i++ {
 			imports.Keys = append(imports.Keys, &fsmpb.ImportedKey{Pubkey: keyAt(i), Sealed: []byte{0, 0, 0, 1, 1}})
 			active.Validators = append(active.Validators, &fsmpb.Validator{Pubkey: keyAt(i), Status: "active_ongoing", Index: i})
@@ -95,7 +96,8 @@ func (w *watched) allocate(name string, keys uint32) {
 // until runs to the second slot of an epoch, in which the watcher reads the chain.
 func (w *watched) until(epoch uint64) {
 	for w.slot < epoch*watchedSlots+1 {
-		if w.slot++; w.signs != nil && w.slot%watchedSlots == 1 {
+		w.slot++
+		if w.signs != nil && w.slot%watchedSlots == 1 {
 			w.sign()
 		}
 		_ = w.watcher.step(w.t.Context(), w.Session(), time.Unix(int64(w.slot), 0)) // tests check the effects
@@ -103,7 +105,8 @@ func (w *watched) until(epoch uint64) {
 }
 
 func (w *watched) sign() {
-	epoch, pod := w.slot/watchedSlots, &fsmpb.KeysOfPod{Pod: watchedPod("remote")}
+	pod := &fsmpb.KeysOfPod{Pod: watchedPod("remote")}
+	epoch := w.slot / watchedSlots
 	for _, key := range w.View().Allocation("ns", "remote").GetKeys() {
 		if w.signs(w.View().Key(key).GetValidatorIndex()) {
 			pod.Pubkeys = append(pod.Pubkeys, key)
@@ -226,8 +229,11 @@ func TestQuarantineEndsAfterTwoWholeEpochsWithoutActivity(t *testing.T) {
 func TestBeaconNodeWithoutEvidenceClearsAndPausesNothing(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*watched){
-		"down":      func(w *watched) { w.down = true },
-		"restarted": func(w *watched) { w.noRewards, w.says = true, func(uint64) bool { return false } },
+		"down": func(w *watched) { w.down = true },
+		"restarted": func(w *watched) {
+			w.noRewards = true
+			w.says = func(uint64) bool { return false }
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -240,7 +246,9 @@ func TestBeaconNodeWithoutEvidenceClearsAndPausesNothing(t *testing.T) {
 			if !w.down {
 				require.Contains(t, w.watcher.Summary().Problem, "does not know who was active")
 			}
-			w.down, w.noRewards, w.says = false, false, nil
+			w.down = false
+			w.noRewards = false
+			w.says = nil
 			w.until(22)
 			require.Len(t, w.free(), 1)
 			require.Empty(t, w.watcher.Summary().Problem)
@@ -308,7 +316,8 @@ func TestDutiesByPodWithReasons(t *testing.T) {
 	}}})
 	w.signs = func(i uint64) bool { return i != 2 }
 	w.attests = func(epoch, i uint64) bool { return i == 0 || i >= 4 && i < 8 && epoch < 13 }
-	w.proposers, w.noBlock = map[uint64]uint64{50: 4, 53: 5, 65: 0}, map[uint64]bool{53: true}
+	w.proposers = map[uint64]uint64{50: 4, 53: 5, 65: 0}
+	w.noBlock = map[uint64]bool{53: true}
 	w.until(15)
 
 	s := w.watcher.Summary()
@@ -336,7 +345,10 @@ func TestDutiesByPodWithReasons(t *testing.T) {
 
 // BenchmarkWatchEpoch includes the simulated beacon node, but not the signing.
 func BenchmarkWatchEpoch(b *testing.B) {
-	const keys, perPod = 100_000, 100
+	const (
+		keys   = 100_000
+		perPod = 100
+	)
 	w := newWatched(b, keys)
 	w.confirm(false)
 	for i := range keys / perPod {

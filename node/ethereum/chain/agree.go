@@ -48,7 +48,8 @@ func (s *Clients) disagreement() *waiting.Reason {
 // block contains the hash of its parent, so equal final blocks mean equal final history. A client
 // that has not reached the block does not count.
 func (s *Clients) AgreeOnFinal(ctx context.Context, status Status) error {
-	others, used := s.others(), s.current.client
+	others := s.others()
+	used := s.current.client
 	if len(others) == 0 || !status.HasFinal {
 		return nil
 	}

@@ -20,7 +20,8 @@ const (
 	// probeTimeout is for the requests that every client gets in each pass.
 	probeTimeout = 3 * time.Second
 	// Backoff after failures: a client that hangs delays the pass.
-	minBackoff, maxBackoff = 5 * time.Second, time.Minute
+	minBackoff = 5 * time.Second
+	maxBackoff = time.Minute
 )
 
 // Clients are the configured execution clients. One is in use until it fails.
@@ -55,7 +56,8 @@ func NewClients(ctx context.Context, urls []string, log *slog.Logger, now func()
 			s.Close()
 			return nil, err
 		}
-		if hosts[c.Host]++; hosts[c.Host] > 1 {
+		hosts[c.Host]++
+		if hosts[c.Host] > 1 {
 			c.URL = fmt.Sprintf("%s (%d)", c.URL, hosts[c.Host])
 			c.Host = fmt.Sprintf("%s (%d)", c.Host, hosts[c.Host])
 		}
@@ -102,7 +104,8 @@ func (s *Clients) use(e *endpoint) {
 	if s.current == e {
 		return
 	}
-	if s.current = e; len(s.list) > 1 {
+	s.current = e
+	if len(s.list) > 1 {
 		s.log.Info("execution client selected", "client", e.client.Host)
 	}
 	s.metrics.showUsed(s.list, e)
@@ -113,7 +116,8 @@ func (s *Clients) probe(ctx context.Context, contract [20]byte) {
 	now := s.now()
 	var due, failed []*endpoint
 	for _, e := range s.list {
-		if e.answers = false; now.Before(e.retryAt) {
+		e.answers = false
+		if now.Before(e.retryAt) {
 			failed = append(failed, e)
 		} else {
 			due = append(due, e)
@@ -142,7 +146,8 @@ func (s *Clients) askAll(ctx context.Context, list []*endpoint, contract [20]byt
 }
 
 func (e *endpoint) fail(problem string, now time.Time) {
-	e.answers, e.problem = false, problem
+	e.answers = false
+	e.problem = problem
 	e.backoff = min(max(2*e.backoff, minBackoff), maxBackoff)
 	e.retryAt = now.Add(e.backoff)
 }
@@ -194,7 +199,8 @@ func (s *Clients) logChanges() {
 }
 
 func (s *Clients) noneUsable() *waiting.Reason {
-	code, reasons := waiting.ChainUnreachable, make([]string, len(s.list))
+	code := waiting.ChainUnreachable
+	reasons := make([]string, len(s.list))
 	for i, e := range s.list {
 		if e.answers { // only syncing makes the best responding client unusable
 			code = waiting.ChainSyncing

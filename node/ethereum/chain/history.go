@@ -41,7 +41,8 @@ type HistoryChecker struct {
 // Check verifies the genesis block, the blocks that were final, and that the chain is at least
 // as long as when deposits were signed. If it fails, no other data of this chain may be used.
 func (m *HistoryChecker) Check(ctx context.Context, c *Client, network validator.Network, view *fsm.View, s Status) (History, error) {
-	h, chainID := History{}, network.ChainID
+	h := History{}
+	chainID := network.ChainID
 	if err := checkGenesis(c.URL, network, view, s.Genesis); err != nil {
 		return h, err
 	}
@@ -161,7 +162,8 @@ func (m *HistoryChecker) newestFinal(view *fsm.View, chainID uint64) *fsmpb.Depo
 	if count == m.finalDeposits {
 		return m.newest
 	}
-	m.finalDeposits, m.newest = count, nil
+	m.finalDeposits = count
+	m.newest = nil
 	for d := range view.Deposits(nil) {
 		if d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL && d.GetChainId() == chainID &&
 			(m.newest == nil || d.GetBlockNumber() > m.newest.GetBlockNumber()) {

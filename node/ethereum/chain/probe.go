@@ -59,9 +59,11 @@ func (e *endpoint) ask(ctx context.Context, contract [20]byte, now time.Time) (p
 	switch {
 	case e.problem != "": // its head may be older than the contract
 	case stale:
-		f.code, f.read = crypto.Keccak256Hash(code), now
+		f.code = crypto.Keccak256Hash(code)
+		f.read = now
 	default:
-		f.code, f.read = e.facts.code, e.facts.read
+		f.code = e.facts.code
+		f.read = e.facts.read
 	}
 	e.facts = &f
 	return ""

@@ -41,6 +41,7 @@ func (c *Client) AllButPruned(ctx context.Context, calls ...rpc.BatchElem) error
 func fillGenesis(chainID *big.Int, call *rpc.BatchElem, genesis **Block) {
 	hash, public := publicGenesis[chainID.Uint64()]
 	if public && *genesis == nil && (call.Error == nil || IsPruned(call.Error)) {
-		*genesis, call.Error = &Block{Hash: hash}, nil
+		*genesis = &Block{Hash: hash}
+		call.Error = nil
 	}
 }

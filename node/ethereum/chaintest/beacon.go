@@ -46,7 +46,8 @@ func NewBeacon(c *Chain, validators, pending uint64) *Beacon {
 	b := &Beacon{chain: c, state: BeaconState{Fork: "fulu", validators: make(map[validator.PublicKey]validator.Credentials, validators)}}
 	for i := range validators + pending {
 		d := validator.DepositData{Credentials: validator.Credentials{1}, AmountGwei: validator.ActivationGwei}
-		if binary.BigEndian.PutUint64(d.PublicKey[1:], i); i < validators {
+		binary.BigEndian.PutUint64(d.PublicKey[1:], i)
+		if i < validators {
 			b.state.validators[d.PublicKey] = d.Credentials
 		} else {
 			b.state.queue = append(b.state.queue, d)
@@ -68,7 +69,8 @@ func (b *Beacon) Set(change func(*BeaconState)) {
 // Finalize adds a block to the chain and finalizes it. New deposits enter the queue.
 func (b *Beacon) Finalize() (number uint64) {
 	b.chain.Backend.Commit()
-	head, events := b.chain.Head(), b.chain.Events()
+	head := b.chain.Head()
+	events := b.chain.Events()
 	b.Set(func(s *BeaconState) {
 		s.Number, s.Hash, s.queue, s.events = head.Number.Uint64(), head.Hash(), append(s.queue, events[s.events:]...), len(events)
 	})
@@ -78,14 +80,16 @@ func (b *Beacon) Finalize() (number uint64) {
 // ProcessLast turns the newest pending deposit into a validator.
 func (s *BeaconState) ProcessLast() {
 	d := s.queue[len(s.queue)-1]
-	s.validators[d.PublicKey], s.queue = d.Credentials, s.queue[:len(s.queue)-1]
+	s.validators[d.PublicKey] = d.Credentials
+	s.queue = s.queue[:len(s.queue)-1]
 }
 
 // ServeHTTP implements http.Handler.
 func (b *Beacon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s, n := &b.state, b.chain.Network()
+	n := b.chain.Network()
+	s := &b.state
 	if s.Down {
 		panic(http.ErrAbortHandler)
 	}

@@ -64,7 +64,9 @@ func NewChain(t testing.TB, changes ...func(types.GenesisAlloc)) *Chain {
 		nodeConf.IPCPath = c.Socket
 		ethConf.Genesis.BaseFee = big.NewInt(params.GWei)
 		ethConf.TxPool.AccountSlots = 512
-		ethConf.TrieCleanCache, ethConf.SnapshotCache, ethConf.DatabaseCache = 1, 0, 1
+		ethConf.TrieCleanCache = 1
+		ethConf.SnapshotCache = 0
+		ethConf.DatabaseCache = 1
 	})
 	t.Cleanup(func() { require.NoError(t, c.Backend.Close()) })
 	c.Client = c.Backend.Client()

@@ -68,7 +68,8 @@ func (f *Front) hooks() (before, after func([]string) bool) {
 func (f *Front) Hook(before, after func(methods []string) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.before, f.after = before, after
+	f.before = before
+	f.after = after
 }
 
 // Refusing makes the client return an error for the calls for which refuse returns true. nil
@@ -89,7 +90,9 @@ func (f *Front) Changing(change func(call Call, result json.RawMessage) json.Raw
 // forward applies Refusing, Changing and Prune.
 func (f *Front) forward(socket string, body []byte) (json.RawMessage, error) {
 	f.mu.Lock()
-	refuse, change, pruned := f.refuse, f.change, f.pruned
+	refuse := f.refuse
+	change := f.change
+	pruned := f.pruned
 	f.mu.Unlock()
 	var batch []map[string]json.RawMessage
 	var calls []Call

@@ -81,13 +81,15 @@ func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status)
 	}
 	at, err := x.countAt(ctx, c, state.block)
 	if err != nil { // then lookups wait until the head is final
-		if at, err = x.countAt(ctx, c, e.Head); err != nil {
+		at, err = x.countAt(ctx, c, e.Head)
+		if err != nil {
 			return err
 		}
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.beacon, x.anchor = state, at.number
+	x.beacon = state
+	x.anchor = at.number
 	if err := x.restart(); err != nil {
 		return x.toReason(errors.Join(err, x.discard()))
 	}
@@ -104,7 +106,8 @@ func (x *Index) countAt(ctx context.Context, c *chain.Client, b *chain.Block) (c
 	var count countResult
 	var err error
 	count.err = c.All(ctx, chain.CountDeposits(contract, at.number, &count.output))
-	if at.next, err = count.count(); err == nil {
+	at.next, err = count.count()
+	if err == nil {
 		return at, nil
 	}
 	var logs chain.Logs
@@ -113,7 +116,8 @@ func (x *Index) countAt(ctx context.Context, c *chain.Client, b *chain.Block) (c
 	}
 	for _, log := range logs {
 		if event, invalid := chain.ParseDepositEvent(log, contract); invalid == nil && log.BlockNumber <= at.number {
-			at.next, err = max(at.next, event.Index+1), nil
+			at.next = max(at.next, event.Index+1)
+			err = nil
 		}
 	}
 	return at, err

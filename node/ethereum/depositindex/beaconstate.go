@@ -55,7 +55,8 @@ func (x *Index) readBeaconState(ctx context.Context, c *chain.Client, least uint
 	if err != nil {
 		return nil, err
 	}
-	if block, err = x.beaconBlock(ctx, c, uint64(block.Number)); err != nil {
+	block, err = x.beaconBlock(ctx, c, uint64(block.Number))
+	if err != nil {
 		return nil, err
 	}
 	s.newest = uint64(block.Number)

@@ -61,7 +61,8 @@ func startFakeChain(b *testing.B, blocks, perBlock uint64) string {
 // peakHeap returns a function that stops measuring and returns the maximum heap size in MiB.
 func peakHeap() (stop func() float64) {
 	var peak atomic.Uint64
-	done, ended := make(chan struct{}), make(chan struct{})
+	done := make(chan struct{})
+	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		tick := time.NewTicker(5 * time.Millisecond)

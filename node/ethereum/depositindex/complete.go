@@ -98,14 +98,18 @@ func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting
 // recordGap records that an event is missing. Every update repeats the request. The blocks since
 // the event before are read again from each other client, and after readAgainAfter; then it returns nil.
 func (x *Index) recordGap(client string, w *waiting.Reason) error {
-	now, first := x.cfg.Now(), x.gap == nil
-	if x.gap = w; first || now.Sub(x.gapSince) >= readAgainAfter {
-		x.gapSince, x.gapAsked = now, nil
+	now := x.cfg.Now()
+	first := x.gap == nil
+	x.gap = w
+	if first || now.Sub(x.gapSince) >= readAgainAfter {
+		x.gapSince = now
+		x.gapAsked = nil
 	}
 	if slices.Contains(x.gapAsked, client) {
 		return w
 	}
-	if x.gapAsked = append(x.gapAsked, client); first {
+	x.gapAsked = append(x.gapAsked, client)
+	if first {
 		return w
 	}
 	kept := 0

@@ -144,7 +144,8 @@ func (f *fakeChain) answer(call fakeCall) any {
 		return false
 	case "eth_call":
 		output := make([]byte, 96) // the ABI's encoding of eight bytes
-		output[31], output[63] = 32, 8
+		output[31] = 32
+		output[63] = 8
 		binary.LittleEndian.PutUint64(output[64:], f.count(quantityOf(call.Params[1])))
 		return hexutil.Bytes(output)
 	case "eth_getLogs":

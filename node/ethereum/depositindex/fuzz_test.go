@@ -88,7 +88,10 @@ func FuzzExecutionClient(f *testing.F) {
 	})
 }
 
-var block0, block9 = chain.Block{Hash: common.Hash{1}}, chain.Block{Number: 9, Hash: common.Hash{9}}
+var (
+	block0 = chain.Block{Hash: common.Hash{1}}
+	block9 = chain.Block{Number: 9, Hash: common.Hash{9}}
+)
 
 // FuzzIndexFile checks that every file is either accepted or reported as damaged.
 func FuzzIndexFile(f *testing.F) {

@@ -128,7 +128,8 @@ func (x *Index) open() error {
 		if err != nil {
 			return fmt.Errorf("create a folder for the deposit index: %w", err)
 		}
-		x.scratch, x.path = folder, filepath.Join(folder, "deposit-events.db")
+		x.scratch = folder
+		x.path = filepath.Join(folder, "deposit-events.db")
 	}
 	file, err := openIndexFile(x.path, x.scratch != "")
 	if errors.Is(err, errDamagedIndex) {
@@ -147,8 +148,12 @@ func (x *Index) open() error {
 		return errors.Join(err, x.discard())
 	}
 	x.version++
-	x.identity, x.base, x.baseErr = content.identity, content.base, nil
-	x.read, x.final, x.events = content.read, content.final, content.events
+	x.identity = content.identity
+	x.base = content.base
+	x.baseErr = nil
+	x.read = content.read
+	x.final = content.final
+	x.events = content.events
 	if x.cfg.Beacon != nil && content.anchor > 0 {
 		x.anchor = content.anchor
 	}
@@ -171,7 +176,12 @@ func (x *Index) restart() error {
 		}
 		errs = append(errs, c.delete(bucketAbout, rowFinal), c.delete(bucketAbout, rowBase), x.writeStart(c))
 		return errors.Join(errs...)
-	}, func() { x.read, x.final, x.base, x.baseErr = nil, nil, 0, nil })
+	}, func() {
+		x.read = nil
+		x.final = nil
+		x.base = 0
+		x.baseErr = nil
+	})
 }
 
 // write changes the file in one transaction, and calls then if that succeeded.
@@ -200,7 +210,10 @@ func (x *Index) write(do func(*change) error, then func()) error {
 // discard closes the file. The next openFor opens and verifies it again.
 func (x *Index) discard() error {
 	file := x.file
-	x.file, x.identity, x.read, x.final = nil, "", nil, nil
+	x.file = nil
+	x.identity = ""
+	x.read = nil
+	x.final = nil
 	x.version++
 	if file == nil {
 		return nil
@@ -251,7 +264,8 @@ const maxAdded = 10_000
 func (x *Index) noteAdded(events []Event) {
 	for _, event := range events {
 		if len(x.added) == maxAdded {
-			x.added, x.overflow = nil, true
+			x.added = nil
+			x.overflow = true
 		}
 		if x.overflow {
 			return
@@ -265,8 +279,10 @@ func (x *Index) noteAdded(events []Event) {
 func (x *Index) Drain() (added []validator.PublicKey, overflow bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	added, overflow = x.added, x.overflow
-	x.added, x.overflow = nil, false
+	added = x.added
+	overflow = x.overflow
+	x.added = nil
+	x.overflow = false
 	return added, overflow
 }
 
@@ -308,7 +324,8 @@ func (x *Index) Status() Status {
 	s.Complete = last.counted && last.number >= x.head && x.failure == nil
 	for _, w := range []*waiting.Reason{x.failure, x.gap} {
 		if w != nil {
-			s.Code, s.Detail = w.Code, w.Detail
+			s.Code = w.Code
+			s.Detail = w.Detail
 			break
 		}
 	}

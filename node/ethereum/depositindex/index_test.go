@@ -110,7 +110,8 @@ func TestIndexLimitsRequests(t *testing.T) {
 	next := uint64(0)
 	for i, span := range s.spans() {
 		if span.from < next && s.timeouts > 0 {
-			s.timeouts, next = s.timeouts-1, span.from
+			s.timeouts--
+			next = span.from
 		}
 		require.Equal(t, next, span.from, "each block is asked once")
 		next = span.to + 1
@@ -187,7 +188,10 @@ func TestIndexAfterAReorg(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, events, 1)
 
-	s.set(func(f *fakeChain) { f.head, f.fork = 998, 997 }) // a shorter one
+	s.set(func(f *fakeChain) {
+		f.head = 998
+		f.fork = 997
+	}) // a shorter one
 	s.finish(x)
 	s.requireAll(x)
 }

@@ -33,7 +33,8 @@ func (x *Index) Missing(ctx context.Context, keys []validator.PublicKey) (missin
 func (x *Index) earlierByAnyClient(ctx context.Context, keys []validator.PublicKey) (earlier map[validator.PublicKey]*Event, err error) {
 	for _, url := range x.cfg.RPC {
 		var client *chain.Client
-		if client, err = chain.Dial(ctx, url); err != nil {
+		client, err = chain.Dial(ctx, url)
+		if err != nil {
 			return nil, err
 		}
 		earlier, err = x.Earlier(ctx, client, keys...)

@@ -102,7 +102,8 @@ func (x *Index) plan(client string, head uint64, final *chain.Block) *eventQuery
 		return nil
 	}
 	q := &eventQuery{version: x.version, from: from, to: min(head, from+x.spanOf(client).blocks-1), final: final}
-	q.isHead, q.isFirst = q.to == head, len(x.read) == 0 && x.start() > 0
+	q.isFirst = len(x.read) == 0 && x.start() > 0
+	q.isHead = q.to == head
 	return q
 }
 
@@ -127,7 +128,8 @@ func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
 	for i, call := range calls {
 		for _, asked := range []*countResult{q.count, q.base} {
 			if asked != nil && call.Result == &asked.output {
-				asked.err, calls[i].Error = call.Error, nil
+				asked.err = call.Error
+				calls[i].Error = nil
 			}
 		}
 	}
@@ -135,7 +137,8 @@ func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
 	if err == nil && q.before == nil && !q.isHead {
 		err = errNoBlock
 	}
-	if q.refused = err != nil; q.refused && (chain.IsPruned(err) || !x.shorten(c.URL, q)) {
+	q.refused = err != nil
+	if q.refused && (chain.IsPruned(err) || !x.shorten(c.URL, q)) {
 		return waiting.For(waiting.EventsIncomplete,
 			"execution client %s does not return the DepositEvents of block %d: %v: use a client that keeps all logs of the deposit contract%s",
 			c.URL, q.from, err, x.beaconHint())
@@ -184,7 +187,8 @@ func (x *Index) storeResponse(url string, q *eventQuery) error {
 	events, next, gap := x.decodeEvents(url, q)
 	if gap == nil && q.count != nil {
 		var err error
-		if gap, err = x.compareCount(url, q, next); err != nil {
+		gap, err = x.compareCount(url, q, next)
+		if err != nil {
 			return err
 		}
 	}
@@ -221,10 +225,12 @@ func (x *Index) advance(finalNow *chain.Block, to checkpoint, events []Event) er
 		key, value := to.row()
 		return errors.Join(append(errs, c.set(bucketBlocks, key, value))...)
 	}, func() {
-		x.read, x.final = read, final
+		x.read = read
+		x.final = final
 		x.noteAdded(events)
 		if to.counted {
-			x.gap, x.gapSince = nil, time.Time{}
+			x.gap = nil
+			x.gapSince = time.Time{}
 		}
 	})
 }

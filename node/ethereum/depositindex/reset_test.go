@@ -18,7 +18,10 @@ func TestResetChainOfAnUnusedCluster(t *testing.T) {
 	x := s.open()
 	s.finish(x)
 	old := s.key(250)
-	s.set(func(f *fakeChain) { f.fork, f.head = 1, 290 })
+	s.set(func(f *fakeChain) {
+		f.fork = 1
+		f.head = 290
+	})
 	s.finish(x)
 	s.requireAll(x)
 	require.Contains(t, s.log.String(), "finalized history changed")
@@ -40,7 +43,10 @@ func TestIndexOfAChainThatWasReset(t *testing.T) {
 	x := s.open()
 	s.finish(x)
 	was := x.Status()
-	s.set(func(f *fakeChain) { f.fork, f.head = 1, 290 })
+	s.set(func(f *fakeChain) {
+		f.fork = 1
+		f.head = 290
+	})
 	for range 3 {
 		_, err := s.roundWith(x, c.Machine.View())
 		requireWaits(t, err, waiting.ChainReset, "was final with hash")

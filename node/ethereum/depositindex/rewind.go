@@ -15,7 +15,9 @@ import (
 func (x *Index) rewind(ctx context.Context, c *chain.Client, e chain.Status, h chain.History) (final *chain.Block, err error) {
 	for {
 		x.mu.Lock()
-		version, last, known := x.version, x.newestBelow(uint64(e.Head.Number)), x.final
+		last := x.newestBelow(uint64(e.Head.Number))
+		version := x.version
+		known := x.final
 		x.mu.Unlock()
 		var lastNow, knownNow *chain.Block
 		var calls []rpc.BatchElem

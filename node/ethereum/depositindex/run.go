@@ -66,7 +66,8 @@ func (k *updater) update(ctx context.Context) (complete bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if e, err = c.ReadStatus(ctx, x.cfg.Network, x.cfg.Confirmations, nil, nil); err != nil {
+	e, err = c.ReadStatus(ctx, x.cfg.Network, x.cfg.Confirmations, nil, nil)
+	if err != nil {
 		return false, err
 	}
 	h, err := k.historyChecker.Check(ctx, c, x.cfg.Network, k.view(), e)
@@ -82,7 +83,8 @@ func (k *updater) connect(ctx context.Context) (*chain.Client, error) {
 	cfg := k.indexer.cfg
 	if k.endpoints == nil {
 		var err error
-		if k.endpoints, err = chain.NewClients(ctx, cfg.RPC, slog.New(slog.DiscardHandler), cfg.Now, nil); err != nil {
+		k.endpoints, err = chain.NewClients(ctx, cfg.RPC, slog.New(slog.DiscardHandler), cfg.Now, nil)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -98,12 +100,14 @@ func (k *updater) disconnect() {
 
 // logProgress logs the progress, and when indexing fails or completes.
 func (k *updater) logProgress(ctx context.Context, complete bool, err error) {
-	x, now := k.indexer, k.indexer.cfg.Now()
+	now := k.indexer.cfg.Now()
+	x := k.indexer
 	code := waiting.Code("")
 	if w := (*waiting.Reason)(nil); errors.As(err, &w) {
 		code = w.Code
 	}
-	s, first := x.Status(), max(x.cfg.StartBlock, x.cfg.Network.DepositContractBlock, x.Anchor())
+	s := x.Status()
+	first := max(x.cfg.StartBlock, x.cfg.Network.DepositContractBlock, x.Anchor())
 	switch paced := now.Sub(k.loggedAt) >= progressInterval; {
 	case ctx.Err() != nil:
 		return
@@ -115,10 +119,13 @@ func (k *updater) logProgress(ctx context.Context, complete bool, err error) {
 		k.log.Info("indexing deposits", "next_block", s.NextBlock, "head", s.Head, "events", s.Events,
 			"done", percent(s.NextBlock-min(first, s.NextBlock), s.Head+1-min(first, s.Head)))
 	default:
-		k.complete, k.loggedCode = k.complete && err == nil, code
+		k.complete = k.complete && err == nil
+		k.loggedCode = code
 		return
 	}
-	k.loggedAt, k.loggedCode, k.complete = now, code, complete
+	k.loggedAt = now
+	k.loggedCode = code
+	k.complete = complete
 }
 
 func percent(part, all uint64) string {

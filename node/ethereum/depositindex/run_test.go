@@ -73,7 +73,8 @@ func TestOutdatedResponseIsIgnored(t *testing.T) {
 	e, err := c.ReadStatus(t.Context(), s.cfg.Network, s.cfg.Confirmations, nil, nil)
 	require.NoError(t, err)
 	require.NoError(t, x.openFor(chainIdentity{chainID: fakeNetwork.ChainID, genesis: e.Genesis.Hash, contract: fakeNetwork.DepositContract}))
-	first, late := x.plan(s.url, 50, nil), x.plan(s.url, 50, nil)
+	first := x.plan(s.url, 50, nil)
+	late := x.plan(s.url, 50, nil)
 	for _, q := range []*eventQuery{first, late} {
 		require.NoError(t, x.ask(t.Context(), c, q))
 		require.NoError(t, x.storeResponse(c.URL, q))

@@ -5,7 +5,8 @@ const (
 	maxBlocks   = 10_000
 	// After more events than manyEvents, the next request has half as many blocks. After fewer than
 	// fewEvents it has twice as many.
-	manyEvents, fewEvents = 2_000, 500
+	manyEvents = 2_000
+	fewEvents  = 500
 	// holdRequests is the number of requests after a refusal until a longer range is tried again.
 	holdRequests = 100
 )
@@ -26,14 +27,17 @@ func (x *Index) spanOf(client string) *span {
 }
 
 func (s *span) refused(asked uint64) {
-	s.before, s.failed = max(s.before, s.blocks), asked == 1
-	s.blocks, s.hold = max(1, min(s.blocks, asked)/2), holdRequests
+	s.before = max(s.before, s.blocks)
+	s.failed = asked == 1
+	s.blocks = max(1, min(s.blocks, asked)/2)
+	s.hold = holdRequests
 }
 
 func (s *span) accepted(events int) {
 	switch {
 	case s.failed:
-		s.blocks, s.hold = s.before, 0
+		s.blocks = s.before
+		s.hold = 0
 	case events > manyEvents:
 		s.blocks = max(1, s.blocks/2)
 	case s.hold > 0:
@@ -41,5 +45,6 @@ func (s *span) accepted(events int) {
 	case events < fewEvents:
 		s.blocks = min(2*s.blocks, maxBlocks)
 	}
-	s.before, s.failed = 0, false
+	s.before = 0
+	s.failed = false
 }

@@ -32,7 +32,8 @@ func TestFailingBlockDoesNotRestartIndexing(t *testing.T) {
 		"refused": func(f *fakeChain) { f.refuse = func(span blockSpan) bool { return span.to >= 2100 } },
 		"empty":   func(f *fakeChain) { f.missing = blockSpan{2100, 2100} },
 	} {
-		s, now := newIndexScene(t, 2200, 1), time.Unix(0, 0)
+		s := newIndexScene(t, 2200, 1)
+		now := time.Unix(0, 0)
 		s.cfg.Now = func() time.Time { return now }
 		s.set(fault)
 		x := s.open()
@@ -42,7 +43,10 @@ func TestFailingBlockDoesNotRestartIndexing(t *testing.T) {
 			_, err = s.round(x)
 		}
 		requireWaits(t, err, waiting.EventsIncomplete, "keeps all logs")
-		s.set(func(f *fakeChain) { f.refuse, f.missing = nil, blockSpan{} })
+		s.set(func(f *fakeChain) {
+			f.refuse = nil
+			f.missing = blockSpan{}
+		})
 		s.finish(x)
 		s.requireAll(x)
 		for _, span := range s.spans()[1:] {

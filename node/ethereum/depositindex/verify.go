@@ -105,8 +105,11 @@ func (v *verifier) meta() (root uint64, err error) {
 		h := fnv.New64a()
 		_, _ = h.Write(m[:56])
 		if tx := binary.LittleEndian.Uint64(m[48:]); h.Sum64() == binary.LittleEndian.Uint64(m[56:]) && (!found || tx > newest) {
-			found, newest, v.pageSize = true, tx, size
-			root, v.pages = binary.LittleEndian.Uint64(m[16:]), binary.LittleEndian.Uint64(m[40:])
+			found = true
+			newest = tx
+			v.pageSize = size
+			root = binary.LittleEndian.Uint64(m[16:])
+			v.pages = binary.LittleEndian.Uint64(m[40:])
 		}
 	}
 	if !found {
@@ -145,7 +148,8 @@ func (v *verifier) tree(id uint64, bucket []byte) error {
 }
 
 func (v *verifier) page(page, bucket []byte) error {
-	flags, count := binary.LittleEndian.Uint16(page[8:]), int(binary.LittleEndian.Uint16(page[10:]))
+	flags := binary.LittleEndian.Uint16(page[8:])
+	count := int(binary.LittleEndian.Uint16(page[10:]))
 	if flags != branchPage && flags != leafPage || pageHeader+count*pageHeader > len(page) ||
 		count == 0 && (flags == branchPage || v.floor != nil) { // an empty leaf has no parent
 		return damaged("page of type %d with %d entries", flags, count)
@@ -158,16 +162,19 @@ func (v *verifier) page(page, bucket []byte) error {
 			}
 			continue
 		}
-		position, keySize, valueSize := uint64(binary.LittleEndian.Uint32(entry[4:])), uint64(binary.LittleEndian.Uint32(entry[8:])),
-			uint64(binary.LittleEndian.Uint32(entry[12:]))
+		position := uint64(binary.LittleEndian.Uint32(entry[4:]))
+		keySize := uint64(binary.LittleEndian.Uint32(entry[8:]))
+		valueSize := uint64(binary.LittleEndian.Uint32(entry[12:]))
 		if position+keySize+valueSize > uint64(len(entry)) {
 			return damaged("an entry reaches beyond its page")
 		}
-		key, value := entry[position:][:keySize], entry[position+keySize:][:valueSize]
+		key := entry[position:][:keySize]
+		value := entry[position+keySize:][:valueSize]
 		if v.last != nil && bytes.Compare(v.last, key) >= 0 || bytes.Compare(v.floor, key) > 0 {
 			return damaged("rows out of order")
 		}
-		v.last, v.floor = bytes.Clone(key), nil
+		v.last = bytes.Clone(key)
+		v.floor = nil
 		if err := v.row(bucket, key, value, binary.LittleEndian.Uint32(entry)&bucketLeaf != 0); err != nil {
 			return err
 		}
@@ -177,7 +184,8 @@ func (v *verifier) page(page, bucket []byte) error {
 
 // branch reads the page below an entry of a branch page. A wrong key would hide rows from lookups.
 func (v *verifier) branch(entry []byte, i int, bucket []byte) error {
-	position, keySize := uint64(binary.LittleEndian.Uint32(entry)), uint64(binary.LittleEndian.Uint32(entry[4:]))
+	position := uint64(binary.LittleEndian.Uint32(entry))
+	keySize := uint64(binary.LittleEndian.Uint32(entry[4:]))
 	if position+keySize > uint64(len(entry)) {
 		return damaged("an entry reaches beyond its page")
 	}
@@ -193,8 +201,12 @@ func (v *verifier) branch(entry []byte, i int, bucket []byte) error {
 func (v *verifier) row(bucket, key, value []byte, isBucket bool) error {
 	if isBucket {
 		last := v.last
-		v.last, v.floor = nil, nil
-		defer func() { v.last, v.floor = last, nil }()
+		v.last = nil
+		v.floor = nil
+		defer func() {
+			v.last = last
+			v.floor = nil
+		}()
 	}
 	switch {
 	case isBucket != (bucket == nil) || isBucket && len(value) < pageHeader:

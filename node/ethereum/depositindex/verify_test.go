@@ -168,7 +168,8 @@ func TestIndexDamagedWhileOpenIsRebuilt(t *testing.T) {
 	require.NoError(t, err)
 	var failed error
 	for i := range s.count(s.head) {
-		if _, failed = x.Seen(s.key(i)); failed != nil {
+		_, failed = x.Seen(s.key(i))
+		if failed != nil {
 			break
 		}
 	}

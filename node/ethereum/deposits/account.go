@@ -76,7 +76,8 @@ func (p *pass) checkNonces() *waiting.Reason {
 	if account == nil {
 		return nil
 	}
-	next, address := account.GetNextNonce(), p.cfg.Funding.Address()
+	address := p.cfg.Funding.Address()
+	next := account.GetNextNonce()
 	if p.chain.latest > next {
 		return p.foreignNonceReason(account)
 	}

@@ -19,7 +19,10 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-const mainnetValidators, mainnetPending = 1_000_000, 50_000
+const (
+	mainnetValidators = 1_000_000
+	mainnetPending    = 50_000
+)
 
 type beaconState = chaintest.BeaconState
 
@@ -57,10 +60,12 @@ func TestFirstDepositWithPrunedHistory(t *testing.T) {
 			requests := make(map[string]int)
 			b.Set(func(state *beaconState) {
 				state.ProcessLast()
-				state.Fork, state.After = fork, func(_ *beaconState, name string) { requests[name]++ }
+				state.After = func(_ *beaconState, name string) { requests[name]++ }
+				state.Fork = fork
 			})
 			s.Ask("a", 1)
-			d, leader := s.controller(), s.Begin()
+			d := s.controller()
+			leader := s.Begin()
 			require.NoError(t, d.pass(t.Context(), leader))
 			require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SENT, s.only().GetState(), "in the first pass: %s", s.Detail())
 			require.Equal(t, []uint64{0, 1, 2}, s.adopted())
@@ -90,11 +95,13 @@ func TestDepositThatLeavesTheQueueIsFound(t *testing.T) {
 	freshScene(t, c, 1).deposited(0)
 	for at, reached := 1, true; reached; at++ {
 		s := freshScene(t, c, 1)
-		b, n := s.useBeacon(0, 0), 0
+		b := s.useBeacon(0, 0)
+		n := 0
 		c.Front.Prune(b.Finalize())
 		b.Set(func(state *beaconState) {
 			state.After = func(state *beaconState, _ string) {
-				if n++; n == at {
+				n++
+				if n == at {
 					state.ProcessLast()
 				}
 			}
@@ -108,7 +115,8 @@ func TestDepositThatLeavesTheQueueIsFound(t *testing.T) {
 func TestDepositsWaitForTheBeaconNode(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
-	b, leader := s.useBeacon(0, 0), s.Begin()
+	b := s.useBeacon(0, 0)
+	leader := s.Begin()
 	var old, good beaconState
 	b.Finalize()
 	b.Set(func(state *beaconState) { old = *state })
@@ -165,7 +173,8 @@ func TestCompleteIndexNeedsTheBeaconNodeOnlyForPrunedBlocks(t *testing.T) {
 
 	b := s.useBeacon(0, 0)
 	b.Set(func(state *beaconState) { state.Down = true })
-	d, leader := s.controller(), s.Begin()
+	d = s.controller()
+	leader := s.Begin()
 	s.Ask("a", 1)
 	s.runUntilStable(d, leader)
 	s.requirePaid(1)
@@ -202,7 +211,8 @@ func TestAnchoredIndexAfterARestart(t *testing.T) {
 	require.NoError(t, d.Index().Close())
 
 	s.cfg.Beacon = nil // the file lacks the deposit for key 2
-	d, leader := s.controller(), s.Begin()
+	d = s.controller()
+	leader := s.Begin()
 	s.Ask("b", 1)
 	s.requireWaits(d, leader, waiting.EventsIncomplete)
 	s.Front.Prune(0)
@@ -226,7 +236,8 @@ func TestClientWithoutTheStateOfTheFinalizedBlock(t *testing.T) {
 			s.Front.Prune(anchor)
 		}
 		s.Ask("a", 1)
-		d, leader := s.controller(), s.Begin()
+		d := s.controller()
+		leader := s.Begin()
 		s.requireWaits(d, leader, code)
 		b.Finalize()
 		s.runUntilStable(d, leader)
@@ -243,7 +254,8 @@ func TestDepositBeforeTheAnchorIsNotLost(t *testing.T) {
 	s.useBeacon(0, 0).Finalize()
 	s.awaitTransactionIndex()
 	s.Front.Changing(instead("eth_getTransactionReceipt", "null"))
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.requireWaits(d, leader, waiting.ReceiptsMissing)
 	s.Front.Changing(nil)
 	s.runUntilStable(d, leader)
@@ -254,7 +266,8 @@ func TestRestoreWithPrunedHistory(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
 	s.raiseLevel()
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	data, index := s.backup()
 	s.Ask("a", 2)
@@ -314,7 +327,8 @@ func BenchmarkFirstDeposit(b *testing.B) {
 func TestNoDepositIsSignedFromACachedAnswer(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
-	b, leader := s.useBeacon(0, 0), s.Begin()
+	b := s.useBeacon(0, 0)
+	leader := s.Begin()
 	b.Finalize()
 	d := s.controller()
 	s.runUntilStable(d, leader) // the search for existing deposits looks up the first keys
@@ -330,14 +344,16 @@ func TestNoDepositIsSignedFromACachedAnswer(t *testing.T) {
 func TestQueueAndValidatorsComeFromOneBeaconNode(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
-	first, second := chaintest.NewBeacon(s.Chain, 0, 0), chaintest.NewBeacon(s.Chain, 0, 0)
+	first := chaintest.NewBeacon(s.Chain, 0, 0)
+	second := chaintest.NewBeacon(s.Chain, 0, 0)
 	s.deposited(0)
 	second.Finalize()
 	var behind beaconState
 	second.Set(func(state *beaconState) { behind = *state })
 	first.Finalize()
 	first.Set(func(state *beaconState) {
-		state.Number, state.Hash = behind.Number, behind.Hash
+		state.Number = behind.Number
+		state.Hash = behind.Hash
 		state.ProcessLast()
 		state.After = func(state *beaconState, name string) { state.Down = name == "pending_deposits" }
 	})

@@ -40,7 +40,8 @@ func (p *pass) readChain(ctx context.Context) (err error) {
 	defer func() {
 		w := (*waiting.Reason)(nil)
 		p.metrics.syncing.WithLabelValues().Set(gauge.OneIf(errors.As(err, &w) && w.Code == waiting.ChainSyncing))
-		if p.metrics.Up.WithLabelValues().Set(gauge.OneIf(err == nil)); err != nil {
+		p.metrics.Up.WithLabelValues().Set(gauge.OneIf(err == nil))
+		if err != nil {
 			p.checked = false
 		}
 	}()
@@ -51,7 +52,8 @@ func (p *pass) readChain(ctx context.Context) (err error) {
 		return err
 	}
 	p.watchHead()
-	if p.history, err = p.historyChecker.Check(ctx, p.client, p.cfg.Network, p.view, p.chain.Status); err != nil {
+	p.history, err = p.historyChecker.Check(ctx, p.client, p.cfg.Network, p.view, p.chain.Status)
+	if err != nil {
 		return err
 	}
 	if err := p.clients.AgreeOnFinal(ctx, p.chain.Status); err != nil {
@@ -70,7 +72,8 @@ func (p *pass) readChain(ctx context.Context) (err error) {
 // connect selects the client for this pass.
 func (c *Controller) connect(ctx context.Context) (err error) {
 	if c.clients == nil {
-		if c.clients, err = chain.NewClients(ctx, c.cfg.RPC, c.log, c.cfg.Now, &c.metrics.Metrics); err != nil {
+		c.clients, err = chain.NewClients(ctx, c.cfg.RPC, c.log, c.cfg.Now, &c.metrics.Metrics)
+		if err != nil {
 			return err
 		}
 	}
@@ -81,7 +84,8 @@ func (c *Controller) connect(ctx context.Context) (err error) {
 }
 
 func (p *pass) readChainView(ctx context.Context) (err error) {
-	cfg, c := p.cfg, p.client
+	cfg := p.cfg
+	c := p.client
 	account := cfg.Funding.Address()
 	var balance, tip hexutil.Big
 	var latest, pending hexutil.Uint64
@@ -129,7 +133,8 @@ const finalInterval = 32
 // recordFinal records a final block before anything is signed, so that later leaders and the
 // indexes of all nodes detect another chain with the same genesis block.
 func (p *pass) recordFinal(ctx context.Context) error {
-	view, final := p.session.View(), p.chain.Final
+	view := p.session.View()
+	final := p.chain.Final
 	if !p.chain.HasFinal || p.account(view) == nil || !hasWork(view) {
 		return nil
 	}

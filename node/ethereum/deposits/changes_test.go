@@ -25,7 +25,9 @@ import (
 func stakedScene(t *testing.T, c *chaintest.Chain, number int) (s *scene, key []byte) {
 	t.Helper()
 	s = newScene(t, c, number, func(cfg *Config) {
-		cfg.Withdrawal, cfg.AmountGwei, cfg.ReplaceAfter = Withdrawal{Kind: Compounding, To: cfg.Funding.Address()}, 64*validator.GweiPerETH, 1
+		cfg.Withdrawal = Withdrawal{Kind: Compounding, To: cfg.Funding.Address()}
+		cfg.AmountGwei = 64 * validator.GweiPerETH
+		cfg.ReplaceAfter = 1
 	})
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
 	s.Ask("a", 1)
@@ -49,7 +51,8 @@ func topUpOf(key []byte, eth uint64) *fsmpb.StakeOperation {
 // completeChange runs a new leader until the change has an outcome, which must be this one.
 func (s *scene) completeChange(id string, want fsmpb.StakeChange_State) *fsmpb.StakeChange {
 	s.t.Helper()
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	for range 2 + s.cfg.Confirmations {
 		s.runUntilStable(d, leader)
 	}
@@ -101,7 +104,8 @@ func TestTopUpIsPaidOnceWhereverTheLeaderFails(t *testing.T) {
 	for _, fault := range []string{"killed before a step", "killed after a step", "paused"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
-			c, step := chaintest.NewChain(t), 1
+			c := chaintest.NewChain(t)
+			step := 1
 			for topUpWithFault(t, c, fault, step) {
 				step += stride
 			}
@@ -121,7 +125,9 @@ func topUpWithFault(t *testing.T, c *chaintest.Chain, fault string, step int) (r
 	defer die()
 	paused, wake := context.WithCancel(t.Context())
 	defer wake()
-	x, leader, d := newTrap(step, func() bool { die(); return false }), s.Begin(), s.controller()
+	x := newTrap(step, func() bool { die(); return false })
+	leader := s.Begin()
+	d := s.controller()
 	if fault == "paused" {
 		x.spring = func() bool { <-paused.Done(); return true }
 	}
@@ -157,7 +163,9 @@ func TestTopUpSharesNoncesWithDepositsAndSurvivesAReorg(t *testing.T) {
 	s.cfg.Confirmations = 3
 	s.planChange("x", topUpOf(key, 5))
 	s.Ask("b", 1)
-	d, leader, start := s.controller(), s.Begin(), s.Head().Hash()
+	d := s.controller()
+	leader := s.Begin()
+	start := s.Head().Hash()
 	require.NoError(t, d.pass(t.Context(), leader))
 	s.Backend.Commit()
 	require.NoError(t, d.pass(t.Context(), leader))
@@ -195,7 +203,8 @@ func TestTopUpsObeyTheLimitsOfDeposits(t *testing.T) {
 	requireFails("more than the balance", 2_000_000, "add ETH")
 	s.cfg.Off = true
 	requireFails("x", 65, "--deposits off")
-	s.cfg.Off, s.cfg.MaxPerDay = false, 2
+	s.cfg.Off = false
+	s.cfg.MaxPerDay = 2
 	requireFails("x", 65, "counts as 2 deposits")
 	s.cfg.MaxPerDay = 3
 	s.planChange("x", topUpOf(key, 65))
@@ -231,7 +240,8 @@ func TestRequestFeeFollowsTheQueueUpToALimit(t *testing.T) {
 func TestLeaderChecksTheReceiverAgain(t *testing.T) {
 	t.Parallel()
 	s, key := stakedScene(t, chaintest.NewChain(t), 1)
-	s.cfg.Withdrawal.To, s.cfg.AllowedOwners = [20]byte{1}, []common.Address{{2}}
+	s.cfg.Withdrawal.To = [20]byte{1}
+	s.cfg.AllowedOwners = []common.Address{{2}}
 	s.planChange("a", topUpOf(key, 1))
 	require.Contains(t, s.completeChange("a", fsmpb.StakeChange_STATE_FAILED).GetReason(), "--allowed-withdrawal-addresses")
 	require.Equal(t, []uint64{64}, s.paidETH(key))
@@ -242,7 +252,8 @@ func TestIgnoredRequestFailsOnceItHasLeftTheQueue(t *testing.T) {
 	s, key := stakedScene(t, chaintest.NewChain(t), 1)
 	var passed []bool
 	s.cfg.Judge = func(_ context.Context, r beacon.Request) (beacon.Verdict, error) {
-		switch passed = append(passed, !r.Passed.IsZero()); {
+		passed = append(passed, !r.Passed.IsZero())
+		switch {
 		case len(passed) == 1:
 			return beacon.Verdict{}, errors.New("the beacon node is down")
 		case r.Passed.IsZero():
@@ -254,7 +265,8 @@ func TestIgnoredRequestFailsOnceItHasLeftTheQueue(t *testing.T) {
 		s.PayAt(chaintest.AccountKey(chaintest.Stranger), nonce, params.ConsolidationQueueAddress, big.NewInt(params.GWei), make([]byte, 96))
 	}
 	s.planChange("a", &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: make([]byte, 48)})
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	for range 8 {
 		require.NoError(t, d.pass(t.Context(), leader))
 		s.Backend.Commit()

@@ -61,7 +61,8 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 			p.addReason(w)
 			continue
 		}
-		keys, left = append(keys, k), left-counts
+		keys = append(keys, k)
+		left -= counts
 	}
 	return keys, nil
 }

@@ -108,7 +108,8 @@ func (c *clef) start(port int) {
 		"--chainid", strconv.Itoa(chaintest.SimulatedChainID), "--http", "--http.addr", "127.0.0.1", "--http.port", strconv.Itoa(port),
 	)
 	c.cmd.Stdin = strings.NewReader(masterPassword + "\n")
-	c.cmd.Stdout, c.cmd.Stderr = c.output, c.output
+	c.cmd.Stdout = c.output
+	c.cmd.Stderr = c.output
 	require.NoError(c.t, c.cmd.Start())
 	var match []string
 	if !assertEventually(func() bool {
@@ -194,7 +195,8 @@ func TestDepositsWaitWhileClefRejects(t *testing.T) {
 	c := newClef(t, key, append([]string{`contract = "0x00000000219a`, `contract = "0x11111111219a`}, toPayee...)...)
 	s := newScene(t, chain, 1, signedBy(t, c.url, key))
 	s.Ask("a", 2)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, string(waiting.SignerRefused), s.Status())
 	require.Contains(t, s.Detail(), `responded "request denied"`)

@@ -88,13 +88,16 @@ func (c *Controller) Index() *depositindex.Index { return c.index }
 // retried. A controller runs in one session at a time.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer c.metrics.reset()
-	c.thirdParty, c.head, c.offersChecked = thirdPartySearch{}, headWatch{}, [2]uint64{}
+	c.thirdParty = thirdPartySearch{}
+	c.head = headWatch{}
+	c.offersChecked = [2]uint64{}
 	for ctx.Err() == nil {
 		view := s.View()
 		started := c.cfg.Now()
 		err := c.pass(ctx, s)
 		c.metrics.recordPass(err, c.cfg.Now().Sub(started))
-		if c.failures++; err == nil {
+		c.failures++
+		if err == nil {
 			c.failures = 0
 		}
 		if err != nil && ctx.Err() == nil {
@@ -104,7 +107,8 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	}
 	if c.clients != nil {
 		c.clients.Close()
-		c.clients, c.client = nil, nil
+		c.clients = nil
+		c.client = nil
 	}
 	return nil
 }
@@ -124,7 +128,8 @@ func (c *Controller) waitForWork(ctx context.Context, s Session, view *fsm.View,
 		return
 	}
 	for view.WatchWork().Wait(ctx.Done()) {
-		if view = s.View(); hasWork(view) {
+		view = s.View()
+		if hasWork(view) {
 			return
 		}
 	}

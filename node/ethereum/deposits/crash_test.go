@@ -99,7 +99,8 @@ func walk(t *testing.T, do func(t *testing.T, s *scene, step int)) {
 // first key has a third-party deposit; and the client rejects deposits before they are replaced.
 func (s *scene) trouble() {
 	s.t.Helper()
-	leader, d := s.Begin(), s.controller()
+	leader := s.Begin()
+	d := s.controller()
 	require.NoError(s.t, d.pass(s.t.Context(), leader))
 	s.steal()
 	s.steal()
@@ -131,13 +132,17 @@ func walkOver(t *testing.T, keys int, prepare func(*scene), do func(t *testing.T
 	c := chaintest.NewChain(t)
 	newCrashScene := func(t *testing.T, number int) *scene {
 		t.Helper()
-		s := freshScene(t, c, number, func(cfg *Config) { cfg.InFlight, cfg.ReplaceAfter = crashFlight, 1 })
+		s := freshScene(t, c, number, func(cfg *Config) {
+			cfg.InFlight = crashFlight
+			cfg.ReplaceAfter = 1
+		})
 		prepare(s)
 		s.Ask("a", uint32(keys))
 		return s
 	}
 	undisturbed := newCrashScene(t, chaintest.RichAccounts-1)
-	x, leader := newTrap(0, nil), undisturbed.Begin()
+	x := newTrap(0, nil)
+	leader := undisturbed.Begin()
 	x.before(c.Front, leader)
 	x.run(t.Context(), undisturbed, undisturbed.controller(), leader)
 	c.Front.Hook(nil, nil)
@@ -165,7 +170,8 @@ func TestLeaderFailsAtAnyStep(t *testing.T) { //nolint:tparallel // the steps sh
 		t.Helper()
 		ctx, die := context.WithCancel(t.Context())
 		defer die()
-		x, leader := newTrap(step, func() bool { die(); return false }), s.Begin()
+		x := newTrap(step, func() bool { die(); return false })
+		leader := s.Begin()
 		x.before(s.Front, leader)
 		x.run(ctx, s, s.controller(), leader)
 		require.True(t, x.isSprung())
@@ -179,7 +185,9 @@ func TestResponseIsLostAtAnyStep(t *testing.T) { //nolint:tparallel // the steps
 	t.Parallel()
 	walk(t, func(t *testing.T, s *scene, step int) {
 		t.Helper()
-		x, leader, d := newTrap(step, func() bool { return false }), s.Begin(), s.controller()
+		x := newTrap(step, func() bool { return false })
+		leader := s.Begin()
+		d := s.controller()
 		x.after(s.Front, leader)
 		x.run(t.Context(), s, d, leader)
 		require.True(t, x.isSprung())
@@ -194,7 +202,8 @@ func TestLeaderIsPausedAtAnyStep(t *testing.T) { //nolint:tparallel // the steps
 		t.Helper()
 		paused, wake := context.WithCancel(t.Context())
 		defer wake()
-		asleep, first := s.Begin(), s.controller()
+		asleep := s.Begin()
+		first := s.controller()
 		x := newTrap(step, func() bool { <-paused.Done(); return true })
 		x.before(s.Front, asleep)
 		ended := make(chan struct{})
@@ -219,9 +228,11 @@ func TestTwoLeadersAtOnce(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.InFlight = 3 })
 	s.Ask("a", 8)
-	old, former := s.Begin(), s.controller()
+	old := s.Begin()
+	former := s.controller()
 	require.NoError(t, former.pass(t.Context(), old))
-	current, controller := s.Begin(), s.controller()
+	current := s.Begin()
+	controller := s.controller()
 	for range 8 {
 		require.NoError(t, controller.pass(t.Context(), current))
 		_ = former.pass(t.Context(), old) // its proposals are rejected

@@ -48,7 +48,8 @@ func TestNoDepositsWhileEventsAreMissing(t *testing.T) {
 			f.Forget(test.keep)
 			f.Refusing(func(call chaintest.Call) bool { return test.most > 0 && blocksAsked(call) > test.most })
 			s.Ask("a", 1)
-			d, leader := s.controller(), s.Begin()
+			d := s.controller()
+			leader := s.Begin()
 			for range 3 {
 				require.NoError(t, d.pass(t.Context(), leader))
 				require.Equal(t, string(waiting.EventsIncomplete), s.Status(), s.Detail())
@@ -83,7 +84,8 @@ func TestClientWithoutLogs(t *testing.T) {
 	s.existing += 2
 	s.Front.Refusing(func(call chaintest.Call) bool { return call.Method == "eth_getLogs" })
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, string(waiting.EventsIncomplete), s.Status())
 	require.Contains(t, s.Detail(), "use a client that keeps all logs")
@@ -136,7 +138,10 @@ func TestStartBlock(t *testing.T) {
 		number := number
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newScene(t, c, number, func(cfg *Config) { cfg.StartBlock, cfg.UnusedBefore = test.start, test.word })
+			s := newScene(t, c, number, func(cfg *Config) {
+				cfg.StartBlock = test.start
+				cfg.UnusedBefore = test.word
+			})
 			f := chaintest.NewFront(t, s.Socket)
 			s.cfg.RPC = []string{f.URL}
 			if test.keep != nil {

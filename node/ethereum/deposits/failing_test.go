@@ -18,7 +18,8 @@ func TestRepeatedErrorIsReported(t *testing.T) {
 	c := chaintest.NewChain(t)
 	s := newScene(t, c, 1, func(cfg *Config) { cfg.Poll = 20 * time.Millisecond })
 	s.Ask("x", 2)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	var broken atomic.Bool
 	broken.Store(true)
 	leader.Before = func(cmd *fsmpb.Command) bool { return cmd.GetSignDeposits() == nil || !broken.Load() }

@@ -36,7 +36,8 @@ type fees struct {
 // feesNow returns fees that suffice until the base fee has doubled, unless maxWei, in wei per gas,
 // is lower.
 func feesNow(w chainView, maxWei uint64) (fees, *waiting.Reason) {
-	limit, tip := new(big.Int).SetUint64(maxWei), maxBig(w.tip, big.NewInt(leastTip))
+	limit := new(big.Int).SetUint64(maxWei)
+	tip := maxBig(w.tip, big.NewInt(leastTip))
 	if need := new(big.Int).Add(tip, w.Head.BaseFee.ToInt()); need.Cmp(limit) > 0 {
 		return fees{}, waiting.For(waiting.FeeCapReached,
 			"a deposit needs %s gwei per gas, more than --max-fee-gwei %s: wait for lower fees or raise the limit",
@@ -59,7 +60,8 @@ func (p *pass) affordable(keys []*fsmpb.Key, f fees) ([]*fsmpb.Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, need := 0, new(big.Int).Set(reserved)
+	n := 0
+	need := new(big.Int).Set(reserved)
 	for _, k := range keys {
 		if need.Add(need, p.maxCost(k, f)).Cmp(p.chain.balance) <= 0 {
 			n++

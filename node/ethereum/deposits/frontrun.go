@@ -20,7 +20,8 @@ import (
 // retireFrontRun retires the key of a deposit in a final block if the validator belongs to another
 // party. The index must include that block.
 func (p *pass) retireFrontRun(ctx context.Context, d *fsmpb.Deposit) error {
-	view, key := p.session.View(), validator.PublicKey(d.GetPubkey())
+	view := p.session.View()
+	key := validator.PublicKey(d.GetPubkey())
 	if k := view.Key(key[:]); k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED || k.GetReturned() {
 		return nil
 	}
@@ -58,7 +59,9 @@ func (p *pass) firstValid(ctx context.Context, events []depositindex.Event) (*de
 		for _, log := range logs {
 			event, err := chain.ParseDepositEvent(log, p.cfg.Network.DepositContract)
 			if err == nil && event.PublicKey == e.Key && event.Signed(p.cfg.Network.ForkVersion) {
-				e.TxHash, e.Credentials, e.AmountGwei = log.TxHash, event.Credentials, event.AmountGwei
+				e.TxHash = log.TxHash
+				e.Credentials = event.Credentials
+				e.AmountGwei = event.AmountGwei
 				return &e, nil
 			}
 		}

@@ -47,7 +47,8 @@ func TestFrontRunKeyIsRetiredAndStopsDeposits(t *testing.T) {
 	t.Parallel()
 	s := racingScene(t, fsm.FeatureLevel, func(s *scene) { s.toppedUp(0); s.deposited(0) })
 	key := s.pubkey(0)
-	d, crashing := s.controller(), &failingSession{Session: s.Begin()}
+	d := s.controller()
+	crashing := &failingSession{Session: s.Begin()}
 	for i := 0; !crashing.failed; i++ {
 		require.Less(t, i, 20, "no key was retired")
 		s.Backend.Commit()
@@ -88,7 +89,9 @@ func TestOnlyAValidEarlierDepositRetiresAKey(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := racingScene(t, c.level, c.before)
-			d, leader, key := s.controller(), s.Begin(), s.pubkey(0)
+			d := s.controller()
+			leader := s.Begin()
+			key := s.pubkey(0)
 			require.NoError(t, d.pass(t.Context(), leader))
 			s.Backend.Commit()
 			c.after(s)
@@ -103,7 +106,9 @@ func TestOnlyAValidEarlierDepositRetiresAKey(t *testing.T) {
 func TestFrontRunKeyOfAPodIsRetired(t *testing.T) {
 	t.Parallel()
 	s := racingScene(t, fsm.FeatureLevel, func(s *scene) { s.deposited(0) })
-	d, leader, key := s.controller(), s.Begin(), s.pubkey(0)
+	d := s.controller()
+	leader := s.Begin()
+	key := s.pubkey(0)
 	for range 2 {
 		require.NoError(t, d.pass(t.Context(), leader))
 		s.Backend.Commit()

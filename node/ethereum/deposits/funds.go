@@ -43,7 +43,9 @@ func (p *pass) countFunds() (*fsmpb.Funds, error) {
 	if err != nil {
 		return nil, err
 	}
-	waiting, cost, fees := 0, new(big.Int), feesOf(p.chain, cfg.MaxFeeWei)
+	waiting := 0
+	cost := new(big.Int)
+	fees := feesOf(p.chain, cfg.MaxFeeWei)
 	for d := range view.ToSign() {
 		waiting++
 		cost.Add(cost, p.maxCost(view.Key(d.GetPubkey()), fees))
@@ -51,10 +53,13 @@ func (p *pass) countFunds() (*fsmpb.Funds, error) {
 	missing := new(big.Int).Add(cost, reserved)
 	missing = maxBig(missing.Sub(missing, p.chain.balance), new(big.Int))
 	address := cfg.Funding.Address()
-	funds.ChainId, funds.Account, funds.Block = cfg.Network.ChainID, address[:], uint64(p.chain.Head.Number)
+	funds.ChainId = cfg.Network.ChainID
+	funds.Account = address[:]
+	funds.Block = uint64(p.chain.Head.Number)
 	funds.BalanceWei, funds.GasPriceWei = p.chain.balance.String(), p.chain.gasPrice().String()
 	funds.InFlightWei, funds.MissingWei = reserved.String(), missing.String()
-	funds.Waiting, funds.WaitingWei = uint64(waiting), cost.String()
+	funds.WaitingWei = cost.String()
+	funds.Waiting = uint64(waiting)
 	p.metrics.setFunds(address.Hex(), p.chain.balance, p.chain.gasPrice(), reserved, cost, missing)
 	return funds, nil
 }
@@ -71,12 +76,14 @@ func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 	if now == nil {
 		return false
 	}
-	was, is := proto.CloneOf(old), proto.CloneOf(now)
+	was := proto.CloneOf(old)
+	is := proto.CloneOf(now)
 	if was == nil {
 		return true
 	}
 	for _, f := range []*fsmpb.Funds{was, is} {
-		f.Block, f.WallMs = 0, 0
+		f.Block = 0
+		f.WallMs = 0
 	}
 	if proto.Equal(was, is) {
 		return false
@@ -87,7 +94,9 @@ func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 		return true
 	}
 	for _, f := range []*fsmpb.Funds{was, is} {
-		f.GasPriceWei, f.WaitingWei, f.MissingWei = "", "", ""
+		f.GasPriceWei = ""
+		f.WaitingWei = ""
+		f.MissingWei = ""
 	}
 	return since >= detailInterval && !proto.Equal(was, is)
 }

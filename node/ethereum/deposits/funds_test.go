@@ -27,7 +27,8 @@ func TestFundsAreExact(t *testing.T) {
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), s.address(), chaintest.Ether(70), nil)
 	s.Backend.Commit()
 	s.Ask("a", 5)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	f := s.Machine.View().DepositStatus().GetFunds()
 	require.Equal(t, chaintest.Ether(70).String(), f.GetBalanceWei())
@@ -38,7 +39,9 @@ func TestFundsAreExact(t *testing.T) {
 
 	// This pass signed two: they are in flight now.
 	require.Equal(t, uint64(3), f.GetWaiting())
-	inFlight, waiting, missing := wei(t, f.GetInFlightWei()), wei(t, f.GetWaitingWei()), wei(t, f.GetMissingWei())
+	inFlight := wei(t, f.GetInFlightWei())
+	waiting := wei(t, f.GetWaitingWei())
+	missing := wei(t, f.GetMissingWei())
 	require.Positive(t, inFlight.Cmp(chaintest.Ether(64)))
 	require.Negative(t, inFlight.Cmp(chaintest.Ether(65)))
 	one := new(big.Int).Div(waiting, big.NewInt(3))
@@ -56,7 +59,8 @@ func TestFundsUpdatesAreLimited(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(0, 0)
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Now = func() time.Time { return now } })
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	logged := func() bool {
 		t.Helper()

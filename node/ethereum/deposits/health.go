@@ -21,7 +21,8 @@ type headWatch struct {
 // watchHead sets the age of the head. A custom network may make blocks only for transactions, and
 // with any timestamps.
 func (p *pass) watchHead() {
-	head, now := p.chain.Head, p.cfg.Now()
+	now := p.cfg.Now()
+	head := p.chain.Head
 	switch {
 	case isPublic(p.cfg.Network):
 		p.head = headWatch{head.Hash, time.Unix(int64(head.Time), 0)} //nolint:gosec // seconds fit

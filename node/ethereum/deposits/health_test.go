@@ -18,7 +18,8 @@ func TestDepositsWaitWhileTheHeadDoesNotMove(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(0, 0)
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Now = func() time.Time { return now } })
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	now = now.Add(time.Hour)
 	s.Ask("a", 1)
@@ -37,7 +38,9 @@ func TestOldHeadOfAPublicNetworkIsStalledAtOnce(t *testing.T) {
 	t.Parallel()
 	d, err := New(Config{}, seeds{})
 	require.NoError(t, err)
-	d.cfg.Network.Name, d.cfg.Now, d.client = "mainnet", func() time.Time { return time.Unix(1000, 0) }, &chain.Client{}
+	d.cfg.Network.Name = "mainnet"
+	d.cfg.Now = func() time.Time { return time.Unix(1000, 0) }
+	d.client = &chain.Client{}
 	p := &pass{Controller: d}
 	p.chain.Head = &chain.Block{Time: 800}
 	p.watchHead()

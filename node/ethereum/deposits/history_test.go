@@ -45,7 +45,8 @@ func TestNothingIsSentOrLostAfterAChainReset(t *testing.T) {
 						s.Backend.Commit() // so that something is final
 					}
 					s.Ask("a", 1)
-					d, leader := s.controller(), s.Begin()
+					d := s.controller()
+					leader := s.Begin()
 					stage(s, d, leader)
 					before := s.only()
 					s.reset(blocks)
@@ -53,7 +54,8 @@ func TestNothingIsSentOrLostAfterAChainReset(t *testing.T) {
 					s.PayAt(s.account, 0, common.Address{1}, big.NewInt(1), nil)
 					s.Backend.Commit()
 					if !sameNode {
-						d, leader = s.controller(), s.Begin()
+						d = s.controller()
+						leader = s.Begin()
 					}
 					var sent bool
 					s.Front.Hook(func(methods []string) bool {
@@ -86,7 +88,8 @@ func TestFinalBlockIsRecorded(t *testing.T) {
 	for range 5 {
 		s.Backend.Commit()
 	}
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Nil(t, s.Machine.View().Meta().GetFinalBlock(), "nothing is to be signed")
 	s.Ask("a", 1)

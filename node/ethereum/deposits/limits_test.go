@@ -32,7 +32,8 @@ func (s *scene) hours(n int) {
 func TestDailyLimit(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
-		cfg.MaxPerDay, cfg.InFlight = 3, 2
+		cfg.MaxPerDay = 3
+		cfg.InFlight = 2
 		cfg.Now = func() time.Time { return time.Date(2030, 1, 1, 10, 0, 1, 0, time.UTC) }
 	})
 	s.hours(30)
@@ -66,9 +67,14 @@ func TestDailyLimit(t *testing.T) {
 
 func TestReplacementsDoNotCountForTheDailyLimit(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.MaxPerDay, cfg.ReplaceAfter, cfg.Confirmations = 1, 1, 3 })
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.MaxPerDay = 1
+		cfg.ReplaceAfter = 1
+		cfg.Confirmations = 3
+	})
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	for range 3 {
 		s.Backend.Commit() // so that there are final blocks
 	}

@@ -53,7 +53,8 @@ func (p *pass) indexedStakes(ctx context.Context, keys []validator.PublicKey) (s
 	}
 	var candidates []*candidate
 	var calls []rpc.BatchElem
-	stakes, pending = make([]*fsmpb.Stake, len(keys)), make([]uint64, len(keys))
+	stakes = make([]*fsmpb.Stake, len(keys))
+	pending = make([]uint64, len(keys))
 	for i, key := range keys {
 		events, err := p.index.Seen(key)
 		if err != nil {
@@ -65,7 +66,8 @@ func (p *pass) indexedStakes(ctx context.Context, keys []validator.PublicKey) (s
 				continue
 			}
 			c := &candidate{at: i, event: event}
-			candidates, calls = append(candidates, c), append(calls, chain.GetBlock(event.BlockNumber, &c.now))
+			candidates = append(candidates, c)
+			calls = append(calls, chain.GetBlock(event.BlockNumber, &c.now))
 		}
 	}
 	if err := p.client.AllButPruned(ctx, calls...); err != nil {

@@ -32,7 +32,8 @@ func logged(t *testing.T, keys uint32) (*scene, *Controller, *fsmtest.Session) {
 	t.Helper()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 3; cfg.InFlight = 1 })
 	s.Ask("a", keys)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	for range 3 {
 		s.Backend.Commit() // so that there are final blocks
 	}
@@ -66,7 +67,8 @@ func TestNonceUsedForTheSameKey(t *testing.T) {
 			require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SIGNED], "it is not final that it is lost")
 
 			s.passes(d, leader, waiting.Stopped)
-			d, leader = s.controller(), s.Begin()
+			d = s.controller()
+			leader = s.Begin()
 			require.NoError(t, d.pass(t.Context(), leader))
 			key := s.pubkey(0)
 			require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, s.Machine.View().Key(key[:]).GetState())
@@ -90,7 +92,8 @@ func TestNonceUsedAfterAReorg(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 4; cfg.InFlight = 1 })
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	for range 3 {
 		s.Backend.Commit()
 	}
@@ -126,7 +129,8 @@ func TestMissingReceiptDoesNotProveALoss(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 3; cfg.InFlight = 1 })
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	for range 3 {
 		s.Backend.Commit()
 	}
@@ -137,7 +141,8 @@ func TestMissingReceiptDoesNotProveALoss(t *testing.T) {
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT])
 
 	s.Ask("b", 1)
-	s.cfg.Funding, s.cfg.InFlight = wallet{chaintest.AccountKey(2)}, 2
+	s.cfg.Funding = wallet{chaintest.AccountKey(2)}
+	s.cfg.InFlight = 2
 	other := s.controller()
 	require.NoError(t, other.pass(t.Context(), leader))
 	require.Equal(t, string(waiting.ReceiptsMissing), s.Status())

@@ -58,7 +58,8 @@ func (p *pass) searchOffered(ctx context.Context, view *fsm.View) error {
 		!slices.ContainsFunc(slices.Collect(view.Pools()), func(pool *fsmpb.Pool) bool { return pool.GetSettings().GetExternal() }) {
 		return nil
 	}
-	next, end := max(offers.GetSearchedTo(), fsm.FirstOfferedIndex), fsm.FirstOfferedIndex+offers.GetUsed()+offerGap
+	next := max(offers.GetSearchedTo(), fsm.FirstOfferedIndex)
+	end := fsm.FirstOfferedIndex + offers.GetUsed() + offerGap
 	unknown, err := p.hasUnknownDeposits(view)
 	if err != nil {
 		return err

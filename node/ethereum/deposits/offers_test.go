@@ -25,7 +25,8 @@ import (
 var poolOwner = [20]byte{19: 7}
 
 func (s *scene) putPool(name string, settings *fsmpb.PoolSettings) {
-	settings.Namespaces, settings.AmountGwei = []string{"*"}, cmp.Or(settings.GetAmountGwei(), validator.ActivationGwei)
+	settings.Namespaces = []string{"*"}
+	settings.AmountGwei = cmp.Or(settings.GetAmountGwei(), validator.ActivationGwei)
 	if settings.WithdrawalAddress == nil {
 		settings.WithdrawalAddress = poolOwner[:]
 	}
@@ -45,7 +46,9 @@ func (s *scene) payOffered(position uint64, owner [20]byte, gwei uint64, version
 }
 
 func watchOnly(cfg *Config) {
-	cfg.Funding, cfg.Off, cfg.Withdrawal = funding.None{}, true, Withdrawal{}
+	cfg.Funding = funding.None{}
+	cfg.Off = true
+	cfg.Withdrawal = Withdrawal{}
 }
 
 func TestFirstValidDepositDecidesAnOfferedKey(t *testing.T) {
@@ -53,7 +56,8 @@ func TestFirstValidDepositDecidesAnOfferedKey(t *testing.T) {
 	s := freshScene(t, chaintest.NewChain(t), 1, watchOnly)
 	s.raiseLevel()
 	s.putPool("lido", &fsmpb.PoolSettings{External: true})
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	require.True(t, s.View().Meta().GetOffers().GetSearchDone())
 	keys, err := publicKeys(t.Context(), mustSeed(t, s), nextIndexes([]indexRange{{fsm.FirstOfferedIndex, math.MaxUint64}}, 0, 5))
@@ -61,7 +65,9 @@ func TestFirstValidDepositDecidesAnOfferedKey(t *testing.T) {
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_OfferKeys{OfferKeys: &fsmpb.OfferKeys{
 		Pool: "lido", Id: "a", Count: 5, FirstIndex: fsm.FirstOfferedIndex, Pubkeys: keys,
 	}}})
-	version, thief, stake := s.cfg.Network.ForkVersion, [20]byte{1}, validator.ActivationGwei
+	version := s.cfg.Network.ForkVersion
+	thief := [20]byte{1}
+	stake := validator.ActivationGwei
 	s.payOffered(0, poolOwner, stake, version)
 	s.payOffered(0, thief, validator.MinDepositGwei, version) // a top-up
 	s.payOffered(1, thief, validator.MinDepositGwei, [4]byte{9})
@@ -70,7 +76,9 @@ func TestFirstValidDepositDecidesAnOfferedKey(t *testing.T) {
 	s.payOffered(2, poolOwner, stake, version)
 	s.payOffered(3, poolOwner, stake, [4]byte{9})
 	s.runUntilStable(d, leader)
-	free, retired, offered := fsmpb.KeyState_KEY_STATE_FREE, fsmpb.KeyState_KEY_STATE_RETIRED, fsmpb.KeyState_KEY_STATE_OFFERED
+	free := fsmpb.KeyState_KEY_STATE_FREE
+	retired := fsmpb.KeyState_KEY_STATE_RETIRED
+	offered := fsmpb.KeyState_KEY_STATE_OFFERED
 	for i, want := range []fsmpb.KeyState{free, free, retired, offered, offered} {
 		require.Equal(t, want, s.View().Key(keys[i]).GetState(), "key %d", i)
 	}
@@ -94,7 +102,10 @@ func TestSearchFindsOfferedKeysBeyondAnUnpaidBatch(t *testing.T) {
 
 func TestPoolsArePaidByTheirTermsAndTheFlags(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.AllowedOwners, cfg.MaxPerDay = []common.Address{poolOwner}, 5 })
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.AllowedOwners = []common.Address{poolOwner}
+		cfg.MaxPerDay = 5
+	})
 	s.raiseLevel()
 	s.putPool("stolen", &fsmpb.PoolSettings{WithdrawalAddress: bytes.Repeat([]byte{6}, 20), Copies: 1, SharedKeys: 1})
 	s.putPool("large", &fsmpb.PoolSettings{Compounding: true, AmountGwei: 2 * validator.ActivationGwei, Copies: 1, SharedKeys: 3})

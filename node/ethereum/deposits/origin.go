@@ -25,7 +25,8 @@ func (p *pass) logRequests(ctx context.Context, step string, kind trace.SpanKind
 		pod      string
 		deposits int
 	}
-	shares, order := make(map[string]*share), []string(nil)
+	shares := make(map[string]*share)
+	order := []string(nil)
 	view := p.session.View()
 	for _, f := range list {
 		pod := view.Key(f.pubkey).GetReservedBy()

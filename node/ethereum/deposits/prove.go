@@ -144,7 +144,8 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 	if !used || !e.events {
 		return false, nil, nil
 	}
-	first, anchor := c.deposit.GetAttempts()[0], p.index.Anchor()
+	anchor := p.index.Anchor()
+	first := c.deposit.GetAttempts()[0]
 	if anchor > first.GetFinalBlock() { // it may be included before the first event of the index
 		switch exists, err := p.inBeaconState(ctx, c.deposit.GetPubkey()); {
 		case err != nil:
@@ -207,7 +208,9 @@ func (c claim) observation() *fsmpb.Observation {
 		ForeignTransaction: c.block == nil,
 	}
 	if c.block != nil {
-		o.TxHash, o.BlockNumber, o.BlockHash = c.block.TxHash[:], uint64(c.block.BlockNumber), bytes.Clone(c.block.BlockHash[:])
+		o.TxHash = c.block.TxHash[:]
+		o.BlockNumber = uint64(c.block.BlockNumber)
+		o.BlockHash = bytes.Clone(c.block.BlockHash[:])
 		if c.reason != "" {
 			o.Reason = fmt.Sprintf("%s in block %d", c.reason, o.GetBlockNumber())
 		}

@@ -49,7 +49,8 @@ func TestDepositIsSentAgainAfterAReorg(t *testing.T) {
 		cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	})
 	s.Ask("a", 2)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	start := s.Head().Hash()
 	require.NoError(t, d.pass(t.Context(), leader))
 	s.Backend.Commit()
@@ -77,7 +78,8 @@ func TestReorgMovesADepositToAnotherBlock(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 3 })
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	start := s.Head().Hash()
 	require.NoError(t, d.pass(t.Context(), leader))
 	s.Backend.Commit()
@@ -118,7 +120,8 @@ func TestDepositIsFinalWhenItsBlockIsFinalized(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 0 })
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	for range 30 {
 		s.Backend.Commit()
@@ -136,7 +139,8 @@ func TestForeignTransactionWithTheNonceOfADeposit(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 3; cfg.InFlight = 1 })
 	s.Ask("a", 2)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	for range 3 {
 		s.Backend.Commit() // so that there are final blocks
 	}
@@ -177,7 +181,8 @@ func TestForeignTransactionWithTheNextNonceStopsDeposits(t *testing.T) {
 			t.Parallel()
 			s := newScene(t, chaintest.NewChain(t), 1)
 			s.Ask("a", 1)
-			d, leader := s.controller(), s.Begin()
+			d := s.controller()
+			leader := s.Begin()
 			s.runUntilStable(d, leader)
 			s.Pay(s.account, common.Address{1}, big.NewInt(1), nil)
 			if mined {
@@ -198,7 +203,8 @@ func TestFundingAccountIsRecordedWithoutPendingTransactions(t *testing.T) {
 	s := newScene(t, chaintest.NewChain(t), 1)
 	s.Ask("a", 1)
 	s.Pay(s.account, common.Address{1}, big.NewInt(1), nil)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, string(waiting.PendingTransactions), s.Status())
 	s.runUntilStable(d, leader)
@@ -211,7 +217,8 @@ func TestMissingFinalTransactions(t *testing.T) {
 	s := newScene(t, chaintest.NewChain(t), 1)
 	start := s.Head().Hash()
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	s.requirePaid(1)
 	s.reorg(start, 5)
@@ -228,7 +235,8 @@ func TestEventsAreReadAgainAfterAReorg(t *testing.T) {
 	for range 3 {
 		s.Backend.Commit()
 	}
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, uint64(4), d.Index().Status().NextBlock)
 

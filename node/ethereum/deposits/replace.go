@@ -72,7 +72,8 @@ func (p *pass) stuck() []transaction {
 // replacement transaction.
 func (p *pass) bump(d transaction) (fees, *waiting.Reason) {
 	last := d.GetAttempts()[len(d.GetAttempts())-1]
-	leastCap, leastTip := replacementFee(last.GetFeeCapWei()), replacementFee(last.GetTipWei())
+	leastCap := replacementFee(last.GetFeeCapWei())
+	leastTip := replacementFee(last.GetTipWei())
 	limit := new(big.Int).SetUint64(p.cfg.MaxFeeWei)
 	tip := maxBig(leastTip, p.chain.tip)
 	capWei := new(big.Int).Lsh(p.chain.Head.BaseFee.ToInt(), 1)

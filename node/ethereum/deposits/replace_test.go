@@ -24,7 +24,8 @@ func stuckScene(t *testing.T, changes ...func(*Config)) (s *scene, d *Controller
 	t.Helper()
 	s = newScene(t, chaintest.NewChain(t), 1, append(changes, func(cfg *Config) { cfg.ReplaceAfter = 2 })...)
 	s.Ask("a", 1)
-	d, leader = s.controller(), s.Begin()
+	d = s.controller()
+	leader = s.Begin()
 	s.Front.Refusing(isSending)
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Len(t, s.only().GetAttempts(), 1)
@@ -53,7 +54,8 @@ func TestStuckDepositIsReplaced(t *testing.T) {
 	require.NoError(t, d.pass(t.Context(), leader))
 	attempts := s.attempts()
 	require.Len(t, attempts, 2)
-	first, second := attempts[0], attempts[1]
+	first := attempts[0]
+	second := attempts[1]
 	require.Equal(t, first.Nonce(), second.Nonce())
 	require.Equal(t, first.Data(), second.Data())
 	require.Equal(t, first.Value(), second.Value())
@@ -94,7 +96,8 @@ func TestReplacementInTheClientsPool(t *testing.T) {
 	s := newScene(t, chaintest.NewChain(t), 1)
 	s.Backend.Commit()
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SENT, s.only().GetState())
 	d.cfg.ReplaceAfter = 0
@@ -143,7 +146,8 @@ func TestReplacementExceedsTheBalance(t *testing.T) {
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), s.address(), money, nil)
 	s.Backend.Commit()
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.Front.Refusing(isSending)
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, s.only().GetState(), s.Detail())
@@ -153,7 +157,8 @@ func TestReplacementExceedsTheBalance(t *testing.T) {
 		require.NoError(t, d.pass(t.Context(), leader))
 		last := s.attempts()[len(s.attempts())-1]
 		require.LessOrEqual(t, last.Cost().Cmp(money), 0, "more than the account has")
-		if seen[s.Status()] = true; seen[string(waiting.InsufficientFunds)] {
+		seen[s.Status()] = true
+		if seen[string(waiting.InsufficientFunds)] {
 			break
 		}
 	}

@@ -48,7 +48,8 @@ func (p *pass) recoverNonces(ctx context.Context) error {
 		if !a.GetUnsettled() || a.GetChainId() != p.cfg.Network.ChainID {
 			continue
 		}
-		n, address := &nonces{account: a}, common.Address(a.GetAddress())
+		n := &nonces{account: a}
+		address := common.Address(a.GetAddress())
 		list = append(list, n)
 		calls = append(calls, chain.GetNonce(address, "latest", &n.latest), chain.GetNonce(address, "pending", &n.pending),
 			chain.GetNonce(address, p.chain.Final, &n.final))
@@ -77,7 +78,8 @@ func (p *pass) recoverNonces(ctx context.Context) error {
 
 // waitReason returns why the next nonce is not known, nil if it is.
 func (n *nonces) waitReason() *waiting.Reason {
-	address, next := common.Address(n.account.GetAddress()), n.account.GetNextNonce()
+	address := common.Address(n.account.GetAddress())
+	next := n.account.GetNextNonce()
 	switch {
 	case n.pending != n.latest:
 		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: "+

@@ -26,7 +26,8 @@ func (s *scene) backup() (data []byte, index uint64) {
 // restore replaces the state by a backup. Begin a session afterwards.
 func (s *scene) restore(data []byte, index uint64) {
 	s.t.Helper()
-	sum, id := sha256.Sum256(data), "r"+s.Machine.View().Meta().GetRestore().GetId()
+	sum := sha256.Sum256(data)
+	id := "r" + s.Machine.View().Meta().GetRestore().GetId()
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: id, Data: data}}})
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
 		RestoreId: id, Sha256: sum[:], Index: index, ClusterId: "c", Force: true,
@@ -52,7 +53,8 @@ func TestRestoreOfABackup(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.Ask("a", 1)
 	s.runUntilStable(d, leader)
 	s.Ask("b", 1)
@@ -73,7 +75,8 @@ func TestRestoreOfABackup(t *testing.T) {
 	require.Equal(t, s.existing+4, s.Count())
 
 	s.restore(data, index)
-	d, leader = s.controller(), s.Begin()
+	d = s.controller()
+	leader = s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, string(waiting.RestoreUnsettled), s.Status(), s.Detail())
 	require.Contains(t, s.Detail(), "are pending")
@@ -117,7 +120,8 @@ func TestSecondRestoreFindsDepositsSinceTheFirst(t *testing.T) {
 	data, index := s.backup()
 	restore := func() {
 		s.restore(data, index)
-		d, leader := s.controller(), s.Begin()
+		d := s.controller()
+		leader := s.Begin()
 		for passes := 0; len(s.Machine.View().RestoreMissing()) > 0; passes++ {
 			require.Less(t, passes, 20, s.Detail())
 			require.NoError(t, d.pass(t.Context(), leader))

@@ -20,7 +20,8 @@ func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *
 	t.Helper()
 	s = freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.ReplaceAfter = 2 })
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
-	d, leader = s.controller(), s.Begin()
+	d = s.controller()
+	leader = s.Begin()
 	s.Front.Refusing(isSending)
 	s.Ask("a", 1)
 	require.NoError(t, d.pass(t.Context(), leader))
@@ -33,7 +34,8 @@ func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *
 	require.Len(t, lost, replaced)
 
 	s.restore(data, index)
-	d, leader = s.controller(), s.Begin()
+	d = s.controller()
+	leader = s.Begin()
 	first := hexutil.Encode(s.only().GetAttempts()[0].GetRaw())
 	s.Front.Refusing(func(c chaintest.Call) bool { return isSending(c) && string(c.Params[0]) == `"`+first+`"` })
 	return s, d, leader, lost

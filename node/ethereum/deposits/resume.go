@@ -31,7 +31,8 @@ func (p *pass) handleForeignNonces(ctx context.Context) error {
 }
 
 func (p *pass) stopAccount(ctx context.Context, account *fsmpb.Account) error {
-	address, used := p.cfg.Funding.Address(), p.chain.latest
+	address := p.cfg.Funding.Address()
+	used := p.chain.latest
 	reason := fmt.Sprintf("another program uses funding account %s: the chain has transactions up to nonce %d, the next deposit has nonce "+
 		"%d: find out who has the account's key, then run keysteward deposits resume, or set an account that only Keysteward uses "+
 		"(--funding-keystore)",
@@ -60,7 +61,8 @@ func (p *pass) skipForeignNonces(ctx context.Context, account *fsmpb.Account) er
 	if err := p.client.All(ctx, chain.GetNonce(address, p.chain.Final, &used)); err != nil {
 		return err
 	}
-	from, to := account.GetNextNonce(), min(uint64(used), account.GetResumedNonce())
+	from := account.GetNextNonce()
+	to := min(uint64(used), account.GetResumedNonce())
 	if to <= from {
 		return nil
 	}

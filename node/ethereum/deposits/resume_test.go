@@ -20,7 +20,8 @@ func used(t *testing.T, transactions int, changes ...func(*Config)) (*scene, *Co
 	t.Helper()
 	s := newScene(t, chaintest.NewChain(t), 1, changes...)
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.confirm(d, leader)
 	for range transactions {
 		s.steal()

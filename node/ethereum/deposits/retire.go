@@ -27,7 +27,8 @@ func (p *pass) retireForeign(ctx context.Context) error {
 	for d := range view.ToSign() {
 		at, err := p.finalDeposit(ctx, validator.PublicKey(d.GetPubkey()))
 		old := at == nil || at.BlockNumber <= view.Meta().GetSeedSearch().GetBlockNumber()
-		switch at = cmp.Or(at, earlier[validator.PublicKey(d.GetPubkey())]); {
+		at = cmp.Or(at, earlier[validator.PublicKey(d.GetPubkey())])
+		switch {
 		case err != nil:
 			return err
 		case at == nil:

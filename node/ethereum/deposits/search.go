@@ -14,12 +14,16 @@ import (
 )
 
 // Indexes per command and per pass.
-const searchChunk, searchPass = 128, 4096
+const (
+	searchChunk = 128
+	searchPass  = 4096
+)
 
 // searched reports whether the search for existing deposits of the seed is complete for this
 // contract and start block; and for this genesis block, unless it is nil.
 func (p *pass) searched(view *fsm.View, genesis *chain.Block) bool {
-	s, cfg := view.Meta().GetSeedSearch(), p.cfg
+	s := view.Meta().GetSeedSearch()
+	cfg := p.cfg
 	return s.GetDone() && s.GetChainId() == cfg.Network.ChainID &&
 		common.BytesToAddress(s.GetContract()) == cfg.Network.DepositContract &&
 		s.GetStartBlock() <= cfg.StartBlock &&
@@ -86,8 +90,10 @@ func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []ind
 			notFinal = nil
 			break // the plan has changed: it now has the indexes after the key found
 		}
-		if s.NextIndex = indexes[i] + 1; f != nil {
-			c.Found, s.Found = append(c.Found, f), s.GetNextIndex()
+		s.NextIndex = indexes[i] + 1
+		if f != nil {
+			c.Found = append(c.Found, f)
+			s.Found = s.GetNextIndex()
 		}
 	}
 	s.Done = notFinal == nil && len(nextIndexes(searchPlan(meta, holes, s.GetFound(), wide), s.GetNextIndex(), 1)) == 0
@@ -139,7 +145,8 @@ func (p *pass) searchProgress(old *fsmpb.SeedSearch) *fsmpb.SeedSearch {
 		s.StartBlock = cfg.StartBlock // otherwise the index has all events
 	}
 	if fsm.SameSearch(s, old) && !old.GetDone() {
-		s.NextIndex, s.Found = old.GetNextIndex(), old.GetFound()
+		s.NextIndex = old.GetNextIndex()
+		s.Found = old.GetFound()
 	}
 	return s
 }

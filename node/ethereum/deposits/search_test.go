@@ -76,7 +76,8 @@ func TestSeedOfAnotherCluster(t *testing.T) {
 
 	second := freshScene(t, c, 2)
 	second.seeds = first.seeds
-	d, leader := second.controller(), second.Begin()
+	d := second.controller()
+	leader := second.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, []uint64{0, 1, 2}, second.adopted(), "before the first request")
 	second.Ask("b", 2)
@@ -191,7 +192,8 @@ func TestSearchWaitsForFinality(t *testing.T) {
 	start := s.Head().Hash()
 	s.deposited(1, 2)
 	s.Ask("a", 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, string(waiting.SearchingSeed), s.Status(), s.Detail())
 	require.Contains(t, s.Detail(), "key index 1 of the seed, in block 2, is not final")
@@ -222,7 +224,8 @@ func TestSearchAfterKeysWereGenerated(t *testing.T) {
 	require.Equal(t, map[fsmpb.DepositState]int{fsmpb.DepositState_DEPOSIT_STATE_PLANNED: 2}, s.States())
 
 	s.cfg = cfg
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	leader.Before = func(cmd *fsmpb.Command) bool {
 		if cmd.GetSignDeposits() != nil {
 			require.True(t, s.Machine.View().Meta().GetSeedSearch().GetDone(), "signed before the search")
@@ -250,7 +253,8 @@ func TestNothingIsSignedBeforeTheSearch(t *testing.T) {
 		s.Backend.Commit()
 	}
 	s.deposited(1) // not final
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	for range 2 {
 		require.NoError(t, d.pass(t.Context(), leader))
 		require.Equal(t, string(waiting.SearchingSeed), s.Status(), s.Detail())
@@ -271,7 +275,8 @@ func TestSearchIgnoresDepositsOfThisCluster(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
 	s.Ask("a", 2)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	s.requirePaid(2)
 	// The state of a cluster that has not searched this chain:

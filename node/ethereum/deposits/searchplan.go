@@ -12,7 +12,8 @@ import (
 const (
 	// gapLimit is the number of consecutive indexes without a deposit that ends a range of keys
 	// (BIP-44), and wideGap the same if the chain has deposits for unknown keys.
-	gapLimit, wideGap = 20, 1024
+	gapLimit = 20
+	wideGap  = 1024
 	// skipGap is the same for the keys of a history that a restore has lost. A pod that was deleted
 	// before its deposits were made leaves a gap of as many keys as it requested.
 	skipGap = 2048
@@ -109,7 +110,8 @@ func nextIndexes(ranges []indexRange, first uint64, limit int) []uint64 {
 	var indexes []uint64
 	for _, r := range ranges {
 		for i := max(first, r.from); i < r.to && len(indexes) < limit; i++ {
-			indexes, first = append(indexes, i), i+1
+			indexes = append(indexes, i)
+			first = i + 1
 		}
 	}
 	return indexes

@@ -18,7 +18,8 @@ func (c Config) DepositSettings() string {
 	if !c.Pays() {
 		return ""
 	}
-	n, to := c.Network, ""
+	n := c.Network
+	to := ""
 	switch c.Withdrawal.Kind {
 	case BLS:
 		to = "bls"
@@ -45,7 +46,8 @@ func (p *pass) checkSettings(view *fsm.View) *waiting.Reason {
 // compareSettings returns a reason to wait if another member has other deposit settings. Only an
 // operator can know which ones are right. Members without settings make no deposits.
 func (p *pass) compareSettings(view *fsm.View) *waiting.Reason {
-	ours, self := p.cfg.DepositSettings(), view.Meta().GetSessionNode()
+	ours := p.cfg.DepositSettings()
+	self := view.Meta().GetSessionNode()
 	var others []string
 	for m := range view.Members() {
 		// This node's record can still be from before its restart.

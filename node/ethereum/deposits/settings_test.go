@@ -34,7 +34,11 @@ func TestDepositSettings(t *testing.T) {
 		seen[cfg.DepositSettings()] = true
 	}
 	same := s.cfg
-	same.RPC, same.MaxFeeWei, same.Funding, same.StartBlock, same.Off = []string{"http://other"}, 9, nil, 7, true
+	same.RPC = []string{"http://other"}
+	same.MaxFeeWei = 9
+	same.Funding = nil
+	same.StartBlock = 7
+	same.Off = true
 	require.Equal(t, s.cfg.DepositSettings(), same.DepositSettings(), "each node has its own")
 }
 
@@ -50,12 +54,15 @@ func (s *scene) announce(node, settings string) {
 func TestNothingIsSignedWhileSettingsDiffer(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
-	ours, other := s.cfg.DepositSettings(), s.cfg
-	other.AmountGwei, other.Withdrawal = 1e9, Withdrawal{Kind: Address, To: [20]byte{7}}
+	ours := s.cfg.DepositSettings()
+	other := s.cfg
+	other.AmountGwei = 1e9
+	other.Withdrawal = Withdrawal{Kind: Address, To: [20]byte{7}}
 	s.announce("n", other.DepositSettings()) // the leader itself, before it was restarted
 	s.announce("n2", ours)
 	s.announce("n3", "") // no settings yet, or no deposits
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.Ask("a", 1)
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Empty(t, s.Status(), s.Detail())

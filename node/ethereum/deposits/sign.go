@@ -47,7 +47,8 @@ func (p *pass) sign(ctx context.Context) error {
 	if w != nil {
 		return w
 	}
-	if keys, err = p.affordable(keys, fees); err != nil || len(keys) == 0 {
+	keys, err = p.affordable(keys, fees)
+	if err != nil || len(keys) == 0 {
 		return err
 	}
 	payments, err := p.prepare(ctx, keys)
@@ -150,7 +151,8 @@ func (p *pass) signAll(ctx context.Context, payments []payment, nonce uint64, fe
 		if err != nil {
 			return nil, err
 		}
-		if size += len(attempt.GetRaw()) + 512; size > maxSize {
+		size += len(attempt.GetRaw()) + 512
+		if size > maxSize {
 			break
 		}
 		signed = append(signed, &fsmpb.SignedDeposit{

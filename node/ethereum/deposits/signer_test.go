@@ -41,7 +41,8 @@ func TestSignerRefusesSomeDeposits(t *testing.T) {
 		}})
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Funding = externalFunding(t, url, chaintest.AccountKey(1)) })
 	s.Ask("a", 4)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	require.Equal(t, map[fsmpb.DepositState]int{
 		fsmpb.DepositState_DEPOSIT_STATE_FINAL: 2, fsmpb.DepositState_DEPOSIT_STATE_PLANNED: 2,

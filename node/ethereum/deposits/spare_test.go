@@ -26,8 +26,12 @@ func (s *scene) spares(free, onTheirWay, planned int) {
 // Spare keys are created in advance, and again when requests have used them.
 func TestSpareKeys(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.SpareKeys, cfg.InFlight = 3, 2 })
-	d, leader := s.controller(), s.Begin()
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.SpareKeys = 3
+		cfg.InFlight = 2
+	})
+	d := s.controller()
+	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	s.spares(0, 2, 1)
 	s.runUntilStable(d, leader)
@@ -58,9 +62,13 @@ func TestSpareKeys(t *testing.T) {
 // With a daily limit, requests get their deposits before spare keys.
 func TestSpareKeysComeLast(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.SpareKeys, cfg.MaxPerDay = 3, 4 })
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.SpareKeys = 3
+		cfg.MaxPerDay = 4
+	})
 	s.Ask("a", 3)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	require.Len(t, s.Machine.View().Allocation("default", "a").GetKeys(), 3)
 	s.spares(1, 0, 2)
@@ -81,7 +89,10 @@ func TestSpareKeysComeLast(t *testing.T) {
 // There are no spare keys if deposits are disabled or there is no chain.
 func TestNoSpareKeys(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.SpareKeys, cfg.InFlight = 2, 1 })
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.SpareKeys = 2
+		cfg.InFlight = 1
+	})
 	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
 	s.spares(0, 1, 1)
 	s.cfg.Off = true
@@ -95,11 +106,15 @@ func TestNoSpareKeys(t *testing.T) {
 
 func TestRunReplacesSpareKeys(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.SpareKeys, cfg.Poll = 2, 50*time.Millisecond })
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.SpareKeys = 2
+		cfg.Poll = 50 * time.Millisecond
+	})
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	ended := make(chan error, 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	go func() { ended <- d.Run(ctx, leader) }()
 	for _, pod := range []string{"a", "b"} {
 		require.Eventually(t, func() bool {

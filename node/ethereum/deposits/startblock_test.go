@@ -13,7 +13,8 @@ import (
 // passFrom makes one pass of a new controller with this start block.
 func (s *scene) passFrom(start uint64, word bool, in Session) *Controller {
 	s.t.Helper()
-	s.cfg.StartBlock, s.cfg.UnusedBefore = start, word
+	s.cfg.StartBlock = start
+	s.cfg.UnusedBefore = word
 	d := s.controller()
 	require.NoError(s.t, d.pass(s.t.Context(), in))
 	return d

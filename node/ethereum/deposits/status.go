@@ -28,7 +28,8 @@ func (p *pass) report(ctx context.Context) error {
 		return err
 	}
 	old := p.session.View().DepositStatus()
-	sameCode, since := old.GetCode() == string(now.Code), p.cfg.Now().Sub(p.reported)
+	since := p.cfg.Now().Sub(p.reported)
+	sameCode := old.GetCode() == string(now.Code)
 	if sameCode && (old.GetDetail() == now.Detail || since < detailInterval) && !fundsChanged(old.GetFunds(), funds, since) {
 		return nil
 	}

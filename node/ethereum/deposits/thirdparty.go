@@ -58,7 +58,8 @@ func (s *thirdPartySearch) recheck(key validator.PublicKey) {
 // addIndexed adds keys with new events to look up, or all keys if there were too many events.
 func (s *thirdPartySearch) addIndexed(added []validator.PublicKey, overflow bool) {
 	if overflow {
-		s.next, s.swept = nil, false
+		s.next = nil
+		s.swept = false
 	}
 	for _, key := range added {
 		s.recheck(key)
@@ -105,7 +106,8 @@ func (p *pass) scanKeys(view *fsm.View, limit int) error {
 		}
 		n++
 	}
-	s.next, s.swept = nil, true
+	s.next = nil
+	s.swept = true
 	return nil
 }
 
@@ -260,9 +262,10 @@ func (p *pass) findings() []*finding {
 func (p *pass) reportThirdParty() {
 	view := p.session.View()
 	all := map[waiting.Code]map[validator.PublicKey]bool{waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {}}
-	use, first := map[waiting.Code]map[validator.PublicKey]bool{
+	use := map[waiting.Code]map[validator.PublicKey]bool{
 		waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {},
-	}, map[waiting.Code]*finding{}
+	}
+	first := map[waiting.Code]*finding{}
 	for _, f := range p.findings() {
 		all[f.code()][f.key] = true
 		if view.Key(f.key[:]).GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {

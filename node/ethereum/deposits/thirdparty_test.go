@@ -70,7 +70,8 @@ func TestThirdPartyDepositsAreReported(t *testing.T) {
 			t.Parallel()
 			s := newScene(t, chaintest.NewChain(t), 1)
 			s.Ask("a", 2)
-			d, leader := s.controller(), s.Begin()
+			d := s.controller()
+			leader := s.Begin()
 			s.runUntilStable(d, leader)
 			s.requirePaid(2)
 			test.pay(s)
@@ -83,7 +84,9 @@ func TestThirdPartyDepositsAreReported(t *testing.T) {
 					require.Contains(t, s.Detail(), "keysteward deposits verify")
 				}
 				requireFound(t, d, test.signed, test.topUps)
-				d, leader = s.controller(), s.Begin() // repeats the search
+				// repeats the search
+				d = s.controller()
+				leader = s.Begin()
 			}
 			s.requireCounts(4)
 		})
@@ -107,7 +110,8 @@ func TestDepositsWaitWhileTheSeedIsInUse(t *testing.T) {
 			t.Parallel()
 			s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 4 })
 			s.Ask("a", 1)
-			d, leader := s.controller(), s.Begin()
+			d := s.controller()
+			leader := s.Begin()
 			s.confirm(d, leader)
 			start := s.Head().Hash()
 			s.deposited(0)
@@ -137,10 +141,12 @@ func TestDepositsWaitWhileTheSeedIsInUse(t *testing.T) {
 func TestSameSeedInTwoClusters(t *testing.T) {
 	t.Parallel()
 	c := chaintest.NewChain(t)
-	first, second := newScene(t, c, 1), newScene(t, c, 2)
+	first := newScene(t, c, 1)
+	second := newScene(t, c, 2)
 	second.seeds = first.seeds
 	scenes := []*scene{first, second}
-	controllers, leaders := make([]*Controller, 2), make([]*fsmtest.Session, 2)
+	controllers := make([]*Controller, 2)
+	leaders := make([]*fsmtest.Session, 2)
 	for i, s := range scenes {
 		s.Ask("a", 1)
 		controllers[i], leaders[i] = s.controller(), s.Begin()
@@ -171,7 +177,8 @@ func TestThirdPartyDepositsThatAreNotReported(t *testing.T) {
 			Keys: []*fsmpb.ImportedKey{{Pubkey: key[:], Sealed: []byte("sealed")}},
 		}}})
 		s.topUp(key)
-		d, leader := s.controller(), s.Begin()
+		d := s.controller()
+		leader := s.Begin()
 		s.runUntilStable(d, leader)
 		require.Empty(t, s.Status())
 		requireFound(t, d, 0, 0)
@@ -180,7 +187,8 @@ func TestThirdPartyDepositsThatAreNotReported(t *testing.T) {
 		t.Parallel()
 		s := freshScene(t, chaintest.NewChain(t), 1)
 		s.deposited(0)
-		d, leader := s.controller(), s.Begin()
+		d := s.controller()
+		leader := s.Begin()
 		s.runUntilStable(d, leader)
 		require.Equal(t, []uint64{0}, s.adopted())
 		require.Empty(t, s.Status())
@@ -194,7 +202,8 @@ func TestThirdPartyDepositsThatAreNotReported(t *testing.T) {
 		t.Parallel()
 		s := newScene(t, chaintest.NewChain(t), 1)
 		s.Ask("a", 1)
-		d, leader := s.controller(), s.Begin()
+		d := s.controller()
+		leader := s.Begin()
 		s.runUntilStable(d, leader)
 		s.deposited(0)
 		s.runUntilStable(d, leader)
@@ -214,7 +223,8 @@ func TestSearchForThirdPartyDepositsContinues(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
 	s.Ask("a", 5)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	s.requirePaid(5)
 	require.True(t, d.thirdParty.swept)
@@ -245,7 +255,8 @@ func TestSearchForThirdPartyDepositsContinues(t *testing.T) {
 func TestThirdPartyDepositInAReorgedBlock(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
-	d, leader := s.controller(), s.Begin()
+	d := s.controller()
+	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	p := &pass{Controller: d, session: leader, view: leader.View()}
 	require.NoError(t, p.readChain(t.Context()))

@@ -62,7 +62,8 @@ func (p *pass) includedOutcome(ctx context.Context, r *chain.Receipt) (*fsmpb.Fi
 	}
 	outcome := &fsmpb.FinishStakeChange{To: fsmpb.StakeChange_STATE_FINAL, TxHash: r.TxHash[:], BlockNumber: number}
 	if r.Status != 1 {
-		outcome.To, outcome.Reason = fsmpb.StakeChange_STATE_FAILED, "the transaction reverted: only its gas was paid"
+		outcome.To = fsmpb.StakeChange_STATE_FAILED
+		outcome.Reason = "the transaction reverted: only its gas was paid"
 	}
 	return outcome, nil
 }
@@ -70,7 +71,8 @@ func (p *pass) includedOutcome(ctx context.Context, r *chain.Receipt) (*fsmpb.Fi
 // unknownOutcome handles a used nonce without a receipt. That does not prove that the change was
 // not executed: the client may lack the receipt, or a restore may have lost a replacement.
 func (p *pass) unknownOutcome(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.FinishStakeChange, error) {
-	account, nonce := common.Address(s.GetAccount()), s.GetAttempts()[0].GetNonce()
+	account := common.Address(s.GetAccount())
+	nonce := s.GetAttempts()[0].GetNonce()
 	w := waiting.For(waiting.ForeignTransaction, "nonce %d of funding account %s is used, but %s has no receipt: "+
 		"look up the transaction with that nonce; when it is final, run keysteward deposits resume",
 		nonce, account, describe(s))
@@ -87,7 +89,8 @@ func (p *pass) unknownOutcome(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb
 }
 
 func (p *pass) finishChange(ctx context.Context, s *fsmpb.StakeChange, outcome *fsmpb.FinishStakeChange) error {
-	outcome.Id, outcome.From = s.GetId(), s.GetState()
+	outcome.Id = s.GetId()
+	outcome.From = s.GetState()
 	isRequest := s.GetOperation().GetKind() != fsmpb.StakeOperation_KIND_TOP_UP
 	if isRequest && p.cfg.Judge != nil && p.view.Meta().GetFeatureLevel() >= fsm.VerdictLevel {
 		outcome.Verdict = fsmpb.Verdict_VERDICT_AWAITED

@@ -114,7 +114,8 @@ func (f *External) SignTx(ctx context.Context, tx *types.Transaction, chainID *b
 	err = f.failure(ctx, q.err)
 	if errors.Is(err, ErrRefused) {
 		f.mu.Lock()
-		f.refusal, f.refusedUntil = err, time.Now().Add(f.RefusalPause)
+		f.refusedUntil = time.Now().Add(f.RefusalPause)
+		f.refusal = err
 		f.mu.Unlock()
 	}
 	return nil, err

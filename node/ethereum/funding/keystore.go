@@ -92,7 +92,8 @@ func decrypt(encrypted, password []byte) (key *keystore.Key, err error) {
 	}
 	defer func() {
 		if recover() != nil || err != nil && !errors.Is(err, keystore.ErrDecrypt) {
-			key, err = nil, errFormat
+			key = nil
+			err = errFormat
 		}
 	}()
 	return keystore.DecryptKey(encrypted, string(password))

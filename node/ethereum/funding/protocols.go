@@ -66,7 +66,8 @@ func (f *External) request(ctx context.Context, tx *types.Transaction, chainID *
 		if err == nil || !isClef(ctx, client) {
 			return signed, err
 		}
-		if f.clef, err = external.NewExternalSigner(f.endpoint); err != nil {
+		f.clef, err = external.NewExternalSigner(f.endpoint)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -61,10 +61,12 @@ func (s *Store) Secrets(ctx context.Context, keys []*fsmpb.Key) (secrets []*vali
 	var indexes []uint64
 	for i, k := range keys {
 		if !k.GetImported() {
-			places, indexes = append(places, i), append(indexes, k.GetIndex())
+			places = append(places, i)
+			indexes = append(indexes, k.GetIndex())
 			continue
 		}
-		if secrets[i], err = s.openImported(k); err != nil {
+		secrets[i], err = s.openImported(k)
+		if err != nil {
 			return secrets, err
 		}
 	}

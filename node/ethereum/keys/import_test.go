@@ -32,7 +32,8 @@ func foreignKeys(t *testing.T, n int) []*validator.SecretKey {
 // unsealedCluster returns a cluster with a keyring and without a seed.
 func unsealedCluster(t *testing.T) (*soloCluster, *Store, *seal.Sealer) {
 	t.Helper()
-	c, path := newSoloCluster(t), kekFile(t, 7)
+	c := newSoloCluster(t)
+	path := kekFile(t, 7)
 	sealer := sealerOf(t, path)
 	record, err := seal.NewKeyring(t.Context(), "cluster", kekFromFile(t, path))
 	require.NoError(t, err)
@@ -108,7 +109,8 @@ func TestImportedSecretIsBoundToItsPublicKey(t *testing.T) {
 	secrets := foreignKeys(t, 2)
 	_, err := seeds.ImportKeys(t.Context(), "", secrets, nil, "")
 	require.NoError(t, err)
-	a, b := c.keyOf(secrets[0]), c.keyOf(secrets[1])
+	a := c.keyOf(secrets[0])
+	b := c.keyOf(secrets[1])
 	altered := bytes.Clone(a.GetSealed())
 	altered[len(altered)-1] ^= 1
 	ring, err := sealer.Keyring(c.View())

@@ -96,7 +96,8 @@ func (s *Store) open() (*validator.Seed, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open seed: %w", err)
 	}
-	s.record, s.seed = record, seed
+	s.record = record
+	s.seed = seed
 	return seed, nil
 }
 

@@ -67,7 +67,8 @@ func testSeed(t *testing.T) *validator.Seed {
 
 func TestSeedIsInstalledOnceAndEncrypted(t *testing.T) {
 	t.Parallel()
-	c, sealer := newSoloCluster(t), sealerOf(t, kekFile(t, 7))
+	c := newSoloCluster(t)
+	sealer := sealerOf(t, kekFile(t, 7))
 	seeds := NewStore(sealer, c)
 	ctx := t.Context()
 
@@ -112,7 +113,8 @@ func TestSeedIsInstalledOnceAndEncrypted(t *testing.T) {
 
 func TestSeedNeedsTheKeyEncryptionKey(t *testing.T) {
 	t.Parallel()
-	c, right := newSoloCluster(t), kekFile(t, 7)
+	c := newSoloCluster(t)
+	right := kekFile(t, 7)
 	record, err := seal.NewKeyring(t.Context(), "cluster", kekFromFile(t, right))
 	require.NoError(t, err)
 	sealer := sealerOf(t, right)

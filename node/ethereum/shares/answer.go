@@ -54,8 +54,12 @@ func (s *Shares) allocated(view *fsm.View, r *Report) (Share, error) {
 		return Share{}, &fsm.Refusal{Code: fsm.NotHolder, Detail: fmt.Sprintf("the pod with UID %s has no keys with the remote signer: "+
 			"run keysteward allocate --remote-signer, or name a shared pool with --pool", r.Pod.GetUid())}
 	}
-	share, keys := s.shareOf(view.PoolByID(a.GetPool())), publicKeys(a.GetKeys())
-	share.ShareVersion, share.LoadedVersion, share.Ready, share.Covered = versionOf(keys), r.LoadedVersion, r.State == Up, true
+	share := s.shareOf(view.PoolByID(a.GetPool()))
+	keys := publicKeys(a.GetKeys())
+	share.ShareVersion = versionOf(keys)
+	share.LoadedVersion = r.LoadedVersion
+	share.Ready = r.State == Up
+	share.Covered = true
 	if share.ShareVersion != r.ShareVersion {
 		share.Keys = keys
 	}
@@ -80,26 +84,35 @@ func versionOf(keys []validator.PublicKey) string {
 }
 
 func (t *tracker) answer(view *fsm.View, pool *fsmpb.Pool, r *Report) Share {
-	share, m, table := t.shareOf(pool), view.PoolPod(r.Pod), t.current()[pool.GetId()]
+	share := t.shareOf(pool)
+	m := view.PoolPod(r.Pod)
+	table := t.current()[pool.GetId()]
 	if m == nil || table == nil {
-		share.Covered, share.Reason = true, "the pod has left the pool"
+		share.Covered = true
+		share.Reason = "the pod has left the pool"
 		return share
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.cfg.Now()
 	p := t.pod(r.Pod, now)
-	if share.LoadedVersion = p.loadedVersion; p.loadedVersion != r.LoadedVersion { // it must not lose keys that it is to keep
-		share.ShareVersion, share.Reason = r.ShareVersion, "a new leader asks which keys the validator client has"
+	share.LoadedVersion = p.loadedVersion
+	if p.loadedVersion != r.LoadedVersion { // it must not lose keys that it is to keep
+		share.ShareVersion = r.ShareVersion
+		share.Reason = "a new leader asks which keys the validator client has"
 		return share
 	}
 	if a := p.answered; a.table != table || a.member != m || a.generation != t.generation || now.Sub(a.at) >= t.epoch/4 {
-		if p.answered = t.decide(view, table, m, p); p.answered.ownVersion != a.ownVersion {
+		p.answered = t.decide(view, table, m, p)
+		if p.answered.ownVersion != a.ownVersion {
 			p.worked = now
 		}
 	}
 	a := &p.answered
-	share.ShareVersion, share.Covered, share.Ready, share.Reason = a.version, a.covered, a.notReady == "", a.notReady
+	share.ShareVersion = a.version
+	share.Covered = a.covered
+	share.Ready = a.notReady == ""
+	share.Reason = a.notReady
 	if a.version != r.ShareVersion {
 		share.Keys = a.keys
 	}
@@ -108,16 +121,19 @@ func (t *tracker) answer(view *fsm.View, pool *fsmpb.Pool, r *Report) Share {
 
 // decide adds to a pod's share the keys that it has and that no successor serves yet.
 func (t *tracker) decide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod) answered {
-	id, now := idOf(m.GetPod()), t.cfg.Now()
+	id := idOf(m.GetPod())
+	now := t.cfg.Now()
 	a := answered{at: now, table: table, member: m, generation: t.generation, keys: publicKeys(table.shares[id]), covered: true}
 	a.ownVersion = versionOf(a.keys)
 	a.active = slices.ContainsFunc(table.shares[id], func(key []byte) bool { return t.isActive(view, key) })
-	lacks, signs := slices.ContainsFunc(a.keys, func(key validator.PublicKey) bool { _, has := p.loaded[key]; return !has }), false
+	lacks := slices.ContainsFunc(a.keys, func(key validator.PublicKey) bool { _, has := p.loaded[key]; return !has })
+	signs := false
 	for key := range p.loaded {
 		signs = signs || p.signs(key)
 		if !table.owns(id, key) && !t.covered(view, table, key, isReady(m)) && t.maySign(table, m, key) &&
 			view.RefuseSigner(m.GetPod(), key[:]) == nil {
-			a.keys, a.covered = append(a.keys, key), false
+			a.keys = append(a.keys, key)
+			a.covered = false
 		}
 	}
 	a.version = versionOf(a.keys)
@@ -146,7 +162,8 @@ func (p *pod) signs(key validator.PublicKey) bool {
 // covered reports whether one pod, or all, that have the key in their share serve it. A client with a wrong beacon node loads keys
 // too, so an active key must have attested there.
 func (t *tracker) covered(view *fsm.View, table *table, key validator.PublicKey, all bool) bool {
-	owners, serving := 0, 0
+	owners := 0
+	serving := 0
 	for id := range table.ownersOf(key) {
 		owners++
 		if p := t.pods[id]; p != nil && p.live {
@@ -184,7 +201,8 @@ func (s *Shares) Coverage() (list []Coverage) {
 	if t == nil || s.cfg.Now().Sub(t.began) < leastSilence {
 		return nil
 	}
-	tables, view := s.current(), t.session.View()
+	tables := s.current()
+	view := t.session.View()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(tables)) {
@@ -197,7 +215,8 @@ func (s *Shares) Coverage() (list []Coverage) {
 }
 
 func (t *tracker) count(view *fsm.View, pool uint32, table *table) Coverage {
-	c, copies := Coverage{Pool: view.PoolName(pool), Loaded: map[string]int{}}, make(map[validator.PublicKey]int, len(table.keys))
+	c := Coverage{Pool: view.PoolName(pool), Loaded: map[string]int{}}
+	copies := make(map[validator.PublicKey]int, len(table.keys))
 	for m := range view.PoolPods(pool) {
 		if p := t.pods[idOf(m.GetPod())]; p != nil && p.live {
 			c.Loaded[m.GetPod().GetUid()] = len(p.loaded)

@@ -77,17 +77,21 @@ func (s *Shares) current() map[uint32]*table {
 }
 
 func (s *Shares) tableOf(view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod, old *table) *table {
-	keys, copies := slices.Collect(view.SharedKeys(pool.GetId())), int(pool.GetSettings().GetCopies())
+	keys := slices.Collect(view.SharedKeys(pool.GetId()))
+	copies := int(pool.GetSettings().GetCopies())
 	ready := slices.DeleteFunc(slices.Clone(pods), func(m *fsmpb.PoolPod) bool { return !isReady(m) })
 	if old != nil && old.copies == copies && slices.Equal(old.ready, ready) && slices.EqualFunc(old.keys, keys, bytes.Equal) {
 		return old
 	}
-	t, now := divide(keys, ready, copies), s.cfg.Now()
-	if t.former = map[podID]map[validator.PublicKey]time.Time{}; old == nil {
+	t := divide(keys, ready, copies)
+	now := s.cfg.Now()
+	t.former = map[podID]map[validator.PublicKey]time.Time{}
+	if old == nil {
 		return t
 	}
 	for _, m := range pods {
-		id, former := idOf(m.GetPod()), map[validator.PublicKey]time.Time{}
+		id := idOf(m.GetPod())
+		former := map[validator.PublicKey]time.Time{}
 		for key, at := range old.former[id] {
 			if s.isLate(m, at, now) {
 				former[key] = at
@@ -119,7 +123,8 @@ func (s *Shares) MaySign(m *fsmpb.PoolPod, key validator.PublicKey) bool {
 }
 
 func (s *Shares) maySign(t *table, m *fsmpb.PoolPod, key validator.PublicKey) bool {
-	id, now := idOf(m.GetPod()), s.cfg.Now()
+	id := idOf(m.GetPod())
+	now := s.cfg.Now()
 	if t == nil || t.owners[key][0] == 0 || t.owns(id, key) {
 		return true
 	}

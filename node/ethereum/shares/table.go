@@ -42,7 +42,8 @@ func divide(keys [][]byte, ready []*fsmpb.PoolPod, copies int) *table {
 		copies: copies, keys: keys, ready: ready,
 		owners: make(map[validator.PublicKey][fsm.MaxCopies]uint16, len(keys)), shares: make(map[podID][][]byte, len(ready)),
 	}
-	seats, owners := seatsOf(ready), make([][fsm.MaxCopies]uint16, len(keys))
+	seats := seatsOf(ready)
+	owners := make([][fsm.MaxCopies]uint16, len(keys))
 	for round := range min(copies, len(ready)) {
 		for i, key := range keys {
 			if round > 0 && owners[i][round-1] == 0 {
@@ -88,7 +89,8 @@ func seatsOf(ready []*fsmpb.PoolPod) []seat {
 // choose returns the place of a key's next pod, -1 if none can take it.
 func choose(seats []seat, key uint64, taken []uint16) int {
 	const otherNode = 1 << 63
-	best, highest := -1, uint64(0)
+	best := -1
+	highest := uint64(0)
 	for i := range seats {
 		score := mix(key^seats[i].hash) | otherNode | 1
 		if score <= highest || seats[i].room == 0 {
@@ -102,7 +104,8 @@ func choose(seats []seat, key uint64, taken []uint16) int {
 			}
 		}
 		if score > highest {
-			best, highest = i, score
+			best = i
+			highest = score
 		}
 	}
 	return best

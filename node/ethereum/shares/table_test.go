@@ -37,18 +37,23 @@ func testPods(n, nodes int, limit uint32) (pods []*fsmpb.PoolPod) {
 func TestEveryKeyHasItsCopies(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		keys, copies := testKeys(rapid.IntRange(0, 60).Draw(t, "keys")), rapid.IntRange(1, fsm.MaxCopies).Draw(t, "copies")
-		n, nodes := rapid.IntRange(0, 7).Draw(t, "pods"), rapid.IntRange(1, 4).Draw(t, "nodes")
+		keys := testKeys(rapid.IntRange(0, 60).Draw(t, "keys"))
+		copies := rapid.IntRange(1, fsm.MaxCopies).Draw(t, "copies")
+		n := rapid.IntRange(0, 7).Draw(t, "pods")
+		nodes := rapid.IntRange(1, 4).Draw(t, "nodes")
 		limit := rapid.Uint32Range(0, 20).Draw(t, "limit")
-		table, unserved := divide(keys, testPods(n, nodes, limit), copies), 0
+		table := divide(keys, testPods(n, nodes, limit), copies)
+		unserved := 0
 		for _, key := range keys {
-			pods, machines := map[podID]bool{}, map[string]bool{}
+			pods := map[podID]bool{}
+			machines := map[string]bool{}
 			for _, owner := range table.owners[validator.PublicKey(key)] {
 				if owner > 0 {
 					m := table.ready[owner-1]
 					require.False(t, pods[idOf(m.GetPod())], "twice on one pod")
 					require.Contains(t, table.shares[idOf(m.GetPod())], key)
-					pods[idOf(m.GetPod())], machines[m.GetNode()] = true, true
+					pods[idOf(m.GetPod())] = true
+					machines[m.GetNode()] = true
 				}
 			}
 			if len(pods) == 0 {
@@ -74,8 +79,11 @@ func TestSharesAreEvenAndMoveLittle(t *testing.T) {
 	keys := testKeys(100_000)
 	for copies := 1; copies <= 2; copies++ {
 		all := testPods(pods+1, 10, 0)
-		before, after := divide(keys, all[:pods], copies), divide(keys, all, copies)
-		mean, moved, farthest := float64(copies*len(keys))/pods, 0, 0.0
+		before := divide(keys, all[:pods], copies)
+		after := divide(keys, all, copies)
+		mean := float64(copies*len(keys)) / pods
+		moved := 0
+		farthest := 0.0
 		for id, share := range after.shares {
 			if old := before.shares[id]; old != nil {
 				farthest = max(farthest, math.Abs(float64(len(old))/mean-1))
@@ -97,7 +105,8 @@ func TestSharesAreEvenAndMoveLittle(t *testing.T) {
 func TestSharesAreAsEver(t *testing.T) {
 	t.Parallel()
 	keys := testKeys(12)
-	table, got := divide(keys, testPods(5, 3, 6), 2), []byte(nil)
+	table := divide(keys, testPods(5, 3, 6), 2)
+	got := []byte(nil)
 	for _, key := range keys {
 		owners := table.owners[validator.PublicKey(key)]
 		got = fmt.Appendf(got, "%d%d ", owners[0], owners[1])

@@ -123,12 +123,15 @@ func (t *tracker) check(ctx context.Context) {
 func (t *tracker) silent(view *fsm.View) map[*fsmpb.PoolPod]fsmpb.PoolPod_State {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now, changes, known := t.cfg.Now(), map[*fsmpb.PoolPod]fsmpb.PoolPod_State{}, map[podID]bool{}
+	now := t.cfg.Now()
+	changes := map[*fsmpb.PoolPod]fsmpb.PoolPod_State{}
+	known := map[podID]bool{}
 	stalled := now.Sub(t.checked) > t.silence/2 // then this node did not listen
 	t.checked = now
 	for m := range view.AllPoolPods() {
 		p := t.pod(m.GetPod(), now)
-		if known[idOf(m.GetPod())] = true; stalled && p.live {
+		known[idOf(m.GetPod())] = true
+		if stalled && p.live {
 			p.heard = now
 		}
 		if now.Sub(p.heard) <= t.silence {
@@ -180,10 +183,12 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	if no := view.RefusePoolPod(r.Pool, r.Pod); no != nil {
 		return Share{}, no
 	}
-	pool, m := view.Pool(r.Pool), view.PoolPod(r.Pod)
+	pool := view.Pool(r.Pool)
+	m := view.PoolPod(r.Pod)
 	if m == nil && r.State != Up {
 		share := s.shareOf(pool)
-		share.Covered, share.Reason = true, "the pod joins when its validator client answers"
+		share.Covered = true
+		share.Reason = "the pod joins when its validator client answers"
 		return share, nil
 	}
 	if m == nil {
@@ -232,11 +237,13 @@ func (t *tracker) note(view *fsm.View, pool *fsmpb.Pool, m *fsmpb.PoolPod, r *Re
 	defer t.mu.Unlock()
 	now := t.cfg.Now()
 	p := t.pod(r.Pod, now)
-	if t.setLive(p, r.State == Up || r.State == Leaving); p.live {
+	t.setLive(p, r.State == Up || r.State == Leaving)
+	if p.live {
 		p.heard = now
 	}
 	if r.LoadedVersion != p.loadedVersion && (len(r.Loaded) > 0 || r.LoadedVersion == "") {
-		p.loaded, p.loadedVersion = map[validator.PublicKey]int{}, r.LoadedVersion
+		p.loaded = map[validator.PublicKey]int{}
+		p.loadedVersion = r.LoadedVersion
 		for i, key := range r.Loaded {
 			if fsm.PoolID(view.Key(key[:])) == pool.GetId() {
 				p.loaded[key] = i
@@ -262,7 +269,8 @@ func (t *tracker) note(view *fsm.View, pool *fsmpb.Pool, m *fsmpb.PoolPod, r *Re
 // benched reports whether a pod is without a share because it has not attested in two epochs. Its word is not enough: the history
 // must have a new attestation of one of its keys.
 func (t *tracker) benched(view *fsm.View, table *table, p *pod, m *fsmpb.PoolPod, attested bool) bool {
-	now, patience := t.cfg.Now(), 2*t.epoch+2*t.slot
+	now := t.cfg.Now()
+	patience := 2*t.epoch + 2*t.slot
 	if now.Before(p.benchedUntil) {
 		// Its client works again. If it had claimed that all along, only the lack of other pods speaks for it.
 		if attested && (now.Sub(p.asked) > patience || len(table.ready) == 0) {
@@ -296,7 +304,8 @@ func attestedSince(view *fsm.View, key []byte, epoch uint64) bool {
 
 // isActive reports whether a key is expected to attest in every epoch.
 func (t *tracker) isActive(view *fsm.View, key []byte) bool {
-	k, epoch := view.Key(key), t.epochAt(t.cfg.Now())
+	k := view.Key(key)
+	epoch := t.epochAt(t.cfg.Now())
 	return view.PauseOf(nil, k) == nil &&
 		(strings.HasPrefix(k.GetValidatorStatus(), "active") || attestedSince(view, key, epoch-min(epoch, benchEpochs)))
 }

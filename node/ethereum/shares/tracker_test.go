@@ -108,10 +108,12 @@ func (w *world) run(epochs int) {
 }
 
 func (w *world) attest() map[*client]bool {
-	slot, attested := uint64(w.now.Unix()/4), map[*client]bool{}
+	slot := uint64(w.now.Unix() / 4)
+	attested := map[*client]bool{}
 	epoch := slot / slotsPerEpoch
 	for i := int(slot % slotsPerEpoch); i < len(w.keys); i += slotsPerEpoch {
-		key, done := validator.PublicKey(w.keys[i]), false
+		key := validator.PublicKey(w.keys[i])
+		done := false
 		for _, c := range w.pods {
 			if from, has := c.from[key]; !has || from > epoch || c.dead || c.broken || c.lies {
 				continue
@@ -151,13 +153,17 @@ func (w *world) report(c *client, attested bool) {
 	share, err := w.shares.Report(w.Context(), r)
 	require.NoError(w, err)
 	if share.ShareVersion != c.share.ShareVersion {
-		from, signed := map[validator.PublicKey]uint64{}, map[validator.PublicKey]bool{}
+		from := map[validator.PublicKey]uint64{}
+		signed := map[validator.PublicKey]bool{}
 		for _, key := range share.Keys {
 			from[key], signed[key] = cmp.Or(c.from[key], w.shares.epochAt(w.now)+1), c.signed[key]
 		}
-		c.from, c.signed = from, signed
+		c.from = from
+		c.signed = signed
 	}
-	if c.share, c.told = share, share.LoadedVersion; c.state == Leaving && share.Covered {
+	c.share = share
+	c.told = share.LoadedVersion
+	if c.state == Leaving && share.Covered {
 		_, err = w.shares.Report(w.Context(), &Report{Pool: "p", Pod: c.pod, State: Left})
 		require.NoError(w, err)
 		c.dead = true
@@ -182,13 +188,15 @@ func TestScalingMissesNoDuty(t *testing.T) {
 	t.Parallel()
 	for copies := 1; copies <= 2; copies++ {
 		w := newWorld(t, uint32(copies))
-		third, fourth := w.join(), w.join()
+		third := w.join()
+		fourth := w.join()
 		w.run(1)
 		w.newLeader() // in the middle of the hand-over
 		w.run(2)
 		require.True(t, third.share.Ready && fourth.share.Ready)
 		w.requireAtRest(copies)
-		w.pods[0].state, fourth.state = Leaving, Leaving
+		w.pods[0].state = Leaving
+		fourth.state = Leaving
 		w.run(3)
 		require.True(t, w.pods[0].dead && fourth.dead, "they have left")
 		w.requireAtRest(copies)
@@ -321,7 +329,8 @@ func TestOneShareForAName(t *testing.T) {
 // BenchmarkLeader has 100,000 keys with two copies on 100 pods. An operation is a second of the leader's work, without HTTP.
 func BenchmarkLeader(b *testing.B) {
 	w := newPool(b, 100_000, 2)
-	w.shares.slot, w.shares.epoch = 12*time.Second, 384*time.Second
+	w.shares.slot = 12 * time.Second
+	w.shares.epoch = 384 * time.Second
 	var reports []*Report
 	for range 100 {
 		reports = append(reports, &Report{Pool: "p", Pod: w.join().pod, State: Up})
@@ -335,8 +344,10 @@ func BenchmarkLeader(b *testing.B) {
 		for _, r := range reports {
 			share, err := w.shares.Report(b.Context(), r)
 			require.NoError(b, err)
-			if r.Loaded = share.Keys; share.Keys != nil {
-				r.ShareVersion, r.LoadedVersion = share.ShareVersion, share.ShareVersion
+			r.Loaded = share.Keys
+			if share.Keys != nil {
+				r.LoadedVersion = share.ShareVersion
+				r.ShareVersion = share.ShareVersion
 			}
 		}
 		w.shares.Coverage()

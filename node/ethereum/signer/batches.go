@@ -16,7 +16,8 @@ const (
 	// fewer decisions.
 	maxInFlight = 1
 	// Every key adds about keyBytes to a command, every further message or pod about groupBytes.
-	keyBytes, groupBytes = 50, 150
+	keyBytes   = 50
+	groupBytes = 150
 )
 
 // question asks whether one key may sign a message.
@@ -143,14 +144,18 @@ func (b *batch) add(q *question) {
 		b.requests = append(b.requests, &fsmpb.SigningRequest{
 			Block: q.request.GetBlock(), Attestation: q.request.GetAttestation(), AttestationSlot: q.request.GetAttestationSlot(),
 		})
-		b.groups, b.size = append(b.groups, nil), b.size+groupBytes
+		b.groups = append(b.groups, nil)
+		b.size += groupBytes
 	}
-	r, pod := b.requests[i], podOfMessage{i, q.pod.GetNamespace(), q.pod.GetName(), q.pod.GetUid()}
+	r := b.requests[i]
+	pod := podOfMessage{i, q.pod.GetNamespace(), q.pod.GetName(), q.pod.GetUid()}
 	j, known := b.pods[pod]
 	if !known {
 		j = len(r.GetSigners())
 		b.pods[pod] = j
-		r.Signers, b.groups[i], b.size = append(r.Signers, &fsmpb.KeysOfPod{Pod: q.pod}), append(b.groups[i], nil), b.size+groupBytes
+		r.Signers = append(r.Signers, &fsmpb.KeysOfPod{Pod: q.pod})
+		b.groups[i] = append(b.groups[i], nil)
+		b.size += groupBytes
 	}
 	r.Signers[j].Pubkeys = append(r.Signers[j].Pubkeys, q.pubkey[:])
 	b.groups[i][j] = append(b.groups[i][j], q)

@@ -46,7 +46,8 @@ func TestWaitingQuestionsShareCommands(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
-		commands, keys := 0, 0
+		commands := 0
+		keys := 0
 		hold := make(chan struct{})
 		b := newBatches(func(_ context.Context, c *fsmpb.DecideSignatures) (list fsm.SignatureDecisions, err error) {
 			<-hold

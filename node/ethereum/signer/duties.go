@@ -103,7 +103,8 @@ func (d *duties) failed(now time.Time, f Failure) (sum Refusals, log bool) {
 	r.Key, r.Detail, r.Last, r.Duty = f.Key, detail[:min(len(detail), maxDetail)], now, r.Duty || isDuty(f.Type)
 	r.Count++
 	d.byPod.WithLabelValues(r.Namespace, r.Pod, r.Reason).Inc()
-	if log = now.Sub(r.logged) >= logEvery; log {
+	log = now.Sub(r.logged) >= logEvery
+	if log {
 		r.logged = now
 	}
 	return *r, log

@@ -17,7 +17,8 @@ import (
 func TestDutiesAndRefusalsAreCountedAndExpire(t *testing.T) {
 	t.Parallel()
 	d := duties{byPod: newMetrics().byPod}
-	now, p := time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC), &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"}
+	now := time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC)
+	p := &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"}
 	d.signed(now, message.TypeAttestation)
 	d.signed(now, message.TypeRandaoReveal)
 	notHolder := fsm.Refused(fsm.NotHolder)
@@ -45,7 +46,8 @@ func TestDutiesAndRefusalsAreCountedAndExpire(t *testing.T) {
 
 func TestRefusalsOfManyPodsAreCountedTogether(t *testing.T) {
 	t.Parallel()
-	d, now := duties{byPod: newMetrics().byPod}, time.Now()
+	d := duties{byPod: newMetrics().byPod}
+	now := time.Now()
 	for i := range maxRefusals + 50 {
 		d.failed(now, Failure{Pod: &fsmpb.Pod{Name: fmt.Sprint("p", i)}, Reason: "malformed", Err: errors.New("no")})
 	}

@@ -36,7 +36,8 @@ func (h *hashedRoots) get(root [32]byte) validator.HashedRoot {
 		return point
 	}
 	delete(h.points, h.roots[h.next])
-	h.points[root], h.roots[h.next] = point, root
+	h.points[root] = point
+	h.roots[h.next] = root
 	h.next = (h.next + 1) % maxHashedRoots
 	return point
 }

@@ -102,7 +102,8 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 			return nil, fmt.Errorf("decide signatures: %w", err)
 		}
 		var ok bool
-		if decided, ok = value.(fsm.SignatureDecisions); !ok {
+		decided, ok = value.(fsm.SignatureDecisions)
+		if !ok {
 			return nil, fmt.Errorf("decide signatures: unexpected result %T", value)
 		}
 	}
@@ -115,7 +116,8 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 		if len(decided) == 0 {
 			return nil, errors.New("decide signatures: too few decisions")
 		}
-		list, decided = append(list, decided[0]), decided[1:]
+		list = append(list, decided[0])
+		decided = decided[1:]
 	}
 	return list, nil
 }
@@ -152,7 +154,8 @@ func (l *leader) checkHolder(ctx context.Context, p *fsmpb.Pod, pubkey validator
 	got := answer{}
 	if l.node.Leads() {
 		var err error
-		if got, err = l.holder(ctx, k); err != nil {
+		got, err = l.holder(ctx, k)
+		if err != nil {
 			return err
 		}
 	} else if err := l.ask(ctx, HolderPath, k, &got); err != nil {

@@ -36,7 +36,8 @@ func (p *pauses) note(u urgency, now time.Time) {
 	if p.chain.slot(now) != p.chain.slot(p.lastProposal) {
 		p.proposals = 0
 	}
-	if p.proposals++; p.proposals <= proposalsPerSlot {
+	p.proposals++
+	if p.proposals <= proposalsPerSlot {
 		p.lastProposal = now
 	}
 }

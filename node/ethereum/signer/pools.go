@@ -32,7 +32,9 @@ func (s *Signer) checkShare(ctx context.Context, p *fsmpb.Pod, pubkey validator.
 	if member == nil || proto.Equal(view.Key(pubkey[:]).GetHolder(), p) {
 		return nil
 	}
-	if slot, present := slotOf(m), s.chain.slot(failpoint.Now()); slot > present+slotsAhead {
+	slot := slotOf(m)
+	present := s.chain.slot(failpoint.Now())
+	if slot > present+slotsAhead {
 		return refusal(fsm.RefuseSlot(slot, present))
 	}
 	if s.shares.MaySign(member, pubkey) {

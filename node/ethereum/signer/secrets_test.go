@@ -41,7 +41,8 @@ func viewOf(t *testing.T, pubkeys ...[]byte) *fsm.View {
 		{Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{Sealed: []byte{0, 0, 0, 1, 1}, Fingerprint: "f"}}},
 		{Body: &fsmpb.Command_GenerateKeys{GenerateKeys: &fsmpb.GenerateKeys{Pubkeys: pubkeys}}},
 	} {
-		c.Version, c.Session = fsm.CommandVersion, 1
+		c.Version = fsm.CommandVersion
+		c.Session = 1
 		entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{c}})
 		require.NoError(t, err)
 		results, err := m.Apply(uint64(i+1), 1, entry)
@@ -61,7 +62,9 @@ func TestSignaturesOfManyKeys(t *testing.T) {
 		public := secret.PublicKey()
 		pubkeys[i] = public[:]
 	}
-	s, view, root := newSecrets(&numberedKeys{}), viewOf(t, pubkeys...), [32]byte{7}
+	s := newSecrets(&numberedKeys{})
+	view := viewOf(t, pubkeys...)
+	root := [32]byte{7}
 	for range 2 { // loaded, then stored
 		for _, i := range []int{0, 1, secretsPerBlock - 1, secretsPerBlock, keys - 1} {
 			pubkey := validator.PublicKey(pubkeys[i])
@@ -84,7 +87,8 @@ func TestSecretMustMatchItsKey(t *testing.T) {
 	other := make([]byte, 48)
 	other[0] = 1
 	keys := &numberedKeys{}
-	s, view := newSecrets(keys), viewOf(t, other)
+	s := newSecrets(keys)
+	view := viewOf(t, other)
 	_, err := s.sign(t.Context(), view, validator.PublicKey(other), [32]byte{})
 	require.ErrorIs(t, err, ErrUnavailable)
 	require.ErrorContains(t, err, "index 0")

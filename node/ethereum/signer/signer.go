@@ -68,7 +68,9 @@ func New(cfg Config) (*Signer, error) {
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
 		Now: failpoint.Now,
 	})
-	s.duties.byPod, s.leader.shares, s.leader.pauses = s.metrics.byPod, s.shares, s.pauses
+	s.duties.byPod = s.metrics.byPod
+	s.leader.shares = s.shares
+	s.leader.pauses = s.pauses
 	if s.timeout == 0 {
 		s.timeout = answerWithin
 	}
@@ -226,7 +228,8 @@ func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) err
 		if err == nil || errors.Is(err, ErrRefused) {
 			return err
 		}
-		if sleep.UnlessCalled(ctx, retryPause, changed); ctx.Err() != nil {
+		sleep.UnlessCalled(ctx, retryPause, changed)
+		if ctx.Err() != nil {
 			return fmt.Errorf("%w: no decision by the leader within %v: %w", ErrUnavailable, s.timeout, err)
 		}
 	}
@@ -240,7 +243,8 @@ func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) er
 		return err
 	}
 	view := s.node.View()
-	k, own := view.Key(pubkey[:]), cmp.Or(view.PoolPod(p).GetPool(), view.Allocation(p.GetNamespace(), p.GetName()).GetPool())
+	k := view.Key(pubkey[:])
+	own := cmp.Or(view.PoolPod(p).GetPool(), view.Allocation(p.GetNamespace(), p.GetName()).GetPool())
 	switch holder := k.GetHolder(); {
 	case no.Code == fsm.NotFound, own != 0 && fsm.PoolID(k) != own, holder != nil && holder.GetNamespace() != p.GetNamespace():
 		return fmt.Errorf("%w %s", ErrUnknownKey, pubkey)

@@ -55,7 +55,8 @@ func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (
 	}
 	t.mu.Lock()
 	if t.open(u) {
-		t.free, t.bulk = t.free-1, t.bulk-u.bulk()
+		t.bulk -= u.bulk()
+		t.free--
 		t.mu.Unlock()
 		return leave, nil
 	}
@@ -98,7 +99,8 @@ func (t *turns) allowed(uid string, u urgency, slot uint64) urgency {
 	if t.used[uid] == nil {
 		t.used[uid] = new([urgencies]int)
 	}
-	if t.used[uid][u]++; t.used[uid][u] > turnsPerSlot[u] {
+	t.used[uid][u]++
+	if t.used[uid][u] > turnsPerSlot[u] {
 		return later
 	}
 	return u
@@ -110,10 +112,12 @@ func (t *turns) open(u urgency) bool { return t.free > 0 && t.bulk >= u.bulk() }
 func (t *turns) release(free, bulk int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.free, t.bulk = t.free+free, t.bulk+bulk
+	t.free += free
+	t.bulk += bulk
 	for u := range urgencies {
 		for t.open(u) && t.queues[u].pass() {
-			t.free, t.bulk = t.free-1, t.bulk-u.bulk()
+			t.bulk -= u.bulk()
+			t.free--
 		}
 	}
 }

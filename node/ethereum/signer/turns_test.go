@@ -87,7 +87,8 @@ func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 		turns.free = 1
 		leave, err := turns.enter(t.Context(), "first", vote, 0)
 		require.NoError(t, err)
-		order, allowed := make(chan string, 100), turnsPerSlot[proposal]
+		order := make(chan string, 100)
+		allowed := turnsPerSlot[proposal]
 		wait := func(uid string, u urgency, i int) {
 			go sign(t, turns, order, uid, u, i)
 			synctest.Wait()
@@ -114,7 +115,8 @@ func TestBulkWorkLeavesAProcessorAndPauses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
-		turns.free, turns.bulk = 2, 1
+		turns.free = 2
+		turns.bulk = 1
 		leave, err := turns.enter(t.Context(), "a", later, 0)
 		require.NoError(t, err)
 		order := make(chan string, 3)
@@ -136,14 +138,17 @@ func TestPausesDoNotAddUpToATimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const pods = 1000
-		turns, longest := newTurns(), make([]time.Duration, pods)
-		turns.free, turns.bulk = 2, 1
+		turns := newTurns()
+		longest := make([]time.Duration, pods)
+		turns.free = 2
+		turns.bulk = 1
 		var all sync.WaitGroup
 		var answered atomic.Int64
 		for pod := range pods {
 			all.Go(func() {
 				for answered.Load() < 3*pods {
-					asked, steady := time.Now(), answered.Load() < 2*pods
+					asked := time.Now()
+					steady := answered.Load() < 2*pods
 					if leave, err := turns.enter(t.Context(), strconv.Itoa(pod), later, 0); err == nil {
 						answered.Add(1)
 						leave(longPause)

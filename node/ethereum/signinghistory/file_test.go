@@ -14,8 +14,9 @@ import (
 )
 
 var (
-	first, second = "0x" + strings.Repeat("a1", 48), "0x" + strings.Repeat("b2", 48)
-	chainRoot     = "0x" + strings.Repeat("4b", 32)
+	first     = "0x" + strings.Repeat("a1", 48)
+	second    = "0x" + strings.Repeat("b2", 48)
+	chainRoot = "0x" + strings.Repeat("4b", 32)
 )
 
 // file returns the text of a file with these entries.

@@ -95,7 +95,8 @@ func (k *Key) addAttestation(a Attestation) {
 		k.Attestation = &a
 		return
 	case a.Target > last.Target:
-		last.Target, last.Root = a.Target, a.Root
+		last.Target = a.Target
+		last.Root = a.Root
 	case a.Target == last.Target && !bytes.Equal(a.Root, last.Root):
 		last.Root = nil
 	}
@@ -105,7 +106,8 @@ func (k *Key) addAttestation(a Attestation) {
 // raiseTarget corrects epochs of invalid attestations, whose source is above their target.
 func (k *Key) raiseTarget() {
 	if a := k.Attestation; a != nil && a.Source > a.Target {
-		a.Target, a.Root = a.Source, nil
+		a.Target = a.Source
+		a.Root = nil
 	}
 }
 

@@ -193,14 +193,17 @@ func (r *reader) object(depth int) error {
 	for r.decoder.More() {
 		token, err := r.decoder.Token()
 		name, _ := token.(string)
-		switch name = strings.ToLower(name); {
+		name = strings.ToLower(name)
+		switch {
 		case err != nil:
 		case name == "metadata":
-			hasMetadata, err = true, r.metadata()
+			hasMetadata = true
+			err = r.metadata()
 		case name == "data":
 			err = r.entries(&hasKeys)
 		case slices.Contains(wrappers, name) && !hasMetadata:
-			wraps, err = true, r.next(depth+1)
+			wraps = true
+			err = r.next(depth + 1)
 		default:
 			err = r.decoder.Decode(new(json.RawMessage))
 		}

@@ -47,7 +47,8 @@ func TestReadAcceptsAnswersOfClients(t *testing.T) {
 	t.Parallel()
 	want, err := Decode([]byte(complete))
 	require.NoError(t, err)
-	quoted, statuses := strconv.Quote(complete), `"data":[{"status":"deleted","message":""},{"status":"not_found"}]`
+	quoted := strconv.Quote(complete)
+	statuses := `"data":[{"status":"deleted","message":""},{"status":"not_found"}]`
 	for _, text := range []string{
 		`{` + statuses + `,"slashing_protection":` + quoted + `}`,
 		`{"slashing_protection":` + complete + `,` + statuses + `}`,

@@ -14,9 +14,11 @@ import (
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	const (
-		eth               = validator.GweiPerETH
-		topUp, withdraw   = fsmpb.StakeOperation_KIND_TOP_UP, fsmpb.StakeOperation_KIND_WITHDRAWAL
-		exit, consolidate = fsmpb.StakeOperation_KIND_EXIT, fsmpb.StakeOperation_KIND_CONSOLIDATION
+		eth         = validator.GweiPerETH
+		topUp       = fsmpb.StakeOperation_KIND_TOP_UP
+		withdraw    = fsmpb.StakeOperation_KIND_WITHDRAWAL
+		exit        = fsmpb.StakeOperation_KIND_EXIT
+		consolidate = fsmpb.StakeOperation_KIND_CONSOLIDATION
 	)
 	plain := Validator{
 		PublicKey: validator.PublicKey{1}, Credentials: validator.AddressCredentials([20]byte{1}), BalanceGwei: 32 * eth,
@@ -26,12 +28,28 @@ func TestCheck(t *testing.T) {
 		PublicKey: validator.PublicKey{2}, Credentials: validator.CompoundingCredentials([20]byte{1}), BalanceGwei: 40 * eth,
 		Status: "active_ongoing",
 	}
-	bls, recent, unchecked, queued, exiting, small, foreign := plain, plain, large, large, large, large, large
-	bls.Credentials, foreign.Credentials = validator.BLSCredentials(plain.PublicKey), validator.CompoundingCredentials([20]byte{2})
-	recent.Recent, small.BalanceGwei = true, 32*eth
-	unchecked.Status, queued.Status, exiting.Status = "", StatusQueued, "active_exiting"
-	paying, drained, low, leaving, planned := large, large, large, large, large
-	paying.PendingGwei, drained.PendingGwei, low.Low = 3*eth, 8*eth, true
+	bls := plain
+	recent := plain
+	unchecked := large
+	queued := large
+	exiting := large
+	small := large
+	foreign := large
+	bls.Credentials = validator.BLSCredentials(plain.PublicKey)
+	foreign.Credentials = validator.CompoundingCredentials([20]byte{2})
+	recent.Recent = true
+	small.BalanceGwei = 32 * eth
+	unchecked.Status = ""
+	queued.Status = StatusQueued
+	exiting.Status = "active_exiting"
+	paying := large
+	drained := large
+	low := large
+	leaving := large
+	planned := large
+	paying.PendingGwei = 3 * eth
+	drained.PendingGwei = 8 * eth
+	low.Low = true
 	leaving.Open = &fsmpb.StakeChange{Id: "out", Operation: &fsmpb.StakeOperation{Kind: exit}}
 	planned.Open = &fsmpb.StakeChange{Id: "some", Operation: &fsmpb.StakeOperation{Kind: withdraw}}
 	other := large
@@ -88,9 +106,17 @@ func TestCheck(t *testing.T) {
 
 func TestOwnersOfTopUps(t *testing.T) {
 	t.Parallel()
-	ours, listed, stranger, funding := [20]byte{1}, [20]byte{2}, [20]byte{3}, [20]byte{4}
-	of, bls := validator.CompoundingCredentials, validator.BLSCredentials(validator.PublicKey{1})
-	const made, warned, refused = "made", "warned", "refused"
+	ours := [20]byte{1}
+	listed := [20]byte{2}
+	stranger := [20]byte{3}
+	funding := [20]byte{4}
+	of := validator.CompoundingCredentials
+	bls := validator.BLSCredentials(validator.PublicKey{1})
+	const (
+		made    = "made"
+		warned  = "warned"
+		refused = "refused"
+	)
 	for name, c := range map[string]struct {
 		deposited       *validator.Credentials
 		now             validator.Credentials

@@ -9,7 +9,9 @@ import (
 
 func TestAmounts(t *testing.T) {
 	t.Parallel()
-	bls, address, compounding := Credentials{}, AddressCredentials(testAddress), CompoundingCredentials(testAddress)
+	bls := Credentials{}
+	address := AddressCredentials(testAddress)
+	compounding := CompoundingCredentials(testAddress)
 	for name, check := range map[string]struct {
 		gwei        uint64
 		credentials Credentials
@@ -56,7 +58,8 @@ func TestDepositsAgreeWithTheSecondImplementation(t *testing.T) {
 
 		deposit, err := NewDepositData(key, credentials, amount, fork)
 		require.NoError(rt, err)
-		message, root := deposit.MessageRoot(), deposit.Root()
+		message := deposit.MessageRoot()
+		root := deposit.Root()
 		require.Equal(rt, slowMessageRoot(deposit), message[:])
 		require.Equal(rt, slowDataRoot(deposit), root[:])
 		require.Equal(rt, slowSigningRoot(deposit, fork), deposit.SigningRoot(fork))
@@ -68,21 +71,25 @@ func TestDepositsAgreeWithTheSecondImplementation(t *testing.T) {
 func TestChangedDepositsDoNotVerify(t *testing.T) {
 	t.Parallel()
 	fork := networks["hoodi"].ForkVersion
-	deposit, other := testDeposit(t, 0, fork), testDeposit(t, 1, fork)
+	deposit := testDeposit(t, 0, fork)
+	other := testDeposit(t, 1, fork)
 	require.NoError(t, deposit.Verify(fork))
 	for name, tampered := range map[string]struct {
 		change func(d *DepositData)
 		want   error
 	}{
-		"another amount":       {func(d *DepositData) { d.AmountGwei-- }, ErrSignature},
-		"too much":             {func(d *DepositData) { d.AmountGwei++ }, ErrAmount},
-		"another address":      {func(d *DepositData) { d.Credentials[31] ^= 1 }, ErrSignature},
-		"another type":         {func(d *DepositData) { d.Credentials[0] = 2 }, ErrSignature},
-		"unknown type":         {func(d *DepositData) { d.Credentials[0] = 3 }, ErrCredentials},
-		"padding":              {func(d *DepositData) { d.Credentials[5] = 3 }, ErrCredentials},
-		"another key":          {func(d *DepositData) { d.PublicKey = other.PublicKey }, ErrSignature},
-		"no key":               {func(d *DepositData) { d.PublicKey = PublicKey{} }, ErrPublicKey},
-		"infinity":             {func(d *DepositData) { d.PublicKey, d.Signature = PublicKey{0xc0}, Signature{0xc0} }, ErrPublicKey},
+		"another amount":  {func(d *DepositData) { d.AmountGwei-- }, ErrSignature},
+		"too much":        {func(d *DepositData) { d.AmountGwei++ }, ErrAmount},
+		"another address": {func(d *DepositData) { d.Credentials[31] ^= 1 }, ErrSignature},
+		"another type":    {func(d *DepositData) { d.Credentials[0] = 2 }, ErrSignature},
+		"unknown type":    {func(d *DepositData) { d.Credentials[0] = 3 }, ErrCredentials},
+		"padding":         {func(d *DepositData) { d.Credentials[5] = 3 }, ErrCredentials},
+		"another key":     {func(d *DepositData) { d.PublicKey = other.PublicKey }, ErrSignature},
+		"no key":          {func(d *DepositData) { d.PublicKey = PublicKey{} }, ErrPublicKey},
+		"infinity": {func(d *DepositData) {
+			d.PublicKey = PublicKey{0xc0}
+			d.Signature = Signature{0xc0}
+		}, ErrPublicKey},
 		"another's signature":  {func(d *DepositData) { d.Signature = other.Signature }, ErrSignature},
 		"no signature":         {func(d *DepositData) { d.Signature = Signature{} }, ErrSignature},
 		"a bit of a signature": {func(d *DepositData) { d.Signature[50] ^= 1 }, ErrSignature},

@@ -43,7 +43,8 @@ func EncodeDepositFile(w io.Writer, n Network, deposits []DepositData) error {
 }
 
 func depositEntry(n Network, d DepositData) string {
-	message, data := d.MessageRoot(), d.Root()
+	message := d.MessageRoot()
+	data := d.Root()
 	return fmt.Sprintf(`{"pubkey": "%s", "withdrawal_credentials": "%s", "amount": %d, "signature": "%s", `+
 		`"deposit_message_root": "%s", "deposit_data_root": "%s", "fork_version": "%s", `+
 		`"network_name": "%s", "deposit_cli_version": "%s"}`,

@@ -46,7 +46,8 @@ func TestSignaturesOfZeroedKeyAreInvalid(t *testing.T) {
 	t.Parallel()
 	key, err := SecretKeyFromBytes(unhex(vectorSecret))
 	require.NoError(t, err)
-	public, root := key.PublicKey(), [32]byte{1}
+	public := key.PublicKey()
+	root := [32]byte{1}
 	key.Zero()
 	require.Equal(t, make([]byte, 32), key.Bytes())
 	require.False(t, key.Sign(root).Verify(public, root))

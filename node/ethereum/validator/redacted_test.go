@@ -22,7 +22,8 @@ type enclosing struct {
 
 func TestSecretsPrintAsRedacted(t *testing.T) {
 	t.Parallel()
-	mnemonic, seed := testMnemonic(t), testSeed(t)
+	mnemonic := testMnemonic(t)
+	seed := testSeed(t)
 	key, err := seed.SigningKey(0)
 	require.NoError(t, err)
 	for name, secret := range map[string]any{
@@ -45,7 +46,8 @@ func TestSecretsPrintAsRedacted(t *testing.T) {
 
 func TestSecretsInOtherStructsPrintAsRedacted(t *testing.T) {
 	t.Parallel()
-	mnemonic, seed := testMnemonic(t), testSeed(t)
+	mnemonic := testMnemonic(t)
+	seed := testSeed(t)
 	key, err := seed.SigningKey(0)
 	require.NoError(t, err)
 	outer := enclosing{mnemonic: mnemonic, seed: seed, seedCopy: *seed, key: key, keyCopy: *key}

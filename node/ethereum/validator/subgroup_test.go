@@ -16,7 +16,8 @@ func TestPointsOutsideTheSubgroup(t *testing.T) {
 	key, err := SecretKeyFromBytes(unhex(vectorSecret))
 	require.NoError(t, err)
 	root := [32]byte{1, 2, 3}
-	signature, public := key.Sign(root), key.PublicKey()
+	signature := key.Sign(root)
+	public := key.PublicKey()
 
 	var signed bls12381.G2Affine
 	_, err = signed.SetBytes(signature[:])

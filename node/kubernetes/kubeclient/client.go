@@ -52,7 +52,8 @@ func connect(from *rest.Config, httpClient *http.Client, version schema.GroupVer
 	}
 	if httpClient == nil {
 		var err error
-		if httpClient, err = rest.HTTPClientFor(&config); err != nil {
+		httpClient, err = rest.HTTPClientFor(&config)
+		if err != nil {
 			return nil, err
 		}
 	}

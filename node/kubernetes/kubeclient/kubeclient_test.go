@@ -76,7 +76,8 @@ func (c clients) calls(ctx context.Context) map[string][2]func() error {
 		LabelSelector: "a=b", FieldSelector: "metadata.name=x", Limit: 3, TimeoutSeconds: &seconds, ResourceVersion: "5",
 		AllowWatchBookmarks: true,
 	}
-	create, update := metav1.CreateOptions{FieldManager: "f"}, metav1.UpdateOptions{FieldManager: "f"}
+	create := metav1.CreateOptions{FieldManager: "f"}
+	update := metav1.UpdateOptions{FieldManager: "f"}
 	uid := types.UID("u")
 	remove := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}
 	namespace := &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "n", Labels: map[string]string{"a": "b"}}}
@@ -140,7 +141,8 @@ func (c clients) calls(ctx context.Context) map[string][2]func() error {
 // applies returns pairs like calls.
 func (c clients) applies(ctx context.Context) map[string][2]func() error {
 	options := metav1.ApplyOptions{FieldManager: "f", Force: true}
-	labels, notes := map[string]string{"a": "b"}, map[string]string{"c": "d"}
+	labels := map[string]string{"a": "b"}
+	notes := map[string]string{"c": "d"}
 	meta := ApplyMeta{Name: "x", Namespace: "n", Labels: labels, Annotations: notes}
 	hard := core.ResourceList{"pods": resource.MustParse("5"), "requests.cpu": resource.MustParse("1500m")}
 	quota := NewApplyConfiguration(core.SchemeGroupVersion, "ResourceQuota", meta)
@@ -209,6 +211,7 @@ func compareBodies(t *testing.T, name string, want, got *request) {
 	t.Helper()
 	if len(want.body) > 0 && want.body[0] == '{' {
 		require.JSONEq(t, want.body, got.body, name)
-		want.body, got.body = "", ""
+		want.body = ""
+		got.body = ""
 	}
 }

@@ -16,7 +16,8 @@ func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Clu
 	if config.CurrentContext == "" && len(names) == 1 {
 		config.CurrentContext = names[0]
 	}
-	context, choice := config.Contexts[config.CurrentContext], "choose one of "+listed(names)+" with "+howToSelect
+	choice := "choose one of " + listed(names) + " with " + howToSelect
+	context := config.Contexts[config.CurrentContext]
 	switch {
 	case len(names) == 0:
 		return nil, nil, refuse("current-context", "missing, and the file has no contexts: provide the file that kubectl uses for the cluster")
@@ -26,7 +27,8 @@ func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Clu
 		return nil, nil, refuse("current-context", fmt.Sprintf("context %.64q does not exist: %s", config.CurrentContext, choice))
 	}
 	const join = "if it is in another file of KUBECONFIG, join them with kubectl config view --raw --minify --flatten"
-	cluster, user := config.Clusters[context.Cluster], config.AuthInfos[context.AuthInfo]
+	cluster := config.Clusters[context.Cluster]
+	user := config.AuthInfos[context.AuthInfo]
 	switch {
 	case cluster == nil:
 		return nil, nil, refuse("context.cluster", fmt.Sprintf("cluster %.64q does not exist: %s", context.Cluster, join))

@@ -33,7 +33,8 @@ func Parse(data []byte) (Cluster, error) {
 	if err != nil {
 		return Cluster{}, err
 	}
-	if secret.canonical, err = canonical(public, secret); err != nil {
+	secret.canonical, err = canonical(public, secret)
+	if err != nil {
 		return Cluster{}, err
 	}
 	return Cluster{Public: public, secret: &secret}, nil

@@ -34,7 +34,8 @@ func readCluster(c *clientcmdapi.Cluster) (Public, error) {
 	var ca []byte // empty for a public CA
 	if len(c.CertificateAuthorityData) > 0 {
 		var err error
-		if ca, _, err = certificates("cluster.certificate-authority-data", c.CertificateAuthorityData, false); err != nil {
+		ca, _, err = certificates("cluster.certificate-authority-data", c.CertificateAuthorityData, false)
+		if err != nil {
 			return Public{}, err
 		}
 	}

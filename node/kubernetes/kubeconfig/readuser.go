@@ -18,7 +18,9 @@ func readUser(u *clientcmdapi.AuthInfo) (*credential, error) {
 	if err := checkToken(secret.token); err != nil {
 		return nil, err
 	}
-	switch hasCertificate, hasKey := len(u.ClientCertificateData) > 0, len(u.ClientKeyData) > 0; {
+	hasCertificate := len(u.ClientCertificateData) > 0
+	hasKey := len(u.ClientKeyData) > 0
+	switch {
 	case hasCertificate && !hasKey:
 		return nil, refuse("user.client-key-data", "missing: the certificate requires its key")
 	case !hasCertificate && hasKey:
@@ -69,7 +71,8 @@ func pair(certificate, key []byte) (cert, private []byte, notAfter time.Time, er
 	if err != nil {
 		return nil, nil, notAfter, err
 	}
-	if private = firstKey(key); private == nil {
+	private = firstKey(key)
+	if private == nil {
 		return nil, nil, notAfter, refuse("user.client-key-data", "must be base64 of a PEM private key")
 	}
 	_, err = tls.X509KeyPair(cert, private)

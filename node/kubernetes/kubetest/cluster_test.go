@@ -28,7 +28,8 @@ const soon = time.Minute
 func TestSigner(t *testing.T) {
 	t.Parallel()
 	clusters := StartMany(t, 2, WithSigner())
-	c, other := clusters[0], clusters[1]
+	c := clusters[0]
+	other := clusters[1]
 
 	requireTwo(t, c, other)
 	t.Run("quotas are counted and namespaces deleted", func(t *testing.T) {
@@ -98,7 +99,8 @@ func load(t *testing.T, file string) *rest.Config {
 func list(t *testing.T, host string, ca []byte, config *rest.Config) error {
 	t.Helper()
 	with := *config
-	with.Host, with.CAData = host, ca
+	with.Host = host
+	with.CAData = ca
 	clients, err := core.NewForConfig(&with)
 	require.NoError(t, err)
 	_, err = clients.Namespaces().List(t.Context(), metav1.ListOptions{})

@@ -41,7 +41,8 @@ func newPKI(t testing.TB, dir string) *pki {
 	p.signer, err = rsa.GenerateKey(rand.Reader, 2048)
 	require.NoError(t, err)
 	template := p.template("ca")
-	template.IsCA, template.BasicConstraintsValid = true, true
+	template.IsCA = true
+	template.BasicConstraintsValid = true
 	template.KeyUsage = x509.KeyUsageCertSign
 	p.ca = template // self-signed
 	der := p.sign(template)
@@ -97,7 +98,9 @@ func (p *pki) config(port int, user string, groups ...string) *rest.Config {
 	}
 	// Not by their names: client-go would watch the files for as long as the process runs.
 	require.NoError(p.t, rest.LoadTLSFiles(c))
-	c.CAFile, c.CertFile, c.KeyFile = "", "", ""
+	c.CAFile = ""
+	c.CertFile = ""
+	c.KeyFile = ""
 	return c
 }
 

@@ -32,7 +32,9 @@ func start(t testing.TB, dir, name string, args ...string) *process {
 	defer func() { _ = out.Close() }()
 	p := &process{name: name, log: out.Name(), done: make(chan struct{})}
 	p.cmd = exec.Command(programs.Path(t, name), args...) //nolint:gosec,noctx // it is stopped, not killed
-	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, out, out
+	p.cmd.Dir = dir
+	p.cmd.Stdout = out
+	p.cmd.Stderr = out
 	p.cmd.SysProcAttr = withParent()
 	started := make(chan error)
 	go p.run(started)

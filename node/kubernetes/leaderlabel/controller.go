@@ -222,7 +222,8 @@ func (c *Controller) removeLabel(ctx context.Context) {
 
 // sameController reports whether two pods have the same controller, such as a StatefulSet.
 func sameController(a, b *v1.Pod) bool {
-	x, y := metav1.GetControllerOf(a), metav1.GetControllerOf(b)
+	x := metav1.GetControllerOf(a)
+	y := metav1.GetControllerOf(b)
 	return x != nil && y != nil && x.UID == y.UID
 }
 

@@ -178,7 +178,8 @@ func (openSealer) Usable(*fsm.View) (string, bool) { return "", true }
 func TestLabelFollowsTheLeader(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, 3)
-	nodes, servers := map[string]*node.Node{}, []raft.Server(nil)
+	nodes := map[string]*node.Node{}
+	servers := []raft.Server(nil)
 	for i := range 3 {
 		name := fmt.Sprintf("ks-%d", i)
 		link, err := link.Listen(t.Context(), "127.0.0.1:0", "")

@@ -53,7 +53,8 @@ func EndedBy(code string, h Holder) (list []string) {
 	case CodeNodeUnreachable:
 		list = append(list, "recovery of the Kubernetes node, which then stops the pod")
 	case CodeOtherKubernetes:
-		list, taint = append(list, "reconnection to the Kubernetes cluster in which the pod ran"), ""
+		list = append(list, "reconnection to the Kubernetes cluster in which the pod ran")
+		taint = ""
 	case CodeCollected:
 		taint = "" // its Kubernetes node no longer exists and cannot be tainted
 	}

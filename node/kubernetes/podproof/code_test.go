@@ -32,7 +32,9 @@ func TestEndedBy(t *testing.T) {
 			t.Parallel()
 			require.Equal(t, want, EndedBy(code, known))
 			for _, h := range []Holder{{Node: nodeName}, {NodeUID: nodeUID}} {
-				h.Namespace, h.Name, h.UID = "ns", "p", "u"
+				h.Namespace = "ns"
+				h.Name = "p"
+				h.UID = "u"
 				require.NotContains(t, EndedBy(code, h), taint, "which machine it was is not known")
 			}
 			leased := known

@@ -64,7 +64,9 @@ type Decision struct {
 // proof with all later evidence that contains the same status.
 func Decide(uid string, e Evidence) Decision {
 	if uid == "" || e.LastStatus.UID != uid {
-		e.LastStatus, e.NodeStatus, e.NodeUID = PodStatus{}, NodeStatus{}, ""
+		e.LastStatus = PodStatus{}
+		e.NodeStatus = NodeStatus{}
+		e.NodeUID = ""
 	}
 	switch last := e.LastStatus; {
 	case e.Presence == Unknown:
@@ -88,7 +90,8 @@ func Decide(uid string, e Evidence) Decision {
 // off, and the node will not restart the pod when it returns. It must be the recorded node, not a
 // new one of the same name.
 func (e *Evidence) outOfService() bool {
-	last, node := e.LastStatus, e.NodeStatus
+	last := e.LastStatus
+	node := e.NodeStatus
 	return last.Node != "" && node.Name == last.Node && node.Known && e.NodeUID != "" && node.UID == e.NodeUID &&
 		node.OutOfService && !node.Ready && !last.ToleratesOutOfService && !last.Mirror &&
 		(e.Presence != Present || last.Deleting)

@@ -34,11 +34,13 @@ func inits(list ...core.ContainerStatus) func(*core.Pod) {
 }
 
 func withoutEphemeral(p *core.Pod) {
-	p.Spec.EphemeralContainers, p.Status.EphemeralContainerStatuses = nil, nil
+	p.Spec.EphemeralContainers = nil
+	p.Status.EphemeralContainerStatuses = nil
 }
 
 func unscheduled(p *core.Pod) {
-	p.Spec.NodeName, p.Status = "", core.PodStatus{Phase: core.PodPending}
+	p.Spec.NodeName = ""
+	p.Status = core.PodStatus{Phase: core.PodPending}
 }
 
 func tolerant(p *core.Pod) {
@@ -148,7 +150,8 @@ func TestDecide(t *testing.T) {
 		},
 		{"a container crash-loops", Deleted, with(terminated(), func(p *core.Pod) {
 			s := &p.Status.ContainerStatuses[0]
-			s.State, s.LastTerminationState = core.ContainerState{Waiting: &core.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}, s.State
+			s.LastTerminationState = s.State
+			s.State = core.ContainerState{Waiting: &core.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
 		}), NodeStatus{}, Quarantine, CodeContainerUnknown, "client has not terminated"},
 		{"a container that ran was forgotten by its runtime", Deleted, with(terminated(), func(p *core.Pod) {
 			s := unknownToRuntime("client")

@@ -44,17 +44,20 @@ func drawPod(t *rapid.T) *core.Pod {
 		return statuses, names
 	}
 	var names []string
-	if p.Status.InitContainerStatuses, names = list("i"); true {
+	p.Status.InitContainerStatuses, names = list("i")
+	if true {
 		for _, n := range names {
 			p.Spec.InitContainers = append(p.Spec.InitContainers, core.Container{Name: n})
 		}
 	}
-	if p.Status.ContainerStatuses, names = list("c"); true {
+	p.Status.ContainerStatuses, names = list("c")
+	if true {
 		for _, n := range names {
 			p.Spec.Containers = append(p.Spec.Containers, core.Container{Name: n})
 		}
 	}
-	if p.Status.EphemeralContainerStatuses, names = list("e"); true {
+	p.Status.EphemeralContainerStatuses, names = list("e")
+	if true {
 		for _, n := range names {
 			p.Spec.EphemeralContainers = append(p.Spec.EphemeralContainers,
 				core.EphemeralContainer{EphemeralContainerCommon: core.EphemeralContainerCommon{Name: n}})
@@ -165,21 +168,31 @@ func TestEachRequirementOfOutOfService(t *testing.T) {
 	good := Evidence{Presence: Deleted, LastStatus: ReadPod(with(validator(), deleting)), NodeStatus: outOfService(), NodeUID: nodeUID}
 	require.Equal(t, OutOfService, Decide(uid, good).Kind)
 	for name, change := range map[string]func(*Evidence){
-		"taint":     func(e *Evidence) { e.NodeStatus.OutOfService = false },
-		"ready":     func(e *Evidence) { e.NodeStatus.Ready = true },
-		"known":     func(e *Evidence) { e.NodeStatus.Known = false },
-		"machine":   func(e *Evidence) { e.NodeStatus.Name = "node-2" },
-		"its UID":   func(e *Evidence) { e.NodeStatus.UID = "new" },
-		"recorded":  func(e *Evidence) { e.NodeUID = "old" },
-		"UID":       func(e *Evidence) { e.NodeUID = "" },
-		"no UIDs":   func(e *Evidence) { e.NodeUID, e.NodeStatus.UID = "", "" },
-		"node":      func(e *Evidence) { e.LastStatus.Node = "node-2" },
-		"no node":   func(e *Evidence) { e.LastStatus.Node, e.NodeStatus.Name, e.LastStatus.Deleting = "", "", false },
+		"taint":    func(e *Evidence) { e.NodeStatus.OutOfService = false },
+		"ready":    func(e *Evidence) { e.NodeStatus.Ready = true },
+		"known":    func(e *Evidence) { e.NodeStatus.Known = false },
+		"machine":  func(e *Evidence) { e.NodeStatus.Name = "node-2" },
+		"its UID":  func(e *Evidence) { e.NodeStatus.UID = "new" },
+		"recorded": func(e *Evidence) { e.NodeUID = "old" },
+		"UID":      func(e *Evidence) { e.NodeUID = "" },
+		"no UIDs": func(e *Evidence) {
+			e.NodeUID = ""
+			e.NodeStatus.UID = ""
+		},
+		"node": func(e *Evidence) { e.LastStatus.Node = "node-2" },
+		"no node": func(e *Evidence) {
+			e.LastStatus.Node = ""
+			e.NodeStatus.Name = ""
+			e.LastStatus.Deleting = false
+		},
 		"uid":       func(e *Evidence) { e.LastStatus.UID = "other" },
 		"tolerates": func(e *Evidence) { e.LastStatus.ToleratesOutOfService = true },
 		"mirror":    func(e *Evidence) { e.LastStatus.Mirror = true },
 		"unknown":   func(e *Evidence) { e.Presence = Unknown },
-		"running":   func(e *Evidence) { e.Presence, e.LastStatus = Present, ReadPod(validator()) },
+		"running": func(e *Evidence) {
+			e.LastStatus = ReadPod(validator())
+			e.Presence = Present
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -20,9 +20,14 @@ import (
 // real API server allows, and measures the time from the kubelet's last status update until the
 // proof is in the state.
 func BenchmarkProof(b *testing.B) {
-	const pods, ends, workers = 5000, 1000, 16
+	const (
+		pods    = 5000
+		ends    = 1000
+		workers = 16
+	)
 	cluster := kubetest.Start(b)
-	s, k := newState(b, pods), newKube(b, cluster)
+	s := newState(b, pods)
+	k := newKube(b, cluster)
 	all := make([]*core.Pod, pods)
 	inParallel(workers, pods, func(i int) { all[i] = k.run("bench", fmt.Sprintf("validator-%d", i)) })
 	for _, pod := range all {

@@ -25,7 +25,9 @@ type client struct {
 
 func newClient(from *rest.Config, wrap func(http.RoundTripper) http.RoundTripper) (*client, error) {
 	config := rest.CopyConfig(from)
-	config.Timeout, config.QPS = 0, -1 // callers have their own limits
+	// callers have their own limits
+	config.Timeout = 0
+	config.QPS = -1
 	config.UserAgent = "keysteward"
 	config.WarningHandler = rest.NoWarnings{}
 	config.ContentType = runtime.ContentTypeProtobuf
@@ -38,10 +40,12 @@ func newClient(from *rest.Config, wrap func(http.RoundTripper) http.RoundTripper
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	c := &client{transport: transport}
-	if c.api, err = kubeclient.NewCore(config, &http.Client{Transport: transport, Timeout: requestTimeout}); err != nil {
+	c.api, err = kubeclient.NewCore(config, &http.Client{Transport: transport, Timeout: requestTimeout})
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	if c.watchAPI, err = kubeclient.NewCore(config, &http.Client{Transport: transport}); err != nil {
+	c.watchAPI, err = kubeclient.NewCore(config, &http.Client{Transport: transport})
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	return c, nil

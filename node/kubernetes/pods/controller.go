@@ -191,7 +191,8 @@ func (r *run) propose(ctx context.Context, identity string, list []*fsmpb.PodObs
 		if err != nil {
 			return fmt.Errorf("propose the status of %d pods: %w", n, err)
 		}
-		now, changed := time.Now(), value == fsm.ObservedPods(n)
+		now := time.Now()
+		changed := value == fsm.ObservedPods(n)
 		for _, o := range list[:n] {
 			if !changed {
 				r.proposed[keyOf(o)] = now

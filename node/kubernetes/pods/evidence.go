@@ -34,17 +34,21 @@ func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evi
 	if l == nil || !l.synced || w.identity != identity {
 		return e, false
 	}
-	past, absent := w.pastPods[pod.GetUid()], w.absent[pod.GetUid()]
+	past := w.pastPods[pod.GetUid()]
+	absent := w.absent[pod.GetUid()]
 	listed := w.pods[podName{pod.GetNamespace(), pod.GetName()}]
 	switch {
 	case past != nil && past.deleted:
-		e.Presence, e.LastStatus = podproof.Deleted, past.last
+		e.Presence = podproof.Deleted
+		e.LastStatus = past.last
 	case listed != nil && listed.UID == pod.GetUid():
-		e.Presence, e.LastStatus = podproof.Present, *listed
+		e.LastStatus = *listed
+		e.Presence = podproof.Present
 	case absent.presence == podproof.Unknown:
 		return e, true
 	default:
-		e.Presence, e.LastStatus = absent.presence, w.lastStatusOf(a, past)
+		e.LastStatus = w.lastStatusOf(a, past)
+		e.Presence = absent.presence
 	}
 	if w.nodes().synced {
 		e.NodeStatus = w.nodeStatuses[e.LastStatus.Node]
@@ -191,9 +195,11 @@ func (w *Watcher) Status() Status {
 		switch {
 		case s.Code != "":
 		case l.problem.code != "":
-			s.Code, s.Detail = l.problem.code, l.name+": "+l.problem.detail
+			s.Code = l.problem.code
+			s.Detail = l.name + ": " + l.problem.detail
 		case !l.synced:
-			s.Code, s.Detail = CodeStarting, l.name+" are not listed yet"
+			s.Code = CodeStarting
+			s.Detail = l.name + " are not listed yet"
 		}
 	}
 	return s

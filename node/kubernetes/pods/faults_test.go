@@ -54,7 +54,9 @@ func (l *line) wrap(next http.RoundTripper) http.RoundTripper {
 }
 
 func (l *line) over(c *Config) {
-	c.wrap, c.lagging, c.relistPause = l.wrap, 50*time.Millisecond, 200*time.Millisecond
+	c.wrap = l.wrap
+	c.lagging = 50 * time.Millisecond
+	c.relistPause = 200 * time.Millisecond
 }
 
 // cuttable is the response to a watch.
@@ -130,7 +132,9 @@ func TestInterruptedWatch(t *testing.T) {
 	w := s.watch(cluster.Admin, l.over)
 	s.lead(w)
 	awaitSynced(t, w)
-	first, second, third := s.holder("break-1"), s.holder("break-2"), s.holder("break-3")
+	first := s.holder("break-1")
+	second := s.holder("break-2")
+	third := s.holder("break-3")
 	for _, p := range []*core.Pod{first, second, third} {
 		eventually(t, func() bool { return s.allocation(p).GetNode() != "" }, "it should be seen")
 	}
@@ -258,7 +262,8 @@ func testForbidden(t *testing.T, cluster *kubetest.Cluster) {
 func testNamespaces(t *testing.T, cluster *kubetest.Cluster) {
 	t.Helper()
 	s := &scene{state: newState(t, 60), kube: newKube(t, cluster), t: t}
-	in, out := s.holder("followed"), s.holder("not-followed")
+	in := s.holder("followed")
+	out := s.holder("not-followed")
 	w := s.watch(cluster.Admin, func(c *Config) { c.Namespaces = []string{"followed", "empty", "followed"} })
 	s.lead(w)
 	awaitSynced(t, w)
@@ -288,7 +293,8 @@ func testLeaders(t *testing.T, cluster *kubetest.Cluster) {
 	_, resign := s.lead(one)
 	awaitSynced(t, one)
 	awaitSynced(t, two)
-	ended, forced := s.holder("leaders-1"), s.holder("leaders-2")
+	ended := s.holder("leaders-1")
+	forced := s.holder("leaders-2")
 	for _, p := range []*core.Pod{ended, forced} {
 		eventually(t, func() bool { return s.allocation(p).GetNode() != "" }, "it should be seen")
 	}

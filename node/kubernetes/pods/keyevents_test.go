@@ -13,14 +13,16 @@ import (
 
 func TestEventsAreRepeatedWhileTheStateLasts(t *testing.T) {
 	t.Parallel()
-	s, now := newState(t, 1), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	s := newState(t, 1)
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	w, err := New(Config{Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"}, View: s.View, now: func() time.Time { return now }})
 	require.NoError(t, err)
 	quarantined := &fsmpb.Allocation{
 		Pod: &fsmpb.Pod{Namespace: "n", Name: "a", Uid: "a"}, State: fsmpb.AllocationState_ALLOCATION_STATE_RESTING,
 	}
 	stuck := &fsmpb.Allocation{Pod: &fsmpb.Pod{Namespace: "n", Name: "b", Uid: "b"}}
-	events, minutes := newKeyEvents(w), map[string][]int{}
+	events := newKeyEvents(w)
+	minutes := map[string][]int{}
 	for minute := range 120 {
 		events.begin()
 		if minute < 70 {

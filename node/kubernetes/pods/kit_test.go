@@ -42,7 +42,8 @@ type state struct {
 func newState(t testing.TB, keys int) *state {
 	t.Helper()
 	s := &state{t: t, State: fsmtest.New("c")}
-	s.Caller, s.Clock = &fsmpb.Caller{Name: "tester", Role: "admin"}, func() int64 { return time.Now().UnixMilli() }
+	s.Caller = &fsmpb.Caller{Name: "tester", Role: "admin"}
+	s.Clock = func() int64 { return time.Now().UnixMilli() }
 	s.do(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
 	s.add(keys)
 	return s

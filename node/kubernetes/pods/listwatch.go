@@ -69,7 +69,8 @@ func (l *listWatch) begin(ctx context.Context) (lifetime context.Context, stop c
 	lifetime, stop = context.WithCancel(ctx)
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
-	l.lifetime, l.restart = lifetime, stop
+	l.lifetime = lifetime
+	l.restart = stop
 	return lifetime, stop
 }
 
@@ -135,7 +136,8 @@ func (l *listWatch) identify(ctx context.Context) (listed bool, err error) {
 // acceptList stores a list if the same Kubernetes cluster is connected before and after it.
 func (l *listWatch) acceptList(take func()) error {
 	l.w.mu.RLock()
-	before, ctx := l.w.identity, l.lifetime
+	before := l.w.identity
+	ctx := l.lifetime
 	l.w.mu.RUnlock()
 	is, err := l.w.client.identity(ctx)
 	if err != nil {
@@ -148,7 +150,10 @@ func (l *listWatch) acceptList(take func()) error {
 		return errors.New("the Kubernetes cluster changed during the list")
 	}
 	take()
-	l.synced, l.identity, l.lastEvent, l.problem = true, is, l.w.cfg.now(), reason{}
+	l.lastEvent = l.w.cfg.now()
+	l.synced = true
+	l.identity = is
+	l.problem = reason{}
 	l.w.notifyLocked()
 	return nil
 }

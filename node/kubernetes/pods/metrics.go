@@ -75,7 +75,8 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	if s == nil {
 		return
 	}
-	resting, withProof := map[string]int{}, map[string]int{}
+	resting := map[string]int{}
+	withProof := map[string]int{}
 	for a := range (*s).View().Allocations() {
 		switch {
 		case a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING:

@@ -18,11 +18,13 @@ func gaugeOf(t *testing.T, w *Watcher, name, label string) float64 {
 	require.NoError(t, registry.Register(w.metrics))
 	families, err := registry.Gather()
 	require.NoError(t, err)
-	sum, found := 0.0, false
+	sum := 0.0
+	found := false
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			if f.GetName() == name && (label == "" || m.GetLabel()[0].GetValue() == label) {
-				sum, found = sum+m.GetGauge().GetValue(), true
+				sum += m.GetGauge().GetValue()
+				found = true
 			}
 		}
 	}
@@ -38,7 +40,8 @@ func TestMetricOfQuarantinedKeys(t *testing.T) {
 	s := newState(t, 5)
 	w := unconnected(t, s, nil)
 	s.imports(3) // they rest from before they were imported
-	withProof, rests := realisticPod(1), realisticPod(2)
+	withProof := realisticPod(1)
+	rests := realisticPod(2)
 	s.allocate(withProof, 2)
 	s.allocate(rests, 3)
 	release := func(i int, proof *fsmpb.Proof) {

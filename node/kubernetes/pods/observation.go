@@ -30,7 +30,8 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 	o := &fsmpb.PodObservation{Pod: a.GetPod(), Fence: a.GetFence(), Detail: d.Detail}
 	// The node is recorded only for pods that its out-of-service taint applies to.
 	if !e.LastStatus.ToleratesOutOfService {
-		o.Node, o.NodeUid = e.LastStatus.Node, nodeUIDOf(e)
+		o.NodeUid = nodeUIDOf(e)
+		o.Node = e.LastStatus.Node
 	}
 	if d.Kind == podproof.Terminated {
 		return withProof(o, fsmpb.Proof_KIND_POD_TERMINATED)
@@ -46,11 +47,13 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 		}
 	case isGone(a, d):
 		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD || specificity(d.Code) > specificity(a.GetCode()) {
-			o.Kind, o.Code = fsmpb.PodObservation_KIND_GONE, d.Code
+			o.Kind = fsmpb.PodObservation_KIND_GONE
+			o.Code = d.Code
 			return o
 		}
 	case e.Presence == podproof.Present && (o.GetNode() != "" && a.GetNode() == "" || terminatingChanged(a, d)):
-		o.Kind, o.Code = fsmpb.PodObservation_KIND_SEEN, d.Code
+		o.Kind = fsmpb.PodObservation_KIND_SEEN
+		o.Code = d.Code
 		return o
 	}
 	return nil
@@ -78,7 +81,8 @@ func nodeUIDOf(e podproof.Evidence) string {
 }
 
 func withProof(o *fsmpb.PodObservation, kind fsmpb.Proof_Kind) *fsmpb.PodObservation {
-	o.Kind, o.Proof = fsmpb.PodObservation_KIND_PROVEN, &fsmpb.Proof{Kind: kind, Detail: o.GetDetail()}
+	o.Kind = fsmpb.PodObservation_KIND_PROVEN
+	o.Proof = &fsmpb.Proof{Kind: kind, Detail: o.GetDetail()}
 	o.Detail = ""
 	return o
 }

@@ -130,7 +130,8 @@ func TestWatchFilter(t *testing.T) {
 					from.events <- e
 				}
 				close(from.events)
-				lastEvent, began := 0, time.Now()
+				lastEvent := 0
+				began := time.Now()
 				watchFilter := newWatchFilter(from, func(watch.Event) { lastEvent++ })
 				read := 0
 				for range watchFilter.ResultChan() {

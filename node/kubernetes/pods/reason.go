@@ -44,7 +44,9 @@ func explain(err error) reason {
 		}
 		return reason{CodeUnreachable, why.Detail}
 	}
-	switch code, message := status.Status().Code, status.Status().Message; {
+	code := status.Status().Code
+	message := status.Status().Message
+	switch {
 	case apierrors.IsUnauthorized(err):
 		return reason{CodeUnauthorized, "the API server rejected this server's credentials (401)"}
 	case apierrors.IsForbidden(err):

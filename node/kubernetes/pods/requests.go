@@ -45,7 +45,8 @@ func (r *run) withdraw(ctx context.Context, view *fsm.View) error {
 func (w *Watcher) abandoned(pod *fsmpb.Pod) bool {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	l, past := w.listWatchOf(pod.GetNamespace()), w.pastPods[pod.GetUid()]
+	l := w.listWatchOf(pod.GetNamespace())
+	past := w.pastPods[pod.GetUid()]
 	return l != nil && l.synced && l.problem.code == "" && past != nil && past.deleted && w.cfg.now().Sub(past.at) >= w.cfg.withdrawAfter &&
 		w.pods[podName{pod.GetNamespace(), pod.GetName()}] == nil
 }

@@ -42,9 +42,11 @@ func (e unwatchedPods) String() string {
 	if e.pods == 0 {
 		return ""
 	}
-	names, more := e.namespaces, ""
+	names := e.namespaces
+	more := ""
 	if len(names) > maxNamed {
-		names, more = names[:maxNamed], fmt.Sprintf(" and %d more", len(names)-maxNamed)
+		more = fmt.Sprintf(" and %d more", len(names)-maxNamed)
+		names = names[:maxNamed]
 	}
 	return fmt.Sprintf("%d pods hold keys in unwatched namespaces: %s%s; their keys stay assigned until keysteward release --confirm-stopped",
 		e.pods, strings.Join(names, ", "), more)

@@ -48,7 +48,8 @@ func New(cfg Config) (*Watcher, error) {
 		pastPods: make(map[string]*pastPod), absent: make(map[string]absence), confirmedOff: make(map[string]confirmation),
 		pastPodsLimit: maxUnreferenced, changed: make(chan struct{}, 1),
 	}
-	if w.client, err = newClient(cfg.Kubernetes, cfg.wrap); err != nil {
+	w.client, err = newClient(cfg.Kubernetes, cfg.wrap)
+	if err != nil {
 		return nil, err
 	}
 	for _, namespace := range cfg.Namespaces {

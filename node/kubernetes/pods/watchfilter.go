@@ -30,7 +30,8 @@ func newWatchFilter(from watch.Interface, onEvent func(watch.Event)) *watchFilte
 
 func (f *watchFilter) run(onEvent func(watch.Event)) {
 	defer close(f.result)
-	began, events := time.Now(), 0
+	began := time.Now()
+	events := 0
 	for e := range f.from.ResultChan() {
 		if isConnectionError(e) {
 			f.from.Stop()

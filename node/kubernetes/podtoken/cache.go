@@ -62,7 +62,8 @@ func (c *Cache) Recall(token string) (Pod, bool) {
 // Refresh has a recalled token reviewed if that is due, within a second: all pods ask at the same moment of a slot, when their
 // signatures need the processors. The review ends within its own time limit.
 func (c *Cache) Refresh(ctx context.Context, token string) {
-	key, now := sha256.Sum256([]byte(token)), failpoint.Now()
+	key := sha256.Sum256([]byte(token))
+	now := failpoint.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if v, known := c.accepted[key]; known && !now.Before(v.refresh) {
@@ -74,7 +75,8 @@ func (c *Cache) Refresh(ctx context.Context, token string) {
 
 // updateAccepted updates what [Cache.Recall] returns.
 func (c *Cache) updateAccepted(token string, r *result, expires time.Time) {
-	key, now := sha256.Sum256([]byte(token)), failpoint.Now()
+	key := sha256.Sum256([]byte(token))
+	now := failpoint.Now()
 	switch {
 	case errors.Is(r.err, ErrRefused):
 		delete(c.accepted, key)
@@ -160,7 +162,8 @@ func (c *Cache) join(key [sha256.Size]byte) (r *result, mine bool) {
 	now := failpoint.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r = c.results[key]; r != nil && (r.until.IsZero() || now.Before(r.until)) {
+	r = c.results[key]
+	if r != nil && (r.until.IsZero() || now.Before(r.until)) {
 		return r, false
 	}
 	fresh := r == nil
@@ -196,7 +199,8 @@ func (c *Cache) ask(ctx context.Context, r *result, token string, expires time.T
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer close(r.done)
-	r.pod, r.err = pod, err
+	r.pod = pod
+	r.err = err
 	c.updateAccepted(token, r, expires)
 	switch {
 	case err == nil:

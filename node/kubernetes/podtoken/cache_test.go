@@ -42,7 +42,8 @@ func TestRecalledTokenIsReviewedInTheBackground(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := always(testPod, nil)
-		cache, token := NewCache(r, "keysteward"), goodToken(1, time.Hour)
+		cache := NewCache(r, "keysteward")
+		token := goodToken(1, time.Hour)
 		_, err := cache.Review(t.Context(), token)
 		require.NoError(t, err)
 		recalled := func(after time.Duration) bool {
@@ -230,7 +231,8 @@ func TestAcceptedResultsAreLimited(t *testing.T) {
 
 // BenchmarkAcceptedToken is what each request of a pod costs between two reviews.
 func BenchmarkAcceptedToken(b *testing.B) {
-	cache, token := NewCache(always(testPod, nil), "keysteward"), goodToken(1, time.Hour)
+	cache := NewCache(always(testPod, nil), "keysteward")
+	token := goodToken(1, time.Hour)
 	for b.Loop() {
 		require.NoError(b, cache.CheckClaims(token))
 		_, err := cache.Review(b.Context(), token)

@@ -182,7 +182,8 @@ func (w *Watcher) Ordinal(name string) (i int, ok bool) {
 	if !ok || err != nil || i < 0 || strconv.Itoa(i) != text {
 		return 0, false
 	}
-	if i -= firstOrdinal(w.cached()); i < 0 {
+	i -= firstOrdinal(w.cached())
+	if i < 0 {
 		return math.MaxInt, true
 	}
 	return i, true

@@ -57,11 +57,13 @@ func parse(body []byte) (*request, error) {
 
 // signingRoot is the hash tree root of the attestation data and its domain.
 func (r *request) signingRoot() [32]byte {
-	a, version := r.Attestation, r.Fork.Fork.Current
+	a := r.Attestation
+	version := r.Fork.Fork.Current
 	if a.Target.Epoch < r.Fork.Fork.Epoch {
 		version = r.Fork.Fork.Previous
 	}
-	slots, votes := hash(number(a.Slot), number(a.Index)), hash(chunk(a.Block), a.Source.hash())
+	slots := hash(number(a.Slot), number(a.Index))
+	votes := hash(chunk(a.Block), a.Source.hash())
 	empty := hash([32]byte{}, [32]byte{})
 	data := hash(hash(slots, votes), hash(hash(a.Target.hash(), [32]byte{}), empty))
 	fork := hash(chunk(version), chunk(r.Fork.GenesisValidatorsRoot))

@@ -47,7 +47,8 @@ func openDatabase(ctx context.Context, url string, keys map[string]key) (*databa
 	if err != nil {
 		return nil, fmt.Errorf("database: %w", err)
 	}
-	config.MaxConns, config.MinConns = connections, connections
+	config.MaxConns = connections
+	config.MinConns = connections
 	pool, err := pgxpool.NewWithConfig(ctx, config)
 	if err != nil {
 		return nil, fmt.Errorf("database: %w", err)

@@ -44,7 +44,9 @@ func (s *signer) sign(w http.ResponseWriter, r *http.Request) {
 	}
 	s.workers <- struct{}{}
 	defer func() { <-s.workers }()
-	root, allowed := sha256.Sum256(body), true // other messages are signed at the same cost, but not validly
+	// other messages are signed at the same cost, but not validly
+	root := sha256.Sum256(body)
+	allowed := true
 	if message.Type == "ATTESTATION" {
 		root = message.signingRoot()
 	}

@@ -61,15 +61,21 @@ func (l *auditListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.
 		if n := len(all.Records); l.last > 0 && n > l.last {
 			all.Records = slices.Clone(all.Records[n-l.last:])
 		}
-		all.Anchor, all.Head = page.Anchor, page.Head
-		from, more = page.NextFrom, page.NextFrom != 0
+		all.Anchor = page.Anchor
+		all.Head = page.Head
+		from = page.NextFrom
+		more = page.NextFrom != 0
 	}
 	if l.Watching {
-		l.from, l.last = all.Head.Seq+1, 0
+		l.from = all.Head.Seq + 1
+		l.last = 0
 		if l.continued && len(all.Records) == 0 {
 			return nil
 		}
-		defer func() { l.continued, l.NoHeaders = true, true }()
+		defer func() {
+			l.continued = true
+			l.NoHeaders = true
+		}()
 	}
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) { auditTable(g, all) })
 }

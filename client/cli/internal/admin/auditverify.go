@@ -93,7 +93,8 @@ func (f *auditVerifyFlags) verify(ctx context.Context, c *client.Client, noted [
 	bounds := auditverify.Bounds{AllowGaps: f.allowGaps, MaxLag: f.maxLag, Asked: time.Now()}
 	if c != nil && len(f.files) > 0 {
 		var err error
-		if bounds.Newest, err = auditverify.Newest(ctx, c); err != nil {
+		bounds.Newest, err = auditverify.Newest(ctx, c)
+		if err != nil {
 			return nil, err
 		}
 	}

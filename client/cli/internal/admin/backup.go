@@ -148,10 +148,12 @@ func (p *partial) finish() (m backup.Manifest, err error) {
 	if _, err := p.file.Seek(0, io.SeekStart); err != nil {
 		return m, fmt.Errorf("read back: %w", err)
 	}
-	if m, _, err = backup.Verify(p.file, nil); err != nil {
+	m, _, err = backup.Verify(p.file, nil)
+	if err != nil {
 		return m, fmt.Errorf("received backup: %w", err)
 	}
-	if p.size, err = p.file.Seek(0, io.SeekCurrent); err != nil {
+	p.size, err = p.file.Seek(0, io.SeekCurrent)
+	if err != nil {
 		return m, fmt.Errorf("read back: %w", err)
 	}
 	if err := atomicfile.Replace(p.file, p.out); err != nil {

@@ -113,7 +113,8 @@ func backupTable(g *kit.Grid, s BackupState) {
 }
 
 func backupStatusCommand(a *kit.App) *cobra.Command {
-	l, files := &kit.Listing{}, false
+	l := &kit.Listing{}
+	files := false
 	cmd := l.Command(a, "status", "Show scheduled backups", kit.NoArguments,
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 			read := c.Backups

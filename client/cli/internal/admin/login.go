@@ -92,7 +92,8 @@ func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string
 		if !found {
 			return "", kit.Usagef("--server is required for a new context, such as https://node-1:8443")
 		}
-		name, f.Servers = old.Name, old.Servers
+		name = old.Name
+		f.Servers = old.Servers
 	}
 	servers, _, err := client.Config{Servers: f.Servers, CAFile: f.CAFile}.Connect()
 	if err != nil {
@@ -104,7 +105,8 @@ func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string
 	}
 	switch old, found := file.Get(name); {
 	case slices.Equal(old.Servers, f.Servers):
-		f.Saved, f.CAFile = old, cmp.Or(f.CAFile, old.CAFile)
+		f.Saved = old
+		f.CAFile = cmp.Or(f.CAFile, old.CAFile)
 	case found && !f.force:
 		return "", fmt.Errorf("context %s has other servers (%s): choose another name, or replace it with --force",
 			name, strings.Join(old.Servers, ","))
@@ -121,12 +123,18 @@ func (f *loginFlags) save(ctx context.Context, a *kit.App, name string) (err err
 		if *path == "" {
 			continue
 		}
-		if *path, err = filepath.Abs(*path); err != nil {
+		*path, err = filepath.Abs(*path)
+		if err != nil {
 			return err
 		}
 	}
 	c := f.Saved
-	c.Name, c.Servers, c.CAFile, c.TokenFile, c.ClientCert, c.ClientKey = name, f.Servers, f.CAFile, f.TokenFile, f.Cert, f.Key
+	c.Name = name
+	c.Servers = f.Servers
+	c.CAFile = f.CAFile
+	c.TokenFile = f.TokenFile
+	c.ClientCert = f.Cert
+	c.ClientKey = f.Key
 	return contexts.Update(ctx, contexts.Path(a.LookupEnv), func(file *contexts.File) error {
 		if f.Token != "" {
 			if err := file.StoreToken(&c, string(f.Token)); err != nil {

@@ -42,7 +42,8 @@ func (f *loginFlags) readToken(cmd *cobra.Command, a *kit.App) (err error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read token: %w", err)
 	}
-	if f.Token = client.Token(strings.TrimSpace(line)); f.Token == "" {
+	f.Token = client.Token(strings.TrimSpace(line))
+	if f.Token == "" {
 		return kit.Usagef("no token given: enter one, or use --token-file or --client-cert")
 	}
 	return nil

@@ -166,7 +166,8 @@ func transferCommand(a *kit.App) *cobra.Command {
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) (err error) {
 			to := ""
 			if len(args) > 0 {
-				if to, err = findMember(ctx, c, args[0]); err != nil {
+				to, err = findMember(ctx, c, args[0])
+				if err != nil {
 					return err
 				}
 			}

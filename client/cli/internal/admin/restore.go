@@ -14,7 +14,8 @@ import (
 )
 
 func RestoreCommand(a *kit.App) *cobra.Command {
-	l, cmd := &listing{}, restoreFileCommand(a)
+	l := &listing{}
+	cmd := restoreFileCommand(a)
 	cmd.AddCommand(l.Command(a, "status", "Show what a restore waits for", kit.NoArguments, l.restoreStatus),
 		confirmRestoreCommand(a))
 	return cmd

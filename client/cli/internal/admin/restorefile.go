@@ -112,7 +112,8 @@ func (f *restoreFlags) look(path string) (m backup.Manifest, size int64, err err
 		return m, 0, err
 	}
 	defer func() { _ = in.Close() }()
-	if m, _, err = backup.Verify(bufio.NewReaderSize(in, 1<<20), nil); err != nil {
+	m, _, err = backup.Verify(bufio.NewReaderSize(in, 1<<20), nil)
+	if err != nil {
 		return m, 0, fmt.Errorf("%s: %w", path, err)
 	}
 	info, err := in.Stat()
@@ -129,7 +130,8 @@ type present struct {
 }
 
 func (f *restoreFlags) present(ctx context.Context, c *client.Client) (p present, err error) {
-	if p.cluster, err = c.Cluster(ctx); err != nil {
+	p.cluster, err = c.Cluster(ctx)
+	if err != nil {
 		return p, err
 	}
 	page, err := c.KeyPage(ctx, "", "")

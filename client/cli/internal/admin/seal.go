@@ -17,7 +17,8 @@ import (
 )
 
 func SealCommand(a *kit.App) *cobra.Command {
-	status, verify := &listing{}, &listing{}
+	status := &listing{}
+	verify := &listing{}
 	statusCommand := status.Command(a, "status", "Show key-encryption keys and data key versions", kit.NoArguments, status.seal)
 	verifyCommand := verify.Command(a, "verify", "Test the key-encryption keys of every node", kit.NoArguments, verify.verifySeal)
 	verifyCommand.Long = `Test the key-encryption keys (--seal) of every node, as after a restart. Exit code 1 if a
@@ -64,7 +65,8 @@ func sealNodeOf(n client.NodeSeal, unsealed bool, reason string) sealNode {
 	one := sealNode{Node: n.Node, State: NodeSealed, Reason: reason, Keys: n.Verified}
 	switch {
 	case n.Err != nil:
-		one.State, one.Reason = NodeUnknown, n.Err.Error()
+		one.Reason = n.Err.Error()
+		one.State = NodeUnknown
 	case unsealed:
 		one.State = NodeUnsealed
 	}

@@ -47,7 +47,8 @@ func (v *statusView) members() {
 		width = max(width, len(v.memberName(m.ID))+kit.ColumnGap)
 	}
 	for _, m := range c.Members {
-		style, text := styleNone, strings.ReplaceAll(string(m.State), "-", " ")
+		style := styleNone
+		text := strings.ReplaceAll(string(m.State), "-", " ")
 		if outOfSync(m) {
 			style = styleWarning
 		}
@@ -83,8 +84,10 @@ func inStates(byState map[string]int64, states []string) string {
 }
 
 func (v *statusView) keys() {
-	k, held := v.Keys, string(wire.KeyStateHeld)
-	assigned, waiting := "none assigned", ""
+	k := v.Keys
+	held := string(wire.KeyStateHeld)
+	assigned := "none assigned"
+	waiting := ""
 	for _, p := range k.Pools {
 		k.Pods -= len(p.Pods) // those of shared pools hold no keys
 	}
@@ -178,7 +181,8 @@ func (v *statusView) duties() {
 }
 
 func (v *statusView) clouds() {
-	c, ready := v.Clouds, ""
+	c := v.Clouds
+	ready := ""
 	if c.Kubeconfigs > 0 {
 		ready = fmt.Sprintf("%d of %s ready", c.Ready, format.Plural(c.Kubeconfigs, "kubeconfig"))
 	}

@@ -30,7 +30,8 @@ func indexText(e wire.DepositEvents) string {
 
 // settingsNotes prints the deposit settings of all members if they differ.
 func settingsNotes(g *kit.Grid, cluster wire.Cluster) {
-	first, differ := "", false
+	first := ""
+	differ := false
 	for _, node := range cluster.Nodes {
 		differ = differ || first != "" && node.Terms != "" && node.Terms != first
 		first = cmp.Or(first, node.Terms)

@@ -90,13 +90,16 @@ func (v *statusView) command(label, command string) {
 }
 
 func (v *statusView) headline() {
-	style, verdict := styleWarning, fmt.Sprintf("%d things need attention", v.Attention.Total)
+	style := styleWarning
+	verdict := fmt.Sprintf("%d things need attention", v.Attention.Total)
 	switch v.Attention.Total {
 	case 0:
-		style, verdict = styleGood, "Healthy: nothing needs attention"
+		style = styleGood
+		verdict = "Healthy: nothing needs attention"
 		// Servers report a failure only once it has lasted some seconds.
 		if v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, outOfSync) {
-			style, verdict = styleBold, "Nothing needs attention yet"
+			style = styleBold
+			verdict = "Nothing needs attention yet"
 		}
 	case 1:
 		verdict = "1 thing needs attention"
@@ -115,13 +118,16 @@ func (v *statusView) headline() {
 }
 
 func (v *statusView) attention() {
-	byCode, omitted := map[string]int{}, v.Attention.Total
+	byCode := map[string]int{}
+	omitted := v.Attention.Total
 	for _, item := range v.Attention.Items {
-		if byCode[item.Code]++; byCode[item.Code] > itemsPerCode && !v.all {
+		byCode[item.Code]++
+		if byCode[item.Code] > itemsPerCode && !v.all {
 			continue
 		}
 		omitted--
-		style, title := styleWarning, strings.ToUpper(string(item.Severity))+": "+item.Title
+		style := styleWarning
+		title := strings.ToUpper(string(item.Severity)) + ": " + item.Title
 		if item.Severity == wire.SeverityCritical {
 			style = styleBad
 		}

@@ -24,7 +24,9 @@ var tokenRoles = []string{
 }
 
 func TokensCommand(a *kit.App) *cobra.Command {
-	list, revoke, confirm := &tokensListFlags{}, &tokensRevokeFlags{}, &tokensConfirmFlags{}
+	list := &tokensListFlags{}
+	revoke := &tokensRevokeFlags{}
+	confirm := &tokensConfirmFlags{}
 	return kit.Group("tokens", "Manage access tokens",
 		createTokenCommand(a), list.command(a),
 		revoke.command(a), confirm.command(a))
@@ -159,7 +161,9 @@ func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.Token
 }
 
 func (f *tokensCreateFlags) limitToPod(_ *cobra.Command, grant *client.TokenGrant) error {
-	grant.Role, grant.Pod, grant.MaxKeys = cmp.Or(grant.Role, wire.TokenRolePod), f.pod, f.maxKeys
+	grant.Role = cmp.Or(grant.Role, wire.TokenRolePod)
+	grant.Pod = f.pod
+	grant.MaxKeys = f.maxKeys
 	if len(grant.Namespaces) == 0 {
 		grant.Namespaces = []string{"default"}
 	}

@@ -22,9 +22,11 @@ func (n *cloudName) String() string { return strings.TrimPrefix(n.project+"/"+n.
 func (*cloudName) Type() string { return "PROJECT/CLOUD" }
 
 func (n *cloudName) Set(text string) error {
-	n.project, n.cloud = "", text
+	n.project = ""
+	n.cloud = text
 	if project, cloud, both := strings.Cut(text, "/"); both {
-		n.project, n.cloud = project, cloud
+		n.project = project
+		n.cloud = cloud
 	}
 	if n.cloud == "" {
 		return errors.New("expected PROJECT/CLOUD")
@@ -67,7 +69,9 @@ func (f *tokensCreateFlags) limitToCloud(cmd *cobra.Command, grant *client.Token
 		}
 		return kit.RequireFlags(cmd, "role")
 	}
-	grant.Role, grant.Cloud, grant.User = cmp.Or(grant.Role, wire.TokenRoleUser), f.cloud.cloud, f.user
+	grant.Role = cmp.Or(grant.Role, wire.TokenRoleUser)
+	grant.Cloud = f.cloud.cloud
+	grant.User = f.user
 	if project := f.cloud.project; project != "" && !slices.Contains(grant.Projects, project) {
 		grant.Projects = append(grant.Projects, project)
 	}

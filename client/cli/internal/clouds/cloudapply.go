@@ -91,7 +91,8 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 	r := &applyRun{flags: f, out: cmd.OutOrStdout(), plans: []*cloudfile.Plan{}}
 	for _, pool := range files.Pools {
 		plan, err := cloudfile.NewPoolPlan(ctx, c, pool)
-		if r.failed = errors.Join(r.failed, err); err == nil {
+		r.failed = errors.Join(r.failed, err)
+		if err == nil {
 			r.start(ctx, plan)
 		}
 		if endsRun(ctx, err) {
@@ -101,7 +102,8 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 	var started []*cloudfile.Plan
 	for _, cloud := range files.Clouds {
 		plan, err := cloudfile.NewPlan(ctx, c, cloud, f.prune)
-		if r.failed = errors.Join(r.failed, err); err == nil && r.start(ctx, plan) && f.wait {
+		r.failed = errors.Join(r.failed, err)
+		if err == nil && r.start(ctx, plan) && f.wait {
 			started = append(started, plan)
 		}
 		if endsRun(ctx, err) {
@@ -111,7 +113,8 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 	r.pruneOthers(ctx, cmd, c, files.Clouds)
 	for _, plan := range started {
 		status, err := awaitCloud(ctx, a, cmd, c, plan.Project, plan.Cloud, client.Update, f.Quiet || plan.Action == "")
-		if r.failed = errors.Join(r.failed, err); err == nil && plan.Action != "" {
+		r.failed = errors.Join(r.failed, err)
+		if err == nil && plan.Action != "" {
 			r.say("logical cloud %s/%s is %s", plan.Project, plan.Cloud, status.State)
 		}
 	}
@@ -172,7 +175,8 @@ func (r *applyRun) pruneOthers(ctx context.Context, cmd *cobra.Command, c *clien
 	}
 	for _, plan := range started {
 		status, err := plan.Delete(ctx)
-		if printNotes(cmd, clusterWarnings(status)...); r.succeeded(plan, err) {
+		printNotes(cmd, clusterWarnings(status)...)
+		if r.succeeded(plan, err) {
 			r.say("logical cloud %s/%s deleted", plan.Project, plan.Cloud)
 		}
 	}

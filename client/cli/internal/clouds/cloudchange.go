@@ -16,7 +16,8 @@ type cloudChange struct{ planned, update bool }
 
 // addTo is for commands whose first arguments are project and cloud, if planned.
 func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
-	if f.planned = planned; planned {
+	f.planned = planned
+	if planned {
 		cmd.Flags().BoolVar(&f.update, "update", false, "apply this and all other pending changes to the clusters, and wait")
 	}
 }
@@ -26,7 +27,8 @@ func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App
 	if !f.planned || quiet && !f.update {
 		return nil
 	}
-	project, cloud := args[0], args[1]
+	project := args[0]
+	cloud := args[1]
 	status, err := c.CloudStatus(ctx, project, cloud)
 	switch {
 	case err != nil && !f.update:
@@ -35,7 +37,8 @@ func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App
 	case !f.update:
 		printNotes(cmd, pendingNotes(status)...)
 	case err == nil && cloudfile.IsLive(status.State):
-		if _, err = c.Act(ctx, project, cloud, client.Update); err == nil {
+		_, err = c.Act(ctx, project, cloud, client.Update)
+		if err == nil {
 			_, err = awaitCloud(ctx, a, cmd, c, project, cloud, client.Update, quiet)
 		}
 	case err == nil:

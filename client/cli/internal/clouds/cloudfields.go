@@ -63,10 +63,12 @@ func (f *cloudFields) check(cmd *cobra.Command, fresh bool) (err error) {
 			return err
 		}
 	}
-	if f.key, err = cloudfile.KeyAlgorithm(f.algorithm); err != nil {
+	f.key, err = cloudfile.KeyAlgorithm(f.algorithm)
+	if err != nil {
 		return kit.Usagef("--key-algorithm %w", err)
 	}
-	if f.seconds, err = cloudfile.Expiration(f.expiration); err != nil {
+	f.seconds, err = cloudfile.Expiration(f.expiration)
+	if err != nil {
 		return kit.Usagef("--expiration %w", err)
 	}
 	if _, err := cloudfile.WithPodSecurity(nil, cmp.Or(f.podSecurity, "none")); err != nil {
@@ -86,7 +88,8 @@ func (f *cloudFields) check(cmd *cobra.Command, fresh bool) (err error) {
 }
 
 func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Client, _ []string, l *wire.LogicalCloud) (err error) {
-	s, fresh := &l.Spec, l.Spec.Namespace == ""
+	s := &l.Spec
+	fresh := l.Spec.Namespace == ""
 	l.Status = wire.LogicalCloudSummary{}
 	for flag, set := range map[string]func(){
 		"namespace":        func() { s.Namespace = f.namespace },

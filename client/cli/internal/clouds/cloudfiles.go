@@ -42,7 +42,8 @@ func readCloudFiles(cmd *cobra.Command, paths []string) (*cloudfile.Documents, e
 			}
 			source[object] = name
 		}
-		all.Clouds, all.Pools = append(all.Clouds, file.Clouds...), append(all.Pools, file.Pools...)
+		all.Clouds = append(all.Clouds, file.Clouds...)
+		all.Pools = append(all.Pools, file.Pools...)
 	}
 	return all, nil
 }

@@ -119,7 +119,8 @@ func (f *permissionFields) check(cmd *cobra.Command, fresh bool) error {
 }
 
 func (f *permissionFields) apply(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, p *wire.UserPermission) error {
-	flags, fresh := cmd.Flags(), p.Spec.Verbs == nil
+	flags := cmd.Flags()
+	fresh := p.Spec.Verbs == nil
 	switch {
 	case f.clusterWide:
 		p.Spec.Namespace = ""

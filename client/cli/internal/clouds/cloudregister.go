@@ -91,7 +91,8 @@ func (f *registerFlags) read() (flat []byte, cluster kubeconfig.Cluster, err err
 		}
 		return nil, cluster, fmt.Errorf("--kubeconfig: %w", err)
 	}
-	if flat, err = kubefile.Flatten(path, f.context); err != nil {
+	flat, err = kubefile.Flatten(path, f.context)
+	if err != nil {
 		return nil, cluster, err
 	}
 	switch {
@@ -119,7 +120,8 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		return err
 	}
 	if f.createAccount {
-		if cluster, err = kubeaccount.Create(ctx, flat); err != nil {
+		cluster, err = kubeaccount.Create(ctx, flat)
+		if err != nil {
 			return err
 		}
 		f.note(cmd, "service account kube-system/"+kubeaccount.Name+" applied, with its Secret, ClusterRole and ClusterRoleBinding")
@@ -129,11 +131,14 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		spec.UserEndpoint = &f.userEndpoint
 	}
 	clusters := c.KubernetesClusters(args[0]).WithSpec(spec)
-	send, past := clusters.Register, "registered"
+	send := clusters.Register
+	past := "registered"
 	if f.replace {
-		send, past = clusters.Replace, "changed"
+		send = clusters.Replace
+		past = "changed"
 	} else if exists {
-		send, past = clusters.Replace, "registered again: its kubeconfig was replaced"
+		send = clusters.Replace
+		past = "registered again: its kubeconfig was replaced"
 	}
 	f.description.apply(cmd, &metadata)
 	text := cluster.Canonical()
@@ -162,8 +167,10 @@ func (f *registerFlags) prepare(
 	if f.replace || !client.IsType(err, client.TypeNotFound) {
 		return old.Metadata, true, err
 	}
-	if _, err = c.ClusterProviders().Get(ctx, args[0]); client.IsType(err, client.TypeNotFound) && !f.addressOnly {
-		if _, err = c.ClusterProviders().Create(ctx, wire.ClusterProvider{Metadata: wire.ObjectMetadata{Name: args[0]}}); err == nil {
+	_, err = c.ClusterProviders().Get(ctx, args[0])
+	if client.IsType(err, client.TypeNotFound) && !f.addressOnly {
+		_, err = c.ClusterProviders().Create(ctx, wire.ClusterProvider{Metadata: wire.ObjectMetadata{Name: args[0]}})
+		if err == nil {
 			f.note(cmd, "cluster provider "+args[0]+" created")
 		}
 	}

@@ -37,7 +37,9 @@ keysteward clouds update.
 ` + kit.ExitHelp
 
 func CloudsCommand(a *kit.App) *cobra.Command {
-	projects, providers, clouds := ProjectKind(), ProviderKind(), CloudKind()
+	projects := ProjectKind()
+	providers := ProviderKind()
+	clouds := CloudKind()
 	commands := []*cobra.Command{
 		kit.Group("projects", "Manage projects", projects.commands(a, func() fields[wire.Project] { return noFields[wire.Project]{} })...),
 		kit.Group("providers", "Manage cluster providers",

@@ -68,7 +68,8 @@ func (f *cloudStatusFlags) follow(ctx context.Context, cmd *cobra.Command, c *cl
 			if last != nil && f.Form == kit.OutputTable {
 				fmt.Fprintln(cmd.OutOrStdout())
 			}
-			last, failure = &s, f.show(cmd, s)
+			failure = f.show(cmd, s)
+			last = &s
 		})
 	if failure != nil {
 		return failure

@@ -45,10 +45,13 @@ func subjectCommands(a *kit.App) []*cobra.Command {
 }
 
 func specCommand(a *kit.App, verb, what string, edit specEdit) *cobra.Command {
-	l, change := &kit.Listing{}, &cloudChange{}
-	short, past := "Add a "+what+" to a logical cloud", "added"
+	l := &kit.Listing{}
+	change := &cloudChange{}
+	short := "Add a " + what + " to a logical cloud"
+	past := "added"
 	if verb == "delete" {
-		short, past = "Remove a "+what+" from a logical cloud", "deleted"
+		short = "Remove a " + what + " from a logical cloud"
+		past = "deleted"
 	}
 	cmd := l.Command(a, verb+" PROJECT CLOUD NAME", short, namedArguments("project", "logical cloud", what),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
@@ -63,7 +66,8 @@ func specCommand(a *kit.App, verb, what string, edit specEdit) *cobra.Command {
 			if err := edit(&cloud.Spec, args[2]); err != nil {
 				return fmt.Errorf("%s: %w", subject, err)
 			}
-			if cloud, err = c.LogicalClouds(args[0]).Put(ctx, cloud); err != nil {
+			cloud, err = c.LogicalClouds(args[0]).Put(ctx, cloud)
+			if err != nil {
 				return err
 			}
 			return cmp.Or(l.PrintResult(cmd.OutOrStdout(), cloud, subject+" "+past), change.finish(ctx, cmd, a, c, args, l.Quiet))

@@ -82,7 +82,9 @@ func (f *credentialFlags) connect(cmd *cobra.Command, a *kit.App) (*client.Clien
 		return f.Open(cmd, a)
 	}
 	ca, _ := a.LookupEnv(userCAVariable)
-	f.Token, f.TokenFile, f.Cert = client.Token(token), "", ""
+	f.Token = client.Token(token)
+	f.TokenFile = ""
+	f.Cert = ""
 	return client.New(client.Config{
 		Servers: f.Servers, Token: f.Token, CA: []byte(ca), RetryFor: -1,
 		Logger: f.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: f.Trouble(cmd),
@@ -184,7 +186,8 @@ func (f *credentialFlags) cache(a *kit.App) (*credential.Cache, error) {
 	folder, found := a.LookupEnv("XDG_CACHE_HOME")
 	if !found || !filepath.IsAbs(folder) {
 		var err error
-		if folder, err = os.UserCacheDir(); err != nil {
+		folder, err = os.UserCacheDir()
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -92,12 +92,14 @@ func (f *importEMCOFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 
 func (f *importEMCOFlags) source() (from emco.Source, err error) {
 	if f.emcoToken != "" {
-		if from.Token, err = client.ReadToken(f.emcoToken); err != nil {
+		from.Token, err = client.ReadToken(f.emcoToken)
+		if err != nil {
 			return from, errors.New("--emco-token-file: " + err.Error()) // wrapped, it would get advice about --token-file
 		}
 	}
 	if f.emcoCA != "" {
-		if from.Authorities, err = textfile.ReadAuthorities(f.emcoCA); err != nil {
+		from.Authorities, err = textfile.ReadAuthorities(f.emcoCA)
+		if err != nil {
 			return from, err
 		}
 	}
@@ -134,7 +136,8 @@ func (f *importEMCOFlags) useTarget(cmd *cobra.Command, a *kit.App) error {
 }
 
 func (f *importEMCOFlags) report(cmd *cobra.Command, entries []*emco.Entry) (err error) {
-	out, failed := cmd.OutOrStdout(), 0
+	out := cmd.OutOrStdout()
+	failed := 0
 	for _, e := range entries {
 		if e.Result == emco.Failed {
 			failed++
@@ -147,7 +150,8 @@ func (f *importEMCOFlags) report(cmd *cobra.Command, entries []*emco.Entry) (err
 		}
 	}
 	if f.Form != kit.OutputTable {
-		err, out = f.Print(out, entries, nil), cmd.ErrOrStderr()
+		err = f.Print(out, entries, nil)
+		out = cmd.ErrOrStderr()
 	}
 	if f.dryRun {
 		fmt.Fprintln(out, "dry run: nothing was changed")

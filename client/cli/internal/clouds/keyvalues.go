@@ -73,7 +73,8 @@ func (f *keyValuesFields) apply(_ context.Context, cmd *cobra.Command, _ *client
 	if err != nil {
 		return fmt.Errorf("--file: %w", err)
 	}
-	if k.Spec.Kv, err = parseKeyValues(text); err != nil {
+	k.Spec.Kv, err = parseKeyValues(text)
+	if err != nil {
 		return kit.Usagef("--file %s: %w", f.file, err)
 	}
 	return nil

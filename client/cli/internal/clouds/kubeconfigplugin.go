@@ -37,7 +37,8 @@ func (f *kubeconfigFlags) withPlugin(
 		return []string{"credential", "--project", o.Project, "--cloud", o.Cloud, "--ref", reference, "--server", strings.Join(f.Servers, ",")}
 	}}
 	if f.CAFile != "" {
-		if plugin.Env[userCAVariable], err = onlyCertificates(f.CAFile); err != nil {
+		plugin.Env[userCAVariable], err = onlyCertificates(f.CAFile)
+		if err != nil {
 			return err
 		}
 	}
@@ -52,7 +53,8 @@ func (f *kubeconfigFlags) withPlugin(
 		return fmt.Errorf("--exec needs a token with the role user: %w", err)
 	}
 	plugin.Env[UserTokenVariable] = string(token)
-	switch err = deliver(plugin); {
+	err = deliver(plugin)
+	switch {
 	case created.ID == "":
 	case err != nil:
 		_ = c.RevokeCloudToken(ctx, o.Project, o.Cloud, created.ID) // nobody has it

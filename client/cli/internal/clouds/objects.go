@@ -126,7 +126,8 @@ func (k kind[T]) listCommand(a *kit.App) *cobra.Command {
 			list = slices.DeleteFunc(list, hides)
 			shown := make([]any, len(list))
 			for i, object := range list {
-				if shown[i], err = k.shown(ctx, c, l, args, object); err != nil {
+				shown[i], err = k.shown(ctx, c, l, args, object)
+				if err != nil {
 					return err
 				}
 			}
@@ -178,7 +179,9 @@ func (k kind[T]) split(args []string) (parents []string, name string) {
 }
 
 func (k kind[T]) createCommand(a *kit.App, with fields[T]) *cobra.Command {
-	l, description, change := &kit.Listing{}, &metadataFlags{}, &cloudChange{}
+	l := &kit.Listing{}
+	description := &metadataFlags{}
+	change := &cloudChange{}
 	cmd := l.Command(a, k.use(k.verb, true), capitalized(k.verb)+" "+withArticle(k.one), k.arguments(true),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			var object T
@@ -214,7 +217,8 @@ func (k kind[T]) create(ctx context.Context, in objects[T], object T) (stored T,
 	if !client.IsType(refusal, client.TypeExists) {
 		return stored, k.past, refusal
 	}
-	if stored, err = in.Get(ctx, k.metadata(&object).Name); err != nil {
+	stored, err = in.Get(ctx, k.metadata(&object).Name)
+	if err != nil {
 		return stored, "", refusal
 	}
 	if lines := cloudfile.Differences(stored, object); len(lines) > 0 {
@@ -224,7 +228,9 @@ func (k kind[T]) create(ctx context.Context, in objects[T], object T) (stored T,
 }
 
 func (k kind[T]) updateCommand(a *kit.App, verb string, with fields[T]) *cobra.Command {
-	l, description, change := &kit.Listing{}, &metadataFlags{}, &cloudChange{}
+	l := &kit.Listing{}
+	description := &metadataFlags{}
+	change := &cloudChange{}
 	cmd := l.Command(a, k.use(verb, true), "Change the fields of "+withArticle(k.one)+" that flags name", k.arguments(true),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			parents, name := k.split(args)
@@ -262,7 +268,8 @@ func checked[T any](with fields[T], fresh bool) func(*cobra.Command, []string) e
 }
 
 func (k kind[T]) deleteCommand(a *kit.App) *cobra.Command {
-	f, change := &kit.Connection{}, &cloudChange{}
+	f := &kit.Connection{}
+	change := &cloudChange{}
 	cmd := &cobra.Command{
 		Use: k.use("delete", true), Short: "Delete " + withArticle(k.one), Args: k.arguments(true),
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {

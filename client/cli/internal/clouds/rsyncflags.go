@@ -36,10 +36,12 @@ func (f *rsyncFlags) addTo(cmd *cobra.Command) {
 // check also reads the files.
 func (f *rsyncFlags) check(*cobra.Command, bool) (err error) {
 	c := &f.connection
-	if c.TLS, err = f.rsyncTLS.read("rsync"); err != nil {
+	c.TLS, err = f.rsyncTLS.read("rsync")
+	if err != nil {
 		return err
 	}
-	if c.EtcdTLS, err = f.etcdTLS.read("etcd"); err != nil {
+	c.EtcdTLS, err = f.etcdTLS.read("etcd")
+	if err != nil {
 		return err
 	}
 	if f.passwordFile != "" {

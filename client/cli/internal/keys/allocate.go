@@ -127,10 +127,12 @@ func (f *allocateFlags) plan(cmd *cobra.Command) (plan, error) {
 	}
 	p.layout = keystore.Layout(f.layout)
 	var err error
-	if p.kdf, err = keystore.ParseKDF(f.kdf); err != nil {
+	p.kdf, err = keystore.ParseKDF(f.kdf)
+	if err != nil {
 		return p, kit.Usagef("--kdf: %w", err)
 	}
-	if p.kem = kems[strings.ToLower(f.kem)]; p.kem == 0 {
+	p.kem = kems[strings.ToLower(f.kem)]
+	if p.kem == 0 {
 		return p, kit.Usagef("--kem %q: choose one of mlkem768x25519, x25519", f.kem)
 	}
 	// The flag shortens a quarantine, so the file must be one that can be imported.
@@ -248,7 +250,8 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if err == nil && f.importsIntoPrysm() {
 		err = preparePrysmData(f.out)
 	}
-	if m.Close(); err == nil {
+	m.Close()
+	if err == nil {
 		err = f.writeProposer(cmd.OutOrStdout(), set.Allocation)
 	}
 	if err != nil {
@@ -274,7 +277,9 @@ func (f *allocateFlags) ask(
 	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	options := f.options(folder, m)
-	options.KEM, options.Has, options.SlashingProtection = kem, has, f.slashingProtection != ""
+	options.KEM = kem
+	options.Has = has
+	options.SlashingProtection = f.slashingProtection != ""
 	set, err := c.AllocateKeys(ctx, options, f.progress(m))
 	if errors.Is(err, client.ErrRefused) {
 		folder.Undo()

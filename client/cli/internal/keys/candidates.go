@@ -26,7 +26,8 @@ func KeyCandidates(ctx context.Context, c *client.Client, l kit.CommandLine) (ki
 func PodCandidates(pick func(wire.Allocation, kit.CommandLine) (name string, ok bool)) kit.Completer {
 	return func(ctx context.Context, c *client.Client, l kit.CommandLine) (kit.Candidates, error) {
 		list, err := c.Assignments(ctx, wire.ConsistencyStale)
-		found, keys := kit.Candidates{}, map[string]int{}
+		found := kit.Candidates{}
+		keys := map[string]int{}
 		for _, a := range list.Assignments {
 			if name, ok := pick(a, l); ok {
 				keys[name] += len(a.Keys)

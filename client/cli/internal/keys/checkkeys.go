@@ -52,7 +52,8 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 		return kit.Usagef("--keys %d, --every %s: must not be negative", f.keys, f.every)
 	}
 	var err error
-	if f.password, err = readExistingPassword(f.passwordFile); err != nil {
+	f.password, err = readExistingPassword(f.passwordFile)
+	if err != nil {
 		return err
 	}
 	defer f.password.Zero()

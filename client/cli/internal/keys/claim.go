@@ -79,7 +79,8 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 		if wanted.podUID == "" {
 			wanted.podUID = uuid.NewString()
 		}
-		if kept, err = wanted.writeFirst(dir); err != nil {
+		kept, err = wanted.writeFirst(dir)
+		if err != nil {
 			return nil, fmt.Errorf("claim folder %s: %w", dir, err)
 		}
 		if *kept == wanted {
@@ -89,13 +90,16 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 	if kept.pod != wanted.pod {
 		return nil, fmt.Errorf("%w: %s belongs to %s, not to %s: choose another folder", keystore.ErrOccupied, dir, kept.owner(), wanted.pod)
 	}
-	c.PodUID, c.Cluster, c.Fence = kept.podUID, kept.cluster, kept.fence
+	c.PodUID = kept.podUID
+	c.Cluster = kept.cluster
+	c.Fence = kept.fence
 	if given == "" || given == kept.podUID {
 		if text, _ := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile)); string(text) == kept.podUID+"\n" {
 			return c, nil
 		}
 		// The claim is new, or in the file of a released version.
-		if _, err = kept.writeFirst(dir); err == nil {
+		_, err = kept.writeFirst(dir)
+		if err == nil {
 			err = replaceIn(dir, keystore.PodUIDFile, kept.podUID+"\n")
 		}
 		if err != nil {
@@ -103,11 +107,13 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 		}
 		return c, nil
 	}
-	wanted.cluster, wanted.fence = kept.cluster, kept.fence
+	wanted.cluster = kept.cluster
+	wanted.fence = kept.fence
 	if err := wanted.replace(dir); err != nil {
 		return nil, fmt.Errorf("claim folder %s: %w", dir, err)
 	}
-	c.PodUID, c.now = given, &wanted
+	c.now = &wanted
+	c.PodUID = given
 	return c, nil
 }
 
@@ -117,7 +123,8 @@ func (c *Claimed) answered(cluster string, fence int64) error {
 	if err != nil || kept == nil || kept.podUID != c.PodUID || kept.cluster == cluster && kept.fence >= fence {
 		return err // nothing to write, or another run's by now
 	}
-	kept.cluster, kept.fence = cluster, fence
+	kept.cluster = cluster
+	kept.fence = fence
 	if err := kept.replace(c.dir); err != nil {
 		return fmt.Errorf("record fencing token in %s: %w", c.dir, err)
 	}
@@ -149,7 +156,9 @@ func readClaim(dir string) (*claim, error) {
 	name := filepath.Join(dir, keystore.PodUIDFile)
 	raw, err := os.ReadFile(name)
 	if whole, other := os.ReadFile(filepath.Join(dir, ClaimFile)); !errors.Is(other, os.ErrNotExist) {
-		name, raw, err = filepath.Join(dir, ClaimFile), whole, other
+		name = filepath.Join(dir, ClaimFile)
+		raw = whole
+		err = other
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
@@ -175,7 +184,8 @@ func parseClaim(text string) (claim, bool) {
 	}
 	cluster, fence, _ := strings.Cut(lines[2], " ")
 	n, err := strconv.ParseInt(fence, 10, 64)
-	c.cluster, c.fence = cluster, n
+	c.cluster = cluster
+	c.fence = n
 	return c, err == nil && n >= 0 && cluster != ""
 }
 

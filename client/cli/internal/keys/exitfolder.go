@@ -86,7 +86,8 @@ func (f exitFolder) write(pubkey string, exit SignedExit) error {
 	text, err := json.Marshal(exit)
 	if err == nil && f.encrypted {
 		var store keystore.Keystore
-		if store, err = keystore.EncryptMessage(text, f.password, f.random); err == nil {
+		store, err = keystore.EncryptMessage(text, f.password, f.random)
+		if err == nil {
 			text, err = json.Marshal(store)
 		}
 	}

@@ -87,7 +87,8 @@ func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if validators = append(validators, v); key.ValidatorIndex != nil {
+		validators = append(validators, v)
+		if key.ValidatorIndex != nil {
 			ordered++
 		}
 	}

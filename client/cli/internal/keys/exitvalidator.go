@@ -123,11 +123,13 @@ func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err erro
 	if cmd.Flags().Changed("validator-index") {
 		r.request.ValidatorIndex = &f.validatorIndex
 	}
-	if r.folder.password, err = readExitPassword(f.passwordFile); err != nil {
+	r.folder.password, err = readExitPassword(f.passwordFile)
+	if err != nil {
 		return err
 	}
 	defer r.folder.password.Zero()
-	if r.client, err = f.Open(cmd, a); err != nil {
+	r.client, err = f.Open(cmd, a)
+	if err != nil {
 		return err
 	}
 	defer r.client.Close()
@@ -177,7 +179,8 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 			r.meter.Show("exits signed", i+1, len(wanted))
 		}
 	}
-	if r.meter.Close(); r.out != "" && !r.Quiet {
+	r.meter.Close()
+	if r.out != "" && !r.Quiet {
 		fmt.Fprintf(r.cmd.OutOrStdout(), "%s written to %s, %d kept\n", format.Plural(signed, "signed exit"), r.out, len(all)-len(wanted))
 	}
 	return nil
@@ -193,7 +196,8 @@ func (r *exitRun) withoutFile(all []wire.ExitPreview) (wanted []wire.ExitPreview
 	}
 	for _, v := range all {
 		has, err := r.folder.has(v)
-		if err = cmp.Or(err, r.cmd.Context().Err()); err != nil {
+		err = cmp.Or(err, r.cmd.Context().Err())
+		if err != nil {
 			return nil, err
 		}
 		if !has {
@@ -205,7 +209,8 @@ func (r *exitRun) withoutFile(all []wire.ExitPreview) (wanted []wire.ExitPreview
 
 // confirm prints what the exits mean, and asks.
 func (r *exitRun) confirm(validators []wire.ExitPreview) error {
-	obstacles, count := showExits(r.cmd.ErrOrStderr(), validators), format.Plural(len(validators), "validator")
+	obstacles := showExits(r.cmd.ErrOrStderr(), validators)
+	count := format.Plural(len(validators), "validator")
 	warning := "An exit cannot be undone. Keep the validator running until it takes effect."
 	if r.signsOnly() {
 		warning = "Anyone who has a signed exit can submit it at any time, and that cannot be undone."
@@ -280,7 +285,8 @@ func (r *exitRun) exit(v wire.ExitPreview) error {
 		return err
 	}
 	signed := SignedExit{Signature: exit.Signature}
-	signed.Message.Epoch, signed.Message.ValidatorIndex = exit.Epoch, exit.ValidatorIndex
+	signed.Message.Epoch = exit.Epoch
+	signed.Message.ValidatorIndex = exit.ValidatorIndex
 	switch {
 	case r.out != "":
 		return r.folder.write(key.String(), signed)

@@ -91,7 +91,8 @@ func (f *exportFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 
 func (f *exportFlags) submitted(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	var deposits []validator.DepositData
-	signed, chain := 0, int64(0)
+	signed := 0
+	chain := int64(0)
 	for d, err := range c.Pool(f.pool).Deposits(ctx, "") {
 		if err != nil {
 			return err

@@ -56,7 +56,8 @@ func (f *exportHistoryFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 		return err
 	}
 	if len(keys) == 0 {
-		if keys, err = everyKey(ctx, c); err != nil {
+		keys, err = everyKey(ctx, c)
+		if err != nil {
 			return err
 		}
 	}

@@ -92,10 +92,12 @@ func (f *exportKeysFlags) plan(cmd *cobra.Command, keys []validator.PublicKey) (
 	if err := kit.RequireFlags(cmd, "out", "layout"); err != nil {
 		return p, err
 	}
-	if p.layout, err = keystore.ParseLayout(f.layout); err != nil {
+	p.layout, err = keystore.ParseLayout(f.layout)
+	if err != nil {
 		return p, kit.Usagef("--layout: %w", err)
 	}
-	if p.kdf, err = keystore.ParseKDF(f.kdf); err != nil {
+	p.kdf, err = keystore.ParseKDF(f.kdf)
+	if err != nil {
 		return p, kit.Usagef("--kdf: %w", err)
 	}
 	has, err := keystore.Check(f.out, p.layout)

@@ -87,7 +87,8 @@ type batch struct {
 func (f *generateFlags) batchFile() string { return f.out + ".batch" }
 
 func (f *generateFlags) checkFlags() (b batch, err error) {
-	b.Pool, b.Count = f.pool, f.count
+	b.Pool = f.pool
+	b.Count = f.count
 	switch {
 	case f.count < 1 || f.count > client.MaxOffer:
 		return b, kit.Usagef("--count %d: must be 1 to %d", f.count, client.MaxOffer)
@@ -117,7 +118,8 @@ func (f *generateFlags) claim(wanted batch) (_ batch, fresh bool, _ error) {
 	text, err := textfile.ReadDocument(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		wanted.ID = rand.Text()
-		if text, err = json.Marshal(wanted); err == nil {
+		text, err = json.Marshal(wanted)
+		if err == nil {
 			err = kit.CreateFile(name, text, 0o600)
 		}
 		return wanted, true, err
@@ -126,7 +128,8 @@ func (f *generateFlags) claim(wanted batch) (_ batch, fresh bool, _ error) {
 	if err == nil {
 		err = json.Unmarshal(text, &stored)
 	}
-	if wanted.ID = stored.ID; err == nil && stored != wanted {
+	wanted.ID = stored.ID
+	if err == nil && stored != wanted {
 		flags := fmt.Sprintf("--pool %s --count %d", stored.Pool, stored.Count)
 		if stored.AmountGwei != 0 {
 			flags += " --amount-eth " + gweiAsETH(stored.AmountGwei)
@@ -173,7 +176,8 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err := os.Remove(f.batchFile()); err != nil {
 		return fmt.Errorf("%s is complete: %w: delete that file, or the next batch with this name has the same keys", f.out, err)
 	}
-	if m.Close(); !f.Quiet {
+	m.Close()
+	if !f.Quiet {
 		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("%s offered in pool %s, with withdrawal address %s; %s has the deposit data",
 			format.Plural(int(f.count), "key"), f.pool, pool.Spec.WithdrawalAddress, f.out)))
 	}

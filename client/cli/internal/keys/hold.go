@@ -77,7 +77,8 @@ func (f *holdFlags) identify(cmd *cobra.Command) error {
 			return err
 		}
 		if pod, ok := client.PodOfToken(token); ok && (f.pod == "" || f.pod == pod.Pod) {
-			f.pod, f.podUID = pod.Pod, pod.UID
+			f.pod = pod.Pod
+			f.podUID = pod.UID
 			if !cmd.Flags().Changed("namespace") {
 				f.namespace = pod.Namespace
 			}

@@ -74,7 +74,8 @@ const resultEmpty wire.HistoryResult = "empty"
 // markEmpty keeps an entry that forbids nothing from counting as imported protection.
 func markEmpty(result *wire.ImportedHistory, entry signinghistory.Key) {
 	if result.Result == wire.HistoryResultImported && entry.IsEmpty() {
-		result.Result, result.Reason = resultEmpty, "the file has no signature of this key, so it protects nothing"
+		result.Result = resultEmpty
+		result.Reason = "the file has no signature of this key, so it protects nothing"
 	}
 }
 
@@ -115,7 +116,8 @@ func (f *importHistoryFlags) report(cmd *cobra.Command, results []wire.ImportedH
 
 // notImported returns an error if a key was left out, or if the file protects none.
 func notImported(results []wire.ImportedHistory) error {
-	n, empty := 0, 0
+	n := 0
+	empty := 0
 	for _, r := range results {
 		if r.Result == resultEmpty {
 			empty++

@@ -70,7 +70,8 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 	ctx := cmd.Context()
 	r := &importRun{flags: f, now: a.Now, meter: a.Meter(cmd.ErrOrStderr(), f.Quiet)}
 	defer r.meter.Close()
-	if r.password, err = readExistingPassword(f.passwordFile); err != nil {
+	r.password, err = readExistingPassword(f.passwordFile)
+	if err != nil {
 		return err
 	}
 	defer r.password.Zero()
@@ -82,13 +83,15 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 	if err != nil {
 		return err
 	}
-	if r.histories, err = f.readHistories(&files); err != nil {
+	r.histories, err = f.readHistories(&files)
+	if err != nil {
 		return err
 	}
 	if len(files.Found)+len(files.Skipped) == 0 {
 		return errNoKeystore(path)
 	}
-	if r.client, err = f.Open(cmd, a); err != nil {
+	r.client, err = f.Open(cmd, a)
+	if err != nil {
 		return err
 	}
 	defer r.client.Close()
@@ -130,7 +133,8 @@ func readExistingPassword(file string) (password keystore.Password, err error) {
 	if file == "" {
 		return password, nil
 	}
-	if password, err = keystore.ReadExistingPassword(file); err != nil {
+	password, err = keystore.ReadExistingPassword(file)
+	if err != nil {
 		return password, fmt.Errorf("--password-file: %w", err)
 	}
 	return password, nil

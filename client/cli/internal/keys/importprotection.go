@@ -92,7 +92,8 @@ func (r *importRun) checkChain(ctx context.Context) error {
 			continue
 		}
 		_, err := r.postHistory(ctx, root, []signinghistory.Key{{}})
-		if h.unsupported = r.flags.protection == "" && storesNoHistory(err); h.unsupported {
+		h.unsupported = r.flags.protection == "" && storesNoHistory(err)
+		if h.unsupported {
 			for i := range h.files {
 				h.files[i].Error = err.Error()
 			}
@@ -150,7 +151,8 @@ func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 	})
 	return r.postHistories(ctx, keys, func(key batchKey, file *ImportedProtection, result wire.ImportedHistory) {
 		if row := &r.rows[key.row]; result.Result != wire.HistoryResultImported && result.Result != resultEmpty && result.Reason != "" {
-			row.Result, row.Reason = ResultRefused, fmt.Sprintf("slashing protection in %s: %s", file.File, result.Reason)
+			row.Reason = fmt.Sprintf("slashing protection in %s: %s", file.File, result.Reason)
+			row.Result = ResultRefused
 		}
 	})
 }
@@ -166,7 +168,8 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 	if r.flags.dryRun {
 		r.eachHistory(keys, func(row *importRow, file *ImportedProtection, entry signinghistory.Key) {
 			result := wire.ImportedHistory{Pubkey: row.Pubkey, Result: wire.HistoryResultImported}
-			if markEmpty(&result, entry); result.Result != resultEmpty {
+			markEmpty(&result, entry)
+			if result.Result != resultEmpty {
 				result.Result = resultWould
 			}
 			file.Keys = append(file.Keys, result)
@@ -174,7 +177,8 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 		return nil
 	}
 	err := r.postHistories(ctx, keys, func(key batchKey, file *ImportedProtection, result wire.ImportedHistory) {
-		if file.Keys = append(file.Keys, result); result.Result == wire.HistoryResultImported || result.Result == resultEmpty {
+		file.Keys = append(file.Keys, result)
+		if result.Result == wire.HistoryResultImported || result.Result == resultEmpty {
 			return
 		}
 		file.Error = "the cluster rejected it for some keys"
@@ -185,7 +189,8 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 	})
 	if err != nil {
 		r.eachHistory(keys, func(row *importRow, file *ImportedProtection, _ signinghistory.Key) {
-			row.HistoryFailed, file.Error = true, err.Error()
+			file.Error = err.Error()
+			row.HistoryFailed = true
 		})
 	}
 	return err

@@ -39,7 +39,8 @@ type importRow struct {
 func (r *importRow) remark(text string) { r.Reason = strings.TrimPrefix(r.Reason+"; "+text, "; ") }
 
 func (r *importRow) setNoDeposit(missing bool) {
-	if r.NoDeposit = missing; missing {
+	r.NoDeposit = missing
+	if missing {
 		r.remark("no deposit found")
 	}
 }
@@ -62,10 +63,14 @@ func newImportReport(rows []importRow, protection []ImportedProtection) ImportRe
 
 func (r ImportReport) table(g *kit.Grid) {
 	g.Header("PUBLIC KEY", "RESULT", "FILE", "REASON")
-	inAll, skipped, hidden := map[string]int64{}, map[string]int{}, 0
+	inAll := map[string]int64{}
+	skipped := map[string]int{}
+	hidden := 0
 	for i, row := range r.Keys {
-		if inAll[row.Result]++; row.Result == resultSkipped {
-			if skipped[row.Reason]++; skipped[row.Reason] > MaxSkippedRows {
+		inAll[row.Result]++
+		if row.Result == resultSkipped {
+			skipped[row.Reason]++
+			if skipped[row.Reason] > MaxSkippedRows {
 				hidden++
 				continue
 			}
@@ -122,7 +127,8 @@ type ImportedProtection struct {
 }
 
 func (p ImportedProtection) notes(g *kit.Grid) {
-	done, how := 0, string(wire.HistoryResultImported)
+	done := 0
+	how := string(wire.HistoryResultImported)
 	for _, key := range p.Keys {
 		switch key.Result {
 		case resultWould:

@@ -65,7 +65,8 @@ func (r *importRows) open(
 	for _, found := range batch {
 		one := keystore.Opened{Keys: []keystore.Entry{{PublicKey: found.PublicKey}}}
 		if !r.isKnown(found) {
-			one, opened = opened[0], opened[1:]
+			one = opened[0]
+			opened = opened[1:]
 		}
 		if one.Err != nil {
 			damaged := errors.Is(one.Err, keystore.ErrKeystore) || errors.Is(one.Err, keystore.ErrPublicKeyMismatch)
@@ -99,7 +100,8 @@ func (r *importRows) isKnown(found keystore.Found) bool {
 func (r *importRows) add(found keystore.Found, entry keystore.Entry) (key batchKey, isFirst bool) {
 	key = batchKey{public: entry.PublicKey, row: len(r.rows)}
 	row := r.classify(entry.PublicKey, found.File)
-	if isFirst = row.Result != resultDuplicate; isFirst {
+	isFirst = row.Result != resultDuplicate
+	if isFirst {
 		r.first[key.public] = key.row
 	}
 	if found.Disabled {
@@ -120,17 +122,21 @@ func (r *importRows) classify(key validator.PublicKey, file string) importRow {
 	known, isKnown := r.known[key]
 	switch first, again := r.first[key]; {
 	case again:
-		row.Result, row.Reason = resultDuplicate, "same key as "+r.rows[first].File
+		row.Result = resultDuplicate
+		row.Reason = "same key as " + r.rows[first].File
 	case !isKnown:
 	case known.reimportable:
 		row.Reason = fmt.Sprintf("was retired in the cluster (%s)", known.retiredReason)
 	case known.state == wire.KeyStateRetired:
-		row.Result, row.Reason = resultRetired, fmt.Sprintf("permanently retired in the cluster (%s): no pod gets it", known.retiredReason)
+		row.Reason = fmt.Sprintf("permanently retired in the cluster (%s): no pod gets it", known.retiredReason)
+		row.Result = resultRetired
 	case known.imported:
-		row.Result, row.Reason = string(wire.ImportResultKnown), "already in the cluster: "+string(known.state)
+		row.Result = string(wire.ImportResultKnown)
+		row.Reason = "already in the cluster: " + string(known.state)
 		row.setNoDeposit(known.noDeposit)
 	default:
-		row.Result, row.Reason = resultOwn, fmt.Sprintf("derived from the cluster's seed: %s; no other validator may use it", known.state)
+		row.Reason = fmt.Sprintf("derived from the cluster's seed: %s; no other validator may use it", known.state)
+		row.Result = resultOwn
 	}
 	return row
 }
@@ -139,7 +145,8 @@ func (r *importRows) classify(key validator.PublicKey, file string) importRow {
 func (r *importRows) refuse(file string, key validator.PublicKey, reason string, damaged bool) {
 	row := importRow{Result: ResultRefused, File: file, Reason: reason}
 	if key != (validator.PublicKey{}) && !damaged {
-		row.Pubkey, r.copies[len(r.rows)] = key.String(), key
+		row.Pubkey = key.String()
+		r.copies[len(r.rows)] = key
 	}
 	r.rows = append(r.rows, row)
 }
@@ -162,7 +169,8 @@ func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 		if row.Result == resultWould {
 			continue
 		}
-		if r.rows[i] = row; row.Result != resultDuplicate {
+		r.rows[i] = row
+		if row.Result != resultDuplicate {
 			r.first[key] = i
 			known = append(known, batchKey{public: key, row: i})
 		}

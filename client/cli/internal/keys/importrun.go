@@ -99,13 +99,15 @@ func (r *importRun) all(ctx context.Context, files keystore.Inventory) (err erro
 func (r *importRun) store(ctx context.Context, keys []batchKey) (err error) {
 	defer zeroBatch(keys)
 	for batch := range slices.Chunk(keys, KeystoresPerBatch) {
-		if err = r.storeBatch(ctx, batch); err != nil {
+		err = r.storeBatch(ctx, batch)
+		if err != nil {
 			break
 		}
 	}
 	for _, key := range keys {
 		if row := &r.rows[key.row]; err != nil && row.Result == resultWould {
-			row.Result, row.Reason = resultUnknown, reasonInterrupted
+			row.Result = resultUnknown
+			row.Reason = reasonInterrupted
 		}
 	}
 	return err
@@ -161,7 +163,8 @@ func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
 		secrets[i] = key.secret
 	}
 	results, err := r.client.Pool(r.flags.pool).ImportKeys(ctx, secrets, nil)
-	r.sent, r.stored = r.sent+len(keys), r.stored+len(results)
+	r.sent += len(keys)
+	r.stored += len(results)
 	for i, result := range results {
 		row := &r.rows[keys[i].row]
 		row.Result = string(result.Result)

@@ -160,7 +160,8 @@ func (f *initFlags) install(cmd *cobra.Command, c *client.Client, status wire.Se
 		if try == maxSubmissions || !client.IsType(err, client.TypeStaleRecipient) {
 			return f.repeatHint(err)
 		}
-		if status, err = c.Seed(ctx); err != nil {
+		status, err = c.Seed(ctx)
+		if err != nil {
 			return f.repeatHint(err)
 		}
 	}

@@ -115,14 +115,16 @@ func keyNames(cmd *cobra.Command, args []string, use keyUse) (names []keyName, e
 }
 
 func readKeys(cmd *cobra.Command, file string, use keyUse) (names []keyName, err error) {
-	from, label := cmd.InOrStdin(), "standard input"
+	from := cmd.InOrStdin()
+	label := "standard input"
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
 			return nil, kit.Usagef("--%s: %w", FlagKeysFile, err)
 		}
 		defer f.Close()
-		from, label = f, file
+		from = f
+		label = file
 	}
 	raw, err := textfile.ReadAll(from, "the list", maxKeysFile)
 	if err == nil {
@@ -204,14 +206,16 @@ func (l *keyLookup) close() {
 }
 
 func (l *keyLookup) all(names []keyName) ([]string, error) {
-	keys, seen := []string{}, map[string]bool{}
+	keys := []string{}
+	seen := map[string]bool{}
 	for _, name := range names {
 		key, err := l.one(name)
 		if err != nil {
 			return nil, err
 		}
 		if !seen[key] {
-			keys, seen[key] = append(keys, key), true
+			keys = append(keys, key)
+			seen[key] = true
 		}
 	}
 	return keys, nil
@@ -239,7 +243,8 @@ func (l *keyLookup) one(name keyName) (_ string, err error) {
 	}
 	if l.client == nil {
 		l.connection = kit.ConnectionOf(l.cmd)
-		if l.client, err = l.connection.Open(l.cmd, l.app); err != nil {
+		l.client, err = l.connection.Open(l.cmd, l.app)
+		if err != nil {
 			return "", err
 		}
 	}
@@ -305,7 +310,8 @@ func (l *keyLookup) load(ctx context.Context) error {
 	if l.byIndex != nil {
 		return nil
 	}
-	l.byIndex, l.derived = map[string][]int{}, map[string]string{}
+	l.byIndex = map[string][]int{}
+	l.derived = map[string]string{}
 	for key, err := range l.client.Keys(ctx, "") {
 		if err != nil {
 			return err
@@ -326,7 +332,8 @@ func (l *keyLookup) load(ctx context.Context) error {
 func publicKeys(args []string) (keys []validator.PublicKey, err error) {
 	keys = make([]validator.PublicKey, len(args))
 	for i, arg := range args {
-		if keys[i], err = validator.ParsePublicKey(arg); err != nil {
+		keys[i], err = validator.ParsePublicKey(arg)
+		if err != nil {
 			return nil, fmt.Errorf("%w: %w", client.ErrAnswer, err)
 		}
 	}

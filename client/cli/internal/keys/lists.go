@@ -61,7 +61,8 @@ func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 type listing struct{ kit.Listing }
 
 func KeysCommand(a *kit.App) *cobra.Command {
-	list, show := &listing{}, &listing{}
+	list := &listing{}
+	show := &listing{}
 	return kit.Group("keys", "Manage validator keys",
 		list.ByState(list.ByPod(list.ByPool(list.List(a, "list", "List keys", kit.NoArguments, list.keys))), kit.KeyStates),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its pod; its first digits are enough", nil, show.key), shownKey),
@@ -74,7 +75,8 @@ func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client
 	err := pages(func(cursor string) (string, error) {
 		page, err := c.Pool(l.OnlyPool).KeyPage(ctx, wire.KeyState(l.State), cursor)
 		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !l.HasKey(key) })
-		all.Keys, all.Counts = append(all.Keys, page.Keys...), page.Counts
+		all.Keys = append(all.Keys, page.Keys...)
+		all.Counts = page.Counts
 		return page.NextCursor, err
 	})
 	if err != nil {
@@ -169,7 +171,8 @@ func holder(key wire.Key) string {
 }
 
 func DepositsCommand(a *kit.App) *cobra.Command {
-	list, show := &listing{}, &listing{}
+	list := &listing{}
+	show := &listing{}
 	return kit.Group("deposits", "List and verify deposits",
 		list.ByState(list.ByPod(list.ByPool(
 			list.List(a, "list", "List deposits, their cost, and what they wait for", kit.NoArguments, list.deposits))), kit.DepositStates),
@@ -182,14 +185,19 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	all := wire.DepositPage{Deposits: []wire.Deposit{}}
 	err := pages(func(cursor string) (string, error) {
 		page, err := c.Pool(l.OnlyPool).DepositPage(ctx, wire.DepositState(l.State), cursor)
-		all.Deposits, all.Counts, all.Waiting = append(all.Deposits, page.Deposits...), page.Counts, page.Waiting
-		all.Funds, all.Pace, all.Spares = page.Funds, page.Pace, page.Spares
+		all.Deposits = append(all.Deposits, page.Deposits...)
+		all.Counts = page.Counts
+		all.Waiting = page.Waiting
+		all.Funds = page.Funds
+		all.Pace = page.Pace
+		all.Spares = page.Spares
 		return page.NextCursor, err
 	})
 	if err != nil {
 		return err
 	}
-	if all.Deposits, err = l.depositsOfPods(ctx, c, all.Deposits); err != nil {
+	all.Deposits, err = l.depositsOfPods(ctx, c, all.Deposits)
+	if err != nil {
 		return err
 	}
 	kit.WatchFor(cmd.OutOrStdout(), all.Waiting.Code)
@@ -277,6 +285,7 @@ func pages(page func(cursor string) (next string, err error)) error {
 		if seen[next] {
 			return fmt.Errorf("%w: its pages repeat", client.ErrAnswer)
 		}
-		seen[next], cursor = true, next
+		seen[next] = true
+		cursor = next
 	}
 }

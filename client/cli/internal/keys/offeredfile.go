@@ -62,14 +62,16 @@ func (f *offeredFile) parse(page wire.DepositDataPage) (validator.Network, []val
 	}
 	deposits := make([]validator.DepositData, len(page.Deposits))
 	for i, d := range page.Deposits {
-		if deposits[i], err = parseDepositData(d); err != nil {
+		deposits[i], err = parseDepositData(d)
+		if err != nil {
 			return network, nil, fmt.Errorf("%w: %w", client.ErrAnswer, err)
 		}
 		key := deposits[i].PublicKey
 		if f.keys[key] {
 			return network, nil, fmt.Errorf("%w: %w: %s", client.ErrAnswer, validator.ErrDuplicate, key)
 		}
-		if f.keys[key] = true; f.check != nil {
+		f.keys[key] = true
+		if f.check != nil {
 			if err := f.check(deposits[i]); err != nil {
 				return network, nil, err
 			}

@@ -131,8 +131,10 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		if err != nil {
 			return err
 		}
-		sum.Pauses, sum.More = answer.Pauses, answer.More
-		sum.KeystoreKeys, sum.KeystorePods = sum.KeystoreKeys+answer.KeystoreKeys, append(sum.KeystorePods, answer.KeystorePods...)
+		sum.Pauses = answer.Pauses
+		sum.More = answer.More
+		sum.KeystoreKeys += answer.KeystoreKeys
+		sum.KeystorePods = append(sum.KeystorePods, answer.KeystorePods...)
 	}
 	if !f.Quiet {
 		printPauses(cmd.OutOrStdout(), sum)
@@ -152,7 +154,8 @@ func (f *pauseFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.C
 	}
 	var left wire.Pauses
 	for _, part := range targets {
-		if left, err = c.Resume(ctx, wire.ResumeRequest{Targets: part, ConfirmStopped: f.confirmStopped}); err != nil {
+		left, err = c.Resume(ctx, wire.ResumeRequest{Targets: part, ConfirmStopped: f.confirmStopped})
+		if err != nil {
 			return err
 		}
 	}

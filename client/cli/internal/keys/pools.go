@@ -16,7 +16,9 @@ import (
 )
 
 func PoolsCommand(a *kit.App) *cobra.Command {
-	list, show, remove := &listing{}, &listing{}, &listing{}
+	list := &listing{}
+	show := &listing{}
+	remove := &listing{}
 	return kit.Group("pools", "List, show and delete pools of keys; keysteward apply creates them",
 		list.List(a, "list", "List pools", kit.NoArguments, list.pools),
 		show.Command(a, "get NAME", "Show a pool; -o yaml prints its file for keysteward apply", kit.OneArgument("pool"), show.pool),

@@ -59,7 +59,8 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		return kit.Usagef("keys register needs a deposit_data.json, got none")
 	}
 	deposits, err := readDepositFiles(files)
-	if err = cmp.Or(requirePool(f.pool), err); err != nil {
+	err = cmp.Or(requirePool(f.pool), err)
+	if err != nil {
 		return err
 	}
 	pool, err := c.Pool(f.pool).Get(ctx)
@@ -69,7 +70,8 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err == nil {
 		err = deposits.register(ctx, c.Pool(f.pool), m)
 	}
-	if m.Close(); err == nil && !f.Quiet {
+	m.Close()
+	if err == nil && !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "the cluster knows the %s; new ones are in pool %s\n", format.Plural(len(deposits), "key"), f.pool)
 	}
 	return err
@@ -94,7 +96,8 @@ func readDepositFiles(names []string) (all filedDeposits, _ error) {
 		}
 		for _, d := range deposits {
 			if !seen[d.PublicKey] {
-				all, seen[d.PublicKey] = append(all, filedDeposit{d, name}), true
+				all = append(all, filedDeposit{d, name})
+				seen[d.PublicKey] = true
 			}
 		}
 	}
@@ -130,10 +133,11 @@ func readDepositFile(name string) ([]validator.DepositData, error) {
 		if err != nil || amount < 1 || e.Pubkey == "" || e.Credentials == "" || e.Signature == "" {
 			return nil, fmt.Errorf("entry %d: expected pubkey, withdrawal_credentials, signature, and amount as a whole number of gwei", i+1)
 		}
-		if deposits[i], err = parseDepositData(wire.DepositData{
+		deposits[i], err = parseDepositData(wire.DepositData{
 			Pubkey: strings.ToLower(e.Pubkey), WithdrawalCredentials: strings.ToLower(e.Credentials), AmountGwei: amount,
 			Signature: strings.ToLower(e.Signature),
-		}); err != nil {
+		})
+		if err != nil {
 			return nil, fmt.Errorf("entry %d: %w", i+1, err)
 		}
 	}

@@ -78,7 +78,8 @@ func (f *releaseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		return err
 	}
 	o := f.meant(before, cmd.Flags().Changed(flagFence))
-	if nothing = nothing || o.PodUID != before.Allocation.PodUID && o.PodUID != before.Pending.PodUID; !nothing {
+	nothing = nothing || o.PodUID != before.Allocation.PodUID && o.PodUID != before.Pending.PodUID
+	if !nothing {
 		err = c.Release(ctx, o)
 		nothing = f.podUID != "" && client.IsType(err, client.TypeNotFound)
 		if err != nil && !nothing {
@@ -102,7 +103,8 @@ func (f *releaseFlags) meant(before wire.PodStatus, fenceGiven bool) client.Rele
 	o := client.ReleaseOptions{
 		Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, Fence: f.fence, ConfirmStopped: f.confirmStopped,
 	}
-	holder, waiter := before.Allocation.PodUID, before.Pending.PodUID
+	holder := before.Allocation.PodUID
+	waiter := before.Pending.PodUID
 	withdraws := waiter != "" && (holder == "" || o.PodUID != "" && o.PodUID != holder)
 	if fenceGiven {
 		withdraws = waiter != "" && f.fence == 0

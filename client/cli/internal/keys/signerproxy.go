@@ -126,7 +126,8 @@ func (f *signerProxyFlags) check(cmd *cobra.Command) error {
 func (f *signerProxyFlags) identify(cmd *cobra.Command) (err error) {
 	var token client.Token
 	if f.TokenFile != "" {
-		if token, err = client.ReadToken(f.TokenFile); err != nil {
+		token, err = client.ReadToken(f.TokenFile)
+		if err != nil {
 			return err
 		}
 	}

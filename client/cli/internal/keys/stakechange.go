@@ -163,7 +163,8 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		case <-ctx.Done():
 		case <-time.After(stakePoll):
 		}
-		if s, err = c.StakeChange(ctx, id); err != nil {
+		s, err = c.StakeChange(ctx, id)
+		if err != nil {
 			return fmt.Errorf("%w; %s continues: see keysteward deposits changes", err, id)
 		}
 	}

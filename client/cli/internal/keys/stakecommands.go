@@ -46,7 +46,8 @@ validator permanently: keep it running until the exit takes effect.
 		if exit == (amount != "") {
 			return kit.Usagef("give either --amount-eth or --exit")
 		}
-		if op.Kind = wire.StakeOperationKindExit; !exit {
+		op.Kind = wire.StakeOperationKindExit
+		if !exit {
 			op.Kind = wire.StakeOperationKindWithdrawal
 			op.AmountGwei, err = parseETH(amount)
 		}
@@ -71,7 +72,8 @@ must be a compounding validator of this cluster with the same withdrawal address
 		if target.String() == op.Pubkey {
 			return kit.Usagef("--into is the same key: to make it compounding, use keysteward deposits compound")
 		}
-		op.Kind, op.Target = wire.StakeOperationKindConsolidation, target.String()
+		op.Target = target.String()
+		op.Kind = wire.StakeOperationKindConsolidation
 		return nil
 	})
 	cmd.Flags().StringVar(&into, "into", "", "public key or index of the validator that gets the stake (required)")
@@ -83,7 +85,8 @@ func compoundCommand(a *kit.App) *cobra.Command {
 Its credentials change from 0x01 to 0x02 permanently (EIP-7251). Up to 2,048 ETH then earn
 rewards, and rewards are no longer withdrawn automatically.
 `+ownerHelp, func(op *wire.StakeOperation) error {
-		op.Kind, op.Target = wire.StakeOperationKindConsolidation, op.Pubkey
+		op.Kind = wire.StakeOperationKindConsolidation
+		op.Target = op.Pubkey
 		return nil
 	})
 	return takeKeys(a, cmd, oneKey)

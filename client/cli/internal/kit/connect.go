@@ -15,7 +15,8 @@ import (
 
 // ConnectionOf returns the connection that the flags of a command describe, for requests before its own.
 func ConnectionOf(cmd *cobra.Command) *Connection {
-	n, flags := &Connection{}, cmd.Flags()
+	n := &Connection{}
+	flags := cmd.Flags()
 	n.Servers, _ = flags.GetStringSlice("server")
 	n.Timeout, _ = flags.GetDuration("timeout")
 	n.Quiet, _ = flags.GetBool("quiet")

@@ -47,7 +47,8 @@ type fitted struct {
 // columns, wrap the last column or move it below its row, wrap the widest columns. It changes rows.
 func Fit(titles []string, rows [][]string, width int) *fitted {
 	t := &fitted{titles: titles, rows: rows, width: width}
-	if t.measure(); t.excess() <= 0 {
+	t.measure()
+	if t.excess() <= 0 {
 		return t
 	}
 	if titles != nil {
@@ -66,7 +67,8 @@ func Fit(titles []string, rows [][]string, width int) *fitted {
 	case left >= narrowestText:
 		t.widths[last] = left
 	case titles[len(titles)-1] == "DETAIL" || titles[len(titles)-1] == "REASON":
-		t.widths[last], t.below = 0, true
+		t.widths[last] = 0
+		t.below = true
 	}
 	for t.excess() > 0 && slices.Max(t.widths) > 2 {
 		t.widths[t.nextToNarrow()]--

@@ -73,8 +73,10 @@ func (g *Grid) Note(format string, args ...any) {
 // Flush prints the table. It also returns the errors of earlier writes.
 func (g *Grid) Flush() error {
 	g.omitColumns()
-	titles, rows := g.titles, g.rows
-	g.titles, g.rows = nil, nil
+	titles := g.titles
+	rows := g.rows
+	g.titles = nil
+	g.rows = nil
 	switch {
 	case g.namesOnly:
 		g.printNames(rows)

@@ -91,7 +91,8 @@ func (l *Listing) checkPod() error {
 	case !l.InNamespace(namespace):
 		return Usagef("--pod %s is not in --namespace %s", l.OnlyPod, l.OnlyNamespace)
 	default:
-		l.OnlyNamespace, l.OnlyPod = namespace, pod
+		l.OnlyNamespace = namespace
+		l.OnlyPod = pod
 	}
 	return nil
 }

@@ -33,7 +33,9 @@ func (m *Meter) Show(label string, done, total int) {
 	fresh := label != m.label || total != m.total
 	if fresh {
 		m.Close()
-		m.label, m.total, m.printed = label, total, -1
+		m.label = label
+		m.total = total
+		m.printed = -1
 	}
 	if m.Terminal {
 		if m.bar == nil {
@@ -53,7 +55,8 @@ func (m *Meter) Show(label string, done, total int) {
 
 // Say prints a line unless it repeats the last one.
 func (m *Meter) Say(remark string) {
-	if remark = OneLine(remark); m.quiet || remark == m.last {
+	remark = OneLine(remark)
+	if m.quiet || remark == m.last {
 		return
 	}
 	m.last = remark

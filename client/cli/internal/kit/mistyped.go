@@ -64,14 +64,16 @@ func valueError(name string, err *pflag.InvalidValueError) error {
 // nearest returns the name that is typed with the fewest changes, or that typed begins;
 // it is empty if none is similar.
 func nearest(typed string, names []string) string {
-	best, fewest := "", 3
+	best := ""
+	fewest := 3
 	for _, name := range names {
 		changes := distance(typed, name)
 		if len(typed) > 2 && strings.HasPrefix(name, typed) {
 			changes = 1
 		}
 		if changes < fewest && changes <= (len(name)+2)/3 {
-			best, fewest = name, changes
+			best = name
+			fewest = changes
 		}
 	}
 	return best

@@ -65,7 +65,8 @@ func (o *Output) check() error {
 		return Usagef("--output %q: choose one of %s", o.Form, strings.Join(o.forms(), ", "))
 	}
 	if o.Form == OutputWide {
-		o.Form, o.Wide = OutputTable, true
+		o.Form = OutputTable
+		o.Wide = true
 	}
 	return nil
 }

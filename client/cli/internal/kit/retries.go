@@ -29,7 +29,8 @@ func (n *Connection) RetryReport(say func(line string)) func(error) {
 	return func(err error) {
 		mu.Lock()
 		defer mu.Unlock()
-		now, is := time.Now(), "no server could answer"
+		now := time.Now()
+		is := "no server could answer"
 		switch {
 		case client.IsType(err, client.TypeBeaconUnavailable):
 			is = "the servers cannot use their beacon node"
@@ -39,13 +40,15 @@ func (n *Connection) RetryReport(say func(line string)) func(error) {
 			is = "no leader"
 		}
 		if now.Sub(failed) > outageEnds {
-			began, what = now, ""
+			began = now
+			what = ""
 		}
 		failed = now
 		if is == what && now.Sub(reported) < reportEvery {
 			return
 		}
-		what, reported = is, now
+		what = is
+		reported = now
 		if lasts := now.Sub(began).Round(time.Second); lasts > 0 {
 			is += " for " + lasts.String()
 		}

@@ -17,7 +17,10 @@ import (
 )
 
 // The size of a terminal that reports none.
-const UsualWidth, UsualHeight = 80, 24
+const (
+	UsualWidth  = 80
+	UsualHeight = 24
+)
 
 // SizeOf returns the size of a terminal, and zeros for files and pipes.
 func SizeOf(w io.Writer) (width, height int) {
@@ -58,7 +61,8 @@ func (s *screen) show(text string, now time.Time) {
 		_, height := SizeOf(s.w)
 		fmt.Fprint(s.w, strings.Repeat("\n", height))
 	}
-	s.text, s.updated = text, now
+	s.text = text
+	s.updated = now
 	s.draw("Updated " + now.Format(time.TimeOnly) + ". Ctrl-C ends.")
 }
 
@@ -74,11 +78,17 @@ func (s *screen) warn(reason string) {
 }
 
 func (s *screen) draw(footer string) {
-	const home, clearBelow = "\x1b[H", "\x1b[J"
+	const (
+		home       = "\x1b[H"
+		clearBelow = "\x1b[J"
+	)
 	width, height := SizeOf(s.w)
-	room, end := height-2, 0 // for the footer and the cursor
+	// for the footer and the cursor
+	room := height - 2
+	end := 0
 	for line := range strings.Lines(s.text) {
-		if room -= 1 + (uniseg.StringWidth(colorSequence.ReplaceAllString(line, ""))-1)/max(width, 2); room < 0 {
+		room -= 1 + (uniseg.StringWidth(colorSequence.ReplaceAllString(line, ""))-1)/max(width, 2)
+		if room < 0 {
 			footer = fmt.Sprintf("(%s) %s", format.Plural(strings.Count(s.text[end:], "\n"), "more line"), footer)
 			break
 		}

@@ -51,7 +51,8 @@ func AddContextFlag(cmd *cobra.Command) {
 		return
 	}
 	flags.AddFlag(&pflag.Flag{Name: FlagKubeContext, Value: released.Value, Usage: released.Usage})
-	released.Value, released.Usage = added.Value, added.Usage+"; with --server: the same as --kube-context"
+	released.Value = added.Value
+	released.Usage = added.Usage + "; with --server: the same as --kube-context"
 }
 
 // KeepKubeContext gives --context its released meaning in calls with a server, which all released ones were.
@@ -72,7 +73,8 @@ func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
 			return err
 		}
 	} else if token, _ := a.LookupEnv(TokenVariable); !n.HasCredentials() {
-		if n.Token = client.Token(strings.TrimSpace(token)); n.Token != "" {
+		n.Token = client.Token(strings.TrimSpace(token))
+		if n.Token != "" {
 			Annotate(cmd, CredentialsFrom, TokenVariable)
 		}
 	}
@@ -88,7 +90,8 @@ func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
 	if name == "" {
 		return nil
 	}
-	if n.Saved, err = FindContext(file, name); err != nil {
+	n.Saved, err = FindContext(file, name)
+	if err != nil {
 		if cmd.Flags().Lookup(FlagKubeContext) != nil {
 			return fmt.Errorf("%w; for a context of a kubeconfig use --kube-context", err)
 		}
@@ -116,11 +119,14 @@ func (n *Connection) ignoreVariables(cmd *cobra.Command) error {
 }
 
 func (n *Connection) useSaved(cmd *cobra.Command) {
-	n.Servers, n.CAFile = n.Saved.Servers, cmp.Or(n.CAFile, n.Saved.CAFile)
+	n.Servers = n.Saved.Servers
+	n.CAFile = cmp.Or(n.CAFile, n.Saved.CAFile)
 	Annotate(cmd, UsedContext, n.Saved.Name)
 	Annotate(cmd, UsedLocalDir, n.Saved.LocalDir)
 	if !n.HasCredentials() {
-		n.TokenFile, n.Cert, n.Key = n.Saved.TokenFile, n.Saved.ClientCert, n.Saved.ClientKey
+		n.TokenFile = n.Saved.TokenFile
+		n.Cert = n.Saved.ClientCert
+		n.Key = n.Saved.ClientKey
 		Annotate(cmd, CredentialsFrom, FlagContext)
 	}
 }

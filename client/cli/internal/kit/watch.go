@@ -22,7 +22,8 @@ const (
 	// watchPoll is for changes without an event, such as an unreachable member, and for older servers.
 	watchPoll = 2 * time.Second
 	// A list that takes long to read waits for these multiples of that time instead.
-	pauseFactor, pollFactor = 2, 20
+	pauseFactor = 2
+	pollFactor  = 20
 )
 
 // frame is the output of one run of a watched command.
@@ -114,7 +115,8 @@ func (w *watcher) follow(ctx context.Context, c *client.Client, run func(*frame)
 	changed, stop := w.subscribe(ctx, c)
 	defer stop()
 	for {
-		f, began := &frame{target: w.out}, time.Now()
+		f := &frame{target: w.out}
+		began := time.Now()
 		err := run(f)
 		if hasEnded(ctx) && w.last != nil && !w.stale.Load() {
 			return result
@@ -177,7 +179,8 @@ func pauseUntil(ctx context.Context, changed <-chan struct{}, limit time.Duratio
 }
 
 func (w *watcher) show(f *frame) error {
-	last, separator := w.last, ""
+	last := w.last
+	separator := ""
 	w.last = f
 	w.stale.Store(false)
 	switch {

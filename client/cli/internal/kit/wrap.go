@@ -34,7 +34,8 @@ func wrapAnywhere(text string, width int) (lines []string) {
 			if i := strings.LastIndexAny(part, "/,.=-"); part != line && i >= len(part)/3 {
 				part = part[:i+1]
 			}
-			lines, line = append(lines, part), line[len(part):]
+			lines = append(lines, part)
+			line = line[len(part):]
 		}
 	}
 	return lines

@@ -96,7 +96,9 @@ func (a *archive) unpack(read func() error) {
 		a.leave(a.name, Unavailable, "damaged, incomplete or unsupported archive: copy it again, or unpack it first")
 	}
 	for _, link := range a.links {
-		if name, target := a.path(link[0]), link[1]; filepath.IsLocal(target) &&
+		name := a.path(link[0])
+		target := link[1]
+		if filepath.IsLocal(target) &&
 			(a.unpacked.has(a.path(target)) || strings.Contains(target, mountLink)) {
 			a.leave(name, Harmless, "link inside the archive")
 		} else {
@@ -158,7 +160,8 @@ func (a *archive) link(member, target string) {
 
 func (a *archive) zip(r Reader) error {
 	size, err := r.Seek(0, io.SeekEnd)
-	if err = errors.Join(err, a.admit(size)); err != nil {
+	err = errors.Join(err, a.admit(size))
+	if err != nil {
 		return err
 	}
 	z, err := zip.NewReader(r, size)

@@ -70,7 +70,9 @@ func isWeb3Signer(o object) bool {
 }
 
 func (d *document) web3signer(o object) {
-	switch name, kind := d.entry(), o.text("type"); {
+	name := d.entry()
+	kind := o.text("type")
+	switch {
 	case strings.EqualFold(o.text("keyType"), "SECP256K1"):
 		d.leave(name, Harmless, "SECP256K1: an Ethereum account, not a validator key")
 	case kind == "file-raw":
@@ -99,7 +101,8 @@ func (d *document) clusterLock(o object) {
 // readNeighbors reads configuration just outside the argument. That describes keys, but adds none.
 func (f *finder) readNeighbors() {
 	outside := newFinder(f.limits)
-	outside.shares, outside.passwords = f.shares, f.passwords
+	outside.shares = f.shares
+	outside.passwords = f.passwords
 	for _, folder := range []string{f.root, parent(f.root)} {
 		for _, name := range []string{definitionsFile, customPasswordsFile, clusterLockFile} {
 			if s, ok := f.lookUp(filepath.Join(folder, name)); ok && !f.isListed(s.Name) {

@@ -38,7 +38,8 @@ func (d *document) read(text []byte) error {
 
 // entry returns the name of the next entry.
 func (d *document) entry() string {
-	if d.entries++; d.single {
+	d.entries++
+	if d.single {
 		return d.file.Name
 	}
 	d.count++
@@ -79,7 +80,8 @@ func (d *document) visit(value, password any) {
 			d.visit(item, password)
 		}
 	case string:
-		if v = strings.TrimSpace(strings.TrimPrefix(v, textfile.Mark)); strings.HasPrefix(v, "{") {
+		v = strings.TrimSpace(strings.TrimPrefix(v, textfile.Mark))
+		if strings.HasPrefix(v, "{") {
 			d.visitEmbedded([]byte(v), password)
 		}
 	}
@@ -123,7 +125,8 @@ func (d *document) visitFields(o object, password any) {
 
 func (d *document) expectKeystore(value, password any) {
 	before := d.entries
-	if d.visit(value, password); d.entries == before {
+	d.visit(value, password)
+	if d.entries == before {
 		d.leave(d.entry(), Damaged, "the entry is not a keystore")
 	}
 }

@@ -127,7 +127,8 @@ func (f *finder) examine(one file) {
 }
 
 func (f *finder) examineText(one file, rest io.Reader, head []byte) {
-	sketched, base := sketch(head), filepath.Base(one.Name)
+	sketched := sketch(head)
+	base := filepath.Base(one.Name)
 	defer clear(sketched)
 	if isHistory(sketched) {
 		f.Histories = append(f.Histories, one.Source)

@@ -41,7 +41,8 @@ func stem(name string) string {
 
 // completeKeys adds what other files say about each key.
 func (f *finder) completeKeys() {
-	isKey, used := make(map[string]bool, len(f.Keys)), map[string]bool{}
+	isKey := make(map[string]bool, len(f.Keys))
+	used := map[string]bool{}
 	for _, key := range f.Keys {
 		isKey[key.Name] = true
 	}
@@ -129,7 +130,8 @@ func standardPasswords(name string) []string {
 // ownPasswords are named like the keystore, its public key or its folder. They are beside it, or
 // in a password folder.
 func (f *finder) ownPasswords(name string, key *Key) []string {
-	folder, own := filepath.Dir(name), stem(filepath.Base(name))
+	folder := filepath.Dir(name)
+	own := stem(filepath.Base(name))
 	stems := []string{own, stem(key.PublicKey.String()), strings.Replace(own, "keystore", "password", 1), stem(filepath.Base(folder))}
 	var found []string
 	look := func(folder string) {

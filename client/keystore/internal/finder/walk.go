@@ -32,12 +32,14 @@ func (f *finder) start(ctx context.Context, path string) error {
 		return err
 	}
 	if info.IsDir() {
-		if f.root, err = filepath.EvalSymlinks(path); err != nil {
+		f.root, err = filepath.EvalSymlinks(path)
+		if err != nil {
 			return err
 		}
 		return f.walk(ctx, f.root, realPath(f.root), 0)
 	}
-	f.root, f.hasLinks = filepath.Dir(path), true
+	f.root = filepath.Dir(path)
+	f.hasLinks = true
 	source := Source{Name: path}
 	switch {
 	case info.Mode()&fs.ModeNamedPipe != 0:
@@ -90,7 +92,9 @@ func (f *finder) list(name, realFolder string, mode fs.FileMode) string {
 			f.leave(name, unreadable(name), "cannot follow the link: "+cause(err))
 			return ""
 		}
-		mode, resolved, f.hasLinks = info.Mode(), realPath(name), true
+		mode = info.Mode()
+		resolved = realPath(name)
+		f.hasLinks = true
 	}
 	switch {
 	case mode.IsRegular():

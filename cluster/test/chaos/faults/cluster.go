@@ -36,7 +36,8 @@ func Open(ctx context.Context, dir, keysteward string, count int) (s Cluster, er
 	for i := range addresses {
 		addresses[i] = s.Nodes.RaftAddress(i)
 	}
-	if s.Links, err = NewLinks(ctx, addresses); err != nil {
+	s.Links, err = NewLinks(ctx, addresses)
+	if err != nil {
 		return Cluster{}, errors.Join(err, s.Close())
 	}
 	return s, nil

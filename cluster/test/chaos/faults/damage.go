@@ -141,7 +141,8 @@ func (d Damage) inflict(data string, r *rand.Rand) error {
 
 // damageEntry damages every copy of a log entry, since the store does not read all of them.
 func (d Damage) damageEntry(log string, entry []byte, r *rand.Rand) error {
-	bit, in := byte(1)<<r.IntN(8), r.IntN(len(entry))
+	bit := byte(1) << r.IntN(8)
+	in := r.IntN(len(entry))
 	garbage := make([]byte, len(entry))
 	for i := range garbage {
 		garbage[i] = byte(r.Uint32()) //nolint:gosec // any byte
@@ -229,7 +230,8 @@ func newestSnapshot(folder string) (path string, err error) {
 	for _, p := range list {
 		var id [3]uint64
 		if n, _ := fmt.Sscanf(filepath.Base(p), "%d-%d-%d", &id[0], &id[1], &id[2]); n == len(id) && slices.Compare(id[:], newest[:]) > 0 {
-			path, newest = p, id
+			path = p
+			newest = id
 		}
 	}
 	if path == "" {

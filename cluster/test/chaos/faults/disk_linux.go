@@ -31,7 +31,8 @@ func (s Cluster) MountDisk(i int, bytes int64) (unmount func() error, err error)
 		if err := unix.Unmount(data, unix.MNT_DETACH); err != nil {
 			return fmt.Errorf("unmount the disk of %s: %w", NodeName(i), err)
 		}
-		if err = errors.Join(err, os.Remove(data)); err == nil {
+		err = errors.Join(err, os.Remove(data))
+		if err == nil {
 			err = os.Rename(kept, data)
 		}
 		if err != nil {

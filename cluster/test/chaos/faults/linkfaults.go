@@ -60,9 +60,12 @@ func (s Cluster) Refuse(i int, r *rand.Rand) Fault {
 // differently. r determines the details.
 func (s Cluster) Delay(i int, r *rand.Rand) Fault {
 	by := time.Duration(5+r.IntN(400)) * time.Millisecond
-	what, how, text := r.IntN(3), s.Links.Delay, "by "
+	what := r.IntN(3)
+	how := s.Links.Delay
+	text := "by "
 	if r.IntN(2) == 0 {
-		how, text = s.Links.Scatter, "each connection by up to "
+		how = s.Links.Scatter
+		text = "each connection by up to "
 	}
 	delay := func(from, to int) func() { return how(from, to, by) }
 	name := []string{"to ", "from ", "to and from "}[what]

@@ -56,7 +56,8 @@ func NewLinks(ctx context.Context, addresses []string) (*Links, error) {
 			return nil, fmt.Errorf("link to %s: %w", NodeName(i), err)
 		}
 		l.closeAtEnd(listener)
-		l.addresses, listeners = append(l.addresses, listener.Addr().String()), append(listeners, listener)
+		l.addresses = append(l.addresses, listener.Addr().String())
+		listeners = append(listeners, listener)
 	}
 	for i, listener := range listeners {
 		_, port, _ := net.SplitHostPort(l.addresses[i])
@@ -81,7 +82,8 @@ func (l *Links) Block(from, to int) (undo func()) {
 
 // Refuse ends the connections between two members, and resets new ones until undo is called, as if each process had ended.
 func (l *Links) Refuse(a, b int) (undo func()) {
-	there, back := direction{a, b}, direction{b, a}
+	there := direction{a, b}
+	back := direction{b, a}
 	l.change(func() {
 		l.refusing[there]++
 		l.refusing[back]++
@@ -167,7 +169,8 @@ func (l *Links) change(how func()) {
 func (l *Links) await(needed ...direction) error {
 	for {
 		l.mu.Lock()
-		open, changed := true, l.changed
+		open := true
+		changed := l.changed
 		for _, d := range needed {
 			open = open && l.blocked[d] == 0
 		}
@@ -267,7 +270,10 @@ func (l *Links) forward(to, from net.Conn, d direction) (empty error) {
 	var both sync.WaitGroup
 	both.Go(func() {
 		defer close(gone)
-		defer func() { _, _ = to.Close(), from.Close() }()
+		defer func() {
+			_ = to.Close()
+			_ = from.Close()
+		}()
 		for p := range packets {
 			if !l.deliver(to, p, d) {
 				return

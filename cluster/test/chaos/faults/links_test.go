@@ -110,9 +110,15 @@ func TestLinksRefuseStrangers(t *testing.T) {
 // Delayed data arrives after healing.
 func TestLinksCut(t *testing.T) {
 	t.Parallel()
-	const leader, other, third = 0, 1, 2
+	const (
+		leader = 0
+		other  = 1
+		third  = 2
+	)
 	links := newLinkedMembers(t, 3)
-	out, in, aside := links.call(t, memberHost(leader), other), links.call(t, memberHost(other), leader), links.call(t,
+	out := links.call(t, memberHost(leader), other)
+	in := links.call(t, memberHost(other), leader)
+	aside := links.call(t,
 		memberHost(other), third)
 	requireReceived(t, out, "1")
 	requireReceived(t, in, "0")
@@ -127,7 +133,8 @@ func TestLinksCut(t *testing.T) {
 	requireReceived(t, aside, "past the leader")
 	requireSilence(t, out)
 	requireSilence(t, in)
-	fresh, back := links.call(t, memberHost(leader), third), links.call(t, memberHost(third), leader)
+	fresh := links.call(t, memberHost(leader), third)
+	back := links.call(t, memberHost(third), leader)
 	requireSilence(t, fresh)
 	requireSilence(t, back)
 
@@ -144,7 +151,8 @@ func TestLinksBlockOneWay(t *testing.T) {
 	links := newLinkedMembers(t, 2)
 	c := links.call(t, memberHost(0), 1)
 	requireReceived(t, c, "1")
-	forth, again := links.Block(0, 1), links.Block(0, 1)
+	forth := links.Block(0, 1)
+	again := links.Block(0, 1)
 	send(t, c, "there")
 	requireSilence(t, c)
 	forth()

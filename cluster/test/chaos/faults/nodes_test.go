@@ -119,7 +119,8 @@ func TestFoundingWithoutADisk(t *testing.T) {
 	for i := range 3 {
 		require.NoError(t, s.EmptyDisk(i))
 	}
-	first, mark := faults.NodeName(0), s.mark(0)
+	first := faults.NodeName(0)
+	mark := s.mark(0)
 	require.NoError(t, s.Nodes.StartNode(t.Context(), 0))
 	s.logged(0, mark, "cluster not bootstrapped yet")
 	require.NoError(t, s.Points.FailLog(first, failpoint.LogBroken))
@@ -150,7 +151,8 @@ func TestDamages(t *testing.T) { //nolint:tparallel // one cluster, one after th
 		t.Run(string(d), func(t *testing.T) {
 			s.t = t
 			i := at % 3
-			before, mark := s.nodeID(i), s.mark(i)
+			before := s.nodeID(i)
+			mark := s.mark(i)
 			var undo func(context.Context) error
 			require.EventuallyWithT(t, func(c *assert.CollectT) { // the snapshot is created later
 				var err error
@@ -182,7 +184,10 @@ func TestDisks(t *testing.T) {
 			t.Cleanup(func() { require.NoError(t, unmount()) })
 		}
 	})
-	const low, full = 1 << 20, 0
+	const (
+		low  = 1 << 20
+		full = 0
+	)
 	for i, left := range []uint64{low, full} {
 		heal := s.inject(s.DiskFull(i, left))
 		require.Eventually(t, func() bool { return s.status(i, "/readyz") != 200 }, patience, tick, "it is not ready")

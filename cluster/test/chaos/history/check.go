@@ -51,7 +51,8 @@ func illegal(all []porcupine.Operation) (found []string) {
 			continue
 		}
 		// Find the shortest prefix that is not linearizable.
-		low, high := 0, len(part)
+		low := 0
+		high := len(part)
 		for low < high {
 			if mid := (low + high) / 2; porcupine.CheckOperations(model, endedBy(part, mid)) {
 				low = mid + 1
@@ -78,8 +79,10 @@ func endedBy(part []porcupine.Operation, at int) []porcupine.Operation {
 			if op.Kind == Read {
 				continue
 			}
-			op.Outcome, op.Held = Unknown, nil
-			o.Input, o.Return = op, math.MaxInt64
+			op.Outcome = Unknown
+			op.Held = nil
+			o.Input = op
+			o.Return = math.MaxInt64
 			some = append(some, o)
 		}
 	}
@@ -98,7 +101,8 @@ func operations(ops []Op) []porcupine.Operation {
 		if o.Outcome == Unknown {
 			// It can overlap with later operations of its client.
 			others++
-			p.ClientId, p.Return = others, math.MaxInt64
+			p.ClientId = others
+			p.Return = math.MaxInt64
 		}
 		all = append(all, p)
 	}

@@ -86,12 +86,15 @@ func (n podState) allocate(o Op) (podState, bool) {
 func (n podState) observe(h *Holding) (podState, bool) {
 	if h == nil {
 		ok := n.phase == nothing || n.phase == proven
-		n.phase, n.uid, n.keys = nothing, "", ""
+		n.phase = nothing
+		n.uid = ""
+		n.keys = ""
 		return n, ok
 	}
 	keys := strings.Join(h.Keys, " ")
 	if n.phase != nothing && n.phase == phaseOf(h) && n.uid == h.UID && n.keys == keys && n.matchesFence(h.Fence) {
-		n.fence, n.exact = h.Fence, true
+		n.fence = h.Fence
+		n.exact = true
 		return n, true
 	}
 	if h.Resting || h.Fence <= n.fence || !n.isWaiting(h.UID) {
@@ -105,7 +108,11 @@ func (n podState) observe(h *Holding) (podState, bool) {
 		}
 	}
 	n = n.removeWaiting(h.UID)
-	n.phase, n.uid, n.keys, n.fence, n.exact = held, h.UID, keys, h.Fence, true
+	n.phase = held
+	n.uid = h.UID
+	n.keys = keys
+	n.fence = h.Fence
+	n.exact = true
 	return n, true
 }
 
@@ -142,9 +149,12 @@ func (n podState) release(o Op) (podState, bool) {
 		return n, true
 	}
 	if n.phase == held {
-		n.phase, n.fence, n.exact = resting, o.Fence+1, false
+		n.phase = resting
+		n.fence = o.Fence + 1
+		n.exact = false
 	} else {
-		n.fence, n.exact = o.Fence, true
+		n.fence = o.Fence
+		n.exact = true
 	}
 	if o.Confirmed {
 		n.phase = proven

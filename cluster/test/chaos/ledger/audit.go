@@ -157,7 +157,8 @@ func (a *audit) auditAccount() {
 		a.note("the state has %d funding accounts, not 1", len(a.accounts))
 		return
 	}
-	account, l := a.accounts[0], a.ledger
+	account := a.accounts[0]
+	l := a.ledger
 	if account.FirstNonce != 0 || len(account.GivenUp) != 0 || account.Stop.Reason != "" {
 		a.note("the account started at nonce %d, skipped %v, is stopped: %q", account.FirstNonce, account.GivenUp, account.Stop.Reason)
 	}

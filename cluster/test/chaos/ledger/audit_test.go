@@ -24,12 +24,16 @@ type state struct {
 
 // balanced returns a ledger and state of three correct deposits.
 func balanced() (*Ledger, *state) {
-	const keys, fee = 3, 7
+	const (
+		keys = 3
+		fee  = 7
+	)
 	l := &Ledger{first: weiOf(10), balance: weiOf(10 - keys), stake: weiOf(keys), latest: keys, pending: keys}
 	l.balance.Sub(l.balance, big.NewInt(keys*fee))
 	said := &state{Accounts: []wire.FundingAccount{{NextNonce: keys}}}
 	for i := range keys {
-		key, hash := pubkey(i), txHash(i)
+		key := pubkey(i)
+		hash := txHash(i)
 		l.payments = append(l.payments, payment{hash: hash, nonce: uint64(i), toStakes: true, wei: weiOf(1), feeWei: big.NewInt(fee)})
 		l.deposits = append(l.deposits, deposited{pubkey: key, credentials: l.withdrawals(), gwei: stakeGwei, tx: hash})
 		said.Deposits = append(said.Deposits, wire.Deposit{
@@ -95,7 +99,8 @@ func TestViolations(t *testing.T) {
 			said.Deposits[1].Attempts = append(said.Deposits[1].Attempts, wire.Attempt{Nonce: 7, TxHash: txHash(8).Hex()})
 		}, "attempts at the nonces 1 and 7"},
 		"one nonce twice": {func(_ *Ledger, said *state) {
-			said.Deposits[1].Nonce, said.Deposits[1].Attempts[0].Nonce = 0, 0
+			said.Deposits[1].Nonce = 0
+			said.Deposits[1].Attempts[0].Nonce = 0
 		}, "have the same nonce 0"},
 		"another transaction": {func(_ *Ledger, said *state) {
 			said.Deposits[1].TxHash = txHash(2).Hex()
@@ -136,7 +141,9 @@ func TestViolationsOfStakeChanges(t *testing.T) {
 		l.deposits = append(l.deposits, deposited{pubkey: pubkey(0), credentials: l.withdrawals(), gwei: stakeGwei, tx: tx})
 		l.balance.Sub(l.balance, weiOf(1))
 		l.stake.Add(l.stake, weiOf(1))
-		l.latest, l.pending, said.Accounts[0].NextNonce = l.latest+1, l.pending+1, said.Accounts[0].NextNonce+1
+		l.latest++
+		l.pending++
+		said.Accounts[0].NextNonce++
 	}
 	for says, spoil := range map[string]func(*Ledger, *state, *wire.StakeChange){
 		"[]":                        func(*Ledger, *state, *wire.StakeChange) {},

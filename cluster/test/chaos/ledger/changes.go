@@ -18,12 +18,14 @@ const maxRequestWei = params.Ether / 100
 // auditChanges checks that the chain executed each final stake change once and as it was asked for,
 // and no other. It leaves only the events of first deposits in the ledger.
 func (a *audit) auditChanges(changes []wire.StakeChange) {
-	a.changed, a.toppedUp = map[common.Hash]bool{}, new(big.Int)
+	a.changed = map[common.Hash]bool{}
+	a.toppedUp = new(big.Int)
 	for _, s := range changes {
 		var paid []payment
 		for _, p := range a.ledger.payments {
 			if slices.ContainsFunc(s.Attempts, func(attempt wire.Attempt) bool { return attempt.TxHash == p.hash.Hex() }) {
-				paid, a.changed[p.hash] = append(paid, p), true
+				paid = append(paid, p)
+				a.changed[p.hash] = true
 			}
 		}
 		switch {
@@ -43,7 +45,8 @@ func (a *audit) auditChanges(changes []wire.StakeChange) {
 
 // executes compares a transaction with the formats of EIP-7002 and EIP-7251, or with its DepositEvent.
 func (a *audit) executes(p payment, op wire.StakeOperation) bool {
-	contract, input := params.WithdrawalQueueAddress, fmt.Sprintf("%s%016x", op.Pubkey, op.AmountGwei)
+	contract := params.WithdrawalQueueAddress
+	input := fmt.Sprintf("%s%016x", op.Pubkey, op.AmountGwei)
 	switch op.Kind {
 	case wire.StakeOperationKindTopUp:
 		a.toppedUp.Add(a.toppedUp, p.wei)
@@ -51,7 +54,8 @@ func (a *audit) executes(p payment, op wire.StakeOperation) bool {
 		event := deposited{pubkey: op.Pubkey, credentials: a.ledger.withdrawals(), gwei: uint64(op.AmountGwei), tx: p.hash}
 		return p.toStakes && slices.Contains(a.ledger.deposits, event)
 	case wire.StakeOperationKindConsolidation:
-		contract, input = params.ConsolidationQueueAddress, op.Pubkey+op.Target[len("0x"):]
+		contract = params.ConsolidationQueueAddress
+		input = op.Pubkey + op.Target[len("0x"):]
 	case wire.StakeOperationKindWithdrawal, wire.StakeOperationKindExit:
 	}
 	return p.to == contract && hexutil.Encode(p.input) == input && p.wei.Cmp(big.NewInt(maxRequestWei)) <= 0

@@ -91,26 +91,32 @@ func (r *Reader) Read(ctx context.Context) (*Ledger, error) {
 		l.head++
 	}
 	at := new(big.Int).SetUint64(l.head)
-	if l.balance, err = r.chain.BalanceAt(ctx, r.account, at); err != nil {
+	l.balance, err = r.chain.BalanceAt(ctx, r.account, at)
+	if err != nil {
 		return nil, fmt.Errorf("balance: %w", err)
 	}
-	if l.stake, err = r.chain.BalanceAt(ctx, devchain.DepositContract(), at); err != nil {
+	l.stake, err = r.chain.BalanceAt(ctx, devchain.DepositContract(), at)
+	if err != nil {
 		return nil, fmt.Errorf("stake: %w", err)
 	}
-	if l.latest, err = r.chain.NonceAt(ctx, r.account, at); err != nil {
+	l.latest, err = r.chain.NonceAt(ctx, r.account, at)
+	if err != nil {
 		return nil, fmt.Errorf("nonce: %w", err)
 	}
-	if l.pending, err = r.chain.PendingNonceAt(ctx, r.account); err != nil {
+	l.pending, err = r.chain.PendingNonceAt(ctx, r.account)
+	if err != nil {
 		return nil, fmt.Errorf("pending nonce: %w", err)
 	}
 	mined, minedErr := r.chain.NonceAt(ctx, payerAddress(), at)
 	sent, err := r.chain.PendingNonceAt(ctx, payerAddress())
-	if err = cmp.Or(minedErr, err); err != nil {
+	err = cmp.Or(minedErr, err)
+	if err != nil {
 		return nil, fmt.Errorf("nonce of the other payer: %w", err)
 	}
 	l.stake.Sub(l.stake, chain.GweiToWei(l.othersGwei))
 	copied := *l
-	copied.owners, copied.payerBusy = maps.Clone(l.owners), sent > mined
+	copied.owners = maps.Clone(l.owners)
+	copied.payerBusy = sent > mined
 	copied.payments, copied.deposits = slices.Clone(l.payments), slices.Clone(l.deposits)
 	return &copied, nil
 }
@@ -141,7 +147,8 @@ func (r *Reader) add(tx *types.Transaction, receipt *types.Receipt) error {
 		return err
 	}
 	if from == r.account {
-		fee, to := new(big.Int).SetUint64(receipt.GasUsed), cmp.Or(tx.To(), &common.Address{})
+		fee := new(big.Int).SetUint64(receipt.GasUsed)
+		to := cmp.Or(tx.To(), &common.Address{})
 		r.ledger.payments = append(r.ledger.payments, payment{
 			hash: tx.Hash(), nonce: tx.Nonce(), toStakes: *to == devchain.DepositContract(), to: *to, input: tx.Data(),
 			wei: tx.Value(), feeWei: fee.Mul(fee, receipt.EffectiveGasPrice), failed: receipt.Status != types.ReceiptStatusSuccessful,
@@ -159,7 +166,8 @@ func (r *Reader) add(tx *types.Transaction, receipt *types.Receipt) error {
 		for i := range 8 { // little endian
 			gwei |= uint64(event[80+i]) << (8 * i)
 		}
-		if r.ledger.noteOwner(event, gwei); from == payerAddress() {
+		r.ledger.noteOwner(event, gwei)
+		if from == payerAddress() {
 			r.ledger.othersGwei += gwei
 			continue
 		}

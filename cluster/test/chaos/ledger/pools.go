@@ -112,7 +112,8 @@ func (l *Ledger) Misjudged(keys []wire.Key, offered []string) (found []string) {
 		case pool == External:
 			want = []wire.KeyState{wire.KeyStateFree, wire.KeyStateHeld}
 		default:
-			want, pool = []wire.KeyState{wire.KeyStateRetired}, External
+			want = []wire.KeyState{wire.KeyStateRetired}
+			pool = External
 		}
 		if !slices.Contains(want, k.State) || paid && pool != cmp.Or(k.Pool, Default) {
 			found = append(found, fmt.Sprintf("%s is %s in pool %q, by the chain it is %v in pool %q", k.Pubkey, k.State, k.Pool, want, pool))
@@ -142,7 +143,8 @@ func Pay(ctx context.Context, client *ethclient.Client, d validator.DepositData)
 	if err != nil {
 		return fmt.Errorf("nonce of the other payer: %w", err)
 	}
-	id, to := new(big.Int).SetUint64(devchain.DefaultChainID), devchain.DepositContract()
+	id := new(big.Int).SetUint64(devchain.DefaultChainID)
+	to := devchain.DepositContract()
 	tx, err := types.SignNewTx(payerKey(), types.LatestSignerForChainID(id), &types.DynamicFeeTx{
 		ChainID: id, Nonce: nonce, To: &to, Value: wei, Data: data, Gas: 200_000,
 		GasFeeCap: big.NewInt(100 * params.GWei), GasTipCap: big.NewInt(params.GWei),

@@ -28,7 +28,8 @@ func TestOfferedKeyIsJudgedByItsFirstDeposit(t *testing.T) {
 	for credentials, right := range map[string]wire.KeyState{
 		"": wire.KeyStateOffered, credentialsOf(External): wire.KeyStateFree, credentialsOf("thief"): wire.KeyStateRetired,
 	} {
-		l, offered := &Ledger{owners: map[string]string{}}, []string{pubkey(0)}
+		l := &Ledger{owners: map[string]string{}}
+		offered := []string{pubkey(0)}
 		if credentials != "" {
 			l.owners[pubkey(0)] = credentials
 		}

@@ -97,7 +97,8 @@ func TestSignaturesForEarlierHolders(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s, body := New(), chain.Block(20, 1)
+			s := New()
+			body := chain.Block(20, 1)
 			s.Ask("0xaa", body, c.first)
 			s.Ask("0xaa", body, c.begin)
 			s.Add(Signature{Pubkey: "0xaa", Message: body, UID: c.uid, Begin: c.begin, End: c.end})

@@ -29,7 +29,8 @@ func TestReleasedGoAPIStays(t *testing.T) {
 	list.Stderr = os.Stderr
 	out, err := list.Output()
 	require.NoError(t, err)
-	compiled, ours := map[string]string{}, []string(nil)
+	compiled := map[string]string{}
+	ours := []string(nil)
 	for line := range strings.Lines(string(out)) {
 		f := strings.Split(strings.TrimSpace(line), "\t")
 		compiled[f[0]] = f[1]
@@ -88,8 +89,11 @@ func underFormerNames(t *testing.T, lines []string, renames []rename) (still []s
 
 func TestRenamedTypesKeepTheirFormerNames(t *testing.T) {
 	t.Parallel()
-	const former, name = "client: method Client.RestoreBackup(context.Context, RestoreWish, ", "client: method " +
-		"Client.RestoreBackup(context.Context, RestoreOptions, "
+	const (
+		former = "client: method Client.RestoreBackup(context.Context, RestoreWish, "
+		name   = "client: method " +
+			"Client.RestoreBackup(context.Context, RestoreOptions, "
+	)
 	released, err := os.ReadFile("go.txt")
 	require.NoError(t, err)
 	_, rest, found := strings.Cut(string(released), former)

@@ -18,7 +18,10 @@ import (
 
 // levels is the file with exceptions from oasdiff's rules: deprecated elements cannot be removed
 // either, and answers can have new enum values.
-const recorded, levels = "openapi.yaml", "oasdiff.levels"
+const (
+	recorded = "openapi.yaml"
+	levels   = "oasdiff.levels"
+)
 
 // TestReleasedHTTPAPIStays compares openapi.yaml with the released one by means of oasdiff.
 func TestReleasedHTTPAPIStays(t *testing.T) {
@@ -91,11 +94,14 @@ func withoutWords(t *testing.T, path string) []byte {
 // strip removes comments and descriptions. It keeps properties that are named description, whose value
 // is no text.
 func strip(n *yaml.Node) {
-	n.HeadComment, n.LineComment, n.FootComment = "", "", ""
+	n.HeadComment = ""
+	n.LineComment = ""
+	n.FootComment = ""
 	var kept []*yaml.Node
 	for i, child := range n.Content {
 		if n.Kind == yaml.MappingNode {
-			key, value := n.Content[i&^1], n.Content[i|1]
+			key := n.Content[i&^1]
+			value := n.Content[i|1]
 			if value.Kind == yaml.ScalarNode && (key.Value == "description" || key.Value == "summary" || key.Value == "example") {
 				continue
 			}

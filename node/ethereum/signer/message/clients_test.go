@@ -68,9 +68,11 @@ func TestGloasMessagesNeedNoVersion(t *testing.T) {
 func TestBuilderRequestAuthBelongsToNoFork(t *testing.T) {
 	t.Parallel()
 	pair := func(a, b [32]byte) [32]byte { return sha256.Sum256(append(a[:], b[:]...)) }
-	data, zero := [32]byte{0xab, 0xcd}, [32]byte{}
+	data := [32]byte{0xab, 0xcd}
+	zero := [32]byte{}
 	for range 7 { // 4,096 bytes are 128 chunks
-		data, zero = pair(data, zero), pair(zero, zero)
+		data = pair(data, zero)
+		zero = pair(zero, zero)
 	}
 	var slot [32]byte
 	binary.LittleEndian.PutUint64(slot[:], 20000)

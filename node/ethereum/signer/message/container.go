@@ -51,7 +51,8 @@ func (c container) fields(r *reader, roots *[mostFields][32]byte) (missing uint3
 			err = r.skip()
 		default:
 			missing ^= 1 << i
-			if roots[i], err = c[i].schema.read(r); err != nil {
+			roots[i], err = c[i].schema.read(r)
+			if err != nil {
 				err = err.in(c[i].name)
 			}
 		}

@@ -52,7 +52,8 @@ func parse(body []byte, network Network) (*Message, *Error) {
 	message, err := spec.read(body, name, spec.schema, network)
 	if err != nil && err.Kind == WrongRoot && spec.alternative != nil {
 		if other, wrong := spec.read(body, name, spec.alternative, network); wrong == nil {
-			message, err = other, nil
+			message = other
+			err = nil
 		}
 	}
 	if err != nil {

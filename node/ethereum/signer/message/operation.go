@@ -110,7 +110,8 @@ func (r *operationRequest) exit(op *Operation, d ExitDomain) *Error {
 	case !bytes.Equal(r.ForkInfo.Genesis, d.GenesisValidatorsRoot[:]) || len(r.ForkInfo.Fork.Version) != len(d.CapellaVersion):
 		return malformed("expected a fork, and the genesis_validators_root 0x%x", d.GenesisValidatorsRoot).in("fork_info")
 	}
-	op.Epoch, op.ValidatorIndex = epoch, index
+	op.Epoch = epoch
+	op.ValidatorIndex = index
 	op.Root = validator.ExitSigningRoot(epoch, index, cmp.Or(d.CapellaVersion, [4]byte(r.ForkInfo.Fork.Version)), d.GenesisValidatorsRoot)
 	return nil
 }

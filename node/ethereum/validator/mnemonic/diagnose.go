@@ -57,7 +57,8 @@ func closestList(typed []string) (closest *wordlist, wrong []int) {
 			}
 		}
 		if closest == nil || len(places) < len(wrong) {
-			closest, wrong = l, places
+			closest = l
+			wrong = places
 		}
 	}
 	return closest, wrong
@@ -94,7 +95,8 @@ func (l *wordlist) nearest(folded string, abbreviated bool) (indexes []int) {
 			count = min(count, edits(letters, []rune(abbreviate(word))))
 		}
 		if count < fewest {
-			fewest, indexes = count, nil
+			fewest = count
+			indexes = nil
 		}
 		if count == fewest {
 			indexes = append(indexes, index)

@@ -96,7 +96,8 @@ func ordered(words []string, labels []label) ([]string, error) {
 		}
 		numbers[l.next] = l.number - first
 	}
-	sorted, place := make([]string, len(words)), 0
+	sorted := make([]string, len(words))
+	place := 0
 	for i, word := range words {
 		if number, has := numbers[i]; has {
 			place = number

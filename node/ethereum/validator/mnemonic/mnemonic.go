@@ -34,7 +34,8 @@ func Parse(text string) (string, error) {
 			return sentence, nil
 		}
 		if !slices.Contains(readings, sentence) {
-			readings, languages = append(readings, sentence), append(languages, l.language)
+			readings = append(readings, sentence)
+			languages = append(languages, l.language)
 		}
 	}
 	switch len(readings) {

@@ -35,7 +35,8 @@ func forms(sentence string) []string {
 	} {
 		all = append(all, strings.Join(each(sentence, format, 1), ""))
 	}
-	words, numbered := strings.Fields(sentence), each(sentence, "%d. %s\t", 1)
+	words := strings.Fields(sentence)
+	numbered := each(sentence, "%d. %s\t", 1)
 	var columns, rows []string
 	for row, n := 0, len(words)/3; row < n; row++ {
 		columns = append(columns, numbered[row]+numbered[n+row]+numbered[2*n+row])
@@ -89,7 +90,8 @@ func TestAmbiguityIsRefused(t *testing.T) {
 
 func TestErrorsRevealAtMostOneWord(t *testing.T) {
 	t.Parallel()
-	numbered, plate := strings.Join(each(english, "%d. %s\n", 1), ""), strings.Join(each(english, "%.4[2]s ", 1), "")
+	numbered := strings.Join(each(english, "%d. %s\n", 1), "")
+	plate := strings.Join(each(english, "%.4[2]s ", 1), "")
 	with := func(text string, pairs ...string) string { return strings.NewReplacer(pairs...).Replace(text) }
 	for _, c := range []struct{ text, says, reveals string }{
 		{with(english, "bridge", "brigde"), "word 4 is not in the English", "bridge"},

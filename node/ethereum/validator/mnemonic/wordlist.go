@@ -108,7 +108,8 @@ func splitUnspaced(text string) (words []string) {
 			if index == unknown {
 				break
 			}
-			words, rest = append(words, l.words[index]), rest[len(l.folded[index]):]
+			words = append(words, l.words[index])
+			rest = rest[len(l.folded[index]):]
 		}
 	}
 	if rest != "" {

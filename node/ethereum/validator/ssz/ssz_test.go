@@ -14,7 +14,8 @@ func merkleize(chunks [][32]byte, limit int) [32]byte {
 		return append(chunks, [32]byte{})[0]
 	}
 	half := min(len(chunks), limit/2)
-	left, right := merkleize(chunks[:half:half], limit/2), merkleize(chunks[half:len(chunks):len(chunks)], limit/2)
+	left := merkleize(chunks[:half:half], limit/2)
+	right := merkleize(chunks[half:len(chunks):len(chunks)], limit/2)
 	return sha256.Sum256(append(left[:], right[:]...))
 }
 
@@ -24,7 +25,8 @@ func merkleizeProgressive(chunks [][32]byte, size int) [32]byte {
 		return [32]byte{}
 	}
 	first := min(len(chunks), size)
-	left, right := merkleize(chunks[:first:first], size), merkleizeProgressive(chunks[first:], 4*size)
+	left := merkleize(chunks[:first:first], size)
+	right := merkleizeProgressive(chunks[first:], 4*size)
 	return sha256.Sum256(append(left[:], right[:]...))
 }
 
@@ -36,7 +38,8 @@ func TestTreesMatchTheirDefinition(t *testing.T) {
 			chunks[i] = [32]byte{byte(i + 1)}
 		}
 		limit := 1 << rapid.IntRange(0, 8).Draw(rt, "depth")
-		tree, progressive := NewTree(uint64(limit)), NewProgressiveTree()
+		tree := NewTree(uint64(limit))
+		progressive := NewProgressiveTree()
 		for i, chunk := range chunks {
 			if i < limit {
 				tree.Add(chunk)
@@ -51,7 +54,8 @@ func TestTreesMatchTheirDefinition(t *testing.T) {
 func TestLimitIsRoundedUp(t *testing.T) {
 	t.Parallel()
 	for limit, rounded := range map[uint64]uint64{0: 1, 3: 4, 5: 8, 33: 64} {
-		tree, same := NewTree(limit), NewTree(rounded)
+		tree := NewTree(limit)
+		same := NewTree(rounded)
 		tree.Add([32]byte{1})
 		same.Add([32]byte{1})
 		require.Equal(t, same.Root(), tree.Root(), limit)

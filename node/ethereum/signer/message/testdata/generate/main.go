@@ -52,7 +52,8 @@ func main() {
 		StateRoot: latest.StateRoot, BodyRoot: root(latest.Body),
 	}}, latest, 0, latest.Slot, epoch(latest.Slot))
 
-	reveal, at := phase0.Epoch(random.Uint32()), phase0.Slot(random.Uint32())
+	reveal := phase0.Epoch(random.Uint32())
+	at := phase0.Slot(random.Uint32())
 	add("RANDAO_REVEAL", "randao_reveal", object{"epoch": fmt.Sprint(reveal)}, number(reveal), 2, 0, reveal)
 	add("AGGREGATION_SLOT", "aggregation_slot", object{"slot": fmt.Sprint(at)}, number(at), 5, at, epoch(at))
 	aggregates()
@@ -103,7 +104,8 @@ func aggregates() {
 }
 
 func syncCommittee() {
-	block, at := fill[phase0.Root](), phase0.Slot(random.Uint32())
+	block := fill[phase0.Root]()
+	at := phase0.Slot(random.Uint32())
 	add("SYNC_COMMITTEE_MESSAGE", "sync_committee_message",
 		object{"beacon_block_root": block, "slot": fmt.Sprint(at)}, plainRoot(*block), 7, at, epoch(at))
 	selection := fill[altair.SyncAggregatorSelectionData]()
