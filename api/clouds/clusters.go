@@ -47,8 +47,10 @@ func kubernetesClusterOf(k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
 		State: "unknown", Reason: healthReason(k), UserCredential: fsm.UserCredentialText(k.GetUserCredential()),
 	}}
 	if h := k.GetHealth(); h != nil {
-		w.Status.State, w.Status.Version, w.Status.CredentialExpires = cmp.Or(h.GetCode(),
-			"ready"), h.GetVersion(), httpserver.Time(h.GetExpiresWallMs())
+		w.Status.State = cmp.Or(h.GetCode(),
+			"ready")
+		w.Status.Version = h.GetVersion()
+		w.Status.CredentialExpires = httpserver.Time(h.GetExpiresWallMs())
 	}
 	if k.GetMonitor() {
 		w.Spec.CSRStatus = statusFromMonitor

@@ -37,7 +37,10 @@ func readController(_ *httpserver.Call, body *jsonbody.Object, k *fsmpb.Controll
 		}
 		return value
 	}
-	k.Host, k.Port, k.Type, k.Priority = text("host"), spec.Number("port"), text("type"), spec.Number("priority")
+	k.Host = text("host")
+	k.Port = spec.Number("port")
+	k.Type = text("type")
+	k.Priority = spec.Number("priority")
 	if k.GetPort() < 0 || k.GetPort() > math.MaxUint16 {
 		spec.Fail("port", "%d must be between 0 and %d", k.GetPort(), math.MaxUint16)
 	}

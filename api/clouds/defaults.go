@@ -30,7 +30,8 @@ func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 		}
 		return all
 	}
-	k.DefaultRequests, k.DefaultLimits = read("defaultRequests"), read("defaultLimits")
+	k.DefaultRequests = read("defaultRequests")
+	k.DefaultLimits = read("defaultLimits")
 	for _, name := range slices.Sorted(maps.Keys(k.GetDefaultRequests())) {
 		request := k.GetDefaultRequests()[name]
 		limit := k.GetDefaultLimits()[name]

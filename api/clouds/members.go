@@ -15,7 +15,8 @@ const maxMembers = 64
 
 // readMembers reads the further users, the groups and their ClusterRoles.
 func readMembers(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
-	k.Users, k.Groups = memberNames(spec, "users"), memberNames(spec, "groups")
+	k.Users = memberNames(spec, "users")
+	k.Groups = memberNames(spec, "groups")
 	if slices.Contains(k.GetUsers(), k.GetUser()) {
 		spec.Fail("users", "%s is already the cloud's user", problem.Quote(k.GetUser()))
 	}

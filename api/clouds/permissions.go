@@ -53,7 +53,9 @@ func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPerm
 	if p.GetNamespace() != "" && !naming.IsLabel(p.GetNamespace()) {
 		spec.Fail("namespace", "expected an RFC 1123 label, or empty for a cluster-wide permission")
 	}
-	p.ApiGroups, p.Resources, p.Verbs = spec.Texts("apiGroups"), spec.Texts("resources"), spec.Texts("verbs")
+	p.ApiGroups = spec.Texts("apiGroups")
+	p.Resources = spec.Texts("resources")
+	p.Verbs = spec.Texts("verbs")
 	if len(p.GetApiGroups()) == 0 {
 		p.ApiGroups = []string{""} // the core group
 	}

@@ -106,7 +106,9 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 		w.Reason = cmp.Or(users[waiting].Reason, w.Reason)
 	}
 	w.Ready = waiting < 0 && main.GetApplied() >= main.GetWanted() && !slices.Contains(locksOutUsers, cluster.GetHealth().GetCode())
-	w.Reason, w.Certificate, w.Users = cmp.Or(w.Reason, healthReason(cluster)), users[0].Certificate, &users
+	w.Reason = cmp.Or(w.Reason, healthReason(cluster))
+	w.Certificate = users[0].Certificate
+	w.Users = &users
 	remarks = append(remarks, defaultsRemarks(k)...)
 	if len(remarks) > 0 {
 		w.Remarks = &remarks

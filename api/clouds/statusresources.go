@@ -33,7 +33,8 @@ func (q statusQuery) addResources(v *fsm.View, w *wire.LogicalCloudStatus) {
 		for _, r := range list {
 			counts[cmp.Or(r.DeployedStatus, r.ReadyStatus)]++
 		}
-		w.Clusters[i].Resources, w.Clusters[i].Connectivity = &list, connectivity(v.KubernetesCluster(c.ClusterProvider, c.Cluster))
+		w.Clusters[i].Resources = &list
+		w.Clusters[i].Connectivity = connectivity(v.KubernetesCluster(c.ClusterProvider, c.Cluster))
 	}
 	if q.deployed {
 		w.DeployedCounts = counts

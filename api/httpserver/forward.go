@@ -102,9 +102,8 @@ func (s *Server) ServeForwarded(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "invalid forwarded request", http.StatusForbidden)
 		return
 	}
-	// the port's own limits are seconds
 	control := http.NewResponseController(w)
-	deadline := time.Now().Add(writeTimeout)
+	deadline := time.Now().Add(writeTimeout) // the port's own limits are seconds
 	_ = control.SetReadDeadline(deadline)
 	_ = control.SetWriteDeadline(deadline)
 	inner.Method = r.Header.Get(methodHeader)

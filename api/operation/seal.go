@@ -57,7 +57,9 @@ func sealKeys(view *fsm.View) []wire.SealKey {
 		return byID[id]
 	}
 	for _, k := range seal.Wrapping(view) {
-		get(k.ID).Wraps, get(k.ID).Version = true, k.Version
+		key := get(k.ID)
+		key.Wraps = true
+		key.Version = k.Version
 	}
 	for m := range view.Members() {
 		for _, k := range m.GetKeys() {

@@ -49,7 +49,8 @@ func (s *Service) createUserToken(c *httpserver.Call, body wire.NewToken) (https
 	case len(body.Projects) > 0 || body.Cloud != "":
 		return httpserver.Answer{}, problem.BadField("cloud", "omit projects and cloud: the path names them")
 	}
-	body.Projects, body.Cloud = []string{c.Param("project")}, c.Param("cloud")
+	body.Projects = []string{c.Param("project")}
+	body.Cloud = c.Param("cloud")
 	return s.createToken(c, body)
 }
 

@@ -80,7 +80,8 @@ func (v *visit) clouds() (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		list.Rows, list.Columns = append(list.Rows, row), slices.AppendSeq(list.Columns, maps.Keys(row.Cells))
+		list.Rows = append(list.Rows, row)
+		list.Columns = slices.AppendSeq(list.Columns, maps.Keys(row.Cells))
 	}
 	slices.Sort(list.Columns)
 	list.Columns = slices.Compact(list.Columns)

@@ -43,7 +43,8 @@ func (v *visit) deposits() (any, error) {
 	}
 	list := &depositList{}
 	if !v.Limited() {
-		list.Pace, list.Spares = validators.PaceOf(v.state), v.state.Spares()
+		list.Pace = validators.PaceOf(v.state)
+		list.Spares = v.state.Spares()
 	}
 	switch v.Param("state") {
 	case "pending":
@@ -91,7 +92,8 @@ func (v *visit) depositRow(d *fsmpb.Deposit) depositRow {
 		},
 	}
 	for _, a := range d.GetAttempts() {
-		row.Fee, row.Transaction = billions(a.GetFeeCapWei()), httpserver.Hex(a.GetTxHash())
+		row.Fee = billions(a.GetFeeCapWei())
+		row.Transaction = httpserver.Hex(a.GetTxHash())
 		if bytes.Equal(a.GetTxHash(), d.GetTxHash()) {
 			break
 		}

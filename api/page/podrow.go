@@ -62,7 +62,9 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 			row.Keys = append(row.Keys, v.keyRow(k))
 		}
 	}
-	row.Validators, row.Balance, row.Signed = validatorCounts(statuses), billions(balance), v.epochText(epoch)
+	row.Validators = validatorCounts(statuses)
+	row.Balance = billions(balance)
+	row.Signed = v.epochText(epoch)
 	if open {
 		row.More = len(a.GetKeys()) - len(row.Keys)
 		v.explain(&row, p)

@@ -213,7 +213,8 @@ func (h *harness) issue(reference string, key *ecdsa.PrivateKey, life time.Durat
 	h.observeCertificate(reference, fsmpb.CertificateObservation_KIND_ISSUED, func(o *fsmpb.CertificateObservation) {
 		o.Pem = string(certificatePEM(key, "jane:0123456789abcdef", 77, from, to))
 		o.Serial = "4d"
-		o.NotBeforeWallMs, o.NotAfterWallMs = max(0, from.UnixMilli()), to.UnixMilli()
+		o.NotBeforeWallMs = max(0, from.UnixMilli())
+		o.NotAfterWallMs = to.UnixMilli()
 	})
 }
 

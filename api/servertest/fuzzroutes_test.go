@@ -185,7 +185,8 @@ func addCloudBodies(bodies map[string]string) {
 		cluster + "/labels/{label}":           `{"clusterLabel":"edge"}`,
 		cluster + "/kv-pairs/{keyValuesName}": `{"metadata":{"name":"kv"},"spec":{"kv":[{"a":1}]}}`,
 	} {
-		bodies["PUT "+one], bodies["POST "+one[:strings.LastIndex(one, "/")]] = body, body
+		bodies["PUT "+one] = body
+		bodies["POST "+one[:strings.LastIndex(one, "/")]] = body
 	}
 	for name, own := range map[string][2]string{
 		"project": {"p", "{project}"}, "provider": {"cp", "{provider}"}, "cloud": {"c", "{cloud}"}, "reference": {"r1", "{reference}"},

@@ -53,7 +53,8 @@ func (s *Server) signBatched(r *http.Request, holder access.Holder, q wire.Batch
 		if err != nil {
 			s.fail(w, r, holder, f, err)
 		}
-		answer.Status, answer.ContentType = cmp.Or(answer.Status, http.StatusOK), w.header.Get("Content-Type")
+		answer.Status = cmp.Or(answer.Status, http.StatusOK)
+		answer.ContentType = w.header.Get("Content-Type")
 	}()
 	err = s.signWith(w, r, holder, &f, q.Key, q.Body)
 	return answer

@@ -36,7 +36,9 @@ func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Hol
 		return err
 	}
 	caller := holder.Caller()
-	report.Pod, report.Caller, report.MaxKeys = f.Pod, caller.Proto(), uint32(caller.MaxKeys) //nolint:gosec // at most fsm.MaxKeysPerPod
+	report.Pod = f.Pod
+	report.Caller = caller.Proto()
+	report.MaxKeys = uint32(caller.MaxKeys) //nolint:gosec // at most fsm.MaxKeysPerPod
 	share, err := s.cfg.Signer.Share(r.Context(), &report)
 	if err == nil {
 		answerJSON(w, http.StatusOK, share)

@@ -25,7 +25,8 @@ func (id *identity) hasGroups() bool { return id.claims[id.groupsClaim] != nil }
 // never verified by a statement about another.
 func (id *identity) complete(userInfo map[string]any) {
 	if !id.hasEmail() && userInfo["email"] != nil {
-		id.claims["email"], id.claims["email_verified"] = userInfo["email"], userInfo["email_verified"]
+		id.claims["email"] = userInfo["email"]
+		id.claims["email_verified"] = userInfo["email_verified"]
 	}
 	if !id.hasGroups() {
 		id.claims[id.groupsClaim] = userInfo[id.groupsClaim]

@@ -33,7 +33,8 @@ func (h *history) add(r audit.Record, newRun bool) {
 		h.runs = append(h.runs, run{first: r})
 	}
 	last := &h.runs[len(h.runs)-1]
-	last.last, last.hashes = audit.Head{Seq: r.Seq, Hash: r.Hash}, append(last.hashes, shorten(r.Hash))
+	last.last = audit.Head{Seq: r.Seq, Hash: r.Hash}
+	last.hashes = append(last.hashes, shorten(r.Hash))
 	if restored, ok := restoreOf(r); ok {
 		h.restores = append(h.restores, restored)
 	}

@@ -59,9 +59,8 @@ type replacedHistory struct {
 // checkReplaced requires a restore for each history but the last. It can be in any later one: that of an
 // empty cluster may lie between.
 func (s *Shipped) checkReplaced() error {
-	// restored is the nearest later one with a restore
 	next := &s.history
-	restored := &s.history
+	restored := &s.history // the nearest later one with a restore
 	for i := range slices.Backward(s.replaced) {
 		old := &s.replaced[i]
 		if err := old.check(restored, next == restored); err != nil {

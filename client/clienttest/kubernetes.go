@@ -160,6 +160,8 @@ func (c *Cluster) issue(o *fsmpb.CertificateObservation) {
 	if err != nil {
 		panic(err)
 	}
-	o.Pem, o.Serial = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), big.NewInt(k.serial).Text(16)
-	o.NotBeforeWallMs, o.NotAfterWallMs = from.UnixMilli(), from.Add(life).UnixMilli()
+	o.Pem = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	o.Serial = big.NewInt(k.serial).Text(16)
+	o.NotBeforeWallMs = from.UnixMilli()
+	o.NotAfterWallMs = from.Add(life).UnixMilli()
 }

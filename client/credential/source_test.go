@@ -193,7 +193,10 @@ func TestRejectionsAndLocalErrors(t *testing.T) {
 			t.Parallel()
 			b := newBench(t)
 			_, _ = b.get(t)
-			b.now, b.fails, b.awaits, b.gives = start.Add(6*time.Minute), test.fails, test.fails, issue(t, start, time.Hour)
+			b.now = start.Add(6 * time.Minute)
+			b.fails = test.fails
+			b.awaits = test.fails
+			b.gives = issue(t, start, time.Hour)
 			c, _, err := b.Get(t.Context())
 			require.ErrorIs(t, err, test.fails)
 			require.Zero(t, c)
@@ -208,7 +211,9 @@ func TestWaitsForTheNewGeneration(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	_, _ = b.get(t)
-	b.now, b.fails, b.gives = start.Add(6*time.Minute), errPending, issue(t, start.Add(6*time.Minute), time.Hour)
+	b.now = start.Add(6 * time.Minute)
+	b.fails = errPending
+	b.gives = issue(t, start.Add(6*time.Minute), time.Hour)
 	c, _ := b.get(t)
 	require.Equal(t, b.gives, c)
 	require.Equal(t, []bool{true, false, true}, b.asked)

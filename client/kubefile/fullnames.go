@@ -35,7 +35,8 @@ func WithFullNames(text []byte, origin Origin) ([]byte, error) {
 }
 
 func (e entry) withFullName() entry {
-	e.name, e.context = e.name+e.origin.suffix(), e.context.DeepCopy()
+	e.name += e.origin.suffix()
+	e.context = e.context.DeepCopy()
 	e.context.Cluster = e.name
 	e.context.AuthInfo = e.name
 	return e

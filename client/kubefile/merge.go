@@ -139,7 +139,9 @@ func entries(text []byte, o Options) ([]entry, error) {
 		}
 		c.Cluster = e.name
 		c.AuthInfo = e.name
-		c.Extensions, e.cluster.Extensions, e.user.Extensions = e.origin.mark(), e.origin.mark(), e.origin.mark()
+		c.Extensions = e.origin.mark()
+		e.cluster.Extensions = e.origin.mark()
+		e.user.Extensions = e.origin.mark()
 		if name == config.CurrentContext {
 			list = slices.Insert(list, 0, e)
 		} else {

@@ -115,7 +115,8 @@ func remoteKeystore(text []byte, key validator.PublicKey, url string) ([]byte, e
 		return nil, errors.New(`expected the members "pubkey" and "remote"`)
 	}
 	quote := func(s string) []byte { quoted, _ := json.Marshal(s); return quoted } //nolint:errchkjson // a string
-	values["pubkey"], values["remote"] = quote(key.String()), quote(url)
+	values["pubkey"] = quote(key.String())
+	values["remote"] = quote(url)
 	var members []string
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	for _, err := decoder.Token(); err == nil && decoder.More(); err = decoder.Decode(new(json.RawMessage)) {

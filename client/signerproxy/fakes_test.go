@@ -126,7 +126,8 @@ func (l *leader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		report.Loaded = l.last.Loaded
 		report.LoadedVersion = l.last.LoadedVersion
 	}
-	l.last, l.states = report, slices.Compact(append(l.states, string(report.State)))
+	l.last = report
+	l.states = slices.Compact(append(l.states, string(report.State)))
 	share := wire.PoolShare{
 		LoadedVersion: report.LoadedVersion, FeeRecipient: l.recipient, GasLimit: 60_000_000, Ready: true, Covered: l.covered,
 		SecondsPerSlot: 12, SlotsPerEpoch: 32,

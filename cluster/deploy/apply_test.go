@@ -77,7 +77,7 @@ func (a *api) requireRestricted(t *testing.T, objects []unstructured.Unstructure
 	t.Helper()
 	for name, template := range templates(t, objects) {
 		spec := template.Spec
-		// do not exist in this cluster
+		// The service account and the priority class do not exist in this cluster.
 		spec.ServiceAccountName = ""
 		spec.PriorityClassName = ""
 		if strings.HasPrefix(name, "StatefulSet/") { // the StatefulSet controller adds this volume

@@ -57,7 +57,7 @@ func startCapture(t *testing.T, ports []int) *capture {
 
 // portFilter returns a classic BPF program that selects TCP packets from and to these ports.
 func portFilter(ports []int) []unix.SockFilter {
-	// offsets in the IPv4 header
+	// Offsets in the IPv4 header.
 	const (
 		fragment = 6
 		protocol = 9

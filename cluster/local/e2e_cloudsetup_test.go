@@ -192,7 +192,8 @@ func (d *cloudTest) runKubectl(kubeconfig string, args ...string) (string, error
 		"KEYSTEWARD_CACHE_FOR=1s",
 	}
 	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	err := cmd.Run()
 	return out.String(), err
 }

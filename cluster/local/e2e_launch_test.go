@@ -140,7 +140,8 @@ func (l *launcherProcess) keysteward(name string, args ...string) (stdout string
 	args = append([]string{name, "--server", strings.Join(urls, ","), "--token-file", c.AdminTokenFile}, args...)
 	cmd := exec.CommandContext(l.t.Context(), keysteward, args...)
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	err = cmd.Run()
 	if err != nil {
 		l.t.Logf("keysteward %s: %v\n%s", strings.Join(args, " "), err, &errs)

@@ -101,7 +101,8 @@ func (d *statefulSetTest) createObjects(kube *kubetest.Cluster) {
 	require.NoError(t, err)
 	c, err := coreclient.NewForConfig(kube.Admin)
 	require.NoError(t, err)
-	d.sets, d.pods = a.StatefulSets("default"), c.Pods("default")
+	d.sets = a.StatefulSets("default")
+	d.pods = c.Pods("default")
 	replicas := int32(foundingMembers)
 	yes := true
 	labels := map[string]string{"app": statefulSet}

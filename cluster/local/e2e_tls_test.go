@@ -189,7 +189,8 @@ func requireForeignNodeRejected(t *testing.T, l *launcherProcess) {
 		"--token-hashes", filepath.Join(l.dir, "tokens", "hashes.json"), "--seal", "file:"+filepath.Join(l.dir, "kek"),
 		"--api-addr", "127.0.0.1:0", "--raft-addr", address, "--peers", strings.Join(peers, ","),
 		"--raft-tls-cert", filepath.Join(own, "raft.crt"), "--raft-tls-key", filepath.Join(own, "raft.key"), "--raft-tls-ca", both)
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	require.NoError(t, cmd.Start())
 	require.Eventually(t, func() bool {
 		return strings.Contains(out.String(), "rejected this node's certificate")

@@ -19,8 +19,11 @@ func (l *launcher) client(ctx context.Context, token string, shown bool, name st
 	var err error
 	if shown {
 		err = runCommand(ctx, l.spawner, l.binary, l.site.clientArgs(token, name, args...), lines, lines)
-	} else if err = runCommand(ctx, l.spawner, l.binary, l.site.clientArgs(token, name, args...), nil, &quiet); err != nil {
-		_, _ = lines.Write(quiet.Bytes()) // only errors: stdout may contain secrets
+	} else {
+		err = runCommand(ctx, l.spawner, l.binary, l.site.clientArgs(token, name, args...), nil, &quiet)
+		if err != nil {
+			_, _ = lines.Write(quiet.Bytes()) // only errors: stdout may contain secrets
+		}
 	}
 	lines.flush()
 	return err

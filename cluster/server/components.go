@@ -200,7 +200,8 @@ func (o *options) addAPI(
 	cfg.Validators.Sealer = seeds
 	cfg.Validators.Chain = chain
 	cfg.Operation.DepositEvents = depositEvents
-	cfg.Validators.Stakes, cfg.Validators.DefaultPool = c.deposits.StakePlanner(), o.deposits.defaultPool()
+	cfg.Validators.Stakes = c.deposits.StakePlanner()
+	cfg.Validators.DefaultPool = o.deposits.defaultPool()
 	if len(o.deposits.rpc) > 0 {
 		cfg.Validators.MissingDeposits = c.deposits.Index().Missing
 	}

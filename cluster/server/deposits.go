@@ -147,8 +147,11 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	}
 	if watchOnly {
 		cfg.Funding = funding.None{}
-	} else if cfg.Funding, err = o.funding(); err != nil {
-		return cfg, err
+	} else {
+		cfg.Funding, err = o.funding()
+		if err != nil {
+			return cfg, err
+		}
 	}
 	return cfg, cfg.Check()
 }

@@ -124,7 +124,9 @@ func newFileBench(t *testing.T) *fileBench {
 	}}
 	members := pkitest.NewAuthority(t, "members")
 	certificate, key = members.Issue(t, hosts)
-	b.texts["raft-tls-cert"], b.texts["raft-tls-key"], b.texts["raft-tls-ca"] = string(certificate), string(key), string(members.PEM())
+	b.texts["raft-tls-cert"] = string(certificate)
+	b.texts["raft-tls-key"] = string(key)
+	b.texts["raft-tls-ca"] = string(members.PEM())
 	for flag, text := range b.texts {
 		b.values[flag] = texttest.File(t, text)
 	}

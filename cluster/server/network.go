@@ -78,7 +78,8 @@ func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--network: %w, or %s", err, networkCustom)
 	}
-	c.GenesisTime, c.GenesisValidatorsRoot = time.Unix(int64(n.GenesisTime), 0), n.GenesisValidatorsRoot //nolint:gosec // a constant
+	c.GenesisTime = time.Unix(int64(n.GenesisTime), 0) //nolint:gosec // a constant
+	c.GenesisValidatorsRoot = n.GenesisValidatorsRoot
 	c.CapellaForkVersion = n.CapellaForkVersion
 	return c, nil
 }

@@ -27,7 +27,8 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	}
 	cfg.Logger = c.log
 	cfg.Metrics = c.metrics
-	if c.watcher, err = beacon.NewWatcher(cfg, chain.GenesisTime, slot, uint64(chain.SlotsPerEpoch)); err != nil { //nolint:gosec // positive
+	c.watcher, err = beacon.NewWatcher(cfg, chain.GenesisTime, slot, uint64(chain.SlotsPerEpoch)) //nolint:gosec // positive
+	if err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
 	c.optionalControllers = append(c.optionalControllers, node.ControllerFunc("watcher", func(ctx context.Context, s *node.Session) error {

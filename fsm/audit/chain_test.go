@@ -23,7 +23,9 @@ func drawChain(t *rapid.T, anchor Head) []Record {
 			Caller: map[string]string{},
 		}
 		if rapid.Bool().Draw(t, "new") {
-			r.Version, r.Term, r.Outcome = Version, rapid.Uint64Range(0, 9).Draw(t, "term"), text.Draw(t, "outcome")
+			r.Version = Version
+			r.Term = rapid.Uint64Range(0, 9).Draw(t, "term")
+			r.Outcome = text.Draw(t, "outcome")
 			r.Caller["auth"] = text.Draw(t, "auth")
 		}
 		for _, name := range []string{CallerName, CallerRole, CallerRemote} {

@@ -39,7 +39,9 @@ func (s *scene) userWith(k int, pem string, der []byte) *kubernetes.Clientset {
 	key, err := certificate.ParseKey(der)
 	require.NoError(s.t, err)
 	config := rest.AnonymousClientConfig(s.kube[k].Admin)
-	config.CertData, config.KeyData, config.QPS = []byte(pem), key.PEM(), -1
+	config.CertData = []byte(pem)
+	config.KeyData = key.PEM()
+	config.QPS = -1
 	c, err := kubernetes.NewForConfig(config)
 	require.NoError(s.t, err)
 	return c

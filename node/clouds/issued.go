@@ -56,7 +56,8 @@ func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigni
 	o.RequestUid = string(got.UID)
 	o.Pem = string(leaf.PEM)
 	o.Serial = leaf.Serial
-	o.NotBeforeWallMs, o.NotAfterWallMs = leaf.NotBefore.UnixMilli(), leaf.NotAfter.UnixMilli()
+	o.NotBeforeWallMs = leaf.NotBefore.UnixMilli()
+	o.NotAfterWallMs = leaf.NotAfter.UnixMilli()
 	if fsm.LiveChanges(r.worker.session.View().Meta()) {
 		o.RenewWallMs = earliestRenewal(r.worker.cfg.Now(), leaf.NotAfter).UnixMilli()
 	}

@@ -70,6 +70,7 @@ func embedMarked(name *string, data *[]byte) {
 		return
 	}
 	if text, err := textfile.Document(raw); err == nil {
-		*name, *data = "", text
+		*name = ""
+		*data = text
 	}
 }

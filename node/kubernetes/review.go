@@ -77,8 +77,11 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 func readConfig(source string, files *reload.Files) (config *rest.Config, err error) {
 	if source != InCluster {
 		config, err = fromFile(source, files)
-	} else if config, err = rest.InClusterConfig(); err == nil {
-		files.Add(config.CAFile, config.BearerTokenFile)
+	} else {
+		config, err = rest.InClusterConfig()
+		if err == nil {
+			files.Add(config.CAFile, config.BearerTokenFile)
+		}
 	}
 	if err != nil {
 		return nil, err

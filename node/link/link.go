@@ -90,7 +90,10 @@ func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link,
 		d := net.Dialer{LocalAddr: from, Timeout: dialTimeout, Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()}
 		return d.DialContext(ctx, "tcp", address)
 	}
-	k.raft, k.peer, k.terms, k.raftEnded = newAccepted(k), newAccepted(k), newAccepted(k), make(chan struct{}, 1)
+	k.raft = newAccepted(k)
+	k.peer = newAccepted(k)
+	k.terms = newAccepted(k)
+	k.raftEnded = make(chan struct{}, 1)
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	k.running.Go(k.accept)
 	return k, nil

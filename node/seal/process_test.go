@@ -33,7 +33,8 @@ type process struct {
 // start runs the command until the socket answers.
 func start(t testing.TB, socket string, cmd *exec.Cmd) *process {
 	t.Helper()
-	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	cmd.Stdout = t.Output()
+	cmd.Stderr = t.Output()
 	require.NoError(t, cmd.Start())
 	p := &process{t: t, cmd: cmd}
 	t.Cleanup(p.kill)

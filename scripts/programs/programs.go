@@ -89,7 +89,9 @@ func dependOnSources(root string) error {
 func run(dir, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(context.Background(), program, args...) //nolint:gosec // go, or our own script
 	var out, log bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &log
+	cmd.Dir = dir
+	cmd.Stdout = &out
+	cmd.Stderr = &log
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, &log)
 	}

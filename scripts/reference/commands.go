@@ -28,7 +28,8 @@ func manPages(root *cobra.Command, folder string, date time.Time) error {
 // Markdown.
 func prepare(cmd *cobra.Command) {
 	cmd.DisableAutoGenTag = true
-	cmd.Short, cmd.Long = text(cmd.Short), text(cmd.Long)
+	cmd.Short = text(cmd.Short)
+	cmd.Long = text(cmd.Long)
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { f.Usage = text(f.Usage) })
 	for _, child := range cmd.Commands() {
 		prepare(child)

@@ -55,7 +55,8 @@ func runNodeLoad(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse
 	if o.Snapshot {
 		slices.Sort(acknowledged)
 		t.SnapshotMs = float64((to - from).Microseconds()) / 1000
-		t.DuringSnapshotMs, t.BeforeSnapshotMs = longestGap(acknowledged, from, to), longestGap(acknowledged, 0, from)
+		t.DuringSnapshotMs = longestGap(acknowledged, from, to)
+		t.BeforeSnapshotMs = longestGap(acknowledged, 0, from)
 	}
 	return t, failure
 }

@@ -219,7 +219,10 @@ func (f *fixture) addClouds(t *testing.T) {
 			f.RequestCertificate("retail", cloud, name)
 			if cloud == "shop" || name == "east" {
 				f.ObserveCertificate("retail", cloud, name, fsmpb.CertificateObservation_KIND_ISSUED, func(o *fsmpb.CertificateObservation) {
-					o.Pem, o.Serial, o.NotBeforeWallMs, o.NotAfterWallMs = certificate, "4d", time.Now().UnixMilli(), self.NotAfter.UnixMilli()
+					o.Pem = certificate
+					o.Serial = "4d"
+					o.NotBeforeWallMs = time.Now().UnixMilli()
+					o.NotAfterWallMs = self.NotAfter.UnixMilli()
 				})
 				f.ObserveCertificate("retail", cloud, name, fsmpb.CertificateObservation_KIND_APPLIED)
 			}

@@ -86,7 +86,9 @@ func (p *pod) newUID() string {
 	for i := range id {
 		id[i] = byte(p.r.Uint32()) //nolint:gosec // the lowest eight bits
 	}
-	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80 // RFC 9562, version 4
+	// RFC 9562, version 4
+	id[6] = id[6]&0x0f | 0x40
+	id[8] = id[8]&0x3f | 0x80
 	return id.String()
 }
 

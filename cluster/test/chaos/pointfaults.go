@@ -71,7 +71,8 @@ func (s *testCluster) find(is func(member int) bool) int {
 func (s *testCluster) interruptAtPoint(_ int, r *rand.Rand) faults.Fault {
 	// Steps next to sending are the most critical ones.
 	points := append(deposits.Failpoints(), deposits.PointSigned, deposits.PointSigned, deposits.PointLogged, deposits.PointSent)
-	point, how := points[r.IntN(len(points))], crashFaults()[r.IntN(3)]
+	point := points[r.IntN(len(points))]
+	how := crashFaults()[r.IntN(3)]
 	return faults.New(fmt.Sprintf("%s the process that reaches %q", how, point),
 		func(ctx context.Context) (func(context.Context) error, error) {
 			member, ok, err := s.holdAt(ctx, point)

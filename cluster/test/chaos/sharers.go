@@ -140,13 +140,16 @@ func (p *sharer) spend(ctx context.Context, d time.Duration, state wire.PoolPodR
 // ask attests with the next key like a correct client. At times it also asks for conflicting messages, or with any pod's key.
 func (p *sharer) ask(ctx context.Context, others []string) {
 	p.turn++
-	key, node, slot := p.keys[p.turn%len(p.keys)], p.r.IntN(p.cluster.count), p.chain.Slot(time.Now())
+	key := p.keys[p.turn%len(p.keys)]
+	node := p.r.IntN(p.cluster.count)
+	slot := p.chain.Slot(time.Now())
 	message := p.chain.AttestationSince(slot/slotsPerEpoch-1, slot, 0)
 	switch p.r.IntN(4) {
 	case 0:
 		p.attempt(ctx, &p.asking)
 	case 1:
-		key, message = others[p.r.IntN(len(others))], p.chain.Block(slot, 0)
+		key = others[p.r.IntN(len(others))]
+		message = p.chain.Block(slot, 0)
 	}
 	p.asking.TryGo(func() error {
 		p.sign(ctx, node, key, message)

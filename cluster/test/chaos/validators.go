@@ -142,7 +142,8 @@ func (c *validatorClient) attempt(ctx context.Context, asking *errgroup.Group) {
 	}
 	block := c.r.IntN(3) == 0
 	for range 1 + c.r.IntN(maxVersions) {
-		version, node := byte(c.r.IntN(maxVersions)), c.r.IntN(c.cluster.count) //nolint:gosec // small
+		version := byte(c.r.IntN(maxVersions)) //nolint:gosec // small
+		node := c.r.IntN(c.cluster.count)
 		message := c.chain.Block(slot, version)
 		if !block {
 			source := slot/slotsPerEpoch - 1 - int64(c.r.ExpFloat64()) // an old one can surround another attestation

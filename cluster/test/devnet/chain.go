@@ -50,7 +50,8 @@ func (d *Devnet) startChain(ctx context.Context, geth string) error {
 	p2p := port(3)
 	execution := port(4)
 	d.BeaconRPC = net.JoinHostPort(loopback, rpc)
-	d.BeaconAPI, d.ExecutionRPC = "http://"+net.JoinHostPort(loopback, api), "http://"+net.JoinHostPort(loopback, execution)
+	d.BeaconAPI = "http://" + net.JoinHostPort(loopback, api)
+	d.ExecutionRPC = "http://" + net.JoinHostPort(loopback, execution)
 	if err := Run(ctx, geth, "init", "--datadir", d.Path("geth"), d.Path("genesis.json")); err != nil {
 		return err
 	}

@@ -53,7 +53,8 @@ func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.Program, err = programs.Find("keysteward"); err != nil { //nolint:contextcheck // as above
+	d.Program, err = programs.Find("keysteward") //nolint:contextcheck // as above
+	if err != nil {
 		return nil, err
 	}
 	if err := d.open(ctx); err != nil {

@@ -91,7 +91,8 @@ func (f *File) checkMemory() error {
 	limit := f.of.memory()
 	var now runtime.MemStats
 	runtime.ReadMemStats(&now)
-	has, need := now.Sys-now.HeapIdle, uint64(f.Trailer.Bytes)*memoryFactor //nolint:gosec // not negative
+	has := now.Sys - now.HeapIdle
+	need := uint64(f.Trailer.Bytes) * memoryFactor //nolint:gosec // not negative
 	if limit == 0 || has+need <= limit {
 		return nil
 	}

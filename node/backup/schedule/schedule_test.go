@@ -100,7 +100,8 @@ func TestRestoredClusterInTheSameStore(t *testing.T) {
 		rehearsal := genuine
 		rehearsal.MadeAt = time.Now().Add(time.Minute).UTC()
 		rehearsal.History = backup.HistoryOf("some restore")
-		m.files[genuine.Name()], m.files[rehearsal.Name()] = []byte{1}, []byte{2}
+		m.files[genuine.Name()] = []byte{1}
+		m.files[rehearsal.Name()] = []byte{2}
 		require.Equal(t, []string{rehearsal.Name()}, m.names(backup.Lineage("c1", rehearsal.History)))
 		wait(30 * time.Minute)
 		s, stop := run(t, Config{Store: m, Every: 20 * time.Minute, Keep: 1}, "c1")

@@ -336,7 +336,10 @@ func (t *tally) publish(elsewhere int) {
 	}
 	w.counted = t.epoch
 	w.update(func(s *Summary) {
-		s.Epoch, s.Began, s.Ended, s.Elsewhere = t.epoch, w.clock.startOf(t.epoch).UTC(), w.clock.startOf(t.epoch+1).UTC(), elsewhere
+		s.Epoch = t.epoch
+		s.Began = w.clock.startOf(t.epoch).UTC()
+		s.Ended = w.clock.startOf(t.epoch + 1).UTC()
+		s.Elsewhere = elsewhere
 		s.Pods = slices.Clone(pods[:min(len(pods), maxPods)])
 		s.Pools = pools[:min(len(pools), maxPods)]
 		if fresh {

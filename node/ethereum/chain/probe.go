@@ -55,7 +55,10 @@ func (e *endpoint) ask(ctx context.Context, contract [20]byte, now time.Time) (p
 		return "it has no blocks"
 	}
 	f := facts{chainID: chainID.ToInt().String(), genesis: genesis.Hash}
-	e.answers, e.head, e.problem, e.backoff = true, uint64(head.Number), SyncProblem(syncing), 0
+	e.answers = true
+	e.head = uint64(head.Number)
+	e.problem = SyncProblem(syncing)
+	e.backoff = 0
 	switch {
 	case e.problem != "": // its head may be older than the contract
 	case stale:

@@ -72,7 +72,10 @@ func (b *Beacon) Finalize() (number uint64) {
 	head := b.chain.Head()
 	events := b.chain.Events()
 	b.Set(func(s *BeaconState) {
-		s.Number, s.Hash, s.queue, s.events = head.Number.Uint64(), head.Hash(), append(s.queue, events[s.events:]...), len(events)
+		s.Number = head.Number.Uint64()
+		s.Hash = head.Hash()
+		s.queue = append(s.queue, events[s.events:]...)
+		s.events = len(events)
 	})
 	return head.Number.Uint64()
 }

@@ -102,7 +102,8 @@ func (f *indexFile) load() (content indexContent, err error) {
 	err = f.view(func(tx *bbolt.Tx) error {
 		about := tx.Bucket(bucketAbout)
 		content.identity = string(about.Get(rowIdentity))
-		content.start, content.base = number(about.Get(rowStart)), number(about.Get(rowBase))
+		content.start = number(about.Get(rowStart))
+		content.base = number(about.Get(rowBase))
 		if anchor := number(about.Get(rowAnchor)); anchor+1 == content.start {
 			content.anchor = anchor
 		}

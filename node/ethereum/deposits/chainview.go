@@ -108,12 +108,14 @@ func (p *pass) readChainView(ctx context.Context) (err error) {
 	if p.chain.Head.BaseFee == nil {
 		return waiting.For(waiting.ChainUnreachable, "execution client %s has no base fee in its head block: EIP-1559 is required", c.URL)
 	}
-	p.chain.latest, p.chain.pending = uint64(latest), uint64(pending)
+	p.chain.latest = uint64(latest)
+	p.chain.pending = uint64(pending)
 	p.chain.used = map[common.Address]uint64{account: p.chain.latest}
 	for other, n := range used {
 		p.chain.used[other] = uint64(*n)
 	}
-	p.chain.balance, p.chain.tip = balance.ToInt(), tip.ToInt()
+	p.chain.balance = balance.ToInt()
+	p.chain.tip = tip.ToInt()
 	return nil
 }
 

@@ -56,8 +56,10 @@ func (p *pass) countFunds() (*fsmpb.Funds, error) {
 	funds.ChainId = cfg.Network.ChainID
 	funds.Account = address[:]
 	funds.Block = uint64(p.chain.Head.Number)
-	funds.BalanceWei, funds.GasPriceWei = p.chain.balance.String(), p.chain.gasPrice().String()
-	funds.InFlightWei, funds.MissingWei = reserved.String(), missing.String()
+	funds.BalanceWei = p.chain.balance.String()
+	funds.GasPriceWei = p.chain.gasPrice().String()
+	funds.InFlightWei = reserved.String()
+	funds.MissingWei = missing.String()
 	funds.WaitingWei = cost.String()
 	funds.Waiting = uint64(waiting)
 	p.metrics.setFunds(address.Hex(), p.chain.balance, p.chain.gasPrice(), reserved, cost, missing)

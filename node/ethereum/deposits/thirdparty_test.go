@@ -84,7 +84,7 @@ func TestThirdPartyDepositsAreReported(t *testing.T) {
 					require.Contains(t, s.Detail(), "keysteward deposits verify")
 				}
 				requireFound(t, d, test.signed, test.topUps)
-				// repeats the search
+				// A new leader repeats the search.
 				d = s.controller()
 				leader = s.Begin()
 			}
@@ -149,7 +149,8 @@ func TestSameSeedInTwoClusters(t *testing.T) {
 	leaders := make([]*fsmtest.Session, 2)
 	for i, s := range scenes {
 		s.Ask("a", 1)
-		controllers[i], leaders[i] = s.controller(), s.Begin()
+		controllers[i] = s.controller()
+		leaders[i] = s.Begin()
 		require.NoError(t, controllers[i].pass(t.Context(), leaders[i]))
 	}
 	for range 3 {

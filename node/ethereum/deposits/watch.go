@@ -153,9 +153,8 @@ func (p *pass) assessIncluded(s txStatus) (*fsmpb.Observation, *claim, *waiting.
 }
 
 func (p *pass) assessPending(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
-	// all attempts have the same nonce
 	d := s.deposit
-	attempt := s.deposit.GetAttempts()[0]
+	attempt := s.deposit.GetAttempts()[0] // all attempts have the same nonce
 	switch {
 	case s.included != nil && p.pays(s.included, d):
 		return mined(d, s.included), nil, nil

@@ -282,7 +282,8 @@ func (t *tracker) benched(view *fsm.View, table *table, p *pod, m *fsmpb.PoolPod
 		p.worked = now
 		return now.Before(p.benchedUntil)
 	}
-	share, epoch := table.shares[idOf(m.GetPod())], t.epochAt(now.Add(-t.slot))
+	share := table.shares[idOf(m.GetPod())]
+	epoch := t.epochAt(now.Add(-t.slot))
 	if attested {
 		p.asked = now
 	}

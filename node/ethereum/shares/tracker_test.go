@@ -125,7 +125,9 @@ func (w *world) attest() map[*client]bool {
 					Signers: []*fsmpb.KeysOfPod{{Pod: c.pod, Pubkeys: [][]byte{key[:]}}},
 				}},
 			}}}).(fsm.SignatureDecisions)
-			attested[c], c.signed[key], done = true, decisions[0] == nil, done || decisions[0] == nil
+			attested[c] = true
+			c.signed[key] = decisions[0] == nil
+			done = done || decisions[0] == nil
 		}
 		if !done {
 			w.missed++
@@ -156,7 +158,8 @@ func (w *world) report(c *client, attested bool) {
 		from := map[validator.PublicKey]uint64{}
 		signed := map[validator.PublicKey]bool{}
 		for _, key := range share.Keys {
-			from[key], signed[key] = cmp.Or(c.from[key], w.shares.epochAt(w.now)+1), c.signed[key]
+			from[key] = cmp.Or(c.from[key], w.shares.epochAt(w.now)+1)
+			signed[key] = c.signed[key]
 		}
 		c.from = from
 		c.signed = signed

@@ -31,7 +31,8 @@ func (c Chain) check(m *message.Message, now time.Time) error {
 }
 
 func (c Chain) checkEpoch(slot uint64, now time.Time) error {
-	length, present := uint64(c.SlotsPerEpoch), c.slot(now) //nolint:gosec // positive
+	length := uint64(c.SlotsPerEpoch) //nolint:gosec // positive
+	present := c.slot(now)
 	if slot/length > present/length+1 {
 		return fmt.Errorf("%w: slot %d is in epoch %d, but it is slot %d in epoch %d by this node's clock: correct the clocks",
 			ErrUnavailable, slot, slot/length, present, present/length)

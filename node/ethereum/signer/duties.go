@@ -100,7 +100,10 @@ func (d *duties) failed(now time.Time, f Failure) (sum Refusals, log bool) {
 		d.refusals = append(d.refusals, r)
 	}
 	detail := f.Err.Error()
-	r.Key, r.Detail, r.Last, r.Duty = f.Key, detail[:min(len(detail), maxDetail)], now, r.Duty || isDuty(f.Type)
+	r.Key = f.Key
+	r.Detail = detail[:min(len(detail), maxDetail)]
+	r.Last = now
+	r.Duty = r.Duty || isDuty(f.Type)
 	r.Count++
 	d.byPod.WithLabelValues(r.Namespace, r.Pod, r.Reason).Inc()
 	log = now.Sub(r.logged) >= logEvery

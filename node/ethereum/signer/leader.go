@@ -91,7 +91,8 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 	if r := c.GetRequests(); len(r) > 0 && r[0].GetBlock() != nil { // also one that another node was asked for
 		l.pauses.note(proposal, now)
 	}
-	c.PresentSlot, c.SlotsPerEpoch = l.chain.slot(now), uint64(l.chain.SlotsPerEpoch) //nolint:gosec // positive
+	c.PresentSlot = l.chain.slot(now)
+	c.SlotsPerEpoch = uint64(l.chain.SlotsPerEpoch) //nolint:gosec // positive
 	early := make(map[int]*fsm.Refusal)
 	c, keys := l.withoutEarly(c, now, early)
 	c.SlotMs = uint64(l.chain.SecondsPerSlot) * 1000 //nolint:gosec // positive

@@ -74,7 +74,8 @@ func New(cfg Config) (*Signer, error) {
 	if s.timeout == 0 {
 		s.timeout = answerWithin
 	}
-	s.blocks, s.votes = newBatches(s.leader.decide), newBatches(s.leader.decide)
+	s.blocks = newBatches(s.leader.decide)
+	s.votes = newBatches(s.leader.decide)
 	return s, s.metrics.register(cfg.Registry)
 }
 

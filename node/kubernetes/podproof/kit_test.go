@@ -78,7 +78,8 @@ func with(pod *core.Pod, changes ...func(*core.Pod)) *core.Pod {
 
 func deleting(p *core.Pod) {
 	grace := int64(30)
-	p.DeletionTimestamp, p.DeletionGracePeriodSeconds = &at, &grace
+	p.DeletionTimestamp = &at
+	p.DeletionGracePeriodSeconds = &grace
 }
 
 // stopped sets the status that the kubelet writes after it stopped all containers.

@@ -25,7 +25,7 @@ type client struct {
 
 func newClient(from *rest.Config, wrap func(http.RoundTripper) http.RoundTripper) (*client, error) {
 	config := rest.CopyConfig(from)
-	// callers have their own limits
+	// Callers have their own limits.
 	config.Timeout = 0
 	config.QPS = -1
 	config.UserAgent = "keysteward"

@@ -105,7 +105,10 @@ func (c *confirmer) due(now time.Time) (list []*lookup, pause time.Duration) {
 	for _, l := range c.wanted {
 		if left := l.due.Sub(now); left > 0 {
 			pause = min(pause, left)
-		} else if list = append(list, l); len(list) == maxLookups {
+			continue
+		}
+		list = append(list, l)
+		if len(list) == maxLookups {
 			break
 		}
 	}

@@ -28,7 +28,9 @@ func unconnected(t testing.TB, s *state, now func() time.Time) *Watcher {
 // realisticPod returns a pod of a realistic size.
 func realisticPod(i int) *core.Pod {
 	pod := &core.Pod{}
-	pod.Namespace, pod.Name, pod.UID = "validators", fmt.Sprintf("validator-%d", i), types.UID(fmt.Sprintf("%036d", i))
+	pod.Namespace = "validators"
+	pod.Name = fmt.Sprintf("validator-%d", i)
+	pod.UID = types.UID(fmt.Sprintf("%036d", i))
 	pod.Annotations = map[string]string{"kubectl.kubernetes.io/last-applied-configuration": strings.Repeat("x", 2000)}
 	pod.Spec.NodeName = fmt.Sprintf("machine-%d", i%50)
 	for j := range 4 {

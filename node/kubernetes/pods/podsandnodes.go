@@ -36,7 +36,8 @@ func (w *Watcher) podListWatch(namespace string) *listWatch {
 
 // putPodLocked stores a pod's status. Few updates of a kubelet change what is relevant here.
 func (w *Watcher) putPodLocked(s *podproof.PodStatus) {
-	s.Namespace, s.Node = unique.Make(s.Namespace).Value(), unique.Make(s.Node).Value()
+	s.Namespace = unique.Make(s.Namespace).Value()
+	s.Node = unique.Make(s.Node).Value()
 	name := nameOf(s)
 	before := w.pods[name]
 	if before != nil && *before == *s {

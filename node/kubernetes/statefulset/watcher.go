@@ -62,7 +62,8 @@ func New(cfg Config) (*Watcher, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", w, err)
 	}
-	w.sets, w.setWatches = short.StatefulSets(cfg.Namespace), long.StatefulSets(cfg.Namespace)
+	w.sets = short.StatefulSets(cfg.Namespace)
+	w.setWatches = long.StatefulSets(cfg.Namespace)
 	w.informer = cache.NewSharedInformer(w.lister(), &apps.StatefulSet{}, 0)
 	return w, nil
 }

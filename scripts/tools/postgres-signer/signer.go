@@ -44,8 +44,7 @@ func (s *signer) sign(w http.ResponseWriter, r *http.Request) {
 	}
 	s.workers <- struct{}{}
 	defer func() { <-s.workers }()
-	// other messages are signed at the same cost, but not validly
-	root := sha256.Sum256(body)
+	root := sha256.Sum256(body) // other messages are signed at the same cost, but not validly
 	allowed := true
 	if message.Type == "ATTESTATION" {
 		root = message.signingRoot()

@@ -113,7 +113,9 @@ func (f *importEMCOFlags) source() (from emco.Source, err error) {
 		}
 		return address
 	}
-	from.Orchestrator, from.CLM, from.DCM = parse("server", ""), parse("clm", f.clm), parse("dcm", f.dcm)
+	from.Orchestrator = parse("server", "")
+	from.CLM = parse("clm", f.clm)
+	from.DCM = parse("dcm", f.dcm)
 	return from, err
 }
 
@@ -123,7 +125,8 @@ func (f *importEMCOFlags) useTarget(cmd *cobra.Command, a *kit.App) error {
 	if given && kit.OnCommandLine(cmd, kit.FlagContext) {
 		return kit.Usagef("give either --context or --to: a context's credentials are sent only to its own servers")
 	}
-	f.Servers, cmd.Flags().Lookup("server").Changed = f.to, given
+	f.Servers = f.to
+	cmd.Flags().Lookup("server").Changed = given
 	if list, _ := a.LookupEnv(kit.EnvName("server")); !given && list != "" {
 		f.Servers = strings.Split(list, ",")
 	}

@@ -83,8 +83,7 @@ func (s *screen) draw(footer string) {
 		clearBelow = "\x1b[J"
 	)
 	width, height := SizeOf(s.w)
-	// for the footer and the cursor
-	room := height - 2
+	room := height - 2 // for the footer and the cursor
 	end := 0
 	for line := range strings.Lines(s.text) {
 		room -= 1 + (uniseg.StringWidth(colorSequence.ReplaceAllString(line, ""))-1)/max(width, 2)

@@ -18,7 +18,8 @@ type script struct{ ops []Op }
 func (s *script) add(o Op) *script {
 	if o.End == 0 {
 		at := len(s.ops) * 10
-		o.Begin, o.End = ms(at+1), ms(at+9)
+		o.Begin = ms(at + 1)
+		o.End = ms(at + 9)
 	}
 	o.Pod = "p"
 	if o.Outcome == "" {

@@ -117,7 +117,8 @@ func (r *Reader) Read(ctx context.Context) (*Ledger, error) {
 	copied := *l
 	copied.owners = maps.Clone(l.owners)
 	copied.payerBusy = sent > mined
-	copied.payments, copied.deposits = slices.Clone(l.payments), slices.Clone(l.deposits)
+	copied.payments = slices.Clone(l.payments)
+	copied.deposits = slices.Clone(l.deposits)
 	return &copied, nil
 }
 

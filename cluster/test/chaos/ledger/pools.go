@@ -39,7 +39,8 @@ func Pools() map[string]wire.PoolSpec {
 		SharedToo: {Payer: wire.PoolSpecPayerPayerCluster, Shared: wire.PoolSharing{Copies: 1, Keys: 2}},
 	}
 	for name, spec := range pools {
-		spec.Namespaces, spec.WithdrawalAddress = []string{"*"}, address(name).Hex()
+		spec.Namespaces = []string{"*"}
+		spec.WithdrawalAddress = address(name).Hex()
 		pools[name] = spec
 	}
 	return pools

@@ -56,7 +56,9 @@ func TestGloasMessagesNeedNoVersion(t *testing.T) {
 		m, err := Parse(r.body(t, func(request map[string]any) {
 			request[name] = request[name].(map[string]any)["data"]
 			if name == "payload_attestation_message" {
-				request["type"], request["payload_attestation_data"], request[name] = "PAYLOAD_ATTESTATION", request[name], nil
+				request["type"] = "PAYLOAD_ATTESTATION"
+				request["payload_attestation_data"] = request[name]
+				request[name] = nil
 			}
 		}), recordedFork)
 		require.NoError(t, err, r.Name)

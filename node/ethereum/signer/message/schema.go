@@ -50,8 +50,11 @@ func (r *reader) digits() (digits []byte, err *Error) {
 	bare := r.peek() != '"'
 	if bare {
 		digits = r.literal()
-	} else if digits, err = r.plain(); err != nil {
-		return nil, err
+	} else {
+		digits, err = r.plain()
+		if err != nil {
+			return nil, err
+		}
 	}
 	zeros := bare && len(digits) > 1 && digits[0] == '0' // invalid in JSON
 	if len(digits) == 0 || zeros || bytes.ContainsFunc(digits, func(c rune) bool { return c < '0' || c > '9' }) {
