@@ -21,7 +21,8 @@ const (
 	maxRetryAfter = time.Minute
 	// Followers notice within milliseconds that their leader's process has ended, and then hold requests for the next leader.
 	// So a few rounds after a redirect to such a leader follow without the usual pause.
-	quickRounds, quickPause = 3, 2 * time.Millisecond
+	quickRounds = 3
+	quickPause  = 2 * time.Millisecond
 )
 
 // fatal marks an error that ends a call: neither another server nor a retry helps.
@@ -54,7 +55,8 @@ type callState struct {
 func (c *Client) do(ctx context.Context, q call) (reply, error) {
 	if q.json != nil {
 		var err error
-		if q.body, err = json.Marshal(q.json); err != nil {
+		q.body, err = json.Marshal(q.json)
+		if err != nil {
 			return reply{}, fmt.Errorf("encode request: %w", err)
 		}
 	}
@@ -217,13 +219,16 @@ func (c *Client) backoff(ctx context.Context, t *callState) error {
 // timeout returns the error of a call that timed out or was canceled; cause is the context's
 // error.
 func (t *callState) timeout(cause error) error {
-	what, why := ErrUnavailable, t.last
+	what := ErrUnavailable
+	why := t.last
 	if t.beacon != nil {
-		what, why = unavailableError("no beacon node of the servers could answer"), t.beacon
+		what = unavailableError("no beacon node of the servers could answer")
+		why = t.beacon
 	}
 	for _, failure := range t.failures { // the former leader may be among the other ones
 		if IsType(failure, TypeNoLeader) {
-			what, why = unavailableError("no leader"), failure
+			what = unavailableError("no leader")
+			why = failure
 			break
 		}
 	}

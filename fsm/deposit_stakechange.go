@@ -15,7 +15,8 @@ import (
 // planStakeChange adds a top-up, withdrawal or consolidation. An ID is signed for at most once, so
 // repeating is safe. Its value is the [*fsmpb.StakeChange].
 func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
-	op, old := c.GetOperation(), w.stakeChange(c.GetId())
+	old := w.stakeChange(c.GetId())
+	op := c.GetOperation()
 	switch {
 	case c.GetId() == "" || len(c.GetId()) > maxName || len(c.GetCredentials()) != 32 || !isValidOperation(op):
 		return Result{Refusal: refuseStakeChangeInvalid(truncate(c.GetId()))}
@@ -61,7 +62,8 @@ func CanPlanAgain(s *fsmpb.StakeChange) bool {
 
 // isValidOperation also rejects a withdrawal of 0 gwei, which is an exit in EIP-7002.
 func isValidOperation(op *fsmpb.StakeOperation) bool {
-	amount, target := op.GetAmountGwei(), len(op.GetTarget())
+	amount := op.GetAmountGwei()
+	target := len(op.GetTarget())
 	switch op.GetKind() {
 	case fsmpb.StakeOperation_KIND_TOP_UP, fsmpb.StakeOperation_KIND_WITHDRAWAL:
 		return amount > 0 && target == 0
@@ -77,7 +79,8 @@ func isValidOperation(op *fsmpb.StakeOperation) bool {
 // signStakeChange records a transaction before it is sent. The first one takes the account's next
 // nonce, replacements have the same. Its value is nil.
 func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
-	s, a := w.stakeChange(c.GetId()), c.GetAttempt()
+	s := w.stakeChange(c.GetId())
+	a := c.GetAttempt()
 	var no *Refusal
 	switch s.GetState() {
 	case fsmpb.StakeChange_STATE_PLANNED:
@@ -91,7 +94,8 @@ func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 		return Result{Refusal: no}
 	}
 	s = proto.CloneOf(s)
-	s.State, s.Attempts = fsmpb.StakeChange_STATE_PENDING, append(s.GetAttempts(), a)
+	s.State = fsmpb.StakeChange_STATE_PENDING
+	s.Attempts = append(s.GetAttempts(), a)
 	w.putStakeChange(s, "stake.sign", hexName(a.GetTxHash()))
 	return Result{}
 }
@@ -140,7 +144,8 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 // recordVerdict lets an ignored request fail. It keeps its transaction, so its ID is not signed again.
 func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) Result {
 	s = proto.CloneOf(s)
-	s.Verdict, s.Reason = c.GetVerdict(), truncate(c.GetReason())
+	s.Reason = truncate(c.GetReason())
+	s.Verdict = c.GetVerdict()
 	switch s.GetVerdict() {
 	case fsmpb.Verdict_VERDICT_ACCEPTED:
 		w.putStakeChange(s, "stake.accepted", s.GetReason())
@@ -156,7 +161,8 @@ func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChang
 }
 
 func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
-	signed, included := len(s.GetAttempts()) > 0, hasAttempt(s.GetAttempts(), c.GetTxHash())
+	included := hasAttempt(s.GetAttempts(), c.GetTxHash())
+	signed := len(s.GetAttempts()) > 0
 	switch c.GetTo() {
 	case fsmpb.StakeChange_STATE_FINAL:
 		return included
@@ -179,7 +185,8 @@ func (w *entryTxn) rewindStakeChanges(old *entryTxn) {
 		}
 		s = proto.CloneOf(s)
 		if isOpenChange(s) || CanPlanAgain(s) {
-			s.State, s.Reason = fsmpb.StakeChange_STATE_UNKNOWN, "a backup was restored: check the funding account's transactions"
+			s.State = fsmpb.StakeChange_STATE_UNKNOWN
+			s.Reason = "a backup was restored: check the funding account's transactions"
 		}
 		if n := len(s.GetAttempts()); n > 0 && len(s.GetTxHash()) == 0 {
 			s.TxHash = s.GetAttempts()[n-1].GetTxHash()

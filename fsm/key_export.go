@@ -118,7 +118,10 @@ func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
 	setPool(k, pool)
 	w.count(pool, 1)
 	if d == nil && k.GetAdopted() == nil {
-		k.Imported, k.Index, k.Sealed, k.DepositCheck = true, 0, sealed, w.firstDepositCheck()
+		k.DepositCheck = w.firstDepositCheck()
+		k.Imported = true
+		k.Index = 0
+		k.Sealed = sealed
 	}
 	w.putKey(k)
 	w.markHistoryUnknown(k.GetPubkey())

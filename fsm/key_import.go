@@ -133,7 +133,10 @@ func (w *entryTxn) endQuarantinesWithoutPod() {
 		if k.GetRestored() {
 			k.ProvenWallMs = max(k.GetProvenWallMs(), k.GetProof().GetWallMs())
 		}
-		k.Proof, k.FreeAtMs, k.ProofFence, k.Restored = nil, 0, k.GetFence(), false
+		k.Proof = nil
+		k.FreeAtMs = 0
+		k.ProofFence = k.GetFence()
+		k.Restored = false
 		w.record("key.free", hexName(k.GetPubkey()), "")
 		freed = append(freed, k)
 	}

@@ -197,7 +197,10 @@ func (w *entryTxn) takeBack(a *fsmpb.Allocation, gone map[string]bool) (keys []*
 	for _, pubkey := range a.GetKeys() {
 		if gone[string(pubkey)] {
 			k := copyKey(w.key(pubkey))
-			k.Holder, k.ProofFence, k.FreeAtMs, k.ProvenWallMs = nil, k.GetFence(), 0, max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+			k.Holder = nil
+			k.ProofFence = k.GetFence()
+			k.FreeAtMs = 0
+			k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 			keys = append(keys, k)
 		}
 	}
@@ -239,7 +242,8 @@ func (w *entryTxn) lowerRequest(c keyRequest, has uint32) {
 		w.withdraw(r)
 	default:
 		r = copyRequest(r)
-		r.Keys, r.Want = c.GetKeys(), c.GetKeys()-has
+		r.Want = c.GetKeys() - has
+		r.Keys = c.GetKeys()
 		mustInsert(w.txn, tableRequests, r)
 		w.touch(r.GetPool())
 		w.trim(r)

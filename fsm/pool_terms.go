@@ -70,7 +70,8 @@ func (w *entryTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64)
 
 func (w *entryTxn) checkRoomForTerms(more int) *Refusal {
 	n, err := w.txn.Len(tableTerms, indexID)
-	if must(err); n+more > maxTerms {
+	must(err)
+	if n+more > maxTerms {
 		return refuseTooManyTerms(maxTerms)
 	}
 	return nil

@@ -261,7 +261,8 @@ func (c *checker) checkPauses() {
 		}
 	}
 	for p := range c.view.Pauses() {
-		scope, cause := p.GetTarget().GetScope(), p.GetCause()
+		scope := p.GetTarget().GetScope()
+		cause := p.GetCause()
 		if scope == fsmpb.PauseTarget_SCOPE_UNSPECIFIED || p.GetReason() == "" ||
 			cause == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && scope != fsmpb.PauseTarget_SCOPE_KEY ||
 			cause == fsmpb.Pause_CAUSE_SLASHING && scope != fsmpb.PauseTarget_SCOPE_POOL {

@@ -47,8 +47,10 @@ func kubernetesClusterOf(k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
 		State: "unknown", Reason: healthReason(k), UserCredential: fsm.UserCredentialText(k.GetUserCredential()),
 	}}
 	if h := k.GetHealth(); h != nil {
-		w.Status.State, w.Status.Version, w.Status.CredentialExpires = cmp.Or(h.GetCode(),
-			"ready"), h.GetVersion(), httpserver.Time(h.GetExpiresWallMs())
+		w.Status.State = cmp.Or(h.GetCode(),
+			"ready")
+		w.Status.Version = h.GetVersion()
+		w.Status.CredentialExpires = httpserver.Time(h.GetExpiresWallMs())
 	}
 	if k.GetMonitor() {
 		w.Spec.CSRStatus = statusFromMonitor
@@ -146,7 +148,9 @@ func (s *Service) putCluster(c *httpserver.Call, replace bool) (httpserver.Answe
 		return httpserver.Answer{}, badKubeconfig(err)
 	}
 	k := o.GetCluster()
-	k.Server, k.Authority, k.TlsServerName = registered.Server, string(registered.CA), registered.TLSServerName
+	k.Server = registered.Server
+	k.Authority = string(registered.CA)
+	k.TlsServerName = registered.TLSServerName
 	canonical := registered.Canonical()
 	defer clear(canonical)
 	kept, err := httpserver.Await(c, func(ctx context.Context) (*fsmpb.Object, error) {

@@ -30,9 +30,12 @@ func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 		}
 		return all
 	}
-	k.DefaultRequests, k.DefaultLimits = read("defaultRequests"), read("defaultLimits")
+	k.DefaultRequests = read("defaultRequests")
+	k.DefaultLimits = read("defaultLimits")
 	for _, name := range slices.Sorted(maps.Keys(k.GetDefaultRequests())) {
-		if request, limit := k.GetDefaultRequests()[name], k.GetDefaultLimits()[name]; exceeds(request, limit) {
+		request := k.GetDefaultRequests()[name]
+		limit := k.GetDefaultLimits()[name]
+		if exceeds(request, limit) {
 			spec.Fail("defaultRequests", "%s %s exceeds its default limit %s", problem.QuoteName(name), problem.Quote(request), problem.Quote(limit))
 		}
 	}

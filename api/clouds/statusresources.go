@@ -33,12 +33,14 @@ func (q statusQuery) addResources(v *fsm.View, w *wire.LogicalCloudStatus) {
 		for _, r := range list {
 			counts[cmp.Or(r.DeployedStatus, r.ReadyStatus)]++
 		}
-		w.Clusters[i].Resources, w.Clusters[i].Connectivity = &list, connectivity(v.KubernetesCluster(c.ClusterProvider, c.Cluster))
+		w.Clusters[i].Resources = &list
+		w.Clusters[i].Connectivity = connectivity(v.KubernetesCluster(c.ClusterProvider, c.Cluster))
 	}
 	if q.deployed {
 		w.DeployedCounts = counts
 	} else {
-		w.ReadyStatus, w.ReadyCounts = readyStatus(w), counts
+		w.ReadyStatus = readyStatus(w)
+		w.ReadyCounts = counts
 	}
 }
 
@@ -64,7 +66,8 @@ func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.Clo
 			GVK: wire.GroupVersionKind{Group: kind.Group, Version: kind.Version, Kind: kind.Kind}, Name: name, ReadyStatus: p.ready,
 		}
 		if q.deployed {
-			r.ReadyStatus, r.DeployedStatus = "", p.deployed
+			r.ReadyStatus = ""
+			r.DeployedStatus = p.deployed
 		}
 		list = append(list, r)
 	}

@@ -38,7 +38,8 @@ func (s *Service) getSeal(c *httpserver.Call) (httpserver.Answer, error) {
 			Term: int64(t.GetVersion()), Records: httpserver.Int(t.GetRecords()), ImportedKeys: httpserver.Int(t.GetRecords()),
 			Uses: httpserver.Int(t.GetUses()),
 		}
-		if one.Seed = seed != nil && fsm.DataKeyVersion(seed) == t.GetVersion(); one.Seed {
+		one.Seed = seed != nil && fsm.DataKeyVersion(seed) == t.GetVersion()
+		if one.Seed {
 			one.ImportedKeys--
 		}
 		w.Terms = append(w.Terms, one)
@@ -56,7 +57,9 @@ func sealKeys(view *fsm.View) []wire.SealKey {
 		return byID[id]
 	}
 	for _, k := range seal.Wrapping(view) {
-		get(k.ID).Wraps, get(k.ID).Version = true, k.Version
+		key := get(k.ID)
+		key.Wraps = true
+		key.Version = k.Version
 	}
 	for m := range view.Members() {
 		for _, k := range m.GetKeys() {

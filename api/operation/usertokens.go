@@ -28,7 +28,8 @@ func (s *Service) userTokenRoutes() []httpserver.Route {
 }
 
 func listUserTokens(c *httpserver.Call) (httpserver.Answer, error) {
-	project, cloud := c.Param("project"), c.Param("cloud")
+	project := c.Param("project")
+	cloud := c.Param("cloud")
 	if c.View.Cloud(project, cloud) == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "logical cloud %s/%s does not exist", project, cloud)
 	}
@@ -48,7 +49,8 @@ func (s *Service) createUserToken(c *httpserver.Call, body wire.NewToken) (https
 	case len(body.Projects) > 0 || body.Cloud != "":
 		return httpserver.Answer{}, problem.BadField("cloud", "omit projects and cloud: the path names them")
 	}
-	body.Projects, body.Cloud = []string{c.Param("project")}, c.Param("cloud")
+	body.Projects = []string{c.Param("project")}
+	body.Cloud = c.Param("cloud")
 	return s.createToken(c, body)
 }
 
@@ -60,7 +62,9 @@ func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if project, cloud := c.Param("project"), c.Param("cloud"); !fsm.IsTokenOf(c.Node().View().Token(id), project, cloud) {
+	project := c.Param("project")
+	cloud := c.Param("cloud")
+	if !fsm.IsTokenOf(c.Node().View().Token(id), project, cloud) {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "logical cloud %s/%s has no token %s", project, cloud, id)
 	}
 	return s.revokeToken(c)

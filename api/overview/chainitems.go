@@ -27,7 +27,9 @@ var missTexts = map[wire.MissReason]string{
 
 func missingItem(p *fsmpb.Pod, text string) item {
 	it := podItem("duties-missed", p, time.Time{})
-	it.title, it.text, it.action = it.object+" misses duties", text, checkClient
+	it.title = it.object + " misses duties"
+	it.text = text
+	it.action = checkClient
 	return it
 }
 
@@ -98,7 +100,8 @@ func (c *census) contradictedItems(view *fsm.View) (items []item) {
 
 func contradictedItem(pool string, keys []*fsmpb.Key) item {
 	k := keys[0]
-	key, more := httpserver.Hex(k.GetPubkey()), ""
+	key := httpserver.Hex(k.GetPubkey())
+	more := ""
 	if n := len(keys) - 1; n > 0 {
 		more = fmt.Sprintf(" So did %d more.", n)
 	}

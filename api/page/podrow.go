@@ -42,12 +42,15 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	if a.GetRemote() || a == nil && p.request.GetRemote() {
 		row.Signs = "Remote signer"
 	}
-	if row.Pool = v.poolLabel(p.pool()); shares.IsShare(a) {
+	row.Pool = v.poolLabel(p.pool())
+	if shares.IsShare(a) {
 		row.Status = poolPodStatus[v.state.PoolPod(p.Pod).GetState()]
 	}
 	v.showSigning(&row, p)
 	var balance uint64
-	epoch, statuses, all := int64(-1), make(map[string]int), s.namesPod(p)
+	epoch := int64(-1)
+	statuses := make(map[string]int)
+	all := s.namesPod(p)
 	for _, pubkey := range a.GetKeys() {
 		k := v.shown(v.state.Key(pubkey))
 		balance += k.GetEffectiveBalanceGwei()
@@ -59,7 +62,9 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 			row.Keys = append(row.Keys, v.keyRow(k))
 		}
 	}
-	row.Validators, row.Balance, row.Signed = validatorCounts(statuses), billions(balance), v.epochText(epoch)
+	row.Validators = validatorCounts(statuses)
+	row.Balance = billions(balance)
+	row.Signed = v.epochText(epoch)
 	if open {
 		row.More = len(a.GetKeys()) - len(row.Keys)
 		v.explain(&row, p)

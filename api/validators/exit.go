@@ -112,7 +112,8 @@ func (c Chain) foreseeExit(
 		reached = min(reached, v.HeadSlot/uint64(c.SlotsPerEpoch)) //nolint:gosec // positive
 		terms.epoch = min(terms.epoch, reached)
 	}
-	exit, withdrawable := v.ExitEpoch, v.WithdrawableEpoch
+	exit := v.ExitEpoch
+	withdrawable := v.WithdrawableEpoch
 	switch {
 	case exit != beacon.NotScheduled:
 		p.Obstacle = errExiting.Error()
@@ -286,7 +287,8 @@ func (s *Service) termsOfExit(
 		return terms, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex,
 			*body.ValidatorIndex)
 	case preview.Obstacle != "" && body.Submit: // a signed exit stays valid until the obstacle is gone (EIP-7044)
-		if err = problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle); preview.Obstacle == errExiting.Error() {
+		err = problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
+		if preview.Obstacle == errExiting.Error() {
 			err = errors.Join(err, errExiting)
 		}
 		return terms, err

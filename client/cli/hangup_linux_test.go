@@ -69,7 +69,8 @@ func TestWatchOutlivesSIGHUPButNotItsTerminal(t *testing.T) {
 
 func TestServiceOutlivesItsTerminal(t *testing.T) {
 	t.Parallel()
-	signer, reserved := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})), httptest.NewServer(nil)
+	signer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	reserved := httptest.NewServer(nil)
 	t.Cleanup(signer.Close)
 	reserved.Close()
 	_, terminal, ended := startOnTerminal(t, "signer-proxy", "--signer", signer.URL, "--listen", reserved.Listener.Addr().String(),

@@ -156,7 +156,8 @@ func TestCacheIsUsedWhileClusterIsUnreachable(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	first, _ := b.get(t)
-	b.looks, b.awaits = errAway, errAway
+	b.looks = errAway
+	b.awaits = errAway
 	b.now = start.Add(6 * time.Minute)
 	kept, until := b.get(t)
 	require.Equal(t, first, kept)
@@ -192,7 +193,10 @@ func TestRejectionsAndLocalErrors(t *testing.T) {
 			t.Parallel()
 			b := newBench(t)
 			_, _ = b.get(t)
-			b.now, b.fails, b.awaits, b.gives = start.Add(6*time.Minute), test.fails, test.fails, issue(t, start, time.Hour)
+			b.now = start.Add(6 * time.Minute)
+			b.fails = test.fails
+			b.awaits = test.fails
+			b.gives = issue(t, start, time.Hour)
 			c, _, err := b.Get(t.Context())
 			require.ErrorIs(t, err, test.fails)
 			require.Zero(t, c)
@@ -207,7 +211,9 @@ func TestWaitsForTheNewGeneration(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	_, _ = b.get(t)
-	b.now, b.fails, b.gives = start.Add(6*time.Minute), errPending, issue(t, start.Add(6*time.Minute), time.Hour)
+	b.now = start.Add(6 * time.Minute)
+	b.fails = errPending
+	b.gives = issue(t, start.Add(6*time.Minute), time.Hour)
 	c, _ := b.get(t)
 	require.Equal(t, b.gives, c)
 	require.Equal(t, []bool{true, false, true}, b.asked)
@@ -216,7 +222,8 @@ func TestWaitsForTheNewGeneration(t *testing.T) {
 func TestWithoutACache(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
-	b.Cache, b.For = nil, 0
+	b.Cache = nil
+	b.For = 0
 	for range 2 {
 		_, until, err := b.Get(t.Context())
 		require.NoError(t, err)
@@ -238,7 +245,8 @@ func TestClockThatWentBack(t *testing.T) {
 func TestParallel(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int32
-	folder, gives := filepath.Join(t.TempDir(), "c"), issue(t, time.Now().Add(-time.Minute), time.Hour)
+	folder := filepath.Join(t.TempDir(), "c")
+	gives := issue(t, time.Now().Add(-time.Minute), time.Hour)
 	var wait sync.WaitGroup
 	for range 16 {
 		wait.Go(func() {

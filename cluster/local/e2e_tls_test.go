@@ -89,7 +89,9 @@ func requireRedirected(t *testing.T, l *launcherProcess, leader ClusterNode) {
 func servedCertificate(t *testing.T, address, protocol string, config *tls.Config) string {
 	t.Helper()
 	config = config.Clone()
-	config.NextProtos, config.ServerName, config.MinVersion = []string{protocol}, loopback, tls.VersionTLS13
+	config.NextProtos = []string{protocol}
+	config.ServerName = loopback
+	config.MinVersion = tls.VersionTLS13
 	conn, err := (&tls.Dialer{Config: config}).DialContext(t.Context(), "tcp", address)
 	require.NoError(t, err)
 	defer conn.Close()
@@ -154,7 +156,8 @@ func requireCertificatesReloaded(t *testing.T, l *launcherProcess) {
 func requireForeignNodeRejected(t *testing.T, l *launcherProcess) {
 	t.Helper()
 	keysteward, _ := binaries(t)
-	file, dir := l.file(), t.TempDir()
+	file := l.file()
+	dir := t.TempDir()
 	authority := func(name, kind string) []byte {
 		text, err := os.ReadFile(filepath.Join(l.dir, "tls", "ca", name+"."+kind))
 		require.NoError(t, err)
@@ -186,7 +189,8 @@ func requireForeignNodeRejected(t *testing.T, l *launcherProcess) {
 		"--token-hashes", filepath.Join(l.dir, "tokens", "hashes.json"), "--seal", "file:"+filepath.Join(l.dir, "kek"),
 		"--api-addr", "127.0.0.1:0", "--raft-addr", address, "--peers", strings.Join(peers, ","),
 		"--raft-tls-cert", filepath.Join(own, "raft.crt"), "--raft-tls-key", filepath.Join(own, "raft.key"), "--raft-tls-ca", both)
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	require.NoError(t, cmd.Start())
 	require.Eventually(t, func() bool {
 		return strings.Contains(out.String(), "rejected this node's certificate")

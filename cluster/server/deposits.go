@@ -132,11 +132,13 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 		return cfg, fmt.Errorf("--max-fee-gwei %d: expected 1 to %d", o.maxFeeGwei, maxFeeGwei)
 	}
 	var err error
-	if cfg.Network, err = o.networkOf(); err != nil {
+	cfg.Network, err = o.networkOf()
+	if err != nil {
 		return cfg, err
 	}
 	watchOnly := o.off() && o.keystore+o.passwordFile+o.signer+o.signerAddress == ""
-	if cfg.Withdrawal, err = o.withdrawal(); err != nil && (!watchOnly || o.withdrawalAddress != "") {
+	cfg.Withdrawal, err = o.withdrawal()
+	if err != nil && (!watchOnly || o.withdrawalAddress != "") {
 		return cfg, err
 	}
 	if o.withdrawalAddress != "" {
@@ -149,8 +151,11 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	}
 	if watchOnly {
 		cfg.Funding = funding.None{}
-	} else if cfg.Funding, err = o.funding(); err != nil {
-		return cfg, err
+	} else {
+		cfg.Funding, err = o.funding()
+		if err != nil {
+			return cfg, err
+		}
 	}
 	return cfg, cfg.Check()
 }

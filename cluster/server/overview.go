@@ -22,7 +22,8 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 		Reports: overview.NewReports(func() overview.Report { return c.ownReport(o.version) }, c.members),
 	}
 	if d.Configured() {
-		c.overview.KeyCost, c.overview.MaxFeeWei = d.KeyCost, d.MaxFee()
+		c.overview.MaxFeeWei = d.MaxFee()
+		c.overview.KeyCost = d.KeyCost
 	}
 }
 

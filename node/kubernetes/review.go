@@ -58,7 +58,8 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		if first = cmp.Or(first, config); config.Host != first.Host {
+		first = cmp.Or(first, config)
+		if config.Host != first.Host {
 			return nil, errors.New("the server has changed: restart this node")
 		}
 		config.Dial = (&net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
@@ -76,8 +77,11 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 func readConfig(source string, files *reload.Files) (config *rest.Config, err error) {
 	if source != InCluster {
 		config, err = fromFile(source, files)
-	} else if config, err = rest.InClusterConfig(); err == nil {
-		files.Add(config.CAFile, config.BearerTokenFile)
+	} else {
+		config, err = rest.InClusterConfig()
+		if err == nil {
+			files.Add(config.CAFile, config.BearerTokenFile)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -169,7 +173,8 @@ func (r *Reviewer) podOf(status authentication.TokenReviewStatus) (podtoken.Pod,
 	if !found || !both || namespace == "" || name == "" {
 		return reject("not a service account token")
 	}
-	podName, podUID := status.User.Extra[extraPodName], status.User.Extra[extraPodUID]
+	podName := status.User.Extra[extraPodName]
+	podUID := status.User.Extra[extraPodUID]
 	if len(podName) != 1 || len(podUID) != 1 || podName[0] == "" || podUID[0] == "" {
 		return reject("not bound to a pod")
 	}

@@ -90,7 +90,10 @@ func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link,
 		d := net.Dialer{LocalAddr: from, Timeout: dialTimeout, Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()}
 		return d.DialContext(ctx, "tcp", address)
 	}
-	k.raft, k.peer, k.terms, k.raftEnded = newAccepted(k), newAccepted(k), newAccepted(k), make(chan struct{}, 1)
+	k.raft = newAccepted(k)
+	k.peer = newAccepted(k)
+	k.terms = newAccepted(k)
+	k.raftEnded = make(chan struct{}, 1)
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	k.running.Go(k.accept)
 	return k, nil
@@ -175,7 +178,8 @@ func (k *Link) register(conn net.Conn) *linkConn {
 	k.open[c] = struct{}{}
 	k.accepted++
 	var oldest *linkConn
-	if k.pending = append(k.pending, c); len(k.pending) > maxPending {
+	k.pending = append(k.pending, c)
+	if len(k.pending) > maxPending {
 		oldest = k.pending[0]
 		k.pending = k.pending[1:]
 	}
@@ -225,7 +229,8 @@ func (k *Link) receiveHello(c *linkConn) (protocol byte, target string, err erro
 			return 0, "", fmt.Errorf("handshake: %w", err)
 		}
 	}
-	if protocol, target, err = readHello(c); err != nil {
+	protocol, target, err = readHello(c)
+	if err != nil {
 		return 0, "", err
 	}
 	if ok && secured.ConnectionState().NegotiatedProtocol != alpnOf(protocol) {

@@ -154,7 +154,8 @@ func NewPoolPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, er
 	plan.Warnings = slices.Concat(wanted.Warnings, checked.Warnings)
 	change := Change{Operation: Add, Kind: "pool", Name: name, Details: Differences(nil, ExportPool(checked))}
 	if exists {
-		change.Operation, change.Details = Modify, Differences(ExportPool(old), ExportPool(checked))
+		change.Details = Differences(ExportPool(old), ExportPool(checked))
+		change.Operation = Modify
 	}
 	change.send = func(ctx context.Context) error {
 		_, err := pool.Put(ctx, wanted.Spec)

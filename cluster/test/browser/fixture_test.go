@@ -144,7 +144,8 @@ func (f *fixture) assign(namespace, name, kubernetesNode string, keys uint32) {
 
 func (f *fixture) observe(namespace, name string, o *fsmpb.PodObservation) {
 	a := f.View().Allocation(namespace, name)
-	o.Pod, o.Fence = a.GetPod(), a.GetFence()
+	o.Pod = a.GetPod()
+	o.Fence = a.GetFence()
 	f.Must(&fsmpb.Command{
 		Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}},
 	})
@@ -218,7 +219,10 @@ func (f *fixture) addClouds(t *testing.T) {
 			f.RequestCertificate("retail", cloud, name)
 			if cloud == "shop" || name == "east" {
 				f.ObserveCertificate("retail", cloud, name, fsmpb.CertificateObservation_KIND_ISSUED, func(o *fsmpb.CertificateObservation) {
-					o.Pem, o.Serial, o.NotBeforeWallMs, o.NotAfterWallMs = certificate, "4d", time.Now().UnixMilli(), self.NotAfter.UnixMilli()
+					o.Pem = certificate
+					o.Serial = "4d"
+					o.NotBeforeWallMs = time.Now().UnixMilli()
+					o.NotAfterWallMs = self.NotAfter.UnixMilli()
 				})
 				f.ObserveCertificate("retail", cloud, name, fsmpb.CertificateObservation_KIND_APPLIED)
 			}
@@ -226,6 +230,7 @@ func (f *fixture) addClouds(t *testing.T) {
 	}
 	f.ObserveCertificate("retail", "cache", "west", fsmpb.CertificateObservation_KIND_APPROVED)
 	f.ObserveCertificate("retail", "cache", "edge", fsmpb.CertificateObservation_KIND_DENIED, func(o *fsmpb.CertificateObservation) {
-		o.Code, o.Detail = "denied", markup
+		o.Code = "denied"
+		o.Detail = markup
 	})
 }

@@ -44,7 +44,8 @@ func (p *pod) anyNode() int { return p.r.IntN(len(p.apis)) }
 
 // simulate simulates one pod from its first request to the confirmation that it stopped.
 func (p *pod) simulate(ctx context.Context) {
-	uid, keys := p.newUID(), 1+p.r.Int64N(3)
+	uid := p.newUID()
+	keys := 1 + p.r.Int64N(3)
 	mine := p.obtain(ctx, uid, keys)
 	if mine == nil {
 		p.withdraw(ctx, uid)
@@ -85,7 +86,9 @@ func (p *pod) newUID() string {
 	for i := range id {
 		id[i] = byte(p.r.Uint32()) //nolint:gosec // the lowest eight bits
 	}
-	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80 // RFC 9562, version 4
+	// RFC 9562, version 4
+	id[6] = id[6]&0x0f | 0x40
+	id[8] = id[8]&0x3f | 0x80
 	return id.String()
 }
 

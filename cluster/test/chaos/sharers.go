@@ -122,7 +122,8 @@ func (p *sharer) spend(ctx context.Context, d time.Duration, state wire.PoolPodR
 		}
 		works := state == wire.PoolPodReportStateClientUp && signs
 		p.all.mu.Lock()
-		if delete(p.all.loaded, p.pod); works {
+		delete(p.all.loaded, p.pod)
+		if works {
 			p.all.loaded[p.pod] = p.keys
 		}
 		others := p.all.keys
@@ -139,13 +140,16 @@ func (p *sharer) spend(ctx context.Context, d time.Duration, state wire.PoolPodR
 // ask attests with the next key like a correct client. At times it also asks for conflicting messages, or with any pod's key.
 func (p *sharer) ask(ctx context.Context, others []string) {
 	p.turn++
-	key, node, slot := p.keys[p.turn%len(p.keys)], p.r.IntN(p.cluster.count), p.chain.Slot(time.Now())
+	key := p.keys[p.turn%len(p.keys)]
+	node := p.r.IntN(p.cluster.count)
+	slot := p.chain.Slot(time.Now())
 	message := p.chain.AttestationSince(slot/slotsPerEpoch-1, slot, 0)
 	switch p.r.IntN(4) {
 	case 0:
 		p.attempt(ctx, &p.asking)
 	case 1:
-		key, message = others[p.r.IntN(len(others))], p.chain.Block(slot, 0)
+		key = others[p.r.IntN(len(others))]
+		message = p.chain.Block(slot, 0)
 	}
 	p.asking.TryGo(func() error {
 		p.sign(ctx, node, key, message)
@@ -172,7 +176,8 @@ func (p *sharer) report(ctx context.Context, state wire.PoolPodReportState) bool
 	if share.ShareVersion != p.share.ShareVersion {
 		p.keys = share.Keys
 	}
-	p.share, p.known = share, share.LoadedVersion
+	p.share = share
+	p.known = share.LoadedVersion
 	p.all.mu.Lock()
 	defer p.all.mu.Unlock()
 	for _, key := range p.keys {
@@ -213,7 +218,8 @@ func (p *sharer) post(ctx context.Context, r wire.PoolPodReport, share *wire.Poo
 // awaitCopies calms the pods, and waits until each key is loaded by as many as its pool has copies, and has signed anew.
 func (s *sharers) awaitCopies(ctx context.Context) error {
 	s.calm.Store(true)
-	slot, lacks := s.validators.chain.Slot(time.Now())+1, ""
+	slot := s.validators.chain.Slot(time.Now()) + 1
+	lacks := ""
 	if err := await.For(ctx, healthTime, errCopies, func() bool { lacks = s.lacking(slot); return lacks == "" }); err != nil {
 		return fmt.Errorf("%w: %s", err, lacks)
 	}

@@ -40,7 +40,8 @@ func (p *pass) readChain(ctx context.Context) (err error) {
 	defer func() {
 		w := (*waiting.Reason)(nil)
 		p.metrics.syncing.WithLabelValues().Set(gauge.OneIf(errors.As(err, &w) && w.Code == waiting.ChainSyncing))
-		if p.metrics.Up.WithLabelValues().Set(gauge.OneIf(err == nil)); err != nil {
+		p.metrics.Up.WithLabelValues().Set(gauge.OneIf(err == nil))
+		if err != nil {
 			p.checked = false
 		}
 	}()
@@ -51,7 +52,8 @@ func (p *pass) readChain(ctx context.Context) (err error) {
 		return err
 	}
 	p.watchHead()
-	if p.history, err = p.historyChecker.Check(ctx, p.client, p.cfg.Network, p.view, p.chain.Status); err != nil {
+	p.history, err = p.historyChecker.Check(ctx, p.client, p.cfg.Network, p.view, p.chain.Status)
+	if err != nil {
 		return err
 	}
 	if err := p.clients.AgreeOnFinal(ctx, p.chain.Status); err != nil {
@@ -70,7 +72,8 @@ func (p *pass) readChain(ctx context.Context) (err error) {
 // connect selects the client for this pass.
 func (c *Controller) connect(ctx context.Context) (err error) {
 	if c.clients == nil {
-		if c.clients, err = chain.NewClients(ctx, c.cfg.RPC, c.log, c.cfg.Now, &c.metrics.Metrics); err != nil {
+		c.clients, err = chain.NewClients(ctx, c.cfg.RPC, c.log, c.cfg.Now, &c.metrics.Metrics)
+		if err != nil {
 			return err
 		}
 	}
@@ -81,7 +84,8 @@ func (c *Controller) connect(ctx context.Context) (err error) {
 }
 
 func (p *pass) readChainView(ctx context.Context) (err error) {
-	cfg, c := p.cfg, p.client
+	cfg := p.cfg
+	c := p.client
 	account := cfg.Funding.Address()
 	var balance, tip hexutil.Big
 	var latest, pending hexutil.Uint64
@@ -104,12 +108,14 @@ func (p *pass) readChainView(ctx context.Context) (err error) {
 	if p.chain.Head.BaseFee == nil {
 		return waiting.For(waiting.ChainUnreachable, "execution client %s has no base fee in its head block: EIP-1559 is required", c.URL)
 	}
-	p.chain.latest, p.chain.pending = uint64(latest), uint64(pending)
+	p.chain.latest = uint64(latest)
+	p.chain.pending = uint64(pending)
 	p.chain.used = map[common.Address]uint64{account: p.chain.latest}
 	for other, n := range used {
 		p.chain.used[other] = uint64(*n)
 	}
-	p.chain.balance, p.chain.tip = balance.ToInt(), tip.ToInt()
+	p.chain.balance = balance.ToInt()
+	p.chain.tip = tip.ToInt()
 	return nil
 }
 
@@ -129,7 +135,8 @@ const finalInterval = 32
 // recordFinal records a final block before anything is signed, so that later leaders and the
 // indexes of all nodes detect another chain with the same genesis block.
 func (p *pass) recordFinal(ctx context.Context) error {
-	view, final := p.session.View(), p.chain.Final
+	view := p.session.View()
+	final := p.chain.Final
 	if !p.chain.HasFinal || p.account(view) == nil || !hasWork(view) {
 		return nil
 	}

@@ -93,7 +93,8 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 	if r := c.GetRequests(); len(r) > 0 && r[0].GetBlock() != nil { // also one that another node was asked for
 		l.pauses.note(proposal, now)
 	}
-	c.PresentSlot, c.SlotsPerEpoch = l.chain.slot(now), uint64(l.chain.SlotsPerEpoch) //nolint:gosec // positive
+	c.PresentSlot = l.chain.slot(now)
+	c.SlotsPerEpoch = uint64(l.chain.SlotsPerEpoch) //nolint:gosec // positive
 	early := make(map[int]*fsm.Refusal)
 	c, keys := l.withoutEarly(c, now, early)
 	c.SlotMs = uint64(l.chain.SecondsPerSlot) * 1000 //nolint:gosec // positive
@@ -104,7 +105,8 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 			return nil, fmt.Errorf("decide signatures: %w", err)
 		}
 		var ok bool
-		if decided, ok = value.(fsm.SignatureDecisions); !ok {
+		decided, ok = value.(fsm.SignatureDecisions)
+		if !ok {
 			return nil, fmt.Errorf("decide signatures: unexpected result %T", value)
 		}
 	}
@@ -117,7 +119,8 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 		if len(decided) == 0 {
 			return nil, errors.New("decide signatures: too few decisions")
 		}
-		list, decided = append(list, decided[0]), decided[1:]
+		list = append(list, decided[0])
+		decided = decided[1:]
 	}
 	return list, nil
 }
@@ -154,7 +157,8 @@ func (l *leader) checkHolder(ctx context.Context, p *fsmpb.Pod, pubkey validator
 	got := answer{}
 	if l.node.Leads() {
 		var err error
-		if got, err = l.holder(ctx, k); err != nil {
+		got, err = l.holder(ctx, k)
+		if err != nil {
 			return err
 		}
 	} else if err := l.ask(ctx, HolderPath, k, &got); err != nil {

@@ -28,7 +28,9 @@ func unconnected(t testing.TB, s *state, now func() time.Time) *Watcher {
 // realisticPod returns a pod of a realistic size.
 func realisticPod(i int) *core.Pod {
 	pod := &core.Pod{}
-	pod.Namespace, pod.Name, pod.UID = "validators", fmt.Sprintf("validator-%d", i), types.UID(fmt.Sprintf("%036d", i))
+	pod.Namespace = "validators"
+	pod.Name = fmt.Sprintf("validator-%d", i)
+	pod.UID = types.UID(fmt.Sprintf("%036d", i))
 	pod.Annotations = map[string]string{"kubectl.kubernetes.io/last-applied-configuration": strings.Repeat("x", 2000)}
 	pod.Spec.NodeName = fmt.Sprintf("machine-%d", i%50)
 	for j := range 4 {
@@ -80,7 +82,8 @@ func TestRememberedPodsAreLimited(t *testing.T) {
 	s := newState(t, 2)
 	now := time.Unix(1_000_000, 0)
 	w := unconnected(t, s, func() time.Time { return now })
-	holder, waits := realisticPod(1), realisticPod(2)
+	holder := realisticPod(1)
+	waits := realisticPod(2)
 	s.allocate(holder, 2)
 	gone := func(pod *core.Pod) {
 		w.listWatches[0].event(watch.Event{Type: watch.Deleted, Object: pod})
@@ -105,7 +108,8 @@ func TestPodsMissingFromList(t *testing.T) {
 	t.Parallel()
 	s := newState(t, 2)
 	w := unconnected(t, s, nil)
-	holder, other := realisticPod(1), realisticPod(2)
+	holder := realisticPod(1)
+	other := realisticPod(2)
 	s.allocate(holder, 2)
 	w.mu.Lock()
 	defer w.mu.Unlock()

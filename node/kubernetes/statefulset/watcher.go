@@ -62,7 +62,8 @@ func New(cfg Config) (*Watcher, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", w, err)
 	}
-	w.sets, w.setWatches = short.StatefulSets(cfg.Namespace), long.StatefulSets(cfg.Namespace)
+	w.sets = short.StatefulSets(cfg.Namespace)
+	w.setWatches = long.StatefulSets(cfg.Namespace)
 	w.informer = cache.NewSharedInformer(w.lister(), &apps.StatefulSet{}, 0)
 	return w, nil
 }
@@ -182,7 +183,8 @@ func (w *Watcher) Ordinal(name string) (i int, ok bool) {
 	if !ok || err != nil || i < 0 || strconv.Itoa(i) != text {
 		return 0, false
 	}
-	if i -= firstOrdinal(w.cached()); i < 0 {
+	i -= firstOrdinal(w.cached())
+	if i < 0 {
 		return math.MaxInt, true
 	}
 	return i, true

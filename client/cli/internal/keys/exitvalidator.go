@@ -128,11 +128,13 @@ func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err erro
 	if cmd.Flags().Changed("validator-index") {
 		r.request.ValidatorIndex = &f.validatorIndex
 	}
-	if r.folder.password, err = readExitPassword(f.passwordFile); err != nil {
+	r.folder.password, err = readExitPassword(f.passwordFile)
+	if err != nil {
 		return err
 	}
 	defer r.folder.password.Zero()
-	if r.client, err = f.Open(cmd, a); err != nil {
+	r.client, err = f.Open(cmd, a)
+	if err != nil {
 		return err
 	}
 	defer r.client.Close()
@@ -187,7 +189,8 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 			}
 		}
 	}
-	if r.meter.Close(); r.out != "" && !r.Quiet {
+	r.meter.Close()
+	if r.out != "" && !r.Quiet {
 		fmt.Fprintf(r.cmd.OutOrStdout(), "%s written to %s, %d kept\n", format.Plural(signed, "signed exit"), r.out, len(all)-len(wanted))
 	}
 	return nil
@@ -203,7 +206,8 @@ func (r *exitRun) withoutFile(all []wire.ExitPreview) (wanted []wire.ExitPreview
 	}
 	for _, v := range all {
 		has, err := r.folder.has(v)
-		if err = cmp.Or(err, r.cmd.Context().Err()); err != nil {
+		err = cmp.Or(err, r.cmd.Context().Err())
+		if err != nil {
 			return nil, err
 		}
 		if !has {
@@ -215,7 +219,8 @@ func (r *exitRun) withoutFile(all []wire.ExitPreview) (wanted []wire.ExitPreview
 
 // confirm prints what the exits mean, and asks.
 func (r *exitRun) confirm(validators []wire.ExitPreview) error {
-	obstacles, count := showExits(r.cmd.ErrOrStderr(), validators), format.Plural(len(validators), "validator")
+	obstacles := showExits(r.cmd.ErrOrStderr(), validators)
+	count := format.Plural(len(validators), "validator")
 	warning := "An exit cannot be undone. Keep the validator running until it takes effect."
 	if r.signsOnly() {
 		warning = "Anyone who has a signed exit can submit it at any time, and that cannot be undone."
@@ -319,7 +324,8 @@ func (r *exitRun) deliver(v wire.ExitPreview, exit wire.SignedExit) error {
 		return fmt.Errorf("%w: %w", client.ErrAnswer, err)
 	}
 	signed := SignedExit{Signature: exit.Signature}
-	signed.Message.Epoch, signed.Message.ValidatorIndex = exit.Epoch, exit.ValidatorIndex
+	signed.Message.Epoch = exit.Epoch
+	signed.Message.ValidatorIndex = exit.ValidatorIndex
 	switch {
 	case r.out != "":
 		return r.folder.write(key.String(), signed)

@@ -156,7 +156,8 @@ func (f *exportFlags) say(cmd *cobra.Command, keys int, kind string) {
 
 func (f *exportFlags) exportPaid(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	var deposits []validator.DepositData
-	signed, chain := 0, int64(0)
+	signed := 0
+	chain := int64(0)
 	for d, err := range c.Pool(f.pool).Deposits(ctx, "") {
 		if err != nil {
 			return err

@@ -123,7 +123,8 @@ func (f *generateFlags) claim(wanted batch) (_ batch, fresh bool, _ error) {
 	text, err := textfile.ReadDocument(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		wanted.ID = rand.Text()
-		if text, err = json.Marshal(wanted); err == nil {
+		text, err = json.Marshal(wanted)
+		if err == nil {
 			err = kit.CreateFile(name, text, 0o600)
 		}
 		return wanted, true, err
@@ -132,7 +133,8 @@ func (f *generateFlags) claim(wanted batch) (_ batch, fresh bool, _ error) {
 	if err == nil {
 		err = json.Unmarshal(text, &stored)
 	}
-	if wanted.ID = stored.ID; err == nil && stored != wanted {
+	wanted.ID = stored.ID
+	if err == nil && stored != wanted {
 		flags := fmt.Sprintf("--pool %s --count %d", stored.Pool, stored.Count)
 		if stored.AmountGwei != 0 {
 			flags += " --amount-eth " + gweiAsETH(stored.AmountGwei)

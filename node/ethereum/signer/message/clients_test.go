@@ -56,7 +56,9 @@ func TestGloasMessagesNeedNoVersion(t *testing.T) {
 		m, err := Parse(r.body(t, func(request map[string]any) {
 			request[name] = request[name].(map[string]any)["data"]
 			if name == "payload_attestation_message" {
-				request["type"], request["payload_attestation_data"], request[name] = "PAYLOAD_ATTESTATION", request[name], nil
+				request["type"] = "PAYLOAD_ATTESTATION"
+				request["payload_attestation_data"] = request[name]
+				request[name] = nil
 			}
 		}), recordedFork)
 		require.NoError(t, err, r.Name)
@@ -68,9 +70,11 @@ func TestGloasMessagesNeedNoVersion(t *testing.T) {
 func TestBuilderRequestAuthBelongsToNoFork(t *testing.T) {
 	t.Parallel()
 	pair := func(a, b [32]byte) [32]byte { return sha256.Sum256(append(a[:], b[:]...)) }
-	data, zero := [32]byte{0xab, 0xcd}, [32]byte{}
+	data := [32]byte{0xab, 0xcd}
+	zero := [32]byte{}
 	for range 7 { // 4,096 bytes are 128 chunks
-		data, zero = pair(data, zero), pair(zero, zero)
+		data = pair(data, zero)
+		zero = pair(zero, zero)
 	}
 	var slot [32]byte
 	binary.LittleEndian.PutUint64(slot[:], 20000)
