@@ -92,11 +92,14 @@ func (c *Client) failureReporter(q call) func(error) {
 // round sends the request to every server once. Done means that the result is final.
 func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, err error) {
 	t.previous = t.failures
-	t.retryAfter, t.failures, t.leaderGone = 0, nil, false
+	t.retryAfter = 0
+	t.failures = nil
+	t.leaderGone = false
 	servers := t.order(c.candidates())
 	for _, server := range servers {
 		q := t.q
-		q.skipSilent, q.silent = len(servers) > 1 && !q.once && q.stream == nil, t.silent
+		q.skipSilent = len(servers) > 1 && !q.once && q.stream == nil
+		q.silent = t.silent
 		var connected atomic.Bool
 		traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 		began := c.config.Clock.Now()
@@ -166,7 +169,8 @@ func (t *callState) order(servers []*url.URL) []*url.URL {
 
 // record records a failed attempt and reports whether its error is final.
 func (t *callState) record(server string, r reply, err error) (final bool) {
-	t.last, t.leaderGone = err, t.leaderGone || r.leaderGone
+	t.last = err
+	t.leaderGone = t.leaderGone || r.leaderGone
 	if t.reasons == nil {
 		t.reasons = map[string]error{}
 	}

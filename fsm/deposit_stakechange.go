@@ -128,7 +128,10 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 		return Result{Refusal: refuseStakeChangeInvalid(s.GetId())}
 	}
 	s = proto.CloneOf(s)
-	s.State, s.TxHash, s.BlockNumber, s.Reason = c.GetTo(), c.GetTxHash(), c.GetBlockNumber(), truncate(c.GetReason())
+	s.Reason = truncate(c.GetReason())
+	s.State = c.GetTo()
+	s.TxHash = c.GetTxHash()
+	s.BlockNumber = c.GetBlockNumber()
 	if w.atLevel(PoolLevel) && c.GetTo() == fsmpb.StakeChange_STATE_FINAL &&
 		c.GetVerdict() == fsmpb.Verdict_VERDICT_AWAITED {
 		s.Verdict = fsmpb.Verdict_VERDICT_AWAITED

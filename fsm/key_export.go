@@ -110,8 +110,12 @@ func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
 		return false
 	}
 	k := copyKey(old)
-	k.State, k.Returned, k.RetiredReason, k.RetiredDetail = fsmpb.KeyState_KEY_STATE_RESTING, true, "", ""
-	k.Fence, k.ProofFence = w.nextFence(), 0
+	k.State = fsmpb.KeyState_KEY_STATE_RESTING
+	k.Returned = true
+	k.RetiredReason = ""
+	k.RetiredDetail = ""
+	k.Fence = w.nextFence()
+	k.ProofFence = 0
 	if PoolID(old) != pool {
 		w.noteMove(k)
 	}

@@ -105,9 +105,11 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 		return Result{}
 	}
 	k := copyKey(old)
-	k.Proof, k.FreeAtMs = c.GetProof(), w.meta.GetClusterTimeMs()+min(c.GetWaitMs(), maxWaitMS)
+	k.Proof = c.GetProof()
+	k.FreeAtMs = w.meta.GetClusterTimeMs() + min(c.GetWaitMs(), maxWaitMS)
 	if w.atLevel(PoolLevel) {
-		k.ProvenSecond, k.ProvenWallMs = w.second(), max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+		k.ProvenSecond = w.second()
+		k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 		if c.GetCheckChain() {
 			k.Proof = withCheck(k.GetProof(), fsmpb.Proof_CHECK_AWAITED, 0)
 		}

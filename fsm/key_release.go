@@ -141,7 +141,8 @@ func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 // once, and does not sign what they signed: it imports their slashing protection, or uses the
 // remote signer, where their history is unknown. No other pod can get one of them without that.
 func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
-	r, n := w.request(a.GetPod()), size(a.GetKeys())
+	r := w.request(a.GetPod())
+	n := size(a.GetKeys())
 	if !r.GetBlocked() || r.GetWant() != n || size(r.GetReserved()) != n {
 		return false
 	}
@@ -174,7 +175,8 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 		if !a.GetRemote() {
 			k.ProvenSecond = a.GetProof().GetSecond()
 		}
-		if k.FreeAtMs = 0; w.atLevel(PoolLevel) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // the successor takes it early
+		k.FreeAtMs = 0
+		if w.atLevel(PoolLevel) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // the successor takes it early
 			k.FreeAtMs = a.GetFreeAtMs()
 		}
 		keys[i] = k

@@ -201,7 +201,8 @@ const FrontRun = "front-run: "
 func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	c := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: RetiredForeign, Detail: FrontRun + detail}
 	if v.Meta().GetFeatureLevel() < PoolLevel {
-		c.Reason, c.Force = RetiredOperator, true
+		c.Reason = RetiredOperator
+		c.Force = true
 	}
 	return &fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: c}}
 }

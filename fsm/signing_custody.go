@@ -110,7 +110,8 @@ func (w *entryTxn) resumeRemote(waitMS uint64) {
 		}
 		for _, pubkey := range w.resumeHolding(a).GetKeys() {
 			if k := copyKey(w.key(pubkey)); w.atLevel(PoolLevel) {
-				k.FreeAtMs, k.ProvenWallMs = w.meta.GetClusterTimeMs()+waitMS, max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+				k.FreeAtMs = w.meta.GetClusterTimeMs() + waitMS
+				k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 				w.putKey(k)
 			}
 		}

@@ -49,7 +49,8 @@ func (v *visit) needOf(item wire.AttentionItem) need {
 	isPause := (item.Code == "signing-paused" || item.Code == "key-runs-elsewhere") && item.Object != ""
 	switch d := solvingDialogs[item.Code]; {
 	case isPause && v.May("unpause") && action.MayResume(v.call.Caller, v.state, item.Object):
-		n.Label, n.Dialog = "Resume signing…", "/actions/unpause?object="+url.QueryEscape(item.Object)
+		n.Dialog = "/actions/unpause?object=" + url.QueryEscape(item.Object)
+		n.Label = "Resume signing…"
 	case isPause:
 	case v.May(d.action):
 		n.Dialog = "/actions/" + d.action + "?object=" + url.QueryEscape(item.Object)

@@ -107,7 +107,8 @@ func (c Chain) foreseeExit(
 	}
 	now := time.Now()
 	terms := exitTerms{epoch: c.exitEpoch(now), index: v.Index, version: rules.CapellaForkVersion}
-	present, reached := c.epochAt(now), c.epochAt(now)
+	present := c.epochAt(now)
+	reached := c.epochAt(now)
 	if v.HeadSlot > 0 {
 		reached = min(reached, v.HeadSlot/uint64(c.SlotsPerEpoch)) //nolint:gosec // positive
 		terms.epoch = min(terms.epoch, reached)

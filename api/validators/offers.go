@@ -214,7 +214,8 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 			})
 			continue
 		}
-		list, pubkeys = append(list, k), append(pubkeys, k.GetPubkey())
+		list = append(list, k)
+		pubkeys = append(pubkeys, k.GetPubkey())
 	}
 	secrets, err := s.cfg.Sealer.Secrets(c.Context(), list)
 	if err != nil {

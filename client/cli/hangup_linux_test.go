@@ -31,7 +31,8 @@ func startOnTerminal(t *testing.T, args ...string) (_ *os.Process, master *os.Fi
 	defer terminal.Close()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
 	cmd.Env = []string{asPlugin + "=1", "HOME=" + t.TempDir()}
-	cmd.Stdin, cmd.SysProcAttr = terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	cmd.Stdin = terminal
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	// A child inherits a signal that is ignored, as SIGHUP is under nohup. One that has a handler gets its default action.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)

@@ -146,7 +146,8 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 			return cfg, fmt.Errorf("--withdrawal-address: %w", err)
 		}
 	}
-	if cfg.AllowedOwners, err = o.owners(); err != nil {
+	cfg.AllowedOwners, err = o.owners()
+	if err != nil {
 		return cfg, err
 	}
 	if watchOnly {

@@ -69,7 +69,8 @@ func (c *components) ownReport(version string) overview.Report {
 	for _, refused := range c.refusedExits.Recent(c.node.View(), time.Now()) {
 		r.RefusedExits = append(r.RefusedExits, overview.RefusedExit(refused))
 	}
-	if r.Signer = c.signer != nil; r.Signer {
+	r.Signer = c.signer != nil
+	if r.Signer {
 		r.Coverage = c.signer.Shares().Coverage()
 		c.reportDuties(&r)
 	}

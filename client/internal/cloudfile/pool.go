@@ -85,7 +85,9 @@ func (d *decoder) pool(node *yaml.Node) (*Pool, error) {
 func (p *Pool) checkEmptyFields(node *yaml.Node) error {
 	spec := fieldsIn(fieldsIn(node)["spec"])
 	shared := fieldsIn(spec["shared"])
-	switch eth, keystores := spec[fieldAmountETH], spec["keystores"]; {
+	eth := spec[fieldAmountETH]
+	keystores := spec["keystores"]
+	switch {
 	case eth != nil && spec[fieldAmountGwei] != nil:
 		return fmt.Errorf("line %d: give either amountEth or amountGwei", eth.Line)
 	case eth != nil && p.Spec.AmountGwei == 0:

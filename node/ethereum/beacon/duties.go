@@ -350,7 +350,8 @@ func (t *tally) publish(elsewhere map[string]int) {
 		for _, n := range elsewhere {
 			s.Elsewhere += n
 		}
-		s.Pools, s.Pods = pools[:min(len(pools), maxPods)], slices.Clone(pods[:min(len(pods), maxPods)])
+		s.Pods = slices.Clone(pods[:min(len(pods), maxPods)])
+		s.Pools = pools[:min(len(pools), maxPods)]
 		if fresh {
 			t.addToDay(s, pools)
 		}

@@ -89,7 +89,8 @@ type batch struct {
 func (f *generateFlags) batchFile() string { return f.out + ".batch" }
 
 func (f *generateFlags) wantedBatch(cmd *cobra.Command) (b batch, err error) {
-	b.Pool, b.Count = f.pool, f.count
+	b.Pool = f.pool
+	b.Count = f.count
 	switch {
 	case f.count < 1 || f.count > client.MaxOffer:
 		return b, kit.Usagef("--count %d: must be 1 to %d", f.count, client.MaxOffer)
@@ -186,7 +187,8 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err := os.Remove(f.batchFile()); err != nil {
 		return fmt.Errorf("%s is complete: %w: delete that file, or the next batch with this name has the same keys", f.out, err)
 	}
-	if m.Close(); !f.Quiet {
+	m.Close()
+	if !f.Quiet {
 		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("%s offered in pool %s, with withdrawal address %s; the deposit data is in %s",
 			format.Plural(int(f.count), "key"), f.pool, pool.Spec.WithdrawalAddress, f.describe(int(f.count)))))
 	}
