@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// openAccount records the funding account's next nonce, once, while it has no pending
-// transactions.
+// openAccount records the funding account and its next nonce, unless the state already has the account. It waits until the
+// account has no pending transactions, because the next nonce is uncertain until then.
 func (p *pass) openAccount(ctx context.Context) error {
 	if p.account(p.view) != nil || !p.cfg.Pays() {
 		return nil
@@ -54,7 +54,8 @@ func (p *pass) onChain(d transaction) bool {
 	return d.GetChainId() == p.cfg.Network.ChainID && len(d.GetAccount()) == 20
 }
 
-// otherAccounts returns calls for the nonces of former funding accounts with open deposits.
+// otherAccounts returns the calls that read the nonces of former funding accounts that still have open transactions. The map
+// receives the results.
 func (p *pass) otherAccounts() (map[common.Address]*hexutil.Uint64, []rpc.BatchElem) {
 	used := make(map[common.Address]*hexutil.Uint64)
 	var calls []rpc.BatchElem
@@ -69,8 +70,8 @@ func (p *pass) otherAccounts() (map[common.Address]*hexutil.Uint64, []rpc.BatchE
 	return used, calls
 }
 
-// checkNonces compares the chain's nonces with the state that was read before. Only this session
-// signs, so higher nonces on the chain belong to another program.
+// checkNonces returns a reason to wait if the funding account's nonces on the chain contradict the state. The state was read
+// before the chain, and only this session signs. So a higher nonce on the chain belongs to another program.
 func (p *pass) checkNonces() *waiting.Reason {
 	account := p.account(p.view)
 	if account == nil {
@@ -87,7 +88,8 @@ func (p *pass) checkNonces() *waiting.Reason {
 			"or set an account that only Keysteward uses (--funding-keystore)",
 			address, p.chain.pending-1, next)
 	}
-	// An unused nonce must belong to a transaction that is not final.
+	// Every nonce that is allocated, but unused on the chain, must belong to a transaction that is not final. Otherwise the
+	// chain has lost a final transaction.
 	open := make(map[uint64]bool)
 	for _, d := range openTransactions(p.view) {
 		if p.ours(d) {

@@ -25,13 +25,13 @@ import (
 type chainView struct {
 	chain.Status
 
-	tip     *big.Int      // wei per gas
-	balance *big.Int      // wei of the funding account
-	code    hexutil.Bytes // of the funding account
+	tip     *big.Int      // tip is the suggested priority fee in wei per gas.
+	balance *big.Int      // balance is the funding account's balance in wei.
+	code    hexutil.Bytes // code is the funding account's code, normally empty.
 	headAge time.Duration
-	// Nonces of the funding account.
+	// latest and pending are the funding account's next nonce, without and with its pending transactions.
 	latest, pending uint64
-	// used has the latest nonces of this account and of former ones with open deposits.
+	// used has the next unused nonce of the funding account, and of each former one that has open transactions.
 	used map[common.Address]uint64
 }
 
@@ -99,7 +99,8 @@ func (p *pass) readChainView(ctx context.Context) (err error) {
 		{Method: "eth_maxPriorityFeePerGas", Result: &tip},
 	})
 	p.chain.Status, err = c.ReadStatus(ctx, cfg.Network, cfg.Confirmations, must, []rpc.BatchElem{{Method: "eth_syncing", Result: &syncing}})
-	if problem := chain.SyncProblem(syncing); problem != "" { // first, because it has no state yet
+	if problem := chain.SyncProblem(syncing); problem != "" {
+		// This check comes before the check of err, because a syncing client has no state yet and fails the other calls.
 		return waiting.For(waiting.ChainSyncing, "execution client %s is not ready: %s", c.URL, problem)
 	}
 	if err != nil {
@@ -119,11 +120,10 @@ func (p *pass) readChainView(ctx context.Context) (err error) {
 	return nil
 }
 
-// requestsPerPass is the number of requests for DepositEvents per pass. More would delay
-// deposits in flight.
+// requestsPerPass is the maximum number of requests for DepositEvents per pass. More would delay the deposits in flight.
 const requestsPerPass = 50
 
-// readEvents updates the index up to the head that this pass has read, or to requestsPerPass.
+// readEvents updates the index up to the head that this pass has read. It stops earlier after requestsPerPass requests.
 func (p *pass) readEvents(ctx context.Context) (err error) {
 	p.indexed, err = p.index.ReadTo(ctx, p.client, p.chain.Status, p.history, requestsPerPass)
 	return err
@@ -132,8 +132,8 @@ func (p *pass) readEvents(ctx context.Context) (err error) {
 // finalInterval is the number of blocks between recorded final blocks.
 const finalInterval = 32
 
-// recordFinal records a final block before anything is signed, so that later leaders and the
-// indexes of all nodes detect another chain with the same genesis block.
+// recordFinal records a final block in the state before anything is signed. With that block, later leaders and the indexes
+// of all nodes detect a different chain that has the same genesis block.
 func (p *pass) recordFinal(ctx context.Context) error {
 	view := p.session.View()
 	final := p.chain.Final

@@ -17,11 +17,11 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// maxLosses is how often a deposit, and its gas, can be lost before it is not tried again.
+// maxLosses is the number of losses after which a deposit is not signed again. Each loss can cost gas.
 const maxLosses = 3
 
-// chooseKeys returns the keys to deposit for now: the oldest planned ones, within the limits. It
-// returns none while the account or the chain is in doubt.
+// chooseKeys returns the keys to deposit for now: those with the oldest planned deposits, within the limits. It returns no
+// keys while a check of the account, the chain or the settings fails.
 func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, error) {
 	if w := cmp.Or(p.checkHealth(), p.checkNonces(), p.stopped(view), p.checkSettings(view), p.checkSeedUse()); w != nil {
 		return nil, w
@@ -30,13 +30,13 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 		return nil, nil
 	}
 	if !p.searched(view, p.chain.Genesis) {
-		return nil, nil // searchSeed has added the reason
+		return nil, nil // searchSeed has added the reason to wait.
 	}
-	room := p.freeSlots(view)
-	left, then := p.dailyLimit(view)
+	slots := p.freeSlots(view)
+	left, limitReached := p.dailyLimit(view)
 	var keys []*fsmpb.Key
 	for d := range view.ToSign() {
-		if len(keys) >= room {
+		if len(keys) >= slots {
 			break
 		}
 		k := view.Key(d.GetPubkey())
@@ -46,7 +46,7 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 			continue
 		}
 		if counts > left {
-			p.addReason(then)
+			p.addReason(limitReached)
 			break
 		}
 		if !p.indexed {
@@ -67,8 +67,8 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 	return keys, nil
 }
 
-// checkTerms returns why this leader's flags never allow the deposit of a pool's key. An admin's credential must not be enough
-// to redirect the funding account.
+// checkTerms returns a reason to wait if this leader's flags forbid the withdrawal address or the amount that a pool has set
+// for the key. The flags decide, so that an admin's credential is not enough to redirect the funding account's ETH.
 func (p *pass) checkTerms(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
 	t := view.TermsOf(k)
 	switch {
@@ -83,25 +83,27 @@ func (p *pass) checkTerms(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Rea
 	return nil
 }
 
-// accountInDoubt reports whether an earlier step has added a reason not to use the next nonce.
+// accountInDoubt reports whether the account's next nonce must not be used, either because a restore left it uncertain or
+// because of a reason to wait that an earlier step has added.
 func (p *pass) accountInDoubt(view *fsm.View) bool {
 	return p.account(view).GetUnsettled() || slices.ContainsFunc(p.reasons, func(w *waiting.Reason) bool {
 		return !w.OtherAccount && (w.Code == waiting.ForeignTransaction || w.Code == waiting.EventMissing || w.Code == waiting.ReceiptsMissing)
 	})
 }
 
-// freeSlots returns how many more deposits can be in flight: signed and not yet included.
+// freeSlots returns how many more deposits can be in flight, which means signed and not yet included.
 func (p *pass) freeSlots(view *fsm.View) int {
-	room := p.cfg.InFlight
+	slots := p.cfg.InFlight
 	for _, state := range []fsmpb.DepositState{fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT} {
 		for range view.DepositsIn(state) {
-			room--
+			slots--
 		}
 	}
-	return room
+	return slots
 }
 
-// checkKey returns why there must be no deposit for this key.
+// checkKey returns a reason to wait if the key must not get a deposit: its deposit was lost too often, or the chain already
+// has one for it.
 func (p *pass) checkKey(ctx context.Context, d *fsmpb.Deposit) (*waiting.Reason, error) {
 	if n := timesLost(d); n >= maxLosses {
 		return waiting.For(waiting.ContractReverts, "the deposit for 0x%x was lost %d times, last reason: %s",
@@ -128,7 +130,8 @@ func (p *pass) checkKey(ctx context.Context, d *fsmpb.Deposit) (*waiting.Reason,
 	return waiting.For(waiting.ForeignDeposit, "the beacon state has a deposit for 0x%x: another key replaces this one", d.GetPubkey()), nil
 }
 
-// timesLost counts lost nonces, not transactions: replacements have the same nonce.
+// timesLost returns how often the deposit was lost. It counts nonces, because a transaction and its replacements share one
+// nonce and are lost together.
 func timesLost(d *fsmpb.Deposit) int {
 	n := 0
 	for i, l := range d.GetLosses() {
@@ -139,7 +142,7 @@ func timesLost(d *fsmpb.Deposit) int {
 	return n
 }
 
-// isReorged reports whether the block of an event was reorganized and its replacement is final.
+// isReorged reports whether a different, final block has replaced the block of an event.
 func (p *pass) isReorged(ctx context.Context, at depositindex.Place) (bool, error) {
 	if !p.chain.IsFinal(at.BlockNumber) {
 		return false, nil

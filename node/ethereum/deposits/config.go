@@ -30,17 +30,16 @@ const DefaultInFlight = 16
 // MaxInFlight is the maximum of Config.InFlight. A signed deposit takes less than 1 KiB of log.
 const MaxInFlight = 512
 
-// MaxStartIndex is the maximum of Config.StartIndexes. It leaves indexes for new keys: EIP-2333
-// ends at 2^32.
+// MaxStartIndex is the maximum of Config.StartIndexes. It leaves indexes for new keys below 2^32, the limit of EIP-2333.
 const MaxStartIndex = 4_000_000_000
 
 // DefaultMaxFeeGwei is the default maximum fee in gwei per gas.
 const DefaultMaxFeeGwei = 2_000
 
-// DefaultReplaceAfter is the default of Config.ReplaceAfter: five minutes on public networks.
+// DefaultReplaceAfter is the default of Config.ReplaceAfter. On public networks, 25 blocks take five minutes.
 const DefaultReplaceAfter = 25
 
-// Default poll intervals.
+// These are the default poll intervals for custom and public networks.
 const (
 	pollCustom = 500 * time.Millisecond
 	pollPublic = 4 * time.Second
@@ -57,18 +56,18 @@ type Config struct {
 	Withdrawal Withdrawal
 	// AllowedOwners are the withdrawal addresses that pools and top-ups may have, besides that of Withdrawal.
 	AllowedOwners []common.Address
-	// Judge tells what the beacon chain did with a request; nil without a beacon node.
+	// Judge reports what the beacon chain did with a withdrawal, exit or consolidation request. It is nil without a beacon
+	// node.
 	Judge func(context.Context, beacon.Request) (beacon.Verdict, error)
 	// AmountGwei is the stake per key in gwei; validator.CheckAmount must accept it.
 	AmountGwei uint64
 	// InFlight is the maximum number of deposits that are signed and not yet included, 1 to
 	// MaxInFlight; 0 means DefaultInFlight.
 	InFlight int
-	// UnusedBefore is the operator's confirmation that before StartBlock only this cluster
-	// deposited for keys of its seed. Without it nothing is signed if the contract has deposits
-	// before StartBlock.
+	// UnusedBefore is the operator's confirmation that no other party deposited for keys of the cluster's seed before
+	// StartBlock. Without this confirmation, nothing is signed if the contract has deposits before StartBlock.
 	UnusedBefore bool
-	// StartIndexes are key indexes from which to search for existing deposits, besides the usual ones.
+	// StartIndexes are additional key indexes at which the search for existing deposits of the seed begins.
 	StartIndexes []uint64
 	// MaxFeeWei is the maximum fee in wei per gas, base fee and tip together (EIP-1559); 0 means
 	// DefaultMaxFeeGwei.
@@ -78,8 +77,8 @@ type Config struct {
 	ReplaceAfter uint64
 	// MaxPerDay is the maximum number of deposits within 24 hours of cluster time; 0 is no limit.
 	MaxPerDay int
-	// SpareKeys is the number of keys, free or with pending deposits, to keep beyond those that
-	// requests reserve: 0 to fsm.MaxSpareKeys.
+	// SpareKeys is the number of keys to keep ready beyond those that requests have reserved, from 0 to fsm.MaxSpareKeys. Both
+	// free keys and keys with pending deposits count.
 	SpareKeys int
 	// Off disables new deposits. Signed ones are still sent, replaced and tracked.
 	Off bool
@@ -87,12 +86,14 @@ type Config struct {
 	Funding funding.Signer
 	// Tracer is optional.
 	Tracer trace.Tracer
-	// Origins maps pods to the requests that caused their deposits; nil is empty.
+	// Origins maps pods to the requests that caused their deposits. It may be nil.
 	Origins *tracing.Origins
 	// Metrics is optional.
 	Metrics prometheus.Registerer
 
-	shortSearch bool // for tests that share a chain: search as if it had no unknown deposits
+	// shortSearch limits the search for existing deposits as if the chain had none for unknown keys. Tests that share a chain
+	// set it.
+	shortSearch bool
 }
 
 // complete sets defaults and checks the result.
@@ -141,7 +142,7 @@ func (c Config) Check() error {
 
 func (c Config) check() error {
 	for _, text := range c.RPC {
-		// The URL can contain credentials, so the error must not.
+		// The URL can contain credentials, so the error does not quote it.
 		u, err := url.Parse(text)
 		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 			return fmt.Errorf("%w: the URL of an execution client must begin with http:// or https:// and have a host", ErrConfig)
@@ -159,8 +160,8 @@ func (c Config) check() error {
 	if err := c.checkCounts(); err != nil {
 		return err
 	}
-	if c.MaxFeeWei < leastTip {
-		return fmt.Errorf("%w: maximum fee of %d wei per gas, expected at least %d", ErrConfig, c.MaxFeeWei, uint64(leastTip))
+	if c.MaxFeeWei < minTip {
+		return fmt.Errorf("%w: maximum fee of %d wei per gas, expected at least %d", ErrConfig, c.MaxFeeWei, uint64(minTip))
 	}
 	if c.Funding == nil || !c.Pays() && !c.Off {
 		return fmt.Errorf("%w: no funding account", ErrConfig)

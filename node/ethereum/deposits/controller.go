@@ -21,10 +21,9 @@ import (
 type Session interface {
 	// View returns the applied state. It includes all entries logged before the session.
 	View() *fsm.View
-	// Propose sets version, session, caller and wall clock, commits the command and returns its
-	// result, after which View includes the change. The error wraps a *fsm.Refusal if the state
-	// machine rejected the command. Any other error means that the outcome is unknown or the
-	// session has ended.
+	// Propose fills in the command's version, session, caller and wall clock time, commits the command and returns its result.
+	// Afterwards View includes the change. The error wraps a *fsm.Refusal if the state machine rejected the command. Any other
+	// error means that the outcome is unknown or the session has ended.
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 }
 
@@ -35,30 +34,36 @@ type SeedSource interface {
 	Seed(ctx context.Context) (*validator.Seed, error)
 }
 
-// Controller derives keys and makes deposits. Between passes it keeps only connections and caches.
+// Controller derives keys and makes deposits. The package comment lists the states of a deposit and the invariants. Between
+// passes, the controller keeps only what a new leader can rebuild, such as connections and caches.
 type Controller struct {
 	cfg            Config
 	seeds          SeedSource
 	log            *slog.Logger
 	metrics        *metrics
 	clients        *chain.Clients
-	client         *chain.Client // used by the present pass
-	checked        bool          // client has the deposit contract
+	client         *chain.Client // client serves the current pass.
+	checked        bool          // checked is set once client is known to have the deposit contract.
 	index          *depositindex.Index
 	historyChecker chain.HistoryChecker
-	reported       time.Time    // time of the last status proposal
-	failures       int          // consecutive failed passes
-	named          []indexRange // of Config.StartIndexes, not searched yet
+	reported       time.Time    // reported is the time of the last status proposal.
+	failures       int          // failures counts consecutive failed passes.
+	named          []indexRange // named has the ranges of Config.StartIndexes that remain to be searched.
 	head           headWatch
 	thirdParty     thirdPartySearch
-	importsChecked uint64                       // final block at the last search for missing deposits of imported keys
-	waivedFrom     uint64                       // final block from which that search includes keys whose deposit was waived
-	offersChecked  [2]uint64                    // final block and number of awaited keys when these were last looked up
-	judgedAt       uint64                       // final block at the last request for verdicts
-	includedLogged map[validator.PublicKey]bool // deposits that are not final yet
+	// importsChecked is the final block at the last search for missing deposits of imported keys.
+	importsChecked uint64
+	// waivedFrom is the final block from which that search again includes the keys whose deposit check was waived.
+	waivedFrom uint64
+	// offersChecked has the final block and the number of offered keys that awaited a deposit at the last lookup of those keys.
+	offersChecked [2]uint64
+	// judgedAt is the final block at the last request for verdicts on stake changes.
+	judgedAt uint64
+	// includedLogged has the deposits whose inclusion was logged and that are not final yet.
+	includedLogged map[validator.PublicKey]bool
 }
 
-// New returns a controller without connecting. Errors wrap ErrConfig or are about metrics.
+// New returns a controller without connecting. It fails with ErrConfig, or if the metrics cannot be registered.
 func New(cfg Config, seeds SeedSource) (*Controller, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -113,16 +118,15 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	return nil
 }
 
-// waitForWork waits until the poll interval is over, or until the state has changed since view and
-// there is work. It always waits a part of the interval, so that one pass handles requests that
-// arrive together.
+// waitForWork waits for the poll interval. After a successful pass it returns earlier if the state has changed since view
+// and there is work. It always waits for a part of the interval, so that one pass handles requests that arrive together.
 func (c *Controller) waitForWork(ctx context.Context, s Session, view *fsm.View, failed error) {
-	const minPart = 10 // the minimum wait is a tenth of the poll interval
+	const minPart = 10 // The minimum wait is a tenth of the poll interval.
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Poll)
 	defer cancel()
-	pause, stop := context.WithTimeout(ctx, c.cfg.Poll/minPart)
+	minWait, stop := context.WithTimeout(ctx, c.cfg.Poll/minPart)
 	defer stop()
-	<-pause.Done()
+	<-minWait.Done()
 	if failed != nil {
 		<-ctx.Done()
 		return
@@ -152,21 +156,22 @@ func hasWork(view *fsm.View) bool {
 	return missingKeys(view) > 0
 }
 
+// pass has the data of one iteration of the control loop.
 type pass struct {
 	*Controller
 
 	session  Session
-	view     *fsm.View // read before the chain
+	view     *fsm.View // view is the state as it was before the chain was read.
 	chain    chainView
 	history  chain.History
-	indexed  bool                 // the index includes the head that this pass has read
-	reasons  []*waiting.Reason    // the most important first
-	skipSend map[common.Hash]bool // transactions that the client has, or got in this pass
+	indexed  bool                 // indexed is set if the index includes the head that this pass has read.
+	reasons  []*waiting.Reason    // reasons say why deposits wait. The most important one is first.
+	skipSend map[common.Hash]bool // skipSend has the hashes of the transactions that need not be sent in this pass.
 	blocks   map[common.Hash]chain.Logs
 }
 
-// pass runs the steps in order until one fails. Errors that are not a reason to wait do not
-// change the status, unless they persist.
+// pass runs the steps in order until one fails. A reason to wait goes into the deposit status at once. Any other error goes
+// there only after failuresToReport consecutive failures.
 func (c *Controller) pass(ctx context.Context, s Session) error {
 	p := &pass{Controller: c, session: s, view: s.View(), skipSend: make(map[common.Hash]bool), blocks: make(map[common.Hash]chain.Logs)}
 	if w := p.disabled(p.view); w != nil {
@@ -198,10 +203,9 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 	return p.report(ctx)
 }
 
-// steps returns the steps that need a chain. While a restore is open, no deposit is planned, lost
-// or attributed to a third party, because the lost history may explain what is on the chain.
-// Signed deposits are still sent and replaced, because recovering the nonces requires that they
-// become final.
+// steps returns the steps that need a chain. While a restore is open, no deposit is planned, declared lost or attributed to
+// a third party. The history that the restore lost may explain what is on the chain. Signed deposits are still sent and
+// replaced, because the nonces can be recovered only after these deposits are final.
 func (p *pass) steps() []func(context.Context) error {
 	if p.view.RestoreOpen() {
 		return []func(context.Context) error{

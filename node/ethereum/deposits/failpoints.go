@@ -5,25 +5,25 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Points at which fault tests kill, pause or disconnect the leader. Release builds ignore them.
+// Fault tests kill, pause or disconnect the leader at these points. Release builds ignore them.
 const (
-	// PointChecked: the deposits were checked and simulated, nothing is signed.
+	// PointChecked is after the deposits were checked and simulated, and before they are signed.
 	PointChecked failpoint.Name = "checked"
-	// PointSigned: transactions were signed, SignDeposits is not proposed.
+	// PointSigned is after the transactions were signed, and before SignDeposits is proposed.
 	PointSigned failpoint.Name = "signed"
-	// PointLogged: SignDeposits was applied, nothing is sent.
+	// PointLogged is after SignDeposits was applied, and before the transactions are sent.
 	PointLogged failpoint.Name = "logged"
-	// PointSent: the execution client responded, KIND_SENT is not proposed.
+	// PointSent is after the execution client responded, and before KIND_SENT is proposed.
 	PointSent failpoint.Name = "sent"
-	// PointSeenMined: a receipt was read, KIND_MINED is not proposed.
+	// PointSeenMined is after a receipt was read, and before KIND_MINED is proposed.
 	PointSeenMined failpoint.Name = "seen-mined"
-	// PointLoggedMined: KIND_MINED was applied.
+	// PointLoggedMined is after KIND_MINED was applied.
 	PointLoggedMined failpoint.Name = "logged-mined"
-	// PointFinal: a deposit is final, KIND_FINAL is not proposed.
+	// PointFinal is after a deposit was proven final, and before KIND_FINAL is proposed.
 	PointFinal failpoint.Name = "final"
-	// PointReplacementSigned: a replacement was signed, ReplaceDeposit is not proposed.
+	// PointReplacementSigned is after a replacement was signed, and before ReplaceDeposit is proposed.
 	PointReplacementSigned failpoint.Name = "replacement-signed"
-	// PointReplacementLogged: ReplaceDeposit was applied, nothing is sent.
+	// PointReplacementLogged is after ReplaceDeposit was applied, and before the replacement is sent.
 	PointReplacementLogged failpoint.Name = "replacement-logged"
 )
 

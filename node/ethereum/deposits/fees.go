@@ -16,13 +16,14 @@ import (
 )
 
 const (
-	// gasLimit of a deposit. The contract's Merkle tree makes the cost depend on the
-	// deposits before it: 65,000 to 166,000 gas, and 261,000 for the first one.
+	// gasLimit is the gas limit of a deposit. Because of the contract's Merkle tree, the cost depends on the number of earlier
+	// deposits. It ranges from 65,000 to 166,000 gas, and is 261,000 for the contract's first deposit.
 	gasLimit = 400_000
-	// maxEstimate leaves room for the deposits that are included before this one.
+	// maxEstimate is the highest gas estimate that is accepted. It is below gasLimit, because deposits that are included first
+	// can raise the cost.
 	maxEstimate = 350_000
-	// leastTip is in wei per gas. Execution clients reject transactions without a tip.
-	leastTip = params.GWei
+	// minTip is the minimum tip in wei per gas. Execution clients reject transactions without a tip.
+	minTip = params.GWei
 )
 
 // quantity is a number in the hexadecimal format of JSON-RPC.
@@ -33,11 +34,11 @@ type fees struct {
 	capWei, tipWei *big.Int
 }
 
-// feesNow returns fees that suffice until the base fee has doubled, unless maxWei, in wei per gas,
-// is lower.
+// feesNow returns fees that suffice until the base fee has doubled, but at most maxWei per gas. It returns a reason to wait
+// if maxWei does not cover the current base fee and tip.
 func feesNow(w chainView, maxWei uint64) (fees, *waiting.Reason) {
 	limit := new(big.Int).SetUint64(maxWei)
-	tip := maxBig(w.tip, big.NewInt(leastTip))
+	tip := maxBig(w.tip, big.NewInt(minTip))
 	if need := new(big.Int).Add(tip, w.Head.BaseFee.ToInt()); need.Cmp(limit) > 0 {
 		return fees{}, waiting.For(waiting.FeeCapReached,
 			"a deposit needs %s gwei per gas, more than --max-fee-gwei %s: wait for lower fees or raise the limit",
@@ -46,14 +47,14 @@ func feesNow(w chainView, maxWei uint64) (fees, *waiting.Reason) {
 	return feesOf(w, maxWei), nil
 }
 
-// feesOf returns at most the maximum fee, even if that is too low.
+// feesOf returns the same fees as feesNow, but does not check that maxWei is high enough.
 func feesOf(w chainView, maxWei uint64) fees {
-	tip := maxBig(w.tip, big.NewInt(leastTip))
+	tip := maxBig(w.tip, big.NewInt(minTip))
 	capWei := new(big.Int).Lsh(w.Head.BaseFee.ToInt(), 1)
 	return fees{capWei: minBig(capWei.Add(capWei, tip), new(big.Int).SetUint64(maxWei)), tipWei: tip}
 }
 
-// affordable returns the first keys, as many as the balance pays for after the deposits in
+// affordable returns the longest prefix of keys whose deposits the balance covers, in addition to the transactions in
 // flight.
 func (p *pass) affordable(keys []*fsmpb.Key, f fees) ([]*fsmpb.Key, error) {
 	reserved, err := p.reserved(p.session.View())

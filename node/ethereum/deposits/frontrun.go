@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// retireFrontRun retires the key of a deposit in a final block if the validator belongs to another
-// party. The index must include that block.
+// retireFrontRun retires the deposit's key if an earlier valid deposit has other withdrawal credentials, which means that
+// the validator belongs to another party. The deposit must be in a final block that the index includes.
 func (p *pass) retireFrontRun(ctx context.Context, d *fsmpb.Deposit) error {
 	view := p.session.View()
 	key := validator.PublicKey(d.GetPubkey())
@@ -47,8 +47,8 @@ func (p *pass) retireFrontRun(ctx context.Context, d *fsmpb.Deposit) error {
 	return nil
 }
 
-// firstValid returns the one of a key's events that creates its validator, nil if none does. Anyone
-// can deposit for a key, but the beacon chain skips a first deposit whose signature is invalid.
+// firstValid returns the event that creates a key's validator, or nil if none of the events does. Anyone can deposit for a
+// key, but the beacon chain skips a first deposit whose signature is invalid.
 func (p *pass) firstValid(ctx context.Context, events []depositindex.Event) (*depositindex.Event, error) {
 	slices.SortFunc(events, func(a, b depositindex.Event) int { return cmp.Compare(a.BlockNumber, b.BlockNumber) })
 	for _, e := range slices.CompactFunc(events, func(a, b depositindex.Event) bool { return a.BlockHash == b.BlockHash }) {
@@ -69,7 +69,8 @@ func (p *pass) firstValid(ctx context.Context, events []depositindex.Event) (*de
 	return nil, nil
 }
 
-// depositsOf reads the events of a block once in a pass, because the index has no signatures. A reorganized block has none.
+// depositsOf reads the DepositEvents of a block from the execution client, because the index has no signatures. The result
+// is cached for the pass. For a block that a reorg has replaced, it returns no events.
 func (p *pass) depositsOf(ctx context.Context, at depositindex.Place) (chain.Logs, error) {
 	if logs, known := p.blocks[at.BlockHash]; known {
 		return logs, nil

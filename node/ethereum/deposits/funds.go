@@ -12,17 +12,17 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 )
 
-// gasInterval is the minimum time between updates of only the gas price, which changes with every
-// block.
+// gasInterval is the minimum time between status updates in which only the gas price has changed. That price changes with
+// every block.
 const gasInterval = 10 * time.Minute
 
-// maxCost returns the maximum cost of a key's deposit in wei: amount, and gas at the maximum fee.
+// maxCost returns the maximum cost of a key's deposit in wei: the amount plus the gas limit at the fee cap.
 func (p *pass) maxCost(k *fsmpb.Key, f fees) *big.Int {
 	wei := new(big.Int).Mul(f.capWei, big.NewInt(gasLimit))
 	return wei.Add(wei, chain.GweiToWei(p.amountOf(k)))
 }
 
-// amountOf returns the gwei of a key's deposit.
+// amountOf returns the amount of a key's deposit in gwei.
 func (p *pass) amountOf(k *fsmpb.Key) uint64 {
 	return cmp.Or(p.session.View().TermsOf(k).GetAmountGwei(), p.cfg.AmountGwei)
 }
@@ -38,7 +38,7 @@ func (p *pass) countFunds() (*fsmpb.Funds, error) {
 	if p.chain.balance == nil {
 		return nil, nil
 	}
-	view := p.session.View() // includes what this pass has signed
+	view := p.session.View() // The current view includes what this pass has signed.
 	reserved, err := p.reserved(view)
 	if err != nil {
 		return nil, err
@@ -66,14 +66,14 @@ func (p *pass) countFunds() (*fsmpb.Funds, error) {
 	return funds, nil
 }
 
-// gasPrice is an estimate for the next block.
+// gasPrice estimates the gas price of the next block in wei.
 func (w chainView) gasPrice() *big.Int { return new(big.Int).Add(w.Head.BaseFee.ToInt(), w.tip) }
 
 // countInterval is the minimum time between updates of the number of waiting deposits.
 const countInterval = 2 * time.Second
 
-// fundsChanged reports whether the summary is worth a log entry, which depends on what has
-// changed and on the time since the last one.
+// fundsChanged reports whether the funds have changed enough to justify an entry in the Raft log. That depends on which
+// fields have changed, and on the time since the last entry.
 func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 	if now == nil {
 		return false
@@ -90,7 +90,8 @@ func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 	if proto.Equal(was, is) {
 		return false
 	}
-	settled := is.GetInFlightWei() == "0" && was.GetInFlightWei() != "0" // people check the balance then
+	// Operators check the balance when the last transaction in flight is included, so that change is recorded sooner.
+	settled := is.GetInFlightWei() == "0" && was.GetInFlightWei() != "0"
 	if was.GetMaxPerDay() != is.GetMaxPerDay() || was.GetDepositsOff() != is.GetDepositsOff() || since >= gasInterval ||
 		(settled || was.GetWaiting() != is.GetWaiting()) && since >= countInterval {
 		return true
@@ -103,7 +104,7 @@ func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 	return since >= detailInterval && !proto.Equal(was, is)
 }
 
-// hasRequests reports whether deposits or requests wait.
+// hasRequests reports whether a deposit waits to be signed or a request waits for keys.
 func hasRequests(view *fsm.View) bool {
 	for range view.ToSign() {
 		return true

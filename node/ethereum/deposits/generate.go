@@ -50,7 +50,7 @@ func (p *pass) generate(ctx context.Context) error {
 		return err
 	}
 	if p.cfg.Configured() && !p.searched(p.session.View(), nil) {
-		return nil // searchSeed calls generate when it is done
+		return nil // searchSeed calls generate when the search is complete.
 	}
 	seed, err := p.seed(ctx)
 	if err != nil {

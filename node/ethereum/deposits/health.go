@@ -9,17 +9,18 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// stalledAfter is the age of the head block from which the chain counts as stalled: 15 slots.
+// stalledAfter is the age of the head block at which the chain counts as stalled. It equals 15 slots.
 const stalledAfter = 3 * time.Minute
 
-// headWatch is the head block, and since when a new one is expected.
+// headWatch has the hash of the head block and the time from which its age is counted.
 type headWatch struct {
 	hash  common.Hash
 	since time.Time
 }
 
-// watchHead sets the age of the head. A custom network may make blocks only for transactions, and
-// with any timestamps.
+// watchHead computes the age of the head block. On a public network it uses the block's timestamp. A custom network may
+// create blocks only on demand and with arbitrary timestamps, so there the age is the time for which open transactions have
+// waited for a new block.
 func (p *pass) watchHead() {
 	now := p.cfg.Now()
 	head := p.chain.Head
@@ -33,10 +34,11 @@ func (p *pass) watchHead() {
 	p.metrics.headAge.WithLabelValues().Set(p.chain.headAge.Seconds())
 }
 
-// checkHealth returns why nothing new is signed on this chain with this account. What is signed
-// is still sent.
+// checkHealth returns a reason to sign nothing new if the chain has stalled or the funding account has delegated its code.
+// Transactions that are already signed are still sent.
 func (p *pass) checkHealth() *waiting.Reason {
-	if p.chain.headAge >= stalledAfter { // the client may lack deposits that the network has
+	if p.chain.headAge >= stalledAfter {
+		// A stalled client may lack deposits that the network has.
 		return waiting.For(waiting.ChainStalled,
 			"execution client %s has had no block after %d for %v: check its beacon node, its peers and this node's clock",
 			p.client.URL, uint64(p.chain.Head.Number), p.chain.headAge.Round(time.Second))

@@ -11,7 +11,7 @@ import (
 // importChunk is the number of imported keys per lookup and command.
 const importChunk = 256
 
-// checkImports looks up the deposits of imported keys: of new ones at once, of those without one
+// checkImports looks up the deposits of imported keys. A new key is looked up at once. A key without a deposit is looked up
 // again when more blocks are final.
 func (p *pass) checkImports(ctx context.Context) error {
 	if !p.indexed {
@@ -21,14 +21,15 @@ func (p *pass) checkImports(ctx context.Context) error {
 	keys := slices.Collect(view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING))
 	if p.chain.Final != p.importsChecked {
 		keys = slices.AppendSeq(keys, view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING))
-		if p.chain.Final >= p.waivedFrom { // nothing waits for these: one chunk per block on average
+		if p.chain.Final >= p.waivedFrom {
+			// Nothing waits for keys whose check was waived, so their lookups are limited to one chunk per block on average.
 			keys = slices.AppendSeq(keys, view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED))
 			p.waivedFrom = p.chain.Final + uint64(len(keys))/importChunk
 		}
 	}
 	for chunk := range slices.Chunk(keys, importChunk) {
 		if err := p.lookUpImports(ctx, chunk); err != nil {
-			return p.addIfReason(err) // new deposits do not depend on it
+			return p.addIfReason(err) // The pass continues, because new deposits do not depend on this lookup.
 		}
 	}
 	p.importsChecked = p.chain.Final
@@ -46,7 +47,7 @@ func (p *pass) lookUpImports(ctx context.Context, keys []*fsmpb.Key) error {
 	}
 	c := &fsmpb.ObserveImports{}
 	for i, k := range keys {
-		// The index lacks validators of the genesis state, and deposits before its start block.
+		// A validator status also proves a deposit. The index lacks genesis validators and deposits before its start block.
 		if stakes[i] != nil || k.GetValidatorStatus() != "" {
 			c.Deposited = append(c.Deposited, k.GetPubkey())
 		} else if k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING {

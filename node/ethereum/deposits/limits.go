@@ -18,10 +18,9 @@ func (p *pass) disabled(view *fsm.View) *waiting.Reason {
 		"deposits are disabled on the leader (--deposits off): planned deposits wait, and requests are filled only with free keys")
 }
 
-// dailyLimit returns how many more deposits the daily limit allows now, and the reason to wait
-// for the ones after them. The times are in the state, so the limit survives restarts and leader
-// changes.
-func (p *pass) dailyLimit(view *fsm.View) (left int, then *waiting.Reason) {
+// dailyLimit returns how many more deposits the daily limit allows now, and the reason to wait that applies to any further
+// deposit. The times of earlier deposits are in the replicated state, so the limit survives restarts and leader changes.
+func (p *pass) dailyLimit(view *fsm.View) (left int, limitReached *waiting.Reason) {
 	limit := p.cfg.MaxPerDay
 	if limit == 0 {
 		return math.MaxInt, nil
@@ -46,7 +45,7 @@ func (p *pass) dailyLimit(view *fsm.View) (left int, then *waiting.Reason) {
 		limit, at.Add(time.Minute-1).UTC().Truncate(time.Minute).Format("2006-01-02 15:04 UTC"))
 }
 
-// inDeposits returns as how many deposits of --amount-gwei an amount counts, rounded up.
+// inDeposits converts an amount into a number of deposits of --amount-gwei each, rounded up.
 func (p *pass) inDeposits(gwei uint64) int {
 	return int((gwei + p.cfg.AmountGwei - 1) / p.cfg.AmountGwei) //nolint:gosec // at most 2,048
 }

@@ -13,12 +13,12 @@ import (
 
 // pendingDeposit is a key whose deposit is not final.
 type pendingDeposit struct {
-	at    int // index in the list of keys
+	at    int // at is the key's position in the list of keys.
 	block uint64
 }
 
-// stakes returns the final deposit of each key, nil if there is none, and the first key whose
-// deposit is not final. It needs a complete index.
+// stakes returns the final deposit of each key, or nil for a key that has none. It also returns the first key whose deposit
+// is not final yet. The index must be complete.
 func (p *pass) stakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.Stake, notFinal *pendingDeposit, err error) {
 	keys := make([]validator.PublicKey, len(pubkeys))
 	for i, pubkey := range pubkeys {
@@ -34,17 +34,20 @@ func (p *pass) stakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.St
 	}
 	for i, key := range keys {
 		switch {
-		case stakes[i] != nil: // an event also has the transaction
+		case stakes[i] != nil:
+			// An event is preferred to the beacon state, because it also names the transaction.
 		case earlier[key] != nil:
 			stakes[i] = stakeOf(*earlier[key])
-		case pending[i] != 0 && notFinal == nil: // the genesis block has no deposits
+		case pending[i] != 0 && notFinal == nil:
+			// Block 0 means that no deposit is pending, because the genesis block has no deposits.
 			notFinal = &pendingDeposit{at: i, block: pending[i]}
 		}
 	}
 	return stakes, notFinal, nil
 }
 
-// indexedStakes returns for each key its first final event, and the block of one that is not final.
+// indexedStakes returns two values for each key: its first final event (or nil), and the block number of an event that is
+// not final yet (or 0).
 func (p *pass) indexedStakes(ctx context.Context, keys []validator.PublicKey) (stakes []*fsmpb.Stake, pending []uint64, err error) {
 	type candidate struct {
 		at    int
@@ -88,7 +91,8 @@ func stakeOf(e depositindex.Event) *fsmpb.Stake {
 	return &fsmpb.Stake{TxHash: e.TxHash[:], BlockNumber: e.BlockNumber, Credentials: e.Credentials[:], AmountGwei: e.AmountGwei}
 }
 
-// inBeaconState reports whether the beacon state, if the index depends on it, has a deposit for the key.
+// inBeaconState reports whether the beacon state has a deposit for the key. It returns false if the index does not use the
+// beacon state.
 func (p *pass) inBeaconState(ctx context.Context, pubkey []byte) (bool, error) {
 	earlier, err := p.index.Earlier(ctx, p.client, validator.PublicKey(pubkey))
 	return len(earlier) > 0, err

@@ -12,10 +12,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// offerGap is the number of consecutive offered indexes without a deposit that ends the search: a whole batch may be unpaid.
+// offerGap is the number of consecutive offered indexes without a deposit after which the search ends. It exceeds the size
+// of a batch, because a whole batch may be unpaid.
 const offerGap = fsm.MaxOffer + 240
 
-// watchOffers follows the stakes that others pay. The cluster's own deposits do not wait for it.
+// watchOffers tracks the deposits that external payers make for offered keys. A reason to wait here does not hold up the
+// cluster's own deposits.
 func (p *pass) watchOffers(ctx context.Context) error {
 	view := p.session.View()
 	if !p.indexed || !p.searched(view, p.chain.Genesis) {
@@ -27,7 +29,8 @@ func (p *pass) watchOffers(ctx context.Context) error {
 	return p.addIfReason(p.searchOffered(ctx, p.session.View()))
 }
 
-// checkOffered reports the first valid deposits of offered keys. It looks again when more blocks are final.
+// checkOffered records the first valid deposit of each offered key. It repeats the lookup when the final block or the number
+// of awaited keys has changed.
 func (p *pass) checkOffered(ctx context.Context, view *fsm.View) error {
 	var awaited []*fsmpb.FoundKey
 	for k := range view.AwaitedKeys() {
@@ -50,8 +53,9 @@ func (p *pass) checkOffered(ctx context.Context, view *fsm.View) error {
 	return nil
 }
 
-// searchOffered searches for deposits of keys that a lost history, or an earlier cluster with this seed, has offered. It begins
-// once a pool needs it, because it derives thousands of keys.
+// searchOffered searches for deposits of offered keys that the state does not know. Such keys were offered in the history
+// that a restore lost, or by an earlier cluster with this seed. The search derives thousands of keys, so it begins only when
+// a pool has an external payer.
 func (p *pass) searchOffered(ctx context.Context, view *fsm.View) error {
 	offers := view.Meta().GetOffers()
 	if offers.GetSearchDone() ||
@@ -104,8 +108,8 @@ func (p *pass) unknownKeys(ctx context.Context, view *fsm.View, indexes []uint64
 	return unknown, err
 }
 
-// firstDeposits returns the keys that have a valid deposit in a final block, with the first of these, and the first key that has
-// only deposits which are not final.
+// firstDeposits returns each key that has a valid deposit in a final block, together with its first such deposit. notFinal
+// is the first of the other keys that has a deposit in a block that is not final yet.
 func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found []*fsmpb.FoundKey, notFinal *fsmpb.FoundKey, err error) {
 	keys := make([]validator.PublicKey, len(list))
 	for i, f := range list {
@@ -137,7 +141,9 @@ func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found
 	return found, notFinal, nil
 }
 
-// stakeInState is for a validator of the beacon state, whose owner may have switched it to compounding since its deposit.
+// stakeInState returns the stake of a validator that was found in the beacon state. The owner may have changed the
+// credentials since the deposit, for example to compounding. So the result has the credentials with which the key was
+// offered, if those can have become the current ones.
 func (p *pass) stakeInState(e depositindex.Event) *fsmpb.Stake {
 	view := p.session.View()
 	if t := view.TermsOf(view.Key(e.Key[:])); t != nil && validator.Credentials(t.GetCredentials()).CanBecome(e.Credentials) {

@@ -18,19 +18,19 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// claim is an observation that requires finalized proof.
+// claim is an observation that is proposed only after a final block proves it.
 type claim struct {
 	deposit *fsmpb.Deposit
 	kind    fsmpb.Observation_Kind
 	reason  string
-	block   *chain.Receipt // of the deposit, nil if another transaction used its nonce
+	block   *chain.Receipt // block is the deposit's receipt. It is nil if another transaction used the nonce.
 }
 
 // evidence is the data for checking claims.
 type evidence struct {
-	blocks map[uint64]*chain.Block            // by number
-	nonces map[common.Address]*hexutil.Uint64 // in the newest final block
-	events bool                               // the index is complete up to the present head
+	blocks map[uint64]*chain.Block            // blocks has the chain's current blocks by number.
+	nonces map[common.Address]*hexutil.Uint64 // nonces has each account's nonce in the newest final block.
+	events bool                               // events is set if the index is complete up to the head.
 }
 
 // prove returns the observations of proven claims. The others are left to a later pass.
@@ -68,8 +68,8 @@ func (p *pass) prove(ctx context.Context, claims []claim) ([]*fsmpb.Observation,
 	return proven, nil
 }
 
-// readEvidence reads the evidence. This must happen after receipts are read: a transaction
-// without a receipt is then not in a final block.
+// readEvidence reads the blocks, nonces and events that the claims need. It must run after the receipts were read. Only in
+// that order does a missing receipt show that a transaction is not in the final block.
 func (p *pass) readEvidence(ctx context.Context, claims []claim) (evidence, error) {
 	e := evidence{blocks: make(map[uint64]*chain.Block), nonces: make(map[common.Address]*hexutil.Uint64)}
 	for _, c := range claims {
@@ -92,10 +92,10 @@ func (p *pass) readEvidence(ctx context.Context, claims []claim) (evidence, erro
 		return e, err
 	}
 	if len(e.nonces) > 0 || slices.ContainsFunc(claims, func(c claim) bool { return c.kind == fsmpb.Observation_KIND_FINAL }) {
-		// Events may have been read before a reorg.
+		// The index is updated now, because it may have been read before a reorg.
 		err := p.readEvents(ctx)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) {
-			p.addReason(w) // without ending the pass
+			p.addReason(w) // The pass continues.
 		} else if err != nil {
 			return e, err
 		}
@@ -107,8 +107,8 @@ func (p *pass) readEvidence(ctx context.Context, claims []claim) (evidence, erro
 	return e, nil
 }
 
-// checkOtherClients returns a reason to wait if another client has a receipt for a deposit that
-// is lost according to this one.
+// checkOtherClients returns a reason to wait if the claim is that a deposit is lost, but another execution client has a
+// receipt for that deposit.
 func (p *pass) checkOtherClients(ctx context.Context, c claim) *waiting.Reason {
 	if c.kind != fsmpb.Observation_KIND_LOST {
 		return nil
@@ -137,7 +137,8 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 		if !e.events {
 			return false, nil, nil
 		}
-		err := p.retireFrontRun(ctx, c.deposit) // first: the proof frees a key that is not retired
+		// A front-run key must be retired first, because KIND_FINAL frees every key that is not retired.
+		err := p.retireFrontRun(ctx, c.deposit)
 		return err == nil, nil, p.addIfReason(err)
 	}
 	used := uint64(*e.nonces[common.Address(c.deposit.GetAccount())]) > c.deposit.GetAttempts()[0].GetNonce()
@@ -146,7 +147,8 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 	}
 	anchor := p.index.Anchor()
 	first := c.deposit.GetAttempts()[0]
-	if anchor > first.GetFinalBlock() { // it may be included before the first event of the index
+	if anchor > first.GetFinalBlock() {
+		// The deposit was signed before the anchor, so it may be in a block that the index does not cover.
 		switch exists, err := p.inBeaconState(ctx, c.deposit.GetPubkey()); {
 		case err != nil:
 			return false, nil, p.addIfReason(err)
@@ -164,10 +166,9 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 	return p.neverIncluded(ctx, c.deposit)
 }
 
-// neverIncluded reports whether the DepositEvents of a key allow that its deposit, whose nonce
-// another transaction used, is lost. An event of the deposit's own transactions does not, unless
-// its block was reorganized. A third-party deposit does when it is final: the key is then
-// retired.
+// neverIncluded reports whether the key's DepositEvents confirm the loss of a deposit whose nonce another transaction used.
+// An event from one of the deposit's own transactions disproves the loss, unless a reorg has replaced its block. An event
+// from a third party delays the decision until its block is final; retireForeign then retires the key.
 func (p *pass) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *waiting.Reason, error) {
 	seen, err := p.index.Seen(validator.PublicKey(d.GetPubkey()))
 	if err != nil {
@@ -190,7 +191,7 @@ func (p *pass) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *wait
 	return true, nil, nil
 }
 
-// isAttempt reports whether the transaction is one of this deposit, including lost ones.
+// isAttempt reports whether the transaction was signed for this deposit. Lost transactions count too.
 func isAttempt(d *fsmpb.Deposit, tx common.Hash) bool {
 	return slices.ContainsFunc(d.GetAttempts(), func(a *fsmpb.Attempt) bool { return bytes.Equal(a.GetTxHash(), tx[:]) }) ||
 		slices.ContainsFunc(d.GetLosses(), func(l *fsmpb.Loss) bool { return bytes.Equal(l.GetTxHash(), tx[:]) })

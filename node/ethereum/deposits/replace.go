@@ -41,18 +41,19 @@ func (p *pass) replaceStuck(ctx context.Context) error {
 		}
 		reserved = more
 		if err := p.replaceOne(ctx, d, bumped); err != nil {
-			return p.addIfReason(err) // without ending the pass: what is signed is sent
+			return p.addIfReason(err) // The pass continues, so that the transactions that are already signed are sent.
 		}
 	}
 	return nil
 }
 
-// stuck lists the transactions whose newest attempt is pending for too many blocks, and either has
-// the account's next nonce or a fee below the present base fee.
+// stuck lists the transactions that need a replacement, ordered by nonce. Their newest attempt has been pending for
+// ReplaceAfter blocks. In addition, it either is next in line for the account, or its fee cap is below the current base fee
+// plus the minimum tip.
 func (p *pass) stuck() []transaction {
 	var list []transaction
 	head := uint64(p.chain.Head.Number)
-	floor := new(big.Int).Add(p.chain.Head.BaseFee.ToInt(), big.NewInt(leastTip))
+	floor := new(big.Int).Add(p.chain.Head.BaseFee.ToInt(), big.NewInt(minTip))
 	for _, d := range pendingTransactions(p.session.View()) {
 		last := d.GetAttempts()[len(d.GetAttempts())-1]
 		if !p.ours(d) || last.GetNonce() < p.chain.latest || head < last.GetHeadBlock()+p.cfg.ReplaceAfter {
@@ -68,23 +69,23 @@ func (p *pass) stuck() []transaction {
 	return list
 }
 
-// bump returns the present fees, but at least the minimum that execution clients require of a
-// replacement transaction.
+// bump returns the fees for a replacement transaction: the current fees, raised to the minimum that execution clients
+// require of a replacement. It returns a reason to wait if the fee limit or the number of attempts forbids a replacement.
 func (p *pass) bump(d transaction) (fees, *waiting.Reason) {
 	last := d.GetAttempts()[len(d.GetAttempts())-1]
-	leastCap := replacementFee(last.GetFeeCapWei())
-	leastTip := replacementFee(last.GetTipWei())
+	requiredCap := replacementFee(last.GetFeeCapWei())
+	requiredTip := replacementFee(last.GetTipWei())
 	limit := new(big.Int).SetUint64(p.cfg.MaxFeeWei)
-	tip := maxBig(leastTip, p.chain.tip)
+	tip := maxBig(requiredTip, p.chain.tip)
 	capWei := new(big.Int).Lsh(p.chain.Head.BaseFee.ToInt(), 1)
-	capWei = minBig(maxBig(capWei.Add(capWei, tip), leastCap), limit)
+	capWei = minBig(maxBig(capWei.Add(capWei, tip), requiredCap), limit)
 	tip = minBig(tip, capWei)
 	if len(d.GetAttempts()) >= fsm.MaxAttempts {
 		return fees{}, waiting.For(waiting.FeeCapReached,
 			"%s (nonce %d) was replaced %d times, which is the maximum: check that the execution client has peers and forwards transactions",
 			describe(d), last.GetNonce(), fsm.MaxAttempts-1)
 	}
-	if capWei.Cmp(leastCap) < 0 || tip.Cmp(leastTip) < 0 {
+	if capWei.Cmp(requiredCap) < 0 || tip.Cmp(requiredTip) < 0 {
 		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) is pending since block %d with a fee of %s gwei per gas: "+
 			"a replacement would exceed --max-fee-gwei %s: wait for lower fees or raise the limit",
 			describe(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(), format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())),
@@ -93,7 +94,7 @@ func (p *pass) bump(d transaction) (fees, *waiting.Reason) {
 	return fees{capWei: capWei, tipWei: tip}, nil
 }
 
-// replacementFee returns an eighth more, rounded up. Clients require a tenth or an eighth.
+// replacementFee returns the fee plus an eighth, rounded up. Execution clients require an increase of a tenth or an eighth.
 func replacementFee(wei uint64) *big.Int {
 	n := new(big.Int).SetUint64(wei)
 	eighth := new(big.Int).Add(n, big.NewInt(7))

@@ -13,9 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// noncesUncertain reports whether, when this pass began, the history lost by a restore could
-// still have pending transactions. The search for their deposits needs events that were read
-// after all of them became final.
+// noncesUncertain reports whether, when this pass began, transactions from the history that a restore lost could still be
+// pending. The search for their deposits must use events that were read after all those transactions became final.
 func (p *pass) noncesUncertain() bool {
 	if !p.view.RestoreOpen() {
 		return false
@@ -29,18 +28,17 @@ func (p *pass) noncesUncertain() bool {
 	return false
 }
 
-// nonces are an account's numbers of transactions.
+// nonces has an account's transaction counts in the head block, with pending transactions, and in the final block.
 type nonces struct {
 	account                *fsmpb.Account
 	latest, pending, final hexutil.Uint64
 }
 
-// recoverNonces recovers the next nonce of the accounts that a restore left uncertain: it is
-// known when the account has no pending and no reversible transaction, and all logged deposits are
-// included.
+// recoverNonces records the next nonce of each account that a restore left uncertain. That nonce is known when all
+// transactions of the account are final and all logged deposits are included.
 func (p *pass) recoverNonces(ctx context.Context) error {
 	if p.view.RestoreOpen() {
-		p.thirdParty = thirdPartySearch{} // they may be deposits of the lost history
+		p.thirdParty = thirdPartySearch{} // What looks like a third-party deposit may come from the lost history.
 	}
 	var list []*nonces
 	var calls []rpc.BatchElem

@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// handleForeignNonces handles nonces that another program used: it stops deposits from the
-// account. After an operator has resumed them, it skips those nonces as soon as they are final.
+// handleForeignNonces stops deposits from the funding account if another program has used its nonces. After an operator has
+// resumed deposits, it skips those nonces as soon as they are final.
 func (p *pass) handleForeignNonces(ctx context.Context) error {
 	account := p.account(p.view)
 	used := p.chain.latest
@@ -25,7 +25,7 @@ func (p *pass) handleForeignNonces(ctx context.Context) error {
 		return p.stopAccount(ctx, account)
 	}
 	if account.GetStop() != nil || !p.chain.HasFinal {
-		return nil // chooseKeys adds the reason
+		return nil // chooseKeys adds the reason to wait.
 	}
 	return p.skipForeignNonces(ctx, account)
 }
@@ -41,7 +41,7 @@ func (p *pass) stopAccount(ctx context.Context, account *fsmpb.Account) error {
 		ChainId: account.GetChainId(), Account: account.GetAddress(), Stop: &fsmpb.Stop{Reason: reason, Nonce: used},
 	}}})
 	if errors.Is(err, fsm.Refused(fsm.StaleNonce)) {
-		return nil // an operator has resumed deposits meanwhile
+		return nil // An operator has resumed deposits in the meantime.
 	}
 	if err != nil {
 		return fmt.Errorf("stop deposits from funding account %s: %w", address, err)
@@ -50,11 +50,11 @@ func (p *pass) stopAccount(ctx context.Context, account *fsmpb.Account) error {
 	return nil
 }
 
-// skipForeignNonces skips nonces that another program used, as far as they are final and an
-// operator has confirmed them. It ends the pass, whose data is outdated.
+// skipForeignNonces skips the nonces that another program used, as far as they are final and an operator has confirmed them.
+// After that it ends the pass, because the state that the pass has read is outdated.
 //
-// AdvanceNonce contains the old and the new next nonce. So of AdvanceNonce and a concurrent
-// SignDeposits, the state machine rejects the one that is logged later.
+// AdvanceNonce contains the old and the new next nonce. So if it races with a SignDeposits command, the state machine
+// rejects the command that is logged later.
 func (p *pass) skipForeignNonces(ctx context.Context, account *fsmpb.Account) error {
 	address := p.cfg.Funding.Address()
 	var used hexutil.Uint64

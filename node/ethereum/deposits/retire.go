@@ -11,12 +11,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// retireForeign retires planned keys with a final third-party deposit, or adopts them if that is
-// older than the search for existing deposits. Their requests get other keys.
+// retireForeign retires planned keys that have a final third-party deposit. If that deposit is older than the search for
+// existing deposits, it adopts the key instead. In both cases the key's request gets another key.
 func (p *pass) retireForeign(ctx context.Context) error {
 	view := p.session.View()
 	if !p.searched(view, p.chain.Genesis) {
-		return nil // the deposit may be an existing one of this seed
+		return nil // Until the search is complete, a deposit may be an existing one of this seed.
 	}
 	earlier, err := p.earlierDeposits(ctx, view)
 	if err != nil {
@@ -53,7 +53,8 @@ func (p *pass) retireForeign(ctx context.Context) error {
 // earlierDeposits looks up all planned keys in the beacon state at once.
 func (p *pass) earlierDeposits(ctx context.Context, view *fsm.View) (map[validator.PublicKey]*depositindex.Event, error) {
 	var keys []validator.PublicKey
-	if p.indexed { // otherwise a recent deposit would look like an old one
+	if p.indexed {
+		// With an incomplete index, a recent deposit would look like an old one.
 		for d := range view.ToSign() {
 			keys = append(keys, validator.PublicKey(d.GetPubkey()))
 		}
@@ -68,7 +69,7 @@ func (p *pass) finalDeposit(ctx context.Context, key validator.PublicKey) (*depo
 		return nil, err
 	}
 	for _, at := range events {
-		p.thirdParty.recheck(key) // the key may have been generated after the event was indexed
+		p.thirdParty.recheck(key) // The key may have been generated after the event was indexed.
 		if !p.chain.IsFinal(at.BlockNumber) {
 			continue
 		}

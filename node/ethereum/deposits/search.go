@@ -13,14 +13,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// Indexes per command and per pass.
+// These are the numbers of key indexes that are searched per command and per pass.
 const (
 	searchChunk = 128
 	searchPass  = 4096
 )
 
-// searched reports whether the search for existing deposits of the seed is complete for this
-// contract and start block; and for this genesis block, unless it is nil.
+// searched reports whether the search for existing deposits of the seed is complete for the configured chain, contract and
+// start block. If genesis is not nil, the search must also have run on the chain with that genesis block.
 func (p *pass) searched(view *fsm.View, genesis *chain.Block) bool {
 	s := view.Meta().GetSeedSearch()
 	cfg := p.cfg
@@ -39,7 +39,7 @@ func (p *pass) searchSeed(ctx context.Context) error {
 		return nil
 	}
 	if p.noncesUncertain() {
-		return nil // recoverNonces adds the reason
+		return nil // recoverNonces adds the reason to wait.
 	}
 	if !p.indexed {
 		p.addReason(waiting.For(waiting.IndexingEvents, "indexing deposits, before the search for existing deposits of this seed: block %d of %d",
@@ -57,11 +57,11 @@ func (p *pass) searchSeed(ctx context.Context) error {
 	defer seed.Zero()
 	holes := holesOf(view)
 	for range searchPass / searchChunk {
-		goOn, err := p.searchNext(ctx, seed, holes)
+		more, err := p.searchNext(ctx, seed, holes)
 		if err != nil {
 			return err
 		}
-		if !goOn {
+		if !more {
 			return p.generate(ctx)
 		}
 	}
@@ -71,7 +71,7 @@ func (p *pass) searchSeed(ctx context.Context) error {
 }
 
 // searchNext searches the next indexes of the plan and reports whether there are more.
-func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []indexRange) (goOn bool, err error) {
+func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []indexRange) (more bool, err error) {
 	view := p.session.View()
 	meta := view.Meta()
 	wide, err := p.needsWideSearch(view)
@@ -88,7 +88,7 @@ func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []ind
 	for i, f := range found {
 		if len(c.GetFound()) > 0 && indexes[i] != s.GetNextIndex() {
 			notFinal = nil
-			break // the plan has changed: it now has the indexes after the key found
+			break // The key that was found extends the plan, so the next call must search the skipped indexes first.
 		}
 		s.NextIndex = indexes[i] + 1
 		if f != nil {
@@ -111,8 +111,8 @@ func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []ind
 	return !s.GetDone(), nil
 }
 
-// findKeys returns for each index its key if that has a final deposit, and nil if it has none. The
-// list ends before the first key whose deposit is not final.
+// findKeys returns one entry per index: the key if it has a final deposit, and nil if it has no deposit. The list ends
+// before the first key whose deposit is not final.
 func (p *pass) findKeys(ctx context.Context, seed *validator.Seed, indexes []uint64) ([]*fsmpb.FoundKey, *pendingDeposit, error) {
 	pubkeys, err := publicKeys(ctx, seed, indexes)
 	if err != nil {
@@ -142,7 +142,7 @@ func (p *pass) searchProgress(old *fsmpb.SeedSearch) *fsmpb.SeedSearch {
 		BlockNumber: uint64(p.chain.Head.Number),
 	}
 	if before, known := p.index.Before(); !known || before > 0 {
-		s.StartBlock = cfg.StartBlock // otherwise the index has all events
+		s.StartBlock = cfg.StartBlock // The start block matters only if the index may lack earlier deposits.
 	}
 	if fsm.SameSearch(s, old) && !old.GetDone() {
 		s.NextIndex = old.GetNextIndex()
@@ -168,7 +168,7 @@ func (p *pass) logAdopted(found []*fsmpb.FoundKey) {
 	view := p.session.View()
 	for _, f := range found {
 		if view.Key(f.GetPubkey()).GetAdopted() == nil {
-			continue // the state already had the key
+			continue // The state already had the key.
 		}
 		p.log.Warn("existing deposit found: key quarantined until confirm-stopped",
 			"pubkey", fmt.Sprintf("0x%x", f.GetPubkey()), "index", f.GetIndex(), "block", f.GetStake().GetBlockNumber())

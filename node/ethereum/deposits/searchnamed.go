@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// namedRanges returns what is to be searched for Config.StartIndexes.
+// namedRanges returns the ranges of key indexes to search for Config.StartIndexes.
 func namedRanges(starts []uint64) []indexRange {
 	var ranges []indexRange
 	for _, start := range starts {
@@ -20,8 +20,8 @@ func namedRanges(starts []uint64) []indexRange {
 	return ranges
 }
 
-// searchNamed searches for existing deposits from the indexes that the operator has named, once
-// per process. Nothing waits for it: each key is checked before its deposit is signed.
+// searchNamed searches for existing deposits from the indexes that the operator has named, once per process. Deposits do not
+// wait for this search, because each key is checked before its deposit is signed.
 func (p *pass) searchNamed(ctx context.Context) error {
 	view := p.session.View()
 	if len(p.named) == 0 || !p.indexed || !p.searched(view, p.chain.Genesis) || !canAdoptMore(view) {
@@ -75,7 +75,7 @@ func canAdoptMore(view *fsm.View) bool {
 	return view.Accepts(&fsmpb.Command{Body: &fsmpb.Command_AdoptMoreKeys{AdoptMoreKeys: &fsmpb.AdoptMoreKeys{}}}) == nil
 }
 
-// adoptMore adopts keys, in the order of their indexes, that the first search did not find.
+// adoptMore adopts keys that the first search did not find. The keys must be ordered by index.
 func (p *pass) adoptMore(ctx context.Context, found []*fsmpb.FoundKey) error {
 	for chunk := range slices.Chunk(found, searchChunk) {
 		_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_AdoptMoreKeys{AdoptMoreKeys: &fsmpb.AdoptMoreKeys{Found: chunk}}})

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// gapLimit is the number of consecutive indexes without a deposit that ends a range of keys
-	// (BIP-44), and wideGap the same if the chain has deposits for unknown keys.
+	// gapLimit is the number of consecutive indexes without a deposit that ends a range of keys (BIP-44). wideGap replaces it
+	// if the chain has deposits for unknown keys.
 	gapLimit = 20
 	wideGap  = 1024
-	// skipGap is the same for the keys of a history that a restore has lost. A pod that was deleted
+	// skipGap is the gap limit for the keys of a history that a restore has lost. It is large because a pod that was deleted
 	// before its deposits were made leaves a gap of as many keys as it requested.
 	skipGap = 2048
 	// lastUsualStart is the highest index at which the search expects a range to begin.
@@ -24,7 +24,7 @@ const (
 // indexRange is a range of key indexes that excludes its end.
 type indexRange struct{ from, to uint64 }
 
-// usualStarts returns where people begin a range of keys: at round numbers, or one after them.
+// usualStarts returns the indexes at which people tend to begin a range of keys: round numbers and the index after each.
 func usualStarts() []indexRange {
 	starts := []indexRange{{lastUsualStart, lastUsualStart + gapLimit}}
 	for unit := uint64(100); 10*unit < lastUsualStart; unit *= 10 {
@@ -42,17 +42,18 @@ func usualStarts() []indexRange {
 	return starts
 }
 
-// searchPlan returns the ranges to search, given that the last deposit so far is for the index
-// before found. They can overlap, and include all generated keys.
+// searchPlan returns the ranges of key indexes to search. found is the index after the last key with a deposit so far, or 0.
+// The ranges can overlap, and they include all generated keys.
 func searchPlan(meta *fsmpb.Meta, holes []indexRange, found uint64, wide bool) []indexRange {
 	end := max(found+gapLimit, meta.GetNextIndex())
 	r := meta.GetRestore()
 	if r.GetOpen() {
-		// The backup may have been restored before, by another lost cluster that generated keys
-		// from the same index on.
+		// Another cluster, now lost too, may have been restored from the same backup. It would have generated keys from the same
+		// index on.
 		end = max(end, meta.GetNextIndex()+generateChunk)
 	}
-	// A restore skips indexes that the lost history may have used. It used them in order.
+	// A restore skips the indexes that the lost history may have used. That history used them in order, so the search of the
+	// skipped range ends after a gap of skipGap.
 	plan := []indexRange{{0, min(end, max(r.GetFirstIndex(), found)+skipGap)}, {r.GetNextIndex(), end}}
 	for _, hole := range holes {
 		plan = without(plan, indexRange{max(hole.from, found) + skipGap, hole.to})
@@ -62,14 +63,15 @@ func searchPlan(meta *fsmpb.Meta, holes []indexRange, found uint64, wide bool) [
 		return plan
 	}
 	plan = append(append(plan, indexRange{found, found + wideGap}), usualStarts()...)
-	if found > 0 { // where an earlier cluster with this seed continued after a restore
+	if found > 0 {
+		// An earlier cluster with this seed would have continued here after a restore.
 		plan = append(plan, indexRange{found + fsm.IndexLeap - generateChunk, found + fsm.IndexLeap + generateChunk})
 	}
 	return plan
 }
 
-// earlierRestores returns where the lost history continued after restores of its own: each skipped
-// [fsm.IndexLeap] indexes after those used until then.
+// earlierRestores returns the ranges in which the lost history would have continued if it had restores of its own. Each such
+// restore skipped [fsm.IndexLeap] indexes after those that were used until then.
 func earlierRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 	first := r.GetFirstIndex()
 	used := (max(found, first) - first) % fsm.IndexLeap
@@ -104,7 +106,7 @@ func without(ranges []indexRange, hole indexRange) (rest []indexRange) {
 	return slices.DeleteFunc(rest, func(r indexRange) bool { return r.from >= r.to })
 }
 
-// nextIndexes returns the lowest indexes of the ranges from first on, at most limit.
+// nextIndexes returns the lowest indexes in the ranges that are not below first. It returns at most limit indexes.
 func nextIndexes(ranges []indexRange, first uint64, limit int) []uint64 {
 	slices.SortFunc(ranges, func(a, b indexRange) int { return cmp.Compare(a.from, b.from) })
 	var indexes []uint64
@@ -117,11 +119,11 @@ func nextIndexes(ranges []indexRange, first uint64, limit int) []uint64 {
 	return indexes
 }
 
-// needsWideSearch reports whether the chain may have deposits for keys at any index. A development
-// chain has none for unknown keys, which saves deriving thousands of them.
+// needsWideSearch reports whether the chain may have deposits for the seed's keys at any index. If the chain has no deposits
+// for unknown keys, as on a development chain, thousands of keys need not be derived.
 func (p *pass) needsWideSearch(view *fsm.View) (bool, error) {
 	if p.cfg.shortSearch || view.RestoreOpen() && view.Meta().GetRestore().GetFirstIndex() > 0 {
-		return false, nil // a lost history continued after the keys of its backup
+		return false, nil // After a restore, the lost history used the indexes that follow the keys in the backup.
 	}
 	return p.hasUnknownDeposits(view)
 }
@@ -129,7 +131,7 @@ func (p *pass) needsWideSearch(view *fsm.View) (bool, error) {
 func (p *pass) hasUnknownDeposits(view *fsm.View) (bool, error) {
 	unknown := p.index.Status().Events
 	if unknown > wideGap || p.index.Anchor() > 0 {
-		return true, nil // not worth counting, or not possible
+		return true, nil // There are too many events to count, or the index lacks those before its anchor.
 	}
 	for k := range view.Keys(nil) {
 		events, err := p.index.Seen(validator.PublicKey(k.GetPubkey()))

@@ -42,7 +42,7 @@ func (p *pass) send(ctx context.Context) error {
 	var found []*fsmpb.Observation
 	var taken []handledDeposit
 	for i, o := range out {
-		p.skipSend[common.Hash(o.attempt.GetTxHash())] = true // even if rejected: the next pass tries again
+		p.skipSend[common.Hash(o.attempt.GetTxHash())] = true // A rejected transaction is not sent again before the next pass.
 		switch err := calls[i].Error; {
 		case err == nil || isKnown(err):
 			if d, ok := o.of.(*fsmpb.Deposit); ok {
@@ -72,7 +72,8 @@ func (p *pass) outgoing() []outgoing {
 	return out
 }
 
-// Error messages differ between execution clients. Only the status depends on them.
+// Execution clients word their errors differently. These lists affect only the reported status, never what is signed or
+// sent.
 var (
 	knownWords     = []string{"already known", "alreadyknown", "known transaction", "already imported"}
 	usedNonceWords = []string{"nonce too low", "nonce is too low", "oldnonce", "nonce has already been used"}

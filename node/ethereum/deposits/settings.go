@@ -11,9 +11,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// DepositSettings returns the settings that must be equal on all members: network, contract, fork
-// version, amount and withdrawal. It is empty for a member that cannot pay. Members compare
-// the text, also with those of other versions, so it must never change.
+// DepositSettings returns the settings that must be equal on all members: network, contract, fork version, amount and
+// withdrawal. The text is empty for a member that cannot pay. Members of different versions compare it, so its format must
+// never change.
 func (c Config) DepositSettings() string {
 	if !c.Pays() {
 		return ""
@@ -38,7 +38,7 @@ func (p *pass) checkSettings(view *fsm.View) *waiting.Reason {
 		return w
 	}
 	if !p.searched(view, p.chain.Genesis) {
-		return nil // searchSeed adds the reason
+		return nil // searchSeed adds the reason to wait.
 	}
 	return p.checkEarlierDeposits()
 }
@@ -74,10 +74,9 @@ func difference(a, b string) (onlyA, onlyB string) {
 	return without(a, b), without(b, a)
 }
 
-// checkEarlierDeposits returns a reason to wait if the contract has deposits before the start
-// block. They are not in the index, so their keys would get a second deposit. Only an operator
-// can know that none is for this seed. It returns nil while the index is incomplete, when
-// nothing is signed.
+// checkEarlierDeposits returns a reason to wait if the contract has deposits before the start block. These are not in the
+// index, so their keys would get a second deposit. Only an operator can know that none of them is for this seed. While the
+// index is incomplete it returns nil, because nothing is signed then anyway.
 func (p *pass) checkEarlierDeposits() *waiting.Reason {
 	cfg := p.cfg
 	if !p.indexed || cfg.StartBlock == 0 || cfg.UnusedBefore {

@@ -24,12 +24,12 @@ import (
 
 // payment is a transaction that is not signed yet.
 type payment struct {
-	name  string                // for messages
-	data  validator.DepositData // of a new validator
+	name  string                // name describes the payment in messages.
+	data  validator.DepositData // data is set only for the deposit of a new validator.
 	to    common.Address
-	gas   uint64   // limit
-	input []byte   // call data
-	wei   *big.Int // value of the call
+	gas   uint64   // gas is the gas limit.
+	input []byte   // input is the call data.
+	wei   *big.Int // wei is the value of the call.
 }
 
 // sign checks the next deposits in order, signs a transaction for each with the account's next
@@ -74,7 +74,7 @@ func (p *pass) sign(ctx context.Context) error {
 		ChainId: p.cfg.Network.ChainID, Account: address[:], Deposits: signed,
 	}}})
 	if errors.Is(err, fsm.Refused(fsm.NotPlanned)) {
-		return nil // a request was withdrawn; the next pass continues
+		return nil // A request was withdrawn in the meantime. The next pass chooses the keys again.
 	}
 	if err != nil {
 		return fmt.Errorf("log %d signed deposits: %w", len(signed), err)
@@ -139,13 +139,13 @@ func (p *pass) payment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
 
 // signAll signs the payments with consecutive nonces, up to the size limit of a command.
 func (p *pass) signAll(ctx context.Context, payments []payment, nonce uint64, fees fees) ([]*fsmpb.SignedDeposit, error) {
-	const maxSize = 512 << 10 // bytes of a command
+	const maxSize = 512 << 10 // maxSize is the size limit of a command in bytes.
 	var signed []*fsmpb.SignedDeposit
 	size := 0
 	for _, pay := range payments {
 		attempt, err := p.attempt(ctx, pay, nonce+uint64(len(signed)), fees)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) && len(signed) > 0 {
-			p.addReason(w) // what is signed is used
+			p.addReason(w) // The deposits that were signed before the failure are still logged.
 			break
 		}
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// plannedForMS is the cluster time for which a stake change can wait for its signature. Later the
-// checks of the validator would be outdated, and the payment unexpected.
+// plannedForMS is how long a stake change may wait for its signature, in milliseconds of cluster time. After that, the
+// checks of the validator would be outdated, and the operator would no longer expect the payment.
 const plannedForMS = 10 * 60 * 1000
 
 // StakePlanner returns a planner for the funding account, nil without an execution client.
@@ -38,7 +38,7 @@ func changesIn(view *fsm.View, state fsmpb.StakeChange_State) (list []*fsmpb.Sta
 	return list
 }
 
-// expireChanges gives up stake changes that could not be signed in time.
+// expireChanges records a failure for each stake change that was not signed in time.
 func (p *pass) expireChanges(ctx context.Context) error {
 	for _, s := range changesIn(p.view, fsmpb.StakeChange_STATE_PLANNED) {
 		if p.view.Meta().GetClusterTimeMs() < s.GetPlannedAtMs()+plannedForMS {
@@ -51,8 +51,8 @@ func (p *pass) expireChanges(ctx context.Context) error {
 	return nil
 }
 
-// signChanges signs and logs planned stake changes. It does not send them. One that cannot be paid
-// now fails with the reason: an operator waits for it, and can repeat it.
+// signChanges signs and logs planned stake changes. It does not send them. A change that cannot be paid now fails instead of
+// waiting, because an operator is waiting for the result and can repeat the change.
 func (p *pass) signChanges(ctx context.Context) error {
 	view := p.session.View()
 	planned := changesIn(view, fsmpb.StakeChange_STATE_PLANNED)
@@ -84,7 +84,7 @@ func signedChange(s *fsmpb.StakeChange, a *fsmpb.Attempt) *fsmpb.Command {
 	return &fsmpb.Command{Body: &fsmpb.Command_SignStakeChange{SignStakeChange: &fsmpb.SignStakeChange{Id: s.GetId(), Attempt: a}}}
 }
 
-// attemptChange checks limits, balance and a simulation, and signs with the next nonce.
+// attemptChange checks the limits and the balance, simulates the transaction, and signs it with the account's next nonce.
 func (p *pass) attemptChange(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.Attempt, error) {
 	view := p.session.View()
 	if err := p.checkChange(view, s); err != nil {
@@ -118,7 +118,7 @@ func (p *pass) attemptChange(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.
 	return p.attempt(ctx, pay, p.account(view).GetNextNonce(), fees)
 }
 
-// checkChange applies the settings of this leader. Those that limit deposits also limit top-ups.
+// checkChange checks a stake change against this leader's settings. The settings that limit deposits also limit top-ups.
 func (p *pass) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
 	if !p.ours(s) {
 		return fmt.Errorf("it was planned for funding account 0x%x on chain %d, which the leader does not use", s.GetAccount(), s.GetChainId())

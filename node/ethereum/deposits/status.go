@@ -10,14 +10,15 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// detailInterval is the minimum time between updates of only the status text, whose amounts and
-// block numbers change all the time.
+// detailInterval is the minimum time between status updates in which only details have changed. The amounts and block
+// numbers in the status text change all the time.
 const detailInterval = 30 * time.Second
 
-// report records the most important reason to wait, or that there is none, if it has changed.
+// report records the most important reason to wait and the funds in the deposit status, if they have changed.
 func (p *pass) report(ctx context.Context) error {
 	if w := p.stopped(p.session.View()); w != nil {
-		p.reasons = append([]*waiting.Reason{w}, p.reasons...) // needs an operator, so it comes first
+		// A stopped account needs an operator, so this reason comes first.
+		p.reasons = append([]*waiting.Reason{w}, p.reasons...)
 	}
 	var now waiting.Reason
 	if len(p.reasons) > 0 {

@@ -22,7 +22,7 @@ import (
 const (
 	// scanPass is the number of keys to look up in the index per pass.
 	scanPass = 20_000
-	// maxFindings limits memory.
+	// maxFindings limits the number of findings that are kept in memory.
 	maxFindings = 10_000
 	// updatePass is the number of findings to check with the execution client per pass.
 	updatePass = 64
@@ -33,17 +33,17 @@ type finding struct {
 	depositindex.Place
 
 	key     validator.PublicKey
-	checked bool // secret is set
-	secret  bool // signed with the key's secret, so not only a top-up
+	checked bool // checked is set once the signature was checked, which makes secret valid.
+	secret  bool // secret is set if the key's secret signed the deposit. A top-up needs no such signature.
 	final   bool
 }
 
 // thirdPartySearch is the search for third-party deposits. Each leader looks up all keys once,
 // and then only those with new events.
 type thirdPartySearch struct {
-	next  []byte // public key at which the sweep continues
+	next  []byte // next is the public key at which the scan of all keys continues.
 	swept bool
-	again map[validator.PublicKey]bool // keys with new events
+	again map[validator.PublicKey]bool // again has the keys to look up again because they have new events.
 	found map[depositindex.Event]*finding
 }
 
@@ -55,7 +55,7 @@ func (s *thirdPartySearch) recheck(key validator.PublicKey) {
 	s.again[key] = true
 }
 
-// addIndexed adds keys with new events to look up, or all keys if there were too many events.
+// addIndexed schedules a lookup of the keys with new events. After an overflow it restarts the scan of all keys.
 func (s *thirdPartySearch) addIndexed(added []validator.PublicKey, overflow bool) {
 	if overflow {
 		s.next = nil
@@ -71,9 +71,10 @@ func (s *thirdPartySearch) addIndexed(added []validator.PublicKey, overflow bool
 func (p *pass) findThirdParty(ctx context.Context) error {
 	s := &p.thirdParty
 	added, overflow := p.index.Drain()
-	view := p.session.View() // read after the events, so it has all deposits of this cluster
+	// The state is read after the events, so it has every deposit of this cluster that is among them.
+	view := p.session.View()
 	if !p.searched(view, p.chain.Genesis) {
-		p.thirdParty = thirdPartySearch{} // they may be existing deposits of this seed
+		p.thirdParty = thirdPartySearch{} // Until the search is complete, the events may be existing deposits of this seed.
 		return nil
 	}
 	s.addIndexed(added, overflow)
@@ -89,7 +90,7 @@ func (p *pass) findThirdParty(ctx context.Context) error {
 	return p.updateFindings(ctx, view)
 }
 
-// scanKeys looks up the next keys, up to a limit, until all are done.
+// scanKeys continues the scan of all keys. It looks up at most limit keys per call.
 func (p *pass) scanKeys(view *fsm.View, limit int) error {
 	s := &p.thirdParty
 	if s.swept {
@@ -137,7 +138,7 @@ func (p *pass) findDeposits(view *fsm.View, k *fsmpb.Key) error {
 // existing deposit for which the key was adopted.
 func paidByUs(view *fsm.View, k *fsmpb.Key, at depositindex.Place) bool {
 	if s := k.GetAdopted(); common.BytesToHash(s.GetTxHash()) == (common.Hash{}) && at.BlockNumber <= s.GetBlockNumber() {
-		return true // adopted from the beacon state, which has no transactions
+		return true // The key was adopted from the beacon state, which does not name transactions.
 	}
 	tx := at.TxHash
 	return bytes.Equal(k.GetAdopted().GetTxHash(), tx[:]) || isAttempt(view.Deposit(k.GetPubkey()), tx) ||
@@ -173,7 +174,8 @@ func (p *pass) updateFindings(ctx context.Context, view *fsm.View) error {
 	return p.checkSignatures(ctx, unchecked)
 }
 
-// checkSignatures reads the events from the client, because the index has no signatures.
+// checkSignatures determines for each finding whether the key's secret signed it. It reads the events from the execution
+// client, because the index has no signatures.
 func (p *pass) checkSignatures(ctx context.Context, unchecked []*finding) error {
 	logs := make([]chain.Logs, len(unchecked))
 	calls := make([]rpc.BatchElem, len(unchecked))
@@ -185,10 +187,10 @@ func (p *pass) checkSignatures(ctx context.Context, unchecked []*finding) error 
 	}
 	for i, f := range unchecked {
 		if calls[i].Error != nil && !f.final {
-			continue // its block may have been reorganized
+			continue // A reorg may have replaced the finding's block.
 		}
 		f.secret = slices.ContainsFunc(logs[i], p.signedDeposit(f))
-		// Earlier versions let the deposit of a front-run key become final.
+		// Earlier versions recorded the deposit of a front-run key as final without retiring the key.
 		if d := p.session.View().Deposit(f.key[:]); f.secret && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
 			if err := p.retireFrontRun(ctx, d); err != nil {
 				return err
@@ -230,8 +232,8 @@ func (f *finding) meaning() string {
 		"(keysteward deposits verify lists all deposits)"
 }
 
-// checkSeedUse stops new deposits while a third-party deposit signed with a key's secret is not
-// final. Afterwards waiting has no effect: the key is retired or has both deposits.
+// checkSeedUse stops new deposits while a third-party deposit that was signed with a key's secret is not final. Once it is
+// final, waiting no longer helps: the key is either retired or already has both deposits.
 func (p *pass) checkSeedUse() *waiting.Reason {
 	for _, f := range p.findings() {
 		if f.secret && !f.final {
@@ -257,8 +259,8 @@ func (p *pass) findings() []*finding {
 	return list
 }
 
-// reportThirdParty adds third-party deposits to the reasons, as the last ones, because other
-// deposits continue. Those for retired keys only appear in the metrics.
+// reportThirdParty adds reasons for third-party deposits. They come last, because deposits for other keys continue.
+// Third-party deposits for retired keys appear only in the metrics.
 func (p *pass) reportThirdParty() {
 	view := p.session.View()
 	all := map[waiting.Code]map[validator.PublicKey]bool{waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {}}

@@ -10,15 +10,15 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 )
 
-// transaction is a signed *fsmpb.Deposit or *fsmpb.StakeChange. They share the nonces and the balance of
-// the funding account, and are sent and replaced alike.
+// transaction is a signed *fsmpb.Deposit or *fsmpb.StakeChange. Both kinds share the nonces and the balance of the funding
+// account, and are sent and replaced in the same way.
 type transaction interface {
 	GetChainId() uint64
 	GetAccount() []byte
 	GetAttempts() []*fsmpb.Attempt
 }
 
-// pendingTransactions returns what is signed and not recorded as included.
+// pendingTransactions returns the transactions that are signed and not recorded as included.
 func pendingTransactions(view *fsm.View) (list []transaction) {
 	for _, state := range []fsmpb.DepositState{fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT} {
 		for d := range view.DepositsIn(state) {
@@ -31,7 +31,7 @@ func pendingTransactions(view *fsm.View) (list []transaction) {
 	return list
 }
 
-// openTransactions returns what is signed and not final.
+// openTransactions returns the transactions that are signed and not final.
 func openTransactions(view *fsm.View) []transaction {
 	list := pendingTransactions(view)
 	for d := range view.DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_MINED) {

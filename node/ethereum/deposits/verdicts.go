@@ -15,12 +15,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 )
 
-// queueTailSlot is the storage slot of both system contracts that is zero while their queue is
-// empty (EIP-7002, EIP-7251).
+// queueTailSlot is the storage slot of the queue's tail in the withdrawal and consolidation contracts (EIP-7002, EIP-7251).
+// Its value is zero while the queue is empty.
 const queueTailSlot = "0x3"
 
-// judgeChanges records what the beacon chain did with finalized requests. It asks once per final
-// block, and deposits do not wait for an answer.
+// judgeChanges records what the beacon chain did with finalized withdrawal, exit and consolidation requests. It asks the
+// beacon node once per final block. If the beacon node fails, deposits continue.
 func (p *pass) judgeChanges(ctx context.Context) error {
 	awaited := slices.Collect(p.session.View().AwaitedStakeChanges())
 	if len(awaited) == 0 || !p.chain.HasFinal || p.chain.Final == p.judgedAt {
@@ -51,7 +51,8 @@ func (p *pass) judge(ctx context.Context, s *fsmpb.StakeChange) (beacon.Verdict,
 	if p.cfg.Judge == nil || !p.onChain(s) {
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_UNKNOWN, Reason: "the leader has no beacon node (--beacon-api) for its chain"}, nil
 	}
-	if !p.chain.IsFinal(s.GetBlockNumber()) { // another execution client than the one that saw it
+	if !p.chain.IsFinal(s.GetBlockNumber()) {
+		// The change was recorded as final through another execution client, and this one is behind.
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_AWAITED}, nil
 	}
 	var included, final *chain.Block

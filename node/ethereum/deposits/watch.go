@@ -20,8 +20,8 @@ const observationChunk = 1000
 // txStatus is the status of a deposit's transactions on the chain.
 type txStatus struct {
 	deposit  *fsmpb.Deposit
-	included *chain.Receipt // of the included transaction, nil if there is none
-	known    *fsmpb.Attempt // newest transaction that the client has
+	included *chain.Receipt // included is the receipt of the included transaction, or nil.
+	known    *fsmpb.Attempt // known is the newest transaction that the execution client has, or nil.
 }
 
 // watch compares all open deposits with the chain and records changes.
@@ -65,8 +65,8 @@ func (p *pass) observe(ctx context.Context, found []*fsmpb.Observation) error {
 	return nil
 }
 
-// logObserved logs the inclusion and the finality of a deposit, each once: a reorg does not
-// repeat the first.
+// logObserved logs when a deposit is included and when it is final. An inclusion that is repeated after a reorg is not
+// logged again.
 func (p *pass) logObserved(observations []*fsmpb.Observation) {
 	for _, o := range observations {
 		pubkey := validator.PublicKey(o.GetPubkey())
@@ -154,7 +154,7 @@ func (p *pass) assessIncluded(s txStatus) (*fsmpb.Observation, *claim, *waiting.
 
 func (p *pass) assessPending(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
 	d := s.deposit
-	attempt := s.deposit.GetAttempts()[0] // all attempts have the same nonce
+	attempt := s.deposit.GetAttempts()[0] // All attempts have the same nonce.
 	switch {
 	case s.included != nil && p.pays(s.included, d):
 		return mined(d, s.included), nil, nil

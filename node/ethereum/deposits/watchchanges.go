@@ -32,7 +32,7 @@ func (p *pass) watchChanges(ctx context.Context) error {
 	return nil
 }
 
-// outcomeOf returns the final outcome of a change whose nonce is used, nil if there is none yet.
+// outcomeOf returns the outcome of a stake change whose nonce is used, or nil if the outcome is not final yet.
 func (p *pass) outcomeOf(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.FinishStakeChange, error) {
 	receipts := make([]*chain.Receipt, len(s.GetAttempts()))
 	calls := make([]rpc.BatchElem, len(receipts))

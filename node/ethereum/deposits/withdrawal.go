@@ -10,7 +10,7 @@ import (
 // WithdrawalKind is the kind of withdrawal credentials. The zero value is invalid.
 type WithdrawalKind int
 
-// Kinds of withdrawal credentials.
+// These are the kinds of withdrawal credentials.
 const (
 	// BLS is the withdrawal key of the same seed and index (0x00).
 	BLS WithdrawalKind = iota + 1
