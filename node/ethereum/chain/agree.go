@@ -12,12 +12,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// disagreement compares the chains of the clients. An unreachable client counts with its last
+// disagreement returns a reason to wait if the clients are on different chains. For an unreachable client, it uses the last
 // response.
 func (s *Clients) disagreement() *waiting.Reason {
 	for _, what := range []struct {
 		name string
-		of   func(*facts) string // empty while it is not known
+		of   func(*facts) string // of returns "" while the value is unknown.
 	}{
 		{"chain ID", func(f *facts) string { return f.chainID }},
 		{"genesis block", func(f *facts) string { return f.genesis.Hex() }},
@@ -44,9 +44,9 @@ func (s *Clients) disagreement() *waiting.Reason {
 	return nil
 }
 
-// AgreeOnFinal fails if another client has a different block at the height of the final one. Each
-// block contains the hash of its parent, so equal final blocks mean equal final history. A client
-// that has not reached the block does not count.
+// AgreeOnFinal returns an error if another client has a different block at the height of the final block. Each block
+// contains the hash of its parent, so equal final blocks mean equal final history. A client that has not reached that height
+// is ignored.
 func (s *Clients) AgreeOnFinal(ctx context.Context, status Status) error {
 	others := s.others()
 	used := s.current.client
@@ -108,8 +108,8 @@ func (s *Clients) SendToOthers(ctx context.Context, transactions [][]byte) {
 	})
 }
 
-// askEach makes calls to several clients at the same time. If one fails, it is skipped from then
-// on and the results of its calls stay unset.
+// askEach makes calls to several clients concurrently. If a client fails, the results of its calls stay unset, and the
+// client is skipped until a later probe succeeds.
 func (s *Clients) askEach(ctx context.Context, list []*endpoint, calls func(i int) []rpc.BatchElem) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

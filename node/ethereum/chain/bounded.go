@@ -6,8 +6,8 @@ import (
 	"net/http"
 )
 
-// maxResponse is the size limit of a response in bytes: some 20,000 DepositEvents. The deposit
-// index requests fewer blocks after a longer one.
+// maxResponse is the size limit of a response in bytes, enough for about 20,000 DepositEvents. If a response exceeds it, the
+// deposit index requests fewer blocks.
 const maxResponse = 32 << 20
 
 var errResponseTooLong = errors.New("response too long")

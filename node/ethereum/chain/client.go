@@ -1,8 +1,8 @@
 // Package chain reads blocks, receipts, nonces and the deposit contract from execution clients
 // over JSON-RPC. [Clients] selects one of several and fails over to another.
 //
-// One client serves a whole pass, because receipts, nonces and events are consistent only within
-// one client. Whether a block is final or a deposit lost is checked with the other clients too.
+// One client serves a whole pass of the deposit controller, because receipts, nonces and events are consistent only within
+// one client. Before a block counts as final or a deposit as lost, the other clients are asked too.
 package chain
 
 import (
@@ -24,19 +24,19 @@ import (
 )
 
 const (
-	// batchCalls is the number of calls per HTTP request. Clients and providers limit it,
-	// go-ethereum to 1,000.
+	// batchCalls is the maximum number of calls per HTTP request. Clients and providers limit that number; go-ethereum allows
+	// 1,000.
 	batchCalls = 100
-	// batchTimeout is per HTTP request.
+	// batchTimeout is the timeout of one HTTP request.
 	batchTimeout = 15 * time.Second
 )
 
-// Client is a connection to one execution client. User, path and query of its URL can hold
-// credentials, so texts contain only URL and Host.
+// Client is a connection to one execution client. The user, path and query of its address can hold credentials, so messages
+// use only the fields URL and Host.
 type Client struct {
 	rpc  *rpc.Client
-	URL  string // scheme and host, for errors
-	Host string // for logs and metrics
+	URL  string // URL has only the scheme and the host, and is used in errors.
+	Host string // Host is used in logs and metrics.
 }
 
 // Dial returns a client for the address. The first request connects.
@@ -56,8 +56,8 @@ func Dial(ctx context.Context, address string) (*Client, error) {
 // Close closes idle connections.
 func (c *Client) Close() { c.rpc.Close() }
 
-// Batch makes the calls and stores the result or error of each in it. The returned error is
-// a reason to wait: at least one call has neither.
+// Batch makes the calls and stores each result or error in its call. It returns a reason to wait if a request failed, so
+// that at least one call has neither a result nor an error.
 func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 	if err := c.batch(ctx, calls); err != nil {
 		return waiting.For(waiting.ChainUnreachable,
@@ -118,8 +118,8 @@ func WithoutURL(err error) error {
 	return err
 }
 
-// Block is a part of a block header. Computing the hash instead of reading it would need the
-// header fields of every future fork.
+// Block has the fields of a block header that are needed here. The hash is read instead of computed, because computing it
+// would need the header fields of every future fork.
 type Block struct {
 	Number  hexutil.Uint64 `json:"number"`
 	Hash    common.Hash    `json:"hash"`
@@ -127,7 +127,7 @@ type Block struct {
 	BaseFee *hexutil.Big   `json:"baseFeePerGas"`
 }
 
-// Receipt is a part of a transaction receipt.
+// Receipt has the fields of a transaction receipt that are needed here.
 type Receipt struct {
 	Status      hexutil.Uint64 `json:"status"`
 	TxHash      common.Hash    `json:"transactionHash"`

@@ -17,9 +17,9 @@ const (
 	// maxLag is how many blocks a client may be behind the highest head. New blocks do not
 	// reach all clients at the same time.
 	maxLag = 3
-	// probeTimeout is for the requests that every client gets in each pass.
+	// probeTimeout is the timeout of the requests that go to every client in each pass.
 	probeTimeout = 3 * time.Second
-	// Backoff after failures: a client that hangs delays the pass.
+	// A client that failed is skipped for a growing time between these limits, because a client that hangs delays the pass.
 	minBackoff = 5 * time.Second
 	maxBackoff = time.Minute
 )
@@ -27,26 +27,26 @@ const (
 // Clients are the configured execution clients. One is in use until it fails.
 type Clients struct {
 	list    []*endpoint
-	current *endpoint // nil before the first Choose
+	current *endpoint // current is the client in use. It is nil until Choose selects one.
 	log     *slog.Logger
-	metrics *Metrics // may be nil
+	metrics *Metrics // metrics may be nil.
 	now     func() time.Time
 }
 
 // endpoint is one execution client and its last known status.
 type endpoint struct {
 	client  *Client
-	facts   *facts // nil before its first response
+	facts   *facts // facts is nil before the client's first response.
 	head    uint64
-	answers bool          // in this pass
-	problem string        // why it is skipped, empty if it is usable
-	retryAt time.Time     // after a failure
-	backoff time.Duration // after the last failure
-	logged  bool          // problem is in the log
+	answers bool          // answers is set if the client responded in this pass.
+	problem string        // problem says why the client is skipped. It is empty if the client is usable.
+	retryAt time.Time     // retryAt is the end of the backoff after a failure.
+	backoff time.Duration // backoff is the delay that followed the last failure.
+	logged  bool          // logged is set once problem was logged.
 }
 
-// NewClients prepares all clients without connecting. Several on one host are numbered, because
-// the rest of their URLs is secret.
+// NewClients prepares all clients without connecting. Clients on the same host get a number in their names, because the rest
+// of their URLs is secret.
 func NewClients(ctx context.Context, urls []string, log *slog.Logger, now func() time.Time, m *Metrics) (*Clients, error) {
 	s := &Clients{log: log, metrics: m, now: now}
 	hosts := make(map[string]int)
@@ -73,8 +73,9 @@ func (s *Clients) Close() {
 	}
 }
 
-// Choose returns the client for a pass: the present one while it is usable, else the first usable
-// one. All clients must be on one chain. A single client is returned without a request.
+// Choose returns the client for a pass. It keeps the current client while that is usable, and otherwise takes the first
+// usable one. It fails if the clients are on different chains. If only one client is configured, it is returned without a
+// request.
 func (s *Clients) Choose(ctx context.Context, contract [20]byte) (*Client, error) {
 	if len(s.list) == 1 {
 		s.use(s.list[0])
@@ -111,7 +112,7 @@ func (s *Clients) use(e *endpoint) {
 	s.metrics.showUsed(s.list, e)
 }
 
-// probe checks all clients whose backoff is over, and the others too if none of those is usable.
+// probe checks the clients whose backoff has expired. If none of them is usable, it checks the others too.
 func (s *Clients) probe(ctx context.Context, contract [20]byte) {
 	now := s.now()
 	var due, failed []*endpoint
@@ -162,13 +163,13 @@ func (s *Clients) skipLagging() {
 	for _, e := range s.list {
 		if e.usable() && highest-e.head > maxLag {
 			e.problem = fmt.Sprintf("%d blocks behind, at block %d", highest-e.head, e.head)
-			e.facts.code = common.Hash{} // the contract may be younger than its head
+			e.facts.code = common.Hash{} // The contract may have been created after this client's head block.
 		}
 	}
 }
 
-// SwitchClient skips the client in use if it caused one of the reasons: another one may work. If
-// no other is usable, it is used again.
+// SwitchClient skips the client in use if it caused one of the reasons, because another client may work. If no other client
+// is usable, the skipped one is used again.
 func (s *Clients) SwitchClient(reasons ...*waiting.Reason) {
 	if s.current == nil || len(s.list) == 1 {
 		return
@@ -202,7 +203,8 @@ func (s *Clients) noneUsable() *waiting.Reason {
 	code := waiting.ChainUnreachable
 	reasons := make([]string, len(s.list))
 	for i, e := range s.list {
-		if e.answers { // only syncing makes the best responding client unusable
+		if e.answers {
+			// A client that responds can be unusable here only because it is syncing.
 			code = waiting.ChainSyncing
 		}
 		reasons[i] = e.client.URL + ": " + e.problem
@@ -211,8 +213,8 @@ func (s *Clients) noneUsable() *waiting.Reason {
 		len(s.list), strings.Join(reasons, "; "))
 }
 
-// others returns the clients besides the one in use that answered in this pass. It includes
-// those that lag, because they can contradict it.
+// others returns the clients that responded in this pass, except the one in use. Lagging clients are included, because they
+// can still contradict the client in use.
 func (s *Clients) others() []*endpoint {
 	var list []*endpoint
 	for _, e := range s.list {

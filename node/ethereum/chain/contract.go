@@ -21,7 +21,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// go-ethereum decodes DepositEvent (EIP-6110), so it is missing here.
+// contractABI omits DepositEvent, because go-ethereum decodes that event itself (EIP-6110).
 var contractABI = mustABI(`[
 {"type":"function","name":"deposit","stateMutability":"payable","outputs":[],"inputs":[
  {"name":"pubkey","type":"bytes"},{"name":"withdrawal_credentials","type":"bytes"},
@@ -61,7 +61,7 @@ func DepositCall(d validator.DepositData) (data []byte, wei *big.Int, err error)
 	return data, GweiToWei(d.AmountGwei), nil
 }
 
-// GweiToWei returns a big.Int because 32 ETH in wei exceed 64 bits.
+// GweiToWei converts gwei to wei. The result is a big.Int because 32 ETH in wei exceed 64 bits.
 func GweiToWei(gwei uint64) *big.Int {
 	return new(big.Int).Mul(new(big.Int).SetUint64(gwei), big.NewInt(params.GWei))
 }
@@ -83,7 +83,7 @@ func ParseDepositEvent(log *types.Log, contract common.Address) (DepositEvent, e
 	if err != nil {
 		return DepositEvent{}, fmt.Errorf("log %d of transaction %s: %w: %w", log.Index, log.TxHash, errNoDepositEvent, err)
 	}
-	// public key 48 ‖ credentials 32 ‖ amount 8 ‖ signature 96 ‖ index 8
+	// The layout in bytes is: public key 48 ‖ credentials 32 ‖ amount 8 ‖ signature 96 ‖ index 8.
 	return DepositEvent{
 		DepositData: validator.DepositData{
 			PublicKey:   validator.PublicKey(packed[:48]),
@@ -145,7 +145,7 @@ func (c *Client) CheckContract(ctx context.Context, network validator.Network) e
 	return nil
 }
 
-// Pays reports whether the receipt is of a successful transaction that made exactly this deposit.
+// Pays reports whether the receipt belongs to a successful transaction that made exactly this deposit.
 func (r *Receipt) Pays(contract common.Address, d *fsmpb.Deposit) bool {
 	if r.Status != 1 {
 		return false

@@ -18,8 +18,8 @@ import (
 
 // History is the result of comparing a chain with the replicated state.
 type History struct {
-	Known bool // the state has a funding account on this chain
-	// Confirmed is the newest block that is final by the state and part of the chain, or 0.
+	Known bool // Known is set if the state has a funding account on this chain.
+	// Confirmed is the newest block that the state records as final and that the chain contains, or 0.
 	Confirmed uint64
 }
 
@@ -27,19 +27,19 @@ type History struct {
 type finalizedBlock struct {
 	number uint64
 	hash   common.Hash
-	reason string // why it is known, for errors
-	now    *Block // the chain's block of this number
+	reason string // reason tells in errors how the block is known to be final.
+	now    *Block // now is the block that the chain has at this number.
 }
 
 // HistoryChecker detects that a chain was reset: a new chain can have the same genesis block,
 // but not the blocks that were final.
 type HistoryChecker struct {
-	finalDeposits uint64 // at the time of the search for newest
+	finalDeposits uint64 // finalDeposits is the number of final deposits when newest was determined.
 	newest        *fsmpb.Deposit
 }
 
-// Check verifies the genesis block, the blocks that were final, and that the chain is at least
-// as long as when deposits were signed. If it fails, no other data of this chain may be used.
+// Check verifies the genesis block and the blocks that were final. It also verifies that the chain reaches the block that
+// was final when the open deposits were signed. If Check fails, no other data from this chain may be used.
 func (m *HistoryChecker) Check(ctx context.Context, c *Client, network validator.Network, view *fsm.View, s Status) (History, error) {
 	h := History{}
 	chainID := network.ChainID
@@ -76,7 +76,8 @@ func (c *Client) checkFinalized(ctx context.Context, chainID uint64, blocks []fi
 		case b.now == nil && b.number > uint64(s.Head.Number):
 			return 0, MissingFinalBlock(c.URL, s, text)
 		case IsPruned(calls[i].Error), b.now == nil && public && s.MayBePruned(b.number):
-			continue // public networks are not reset, and on others the nonces show it
+			// A pruned block cannot be compared. Public networks are never reset, and on other networks the nonces reveal a reset.
+			continue
 		case b.now == nil:
 			return 0, c.MissingBlock(b.number)
 		case b.now.Hash != b.hash:
@@ -96,8 +97,8 @@ var publicGenesis = map[uint64]common.Hash{
 	1: params.MainnetGenesisHash, 11155111: params.SepoliaGenesisHash, 17000: holesky, 560048: params.HoodiGenesisHash,
 }
 
-// checkGenesis compares the genesis block with that of the public network, and with that of the
-// chain on which the funding account was opened.
+// checkGenesis compares the genesis block with the known one of a public network, and with the one that was recorded with
+// the funding account.
 func checkGenesis(url string, network validator.Network, view *fsm.View, genesis *Block) error {
 	got := genesis.Hash
 	if want, public := publicGenesis[network.ChainID]; public && got != want {
@@ -115,14 +116,14 @@ func checkGenesis(url string, network validator.Network, view *fsm.View, genesis
 	return nil
 }
 
-// MissingFinalBlock is the reason to wait if the chain ends before a block that was final.
+// MissingFinalBlock returns the reason to wait if the chain ends before a block that was final.
 func MissingFinalBlock(url string, s Status, block string) *waiting.Reason {
 	return waiting.For(waiting.ChainReset, "the chain of execution client %s ends at block %d, before %s: the client is behind, "+
 		"or the chain was reset; until this ends, no deposit is signed, sent or treated as lost",
 		url, uint64(s.Head.Number), block)
 }
 
-// MissingBlock is the reason to wait if the client does not return a block up to its head.
+// MissingBlock returns the reason to wait if the client does not return a block that is not beyond its head.
 func (c *Client) MissingBlock(number uint64) *waiting.Reason {
 	return waiting.For(waiting.ChainUnreachable, "execution client %s does not return block %d, although its chain is long enough",
 		c.URL, number)
@@ -140,7 +141,7 @@ func signedAfter(view *fsm.View, chainID uint64) (number uint64) {
 	return number
 }
 
-// finalizedBlocks returns the recorded final block and that of the newest final deposit.
+// finalizedBlocks returns the recorded final block and the block of the newest final deposit.
 func (m *HistoryChecker) finalizedBlocks(chainID uint64, view *fsm.View, s Status) []finalizedBlock {
 	var blocks []finalizedBlock
 	if b := view.Meta().GetFinalBlock(); b.GetChainId() == chainID && bytes.Equal(b.GetGenesisHash(), s.Genesis.Hash[:]) {
@@ -155,8 +156,8 @@ func (m *HistoryChecker) finalizedBlocks(chainID uint64, view *fsm.View, s Statu
 	return blocks
 }
 
-// newestFinal returns the final deposit in the newest block of the chain. It reads all deposits
-// only when the number of final ones has changed.
+// newestFinal returns the final deposit with the highest block number on this chain. It scans all deposits only when the
+// number of final ones has changed.
 func (m *HistoryChecker) newestFinal(view *fsm.View, chainID uint64) *fsmpb.Deposit {
 	count := view.Meta().GetDepositCounts()[fsmpb.DepositState_DEPOSIT_STATE_FINAL]
 	if count == m.finalDeposits {

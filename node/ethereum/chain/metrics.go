@@ -6,10 +6,10 @@ import (
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
-// Metrics show the execution clients. The creator registers and resets them.
+// Metrics describe the execution clients. The caller of NewMetrics registers and resets them.
 type Metrics struct {
-	Up     *prometheus.GaugeVec // without labels
-	Usable *prometheus.GaugeVec // by client, as is Used
+	Up     *prometheus.GaugeVec // Up has no labels.
+	Usable *prometheus.GaugeVec // Usable and Used have the label "client".
 	Used   *prometheus.GaugeVec
 }
 
@@ -25,7 +25,7 @@ func NewMetrics() Metrics {
 	}
 }
 
-// showUsable does nothing if m is nil, as does showUsed.
+// showUsable sets the Usable gauge of each client. Like showUsed, it does nothing if m is nil.
 func (m *Metrics) showUsable(list []*endpoint) {
 	for _, e := range list {
 		if m != nil {

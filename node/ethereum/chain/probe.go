@@ -16,15 +16,15 @@ import (
 // but the URL can begin to lead to another chain.
 const codeMaxAge = 10 * time.Minute
 
-// facts identify a chain. All clients of one chain have the same.
+// facts identify a chain. They are equal for all clients of one chain.
 type facts struct {
 	chainID string
 	genesis common.Hash
-	code    common.Hash // keccak256 of the deposit contract's code; zero if unknown
-	read    time.Time   // time at which code was read
+	code    common.Hash // code is the Keccak-256 hash of the deposit contract's code, or zero if unknown.
+	read    time.Time   // read is the time at which code was read.
 }
 
-// ask updates the client's status, and returns why the client is unusable or "".
+// ask updates the client's status. It returns a description of the failure, or "" if the client responded properly.
 func (e *endpoint) ask(ctx context.Context, contract [20]byte, now time.Time) (problem string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -60,7 +60,8 @@ func (e *endpoint) ask(ctx context.Context, contract [20]byte, now time.Time) (p
 	e.problem = SyncProblem(syncing)
 	e.backoff = 0
 	switch {
-	case e.problem != "": // its head may be older than the contract
+	case e.problem != "":
+		// The client is syncing, so its head may be older than the contract. The code stays unknown.
 	case stale:
 		f.code = crypto.Keccak256Hash(code)
 		f.read = now
@@ -72,8 +73,8 @@ func (e *endpoint) ask(ctx context.Context, contract [20]byte, now time.Time) (p
 	return ""
 }
 
-// SyncProblem reads the response to eth_syncing: false, or the progress. It returns "" for a
-// client that has all blocks and only indexes them.
+// SyncProblem interprets the response to eth_syncing, which is either false or the progress. It describes the problem if the
+// client is more than maxLag blocks behind. Otherwise it returns "", also for a client that is still indexing its blocks.
 func SyncProblem(response json.RawMessage) string {
 	var progress struct {
 		Current hexutil.Uint64 `json:"currentBlock"`

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// codePruned is the JSON-RPC error for expired history (EIP-4444). Some clients return null.
+	// codePruned is the JSON-RPC error code for expired history (EIP-4444). Some clients return null instead.
 	codePruned = 4444
 	// keptBlocks is the number of recent blocks that every client is expected to have.
 	keptBlocks = 8192
@@ -37,7 +37,7 @@ func (c *Client) AllButPruned(ctx context.Context, calls ...rpc.BatchElem) error
 	return nil
 }
 
-// fillGenesis answers a call for the genesis block of a public network if the client has dropped it.
+// fillGenesis supplies the known genesis hash of a public network if the client has dropped the genesis block.
 func fillGenesis(chainID *big.Int, call *rpc.BatchElem, genesis **Block) {
 	hash, public := publicGenesis[chainID.Uint64()]
 	if public && *genesis == nil && (call.Error == nil || IsPruned(call.Error)) {

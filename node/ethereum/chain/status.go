@@ -14,15 +14,15 @@ import (
 // Status is the status of a chain at one time.
 type Status struct {
 	Genesis, Head *Block
-	Final         uint64 // number of the newest final block; only with HasFinal
+	Final         uint64 // Final is the number of the newest final block. It is valid only if HasFinal is set.
 	HasFinal      bool
 }
 
 // IsFinal reports whether the block with this number can no longer change.
 func (s Status) IsFinal(number uint64) bool { return s.HasFinal && number <= s.Final }
 
-// ReadStatus reads the chain's status and checks its ID. The same request contains the calls of
-// must, which have to succeed, and those of may.
+// ReadStatus reads the chain's status and checks the chain ID. It sends the caller's calls in the same batch. The calls in
+// must have to succeed, while those in may are allowed to fail.
 func (c *Client) ReadStatus(
 	ctx context.Context, network validator.Network, confirmations uint64, must, may []rpc.BatchElem,
 ) (s Status, err error) {
@@ -33,7 +33,7 @@ func (c *Client) ReadStatus(
 		GetBlock(uint64(0), &s.Genesis),
 		GetBlock("latest", &s.Head),
 	}, must...)
-	// It fails or is null before the first finalized block.
+	// The call for the finalized block may fail or return null, as it does before the first block is finalized.
 	calls := slices.Concat(needed, []rpc.BatchElem{GetBlock("finalized", &finalized)}, may)
 	if err := c.Batch(ctx, calls); err != nil {
 		return s, err

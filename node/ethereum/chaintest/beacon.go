@@ -29,7 +29,7 @@ type Beacon struct {
 type BeaconState struct {
 	Fork                string
 	ElectraEpoch        uint64
-	Number              uint64 // of the finalized execution block
+	Number              uint64 // Number and Hash identify the finalized execution block.
 	Hash                common.Hash
 	Syncing, Optimistic bool
 	Down                bool
@@ -38,7 +38,7 @@ type BeaconState struct {
 
 	validators map[validator.PublicKey]validator.Credentials
 	queue      []validator.DepositData
-	events     int // of the chain that are in the state
+	events     int // events is the number of the chain's events that the state includes.
 }
 
 // NewBeacon starts a beacon node with validators and pending deposits of other parties.

@@ -39,15 +39,15 @@ type Chain struct {
 	Front   *Front
 }
 
-// Accounts of the genesis block: the rich ones own a million ETH, all others
-// nothing.
+// These are account numbers for AccountKey. The first RichAccounts accounts own a million ETH each in the genesis block, and
+// all others own nothing.
 const (
-	Stranger     = 0 // account of third parties
+	Stranger     = 0 // Stranger is the account of third parties.
 	RichAccounts = 200
 	PoorAccount  = RichAccounts
 )
 
-// NewChain starts a chain. Changes of its genesis block may be given.
+// NewChain starts a chain. The optional functions change the accounts of its genesis block.
 func NewChain(t testing.TB, changes ...func(types.GenesisAlloc)) *Chain {
 	t.Helper()
 	c := &Chain{t: t}

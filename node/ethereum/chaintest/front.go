@@ -14,14 +14,14 @@ import (
 	"github.com/ethereum/go-ethereum/core/types"
 )
 
-// Front is a proxy for an execution client. Its hooks get the methods of every request, before
-// it is forwarded and after the response; the connection breaks if one returns false.
+// Front is a proxy for an execution client. Its two hooks receive the methods of every request, one before the request is
+// forwarded and one after the response. If a hook returns false, the proxy breaks the connection.
 type Front struct {
 	URL    string
 	mu     sync.Mutex
 	before func(methods []string) bool
 	after  func(methods []string) bool
-	pruned uint64 // first block with history
+	pruned uint64 // pruned is the first block whose history is kept.
 	refuse func(call Call) bool
 	change func(call Call, result json.RawMessage) json.RawMessage
 }
@@ -72,15 +72,14 @@ func (f *Front) Hook(before, after func(methods []string) bool) {
 	f.after = after
 }
 
-// Refusing makes the client return an error for the calls for which refuse returns true. nil
-// removes it.
+// Refusing makes the client return an error for each call for which refuse returns true. Passing nil ends the refusals.
 func (f *Front) Refusing(refuse func(call Call) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.refuse = refuse
 }
 
-// Changing replaces the client's results by those of change. nil removes it.
+// Changing passes each of the client's results through change. Passing nil ends the changes.
 func (f *Front) Changing(change func(call Call, result json.RawMessage) json.RawMessage) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -178,7 +177,8 @@ func (f *Front) Forget(keep func(*types.Log) bool) {
 	})
 }
 
-// Asked returns a function that lists the methods requested since. The next call of Hook ends it.
+// Asked begins to record the requested methods, and returns a function that lists them. The next call of Hook ends the
+// recording.
 func (f *Front) Asked() func() []string {
 	var mu sync.Mutex
 	var all []string

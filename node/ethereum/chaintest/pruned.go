@@ -18,7 +18,7 @@ func EarlierDeposits(n int64) func(types.GenesisAlloc) {
 	return func(alloc types.GenesisAlloc) {
 		contract := alloc[ContractAddress]
 		contract.Storage = maps.Clone(contract.Storage)
-		contract.Storage[common.Hash{31: 0x20}] = common.BigToHash(big.NewInt(n)) // deposit_count
+		contract.Storage[common.Hash{31: 0x20}] = common.BigToHash(big.NewInt(n)) // This slot holds deposit_count.
 		alloc[ContractAddress] = contract
 	}
 }

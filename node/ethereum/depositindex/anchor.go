@@ -13,15 +13,14 @@ import (
 )
 
 const (
-	// anchorRetry is the time between requests to a beacon node that failed, while the index can do
-	// without it.
+	// anchorRetry is the time between attempts to move the anchor while the index can work without a new one.
 	anchorRetry = 5 * time.Minute
-	// lookBack is the number of blocks in which to look for the last event up to the anchor.
+	// lookBack is the number of blocks, ending at the anchor, that are searched for the last event.
 	lookBack = 500
 )
 
-// Anchor returns the block up to which deposits are known from the beacon state instead of events,
-// 0 if the index does not use it. Once it is set, it never returns to 0.
+// Anchor returns the block up to which deposits are looked up in the beacon state instead of in events. It returns 0 if the
+// index does not use the beacon state. Once the anchor is set, it never returns to 0.
 func (x *Index) Anchor() uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -51,8 +50,8 @@ func (x *Index) needsAnchor(e chain.Status) (needs, wasComplete bool) {
 	return needs && !x.cfg.Now().Before(x.anchorAfter), wasComplete
 }
 
-// skipHistory lets the index begin after the beacon node's finalized block, if that is necessary
-// and the beacon state has all deposits.
+// skipHistory moves the start of the index to the block after the beacon node's finalized one. It does so only if the index
+// needs an anchor and the beacon state has all deposits.
 func (x *Index) skipHistory(ctx context.Context, c *chain.Client, e chain.Status) error {
 	if x.cfg.Beacon == nil {
 		return nil
@@ -80,7 +79,8 @@ func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status)
 		return err
 	}
 	at, err := x.countAt(ctx, c, state.block)
-	if err != nil { // then lookups wait until the head is final
+	if err != nil {
+		// The head becomes the anchor instead. Lookups then wait until that block is finalized.
 		at, err = x.countAt(ctx, c, e.Head)
 		if err != nil {
 			return err
@@ -98,8 +98,9 @@ func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status)
 	return x.toReason(x.advance(nil, at, nil))
 }
 
-// countAt returns a checkpoint for a block. Clients keep the contract's state for few blocks;
-// without it the last event has the count. If that was not the last one, the next shows a gap.
+// countAt returns a checkpoint with the number of deposits up to a block. It asks the contract, but execution clients keep
+// the state of only a few blocks. Without that state, it derives the number from the last event. If the client omitted a
+// later event, the next event or count reveals the gap.
 func (x *Index) countAt(ctx context.Context, c *chain.Client, b *chain.Block) (checkpoint, error) {
 	at := checkpoint{number: uint64(b.Number), hash: b.Hash, counted: true}
 	contract := x.cfg.Network.DepositContract

@@ -12,27 +12,27 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// Beacon reads the finalized state of a beacon node. Errors are reasons to wait. They wrap
-// errors.ErrUnsupported if that state does not have all deposits.
+// Beacon reads the finalized state of a beacon node. Its errors are reasons to wait. They wrap errors.ErrUnsupported if the
+// state does not have all deposits.
 type Beacon interface {
 	// FinalBlock returns the state's execution block. The number is 0 if it is unknown.
 	FinalBlock(ctx context.Context) (number uint64, hash [32]byte, err error)
-	// Pending calls each for the deposits in the queue.
+	// Pending calls the function once for every deposit in the state's queue.
 	Pending(ctx context.Context, each func(validator.DepositData)) error
-	// Validators returns those of the keys that have a validator.
+	// Validators returns an entry for each of the keys that has a validator.
 	Validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error)
 }
 
-// maxAnswers limits the memory of beaconState.answers.
+// maxAnswers limits the number of entries in beaconState.answers.
 const maxAnswers = 200_000
 
-// beaconState knows all deposits up to a block. They move only from the queue to the validators,
-// so none is missed if block, queue and validators are read in this order, from any finalized states.
+// beaconState covers all deposits up to a block. A deposit only ever moves from the queue to the validators. So no deposit
+// is missed if the block, the queue and the validators are read in this order, even from different finalized states.
 type beaconState struct {
 	block   *chain.Block
-	newest  uint64 // the queue is not from a state after this block
+	newest  uint64 // newest is the latest block whose state the queue can have been read from.
 	pending map[validator.PublicKey]queued
-	answers map[validator.PublicKey]*Event // nil for a key without a deposit
+	answers map[validator.PublicKey]*Event // answers caches lookups. The value is nil for a key without a deposit.
 }
 
 type queued struct {
@@ -40,9 +40,9 @@ type queued struct {
 	amountGwei  uint64
 }
 
-// readBeaconState reads the queue of a state that includes the block least.
-func (x *Index) readBeaconState(ctx context.Context, c *chain.Client, least uint64) (*beaconState, error) {
-	block, err := x.beaconBlock(ctx, c, least)
+// readBeaconState reads the deposit queue from a finalized state whose block number is at least minBlock.
+func (x *Index) readBeaconState(ctx context.Context, c *chain.Client, minBlock uint64) (*beaconState, error) {
+	block, err := x.beaconBlock(ctx, c, minBlock)
 	if err != nil {
 		return nil, err
 	}
@@ -63,9 +63,9 @@ func (x *Index) readBeaconState(ctx context.Context, c *chain.Client, least uint
 	return s, nil
 }
 
-// beaconBlock returns the block of the finalized state. It must be in the execution client's
-// chain, and not before least.
-func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, least uint64) (*chain.Block, error) {
+// beaconBlock returns the execution block of the finalized state. It fails unless that block is in the execution client's
+// chain and its number is at least minBlock.
+func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint64) (*chain.Block, error) {
 	number, hash, err := x.cfg.Beacon.FinalBlock(ctx)
 	if err != nil {
 		return nil, err
@@ -87,16 +87,16 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, least uint64) 
 			"which the beacon node has finalized: wait until both have synced, or correct --execution-rpc or --beacon-api",
 			c.URL, common.Hash(hash))
 	}
-	if number < least {
+	if number < minBlock {
 		return nil, waiting.For(waiting.BeaconSyncing,
-			"the beacon node has finalized block %d: existing deposits are known when it has finalized block %d", number, least)
+			"the beacon node has finalized block %d: existing deposits are known when it has finalized block %d", number, minBlock)
 	}
 	return block, nil
 }
 
-// Earlier returns the deposits that the beacon state has for the keys: with those of Seen, none is
-// missing. They are final, and their Place has only a block that is not before theirs. Without an
-// anchor it returns none.
+// Earlier returns the deposits that the beacon state has for the keys. Together with the result of Seen, they are all
+// deposits of these keys. They are final. Their Place has no hashes, and its block number is only an upper bound. Without an
+// anchor, the result is empty.
 func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
 	found := make(map[validator.PublicKey]*Event)
 	if len(keys) == 0 || x.Anchor() == 0 {
@@ -122,8 +122,8 @@ func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.
 	return found, nil
 }
 
-// CheckBeacon fails while the beacon node on which Earlier depends cannot be used. Earlier does not
-// notice that for keys that it has looked up before.
+// CheckBeacon returns an error while the beacon node on which Earlier depends is unusable. Earlier itself does not notice
+// such a failure for keys whose results it has cached.
 func (x *Index) CheckBeacon(ctx context.Context, c *chain.Client) error {
 	x.beaconMu.Lock()
 	defer x.beaconMu.Unlock()
@@ -134,7 +134,8 @@ func (x *Index) CheckBeacon(ctx context.Context, c *chain.Client) error {
 	return err
 }
 
-// askValidators adds the missing answers. They stay valid, because later deposits have events.
+// askValidators looks up the keys that are not cached yet. A cached result stays valid, because the index has an event for
+// every later deposit.
 func (x *Index) askValidators(ctx context.Context, c *chain.Client, keys []validator.PublicKey) error {
 	s := x.beacon
 	if len(s.answers) > maxAnswers {

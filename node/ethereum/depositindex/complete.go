@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// readAgainAfter is how long an event can be missing before the blocks that can have it are read
-// again: a client that is still indexing old blocks has them later.
+// readAgainAfter is how long an event may be missing before the blocks that could contain it are read again. A client that
+// is still indexing old blocks may return the event later.
 const readAgainAfter = 10 * time.Minute
 
 var errNoCount = errors.New("invalid response to get_deposit_count")
@@ -26,7 +26,7 @@ type countResult struct {
 	err    error
 }
 
-// count returns 0 for a block before the contract was created.
+// count returns the number of deposits, which is 0 for a block before the contract was created.
 func (c *countResult) count() (uint64, error) {
 	if c.err != nil || len(c.output) == 0 {
 		return 0, c.err
@@ -48,7 +48,7 @@ func (x *Index) decodeEvents(url string, q *eventQuery) (events []Event, next ui
 	for _, log := range q.logs {
 		event, err := chain.ParseDepositEvent(log, x.cfg.Network.DepositContract)
 		if err != nil {
-			continue // the next event or the count shows that its index is missing
+			continue // The next event or the contract's count will reveal that this index is missing.
 		}
 		events = append(events, Event{
 			Place: Place{BlockNumber: log.BlockNumber, BlockHash: log.BlockHash, TxHash: log.TxHash},
@@ -75,7 +75,7 @@ func (x *Index) compareCount(url string, q *eventQuery, next uint64) (gap *waiti
 	return nil, nil
 }
 
-// missingEvent is the reason to wait for a missing event.
+// missingEvent returns the reason to wait for a missing event.
 func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting.Reason {
 	start := x.start()
 	text := fmt.Sprintf("execution client %s does not return the DepositEvent with index %d from block %d on, although %s",
@@ -95,8 +95,9 @@ func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting
 	return &waiting.Reason{Code: waiting.EventsIncomplete, Detail: text}
 }
 
-// recordGap records that an event is missing. Every update repeats the request. The blocks since
-// the event before are read again from each other client, and after readAgainAfter; then it returns nil.
+// recordGap records that an event is missing, and normally returns w, so that the next update repeats the request. The event
+// may also be in blocks that are already indexed. So when another client reports the gap, or after readAgainAfter, recordGap
+// drops the checkpoints since the previous event and returns nil. Those blocks are then read again.
 func (x *Index) recordGap(client string, w *waiting.Reason) error {
 	now := x.cfg.Now()
 	first := x.gap == nil
@@ -121,8 +122,8 @@ func (x *Index) recordGap(client string, w *waiting.Reason) error {
 	return x.toReason(x.keepCheckpoints(kept))
 }
 
-// Before returns the number of deposits before the start block that no lookup finds. It is known
-// as soon as the index was complete once.
+// Before returns the number of deposits before the start block, which no lookup can find. The number is 0 with an anchor.
+// Without one, it is known once the index has been complete.
 func (x *Index) Before() (deposits uint64, known bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

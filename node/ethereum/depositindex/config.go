@@ -17,14 +17,14 @@ type Config struct {
 	// Confirmations is the depth at which a block of a custom network is final: 1 is the head
 	// block. 0 means the chain's finalized block.
 	Confirmations uint64
-	// StartBlock is the first block to index: 0, the block in which the deposit contract was
-	// created, or a later one before which no key of this cluster's seed has a deposit. For a later
-	// one the execution client must have the contract's state in the block before.
+	// StartBlock is the first block to index. It is 0, the block in which the deposit contract was created, or a later block
+	// before which no key of this cluster's seed has a deposit. For a later block, the execution client must have the
+	// contract's state in the block before it.
 	StartBlock uint64
 	// Beacon is optional. With it, old blocks need not be read: see [Index.Anchor].
 	Beacon Beacon
-	// IndexFile can be deleted while the node is stopped; it is then rebuilt from the chain. Empty
-	// means a temporary file.
+	// IndexFile is the path of the index file; if it is empty, a temporary file is used. The file can be deleted while the node
+	// is stopped, and is then rebuilt from the chain.
 	IndexFile string
 	// Poll is the time between checks for new blocks.
 	Poll   time.Duration

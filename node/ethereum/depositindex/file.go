@@ -23,18 +23,18 @@ var errDamagedIndex = errors.New("damaged deposit index")
 // indexFormat is the beginning of rowIdentity. A file with another one is replaced.
 const indexFormat = "deposit-events 1, "
 
-// Buckets of the file, and rows of the first.
+// These are the buckets of the file, and the rows of bucketAbout.
 var (
 	bucketAbout  = []byte("about")
 	bucketBlocks = []byte("blocks")
 	bucketEvents = []byte("events")
 
-	rowIdentity = []byte("identity") // indexFormat and chainIdentity.String
-	rowStart    = []byte("start")    // first indexed block
-	rowBase     = []byte("base")     // number of events before it
-	rowAnchor   = []byte("anchor")   // see Index.Anchor; valid only if rowStart is the block after it
-	rowFinal    = []byte("final")    // newest known final block: key and value of its checkpoint
-	rowSum      = []byte("sum")      // rowsSum of all other rows, and the number of events
+	rowIdentity = []byte("identity") // rowIdentity has indexFormat followed by chainIdentity.String.
+	rowStart    = []byte("start")    // rowStart has the first indexed block.
+	rowBase     = []byte("base")     // rowBase has the number of events before the first indexed block.
+	rowAnchor   = []byte("anchor")   // rowAnchor has Index.Anchor. It is valid only if rowStart is the next block.
+	rowFinal    = []byte("final")    // rowFinal has the checkpoint row of the newest known final block.
+	rowSum      = []byte("sum")      // rowSum has the rowsSum of all other rows, and the number of events.
 )
 
 // indexFile is the bbolt file. Every change is one transaction, so a checkpoint exists only with
@@ -42,7 +42,7 @@ var (
 type indexFile struct {
 	path  string
 	db    *bbolt.DB
-	fault func() error // error to inject in tests
+	fault func() error // fault lets tests inject an error.
 }
 
 // openIndexFile opens or creates the file. A temporary one is not synced to disk.
@@ -88,10 +88,10 @@ func removeIndexFile(path string) error {
 	return nil
 }
 
-// indexContent is everything but the events.
+// indexContent is the content of the file, except for the events themselves.
 type indexContent struct {
 	anchor      uint64
-	identity    string // empty in a new file
+	identity    string // identity is empty in a new file.
 	start, base uint64
 	final       *checkpoint
 	read        []checkpoint
@@ -201,8 +201,8 @@ func (c *change) delete(bucket, key []byte) error {
 	return b.Delete(key)
 }
 
-// rowsSum is the sum modulo 2^256 of the SHA-256 of each row. It does not depend on their order, so
-// a change updates it without reading other rows.
+// rowsSum is the sum of the SHA-256 hashes of all rows, modulo 2^256. The sum does not depend on the order of the rows, so a
+// change updates it without reading other rows.
 type rowsSum [4]uint64
 
 func (s *rowsSum) add(bucket, key, value []byte) {
@@ -258,8 +258,7 @@ func number(row []byte) uint64 {
 	return binary.BigEndian.Uint64(row)
 }
 
-// recoverFaults turns panics and memory faults, with which bbolt reacts to damaged pages, into
-// errors.
+// recoverFaults calls do and turns panics and memory faults into errors. bbolt causes both when it reads a damaged page.
 func recoverFaults(do func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -11,10 +11,10 @@
 // An event stays in the index after a reorg, because an unnecessary event only prevents a deposit.
 // Callers ignore it once its block is replaced by a final one.
 //
-// Events are in a bbolt file, with checkpoints: blocks up to which all events are indexed. Both are
-// written in one transaction. The newest 128 checkpoints are kept, and one in 10,000 blocks before
-// them, so that a deep reorg or a client that is behind does not restart indexing. The file is
-// verified whenever it is opened (verify.go), and rebuilt if it is damaged.
+// The events are stored in a bbolt file together with checkpoints. A checkpoint is a block up to which all events are
+// indexed, and it is written in one transaction with its events. The index keeps the newest 128 checkpoints, and one per
+// 10,000 blocks before them. So a deep reorg or a lagging client does not restart indexing. The file is verified whenever it
+// is opened (verify.go), and rebuilt if it is damaged.
 package depositindex
 
 import (
@@ -33,38 +33,38 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// Index has every DepositEvent from the start block up to the head. [Index.Run] updates it on each
-// node, and the deposit controller on the leader, concurrently: a response is used only if the
-// index has not changed since the request.
+// Index has every DepositEvent from the start block up to the head. [Index.Run] updates it on every node. On the leader, the
+// deposit controller updates it concurrently. That is safe because a response is stored only if the index has not changed
+// since the request.
 type Index struct {
 	cfg Config
 	log *slog.Logger
 
-	beaconMu    sync.Mutex   // held during requests to the beacon node; lock it before mu
-	beacon      *beaconState // nil until it is read
-	anchorAfter time.Time    // earliest time to move the anchor
+	beaconMu    sync.Mutex   // beaconMu is held during requests to the beacon node. Lock it before mu.
+	beacon      *beaconState // beacon is nil until the beacon state was read.
+	anchorAfter time.Time    // anchorAfter is the earliest time to move the anchor.
 
 	mu       sync.Mutex
 	path     string
-	scratch  string // temporary folder that Close deletes, if no path is configured
+	scratch  string // scratch is a temporary folder, used if no path is configured. Close deletes it.
 	file     *indexFile
-	identity string // of chain and contract, see rowIdentity
+	identity string // identity names the chain and the contract; see rowIdentity.
 	events   uint64
-	base     uint64       // number of events before the start block
-	baseErr  error        // why base is unknown and 0
-	read     []checkpoint // ascending
-	final    *checkpoint  // newest known final block
+	base     uint64       // base is the number of events before the start block.
+	baseErr  error        // baseErr says why base is unknown. base is 0 in that case.
+	read     []checkpoint // read has the checkpoints in ascending order.
+	final    *checkpoint  // final is the newest known final block.
 	anchor   uint64
-	spans    map[string]*span // by client
-	gapAsked []string         // clients that were asked for the missing event since gapSince
-	version  uint64           // grows with every change of the file
-	head     uint64           // newest known head
-	gap      *waiting.Reason  // which event is missing, nil if none is
-	gapSince time.Time        // when the event was first missing, or events were last read again
-	failure  *waiting.Reason  // why the last update failed
+	spans    map[string]*span // spans has the request size for each client URL.
+	gapAsked []string         // gapAsked has the clients that were asked for the missing event since gapSince.
+	version  uint64           // version grows with every change of the file.
+	head     uint64           // head is the number of the newest known block.
+	gap      *waiting.Reason  // gap says which event is missing. It is nil if none is.
+	gapSince time.Time        // gapSince is when the gap was found, or last retried after readAgainAfter.
+	failure  *waiting.Reason  // failure says why the last update failed.
 	closed   bool
-	added    []validator.PublicKey // with new events since the last Drain
-	overflow bool                  // more than maxAdded keys had new events
+	added    []validator.PublicKey // added has the keys with new events since the last Drain.
+	overflow bool                  // overflow is set if more than maxAdded keys had new events.
 }
 
 // New returns an index without opening its file.
@@ -88,7 +88,7 @@ func (x *Index) Close() error {
 	return err
 }
 
-// openFor opens the file if it is not open, and replaces it if it is of another chain.
+// openFor opens the file if it is not open yet. It replaces a file that belongs to another chain or contract.
 func (x *Index) openFor(id chainIdentity) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -184,8 +184,8 @@ func (x *Index) restart() error {
 	})
 }
 
-// write changes the file in one transaction, and calls then if that succeeded.
-func (x *Index) write(do func(*change) error, then func()) error {
+// write runs do in one transaction on the file. If the transaction succeeds, it calls onCommit.
+func (x *Index) write(do func(*change) error, onCommit func()) error {
 	if x.file == nil {
 		return fmt.Errorf("deposit index: %w", os.ErrClosed)
 	}
@@ -203,7 +203,7 @@ func (x *Index) write(do func(*change) error, then func()) error {
 	}
 	x.version++
 	x.events = events
-	then()
+	onCommit()
 	return nil
 }
 
@@ -257,7 +257,7 @@ func (x *Index) Seen(key validator.PublicKey) ([]Event, error) {
 	return events, x.toReason(err)
 }
 
-// maxAdded limits memory.
+// maxAdded limits the number of keys that are kept for Drain.
 const maxAdded = 10_000
 
 // noteAdded keeps the keys of new events for Drain.
@@ -274,8 +274,8 @@ func (x *Index) noteAdded(events []Event) {
 	}
 }
 
-// Drain returns the public keys with new events since its last call, or overflow if there were too
-// many.
+// Drain returns the public keys that have new events since its last call. If there were too many, it returns no keys and
+// sets overflow.
 func (x *Index) Drain() (added []validator.PublicKey, overflow bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -304,7 +304,7 @@ func (x *Index) next() uint64 {
 
 // Status is the progress of a node's deposit index.
 type Status struct {
-	// NextBlock is the first block that is not indexed, Head the newest known block.
+	// NextBlock is the first block that is not indexed. Head is the newest known block.
 	NextBlock, Head uint64
 	// Events is the number of events, including those in reorganized blocks.
 	Events uint64
@@ -347,8 +347,8 @@ func (x *Index) recordResult(e chain.Status, err error) {
 	}
 }
 
-// dropOldCheckpoints drops a checkpoint that is no longer needed after a new one: it keeps the
-// newest ones, and one in maxBlocks before them.
+// dropOldCheckpoints is called after a checkpoint was added, and drops at most one old checkpoint. It keeps the newest
+// recentCheckpoints, and one per maxBlocks blocks before them.
 func dropOldCheckpoints(read []checkpoint) (kept, dropped []checkpoint) {
 	at := len(read) - recentCheckpoints
 	if at < 1 {

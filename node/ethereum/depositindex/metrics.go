@@ -23,10 +23,10 @@ func (x *Index) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (x *Index) Collect(ch chan<- prometheus.Metric) {
 	s := x.Status()
-	tell := gauge.To(ch)
+	emit := gauge.To(ch)
 	for d, value := range map[*prometheus.Desc]float64{
 		descIndexed: float64(s.NextBlock), descHead: float64(s.Head), descEvents: float64(s.Events), descComplete: gauge.OneIf(s.Complete),
 	} {
-		tell(d, value)
+		emit(d, value)
 	}
 }

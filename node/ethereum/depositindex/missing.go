@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// Missing returns those of the keys that have no deposit, not even one that is not final. It is for
-// previews: no payment may depend on it.
+// Missing returns the keys that have no deposit at all, whether final or not. It is meant for previews. No payment may
+// depend on its result.
 func (x *Index) Missing(ctx context.Context, keys []validator.PublicKey) (missing []validator.PublicKey, err error) {
 	if _, known := x.Before(); !known {
 		return nil, waiting.For(waiting.IndexingEvents, "the deposit index is not complete yet: see keysteward cluster status")

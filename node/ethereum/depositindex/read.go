@@ -14,11 +14,11 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// recentCheckpoints are kept to find the start of a reorg.
+// recentCheckpoints is the number of newest checkpoints that are all kept, to find where a reorg began.
 const recentCheckpoints = 128
 
-// ReadTo updates the index up to the head, with a limited number of requests. It reports whether
-// the index has all events up to exactly this block. A concurrent update can have added more.
+// ReadTo updates the index up to the head block of e, with a limited number of requests. It reports whether the index has
+// all events up to that block. A concurrent update may have added later events.
 func (x *Index) ReadTo(ctx context.Context, c *chain.Client, e chain.Status, h chain.History, requests int) (complete bool, err error) {
 	defer func() { x.recordResult(e, err) }()
 	id := chainIdentity{chainID: x.cfg.Network.ChainID, genesis: e.Genesis.Hash, contract: x.cfg.Network.DepositContract}
@@ -51,12 +51,14 @@ func (x *Index) ReadTo(ctx context.Context, c *chain.Client, e chain.Status, h c
 	}
 }
 
-// includes reports whether no event up to this block is missing: it is the newest checkpoint, or an
+// includes reports whether the index has all events up to block b. That is the case if b is the newest checkpoint, or an
 // earlier block of the same chain.
 func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (bool, error) {
 	x.mu.Lock()
 	last := x.last()
-	if !last.counted && len(x.read) > 0 { // it was not the head, so the contract's count is missing
+	if !last.counted && len(x.read) > 0 {
+		// The checkpoint was not the head when it was read, so it was not compared with the contract's count. Without it, the next
+		// update reads its blocks again.
 		err := x.keepCheckpoints(len(x.read) - 1)
 		x.mu.Unlock()
 		return false, x.toReason(err)
@@ -80,11 +82,11 @@ func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (
 type eventQuery struct {
 	version  uint64
 	from, to uint64
-	isHead   bool // read the contract's count in the last block too
-	isFirst  bool // read the contract's count before the first block too
+	isHead   bool // isHead also requests the contract's count in the last block.
+	isFirst  bool // isFirst also requests the contract's count before the first block.
 	final    *chain.Block
 
-	refused       bool // the range is too large for the client
+	refused       bool // refused is set if the client rejected the range, which may be too large.
 	before, after *chain.Block
 	logs          chain.Logs
 	count, base   *countResult
@@ -122,7 +124,7 @@ func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
 	}
 	calls = append(calls, chain.GetBlock(q.to, &q.after))
 	if err := c.Batch(ctx, calls); err != nil {
-		x.shorten(c.URL, q) // the response may have been too large
+		x.shorten(c.URL, q) // The response may have been too large.
 		return err
 	}
 	for i, call := range calls {
@@ -162,7 +164,7 @@ func (x *Index) getEvents(from, to uint64, logs *chain.Logs) rpc.BatchElem {
 	}}}
 }
 
-// shorten reduces the number of blocks per request. It returns false if it was one already.
+// shorten reduces the number of blocks per request. It returns false if the request was already for a single block.
 func (x *Index) shorten(client string, q *eventQuery) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -192,7 +194,8 @@ func (x *Index) storeResponse(url string, q *eventQuery) error {
 			return err
 		}
 	}
-	if gap != nil { // the events are valid, only the checkpoint is not
+	if gap != nil {
+		// The events are valid and are stored. Only the checkpoint is left out.
 		err := x.write(func(c *change) error { return putEvents(c, events) }, func() { x.noteAdded(events) })
 		return errors.Join(x.toReason(err), x.recordGap(url, gap))
 	}

@@ -48,19 +48,19 @@ func (c checkpoint) is(b *chain.Block) bool {
 	return b != nil && c.number == uint64(b.Number) && c.hash == b.Hash
 }
 
-// chainIdentity is the chain and contract of an index.
+// chainIdentity identifies the chain and the contract of an index.
 type chainIdentity struct {
 	chainID  uint64
 	genesis  common.Hash
 	contract common.Address
 }
 
-// String returns a part of the file's rowIdentity, so it must never change.
+// String returns the text that is stored in the file's rowIdentity, so its format must never change.
 func (i chainIdentity) String() string {
 	return fmt.Sprintf("contract %s on chain %d with genesis %s", i.contract, i.chainID, i.genesis)
 }
 
-// Format of the rows, numbers big endian:
+// Rows have the following format (key → value). Sizes are in bytes, and numbers are big endian.
 //
 //	event       public key 48 ‖ block number 8 ‖ block hash 32 ‖ transaction 32 → credentials 32 ‖ gwei 8
 //	checkpoint  block number 8 → hash 32 ‖ next 8 ‖ counted 1

@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// rewind drops the checkpoints that are no longer part of the chain after a reorg, and returns the
-// newest final block. If a final block is missing, this is another chain.
+// rewind drops the checkpoints that a reorg has removed from the chain, and returns the newest final block. If the chain
+// lacks a block that was final, it is a different chain, which handleOtherChain deals with.
 func (x *Index) rewind(ctx context.Context, c *chain.Client, e chain.Status, h chain.History) (final *chain.Block, err error) {
 	for {
 		x.mu.Lock()
@@ -82,7 +82,7 @@ func (x *Index) dropAfter(version uint64, last *checkpoint, now *chain.Block, ur
 	return false, x.toReason(x.keepCheckpoints(kept))
 }
 
-// keepCheckpoints drops all checkpoints but the first ones.
+// keepCheckpoints keeps the given number of oldest checkpoints and drops the rest.
 func (x *Index) keepCheckpoints(kept int) error {
 	return x.write(func(c *change) error {
 		for _, old := range x.read[kept:] {
@@ -94,9 +94,10 @@ func (x *Index) keepCheckpoints(kept int) error {
 	}, func() { x.read = x.read[:kept:kept] })
 }
 
-// handleOtherChain handles a chain without a block that was final. If the replicated state has a
-// newer final block on this chain, or does not know the chain, the index was built from a wrong
-// client and all blocks are read again. Otherwise the chain was reset.
+// handleOtherChain handles a chain that lacks a block that the index knows as final. The replicated state decides which side
+// is wrong. If the state confirms a final block of this chain that is at least as new, or does not know the chain, the index
+// was built from a wrong client and all blocks are read again. Otherwise the chain was reset, and the result is a reason to
+// wait.
 func (x *Index) handleOtherChain(
 	c *chain.Client, version uint64, known checkpoint, now *chain.Block, e chain.Status, h chain.History,
 ) error {

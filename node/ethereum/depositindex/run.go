@@ -15,9 +15,8 @@ import (
 // progressInterval is the minimum time between log lines about progress.
 const progressInterval = 10 * time.Second
 
-// Run updates the index until ctx ends, on leaders and followers, and returns nil. It does not
-// index a chain that contradicts view, the node's applied state. Without an execution client it
-// returns at once.
+// Run updates the index until ctx ends, and then returns nil. It runs on leaders and followers. It does not index a chain
+// that contradicts the node's applied state, which view returns. Without an execution client it returns at once.
 func (x *Index) Run(ctx context.Context, view func() *fsm.View) error {
 	if !x.cfg.Configured() {
 		return nil
@@ -77,8 +76,8 @@ func (k *updater) update(ctx context.Context) (complete bool, err error) {
 	return x.ReadTo(ctx, c, e, h, requestsPerUpdate)
 }
 
-// connect selects an execution client. It does not log, because the deposit controller on the
-// leader logs the same.
+// connect selects an execution client. It does not log the choice, because the deposit controller on the leader already
+// does.
 func (k *updater) connect(ctx context.Context) (*chain.Client, error) {
 	cfg := k.indexer.cfg
 	if k.endpoints == nil {

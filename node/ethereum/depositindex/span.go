@@ -1,10 +1,10 @@
 package depositindex
 
 const (
-	firstBlocks = 1_000 // in the first request
+	firstBlocks = 1_000 // firstBlocks is the number of blocks in the first request.
 	maxBlocks   = 10_000
-	// After more events than manyEvents, the next request has half as many blocks. After fewer than
-	// fewEvents it has twice as many.
+	// After a response with more than manyEvents events, the next request covers half as many blocks. After one with fewer than
+	// fewEvents, it covers twice as many.
 	manyEvents = 2_000
 	fewEvents  = 500
 	// holdRequests is the number of requests after a refusal until a longer range is tried again.
@@ -14,9 +14,9 @@ const (
 // span is the number of blocks per request for one client. Most providers limit it.
 type span struct {
 	blocks uint64
-	before uint64 // blocks before the present series of refusals, 0 if there is none
-	failed bool   // a single block was refused too, so the range was not the cause
-	hold   int    // requests until blocks may grow
+	before uint64 // before is the value of blocks before the current series of refusals, or 0.
+	failed bool   // failed is set if even a single block was refused, so the range was not the cause.
+	hold   int    // hold is the number of requests until blocks may grow again.
 }
 
 func (x *Index) spanOf(client string) *span {

@@ -10,7 +10,8 @@ import (
 	"os"
 )
 
-// Parts of bbolt's file format (version 2), little endian:
+// These are the parts of bbolt's file format (version 2) that the verifier reads. Sizes are in bytes, and numbers are little
+// endian.
 //
 //	page    number 8, flags 2, count 2, overflow 4
 //	meta    magic 4, version 4, page size 4, flags 4, root 8, sequence 8, freelist 8, pages 8, transaction 8, FNV-1a of all before 8
@@ -27,9 +28,9 @@ const (
 	maxPageSize = 64 << 10
 )
 
-// verifyIndexFile reads every row and compares their sum with the stored one. bbolt does not
-// verify its pages: after a damaged one it reads unmapped memory, loops, or panics in its own
-// goroutine that searches free pages. So this must be at least as strict as that search.
+// verifyIndexFile reads every row and compares the sum of the rows with the stored sum. bbolt does not verify its pages.
+// After a damaged page it reads unmapped memory, loops, or panics in the goroutine in which it searches for free pages. So
+// this function must reject every file on which that search would fail.
 func verifyIndexFile(path string) error {
 	file, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -44,7 +45,7 @@ func verifyIndexFile(path string) error {
 		return fmt.Errorf("open deposit index: %w", err)
 	}
 	if info.Size() == 0 {
-		return nil // bbolt initializes it
+		return nil // bbolt initializes an empty file.
 	}
 	v := &verifier{file: file, size: info.Size()}
 	if err := v.verify(); err != nil {
@@ -58,12 +59,12 @@ type verifier struct {
 	size     int64
 	pageSize uint64
 	pages    uint64
-	visited  []uint64 // one bit per page
+	visited  []uint64 // visited has one bit per page.
 	sum      rowsSum
 	events   uint64
-	written  []byte // value of rowSum
-	last     []byte // previous key in the same bucket
-	floor    []byte // lower limit of the next key by the branches above
+	written  []byte // written is the value of rowSum.
+	last     []byte // last is the previous key in the same bucket.
+	floor    []byte // floor is the lower bound that the branch pages above set for the next key.
 }
 
 func damaged(format string, args ...any) error {
@@ -94,7 +95,7 @@ func (v *verifier) meta() (root uint64, err error) {
 	if _, err := v.file.ReadAt(first, 0); err != nil {
 		return 0, damaged("%v", err)
 	}
-	// The second meta page follows the first, whose size is unknown here.
+	// The second meta page follows the first one. The page size is not known yet, so every possible offset is tried.
 	for at := 0; at+pageHeader+64 <= len(first); at += 512 {
 		m := first[at+pageHeader:][:64]
 		size := uint64(binary.LittleEndian.Uint32(m[8:]))
@@ -151,7 +152,8 @@ func (v *verifier) page(page, bucket []byte) error {
 	flags := binary.LittleEndian.Uint16(page[8:])
 	count := int(binary.LittleEndian.Uint16(page[10:]))
 	if flags != branchPage && flags != leafPage || pageHeader+count*pageHeader > len(page) ||
-		count == 0 && (flags == branchPage || v.floor != nil) { // an empty leaf has no parent
+		count == 0 && (flags == branchPage || v.floor != nil) {
+		// Only a leaf without a parent branch may be empty.
 		return damaged("page of type %d with %d entries", flags, count)
 	}
 	for i := range count {
@@ -197,7 +199,7 @@ func (v *verifier) branch(entry []byte, i int, bucket []byte) error {
 	return v.tree(binary.LittleEndian.Uint64(entry[8:]), bucket)
 }
 
-// row adds a row to the sum, or reads the bucket in it.
+// row adds a row to the sum. If the row holds a bucket, it reads that bucket instead.
 func (v *verifier) row(bucket, key, value []byte, isBucket bool) error {
 	if isBucket {
 		last := v.last
