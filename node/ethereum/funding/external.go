@@ -19,19 +19,19 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Errors of External. Those of the signer are temporary: the next call tries again.
+// External returns these errors. Failures of the signer are temporary, and a later call tries again.
 var (
-	// ErrConfig: invalid endpoint or address.
+	// ErrConfig means that the endpoint or the address is invalid.
 	ErrConfig = errors.New("invalid external signer configuration")
-	// ErrUnavailable: the signer did not respond.
+	// ErrUnavailable means that the signer did not respond.
 	ErrUnavailable = errors.New("request to external signer failed")
-	// ErrRefused: the signer responded without a signature of the transaction.
+	// ErrRefused means that the signer responded without a signature of the transaction.
 	ErrRefused = errors.New("external signer refused to sign")
 )
 
 const (
-	// signerTimeout is per signature, which a person may have to approve. clef's own limit over
-	// HTTP is 30 seconds.
+	// signerTimeout is the timeout for one signature, which a person may have to approve. clef's own limit over HTTP is 30
+	// seconds.
 	signerTimeout = 25 * time.Second
 	// refusalPause is the time between a refusal and the next request, so that a person is not
 	// asked in every pass.
@@ -40,36 +40,36 @@ const (
 	codeTimedOut = -32002
 )
 
-// External is a Signer that uses another program: any with eth_signTransaction, or clef. It returns
-// only the transaction that was requested, signed by the account. It sends one request at a
-// time, so that requests that a person has to approve do not accumulate. It prints as "[redacted]".
+// External is a Signer that delegates to another program: clef, or any program that implements eth_signTransaction. It
+// verifies that the result is the requested transaction, signed by the account. It sends one request at a time, so that
+// requests do not pile up while a person has to approve them. It prints as "[redacted]".
 type External struct {
 	validator.Redacted
-	endpoint     string // can contain a password
-	name         string // endpoint for errors: without user, path and query
+	endpoint     string // endpoint can contain a password.
+	name         string // name is the endpoint without user, path and query, for use in errors.
 	address      common.Address
 	timeout      time.Duration
 	RefusalPause time.Duration
 
-	slot chan struct{}            // full while a request is open
-	clef *external.ExternalSigner // used only by the open request; nil unless the signer is clef
+	slot chan struct{}            // slot is full while a request is open.
+	clef *external.ExternalSigner // clef is nil unless the signer is clef. Only the open request uses it.
 
 	mu           sync.Mutex
-	late         *signRequest // timed out, but still open
+	late         *signRequest // late is a request that has timed out but is still open.
 	refusal      error
-	refusedUntil time.Time // when the refusal expires
+	refusedUntil time.Time // refusedUntil is the time until which refusal is returned without a new request.
 }
 
 // signRequest is a request to sign a transaction.
 type signRequest struct {
-	done   chan struct{} // closed after the response
+	done   chan struct{} // done is closed after the response.
 	signed *types.Transaction
 	err    error
 }
 
-// FromExternal returns a Signer for the account at address. The endpoint is an http or https
-// URL, which can contain a password, or the absolute path of an IPC socket. The first signature
-// connects. Errors wrap ErrConfig and do not contain the endpoint.
+// FromExternal returns a Signer for the account at address. The endpoint is an http or https URL, which can contain a
+// password, or the absolute path of an IPC socket. No connection is made before the first signature. Errors wrap ErrConfig
+// and do not contain the endpoint.
 func FromExternal(endpoint string, address [20]byte) (*External, error) {
 	name := endpoint
 	if !filepath.IsAbs(endpoint) {
@@ -165,8 +165,8 @@ func (f *External) blocked() error {
 	return nil
 }
 
-// failure returns err without secrets of the endpoint. It quotes and shortens the signer's message,
-// which goes into the log and the state.
+// failure converts err into an error that contains no secrets of the endpoint. It quotes and shortens the signer's message,
+// because that message goes into the log and the replicated state.
 func (f *External) failure(ctx context.Context, err error) error {
 	var answer rpc.Error
 	switch {

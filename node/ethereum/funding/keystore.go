@@ -41,8 +41,8 @@ type Keystore struct {
 	closed  bool
 }
 
-// FromKeystore decrypts keyFile with the password in passwordFile, without its final newline and
-// in any encoding that package textfile reads. Errors never contain the password.
+// FromKeystore decrypts keyFile with the password in passwordFile. A final newline is not part of the password, and the file
+// can have any encoding that package textfile reads. Errors never contain the password.
 func FromKeystore(keyFile, passwordFile string) (*Keystore, error) {
 	encrypted, err := textfile.ReadDocument(keyFile)
 	if err != nil {
@@ -63,8 +63,8 @@ func FromKeystore(keyFile, passwordFile string) (*Keystore, error) {
 	return &Keystore{address: key.Address, key: validator.Hide(key.PrivateKey)}, nil
 }
 
-// decryptWithFile tries the bytes of a password file, then the spellings of its text: Web3 Secret
-// Storage does not normalize passwords.
+// decryptWithFile first tries the bytes of the password file as they are, and then the other spellings of its text. That is
+// necessary because Web3 Secret Storage does not normalize passwords.
 func decryptWithFile(encrypted, raw []byte) (*keystore.Key, error) {
 	line := bytes.TrimSuffix(bytes.TrimSuffix(raw, []byte("\n")), []byte("\r"))
 	key, err := decrypt(encrypted, line)
@@ -85,7 +85,8 @@ func decryptWithFile(encrypted, raw []byte) (*keystore.Key, error) {
 
 var errFormat = errors.New("expected an account in Web3 Secret Storage version 3, as geth account new writes it")
 
-// decrypt hides go-ethereum's errors, which quote the file, and its panics on missing parameters.
+// decrypt decrypts a keystore. It replaces go-ethereum's errors, because they quote the file. It also recovers from
+// go-ethereum's panics on missing parameters.
 func decrypt(encrypted, password []byte) (key *keystore.Key, err error) {
 	if err := json.Unmarshal(encrypted, new(struct{})); err != nil {
 		return nil, fmt.Errorf("%w: %w", textfile.JSONError(err, encrypted), errFormat)

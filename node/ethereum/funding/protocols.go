@@ -19,11 +19,11 @@ import (
 const (
 	// codeNoMethod is JSON-RPC's error code for an unknown method.
 	codeNoMethod = -32601
-	// probeTimeout bounds the question whether a signer is clef.
+	// probeTimeout is the timeout of the request that detects whether a signer is clef.
 	probeTimeout = 5 * time.Second
 )
 
-// sign returns tx with the account's signature, whatever the signer responds. It has no timeout.
+// sign requests a signature, and verifies that the response is tx signed by the account. It has no timeout.
 func (f *External) sign(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
 	signed, err := f.request(ctx, tx, chainID)
 	if err != nil {
@@ -53,8 +53,9 @@ func (f *External) check(asked, signed *types.Transaction, chainID *big.Int) err
 	return nil
 }
 
-// request uses eth_signTransaction until the signer turns out to be clef. It does not ask that
-// first, because Web3Signer forwards unknown methods to an execution client, which it may not have.
+// request asks the signer for a signature. It uses eth_signTransaction, and checks whether the signer is clef only after
+// that call has failed. Checking first would not work with Web3Signer, which forwards unknown methods to an execution client
+// that it may not have.
 func (f *External) request(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
 	if f.clef == nil {
 		client, err := rpc.DialContext(ctx, f.endpoint)
@@ -73,7 +74,7 @@ func (f *External) request(ctx context.Context, tx *types.Transaction, chainID *
 	}
 	signed, err := f.clef.SignTx(accounts.Account{Address: f.address}, tx, chainID)
 	if answer, ok := errors.AsType[rpc.Error](err); ok && answer.ErrorCode() == codeNoMethod {
-		f.clef = nil // another signer has replaced it
+		f.clef = nil // The program at the endpoint is no longer clef.
 	}
 	return signed, err
 }
@@ -85,8 +86,7 @@ func isClef(ctx context.Context, client *rpc.Client) bool {
 	return client.CallContext(ctx, &version, "account_version") == nil && version != ""
 }
 
-// signTransaction calls eth_signTransaction for an EIP-1559 transaction. It returns nil if the
-// result is no transaction.
+// signTransaction calls eth_signTransaction for an EIP-1559 transaction. It returns nil if the result is not a transaction.
 func (f *External) signTransaction(
 	ctx context.Context, client *rpc.Client, tx *types.Transaction, chainID *big.Int,
 ) (*types.Transaction, error) {
@@ -95,7 +95,7 @@ func (f *External) signTransaction(
 		"type": hexutil.Uint64(tx.Type()), "chainId": (*hexutil.Big)(chainID), "from": f.address, "to": tx.To(),
 		"nonce": hexutil.Uint64(tx.Nonce()), "value": (*hexutil.Big)(tx.Value()), "gas": hexutil.Uint64(tx.Gas()),
 		"maxFeePerGas": (*hexutil.Big)(tx.GasFeeCap()), "maxPriorityFeePerGas": (*hexutil.Big)(tx.GasTipCap()),
-		// The specification has input; older versions of Web3Signer read only data.
+		// The specification calls this field "input", but older versions of Web3Signer read only "data".
 		"input": hexutil.Bytes(tx.Data()), "data": hexutil.Bytes(tx.Data()),
 	})
 	if err != nil {
@@ -104,7 +104,8 @@ func (f *External) signTransaction(
 	return transactionIn(result), nil
 }
 
-// transactionIn reads the encoded transaction (Web3Signer), or an object that contains it (geth).
+// transactionIn decodes a result that is either the encoded transaction (Web3Signer) or an object that contains it (geth).
+// It returns nil for any other result.
 func transactionIn(result json.RawMessage) *types.Transaction {
 	var object struct {
 		Raw hexutil.Bytes `json:"raw"`
@@ -127,7 +128,7 @@ func (r *refusal) Error() string { return r.Message }
 // ErrorCode implements rpc.Error.
 func (r *refusal) ErrorCode() int { return r.Code }
 
-// refusalIn returns a JSON-RPC error that was sent with HTTP status 400, or else err.
+// refusalIn extracts the JSON-RPC error from a response with HTTP status 400. It returns any other error unchanged.
 func refusalIn(err error) error {
 	var body struct {
 		Error *refusal `json:"error"`

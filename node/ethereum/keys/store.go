@@ -19,9 +19,9 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// Errors of a Store.
+// A Store returns these errors.
 var (
-	// ErrNoSeed: see keysteward init.
+	// ErrNoSeed means that keysteward init has not installed a seed yet.
 	ErrNoSeed = errors.New("the cluster has no seed")
 	// ErrSealed means that this node cannot decrypt the cluster's secrets.
 	ErrSealed = errors.New("this node is sealed")
@@ -49,7 +49,7 @@ type Store struct {
 	node   Cluster
 
 	mu     sync.Mutex
-	record []byte // ciphertext of seed
+	record []byte // record is the ciphertext from which seed was decrypted.
 	seed   *validator.Seed
 }
 

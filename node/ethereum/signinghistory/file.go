@@ -1,5 +1,5 @@
-// Package signinghistory reads and writes slashing protection files (EIP-3076, version 5). Of each
-// key it keeps the highest block and attestation, which is enough to sign nothing slashable.
+// Package signinghistory reads and writes slashing protection files (EIP-3076, version 5). For each key it keeps only the
+// highest block and attestation, which is enough to prevent slashable signatures.
 package signinghistory
 
 import (
@@ -17,11 +17,11 @@ const version = "5"
 type File struct {
 	// GenesisValidatorsRoot identifies the chain.
 	GenesisValidatorsRoot [32]byte
-	// Keys are in the order of the file, each once.
+	// Keys are in the order of the file. Each key appears once.
 	Keys []Key
 }
 
-// fileJSON has the names of EIP-3076.
+// fileJSON is a file with the field names of EIP-3076.
 type fileJSON struct {
 	Metadata metadataJSON `json:"metadata"`
 	Data     []keyJSON    `json:"data"`
@@ -36,7 +36,7 @@ type keyJSON struct {
 	PublicKey    *validator.PublicKey `json:"pubkey"`
 	Blocks       []blockJSON          `json:"signed_blocks"`
 	Attestations []attestationJSON    `json:"signed_attestations"`
-	// Status is in the answer of the keymanager API, whose data are results instead of keys.
+	// Status appears in responses of the keymanager API. Their data array has a result for each key instead of its history.
 	Status json.RawMessage `json:"status,omitempty"`
 }
 
@@ -60,7 +60,7 @@ func (f *File) MarshalJSON() ([]byte, error) {
 	return json.Marshal(j)
 }
 
-// Encode returns the file with line ends.
+// Encode returns the file as indented JSON with a final newline.
 func (f *File) Encode() ([]byte, error) {
 	data, err := f.MarshalJSON()
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Key is what a validator signed last; nil if it signed none.
+// Key has the highest block and attestation that a validator has signed. Each is nil if the validator has signed none.
 type Key struct {
 	PublicKey   validator.PublicKey
 	Block       *Block
@@ -23,14 +23,14 @@ type Block struct {
 	Root []byte
 }
 
-// Attestation has the highest epochs, perhaps of two attestations. Root is the signing root of the
-// one with the highest target, empty if unknown.
+// Attestation has the highest source epoch and the highest target epoch, which may come from two different attestations.
+// Root is the signing root of the attestation with the highest target, or empty if it is unknown.
 type Attestation struct {
 	Source, Target uint64
 	Root           []byte
 }
 
-// LastEpoch is the epoch until which the key cannot sign.
+// LastEpoch returns the latest epoch in which the key has signed a block or an attestation.
 func (k Key) LastEpoch(slotsPerEpoch uint64) uint64 {
 	epoch := uint64(0)
 	if k.Block != nil {
@@ -47,15 +47,16 @@ func (k Key) IsEmpty() bool {
 	return (k.Block == nil || k.Block.Slot == 0) && (k.Attestation == nil || k.Attestation.Target == 0)
 }
 
-// add merges an entry, whose text is raw.
+// add merges an entry of the file into k. raw is the JSON text of that entry.
 func (k *Key) add(d keyJSON, raw []byte) error {
-	// Older Teku wrote {} for none. A record with other members may be a signature in an unknown format.
+	// Older versions of Teku wrote {} if nothing was signed, so an empty record is skipped. A record that has only other fields
+	// is an error, because it may describe a signature in an unknown format.
 	type members struct {
 		Blocks       []map[string]any `json:"signed_blocks"`
 		Attestations []map[string]any `json:"signed_attestations"`
 	}
 	records := sync.OnceValue(func() (all members) {
-		_ = json.Unmarshal(raw, &all) // it was decoded into d
+		_ = json.Unmarshal(raw, &all) // The caller has already decoded the same text into d.
 		return all
 	})
 	for i, b := range d.Blocks {
@@ -103,7 +104,7 @@ func (k *Key) addAttestation(a Attestation) {
 	last.Source = max(last.Source, a.Source)
 }
 
-// raiseTarget corrects epochs of invalid attestations, whose source is above their target.
+// raiseTarget raises the target epoch to the source epoch if an invalid attestation has left the source above the target.
 func (k *Key) raiseTarget() {
 	if a := k.Attestation; a != nil && a.Source > a.Target {
 		a.Target = a.Source

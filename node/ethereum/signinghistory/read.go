@@ -16,19 +16,20 @@ import (
 // maxEntry is the maximum size of one entry in bytes. A year of attestations has about 16 MB.
 const maxEntry = 256 << 20
 
-// maxDepth limits how deep a history is inside other values.
+// maxDepth limits how deeply a history may be nested in other JSON values.
 const maxDepth = 4
 
-// wrappers are the members in which APIs return a history, as an object or as a string: that of the keymanager API
-// in both spellings, and that of Prysm's own.
+// wrappers are the names of the JSON fields in which APIs return a history, as an object or as a string. The first two are
+// spellings from the keymanager API, and the third is from Prysm's own API.
 var wrappers = []string{"slashing_protection", "slashingprotection", "file"}
 
 var errNoMetadata = faultf("metadata is missing")
 
-// fault is an error that contains no secret, unlike those of package json.
+// fault is an error that is safe to show. The errors of package json are not, because they can quote a secret from the
+// input.
 type fault struct {
 	error
-	value string // as it is in the file, to find its line
+	value string // value is the offending text as it appears in the file. It is used to find the line.
 }
 
 func faultf(format string, args ...any) error { return fault{error: fmt.Errorf(format, args...)} }
@@ -36,12 +37,11 @@ func faultf(format string, args ...any) error { return fault{error: fmt.Errorf(f
 // Decode is Read for a file in memory.
 func Decode(raw []byte) (*File, error) { return Read(bytes.NewReader(raw)) }
 
-// Read reads a file as people save it: with numbers as strings or not, in any encoding of package
-// textfile. Several entries of a key become one. The file can have any size, since only one entry
-// is in memory at a time.
+// Read reads a slashing protection file. It accepts numbers with or without quotes, and any encoding that package textfile
+// reads. Several entries for one key are merged. The file can have any size, since only one entry is in memory at a time.
 //
-// It also reads the answers of validator clients that contain a history, and several histories of
-// one chain, one after the other or in a list. Errors name the line.
+// It also reads API responses of validator clients that contain a history. A file may have several histories of one chain,
+// one after the other or in a list. Errors name the line.
 func Read(in io.Reader) (*File, error) { return read(in, maxEntry) }
 
 func read(in io.Reader, limit int64) (*File, error) {
@@ -69,7 +69,7 @@ func withoutContent(err error) error {
 	return textfile.JSONError(err, nil)
 }
 
-// merged is what all histories of a file contain.
+// merged is the combined content of all histories in a file.
 type merged struct {
 	root   root
 	keys   []Key
@@ -79,12 +79,12 @@ type merged struct {
 type reader struct {
 	*merged
 	text    io.Reader
-	size    int64 // bytes read from text
-	lines   int   // line ends in them
+	size    int64 // size is the number of bytes read from text.
+	lines   int   // lines is the number of newlines in those bytes.
 	limit   int64
-	failure error // of text
+	failure error // failure is the error with which reading text failed.
 	decoder *json.Decoder
-	// back is the number of lines from an error to the decoder's position.
+	// back is the number of lines by which the decoder has read past the place of an error.
 	back int
 }
 
@@ -94,14 +94,14 @@ func newReader(text io.Reader, limit int64, into *merged) *reader {
 	return r
 }
 
-// Read bounds the decoder's buffer. It fills p, because the decoder scans white space again after
-// each read.
+// Read feeds the decoder, and fails if the decoder would buffer more than limit bytes. It fills p as far as possible,
+// because the decoder scans white space again after each read.
 func (r *reader) Read(p []byte) (n int, err error) {
-	room := r.limit - (r.size - r.decoder.InputOffset())
-	if room <= 0 {
+	remaining := r.limit - (r.size - r.decoder.InputOffset())
+	if remaining <= 0 {
 		err = fmt.Errorf("an entry has more than %d bytes: export a pruned or minimal history", r.limit)
 	}
-	for p = p[:min(int64(len(p)), room)]; n < len(p) && err == nil; {
+	for p = p[:min(int64(len(p)), remaining)]; n < len(p) && err == nil; {
 		var more int
 		more, err = r.text.Read(p[n:])
 		n += more
@@ -135,7 +135,7 @@ func (r *reader) values(depth int) error {
 }
 
 func (r *reader) unread() []byte {
-	rest, _ := io.ReadAll(r.decoder.Buffered()) // from memory
+	rest, _ := io.ReadAll(r.decoder.Buffered()) // Reading from memory cannot fail.
 	return rest
 }
 
@@ -146,7 +146,8 @@ func (r *reader) lineOf(err error) int {
 		return r.lines + 1 - lineEnds(rest[len(bytes.TrimRight(rest, " \t\n")):])
 	}
 	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
-		// The decoder is before the value, and its offsets do not count tokens. If the value is valid, a separator is missing.
+		// The decoder still stands before the invalid value, and the offset in its error does not count tokens. So the value is
+		// decoded again to locate the error. If the value turns out to be valid, a separator before it is missing.
 		rest = bytes.TrimLeft(rest, " \t\n,:")
 		if again, ok := errors.AsType[*json.SyntaxError](json.NewDecoder(bytes.NewReader(rest)).Decode(new(json.RawMessage))); ok {
 			rest = rest[min(max(0, again.Offset-1), int64(len(rest))):]
@@ -155,7 +156,7 @@ func (r *reader) lineOf(err error) int {
 	return r.lines + 1 - lineEnds(rest) - r.back
 }
 
-// value reads a history, a list of them, or a string with one. Its first token is start.
+// value reads a history, a list of histories, or a string that contains a history. start is the value's first token.
 func (r *reader) value(start json.Token, depth int) error {
 	text, isText := start.(string)
 	switch {
@@ -187,7 +188,7 @@ func (r *reader) next(depth int) error {
 	return r.value(start, depth)
 }
 
-// object reads a history, or an answer that contains one.
+// object reads a history, or an API response that contains one.
 func (r *reader) object(depth int) error {
 	var hasMetadata, hasKeys, wraps bool
 	for r.decoder.More() {

@@ -22,7 +22,7 @@ func (t *text) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*string)(t))
 }
 
-// number is a slot or epoch. Files have them as strings, some programs write numbers.
+// number is a slot or an epoch. EIP-3076 specifies a string, but some programs write a JSON number.
 type number uint64
 
 // UnmarshalJSON implements json.Unmarshaler.

@@ -1,7 +1,6 @@
-// Package stake checks and encodes transactions that change existing validators: top-ups,
-// withdrawals and exits (EIP-7002), and consolidations (EIP-7251). The contracts accept any
-// request and keep its ETH, also one that the beacon chain then ignores, so the checks come first.
-// Package deposits signs and sends the transactions.
+// Package stake checks and encodes transactions that change existing validators: top-ups, withdrawals and exits (EIP-7002),
+// and consolidations (EIP-7251). The contracts accept any request and keep its ETH, even if the beacon chain then ignores
+// the request. So every operation is checked first. Package deposits signs and sends the transactions.
 package stake
 
 import (
@@ -22,13 +21,14 @@ import (
 )
 
 const (
-	// GasLimit covers a request that is the first to use its storage in the contract's queue. An
-	// estimate does not: the position depends on other requests. Unused gas costs nothing.
+	// GasLimit is the gas limit of a stake change. It covers the worst case, in which a request is the first to use its storage
+	// slots in the contract's queue. An estimate could miss that case, because the position in the queue depends on other
+	// requests. Unused gas costs nothing.
 	GasLimit = 1_000_000
-	// leastFeeWei is offered for a request even if it costs 1 wei, as it does with an empty queue.
-	// The fee grows exponentially with the queue, and a transaction that offers too little reverts.
-	leastFeeWei = params.GWei
-	// maxFeeWei limits the offer, of which nothing is refunded.
+	// minFeeWei is the minimum fee that a request offers, although an empty queue requires only 1 wei. The required fee grows
+	// exponentially with the queue, and a transaction that offers too little reverts.
+	minFeeWei = params.GWei
+	// maxFeeWei is the maximum fee that a request offers. The contract does not refund any excess.
 	maxFeeWei = params.Ether / 100
 )
 
@@ -51,29 +51,31 @@ func Contract(network validator.Network, op *fsmpb.StakeOperation) common.Addres
 	}
 }
 
-// NewCall encodes a valid operation, with the present fee of a request. Errors wrap
-// [ErrImpossible] or are those of the client.
+// NewCall encodes a valid operation. A withdrawal, exit or consolidation includes the current request fee. Errors wrap
+// [ErrImpossible] or come from the execution client.
 func NewCall(
 	ctx context.Context, client *chain.Client, network validator.Network, op *fsmpb.StakeOperation, credentials validator.Credentials,
 ) (call Call, err error) {
 	call.To = Contract(network, op)
 	switch op.GetKind() {
 	case fsmpb.StakeOperation_KIND_TOP_UP:
-		// The beacon chain verifies the signature of a key's first deposit only.
+		// A top-up needs no signature, because the beacon chain verifies only the signature of a key's first deposit.
 		call.Input, call.Wei, err = chain.DepositCall(validator.DepositData{
 			PublicKey: validator.PublicKey(op.GetPubkey()), Credentials: credentials, AmountGwei: op.GetAmountGwei(),
 		})
 		return call, err
 	case fsmpb.StakeOperation_KIND_CONSOLIDATION:
 		call.Input = slices.Concat(op.GetPubkey(), op.GetTarget())
-	default: // an exit has the amount 0
+	default:
+		// An exit is a withdrawal with the amount 0.
 		call.Input = binary.BigEndian.AppendUint64(slices.Clone(op.GetPubkey()), op.GetAmountGwei())
 	}
 	call.Wei, err = offeredFee(ctx, client, call.To)
 	return call, err
 }
 
-// offeredFee returns twice the fee that a system contract answers to a call without input.
+// offeredFee returns twice the system contract's current fee, but at least minFeeWei. The contract returns its fee when it
+// is called without input.
 func offeredFee(ctx context.Context, client *chain.Client, contract common.Address) (*big.Int, error) {
 	var output hexutil.Bytes
 	if err := client.All(ctx, rpc.BatchElem{
@@ -88,5 +90,5 @@ func offeredFee(ctx context.Context, client *chain.Client, contract common.Addre
 	if fee.Cmp(big.NewInt(maxFeeWei/2)) > 0 {
 		return nil, impossible("a request costs %s wei now, because many are queued; the limit is 0.005 ETH: try again later", fee)
 	}
-	return big.NewInt(max(2*fee.Int64(), leastFeeWei)), nil
+	return big.NewInt(max(2*fee.Int64(), minFeeWei)), nil
 }

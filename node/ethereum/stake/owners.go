@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Receiver returns the key that gets money by an operation, nil if there is none.
+// Receiver returns the public key of the validator to which the operation adds stake, or nil if there is none.
 func Receiver(op *fsmpb.StakeOperation) []byte {
 	switch {
 	case op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP:
@@ -21,8 +21,8 @@ func Receiver(op *fsmpb.StakeOperation) []byte {
 	return op.GetTarget()
 }
 
-// CheckReceiver checks that money goes to a key in use, and to an owner whom the operator has named.
-// credentials are those of the validator of [Receiver]. Errors wrap [ErrImpossible].
+// CheckReceiver checks that the ETH goes to a key that is not retired, and to an owner whom the operator has allowed.
+// credentials are the withdrawal credentials of the validator that [Receiver] returns. Errors wrap [ErrImpossible].
 func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, credentials validator.Credentials) (warning string, err error) {
 	key := Receiver(op)
 	if key == nil {
@@ -42,7 +42,7 @@ func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, creden
 			v.PublicKey, ownerText(credentials), ownerText(*deposited))
 	}
 	if op.GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {
-		return "", nil // a consolidation stays with its owner
+		return "", nil // A consolidation does not change the owner of the stake.
 	}
 	k := view.Key(key)
 	return p.checkOwner(v, deposited, fsm.PoolID(k) != 0 || view.TermsOf(k) != nil)
@@ -54,14 +54,16 @@ func (p *Planner) Allows(c validator.Credentials) bool {
 	return has && owner != [20]byte{} && (owner == p.Withdrawal || slices.Contains(p.Allowed, owner))
 }
 
-// checkOwner gets the credentials of the cluster's own deposit, nil if it made none.
+// checkOwner checks that the cluster may top up a validator for its owner. deposited has the credentials of the cluster's
+// own deposit, and is nil if the cluster made none.
 func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, ofPool bool) (warning string, err error) {
 	_, hasAddress := v.Credentials.Address()
 	_, hadAddress := cmp.Or(deposited, &validator.Credentials{}).Address()
 	switch {
 	case p.Allows(v.Credentials):
 		return "", nil
-	case deposited != nil && !hasAddress: // the cluster's seed has the withdrawal key
+	case deposited != nil && !hasAddress:
+		// The validator has BLS credentials, and the cluster's seed derives their withdrawal key.
 		return "", nil
 	case len(p.Allowed) > 0, ofPool:
 		return "", impossible("validator %s belongs to %s, which is neither --withdrawal-address nor in --allowed-withdrawal-addresses",

@@ -21,15 +21,16 @@ type Planner struct {
 	Account common.Address
 	// Withdrawal is the withdrawal address of new validators; zero with BLS credentials.
 	Withdrawal common.Address
-	// Allowed are the other owners for whom the cluster pays. If it is empty, top-ups in the pool default have no limit.
+	// Allowed has the other withdrawal addresses for which the cluster pays. If it is empty, a key in the default pool that the
+	// cluster did not deposit for can be topped up for any owner, with a warning.
 	Allowed []common.Address
 	// RPC has the URLs of the execution clients.
 	RPC []string
 }
 
-// Recorded returns a validator as the cluster's own transactions made it. Of other keys only the
-// beacon chain knows whether their deposit was valid; if it was not, a top-up is lost. Errors wrap
-// [ErrImpossible].
+// Recorded returns a validator as the cluster's own transactions describe it. It fails for a key without a final deposit of
+// this cluster. Only the beacon chain knows whether the deposit of such a key was valid, and a top-up is lost if it was not.
+// Errors wrap [ErrImpossible].
 func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validator, error) {
 	d := view.Deposit(pubkey[:])
 	if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != p.Network.ChainID {

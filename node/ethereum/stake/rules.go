@@ -18,19 +18,19 @@ func impossible(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrImpossible, fmt.Sprintf(format, args...))
 }
 
-// Validator is what is known of a key that has a valid deposit.
+// Validator has what is known about a key with a valid deposit.
 type Validator struct {
 	PublicKey   validator.PublicKey
 	Credentials validator.Credentials
 	BalanceGwei uint64
-	// Status is that of the Beacon API, or [StatusQueued]. It is empty without a beacon node.
+	// Status is the validator status of the Beacon API, or [StatusQueued]. It is empty without a beacon node.
 	Status string
-	// Recent is set if it has not been active for long enough to exit.
+	// Recent is set if the validator has not been active for long enough to exit.
 	Recent bool
-	// Low is set if its effective balance is below 32 ETH.
+	// Low is set if the validator's effective balance is below 32 ETH.
 	Low bool
-	// PendingGwei is the sum of its partial withdrawals in the beacon chain's queue, LastPendingEpoch
-	// the epoch from which the last of them is paid.
+	// PendingGwei is the sum of the validator's partial withdrawals in the beacon chain's queue. LastPendingEpoch is the epoch
+	// from which the last of them is paid.
 	PendingGwei, LastPendingEpoch uint64
 	// Open is the cluster's unfinished change of the validator, nil if there is none. Its request
 	// reaches the beacon chain before a new one.
@@ -40,8 +40,8 @@ type Validator struct {
 // StatusQueued is the status while the beacon chain has not processed the key's deposit.
 const StatusQueued = "pending_deposit"
 
-// Check applies those rules of the beacon chain (Electra) that depend on the validators alone.
-// target is for consolidations. Errors wrap [ErrImpossible].
+// Check applies those rules of the beacon chain (Electra) that depend only on the validators. target is used only for
+// consolidations. Errors wrap [ErrImpossible].
 func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, err error) {
 	if v.Status == "" {
 		warnings = append(warnings,
@@ -108,7 +108,8 @@ func checkConsolidation(v, target Validator) (warning string, err error) {
 		return "", err
 	}
 	switch {
-	case v.Owner() != target.Owner(): // the beacon chain would allow it
+	case v.Owner() != target.Owner():
+		// The beacon chain would allow this consolidation, but the stake would change its owner.
 		return "", impossible("the target's withdrawal address is %s, not %s: the stake would go to another owner", target.Owner(), v.Owner())
 	case !target.Credentials.Compounding():
 		return "", impossible("target %s is not compounding (0x02): run keysteward deposits compound for it first", target.PublicKey)
@@ -124,7 +125,7 @@ func (v Validator) Owner() common.Address {
 
 func (v Validator) mayBeActive() bool { return v.Status == "" || v.Status == "active_ongoing" }
 
-// checkRequest checks what every request to a system contract needs.
+// checkRequest checks the conditions that every withdrawal, exit and consolidation request must meet.
 func (v Validator) checkRequest() error {
 	if _, ok := v.Credentials.Address(); !ok {
 		return impossible("validator %s has no withdrawal address: change its credentials from 0x00 to 0x01 first", v.PublicKey)
@@ -159,8 +160,8 @@ func (v Validator) checkCanExit() error {
 	return nil
 }
 
-// ExitObstacle names a partial withdrawal, during which the beacon chain takes no exit of any kind
-// and no consolidation. It is empty if there is none.
+// ExitObstacle describes the validator's pending partial withdrawal, or returns "" if there is none. While such a withdrawal
+// is pending, the beacon chain accepts neither an exit of any kind nor a consolidation.
 func (v Validator) ExitObstacle() string {
 	switch {
 	case v.PendingGwei > 0:

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Amounts of deposits, in gwei.
+// These amounts are in gwei.
 const (
 	GweiPerETH uint64 = 1_000_000_000
 	// MinDepositGwei is the minimum of the deposit contract.

@@ -10,11 +10,14 @@ import (
 // ErrCredentials is wrapped by every error about withdrawal credentials.
 var ErrCredentials = errors.New("malformed withdrawal credentials")
 
-// Prefixes of withdrawal credentials.
+// The first byte of withdrawal credentials gives their type.
 const (
-	blsPrefix         = 0x00 // a BLS key
-	addressPrefix     = 0x01 // an execution address; the balance above 32 ETH is withdrawn automatically
-	compoundingPrefix = 0x02 // an execution address; the balance compounds up to 2048 ETH (EIP-7251)
+	// blsPrefix marks the hash of a BLS key.
+	blsPrefix = 0x00
+	// addressPrefix marks an execution address. The balance above 32 ETH is withdrawn automatically.
+	addressPrefix = 0x01
+	// compoundingPrefix marks an execution address. The balance compounds up to 2048 ETH (EIP-7251).
+	compoundingPrefix = 0x02
 )
 
 // Credentials are a validator's withdrawal credentials.
@@ -38,7 +41,7 @@ func CompoundingCredentials(address [20]byte) Credentials {
 	return withAddress(compoundingPrefix, address)
 }
 
-// ParseCredentials returns credentials of 32 bytes that Check accepts.
+// ParseCredentials converts 32 bytes to credentials and validates them with Check.
 func ParseCredentials(raw []byte) (Credentials, error) {
 	if len(raw) != len(Credentials{}) {
 		return Credentials{}, fmt.Errorf("%w: %d bytes, expected %d", ErrCredentials, len(raw), len(Credentials{}))
@@ -50,8 +53,8 @@ func ParseCredentials(raw []byte) (Credentials, error) {
 	return credentials, nil
 }
 
-// Check rejects unknown prefixes, bytes other than zero between prefix and address, and the zero
-// address: stakes with such credentials are lost.
+// Check rejects an unknown prefix, nonzero bytes between the prefix and the address, and the zero address. A stake with such
+// credentials is lost.
 func (c Credentials) Check() error {
 	switch c[0] {
 	case blsPrefix:
@@ -91,8 +94,8 @@ func (c Credentials) Address() (address [20]byte, ok bool) {
 	return address, c == AddressCredentials(address) || c == CompoundingCredentials(address)
 }
 
-// CanBecome reports whether a validator that was created with c can have later: the kind of an
-// address can change (EIP-7251), and BLS credentials can change to any address (Capella).
+// CanBecome reports whether a validator that was created with the credentials c can have the given credentials later. The
+// prefix of an address can change (EIP-7251), and BLS credentials can change to any address (Capella).
 func (c Credentials) CanBecome(later Credentials) bool {
 	was, hadAddress := c.Address()
 	is, hasAddress := later.Address()

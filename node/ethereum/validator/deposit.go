@@ -14,7 +14,7 @@ type DepositData struct {
 	PublicKey   PublicKey
 	Credentials Credentials
 	AmountGwei  uint64
-	Signature   Signature // of SigningRoot
+	Signature   Signature // Signature signs the result of SigningRoot.
 }
 
 // NewDepositData returns a signed and verified deposit for the network with this genesis fork
@@ -46,7 +46,8 @@ func (d DepositData) Verify(forkVersion [4]byte) error {
 	return nil
 }
 
-// Signed reports whether the beacon chain accepts this as a key's first deposit. It judges neither credentials nor amount.
+// Signed reports whether the public key and the signature are valid, so that the beacon chain accepts d as a key's first
+// deposit. It checks neither the credentials nor the amount.
 func (d DepositData) Signed(forkVersion [4]byte) bool {
 	return d.PublicKey.Check() == nil && d.Signature.Verify(d.PublicKey, d.SigningRoot(forkVersion))
 }

@@ -15,11 +15,11 @@ const DepositCLIVersion = "2.7.0"
 // ErrDuplicate is returned for two deposits for one public key: the second would only be a top-up.
 var ErrDuplicate = errors.New("more than one deposit for a public key")
 
-// plainName matches names without JSON escapes, which Python and Go write differently.
+// plainName matches names that need no JSON escapes. Go writes escapes differently from the deposit CLI, which uses Python.
 var plainName = regexp.MustCompile(`^[A-Za-z0-9._ -]+$`)
 
-// EncodeDepositFile verifies the deposits and writes deposit_data.json for launchpads. The file
-// is equal, byte for byte, to that of the Ethereum deposit CLI.
+// EncodeDepositFile verifies the deposits and writes deposit_data.json for launchpads. The output equals the file of the
+// Ethereum deposit CLI byte for byte.
 func EncodeDepositFile(w io.Writer, n Network, deposits []DepositData) error {
 	if !plainName.MatchString(n.Name) {
 		return fmt.Errorf("invalid network name %q: expected letters, digits, dots, dashes, underscores and spaces", n.Name)

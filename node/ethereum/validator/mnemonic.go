@@ -22,7 +22,7 @@ const mnemonicRounds = 2048
 // value is empty.
 type Mnemonic struct {
 	Redacted
-	words Hidden[string] // lower case, NFKD, one space between words
+	words Hidden[string] // words are in lower case and NFKD, separated by single spaces.
 }
 
 // NewMnemonic returns the mnemonic of 24 words for 256 bits of entropy.
@@ -57,7 +57,8 @@ func (m Mnemonic) Reveal() string {
 func (m Mnemonic) Seed(passphrase string) *Seed {
 	salt := []byte("mnemonic" + norm.NFKD.String(passphrase))
 	derived, err := pbkdf2.Key(sha512.New, m.Reveal(), salt, mnemonicRounds, seedLength)
-	if err != nil { // only in a process restricted to FIPS 140
+	if err != nil {
+		// Key derivation fails only in a process that is restricted to FIPS 140.
 		panic(fmt.Sprintf("derive seed from mnemonic: %v", err))
 	}
 	defer clear(derived)

@@ -45,7 +45,7 @@ func (k *SecretKey) Sign(root [32]byte) Signature {
 // HashedRoot is a signing root as a point of the curve.
 type HashedRoot struct{ point *blst.P2 }
 
-// HashRoot does the part of a signature that does not depend on the key, which is half of it.
+// HashRoot hashes a signing root to the curve. This step does not depend on the key, and is half of the work of a signature.
 func HashRoot(root [32]byte) HashedRoot {
 	return HashedRoot{blst.HashToG2(root[:], domainSeparation)}
 }

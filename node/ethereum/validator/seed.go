@@ -36,7 +36,7 @@ type Seed struct {
 type seedState struct {
 	mu      sync.RWMutex
 	bytes   [seedLength]byte
-	account *blst.SecretKey // key at m/12381/3600, the parent of all validators; nil after Zero
+	account *blst.SecretKey // account is the key at m/12381/3600, the parent of all validator keys. It is nil after Zero.
 }
 
 // SeedFromBytes copies a seed of 64 bytes, the length of BIP-39.
@@ -79,8 +79,8 @@ func (s *Seed) SigningKey(index uint64) (*SecretKey, error) {
 	return s.child(index, 0, 0)
 }
 
-// WithdrawalKey derives the key for 0x00 credentials of a validator, at WithdrawalPath. Errors
-// are those of SigningKey.
+// WithdrawalKey derives the key for a validator's 0x00 credentials, at the path m/12381/3600/index/0. Errors wrap ErrIndex
+// or ErrZeroed.
 func (s *Seed) WithdrawalKey(index uint64) (*SecretKey, error) {
 	return s.child(index, 0)
 }

@@ -6,27 +6,27 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator/ssz"
 )
 
-// mostFields is the number of fields of the largest container, ExecutionPayload.
-const mostFields = 19
+// maxFields is the number of fields of the largest container, ExecutionPayload.
+const maxFields = 19
 
 type field struct {
 	name   string
 	schema schema
 }
 
-// container is an object in JSON. Unknown members are ignored.
+// container is an SSZ container, which is an object in JSON. Unknown members of the object are ignored.
 type container []field
 
 func (c container) read(r *reader) ([32]byte, *Error) {
-	var roots [mostFields][32]byte
+	var roots [maxFields][32]byte
 	if err := c.required(r, &roots); err != nil {
 		return [32]byte{}, err
 	}
 	return ssz.Container(roots[:len(c)]...), nil
 }
 
-// required reads all fields.
-func (c container) required(r *reader, roots *[mostFields][32]byte) *Error {
+// required reads the object and fails if a field is missing.
+func (c container) required(r *reader, roots *[maxFields][32]byte) *Error {
 	missing, err := c.fields(r, roots)
 	if err == nil && missing != 0 {
 		err = malformed("missing").in(c[bits.TrailingZeros32(missing)].name)
@@ -36,7 +36,7 @@ func (c container) required(r *reader, roots *[mostFields][32]byte) *Error {
 
 // fields reads the object and stores the root of each field in the container's order. It returns a
 // bit for each missing field; null counts as missing.
-func (c container) fields(r *reader, roots *[mostFields][32]byte) (missing uint32, err *Error) {
+func (c container) fields(r *reader, roots *[maxFields][32]byte) (missing uint32, err *Error) {
 	missing = 1<<len(c) - 1
 	seen := uint32(0)
 	for name, err := range r.members() {
@@ -79,7 +79,7 @@ func (c container) index(name []byte) int {
 type progressive container
 
 func (p progressive) read(r *reader) ([32]byte, *Error) {
-	var roots [mostFields][32]byte
+	var roots [maxFields][32]byte
 	if err := container(p).required(r, &roots); err != nil {
 		return [32]byte{}, err
 	}
@@ -90,19 +90,20 @@ func (p progressive) read(r *reader) ([32]byte, *Error) {
 	return ssz.Pair(tree.Root(), ssz.Uint64(1<<len(p)-1)), nil
 }
 
-// record is an object that has the root of one of its kept members.
+// record is an object that has no root of its own. Reading it returns the kept value that root names.
 type record struct {
 	container container
 	root      kept
 }
 
 func (c record) read(r *reader) ([32]byte, *Error) {
-	var roots [mostFields][32]byte
+	var roots [maxFields][32]byte
 	err := c.container.required(r, &roots)
 	return r.kept[c.root], err
 }
 
-// choice is an object whose members, those with null excepted, tell its type.
+// choice is an object whose schema depends on its members. The function receives the members that are not null, and returns
+// the schema.
 type choice func(members map[string][]byte) schema
 
 func (c choice) read(r *reader) ([32]byte, *Error) {
@@ -135,7 +136,7 @@ func (p byPreset) read(r *reader) ([32]byte, *Error) {
 	return p.mainnet.read(r)
 }
 
-// keep notes the root of a basic value in the reader, besides reading it.
+// keep reads a basic value and also stores its root in reader.kept, for use after the request is read.
 type keep struct {
 	schema schema
 	as     kept
@@ -147,7 +148,7 @@ func (k keep) read(r *reader) ([32]byte, *Error) {
 	return root, err
 }
 
-// kept names a value that is needed besides the root.
+// kept names a value of the request that is needed in addition to the payload's root.
 type kept int
 
 const (

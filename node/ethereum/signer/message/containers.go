@@ -5,21 +5,21 @@ import (
 	"strings"
 )
 
-// The objects that validators sign, by the field names of the consensus specification.
+// This file describes the objects that validators sign, with the field names of the consensus specification.
 
 var (
 	roots      = vector(32)
 	addresses  = vector(20)
 	publicKeys = vector(48)
 	signatures = vector(96)
-	// committeeBits has 64 or 4 bits.
+	// committeeBits has 64 bits in the mainnet preset and 4 bits in the minimal preset.
 	committeeBits = byPreset{vector(8), vector(1)}
 )
 
 var checkpoint = container{{"epoch", uint64s{}}, {"root", roots}}
 
-// attestationData keeps what the slashing rules need. Never use it within a block: its slot would
-// replace the block's.
+// attestationData keeps the slot and the epochs that the slashing rules need. Never use it within a block, because its slot
+// would overwrite the block's slot.
 var attestationData = container{
 	{"slot", keep{uint64s{}, slot}},
 	{"index", uint64s{}},
@@ -28,7 +28,7 @@ var attestationData = container{
 	{"target", container{{"epoch", keep{uint64s{}, targetEpoch}}, {"root", roots}}},
 }
 
-// Attestations in aggregates, by fork.
+// These are the attestations inside aggregates, one for each fork that changed them.
 var (
 	phase0Attestation = container{
 		{"aggregation_bits", bitlist(2048)},
@@ -63,7 +63,7 @@ var (
 	gloasAggregate = aggregateAndProof(gloasAttestation)
 )
 
-// anyAggregate goes by the version if there is one.
+// anyAggregate selects the schema by the payload's version. Without a version, it assumes a fork before Gloas.
 var anyAggregate = choice(func(payload map[string][]byte) schema {
 	if version := version(payload); version == "" || beforeGloas[version] {
 		return eitherShape(payload, earlyAggregate)
@@ -71,10 +71,12 @@ var anyAggregate = choice(func(payload map[string][]byte) schema {
 	return eitherShape(payload, gloasAggregate)
 })
 
-// laterAggregate is for requests without version: in JSON, aggregates of Electra and Gloas are alike.
+// laterAggregate reads an aggregate as one of Gloas. It is the alternative for requests without a version, because
+// aggregates of Electra and Gloas look the same in JSON.
 var laterAggregate = choice(func(payload map[string][]byte) schema { return eitherShape(payload, gloasAggregate) })
 
-// eitherShape accepts the object itself and {"version", "data"}: clients send both under one type.
+// eitherShape accepts an object either directly or wrapped in {"version", "data"}. Clients send both forms with the same
+// request type.
 func eitherShape(payload map[string][]byte, object schema) schema {
 	if bytes.HasPrefix(payload["data"], []byte("{")) {
 		return container{{"data", object}}

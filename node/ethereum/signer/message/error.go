@@ -51,7 +51,7 @@ func (e *Error) in(name string) *Error {
 // at adds the index of an array's element.
 func (e *Error) at(i uint64) *Error { return e.in("[" + strconv.FormatUint(i, 10) + "]") }
 
-// quoted is the greatest number of bytes that an error quotes.
+// quoted is the maximum number of bytes that an error quotes.
 const quoted = 40
 
 func quote(value []byte) string {

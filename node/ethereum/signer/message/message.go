@@ -5,12 +5,12 @@ type Message struct {
 	Type Type
 	// Root is the signing root, computed from the payload.
 	Root [32]byte
-	// HasFork is false for types that belong to no fork. Then GenesisValidatorsRoot is zero.
+	// HasFork is false for message types that belong to no fork. GenesisValidatorsRoot is zero for those types.
 	HasFork               bool
 	GenesisValidatorsRoot [32]byte
-	// Slot is 0 for messages that name none.
+	// Slot is 0 for messages without a slot.
 	Slot uint64
-	// FeeRecipient is nil for types that show none.
+	// FeeRecipient is nil for message types from which no fee recipient is read.
 	FeeRecipient *[20]byte
 	// Block is set for BLOCK and BLOCK_V2.
 	Block *Block
@@ -24,13 +24,13 @@ type Block struct{ Slot uint64 }
 // Attestation has what the slashing rules need to know of an attestation, and its slot.
 type Attestation struct{ Slot, Source, Target uint64 }
 
-// Network has what signing roots depend on besides the request.
+// Network has the parameters of the chain on which signing roots depend.
 type Network struct {
-	// GenesisForkVersion is for messages that belong to no fork.
+	// GenesisForkVersion is the fork version of messages that belong to no fork.
 	GenesisForkVersion [4]byte
-	// SlotsPerEpoch tells the fork of a slot. It must not be 0.
+	// SlotsPerEpoch converts a slot to its epoch, which determines the fork. It must not be 0.
 	SlotsPerEpoch uint64
-	// Minimal selects the sizes of the minimal preset. Gnosis Chain has those of mainnet.
+	// Minimal selects the sizes of the minimal preset. Gnosis Chain uses the same sizes as mainnet.
 	Minimal bool
 }
 
@@ -62,7 +62,8 @@ func parse(body []byte, network Network) (*Message, *Error) {
 	return message, nil
 }
 
-// TypeOf returns the type of a request that may be invalid, "" if it has none that is signed.
+// TypeOf returns the type of a request, even if the rest of the request is invalid. It returns "" if the type is missing or
+// is not one that Parse accepts.
 func TypeOf(body []byte) Type {
 	name, _ := typeOf(body)
 	return name

@@ -17,13 +17,13 @@ import (
 type Operation struct {
 	Type Type
 	Root [32]byte
-	// Epoch and ValidatorIndex are those of an exit.
+	// Epoch and ValidatorIndex are set for an exit.
 	Epoch, ValidatorIndex uint64
-	// Deposit has no signature.
+	// Deposit is set for a deposit. Its signature is empty.
 	Deposit validator.DepositData
 }
 
-// Types of operations.
+// These are the types of operations.
 const (
 	TypeVoluntaryExit Type = "VOLUNTARY_EXIT"
 	TypeDeposit       Type = "DEPOSIT"
@@ -59,9 +59,9 @@ func (h *hexBytes) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// ExitDomain has what the signature of an exit covers in every fork since Deneb (EIP-7044).
+// ExitDomain has the values from which the signing domain of an exit is computed in every fork since Deneb (EIP-7044).
 type ExitDomain struct {
-	// CapellaVersion is zero if only the request can tell.
+	// CapellaVersion is zero if it is unknown. The fork version in the request is then used instead.
 	CapellaVersion        [4]byte
 	GenesisValidatorsRoot [32]byte
 }
@@ -102,10 +102,10 @@ func ParseOperation(
 }
 
 func (r *operationRequest) exit(op *Operation, d ExitDomain) *Error {
-	epoch, noEpoch := strconv.ParseUint(r.Exit.Epoch.String(), 10, 64)
-	index, noIndex := strconv.ParseUint(r.Exit.Index.String(), 10, 64)
+	epoch, epochErr := strconv.ParseUint(r.Exit.Epoch.String(), 10, 64)
+	index, indexErr := strconv.ParseUint(r.Exit.Index.String(), 10, 64)
 	switch {
-	case noEpoch != nil || noIndex != nil:
+	case epochErr != nil || indexErr != nil:
 		return malformed("expected epoch and validator_index as numbers").in("voluntary_exit")
 	case !bytes.Equal(r.ForkInfo.Genesis, d.GenesisValidatorsRoot[:]) || len(r.ForkInfo.Fork.Version) != len(d.CapellaVersion):
 		return malformed("expected a fork, and the genesis_validators_root 0x%x", d.GenesisValidatorsRoot).in("fork_info")

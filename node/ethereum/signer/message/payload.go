@@ -1,7 +1,7 @@
 package message
 
-// What proposers and the payload timeliness committee sign since Gloas. Payloads hold every
-// transaction of a block, so their lists are progressive: they have no limit of their own.
+// This file describes what proposers and the payload timeliness committee sign since Gloas. A payload holds every
+// transaction of a block, so its lists are progressive, which means that they have no length limit.
 
 var payloadVote = container{
 	{"beacon_block_root", roots},

@@ -10,7 +10,7 @@ import (
 type reader struct {
 	data    []byte
 	at      int
-	minimal bool // the preset
+	minimal bool // minimal selects the minimal preset.
 	kept    [keptValues][32]byte
 }
 
@@ -35,8 +35,8 @@ func (r *reader) accept(c byte) bool {
 	return true
 }
 
-// members yields the names of an object's members. The caller reads the value after each. The last
-// name comes with an error if the object is malformed.
+// members yields the names of an object's members. The caller reads the member's value after each name. If the object is
+// malformed, the last iteration yields an error.
 func (r *reader) members() iter.Seq2[[]byte, *Error] {
 	return func(yield func([]byte, *Error) bool) {
 		if !r.accept('{') {
@@ -62,8 +62,8 @@ func (r *reader) members() iter.Seq2[[]byte, *Error] {
 	}
 }
 
-// elements yields the index of each element of an array. The caller reads the element. More than
-// limit elements are an error, unless it is 0.
+// elements yields the index of each element of an array, and the caller reads the element. It yields an error if the array
+// has more than limit elements. A limit of 0 means no limit.
 func (r *reader) elements(limit uint64) iter.Seq2[uint64, *Error] {
 	return func(yield func(uint64, *Error) bool) {
 		if !r.accept('[') {
@@ -112,8 +112,8 @@ func (r *reader) text() ([]byte, *Error) {
 	return inner, nil
 }
 
-// plain reads a string and returns it with its escapes. It is for hexadecimal and decimal digits,
-// which clients never escape.
+// plain reads a string without decoding its escapes. It is meant for hexadecimal and decimal digits, which clients never
+// escape.
 func (r *reader) plain() ([]byte, *Error) {
 	if r.peek() != '"' {
 		return nil, r.unexpected("a string")
@@ -150,7 +150,7 @@ func (r *reader) literal() []byte {
 	return r.data[start:]
 }
 
-// value reads any value and returns its bytes. It only matches quotes and counts brackets.
+// value reads any value and returns its bytes. It does not validate the value, but only matches quotes and counts brackets.
 func (r *reader) value() ([]byte, *Error) {
 	r.peek()
 	start := r.at

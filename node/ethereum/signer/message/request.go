@@ -18,10 +18,10 @@ var forkInfo = record{container{
 
 // read computes the signing root with this schema of the payload.
 func (s *spec) read(body []byte, name Type, payload schema, network Network) (*Message, *Error) {
-	// Bits and roots of the fields have this order.
+	// The bits of missing and the roots in found follow the order of these fields.
 	request := [...]field{{s.payload, payload}, {"fork_info", forkInfo}, {"signingRoot", roots}, {"signing_root", roots}, {"type", texts{}}}
 	r := reader{data: body, minimal: network.Minimal}
-	var found [mostFields][32]byte
+	var found [maxFields][32]byte
 	missing, err := container(request[:]).fields(&r, &found)
 	switch {
 	case err != nil:
@@ -51,7 +51,7 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 	return message, nil
 }
 
-// message returns a message without root.
+// message returns the message with the values that the reader has kept. The caller sets its Root.
 func (s *spec) message(name Type, r *reader) *Message {
 	message := &Message{Type: name, HasFork: !s.genesis, Slot: r.number(slot)}
 	if message.HasFork {

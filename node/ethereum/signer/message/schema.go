@@ -56,7 +56,7 @@ func (r *reader) digits() (digits []byte, err *Error) {
 			return nil, err
 		}
 	}
-	zeros := bare && len(digits) > 1 && digits[0] == '0' // invalid in JSON
+	zeros := bare && len(digits) > 1 && digits[0] == '0' // JSON forbids leading zeros in a number.
 	if len(digits) == 0 || zeros || bytes.ContainsFunc(digits, func(c rune) bool { return c < '0' || c > '9' }) {
 		return nil, malformed("expected decimal digits, got %s", quote(digits))
 	}
@@ -73,11 +73,11 @@ func (uint256s) read(r *reader) ([32]byte, *Error) {
 		return chunk, err
 	}
 	n := new(big.Int)
-	const mostDigits = 78
-	if len(digits) <= mostDigits {
+	const maxDigits = 78
+	if len(digits) <= maxDigits {
 		n.SetString(string(digits), 10)
 	}
-	if len(digits) > mostDigits || n.BitLen() > 256 {
+	if len(digits) > maxDigits || n.BitLen() > 256 {
 		return chunk, malformed("%s exceeds a uint256", quote(digits))
 	}
 	n.FillBytes(chunk[:])
@@ -85,7 +85,7 @@ func (uint256s) read(r *reader) ([32]byte, *Error) {
 	return chunk, nil
 }
 
-// texts are names, which have no root.
+// texts are strings that are not part of the signed object, so their root is zero.
 type texts struct{}
 
 func (texts) read(r *reader) ([32]byte, *Error) {
@@ -124,7 +124,7 @@ func addBytes(tree *ssz.Tree, data []byte) {
 	}
 }
 
-// addHex does the same for hexadecimal digits, without a copy of them all.
+// addHex is like addBytes for hexadecimal digits. It decodes one chunk at a time, to avoid a copy of the whole value.
 func addHex(tree *ssz.Tree, digits []byte) *Error {
 	for len(digits) > 0 {
 		var chunk [32]byte
@@ -195,7 +195,7 @@ func (limit bitlist) read(r *reader) ([32]byte, *Error) {
 	return ssz.Pair(tree.Root(), ssz.Uint64(length)), nil
 }
 
-// list is a list of at most limit elements, or a vector of exactly so many.
+// list is a list of at most limit elements. If vector is set, it must have exactly limit elements.
 type list struct {
 	element schema
 	limit   uint64

@@ -5,7 +5,7 @@ import "bytes"
 // Type is the type of a signing request.
 type Type string
 
-// The types that are signed. See openapi-specs/eth2 of Web3Signer for their payloads.
+// These are the types that are signed. See openapi-specs/eth2 of Web3Signer for their payloads.
 const (
 	TypeAttestation                       Type = "ATTESTATION"
 	TypeBlock                             Type = "BLOCK"
@@ -35,13 +35,14 @@ var notSigned = map[Type]string{
 
 // spec tells how the messages of a type are signed.
 type spec struct {
-	payload string // the payload's name in the request
+	payload string // payload is the name of the payload's field in the request.
 	domain  [4]byte
-	epoch   kept // epoch or targetEpoch, or slot for the epoch of the slot
-	schema  schema
-	// alternative is tried if the request states another root than that of schema.
+	// epoch names the value that selects the fork: epoch, targetEpoch, or slot, which is converted to its epoch.
+	epoch  kept
+	schema schema
+	// alternative is tried if the signing root in the request differs from the root that schema yields.
 	alternative schema
-	// genesis messages are valid in all forks and have no fork_info.
+	// genesis is set for messages that are valid in all forks and have no fork_info.
 	genesis bool
 }
 
@@ -74,7 +75,7 @@ var specs = map[Type]*spec{
 
 var aggregates = &spec{payload: "aggregate_and_proof", domain: [4]byte{6}, schema: anyAggregate, alternative: laterAggregate}
 
-// parseType accepts any case.
+// parseType parses the name of a type, in upper or lower case.
 func parseType(text []byte) (Type, *Error) {
 	if spec := specs[Type(text)]; spec != nil {
 		return Type(text), nil

@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// maxEdits bounds the distance of a suggestion.
+	// maxEdits is the maximum edit distance between a mistyped word and the suggested word.
 	maxEdits = 2
-	// maxLetters is more than any mistyped word has.
+	// maxLetters is the length above which a word gets no suggestion. No mistyped word is that long.
 	maxLetters = 16
 )
 
-// diagnose says why words are no mnemonic.
+// diagnose returns an error that says why the words are not a mnemonic.
 func diagnose(typed []string) error {
 	l, wrong := closestList(typed)
 	// Text with many unknown words can be another secret, which a suggestion would reveal.
@@ -47,7 +47,7 @@ func diagnose(typed []string) error {
 	return errors.New(text + "; compare it with your written copy")
 }
 
-// closestList returns the list that has most of the words, and the places of the others.
+// closestList returns the word list that contains most of the typed words, and the positions of the words that it lacks.
 func closestList(typed []string) (closest *wordlist, wrong []int) {
 	for _, l := range lists() {
 		var places []int
@@ -64,8 +64,8 @@ func closestList(typed []string) (closest *wordlist, wrong []int) {
 	return closest, wrong
 }
 
-// suggest returns the one word that was most likely meant, or nothing. The checksum only decides
-// between similar words: one in 16 of all words can satisfy it.
+// suggest returns the word that was most likely meant at this position, or "" if no single word stands out. The checksum
+// only decides between similar words, because up to one in 16 of all words satisfies it.
 func (l *wordlist) suggest(typed []string, place int) string {
 	abbreviated := !slices.ContainsFunc(typed, func(word string) bool { return word != typed[place] && abbreviate(fold(word)) != fold(word) })
 	candidates := l.nearest(fold(typed[place]), abbreviated)
@@ -82,7 +82,7 @@ func (l *wordlist) suggest(typed []string, place int) string {
 	return l.words[candidates[0]]
 }
 
-// nearest returns the indexes of the words with the fewest edits.
+// nearest returns the indexes of the words that have the smallest edit distance from the given word.
 func (l *wordlist) nearest(folded string, abbreviated bool) (indexes []int) {
 	letters := []rune(folded)
 	if len(letters) > maxLetters {

@@ -13,13 +13,14 @@ import (
 
 var (
 	invisible = regexp.MustCompile(`\p{Cf}`)
-	// heading matches the usual titles, and that of keysteward init. Other text is not skipped: it
-	// could be a passphrase.
+	// heading matches the usual titles above a mnemonic, and the title that keysteward init writes. Other text is not skipped,
+	// because it could be a passphrase.
 	heading = regexp.MustCompile(
 		`^[^\pL\d]*(this mnemonic restores[^\r\n\d]*|(mnemonic|(mnemonic|seed|(secret )?recovery) (phrase|words)|words)"? *[:=])`)
 	// token matches a number, a Chinese word, a word with a mistyped digit in it, or another word.
 	token = regexp.MustCompile(`(\d+)(?:(?:st|nd|rd|th)(?:[^\pL\pM\d]|$))?|\p{Han}|[a-z]+\d[a-z]+|[\pL\pM]+`)
-	// unnumberedToken is for a text with few digits: those that touch a letter are typing errors.
+	// unnumberedToken replaces token if the text has too few numbers to be a numbered list. A digit that touches a letter is
+	// then a typing error and belongs to the word.
 	unnumberedToken = regexp.MustCompile(`\d*[a-z][\pL\pM\d]*|` + token.String())
 	digits          = regexp.MustCompile(`\d+`)
 )
@@ -27,7 +28,7 @@ var (
 // label is a number in the text.
 type label struct {
 	number int
-	next   int // index of the word that follows
+	next   int // next is the index of the word that follows the number.
 }
 
 // wordsOf returns the words in lower case and NFKD, in the order of their numbers if they have any.
@@ -62,8 +63,8 @@ func wordsOf(text string) ([]string, error) {
 	return words, nil
 }
 
-// withoutCaptions reads "Word 1: cable". "word" is in the English list, so it is a caption only if
-// it precedes every number.
+// withoutCaptions removes the caption "word" from text such as "Word 1: cable". The English list contains "word", so it
+// counts as a caption only if it precedes every number.
 func withoutCaptions(words []string, labels []label) []string {
 	if len(words) != 2*len(labels) {
 		return words
@@ -78,9 +79,8 @@ func withoutCaptions(words []string, labels []label) []string {
 	return kept
 }
 
-// ordered sorts words by their numbers, which count from 1 or 0. If every word has one, it can be
-// before, after or above the word. Otherwise a number belongs to the next word, and words without
-// one continue the count.
+// ordered sorts words by their numbers, which count from 1 or 0. If every word has a number, the number can stand before,
+// after or above its word. Otherwise a number belongs to the next word, and words without a number continue the count.
 func ordered(words []string, labels []label) ([]string, error) {
 	first := 1
 	if slices.ContainsFunc(labels, func(l label) bool { return l.number == 0 }) {

@@ -30,7 +30,9 @@ func Parse(text string) (string, error) {
 			continue
 		}
 		sentence := l.sentence(indexes)
-		if sentence == strings.Join(typed, " ") { // BIP-39 defines its seed, whatever else it could abbreviate
+		if sentence == strings.Join(typed, " ") {
+			// The text is a valid mnemonic exactly as typed. BIP-39 defines its seed, even if its words could also be abbreviations
+			// in another list.
 			return sentence, nil
 		}
 		if !slices.Contains(readings, sentence) {

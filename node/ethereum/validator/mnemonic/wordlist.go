@@ -28,9 +28,9 @@ const (
 
 type wordlist struct {
 	language string
-	words    []string       // in NFKD
-	folded   []string       // the same after fold
-	byStart  map[string]int // index by the abbreviation of the folded word
+	words    []string       // words are in NFKD.
+	folded   []string       // folded has the same words after fold.
+	byStart  map[string]int // byStart maps the abbreviation of a folded word to its index.
 }
 
 var lists = sync.OnceValue(func() []*wordlist {
@@ -95,8 +95,8 @@ func (l *wordlist) sentence(indexes []int) string {
 	return strings.Join(words, " ")
 }
 
-// splitUnspaced divides Japanese or Korean text without spaces. In their lists no word begins with
-// another. An unknown rest becomes the last word. It returns nil for other text.
+// splitUnspaced splits Japanese or Korean text without spaces into words. The split is unambiguous, because no word in these
+// lists is a prefix of another. Any remainder that matches no word becomes the last word. It returns nil for other text.
 func splitUnspaced(text string) (words []string) {
 	if first, _ := utf8.DecodeRuneInString(text); !unicode.In(first, unicode.Hiragana, unicode.Hangul) {
 		return nil
@@ -120,8 +120,8 @@ func splitUnspaced(text string) (words []string) {
 
 func validCount(words int) bool { return words >= minWords && words <= maxWords && words%3 == 0 }
 
-// valid reports whether the indexes are a mnemonic with the right checksum. go-bip39 checks only
-// against one global list.
+// valid reports whether the indexes are a mnemonic with the right checksum. It does not use go-bip39, which can check only
+// against one global word list.
 func valid(indexes []int) bool {
 	if !validCount(len(indexes)) || slices.Contains(indexes, unknown) {
 		return false

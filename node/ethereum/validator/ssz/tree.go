@@ -5,7 +5,7 @@ import "math/bits"
 // maxDepth allows for more chunks than memory can hold.
 const maxDepth = 40
 
-// zeros has the root of a tree of zero chunks for each depth.
+// zeros has, for each depth, the root of a tree whose chunks are all zero.
 var zeros = func() (roots [maxDepth + 1][32]byte) {
 	for depth := range maxDepth {
 		roots[depth+1] = Pair(roots[depth], roots[depth])
@@ -16,12 +16,12 @@ var zeros = func() (roots [maxDepth + 1][32]byte) {
 // Tree merkleizes chunks that are added one by one. Its size does not depend on their number.
 type Tree struct {
 	depth int
-	count uint64 // chunks in the tree, for a progressive one in its last subtree
+	count uint64 // count is the number of chunks in the tree. In a progressive tree it counts only the last subtree.
 	// full[i] is the root of 2^i chunks if bit i of count is set.
 	full [maxDepth + 1][32]byte
 
 	progressive bool
-	finished    [][32]byte // progressive: the roots of the subtrees before the last
+	finished    [][32]byte // finished has the roots of a progressive tree's subtrees, except the last.
 }
 
 // NewTree returns a tree that is padded with zero chunks to limit, rounded up to a power of two.
@@ -67,7 +67,7 @@ func (t *Tree) Root() [32]byte {
 	return root
 }
 
-// subtree pads the chunks since the last finished subtree with zeros.
+// subtree returns the root of the chunks since the last finished subtree, padded with zero chunks.
 func (t *Tree) subtree() [32]byte {
 	if t.count == 0 {
 		return zeros[t.depth]
@@ -76,7 +76,7 @@ func (t *Tree) subtree() [32]byte {
 	if level == t.depth {
 		return t.full[level]
 	}
-	// The node at this level that begins after the last chunk.
+	// node begins as the first all-zero node after the last chunk, and is hashed up to the root.
 	node := zeros[level]
 	for ; level < t.depth; level++ {
 		if t.count>>level&1 == 1 {
