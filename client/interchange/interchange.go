@@ -49,10 +49,10 @@ type attestation struct {
 	Target string `json:"target_epoch"`
 }
 
-// Encode returns the file for keys ("0x…"). The low watermark is the later one of the
-// cluster's, which covers earlier holders, and of now, which covers what this pod signed
-// before it lost its database. The source of an attestation is below its target, so the
-// epoch before covers all earlier sources, unless the cluster knows a lower one that does.
+// Encode returns the file for the given public keys ("0x…"). The low watermark is the later of two slots. The cluster's slot
+// covers earlier holders of the keys. The current slot covers what this pod signed before it lost its database. The source
+// of an attestation is below its target, so the epoch before the watermark covers all earlier sources. If the cluster knows
+// a lower source epoch that covers them, the file has that one.
 func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte, error) {
 	if chain.SecondsPerSlot < 1 || chain.SlotsPerEpoch < 1 || len(chain.GenesisValidatorsRoot) != 2+64 {
 		return nil, errors.New("the cluster's answer has no chain parameters")

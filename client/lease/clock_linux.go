@@ -10,7 +10,7 @@ import (
 func BootTime() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic("CLOCK_BOOTTIME: " + err.Error()) // every Linux since 2.6.39 has it
+		panic("CLOCK_BOOTTIME: " + err.Error()) // Every Linux version since 2.6.39 has this clock.
 	}
 	return time.Duration(t.Nano())
 }

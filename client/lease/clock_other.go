@@ -6,5 +6,5 @@ import "time"
 
 var began = time.Now()
 
-// BootTime exists for compilation only: leases need Linux, and [BootID] fails here.
+// BootTime exists only so that the package compiles. Leases need Linux, and [BootID] fails on other systems.
 func BootTime() time.Duration { return time.Since(began) }

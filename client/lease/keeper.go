@@ -1,11 +1,9 @@
-// Package lease renews a pod's key lease, and stops the pod's processes after half of the
-// lease without a renewal. The cluster takes a lease that expired in cluster time as proof
-// that the pod can no longer sign.
+// Package lease renews a pod's key lease, and stops the pod's processes when half of the lease has passed without a renewal.
+// The cluster treats a lease that has expired in cluster time as proof that the pod can no longer sign.
 //
-// Time is counted from before a renewal is sent, by CLOCK_BOOTTIME, which includes
-// suspension, and by the wall clock, which includes the time for which a virtual machine was
-// stopped; the later one counts. Cluster time can be ahead by one tick, which is less than
-// half of a lease.
+// Time is counted from just before a renewal is sent, on two clocks. CLOCK_BOOTTIME includes suspension, and the wall clock
+// includes the time for which a virtual machine was stopped. The clock that has advanced further decides. Cluster time can
+// be ahead by one tick, which is less than half of a lease.
 package lease
 
 import (
@@ -17,7 +15,7 @@ import (
 	"time"
 )
 
-// Errors of [Config.Renew]. Other errors do not affect the keys.
+// [Config.Renew] returns these errors. Its other errors do not affect the keys.
 var (
 	// ErrLost means that the pod lost its keys.
 	ErrLost = errors.New("the pod lost its keys: delete the pod")
@@ -27,8 +25,7 @@ var (
 
 // Config configures a [Keeper].
 type Config struct {
-	// Renew renews the lease and returns its duration. It starts a new lease only with
-	// begin.
+	// Renew renews the lease and returns its duration. It starts a new lease only if begin is true.
 	Renew func(ctx context.Context, begin bool) (time.Duration, error)
 	// Clock is CLOCK_BOOTTIME, which never goes back while the machine runs.
 	Clock func() time.Duration
@@ -40,7 +37,7 @@ type Config struct {
 	Memory Memory
 	// Every is the longest time between two renewals; a tenth of the lease if zero.
 	Every time.Duration
-	// Grace is the time between Terminate and Kill, which is at the deadline.
+	// Grace is how long before the deadline the processes get SIGTERM. At the deadline they get SIGKILL.
 	Grace  time.Duration
 	Logger *slog.Logger
 }
@@ -57,8 +54,7 @@ type Process interface {
 	String() string
 }
 
-// Deadline is the time after which nothing may sign, by both clocks. The zero value is in
-// the past.
+// Deadline is the time after which the pod may not sign, expressed on both clocks. The zero value is in the past.
 type Deadline struct {
 	Boot time.Duration
 	Wall time.Time
@@ -82,19 +78,19 @@ type Memory interface {
 // State is the state of a lease.
 type State int
 
-// States of a lease.
+// These are the states of a lease.
 const (
-	// Starting: there was no renewal yet, and nothing may sign.
+	// Starting means that there was no renewal yet. The pod may not sign.
 	Starting State = iota
-	// Held: the lease is valid.
+	// Held means that the lease is valid.
 	Held
-	// Off: leases are disabled.
+	// Off means that leases are disabled.
 	Off
-	// Over: half of the lease passed without a renewal. The next renewal ends this.
+	// Over means that half of the lease has passed without a renewal. The next successful renewal ends this state.
 	Over
-	// Lost: the pod lost its keys.
+	// Lost means that the pod lost its keys.
 	Lost
-	// Powerless: the lease is valid, but the keeper lacks permission to stop some processes.
+	// Powerless means that the lease is valid, but the keeper lacks permission to stop some processes.
 	Powerless
 )
 
@@ -110,22 +106,22 @@ func (s State) MaySign() bool { return s == Held || s == Off }
 type Keeper struct {
 	cfg Config
 
-	mu       sync.Mutex
-	state    State
-	promised bool // deadline is set
-	deadline Deadline
-	every    time.Duration
-	trouble  error // of the last renewal
+	mu          sync.Mutex
+	state       State
+	hasDeadline bool // hasDeadline is set once deadline is valid.
+	deadline    Deadline
+	every       time.Duration
+	lastErr     error // lastErr is the error of the last renewal.
 }
 
-// Times between two attempts to renew.
+// These are the times between two attempts to renew, in the states Starting, Off and Lost.
 const (
 	startingEvery = 2 * time.Second
-	offEvery      = 30 * time.Second // delay after leases are enabled
+	offEvery      = 30 * time.Second // offEvery is also how long the keeper can take to notice that leases were enabled.
 	lostEvery     = 30 * time.Second
 )
 
-// New returns a keeper, with the stored deadline of an earlier one.
+// New returns a keeper. If an earlier keeper has stored a deadline, the new keeper enforces it.
 func New(cfg Config) (*Keeper, error) {
 	k := &Keeper{cfg: cfg, every: startingEvery}
 	deadline, ok, err := cfg.Memory.Load()
@@ -134,7 +130,7 @@ func New(cfg Config) (*Keeper, error) {
 	}
 	if ok {
 		k.deadline = deadline
-		k.promised = true
+		k.hasDeadline = true
 		k.state = Held
 	}
 	return k, nil
@@ -151,18 +147,18 @@ func (k *Keeper) Status() (state State, left time.Duration, detail string) {
 	if state == Held {
 		left = k.deadline.left(k.now())
 	}
-	if k.trouble != nil {
-		detail = k.trouble.Error()
+	if k.lastErr != nil {
+		detail = k.lastErr.Error()
 	}
 	return state, left, detail
 }
 
-// current returns the state now. A deadline also holds if the servers disable leases: the
+// current returns the state at this moment. A deadline still applies after the servers have disabled leases, because the
 // lease continues in the cluster's state.
 func (k *Keeper) current() State {
 	switch k.state {
 	case Held, Powerless, Off:
-		if k.promised && k.deadline.left(k.now()) <= 0 {
+		if k.hasDeadline && k.deadline.left(k.now()) <= 0 {
 			return Over
 		}
 	case Starting, Over, Lost:
@@ -170,7 +166,8 @@ func (k *Keeper) current() State {
 	return k.state
 }
 
-// Run renews the lease and enforces its end until ctx ends. Both run independently.
+// Run renews the lease and enforces its deadline until ctx ends. The two tasks run independently, so a renewal that hangs
+// cannot delay the enforcement.
 func (k *Keeper) Run(ctx context.Context) error {
 	renewals, stop := context.WithCancel(ctx)
 	defer stop()
@@ -197,12 +194,12 @@ func (k *Keeper) renewAlways(ctx context.Context) {
 	}
 }
 
-// renew renews once, and returns the pause before the next time. A lease is started only
-// after a deadline is stored and enforced: the answer could be lost.
+// renew makes one attempt to renew the lease, and returns the delay before the next attempt. It asks the cluster to start a
+// lease only after a deadline is stored and enforced, because the response to that request could be lost.
 func (k *Keeper) renew(ctx context.Context) time.Duration {
 	sent := k.now()
 	k.mu.Lock()
-	begin := k.promised
+	begin := k.hasDeadline
 	k.mu.Unlock()
 	d, err := k.cfg.Renew(ctx, begin)
 	var stored error
@@ -217,13 +214,13 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 	defer k.mu.Unlock()
 	was := k.state
 	again := false
-	k.trouble = errors.Join(err, stored, unable)
+	k.lastErr = errors.Join(err, stored, unable)
 	switch {
 	case err == nil && (begin || stored == nil):
 		// If Store failed, a restarted keeper finds an older deadline, which is safe.
 		k.deadline = sent.plus(d / 2)
 		k.state = Held
-		k.promised = true
+		k.hasDeadline = true
 		k.every = d / 10
 		if unable != nil {
 			k.state = Powerless
@@ -238,11 +235,12 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 	case errors.Is(err, ErrOff) && k.state != Lost:
 		k.state = Off
 		k.every = offEvery
-	} // other errors do not end the lease
+	} // Other errors do not end the lease.
 	if is := k.current(); is != was {
-		k.cfg.Logger.Info("lease", "state", is, "was", was, "lasts", d, "reason", k.trouble)
+		k.cfg.Logger.Info("lease", "state", is, "was", was, "lasts", d, "reason", k.lastErr)
 	}
-	if again { // the deadline is enforced: start the lease
+	if again {
+		// The deadline is enforced now, so the next attempt starts the lease at once.
 		return 0
 	}
 	return k.every

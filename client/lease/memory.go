@@ -15,14 +15,14 @@ import (
 type File struct {
 	Name   string
 	PodUID string
-	// BootID is that of [BootID].
+	// BootID is the result of the function [BootID].
 	BootID string
 }
 
 type storedDeadline struct {
 	PodUID   string        `json:"podUid"`
 	BootID   string        `json:"bootId"`
-	Deadline time.Duration `json:"deadlineNs"` // since boot
+	Deadline time.Duration `json:"deadlineNs"` // Deadline is the time since boot.
 	Wall     time.Time     `json:"deadline"`
 }
 
@@ -59,7 +59,7 @@ func (f File) Store(d Deadline) error {
 		return fmt.Errorf("store lease deadline: %w", err)
 	}
 	fresh := f.Name + ".new"
-	err = os.WriteFile(fresh, data, 0o600) // not synced: it is invalid after a reboot
+	err = os.WriteFile(fresh, data, 0o600) // The file is not synced, because it is invalid after a reboot anyway.
 	if err == nil {
 		err = os.Rename(fresh, f.Name)
 	}

@@ -10,16 +10,16 @@ import (
 	"syscall"
 )
 
-// Errors of [Shared.Check].
+// [Shared.Check] returns these errors.
 var (
 	// ErrNotShared means that the pod's containers do not share their processes.
 	ErrNotShared = errors.New("cannot see other containers' processes: set shareProcessNamespace: true in the pod")
-	// ErrHost means that the processes would be those of the whole machine.
+	// ErrHost means that the pod shares the host's process namespace, so all processes of the machine would be stopped.
 	ErrHost = errors.New("this would stop all processes of the machine: leases need a pod without hostPID")
 )
 
-// Shared lists the processes of a pod whose containers share a process namespace, except
-// the first one, which keeps the namespace, and Self.
+// Shared lists the processes of a pod whose containers share a process namespace. It omits Self and process 1, which keeps
+// the namespace alive.
 type Shared struct {
 	// Proc is the path of /proc.
 	Proc string
@@ -61,10 +61,10 @@ func (s Shared) Others() ([]Process, error) {
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
 			continue
 		}
-		// PID (NAME) STATE …; the name may contain parentheses.
+		// The file has the form "PID (NAME) STATE …", and the name may contain parentheses.
 		at := strings.LastIndexByte(string(stat), ')')
 		if at > 0 && at+2 < len(stat) && strings.ContainsRune("ZX", rune(stat[at+2])) {
-			continue // a zombie
+			continue // The process has already ended.
 		}
 		_, name, _ := strings.Cut(string(stat[:max(0, at)]), "(")
 		others = append(others, other{pid, name})

@@ -20,8 +20,8 @@ type Books struct {
 	StakeChanges []wire.StakeChange
 }
 
-// ReadBooks reads all keys, deposits and accounts from the leader, one after the other.
-// Changes in between look like differences; [Run] rechecks those.
+// ReadBooks reads all keys, deposits and accounts from the leader, in separate requests. A change between two requests looks
+// like a difference, so [Run] rechecks differences.
 func ReadBooks(ctx context.Context, c *client.Client) (*Books, error) {
 	b := &Books{Deposits: make(map[validator.PublicKey]wire.Deposit)}
 	first, err := c.DepositPage(ctx, "", "")
@@ -47,7 +47,7 @@ func ReadBooks(ctx context.Context, c *client.Client) (*Books, error) {
 	}
 	for s, err := range c.StakeChanges(ctx) {
 		if client.IsType(err, client.TypeNotFound) {
-			break // an older server
+			break // An older server has no stake changes.
 		}
 		if err != nil {
 			return nil, err
@@ -83,7 +83,7 @@ func (b *Books) addresses(chainID uint64) []common.Address {
 	return all
 }
 
-// retired returns the reasons of retired keys.
+// retired returns the retired keys, each with the reason for its retirement.
 func (b *Books) retired() map[validator.PublicKey]string {
 	retired := make(map[validator.PublicKey]string)
 	for _, k := range b.Keys {

@@ -20,15 +20,15 @@ import (
 var (
 	// ErrChain is wrapped if the execution client is unreachable or unreliable.
 	ErrChain = errors.New("the execution client")
-	// ErrOtherChain is wrapped if it is on another chain than the cluster's deposits.
+	// ErrOtherChain is wrapped if the execution client is on another chain than the cluster's deposits.
 	ErrOtherChain = errors.New("the execution client is on another chain")
-	// ErrPruned is wrapped, with ErrChain, if it has deleted DepositEvents that are needed.
+	// ErrPruned is wrapped, together with ErrChain, if the execution client has deleted DepositEvents that are needed.
 	ErrPruned = errors.New("has pruned its history")
 
 	errNoContract = errors.New("no deposit contract")
 )
 
-// The deposit contract's event and the call data of get_deposit_count().
+// These are the topic of DepositEvent and the call data of get_deposit_count().
 var (
 	depositTopic = common.HexToHash("0x649bbc62d0e31342afea4e5cd82d4049e7e1ee912fc0889aa790803be39038c5")
 	countInput   = hexutil.Bytes{0x62, 0x1f, 0xd1, 0x30}
@@ -38,7 +38,7 @@ var (
 type Event struct {
 	validator.DepositData
 
-	Index       uint64 // assigned by the contract
+	Index       uint64 // Index is the number of earlier deposits to the contract.
 	BlockNumber uint64
 	BlockHash   common.Hash
 	TxHash      common.Hash
@@ -49,7 +49,7 @@ type Transaction struct {
 	From  common.Address
 	To    *common.Address
 	Nonce uint64
-	Value *big.Int // wei
+	Value *big.Int // Value is in wei.
 }
 
 // Chain is the part of a chain that concerns a cluster.
@@ -58,17 +58,17 @@ type Chain struct {
 	Genesis common.Hash
 	// Head is the newest block that was read.
 	Head uint64
-	// Events of the cluster's keys, in the chain's order.
+	// Events has the events of the cluster's keys, in the chain's order.
 	Events map[validator.PublicKey][]Event
-	// Transactions of these events.
+	// Transactions has the transactions of these events.
 	Transactions map[common.Hash]Transaction
-	// Nonces is the number of transactions in blocks by account.
+	// Nonces has the number of included transactions of each funding account.
 	Nonces map[common.Address]uint64
-	// Unproven is the reason if DepositEvents before the first block may be missing.
+	// Unproven says why DepositEvents before the start block may be missing. It is empty if their number is known.
 	Unproven string
 }
 
-// notes describes what is not a difference, but worth knowing.
+// notes returns remarks for the report that are not differences.
 func (c *Chain) notes(books *Books) (notes []string) {
 	if c.Unproven != "" {
 		notes = append(notes, c.Unproven)
@@ -107,12 +107,13 @@ type header struct {
 // endpoint is an execution client.
 type endpoint struct {
 	rpc      *rpc.Client
-	host     string // for errors: the URL may contain a secret
+	host     string // host is used in errors instead of the URL, which may contain a secret.
 	contract common.Address
 	start    uint64
 	pause    time.Duration
 	retrying func(error)
-	reached  bool // it has answered; before that a failure probably means a wrong URL
+	// reached is set once the client has responded. Before that, a failure probably means that the URL is wrong.
+	reached bool
 }
 
 func dial(ctx context.Context, cfg Config) (*endpoint, error) {
@@ -173,7 +174,7 @@ func (e *endpoint) count(ctx context.Context, block uint64) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	// ABI encoding of bytes: offset, length, and 8 bytes in little endian.
+	// The ABI encodes the result as an offset, a length, and the count as 8 bytes in little endian.
 	if len(output) != 96 || new(big.Int).SetBytes(output[32:64]).Cmp(big.NewInt(8)) != 0 {
 		return 0, fmt.Errorf("%w at %s: %w at %s in block %d", ErrChain, e.host, errNoContract, e.contract, block)
 	}

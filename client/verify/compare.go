@@ -15,25 +15,26 @@ import (
 // Kind is a kind of [Difference].
 type Kind string
 
-// Kinds of differences, about a key or about a nonce of an account.
+// These are the kinds of differences. Each concerns a key or a nonce of an account.
 const (
-	// NotOnChain: the cluster has a deposit that is not on the chain.
+	// NotOnChain means that the cluster has a deposit that is not on the chain.
 	NotOnChain Kind = "not-on-chain"
-	// NotPaid: the cluster can allocate a key without a final deposit.
+	// NotPaid means that the cluster can allocate a key without a final deposit.
 	NotPaid Kind = "not-paid"
-	// PaidTwice: the cluster's accounts made several deposits for a key.
+	// PaidTwice means that the cluster's accounts made several deposits for a key.
 	PaidTwice Kind = "paid-twice"
-	// ForeignPayment: there is an unknown third-party deposit for a key.
+	// ForeignPayment means that there is an unknown third-party deposit for a key.
 	ForeignPayment Kind = "foreign-payment"
-	// OtherDeposit: amount, credentials or signature differ.
+	// OtherDeposit means that the amount, the credentials or the signature differ.
 	OtherDeposit Kind = "other-deposit"
-	// OtherPlace: block, account or nonce differ.
+	// OtherPlace means that the block, the account or the nonce differ.
 	OtherPlace Kind = "other-place"
-	// InvalidSignature: the consensus layer ignores such a deposit, and its ETH is lost.
+	// InvalidSignature means that a deposit is invalid. The consensus layer ignores it, and its ETH is lost.
 	InvalidSignature Kind = "invalid-signature"
-	// Unexplained: a nonce belongs to no deposit and was not skipped, or to several.
+	// Unexplained means that the cluster's records do not explain a nonce: it has no recorded use, has several, or is recorded
+	// as used but is unused on the chain.
 	Unexplained Kind = "unexplained-nonce"
-	// ForeignTransaction: another party used a funding account.
+	// ForeignTransaction means that another party used a funding account.
 	ForeignTransaction Kind = "foreign-transaction"
 )
 
@@ -43,7 +44,7 @@ type Difference struct {
 	Pubkey  string `json:"pubkey,omitempty"`
 	Account string `json:"account,omitempty"`
 	Nonce   int64  `json:"nonce,omitempty"`
-	// Detail describes both sides.
+	// Detail describes what the cluster has recorded and what the chain has.
 	Detail string `json:"detail"`
 }
 
@@ -58,13 +59,13 @@ type comparison struct {
 	chain *Chain
 	// fork is the genesis fork version; signatures are not checked if it is nil.
 	fork    *[4]byte
-	retired map[validator.PublicKey]string // reasons
-	topUps  map[common.Hash]bool           // transactions
+	retired map[validator.PublicKey]string // retired has the reason for each retired key.
+	topUps  map[common.Hash]bool           // topUps has the transactions of the cluster's top-ups.
 	found   []Difference
 }
 
-// compare returns all differences in a stable order. It ignores keys that are not in known:
-// their events were not read.
+// compare returns all differences in a stable order. It ignores keys that are not in known, because their events were not
+// read.
 func compare(books *Books, chain *Chain, known map[validator.PublicKey]bool, fork *[4]byte) []Difference {
 	c := &comparison{books: books, chain: chain, fork: fork, retired: books.retired()}
 	c.compareTopUps(known)
@@ -90,7 +91,7 @@ func compare(books *Books, chain *Chain, known map[validator.PublicKey]bool, for
 	return c.found
 }
 
-// onChain reports whether a deposit is for this chain, or for none yet.
+// onChain reports whether a deposit was signed for this chain, or is not signed for any chain yet.
 func onChain(d wire.Deposit, c *Chain) bool { return d.ChainID == 0 || uint64(d.ChainID) == c.ID } //nolint:gosec // not negative
 
 func (c *comparison) differ(kind Kind, key validator.PublicKey, format string, args ...any) {
@@ -108,7 +109,8 @@ func (c *comparison) deposit(key validator.PublicKey, d wire.Deposit) {
 		case c.pays(tx.From):
 			c.differ(PaidTwice, key, "unrecorded transaction %s in block %d, nonce %d of funding account %s",
 				e.TxHash, e.BlockNumber, tx.Nonce, tx.From)
-		case c.retired[key] == retiredForeign: // known
+		case c.retired[key] == retiredForeign:
+			// The cluster knows about this deposit and has retired the key.
 		default:
 			c.differ(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d", tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
@@ -142,9 +144,9 @@ func (c *comparison) event(key validator.PublicKey, d wire.Deposit, e Event) {
 		c.differ(OtherPlace, key, "recorded account %s and nonce %d, transaction %s has account %s and nonce %d",
 			d.Account, d.Nonce, e.TxHash, tx.From, tx.Nonce)
 	}
-	landed := d.State == wire.DepositStateMined || d.State == wire.DepositStateFinal
+	included := d.State == wire.DepositStateMined || d.State == wire.DepositStateFinal
 	//nolint:gosec // not negative
-	if landed && (uint64(d.BlockNumber) != e.BlockNumber || !sameHash(d.BlockHash, e.BlockHash) || !sameHash(d.TxHash, e.TxHash)) {
+	if included && (uint64(d.BlockNumber) != e.BlockNumber || !sameHash(d.BlockHash, e.BlockHash) || !sameHash(d.TxHash, e.TxHash)) {
 		c.differ(OtherPlace, key, "recorded transaction %s in block %d (%s), on chain %s in block %d (%s)",
 			d.TxHash, d.BlockNumber, d.BlockHash, e.TxHash, e.BlockNumber, e.BlockHash)
 	}

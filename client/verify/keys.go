@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// key compares a key without a deposit of the cluster on this chain.
+// key compares a key's state with its deposit record and its events. The method deposit compares the details of the
+// cluster's own deposits.
 func (c *comparison) key(key validator.PublicKey, k wire.Key) {
 	d, ours := c.books.Deposits[key]
 	usable := inUse(k) || k.State == wire.KeyStateResting
@@ -73,8 +74,8 @@ func (c *comparison) external(key validator.PublicKey, k wire.Key, events []Even
 // retiredForeign is the reason of keys retired because of a third-party deposit.
 const retiredForeign = "foreign"
 
-// foreign checks events of a key for which the cluster has no deposit on this chain.
-// Third-party deposits are differences unless they are known.
+// foreign checks the events of a key for which the cluster has no deposit on this chain. A third-party deposit is a
+// difference unless known is set.
 func (c *comparison) foreign(key validator.PublicKey, events []Event, known bool) {
 	for _, e := range events {
 		switch tx := c.chain.Transactions[e.TxHash]; {
@@ -95,7 +96,7 @@ func (c *comparison) adopted(key validator.PublicKey, k wire.Key, events []Event
 		tx := c.chain.Transactions[e.TxHash]
 		switch {
 		case !found && sameHash(stake.TxHash, [32]byte{}) && e.BlockNumber <= uint64(stake.BlockNumber): //nolint:gosec // not negative
-			found = true // in the beacon state, which has no transactions
+			found = true // The key was found in the beacon state, which does not name transactions.
 		case sameHash(stake.TxHash, e.TxHash):
 			found = true
 			//nolint:gosec // not negative
@@ -118,9 +119,9 @@ func (c *comparison) adopted(key validator.PublicKey, k wire.Key, events []Event
 	}
 }
 
-// mayPrecedeEvents reports whether a key needs no DepositEvent among those that were read. The cluster did not pay
-// for it, and the beacon chain has its validator: from its genesis state, or from a deposit before the first block.
-// Mainnet's genesis validators made deposits.
+// mayPrecedeEvents reports whether a key may have no DepositEvent among those that were read. That applies to a validator
+// that the cluster did not pay for and that the beacon chain knows. It may come from the genesis state, or from a deposit
+// before the start block. Mainnet is excluded, because its genesis validators made deposits too.
 func (c *Chain) mayPrecedeEvents(k wire.Key) bool {
 	const mainnet = 1
 	fromState := k.Adopted != (wire.Stake{}) && sameHash(k.Adopted.TxHash, [32]byte{})

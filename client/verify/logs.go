@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// mostBlocks bounds the range of one request, and so the size of its answer.
-	mostBlocks = 10_000
-	// growAfter is the number of successes after a failure before the range grows again. So a fixed
-	// limit costs one failure in that many requests.
+	// maxBlocks is the maximum number of blocks in one request, which limits the size of the response.
+	maxBlocks = 10_000
+	// growAfter is the number of successful requests after a failure before the range grows again. So a provider with a fixed
+	// limit causes only one failure in that many requests.
 	growAfter = 16
 )
 
 // blockRange is the number of blocks that the execution client accepts in one request.
 type blockRange struct {
 	blocks uint64
-	hold   int // successes until it grows
+	hold   int // hold is the number of successful requests until blocks may grow again.
 }
 
 func (b *blockRange) failed(blocks uint64) {
@@ -34,12 +34,12 @@ func (b *blockRange) failed(blocks uint64) {
 func (b *blockRange) succeeded() {
 	b.hold = max(0, b.hold-1)
 	if b.hold == 0 {
-		b.blocks = min(2*b.blocks, mostBlocks)
+		b.blocks = min(2*b.blocks, maxBlocks)
 	}
 }
 
-// nextLogs returns the DepositEvents of as many of these blocks as the client accepts, and the last
-// of those. Providers refuse large ranges by JSON-RPC errors, HTTP errors and timeouts.
+// nextLogs returns the DepositEvents of as many blocks of the range as the client accepts, and the number of the last block
+// that it read. Providers refuse large ranges with JSON-RPC errors, HTTP errors or timeouts.
 func (r *reader) nextLogs(ctx context.Context, from, to uint64) (logs []*types.Log, last uint64, err error) {
 	for attempt := 0; ; {
 		last = min(to, from+r.step.blocks-1)
@@ -83,14 +83,14 @@ func (r *reader) logs(ctx context.Context, from, to uint64) ([]*types.Log, error
 	return logs, nil
 }
 
-// skipPruned continues at the first block that the client still has. Whether the skipped blocks had
-// deposits shows in the index of the next event, or in the contract's count.
+// skipPruned advances the span to the first block that the client still has. The index of the next event, or the contract's
+// count, later shows whether the skipped blocks had deposits.
 func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
 	first := s.from + 1
 	end := head + 1
 	for first < end {
 		middle := first + (end-first)/2
-		// A whole range, since reth reports only pruned blocks that had events.
+		// The probe requests a whole range, because reth reports only those pruned blocks that had events.
 		switch _, _, err := r.nextLogs(ctx, middle, head); {
 		case err == nil:
 			end = middle
@@ -102,7 +102,8 @@ func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
 	}
 	s.from = first
 	s.skipped = first
-	if s.next == 0 && r.unproven != "" { // no index to compare with
+	if s.next == 0 && r.unproven != "" {
+		// The expected index is unknown, so a gap could not be detected later.
 		return r.missing(s, "the start block is older")
 	}
 	return nil
@@ -113,5 +114,6 @@ func (r *reader) missing(s *span, detail string) error {
 	if s.skipped > 0 {
 		return fmt.Errorf("%w at %s %w before block %d: %s", ErrChain, r.host, ErrPruned, s.skipped, detail)
 	}
-	return fmt.Errorf("%w at %s %w: %s; it may have pruned its history: use one that keeps all receipts", ErrChain, r.host, errHides, detail)
+	return fmt.Errorf("%w at %s %w: %s; it may have pruned its history: use one that keeps all receipts",
+		ErrChain, r.host, errEventsMissing, detail)
 }

@@ -11,12 +11,12 @@ import (
 
 // use is the recorded use of a nonce.
 type use struct {
-	pubkey  string            // of the deposit; empty if the nonce was skipped
-	deposit wire.Deposit      // if it is the deposit's current nonce
-	own     bool              // deposit is set
-	lost    bool              // another transaction used the deposit's nonce
-	state   wire.DepositState // of deposit
-	change  wire.StakeChange  // instead of a deposit
+	pubkey  string            // pubkey is the key of the deposit. It is empty if no deposit used the nonce.
+	deposit wire.Deposit      // deposit is set if the nonce is the deposit's current one.
+	own     bool              // own reports whether deposit is set.
+	lost    bool              // lost is set if the deposit's transactions with this nonce were lost.
+	state   wire.DepositState // state is the state of deposit.
+	change  wire.StakeChange  // change is set if a stake change used the nonce.
 }
 
 // account checks every nonce of a funding account, from its first deposit on.
@@ -41,12 +41,12 @@ func (c *comparison) account(a wire.FundingAccount) {
 
 // used compares the recorded use of a nonce with the chain.
 func (c *comparison) used(a wire.FundingAccount, nonce int64, u use, onChain bool) {
-	landed := u.state == wire.DepositStateMined || u.state == wire.DepositStateFinal
+	included := u.state == wire.DepositStateMined || u.state == wire.DepositStateFinal
 	switch {
 	case u.change.State == wire.StakeChangeStatePending:
-	case !onChain && (landed || u.lost || !u.own):
+	case !onChain && (included || u.lost || !u.own):
 		c.nonce(Unexplained, a, nonce, "recorded as used by %s, but not used on chain", userOf(u))
-	case onChain && u.own && !landed && !c.isIncluded(u.deposit):
+	case onChain && u.own && !included && !c.isIncluded(u.deposit):
 		c.nonce(ForeignTransaction, a, nonce, "used on chain by another transaction than those of the deposit for %s", u.pubkey)
 	}
 }
@@ -75,7 +75,8 @@ func (c *comparison) uses(a wire.FundingAccount) map[int64][]use {
 		last := int64(-1)
 		for _, l := range d.Losses {
 			if l.Nonce != last && l.ChainID == a.ChainID && strings.EqualFold(l.Account, a.Address) {
-				uses[l.Nonce] = append(uses[l.Nonce], use{pubkey: d.Pubkey, lost: true}) // attempts are lost together
+				// All attempts with one nonce are lost together, so they count as one use.
+				uses[l.Nonce] = append(uses[l.Nonce], use{pubkey: d.Pubkey, lost: true})
 				last = l.Nonce
 			}
 		}

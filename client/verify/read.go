@@ -15,28 +15,29 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// batchCalls bounds one request.
+// batchCalls is the maximum number of calls in one request.
 const batchCalls = 100
 
-var errHides = errors.New("hides DepositEvents")
+var errEventsMissing = errors.New("hides DepositEvents")
 
-// span is the state after reading the blocks before from.
+// span is the result of reading the chain up to a block.
 type span struct {
-	from   uint64                          // first block that was not read
-	next   uint64                          // expected index of the next DepositEvent
-	events map[validator.PublicKey][]Event // for keys of the cluster only
-	// skipped is the block after pruned ones, until an event proves that those had no deposits.
+	from   uint64                          // from is the first block that was not read.
+	next   uint64                          // next is the expected index of the next DepositEvent.
+	events map[validator.PublicKey][]Event // events has only the events of the cluster's keys.
+	// skipped is the first block after a pruned range that was skipped. It returns to 0 when an event proves that the range had
+	// no deposits.
 	skipped uint64
 }
 
-// reader reads a chain repeatedly, and finalized blocks only once.
+// reader reads a chain for repeated comparisons. It reads finalized blocks only once.
 type reader struct {
 	*endpoint
 
 	keys     map[validator.PublicKey]bool
 	accounts []common.Address
-	progress func(done, total uint64) // blocks
-	final    *span                    // nil before the first reading
+	progress func(done, total uint64) // progress receives numbers of blocks.
+	final    *span                    // final covers the finalized blocks. It is nil before the first read.
 	unproven string
 	step     blockRange
 }
@@ -55,7 +56,7 @@ func (r *reader) read(ctx context.Context) (*Chain, error) {
 	if err := r.extend(ctx, r.final, final, c.Head); err != nil {
 		return nil, err
 	}
-	// That can take hours, and clients keep only the state of recent blocks.
+	// Reading the finalized blocks can take hours, and clients keep only the state of recent blocks. So the head is read again.
 	c, _, err = r.identify(ctx)
 	if err != nil {
 		return nil, err
@@ -81,7 +82,8 @@ func (r *reader) read(ctx context.Context) (*Chain, error) {
 	return c, r.details(ctx, c)
 }
 
-// identify also returns the newest finalized block, 0 if there is none.
+// identify reads the chain's ID, genesis block and head. It also returns the number of the newest finalized block, or 0 if
+// there is none.
 func (r *reader) identify(ctx context.Context) (c *Chain, final uint64, err error) {
 	var id hexutil.Uint64
 	var genesis, head, finalized *header
@@ -101,7 +103,7 @@ func (r *reader) identify(ctx context.Context) (c *Chain, final uint64, err erro
 	}, final, nil
 }
 
-// begin reads the number of deposits before the first block.
+// begin returns the span at the start block, with the number of deposits before that block.
 func (r *reader) begin(ctx context.Context) (*span, error) {
 	s := &span{from: r.start, events: make(map[validator.PublicKey][]Event)}
 	if r.start == 0 {
@@ -112,14 +114,15 @@ func (r *reader) begin(ctx context.Context) (*span, error) {
 		r.unproven = fmt.Sprintf("unknown number of deposits before block %d, so earlier events may be missing: %v", r.start, refused)
 		return s, nil
 	}
-	if errors.Is(err, errNoContract) { // it was deployed later
+	if errors.Is(err, errNoContract) {
+		// The contract was deployed later, so there are no earlier deposits.
 		return s, nil
 	}
 	s.next = n
 	return s, err
 }
 
-// extend continues up to and including a block.
+// extend adds the events up to and including the block with the number to.
 func (r *reader) extend(ctx context.Context, s *span, to, head uint64) error {
 	for s.from <= to {
 		logs, last, err := r.nextLogs(ctx, s.from, to)
@@ -143,8 +146,8 @@ func (r *reader) extend(ctx context.Context, s *span, to, head uint64) error {
 	return nil
 }
 
-// add checks that the indexes of events have no gap. After an error the span is unchanged, so that
-// the blocks can be read again.
+// add adds events to the span, and checks that their indexes have no gap. After an error the span is unchanged, so that the
+// blocks can be read again.
 func (r *reader) add(s *span, logs []*types.Log) error {
 	next := s.next
 	var ours []Event
@@ -210,7 +213,7 @@ func (r *reader) details(ctx context.Context, c *Chain) error {
 	return nil
 }
 
-// transaction is what is read of one; its hash is the client's word.
+// transaction has the fields that are read from a transaction. They are not verified against the transaction's hash.
 type transaction struct {
 	From  common.Address  `json:"from"`
 	To    *common.Address `json:"to"`

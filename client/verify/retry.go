@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// attempts of one request. With the default pause they take two minutes.
+	// attempts is the maximum number of attempts for one request. With the default pause they take two minutes.
 	attempts       = 8
 	requestTimeout = 2 * time.Minute
 	// codePruned is the JSON-RPC error code for expired history (EIP-4444).
@@ -28,7 +28,7 @@ var (
 	limitedText = regexp.MustCompile(`(?i)rate.?limit|request rate|too many requests`)
 )
 
-// statusError is an HTTP status without its body, which may contain the URL.
+// statusError is an HTTP error status. It omits the response body, which may contain the URL.
 type statusError int
 
 func (s statusError) Error() string {
@@ -39,9 +39,9 @@ func (s statusError) Error() string {
 type failure int
 
 const (
-	refused failure = iota // the same request would fail again
-	broken                 // no answer, or a server error
-	limited                // too many requests
+	refused failure = iota // refused means that the same request would fail again.
+	broken                 // broken means that there was no response, or a server error.
+	limited                // limited means that the provider's rate limit was reached.
 	pruned
 )
 
@@ -80,7 +80,7 @@ func (e *endpoint) call(ctx context.Context, calls ...rpc.BatchElem) error {
 	}
 }
 
-// backOff waits before the next attempt. It returns an error if there is none.
+// backOff waits before the next attempt. It returns an error if no attempt is left or ctx has ended.
 func (e *endpoint) backOff(ctx context.Context, attempt int, cause error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w at %s: %w", ErrChain, e.host, ctx.Err())

@@ -19,7 +19,7 @@ import (
 
 // Config configures [Run].
 type Config struct {
-	// Client is for the cluster.
+	// Client is the API client of the cluster.
 	Client *client.Client
 	// ExecutionRPC is the http or https URL of an execution client that keeps all
 	// logs of the deposit contract.
@@ -34,14 +34,15 @@ type Config struct {
 	ForkVersion *[4]byte
 	// Settle is how long differences are rechecked: pending deposits can differ briefly.
 	Settle time.Duration
-	// Pause between two comparisons; 0 means three seconds. It is also the first of the growing
-	// pauses after a failed request; then 0 means one second.
+	// Pause is the time between two comparisons; 0 means three seconds. It is also the first backoff delay after a failed
+	// request, where 0 means one second.
 	Pause time.Duration
-	// Progress receives the number of blocks; it may be nil.
+	// Progress receives the number of blocks that were read, and the total. It may be nil.
 	Progress func(done, total uint64)
 	// Retrying receives the error of a request that will be repeated; it may be nil.
 	Retrying func(error)
-	// Rechecking receives the number of differences before each pause; it may be nil. That is 0 if events are missing.
+	// Rechecking receives the number of differences before each pause. The number can be 0 if the comparison is repeated
+	// because events are missing. Rechecking may be nil.
 	Rechecking func(differences int)
 }
 
@@ -50,11 +51,11 @@ type Report struct {
 	ChainID uint64 `json:"chainId"`
 	// Head is the newest block that was read.
 	Head uint64 `json:"head"`
-	// Keys of the cluster, and its deposits by state.
+	// Keys is the number of the cluster's keys, and Deposits is the number of its deposits in each state.
 	Keys     int                       `json:"keys"`
 	Deposits map[wire.DepositState]int `json:"deposits"`
-	// Events is the number of DepositEvents for the cluster's keys, PaidGwei the amount that
-	// the cluster's own transactions paid.
+	// Events is the number of DepositEvents for the cluster's keys. PaidGwei is the amount that the cluster's own transactions
+	// paid.
 	Events   int    `json:"events"`
 	PaidGwei uint64 `json:"paidGwei"`
 	// Nonces is the number of checked nonces of funding accounts.
@@ -65,9 +66,9 @@ type Report struct {
 	Differences []Difference `json:"differences"`
 }
 
-// Run compares both sides repeatedly, until no difference is left that every comparison
-// found, or until Settle is over. Errors wrap ErrChain, ErrOtherChain, or those of the
-// client. Without an error the report is complete.
+// Run compares the cluster with the chain. A difference counts only if every comparison finds it, so Run repeats the
+// comparison until no such difference is left or Settle has passed. Errors wrap ErrChain, ErrOtherChain or an error of the
+// API client. Without an error the report is complete.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	books, err := ReadBooks(ctx, cfg.Client)
 	if err != nil {
@@ -81,30 +82,32 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var deadline time.Time
-	var lasting []Difference
+	var persistent []Difference
 	for compared := false; ; {
 		chain, err := r.read(ctx)
-		if deadline.IsZero() { // the first reading can take longer than Settle
+		if deadline.IsZero() {
+			// The deadline begins after the first read of the chain, which can take longer than Settle.
 			deadline = time.Now().Add(cfg.Settle)
 		}
 		last := !time.Now().Before(deadline)
 		switch {
-		case errors.Is(err, errHides) && !last: // possibly a reorg
+		case errors.Is(err, errEventsMissing) && !last:
+			// A reorg can make events appear to be missing, so the chain is read again.
 		case err != nil:
 			return nil, err
 		default:
 			found := compare(books, chain, r.keys, fork)
 			if compared {
-				found = slices.DeleteFunc(found, func(d Difference) bool { return !slices.ContainsFunc(lasting, d.same) })
+				found = slices.DeleteFunc(found, func(d Difference) bool { return !slices.ContainsFunc(persistent, d.same) })
 			}
-			lasting = found
+			persistent = found
 			compared = true
-			if len(lasting) == 0 || last {
-				return report(books, chain, lasting, append(notes, chain.notes(books)...)), nil
+			if len(persistent) == 0 || last {
+				return report(books, chain, persistent, append(notes, chain.notes(books)...)), nil
 			}
 		}
 		if cfg.Rechecking != nil {
-			cfg.Rechecking(len(lasting))
+			cfg.Rechecking(len(persistent))
 		}
 		if err := sleep.For(ctx, cmp.Or(cfg.Pause, 3*time.Second)); err != nil {
 			return nil, fmt.Errorf("wait for pending deposits: %w", err)
@@ -128,7 +131,7 @@ func open(ctx context.Context, cfg Config, books *Books) (r *reader, fork *[4]by
 			e.rpc.Close()
 		}
 	}()
-	r = &reader{endpoint: e, progress: cfg.Progress, step: blockRange{blocks: mostBlocks}}
+	r = &reader{endpoint: e, progress: cfg.Progress, step: blockRange{blocks: maxBlocks}}
 	chain, _, err := r.identify(ctx)
 	if err != nil {
 		return nil, nil, nil, err
