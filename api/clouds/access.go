@@ -7,13 +7,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// whatProjectsShare is for names that all projects can use, and for lists that contain only the
-// caller's projects.
+// whatProjectsShare is the object of the access check for names that all projects can use, and for lists that contain only
+// the caller's projects.
 func whatProjectsShare(*httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true}, nil
 }
 
-// projectOfPath is the project in the path.
+// projectOfPath returns the project in the path as the object of the access check.
 func projectOfPath(c *httpserver.Call) (access.Object, error) {
 	names, err := pathNames(c, projectParam)
 	if err != nil {
@@ -22,7 +22,7 @@ func projectOfPath(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true, Project: names[0]}, nil
 }
 
-// projectOfBody is the project to create.
+// projectOfBody returns the project that the body creates as the object of the access check.
 func projectOfBody(c *httpserver.Call) (access.Object, error) {
 	body, err := httpserver.JSONBody(c)
 	if err != nil {
@@ -32,18 +32,18 @@ func projectOfBody(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true, Project: name}, body.Finish(false)
 }
 
-// kubeconfigReaders include the role user.
+// kubeconfigReaders may get kubeconfigs. Besides admins and operators, these are callers with the role "user".
 var kubeconfigReaders = httpserver.Access{
 	Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleUser}},
 	Object: ownKubeconfig,
 }
 
-// ownKubeconfig limits the role user to the cloud of its token, and sets the request's user to that
-// of the token. The first request binds a token without a cloud.
+// ownKubeconfig limits a caller with the role "user" to the cloud and the user that its access token names. A token that
+// names no cloud yet is bound to the cloud of its first request.
 func ownKubeconfig(c *httpserver.Call) (access.Object, error) {
 	o, err := projectOfPath(c)
 	if err != nil || c.Caller.Role != access.RoleUser || !c.Caller.SeesProject(o.Project) {
-		return o, err // the gate denies other projects
+		return o, err // The access check that follows denies other projects.
 	}
 	names, err := pathNames(c, cloudParam)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// act handles an action on a logical cloud. The leader's controller applies it to the clusters.
+// act returns the handler of an action on a logical cloud. The leader's controller applies the action to the clusters.
 func (s *Service) act(action fsmpb.ActOnCloud_Action) handler {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
 		names, err := pathNames(c, ofCloud...)
@@ -33,14 +33,14 @@ func (s *Service) act(action fsmpb.ActOnCloud_Action) handler {
 	}
 }
 
-// nothingToDo are the states in which EMCO accepts an action without an effect.
+// nothingToDo lists, for each action, the states in which EMCO accepts the action without an effect.
 var nothingToDo = map[fsmpb.ActOnCloud_Action][]wire.CloudState{
 	fsmpb.ActOnCloud_ACTION_TERMINATE: {wire.CloudStateCreated},
 	fsmpb.ActOnCloud_ACTION_UPDATE:    {wire.CloudStateCreated, wire.CloudStateTerminated},
 }
 
-// cloudIf returns the cloud of the path if a condition holds for it, else nil. It confirms the
-// leadership in that case: a former leader may have old state.
+// cloudIf returns the cloud in the path if the condition holds for it, and nil otherwise. Before it returns a cloud, it
+// confirms the leadership and checks again, because a former leader may have old state.
 func cloudIf(c *httpserver.Call, holds func(*fsmpb.LogicalCloud) bool) (*fsmpb.LogicalCloud, error) {
 	find := func() *fsmpb.LogicalCloud {
 		if k := c.Node().View().Cloud(c.Param(projectParam), c.Param(cloudParam)); holds(k) {

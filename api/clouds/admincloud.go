@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// readAdminCloud reads a cloud of level 0, which only names the clusters that a project uses. EMCO
-// ignores its namespace, user and labels.
+// readAdminCloud reads a cloud of level 0, which only names the clusters that a project uses. Like EMCO, it ignores the
+// namespace, the user and the labels.
 func readAdminCloud(spec *jsonbody.Object, k *fsmpb.LogicalCloud) error {
 	k.Admin = true
 	spec.Text("namespace")
@@ -21,12 +21,12 @@ func readAdminCloud(spec *jsonbody.Object, k *fsmpb.LogicalCloud) error {
 func adminCloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
 	w := wire.LogicalCloud{Metadata: metadataOf(k.GetMetadata()), Spec: wire.LogicalCloudSpec{Level: "0"}}
 	if k.GetGeneration() != 0 {
-		w.Spec.Namespace = "default" // in EMCO, that of the registered kubeconfig
+		w.Spec.Namespace = "default" // EMCO reports the namespace of the registered kubeconfig here.
 	}
 	return w
 }
 
-// notAtLevel0 refuses to give out credentials of a cloud that has none.
+// notAtLevel0 wraps a handler so that it refuses clouds of level 0, which have no credentials.
 func notAtLevel0(handle handler) handler {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
 		k, err := cloudIf(c, (*fsmpb.LogicalCloud).GetAdmin)

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// pendingChanges lists what differs between a live cloud and the plan that its clusters follow.
+// pendingChanges lists the changes to an instantiated cloud that are not yet in the plan that its clusters follow.
 func pendingChanges(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudChange {
 	if !fsm.IsUp(k) || k.GetAdmin() {
 		return nil

@@ -1,5 +1,5 @@
-// Package clouds has the handlers of /v2: projects, Kubernetes clusters, logical clouds and
-// everything below them, and the kubeconfigs of their users.
+// Package clouds serves the API under /v2: projects, Kubernetes clusters, logical clouds and everything below them, and the
+// kubeconfigs of their users. The API is compatible with EMCO, the Edge Multi-Cluster Orchestrator.
 package clouds
 
 import (
@@ -21,16 +21,15 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// Secrets encrypts and decrypts secrets of logical clouds. Errors are [node.ErrSealed] on a sealed
-// node.
+// Secrets encrypts and decrypts the secrets of logical clouds. On a sealed node, its errors wrap [node.ErrSealed].
 type Secrets interface {
 	// PutCluster encrypts a kubeconfig into the Kubernetes cluster of put, proposes it for the
 	// caller, and returns the stored object. It does not clear the kubeconfig.
 	PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
-	// PutProvider does the same for a cluster provider and its connection to rsync.
+	// PutProvider is like PutCluster, for a cluster provider and the settings of its connection to EMCO's rsync.
 	PutProvider(ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
-	// NextKey generates the key for the generation that an action begins, so that one log entry has
-	// both. If it is nil, the leader's controller generates the key later.
+	// NextKey generates the key for the generation that an action begins, so that one log entry holds both the action and the
+	// key. If it returns nil, the leader's controller generates the key later.
 	NextKey(project, cloud string, action fsmpb.ActOnCloud_Action) *fsmpb.InstallCloudKey
 	// CloudKey decrypts the private key of a cloud (PKCS#8, DER). The caller clears it.
 	CloudKey(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte, error)
@@ -40,14 +39,14 @@ type Secrets interface {
 type Clusters interface {
 	// Check tests the connection, the permissions and the signer.
 	Check(ctx context.Context, provider, cluster string) controller.Report
-	// Catalog returns what a cluster serves, nil if it does not answer.
+	// Catalog returns the API resources and ClusterRoles of a cluster, or nil if the cluster does not answer.
 	Catalog(ctx context.Context, provider, cluster string, fresh bool) *apiresources.Catalog
-	// Token requests a token for the service account of a row's user.
+	// Token requests a token for the service account of the user to whom the row belongs.
 	Token(ctx context.Context, row *fsmpb.Certificate) (string, error)
 }
 
-// Limits of a cloud's certificates. 600 seconds is the minimum of Kubernetes; the maximum is ten
-// years.
+// A certificate's lifetime is limited in seconds: Kubernetes requires at least 600, and the maximum is ten years. maxLabels
+// limits the labels of a cloud's namespace.
 const (
 	minExpiration = 600
 	maxExpiration = 10 * 365 * 24 * 60 * 60
@@ -90,7 +89,7 @@ func cloudState(k *fsmpb.LogicalCloud) wire.CloudState {
 
 // readCloud reads the spec of a logical cloud.
 func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud) error {
-	body.Take("status") // read only: clients may send back what they read
+	body.Take("status") // The status is ignored, so that clients can send back what they have read.
 	spec := body.Object("spec")
 	switch level := spec.Text("level"); level {
 	case "", "1":
@@ -145,8 +144,8 @@ func checkCloudNamespace(o *jsonbody.Object, namespace string) {
 	}
 }
 
-// mayHaveNamespace checks a limited caller's access to the namespace. Such a caller cannot change
-// the namespace of a cloud either: the user permissions of the cloud would stay on the old one.
+// mayHaveNamespace checks that a limited caller has access to the cloud's namespace. Such a caller also cannot move a cloud
+// to another namespace, because the cloud's user permissions would still apply to the old one.
 func mayHaveNamespace(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	if !c.Caller.Limited() {
 		return nil

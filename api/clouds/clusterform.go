@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// maxKubeconfig includes base64 and line breaks.
+	// maxKubeconfig limits an uploaded kubeconfig in bytes. It allows for base64 and line breaks.
 	maxKubeconfig = kubeconfig.MaxSize * 3 / 2
-	// maxFormMetadata has room for the longest metadata with JSON escapes.
+	// maxFormMetadata limits the part "metadata" in bytes. It allows for the longest metadata with JSON escapes.
 	maxFormMetadata = 32 << 10
 )
 
@@ -26,7 +26,7 @@ const (
 type clusterForm struct {
 	// metadata is an object with the member "metadata".
 	metadata *jsonbody.Object
-	// file is secret; the reader of the form clears it.
+	// file is the kubeconfig, which is secret. The caller of readClusterForm must clear it.
 	file []byte
 }
 
@@ -106,7 +106,7 @@ func metadataPart(text []byte) (*jsonbody.Object, error) {
 	return jsonbody.Parse(slices.Concat([]byte(`{"metadata":`), jsonbody.Unmarked(text), []byte(`}`)))
 }
 
-// readPart does not return nil without an error.
+// readPart reads a part of limited size. An empty part yields an empty slice, because nil stands for a missing part.
 func readPart(part io.Reader, name string, most int64) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(part, most+1))
 	switch {

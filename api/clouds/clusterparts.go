@@ -31,7 +31,7 @@ var clusterLabels = objects[*fsmpb.ClusterLabel, wire.ClusterLabel]{
 	},
 	putCreates: true,
 	metadata: func(body *jsonbody.Object) *fsmpb.Metadata {
-		body.Object("metadata") // emcoctl sends an empty one
+		body.Object("metadata") // emcoctl sends empty metadata, which is ignored.
 		name := body.Text("clusterLabel", "label-name")
 		checkName(body, "clusterLabel", name)
 		return &fsmpb.Metadata{Name: name}
@@ -45,7 +45,8 @@ func clusterLabelOf(l *fsmpb.ClusterLabel) wire.ClusterLabel {
 	return wire.ClusterLabel{ClusterLabel: nameOf(l)}
 }
 
-// listClusters answers ?label with names only, as EMCO does.
+// listClusters lists the Kubernetes clusters of a provider. With the parameter "label" it returns only the names of the
+// clusters that have the label, as EMCO does.
 func listClusters(c *httpserver.Call) (httpserver.Answer, error) {
 	withLabels, err := c.Flag("withLabels")
 	if err != nil {
@@ -97,7 +98,8 @@ var clusterKeyValues = objects[*fsmpb.ClusterKeyValues, wire.KeyValues]{
 	echo: keyValuesOf[*fsmpb.ClusterKeyValues],
 }
 
-// getClusterKeyValues answers ?key with the first value of that key.
+// getClusterKeyValues returns key-value pairs of a cluster. With the parameter "key" it returns only the first value of
+// that key.
 func getClusterKeyValues(c *httpserver.Call) (httpserver.Answer, error) {
 	answer, err := clusterKeyValues.get(c)
 	all, found := answer.Body.(wire.KeyValues)

@@ -30,7 +30,8 @@ var kubernetesClusters = objects[*fsmpb.KubernetesCluster, wire.KubernetesCluste
 		return &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: above[0], Metadata: m}}}
 	},
 	show: func(c *httpserver.Call, k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
-		if c.Caller.Limited() { // they need the name for cluster references
+		// Limited callers see only the metadata. They need the name for cluster references.
+		if c.Caller.Limited() {
 			return wire.KubernetesCluster{Metadata: metadataOf(k.GetMetadata())}
 		}
 		w := kubernetesClusterOf(k)
@@ -40,15 +41,14 @@ var kubernetesClusters = objects[*fsmpb.KubernetesCluster, wire.KubernetesCluste
 	echo: kubernetesClusterOf,
 }
 
-// kubernetesClusterOf omits the kubeconfig.
+// kubernetesClusterOf converts a cluster for the API, without its kubeconfig.
 func kubernetesClusterOf(k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
 	w := wire.KubernetesCluster{Metadata: metadataOf(k.GetMetadata()), Status: wire.KubernetesClusterStatus{
 		Server: k.GetServer(), Authority: k.GetAuthority() != "", TLSServerName: k.GetTlsServerName(),
 		State: "unknown", Reason: healthReason(k), UserCredential: fsm.UserCredentialText(k.GetUserCredential()),
 	}}
 	if h := k.GetHealth(); h != nil {
-		w.Status.State = cmp.Or(h.GetCode(),
-			"ready")
+		w.Status.State = cmp.Or(h.GetCode(), "ready")
 		w.Status.Version = h.GetVersion()
 		w.Status.CredentialExpires = httpserver.Time(h.GetExpiresWallMs())
 	}
@@ -61,7 +61,7 @@ func kubernetesClusterOf(k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
 	return w
 }
 
-// healthReason is why the leader cannot use a cluster, else zero.
+// healthReason returns why the leader cannot use a cluster, or the zero value if no problem is recorded.
 func healthReason(k *fsmpb.KubernetesCluster) wire.WaitReason {
 	h := k.GetHealth()
 	if h.GetCode() == "" {
@@ -70,7 +70,7 @@ func healthReason(k *fsmpb.KubernetesCluster) wire.WaitReason {
 	return wire.WaitReason{Code: h.GetCode(), Message: h.GetDetail(), Since: httpserver.Time(h.GetSinceWallMs())}
 }
 
-// readClusterSpec keeps the user endpoint of a registered cluster unless the spec has one.
+// readClusterSpec reads the spec of a Kubernetes cluster. If the spec has no user endpoint, the registered one is kept.
 func readClusterSpec(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.KubernetesCluster) {
 	const maxURL = 2048
 	k.UserEndpoint = c.Node().View().KubernetesCluster(k.GetProvider(), k.GetMetadata().GetName()).GetUserEndpoint()
@@ -88,7 +88,7 @@ func readClusterSpec(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.Kuberne
 	_ = spec.Finish(true)
 }
 
-// checkGitOps accepts the empty fields that EMCO has for a cluster with a kubeconfig.
+// checkGitOps rejects GitOps settings. It accepts empty fields, which EMCO has for a cluster with a kubeconfig.
 func checkGitOps(o *jsonbody.Object) {
 	for _, field := range []string{"gitOpsType", "gitOpsReferenceObject", "gitOpsResourceObject"} {
 		if o.Text(field) != "" {

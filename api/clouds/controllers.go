@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// controllers are the services that EMCO's files register first. Nothing connects to them.
+// controllers returns the handlers for a collection of EMCO controllers, which EMCO's setup files register first.
+// Keysteward stores them but never connects to them.
 func controllers(collection string) objects[*fsmpb.Controller, wire.Controller] {
 	return objects[*fsmpb.Controller, wire.Controller]{
 		what: "controller", own: "controller", putCreates: true,

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// readDefaults reads the requests and limits of containers that state none.
+// readDefaults reads the default resource requests and limits, which apply to containers that state none.
 func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 	read := func(field string) map[string]string {
 		o := spec.Object(field)
@@ -52,14 +52,14 @@ func readQuantity(o *jsonbody.Object, name, text string) resource.Quantity {
 	return amount
 }
 
-// exceeds is false if a quantity is missing.
+// exceeds reports whether amount is greater than limit. It returns false if either is missing or invalid.
 func exceeds(amount, limit string) bool {
 	a, badAmount := resource.ParseQuantity(amount)
 	l, badLimit := resource.ParseQuantity(limit)
 	return badAmount == nil && badLimit == nil && a.Cmp(l) > 0
 }
 
-// defaultsRemarks names the quotas of a cloud's plan that reject a pod without requests and limits.
+// defaultsRemarks returns remarks about the planned quotas that would reject a pod that states no requests and limits.
 func defaultsRemarks(k *fsmpb.LogicalCloud) (list []string) {
 	s := fsm.PlannedSettings(k)
 	for _, q := range k.GetPlan().GetQuotas() {

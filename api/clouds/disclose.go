@@ -19,18 +19,17 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// Limits how often a caller can get the same kubeconfig: each disclosure is an audit record, and a
-// loop would displace the others.
+// These constants limit how often a caller can get the same kubeconfig. Each disclosure creates an audit record, so a
+// client in a loop would displace all other records.
 const (
 	disclosuresPerSecond = 1
 	disclosuresBurst     = 300
 )
 
-// tokenTimeout limits the requests for all tokens of a kubeconfig.
+// tokenTimeout limits the total time to request the tokens of one kubeconfig.
 const tokenTimeout = 10 * time.Second
 
-// answerKubeconfig answers with the kubeconfig. If the request was held, the caller's access is
-// checked again.
+// answerKubeconfig answers with the kubeconfig. If the request had to wait (held), the caller's access is checked again.
 func (s *Service) answerKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState, held bool) (httpserver.Answer, error) {
 	if held {
 		if err := c.AdmitAgain(); err != nil {
@@ -43,10 +42,10 @@ func (s *Service) answerKubeconfig(c *httpserver.Call, want kubeconfigRequest, g
 	return s.discloseKubeconfig(c, want, got)
 }
 
-// discloseKubeconfig records the disclosure, then decrypts the key. If the cloud has changed
-// meanwhile, it tries again.
+// discloseKubeconfig records the disclosure, then decrypts the key. If the cloud has changed meanwhile, it tries once more.
 func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (httpserver.Answer, error) {
-	if err := c.RequireUnsealed(); err != nil { // before the disclosure is recorded
+	// A sealed node must fail before the disclosure is recorded.
+	if err := c.RequireUnsealed(); err != nil {
 		return httpserver.Answer{}, err
 	}
 	if err := s.limitDisclosures(c, want, got); err != nil {
@@ -73,8 +72,8 @@ func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest,
 	return yamlAnswer(text), err
 }
 
-// recordKubeconfig returns the state after the command: the key may have been re-encrypted
-// meanwhile.
+// recordKubeconfig records the disclosure in the log. It then reads the state again and returns it, because the key may
+// have been re-encrypted meanwhile.
 func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (kubeconfigState, error) {
 	d := &fsmpb.DiscloseKubeconfig{Project: want.project, Cloud: want.cloud, Generation: got.cloud.GetGeneration()}
 	for _, row := range got.rows {
@@ -90,7 +89,7 @@ func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfig
 	return now, nil
 }
 
-// renderKubeconfig decrypts the key or requests tokens, and clears the key afterwards.
+// renderKubeconfig builds the kubeconfig from the decrypted key or from new tokens. It clears the key afterwards.
 func (s *Service) renderKubeconfig(ctx context.Context, got kubeconfigState) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
@@ -111,13 +110,14 @@ func (s *Service) renderKubeconfig(ctx context.Context, got kubeconfigState) ([]
 		}
 	}
 	yaml, err := kubeconfig.Render(got.cloud.GetUser(), got.cloud.GetNamespace(), entries)
-	if err != nil { // for example a certificate for another key: it must not be disclosed
+	// Render fails, for example, if a certificate belongs to another key. Nothing is disclosed then.
+	if err != nil {
 		return nil, fmt.Errorf("kubeconfig of logical cloud %s: %w", name, err)
 	}
 	return yaml, nil
 }
 
-// pendingTokenError means that a cluster gives no token now.
+// pendingTokenError means that a cluster cannot issue a token at the moment.
 type pendingTokenError struct{ wire.PendingKubeconfig }
 
 // Error implements error.
@@ -134,7 +134,7 @@ func pendingToken(reference string, err error) error {
 	}}
 }
 
-// keyPEM is nil for a user who has only tokens.
+// keyPEM returns the decrypted key of the cloud's user in PEM, or nil for a user who has only tokens.
 func (s *Service) keyPEM(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte, error) {
 	if cloud.GetKey() == nil {
 		return nil, nil
@@ -152,7 +152,8 @@ func (s *Service) keyPEM(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte
 	return key.PEM(), nil
 }
 
-// entries are the references with their certificates, or without key for the exec plugin.
+// entries returns a kubeconfig entry for each cluster reference. If key is nil, as it is for the exec plugin, the entries
+// have no credentials.
 func (got kubeconfigState) entries(key []byte) []kubeconfig.Entry {
 	entries := make([]kubeconfig.Entry, len(got.rows))
 	for i, row := range got.rows {
@@ -169,11 +170,12 @@ func (got kubeconfigState) entries(key []byte) []kubeconfig.Entry {
 	return entries
 }
 
-// withoutKey answers HEAD, or with a kubeconfig for the exec plugin.
+// withoutKey answers the requests that disclose no key: HEAD requests, and requests for a kubeconfig with the exec plugin.
 func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (httpserver.Answer, error) {
 	if !want.exec {
 		a := yamlAnswer(nil)
-		if len(got.rows) == 1 && got.rows[0].GetSerial() != "" { // for the cache of the exec plugin
+		// The exec plugin uses the ETag to validate its cache.
+		if len(got.rows) == 1 && got.rows[0].GetSerial() != "" {
 			a.Header.Set("ETag", `W/"`+got.rows[0].GetSerial()+`"`)
 		}
 		return a, nil
@@ -189,7 +191,7 @@ func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState)
 	return yamlAnswer(text), nil
 }
 
-// yamlAnswer sends the text and clears it.
+// yamlAnswer returns an answer that sends the text and then clears it.
 func yamlAnswer(text []byte) httpserver.Answer {
 	a := httpserver.Stream("application/yaml", func(w io.Writer) error {
 		defer clear(text)
@@ -200,7 +202,7 @@ func yamlAnswer(text []byte) httpserver.Answer {
 	return a
 }
 
-// limitDisclosures denies repeated requests for the same kubeconfig.
+// limitDisclosures denies a caller that requests the same kubeconfig too often.
 func (s *Service) limitDisclosures(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) error {
 	name := fmt.Sprintf("%s %s/%s/%s %d", c.Caller.Key(), want.project, want.cloud, want.reference, got.cloud.GetGeneration())
 	wait := s.disclosures.Take(name, failpoint.Now())
@@ -210,7 +212,7 @@ func (s *Service) limitDisclosures(c *httpserver.Call, want kubeconfigRequest, g
 	return c.DenyRepeat(wait, "%s requested the same kubeconfig too often", c.Caller.Name)
 }
 
-// servers are the API URLs of all members, for the exec plugin.
+// servers returns the API URLs of all members, separated by commas, for the exec plugin.
 func servers(n httpserver.Node) string {
 	var urls []string
 	for _, p := range n.Status().Peers {

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// printableKey reads the Idempotency-Key, "" without one.
+// printableKey returns the validated Idempotency-Key header, or "" if the request has none.
 func printableKey(r *http.Request) (string, error) {
 	const (
 		name = "Idempotency-Key"
@@ -29,7 +29,8 @@ func printableKey(r *http.Request) (string, error) {
 	return key, nil
 }
 
-// createdWith identifies repeated creations, "" without an Idempotency-Key.
+// createdWith returns a hash of the caller's name and the Idempotency-Key, by which a repeated creation is recognized. It
+// returns "" if the request has no such header.
 func createdWith(c *httpserver.Call) (string, error) {
 	key, err := printableKey(c.Request())
 	if key == "" || err != nil {

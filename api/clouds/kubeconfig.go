@@ -22,26 +22,27 @@ type kubeconfigRequest struct {
 	reference string
 	// user is empty for the default user.
 	user string
-	// exec: use the exec plugin instead of a key.
+	// exec is set if the kubeconfig uses the exec plugin instead of a key.
 	exec bool
-	// discloses: the answer contains a key.
+	// discloses is set if the answer contains a key or a token.
 	discloses bool
 }
 
-// kubeconfigState is the result: the kubeconfig is ready, unless something is pending.
+// kubeconfigState is what the replicated state has for a kubeconfigRequest. The kubeconfig is ready if pending is nil.
 type kubeconfigState struct {
-	cloud    *fsmpb.LogicalCloud // as planned for the user
+	// cloud is the cloud as it is planned for the requested user.
+	cloud    *fsmpb.LogicalCloud
 	rows     []*fsmpb.Certificate
 	clusters []*fsmpb.KubernetesCluster
 	pending  *wire.PendingKubeconfig
 }
 
-// getKubeconfig handles both paths: with and without a cluster reference.
+// getKubeconfig returns the handler for a kubeconfig path with these parameters, which may include a cluster reference.
 func (s *Service) getKubeconfig(params ...string) func(*httpserver.Call) (httpserver.Answer, error) {
 	return func(c *httpserver.Call) (httpserver.Answer, error) { return s.kubeconfig(c, params) }
 }
 
-// kubeconfig answers with a kubeconfig, or with what it waits for.
+// kubeconfig answers with a kubeconfig. If that is not ready within the requested wait, it reports what is still pending.
 func (s *Service) kubeconfig(c *httpserver.Call, params []string) (httpserver.Answer, error) {
 	wait, err := c.Wait()
 	if err != nil {
@@ -53,7 +54,7 @@ func (s *Service) kubeconfig(c *httpserver.Call, params []string) (httpserver.An
 	}
 	slot := c.HoldSlot()
 	defer slot.Leave()
-	for deadline, held, over := time.Now().Add(wait), false, false; ; held = true {
+	for deadline, held, expired := time.Now().Add(wait), false, false; ; held = true {
 		view, got, err := findKubeconfig(c, want)
 		if err != nil {
 			return httpserver.Answer{}, err
@@ -62,14 +63,14 @@ func (s *Service) kubeconfig(c *httpserver.Call, params []string) (httpserver.An
 			return s.answerKubeconfig(c, want, got, held)
 		}
 		left := time.Until(deadline)
-		if left <= 0 || over || slot.Stopping() {
+		if left <= 0 || expired || slot.Stopping() {
 			return stillPending(got.pending), nil
 		}
 		changed, err := slot.Hold(c.Context(), view.WatchClouds(), left)
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
-		over = !changed // check once more
+		expired = !changed // After the wait has ended, the loop checks one last time.
 	}
 }
 
@@ -89,12 +90,12 @@ func readKubeconfigRequest(c *httpserver.Call, params []string) (want kubeconfig
 	return want, err
 }
 
-// requestedUser is empty for the default user. It reads c.Query, where ownKubeconfig sets it.
+// requestedUser returns the requested user, or "" for the default user. It must read c.Query, because ownKubeconfig sets
+// the user there.
 func requestedUser(c *httpserver.Call) string { return c.Query.Get("user") }
 
-// findKubeconfig uses the state of this node. For a disclosure, the command that records it proves
-// the leadership; all other answers are repeated after a Barrier, because a former leader may have
-// old state.
+// findKubeconfig looks the kubeconfig up in this node's state. A former leader may have old state, so the lookup is
+// repeated after a Barrier. A disclosure needs no Barrier, because the command that records it proves the leadership.
 func findKubeconfig(c *httpserver.Call, want kubeconfigRequest) (*fsm.View, kubeconfigState, error) {
 	view := c.Node().View()
 	got, err := decideKubeconfig(view, want, failpoint.Now())
@@ -109,8 +110,8 @@ func findKubeconfig(c *httpserver.Call, want kubeconfigRequest) (*fsm.View, kube
 	return view, got, err
 }
 
-// decideKubeconfig returns an error if there will be no kubeconfig, and pending if there is none
-// yet.
+// decideKubeconfig returns an error if waiting cannot produce a kubeconfig. It sets pending in the result if the kubeconfig
+// is not ready yet.
 func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubeconfigState, error) {
 	k := v.Cloud(want.project, want.cloud)
 	switch {
@@ -145,7 +146,7 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	return got, nil
 }
 
-// add evaluates one reference of the plan.
+// add adds the row and the cluster of one planned reference, and updates pending if the credential is not ready.
 func (got *kubeconfigState) add(v *fsm.View, want kubeconfigRequest, reference string, now time.Time) error {
 	row := v.CertificateFor(want.project, want.cloud, reference, got.cloud.GetGeneration())
 	cluster := v.KubernetesCluster(row.GetProvider(), row.GetCluster())
@@ -180,7 +181,7 @@ func pendingKubeconfig(user wire.CloudUserStatus, row *fsmpb.Certificate) *wire.
 	}
 }
 
-// stillPending answers 202, with a longer Retry-After if a person must act first.
+// stillPending answers 202. Retry-After is longer if the reason is a problem and not just the next regular step.
 func stillPending(p *wire.PendingKubeconfig) httpserver.Answer {
 	retry := time.Second
 	if p.Reason != string(p.Step) {

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// matchTimeout is how long a change waits for clusters. Without their answer it is accepted, and
-	// the cloud's status has a remark later.
+	// matchTimeout is how long a change waits for the catalogs of the clusters. Without an answer the change is accepted, and
+	// a mismatch appears later as a remark in the cloud's status.
 	matchTimeout = 2 * time.Second
-	// samples is how many registered clusters are asked for a cloud without references.
+	// samples is the number of registered clusters that are checked for a cloud that has no cluster references.
 	samples = 3
 )
 
@@ -29,16 +29,17 @@ func (s *Service) matchPermission(c *httpserver.Call, p *fsmpb.UserPermission) e
 	})
 }
 
-// matchQuota accepts counts in the former API group extensions, which the quotas of EMCO's examples
-// have. The cloud's status has a remark.
+// matchQuota checks a quota against the clusters. It accepts object counts in the former API group "extensions", because
+// EMCO's examples use them. The cloud's status shows a remark for those.
 func (s *Service) matchQuota(c *httpserver.Call, q *fsmpb.ClusterQuota) error {
 	return s.match(c, q.GetProject(), q.GetCloud(), "spec", func(in *apiresources.Catalog) []apiresources.Mismatch {
 		return slices.DeleteFunc(in.Quota(q.GetHard()), func(m apiresources.Mismatch) bool { return strings.HasSuffix(m.Name, ".extensions") })
 	})
 }
 
-// matchClusterRoles checks only new ones, so that a deleted ClusterRole does not keep a user from
-// being removed, and only in the cloud's own clusters, since they differ.
+// matchClusterRoles checks that newly granted ClusterRoles exist. Earlier grants are not checked, so that a deleted
+// ClusterRole cannot block a change such as the removal of a user. Only the cloud's own clusters are checked, because
+// ClusterRoles differ between clusters.
 func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	project := k.GetProject()
 	name := k.GetMetadata().GetName()
@@ -56,7 +57,8 @@ func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) e
 	})
 }
 
-// match refuses a name that can never match in any reachable cluster of a cloud.
+// match refuses a name that can never match anything in any of the cloud's reachable clusters. A mismatch in the cached
+// catalogs is confirmed with fresh ones first.
 func (s *Service) match(c *httpserver.Call, project, cloud, field string, find matcher) error {
 	ctx, cancel := context.WithTimeout(c.Context(), matchTimeout)
 	defer cancel()

@@ -10,10 +10,10 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// maxMembers limits the further users, the groups and the ClusterRoles of a cloud, each.
+// maxMembers limits each of three lists of a cloud: its additional users, its groups and its ClusterRoles.
 const maxMembers = 64
 
-// readMembers reads the further users, the groups and their ClusterRoles.
+// readMembers reads a cloud's additional users, its groups, and the ClusterRoles that are granted to them.
 func readMembers(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 	k.Users = memberNames(spec, "users")
 	k.Groups = memberNames(spec, "groups")
@@ -51,7 +51,8 @@ func memberNames(o *jsonbody.Object, field string) []string {
 	return names
 }
 
-// readSubjects reads which members of a cloud get something. The cloud may be nil.
+// readSubjects reads the users and groups to which a permission or a ClusterRole is granted. They must belong to the cloud
+// k, unless k is nil.
 func readSubjects(o *jsonbody.Object, k *fsmpb.LogicalCloud) (users, groups []string) {
 	read := func(field string, members []string) []string {
 		names := memberNames(o, field)

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Maximum lengths of metadata in characters.
+// These are the maximum lengths of metadata fields, in characters.
 const (
 	maxObjectName  = 128
 	maxDescription = 1024

@@ -20,33 +20,33 @@ type described interface {
 
 // objects has the handlers for one kind of object under /v2.
 type objects[P described, W any] struct {
-	// what is the kind's name, as in the state machine.
+	// what is the name of the kind, as the state machine spells it.
 	what string
-	// above are the path parameters of the parent objects, outermost first; own is that of the
-	// object.
+	// above lists the path parameters of the parent objects, outermost first. own is the path parameter of the object itself.
 	above []string
 	own   string
-	// all iterates by name over the objects of a parent; one returns nil if the object does not
-	// exist.
+	// all iterates over the objects of a parent in the order of their names. one returns a single object, or nil if it does
+	// not exist.
 	all func(v *fsm.View, above []string) iter.Seq[P]
 	one func(v *fsm.View, above []string, name string) P
-	// of extracts the message from its row; row creates a row that has only names.
+	// of extracts the message of this kind from a stored object. row creates an object that has only its parents' names and
+	// its metadata.
 	of  func(*fsmpb.Object) P
 	row func(above []string, m *fsmpb.Metadata) *fsmpb.Object
 	// spec reads the body except for the metadata.
 	spec func(c *httpserver.Call, body *jsonbody.Object, o P) error
-	// check compares a valid object with the Kubernetes clusters; may be nil.
+	// check compares a valid object with what the Kubernetes clusters offer. It may be nil.
 	check func(c *httpserver.Call, o P) error
-	// show is the answer to reads, echo the answer to changes.
+	// show converts an object for the answer to a read, and echo converts it for the answer to a change.
 	show func(c *httpserver.Call, o P) W
 	echo func(o P) W
-	// guarded: the limits of callers depend on the state.
+	// guarded is set if what a limited caller may change depends on the state. Such changes are serialized by Call.Guard.
 	guarded bool
-	// awaitsTermination: the object cannot be deleted while its cloud is Terminating.
+	// awaitsTermination is set if the object cannot be deleted while its cloud is Terminating.
 	awaitsTermination bool
-	// putCreates: a PUT also creates the object, and always answers 201, as in EMCO.
+	// putCreates is set if a PUT also creates the object. Such a PUT always answers 201, as in EMCO.
 	putCreates bool
-	// metadata reads the name of objects that have it outside of "metadata"; may be nil.
+	// metadata reads the name of an object whose body has it outside of "metadata". It may be nil.
 	metadata func(body *jsonbody.Object) *fsmpb.Metadata
 }
 
@@ -55,7 +55,8 @@ func (k objects[P, W]) checkedBy(check func(*httpserver.Call, P) error) objects[
 	return k
 }
 
-// names are the names in the path. With an invalid name, the object cannot exist.
+// names returns the names of the parents from the path and, if own is set, the name of the object. An invalid name yields
+// 404, because no object can have it.
 func (k objects[P, W]) names(c *httpserver.Call, own bool) (above []string, name string, err error) {
 	above, err = pathNames(c, k.above...)
 	if err != nil || !own {
@@ -68,7 +69,7 @@ func (k objects[P, W]) names(c *httpserver.Call, own bool) (above []string, name
 	return above, name, nil
 }
 
-// pathNames returns path parameters.
+// pathNames returns the values of path parameters. An invalid name yields 404.
 func pathNames(c *httpserver.Call, params ...string) ([]string, error) {
 	names := make([]string, len(params))
 	for i, param := range params {
@@ -110,15 +111,15 @@ func (k objects[P, W]) shown(c *httpserver.Call) ([]W, error) {
 
 // requireParent answers 404 for lists below an object that does not exist.
 func requireParent(v *fsm.View, params, names []string) error {
-	there := true
+	exists := true
 	switch len(names) {
 	case 1:
-		there = params[0] == projectParam && v.Project(names[0]) != nil || params[0] == providerParam && v.ClusterProvider(names[0]) != nil
+		exists = params[0] == projectParam && v.Project(names[0]) != nil || params[0] == providerParam && v.ClusterProvider(names[0]) != nil
 	case 2:
-		there = params[1] == cloudParam && v.Cloud(names[0], names[1]) != nil ||
+		exists = params[1] == cloudParam && v.Cloud(names[0], names[1]) != nil ||
 			params[1] == clusterParam && v.KubernetesCluster(names[0], names[1]) != nil
 	}
-	if !there {
+	if !exists {
 		return problem.New(problem.NotFound, "%s %s does not exist", aboveTexts[params[len(params)-1]], names[len(names)-1])
 	}
 	return nil
@@ -187,7 +188,7 @@ func (k objects[P, W]) exists(c *httpserver.Call) bool {
 	return err == nil && k.one(c.Node().View(), above, name) != none
 }
 
-// kept answers with the stored object.
+// kept returns the answer to a change, which contains the object as it was stored.
 func (k objects[P, W]) kept(o *fsmpb.Object, replace bool) httpserver.Answer {
 	a := httpserver.OK(k.echo(k.of(o)))
 	if !replace || k.putCreates {
@@ -196,7 +197,7 @@ func (k objects[P, W]) kept(o *fsmpb.Object, replace bool) httpserver.Answer {
 	return a
 }
 
-// described returns an object with its names, metadata and idempotency key.
+// described builds an object from the names in the path, the metadata in the body and the idempotency key.
 func (k objects[P, W]) described(c *httpserver.Call, body *jsonbody.Object, replace bool) (*fsmpb.Object, error) {
 	above, name, err := k.names(c, replace)
 	if err != nil {

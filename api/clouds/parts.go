@@ -125,7 +125,7 @@ var keyValues = objects[*fsmpb.KeyValues, wire.KeyValues]{
 	echo: keyValuesOf[*fsmpb.KeyValues],
 }
 
-// withPairs are key-values of a cloud or a Kubernetes cluster.
+// withPairs is a message with key-value pairs, which belongs to a cloud or to a Kubernetes cluster.
 type withPairs interface {
 	described
 	GetPairs() []string

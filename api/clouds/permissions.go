@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/apiresources"
 )
 
-// Limits of a permission's lists.
+// These constants limit the number of entries in each list of a permission, and the bytes of one entry.
 const (
 	maxRuleEntries = 64
 	maxRuleEntry   = 253
@@ -46,7 +46,7 @@ func permissionOf(p *fsmpb.UserPermission) wire.UserPermission {
 	}}
 }
 
-// readPermission reads a rule of a Role, or of a ClusterRole without a namespace.
+// readPermission reads a permission. It becomes the rule of a Role or, if it has no namespace, of a ClusterRole.
 func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPermission) error {
 	spec := body.Object("spec")
 	p.Namespace = spec.Text("namespace")
@@ -57,7 +57,7 @@ func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPerm
 	p.Resources = spec.Texts("resources")
 	p.Verbs = spec.Texts("verbs")
 	if len(p.GetApiGroups()) == 0 {
-		p.ApiGroups = []string{""} // the core group
+		p.ApiGroups = []string{""} // The empty string is the core API group.
 	}
 	checkEntries(spec, "apiGroups", p.GetApiGroups(), true)
 	checkEntries(spec, "resources", p.GetResources(), false)

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Path parameters under /v2.
+// These are the names of the path parameters under /v2.
 const (
 	projectParam   = "project"
 	providerParam  = "provider"
@@ -48,5 +48,5 @@ var providers = objects[*fsmpb.ClusterProvider, wire.ClusterProvider]{
 	echo: providerOf,
 }
 
-// noSpec is for objects that have only metadata.
+// noSpec is the spec reader for objects that have only metadata.
 func noSpec[P any](*httpserver.Call, *jsonbody.Object, P) error { return nil }

@@ -17,7 +17,7 @@ const (
 	cloudPath    = projectPath + "/logical-clouds/{cloud}"
 )
 
-// Access by project; sharedReaders can also read what all projects share.
+// These access rules are checked per project. sharedReaders covers the objects that all projects share.
 var (
 	projectMakers   = httpserver.Access{Rule: access.Changers, Object: projectOfBody}
 	projectChangers = httpserver.Access{Rule: access.Changers, Object: projectOfPath}
@@ -25,7 +25,7 @@ var (
 	sharedReaders   = httpserver.Access{Rule: access.Readers, Object: whatProjectsShare}
 )
 
-// Access for callers without limits.
+// These access rules admit only callers that are not limited to a part of the cluster.
 var (
 	changers = httpserver.Access{Rule: access.Changers}
 	readers  = httpserver.Access{Rule: access.Readers}
@@ -46,7 +46,7 @@ func New(secrets Secrets, clusters Clusters) *Service {
 	return &Service{secrets: secrets, clusters: clusters, disclosures: ratelimit.New(disclosuresPerSecond, disclosuresBurst)}
 }
 
-// Routes are the operations under /v2.
+// Routes returns the operations under /v2.
 func (s *Service) Routes() []httpserver.Route {
 	const (
 		get  = http.MethodGet
@@ -96,7 +96,7 @@ func (s *Service) Routes() []httpserver.Route {
 	)
 }
 
-// emcoRoutes are the operations that only EMCO's scripts need.
+// emcoRoutes returns the operations that only EMCO's scripts need.
 func (s *Service) emcoRoutes() []httpserver.Route {
 	op := httpserver.NewRoute
 	const (
@@ -124,7 +124,7 @@ func (s *Service) emcoRoutes() []httpserver.Route {
 	)
 }
 
-// routes has the operations of a kind of object.
+// routes returns the operations that create, list, get, replace and delete objects of this kind.
 func (k objects[P, W]) routes(path string, change, read httpserver.Access) []httpserver.Route {
 	op := httpserver.NewRoute
 	const (

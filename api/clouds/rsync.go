@@ -49,7 +49,7 @@ func (s *Service) putProvider(c *httpserver.Call, replace bool) (httpserver.Answ
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	body.Take("status") // read only: clients may send back what they read
+	body.Take("status") // The status is ignored, so that clients can send back what they have read.
 	var config *rsync.Config
 	spec := body.Object("spec")
 	if spec.Has("rsync") {
@@ -102,7 +102,8 @@ func readTLS(parent *jsonbody.Object, name string) *rsync.TLS {
 	return t
 }
 
-// parseKubeconfig discards the credentials for a cluster that rsync reaches with its own.
+// parseKubeconfig parses an uploaded kubeconfig. If the cluster is reached through EMCO's rsync, which has its own
+// credentials, those in the file are discarded.
 func parseKubeconfig(c *httpserver.Call, k *fsmpb.KubernetesCluster, file []byte) (kubeconfig.Cluster, error) {
 	if c.Node().View().ClusterProvider(k.GetProvider()).GetRsync() != nil {
 		return kubeconfig.ParseAddress(file)
@@ -110,7 +111,8 @@ func parseKubeconfig(c *httpserver.Call, k *fsmpb.KubernetesCluster, file []byte
 	return kubeconfig.Parse(file)
 }
 
-// readCSRStatus keeps the setting of a registered cluster unless the spec has one.
+// readCSRStatus reads how the status of CSRs is observed in a cluster. If the spec does not say, the registered setting is
+// kept.
 func readCSRStatus(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.KubernetesCluster) {
 	switch source := spec.Text("csrStatus"); source {
 	case "":

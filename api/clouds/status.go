@@ -33,7 +33,7 @@ func getCloudStatus(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(status), err
 }
 
-// cloudStatus fails only if the cloud does not exist.
+// cloudStatus returns the status of a cloud. It fails only if the cloud does not exist.
 func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, error) {
 	k := v.Cloud(project, name)
 	if k == nil {
@@ -55,7 +55,8 @@ func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, er
 	return w, nil
 }
 
-// clusterStatuses contains all references, and deleted ones whose removal is pending or has remarks.
+// clusterStatuses returns the status of each cluster reference. A deleted reference is included while its removal is
+// pending, or if the removal left remarks.
 func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStatus {
 	project := k.GetProject()
 	name := k.GetMetadata().GetName()
@@ -68,7 +69,7 @@ func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStat
 		}
 	}
 	for row := range v.Certificates(project, name) {
-		if _, there := all[row.GetReference()]; there || !row.GetRemoved() || len(row.GetRemarks()) > 0 {
+		if _, exists := all[row.GetReference()]; exists || !row.GetRemoved() || len(row.GetRemarks()) > 0 {
 			all[row.GetReference()] = clusterStatus(v, k, row, failpoint.Now())
 		}
 	}
@@ -77,7 +78,8 @@ func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStat
 	return list
 }
 
-// clusterStatus has the step and the reason of the first user who waits, or else of the objects.
+// clusterStatus returns the status of a cloud in one cluster. It shows the step and the reason of the first user whose
+// credential is not ready. If all users are ready, it shows the step and the reason of the cloud's objects.
 func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, now time.Time) wire.CloudClusterStatus {
 	w := wire.CloudClusterStatus{
 		Reference: main.GetReference(), ClusterProvider: main.GetProvider(), Cluster: main.GetCluster(),
@@ -116,7 +118,7 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 	return w
 }
 
-// locksOutUsers are the states of a cluster that concern users, not only the registered credentials.
+// locksOutUsers lists the health codes of a cluster that also affect its users. Other codes affect only Keysteward's access.
 var locksOutUsers = []string{controller.CodeUnreachable, controller.CodeAuthority, controller.CodeOtherCluster}
 
 func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUserStatus {
@@ -139,7 +141,7 @@ func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUs
 	}
 }
 
-// movedRemark says if a cluster got another CA or address during the cloud's present generation.
+// movedRemark returns a remark if the cluster's CA or address has changed during the cloud's current generation.
 func movedRemark(k *fsmpb.LogicalCloud, cluster *fsmpb.KubernetesCluster) []string {
 	for _, a := range k.GetActions() {
 		if at := cluster.GetMovedWallMs(); a.GetGeneration() == k.GetGeneration() && a.GetWallMs() < at {
@@ -151,7 +153,7 @@ func movedRemark(k *fsmpb.LogicalCloud, cluster *fsmpb.KubernetesCluster) []stri
 	return nil
 }
 
-// hasAccount reports whether a row's user has a service account.
+// hasAccount reports whether the service account of a row's user has been applied to the cluster.
 func hasAccount(v *fsm.View, row *fsmpb.Certificate) bool {
 	return row.GetAccountRevision() != 0 &&
 		v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference()).GetApplied() >= row.GetAccountRevision()

@@ -14,12 +14,12 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// statusQuery has EMCO's parameters of a cloud's status.
+// statusQuery holds the query parameters that EMCO defines for a cloud's status.
 type statusQuery struct {
 	deployed, summary           bool
 	listClusters, listResources bool
 	instance                    string
-	// Empty filters select all.
+	// clusters and resources are filters. An empty filter selects everything.
 	clusters, resources []string
 }
 
@@ -57,7 +57,8 @@ func (q statusQuery) complete(v *fsm.View, w *wire.LogicalCloudStatus) error {
 	switch {
 	case !slices.ContainsFunc(w.States.Actions, func(a wire.CloudStateChange) bool { return a.Instance == q.instance }):
 		return problem.BadField("instance", "%s is not an instance in states.actions", problem.Quote(q.instance))
-	case q.instance != "" && q.instance != w.States.Statusctxid: // nothing is kept of former generations
+	// Nothing is kept of earlier generations, so they are reported as terminated.
+	case q.instance != "" && q.instance != w.States.Statusctxid:
 		w.DeployedStatus = wire.CloudStateTerminated
 		w.Clusters = nil
 	case w.State != wire.CloudStateCreated:
@@ -88,7 +89,7 @@ func (q statusQuery) addLists(w *wire.LogicalCloudStatus) {
 	}
 }
 
-// stateHistory has the actions in EMCO's words. An instance is a generation.
+// stateHistory returns the cloud's actions as EMCO's state changes. What EMCO calls an instance is a generation here.
 func stateHistory(v *fsm.View, w *wire.LogicalCloudStatus) wire.CloudStates {
 	last := wire.CloudStateChange{State: "Created", Time: httpserver.Time(v.CloudCreatedAt(w.Project, w.Cloud))}
 	list := []wire.CloudStateChange{last}

@@ -13,7 +13,7 @@ import (
 	controller "github.com/keysteward/keysteward/node/clouds"
 )
 
-// progress is the state of an object in a cluster in EMCO's words.
+// progress is the state of an object in a cluster, as EMCO's deployed status and ready status.
 type progress struct{ deployed, ready string }
 
 var (
@@ -44,7 +44,8 @@ func (q statusQuery) addResources(v *fsm.View, w *wire.LogicalCloudStatus) {
 	}
 }
 
-// readyStatus ignores clusters that the cloud is leaving or has left, or enters only with the next update.
+// readyStatus summarizes the readiness of a cloud. It ignores the clusters that the cloud is leaving or has left, and those
+// that it enters only with the next update.
 func readyStatus(w *wire.LogicalCloudStatus) string {
 	waits := func(c wire.CloudClusterStatus) bool {
 		return !c.Ready && c.Step != wire.CloudStepUpdate && c.Step != wire.CloudStepRemove && c.Step != wire.CloudStepRemoved
@@ -58,7 +59,8 @@ func readyStatus(w *wire.LogicalCloudStatus) string {
 	return objectApplied.ready
 }
 
-// resourcesIn returns the objects of a main row, which may be nil, and the CSRs of its users.
+// resourcesIn returns the cloud's objects in one cluster, and the CSRs of its users. row is the main row of the cluster
+// reference, or nil if there is none yet.
 func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.CloudClusterStatus) []wire.CloudResource {
 	list := []wire.CloudResource{}
 	add := func(kind schema.GroupVersionKind, name string, p progress) {
@@ -88,7 +90,7 @@ func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.Clo
 	return list
 }
 
-// objectProgress is the same for all objects of a row: the leader reports them together.
+// objectProgress returns one state for all objects of a row, because the leader reports them together.
 func objectProgress(row *fsmpb.Certificate) progress {
 	switch {
 	case row.GetRemoved():

@@ -25,7 +25,7 @@ func isRefused(row *fsmpb.Certificate) bool {
 		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
-// reasonOf is why a cluster waits or has failed, else zero.
+// reasonOf returns why a row waits or has failed, or the zero value if there is no reason.
 func reasonOf(row *fsmpb.Certificate, now time.Time) wire.WaitReason {
 	w := wire.WaitReason{Code: row.GetCode(), Message: row.GetDetail(), Since: httpserver.Time(row.GetSinceWallMs())}
 	expired := row.GetPem() != "" && !isValid(row, now)
@@ -48,7 +48,7 @@ func reasonOf(row *fsmpb.Certificate, now time.Time) wire.WaitReason {
 	return w
 }
 
-// nextStep is the pending step in a cluster; row is nil for a reference that was never applied.
+// nextStep returns the pending step in a cluster. row is nil for a reference that was never applied.
 func nextStep(k *fsmpb.LogicalCloud, row *fsmpb.Certificate) wire.CloudStep {
 	switch {
 	case k.GetAdmin() && fsm.IsUp(k):

@@ -14,11 +14,12 @@ import (
 // shorter than the minute that proxies wait.
 const terminationWait = 45 * time.Second
 
-// awaitTermination holds a deletion while the cloud of the path is being removed from healthy
-// clusters. `emcoctl delete` sends it right after terminate.
+// awaitTermination delays a deletion while the cloud in the path is being removed from healthy clusters. This is needed
+// because `emcoctl delete` sends the deletion right after the termination.
 func awaitTermination(c *httpserver.Call) error {
 	if strings.HasPrefix(c.Request().UserAgent(), "keysteward") {
-		return nil // released clients give up after 10 seconds, and would report an unknown outcome
+		// Released Keysteward clients give up after 10 seconds and would report an unknown outcome.
+		return nil
 	}
 	slot := c.HoldSlot()
 	defer slot.Leave()
