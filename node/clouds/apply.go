@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// maxObjectDelay bounds how long objects wait for certificates that are probably issued soon:
-// longer than it takes to issue a few hundred that were requested together.
+// maxObjectDelay bounds how long the creation of objects yields to certificates that are about to be issued. It is longer
+// than it takes to issue a few hundred certificates that were requested together.
 const maxObjectDelay = 10 * time.Second
 
 // apply applies the plan of a cloud to the cluster, deletes what earlier plans left, and reports
@@ -52,11 +52,14 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 	return nil
 }
 
-// applyAll makes the objects in the cluster match the plan. It withdraws access first and
-// regardless of other steps, because a key may be rotated after a leak.
+// applyAll makes the objects in the cluster match the plan. It withdraws access first, so that no failure of another step
+// can prevent that: the key may have been rotated because it leaked.
 func (t *task) applyAll(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud) error {
-	defer t.worker.checkDriftSoon()   // a request of an interrupted attempt may arrive late
-	if len(cloud.GetActions()) <= 1 { // a drift check finds what a deleted cloud of this name left
+	// A request of an interrupted attempt may reach the cluster late. The drift check corrects its effect.
+	defer t.worker.checkDriftSoon()
+	// After a cloud's first action there is nothing to withdraw. If a deleted cloud of the same name left objects behind, the
+	// drift check finds them.
+	if len(cloud.GetActions()) <= 1 {
 		return t.grant(ctx, c, list, cloud)
 	}
 	missing, err := t.withdraw(ctx, c, list, cloud)
@@ -78,15 +81,16 @@ func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cl
 	if err != nil {
 		return err
 	}
-	var errs []error // a permission with a missing namespace must not stop the others
+	// A permission whose namespace is missing must not stop the others, so errors are collected.
+	var errs []error
 	for i := range list {
 		errs = append(errs, t.worker.applyObject(ctx, c, &list[i], cloud))
 	}
 	return joinErrors(errs)
 }
 
-// waitForCertificates waits while certificates will probably be issued soon, first of all that of
-// the same cloud.
+// waitForCertificates lets certificates go first, because users wait for them. It waits for the certificate of this cloud,
+// then for the others that are about to be issued in the cluster. It returns at most maxObjectDelay after the task began.
 func (t *task) waitForCertificates(ctx context.Context) {
 	ctx, cancel := context.WithDeadline(ctx, t.began.Add(maxObjectDelay))
 	defer cancel()
@@ -106,10 +110,10 @@ func (t *task) waitForCertificates(ctx context.Context) {
 // applyObject applies one object and explains common errors.
 func (w *worker) applyObject(ctx context.Context, c *connection, p *policyObject, cloud *fsmpb.LogicalCloud) error {
 	err := p.apply(ctx, c)
-	if apierrors.IsInvalid(err) && p.role.Name != "" { // the role of a binding cannot be changed
+	// The role of a binding is immutable, so a binding that is rejected as invalid is deleted and created again.
+	if apierrors.IsInvalid(err) && p.role.Name != "" {
 		err = c.metadata.Resource(p.resource).Namespace(p.namespace).Delete(ctx, p.name, metav1.DeleteOptions{})
-		if err == nil ||
-			apierrors.IsNotFound(err) {
+		if err == nil || apierrors.IsNotFound(err) {
 			err = p.apply(ctx, c)
 		}
 	}

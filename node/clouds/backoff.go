@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// pauseAfter returns the pause after this many consecutive failures, starting with 1: exponential,
-// with random jitter of up to half.
+// pauseAfter returns the backoff after this many consecutive failures, counted from 1. The backoff doubles with each
+// failure up to RetryMax, and random jitter shortens it by up to half.
 func (c *Config) pauseAfter(failures int) time.Duration {
 	pause := c.RetryMin << min(failures-1, maxRetrySteps)
 	if pause > c.RetryMax || pause <= 0 {

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// catalogAge is how long what a cluster offers is cached.
+	// catalogAge is how long the catalog of a cluster is cached.
 	catalogAge = time.Minute
 	maxRemarks = 16
 )
@@ -29,12 +29,12 @@ type catalogCache struct {
 }
 
 type datedCatalog struct {
-	*apiresources.Catalog // nil if the cluster did not tell
+	*apiresources.Catalog // The catalog is nil if it could not be read.
 	at                    time.Time
 }
 
-// Catalog returns what a cluster offers, nil if that is unknown. Unless fresh is set, it may be a
-// minute old.
+// Catalog returns the API resources and ClusterRoles of a cluster, or nil if they are unknown. Unless fresh is set, the
+// result may be a minute old.
 func (c *Controller) Catalog(ctx context.Context, provider, cluster string, fresh bool) *apiresources.Catalog {
 	conn, _, err := c.connection(ctx, clusterKey{provider, cluster})
 	if err != nil {
@@ -49,7 +49,8 @@ func (c *connection) catalog(ctx context.Context, fresh bool) *apiresources.Cata
 	}
 	select {
 	case <-c.offered.reading.DoChan("", func() (any, error) {
-		catalog, err := c.readCatalog(c.lifetime) // shared by all callers
+		// All callers share this read, so it must not end with the context of one of them.
+		catalog, err := c.readCatalog(c.lifetime)
 		c.offered.last.Store(&datedCatalog{catalog, time.Now()})
 		return nil, err
 	}):

@@ -19,12 +19,12 @@ import (
 type Report struct {
 	Version    string
 	Credential fsmpb.UserCredential
-	// Problems keep logical clouds from working; Notes do not.
+	// Problems prevent logical clouds from working. Notes are only information.
 	Problems []*Problem
 	Notes    []string
 }
 
-// checkTimeout is the limit of a check, besides the wait for the signer.
+// checkTimeout limits the duration of a check. The wait for the signer (SilentAfter) is added to it.
 const checkTimeout = 10 * time.Second
 
 // Check tests whether logical clouds can use a registered cluster, and records its health and
@@ -44,7 +44,8 @@ func (c *Controller) Check(ctx context.Context, provider, cluster string) Report
 }
 
 func (w directRoute) check(ctx context.Context, r *Report) error {
-	c, err := w.open(ctx, w.registered()) // the worker's own connection may be in a pause
+	// The check opens a connection of its own, because the worker may be backing off after a failure.
+	c, err := w.open(ctx, w.registered())
 	if err != nil {
 		return err
 	}
@@ -103,7 +104,7 @@ func (w *worker) checkCredential(ctx context.Context, c *connection, r *Report) 
 	return err
 }
 
-// tryCertificate logs in with a new certificate of a user whom nothing binds. If the leader stops
+// tryCertificate has a certificate issued for a test user without permissions, and logs in with it. If the leader stops
 // meanwhile, the key is lost and a drift check deletes the CSR.
 func (w *worker) tryCertificate(ctx context.Context, c *connection) error {
 	key, err := certificate.GenerateKey(certificate.ECDSAP256)

@@ -25,26 +25,25 @@ type Config struct {
 	Logger *slog.Logger
 	// Metrics is a new registry by default.
 	Metrics prometheus.Registerer
-	// Tracer creates spans of requests to Kubernetes; nil creates none.
+	// Tracer creates the spans of requests to Kubernetes. If it is nil, there are none.
 	Tracer trace.Tracer
-	// Origins finds the API requests that caused them; may be nil.
+	// Origins finds the API request that caused the work on a cloud. It may be nil.
 	Origins *tracing.Origins
-	// Now is the clock for certificates; failpoint.Now by default.
+	// Now is the clock for certificates. The default is failpoint.Now.
 	Now func() time.Time
-	// DriftCheckEvery is the time between two drift checks of a cluster; 20 seconds by default,
-	// varied by up to a quarter.
+	// DriftCheckEvery is the time between two drift checks of a cluster, varied at random by up to a quarter. The default is
+	// 20 seconds.
 	DriftCheckEvery time.Duration
-	// StuckAfter is the time until a failing removal of a cloud is reported as stuck; 60 seconds by
-	// default.
+	// StuckAfter is how long the removal of a cloud may fail before it is reported as stuck. The default is 60 seconds.
 	StuckAfter time.Duration
-	// SilentAfter is the time until a signer without a response is reported; 10 seconds by default.
+	// SilentAfter is how long a signer may take before it is reported as silent. The default is 10 seconds.
 	SilentAfter time.Duration
-	// FailAfter is the time until a user's first certificate fails without one; 2 minutes by default.
+	// FailAfter is how long a signer may take before a user's first certificate counts as failed. The default is 2 minutes.
 	FailAfter time.Duration
-	// RetryMin and RetryMax bound the pause after a failure; 0.5 and 60 seconds by default.
+	// RetryMin and RetryMax bound the backoff after a failure. The defaults are 0.5 and 60 seconds.
 	RetryMin, RetryMax time.Duration
 
-	// These let tests intercept requests.
+	// wrap and dialOptions let tests intercept requests.
 	wrap        func(http.RoundTripper) http.RoundTripper
 	dialOptions []grpc.DialOption
 }

@@ -28,7 +28,7 @@ import (
 const (
 	dialTimeout    = 5 * time.Second
 	requestTimeout = 15 * time.Second
-	// resync is how often waiting tasks check the cache, should they have missed an event.
+	// resync is how often waiting tasks check the cache, in case they have missed an event.
 	resync = time.Minute
 	// maxRetrySteps is more than enough to double the shortest pause up to the longest.
 	maxRetrySteps = 30
@@ -40,9 +40,9 @@ type connection struct {
 	core     *kubeclient.Core
 	rbac     *kubeclient.RBAC
 	metadata metadata.Interface
-	monitor  *monitor.Client // nil if CSRs are watched
+	monitor  *monitor.Client // monitor is nil if CSRs are watched directly.
 
-	watched   *kubeclient.SigningRequests // without a timeout
+	watched   *kubeclient.SigningRequests // watched has no timeout, because it is used for watches.
 	selector  string
 	csrs      *csrCache
 	transport http.RoundTripper
@@ -51,7 +51,7 @@ type connection struct {
 	offered   catalogCache
 }
 
-// connect creates the clients without connecting. The caller still owns the kubeconfig.
+// connect creates the clients for a kubeconfig, without sending a request. The caller must still clear canonical.
 func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) http.RoundTripper) (*connection, error) {
 	cluster, err := kubeconfig.Parse(canonical)
 	if err != nil {
@@ -76,13 +76,13 @@ func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) ht
 	return c, nil
 }
 
-// ownedBy selects the objects created by this Keysteward cluster.
+// ownedBy returns the label selector for the objects that this Keysteward cluster created.
 func ownedBy(clusterID string) string {
 	return certificate.LabelManagedBy + "=" + certificate.ManagedBy + "," + certificate.LabelClusterID + "=" + clusterID
 }
 
-// setClientOptions sets what the kubeconfig leaves open. Callers limit concurrent requests
-// themselves.
+// setClientOptions sets the options that a kubeconfig does not contain. It turns off client-go's rate limit, because the
+// callers limit their concurrent requests themselves.
 func setClientOptions(config *rest.Config) {
 	config.QPS = -1
 	config.UserAgent = certificate.FieldManager
@@ -149,7 +149,7 @@ func (c *connection) watch(ctx context.Context, retryMin, retryMax time.Duration
 			return w, err
 		},
 	}
-	quiet := klog.Logger{} // has no sink
+	quiet := klog.Logger{} // The zero Logger discards everything.
 	cache.NewReflectorWithOptions(lister, &certificates.CertificateSigningRequest{}, c.csrs, cache.ReflectorOptions{
 		Logger: &quiet, Name: "requests", ResyncPeriod: resync,
 		Backoff: &wait.Backoff{Duration: retryMin, Cap: retryMax, Factor: 2, Jitter: 0.5, Steps: maxRetrySteps},

@@ -29,7 +29,7 @@ type Controller struct {
 	metrics *metrics
 
 	mu      sync.Mutex
-	workers map[clusterKey]*worker // of the current session
+	workers map[clusterKey]*worker // workers belong to the current leadership session.
 }
 
 type clusterKey struct{ provider, name string }
@@ -52,8 +52,8 @@ func New(cfg Config) (*Controller, error) {
 	return c, err
 }
 
-// Run works until ctx ends, and returns nil after all its goroutines have ended. It retries errors
-// and reports them in the state. It must not run concurrently.
+// Run applies clouds until ctx ends, and returns nil after all its goroutines have ended. It retries failed steps and
+// reports their errors in the state. Calls of Run must not overlap.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	var owned sync.WaitGroup
 	defer owned.Wait()
@@ -84,7 +84,7 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	return nil
 }
 
-// run is the controller in one session.
+// run holds the state of the controller during one leadership session.
 type run struct {
 	controller *Controller
 	session    Session
@@ -93,11 +93,11 @@ type run struct {
 	keys       *keyGenerator
 }
 
-// busyShare is the ratio of pauses to passes, so that passes take at most a tenth of the time,
-// however many rows there are.
+// busyShare throttles the control loops: after a pass, a loop sleeps this many times as long as the pass took. So passes
+// take at most a tenth of the time, however many rows there are.
 const busyShare = 9
 
-// Bounds of the time until the next check for certificates to renew.
+// These constants bound the time until the next check for certificates that are due for renewal.
 const (
 	renewCheckEvery = 5 * time.Second
 	renewSoonest    = 100 * time.Millisecond
@@ -116,7 +116,8 @@ func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
 		key := clusterKey{cluster.GetProvider(), cluster.GetMetadata().GetName()}
 		registered[key] = true
 		w := c.workers[key]
-		if w != nil && w.route != w.routeIn(view) { // registered again since the last pass
+		// The cluster was registered again, with another route, since the last pass.
+		if w != nil && w.route != w.routeIn(view) {
 			w.cancel()
 			w = nil
 		}
@@ -182,7 +183,7 @@ func (c *Controller) connection(ctx context.Context, key clusterKey) (*connectio
 	}
 }
 
-// pollEvery is the pause of requests of the API that wait for a moment.
+// pollEvery is the polling interval for short waits, such as the wait of an API request for a worker or a connection.
 const pollEvery = 25 * time.Millisecond
 
 // worker waits for the worker of a cluster, which may just have been registered.

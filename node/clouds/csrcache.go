@@ -8,7 +8,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// csrCache caches our CSRs as a watch reports them, and wakes those who wait for one.
+// csrCache caches our CSRs as a watch reports them, and wakes the task that waits for a CSR when it changes.
 type csrCache struct {
 	mu      sync.Mutex
 	objects map[string]*certificates.CertificateSigningRequest
@@ -37,7 +37,7 @@ func (s *csrCache) subscribe(name string) (changed <-chan struct{}, stop func())
 	}
 }
 
-// get returns the cached CSR, nil if there is none.
+// get returns the cached CSR, or nil if there is none.
 func (s *csrCache) get(name string) *certificates.CertificateSigningRequest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,7 +47,7 @@ func (s *csrCache) get(name string) *certificates.CertificateSigningRequest {
 func (s *csrCache) wake(name string) {
 	select {
 	case s.waiters[name] <- struct{}{}:
-	default: // nobody waits, or the waiter is already notified; a nil channel is never ready
+	default: // The waiter is already notified, or there is none and the channel is nil.
 	}
 }
 

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// approvedAfter is when the state records the approval of a CSR without a certificate. Fast
-	// signers make that command unnecessary.
+	// approvedAfter is how long to wait for the certificate before the approval of its CSR is recorded in the state. With a
+	// fast signer, this saves a command.
 	approvedAfter = 150 * time.Millisecond
-	// priorityFor is how long other work in the cluster waits for a certificate.
+	// priorityFor is how long other work in the cluster yields to a CSR that is being submitted or signed.
 	priorityFor = time.Second
 	// approvals limits retries of an approval after conflicts.
 	approvals = 5
@@ -64,9 +64,10 @@ func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificat
 	return nil
 }
 
+// csrTask holds the state of a certificate task while it processes one recorded CSR.
 type csrTask struct {
 	*task
-	c       *connection // nil through rsync
+	c       *connection // c is nil if the cluster is reached through rsync.
 	row     *fsmpb.Certificate
 	cloud   *fsmpb.LogicalCloud
 	wanted  certificate.Wanted
@@ -74,10 +75,10 @@ type csrTask struct {
 	// priorityTimer ends the priority over other work in the cluster.
 	priorityTimer    *time.Timer
 	approvalRecorded bool
-	silent           bool // the signer is reported as silent
+	silent           bool // silent is set once the signer is reported as silent.
 }
 
-// obtain processes a recorded CSR until a certificate is issued, or it fails or is lost.
+// obtain processes a recorded CSR until its certificate is issued, or until the CSR fails or is lost.
 func (t *task) obtain(ctx context.Context, c *connection, view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) error {
 	if err := t.worker.unwatched(); err != nil {
 		return err
@@ -112,14 +113,15 @@ func wantedRequest(view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalC
 	}
 }
 
-// submit creates and approves the CSR unless that is done. The returned CSR is not pending.
+// submit creates and approves the CSR, unless an earlier attempt did. The returned CSR is never pending approval.
 func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	release, err := acquire(ctx, r.worker.requests)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	r.priorityTimer.Reset(priorityFor) // only from now on: waiting for a slot has priority, too
+	// The short limit starts only now, so that the CSR also keeps its priority while it waits for a slot.
+	r.priorityTimer.Reset(priorityFor)
 	got, err := r.find(ctx)
 	for range approvals {
 		if err != nil {
@@ -139,8 +141,8 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 	return nil, reasonErrorf(CodePendingApproval, "CSR %s keeps changing during approval", r.wanted.Name)
 }
 
-// find creates the recorded CSR, or reads the existing one. If its UID is recorded it has existed,
-// and is never created again.
+// find creates the recorded CSR, or reads the existing one. A CSR whose UID is recorded has existed before, and is never
+// created again.
 func (r *csrTask) find(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	if r.wanted.UID != "" {
 		if got := r.c.csrs.get(r.wanted.Name); got != nil {
@@ -219,7 +221,8 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 			pause = approvedAfter - time.Since(began)
 		case !r.silent:
 			pause = r.worker.cfg.SilentAfter - time.Since(began)
-		case r.row.GetPem() == "": // a renewal keeps waiting: it must not need an operator
+		// Only a first certificate can fail by timeout. A renewal keeps waiting, because after a failure an operator must act.
+		case r.row.GetPem() == "":
 			pause = r.worker.cfg.FailAfter - time.Since(began)
 			if pause <= 0 {
 				return r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, r.neverSigned())
@@ -251,7 +254,7 @@ func (r *csrTask) conclude(ctx context.Context, got *certificates.CertificateSig
 		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, reason{CodeFailed, why})
 	case certificate.StateForeign:
 		return true, r.fail(ctx, reason{CodeForeignRequest, why})
-	case certificate.StatePending, certificate.StateApproved: // the watch may be behind the last read
+	case certificate.StatePending, certificate.StateApproved: // The watch may lag behind the last read.
 	}
 	return false, nil
 }
@@ -262,8 +265,8 @@ func (r *csrTask) neverSigned() reason {
 		r.worker.key.name)}
 }
 
-// refresh returns the present CSR after an event or a pause. It reads it from the API server if the
-// cache does not have it, and occasionally.
+// refresh returns the current CSR after a watch event or, if byTime is set, after a timeout. The first timeouts only record
+// the approval and report the signer as silent. Later timeouts and cache misses read the CSR from the API server.
 func (r *csrTask) refresh(
 	ctx context.Context, got *certificates.CertificateSigningRequest, byTime bool,
 ) (*certificates.CertificateSigningRequest, error) {
@@ -297,8 +300,7 @@ func (r *csrTask) report(
 	return r.worker.observer.observe(ctx, o)
 }
 
-// fail records that the CSR cannot succeed, and returns an error, so that another one is created
-// after a pause.
+// fail records that the CSR cannot succeed. It returns an error, so that the task backs off and then creates another CSR.
 func (r *csrTask) fail(ctx context.Context, why reason) error {
 	r.worker.log.Warn("CSR failed", r.logAttrs("request", r.wanted.Name, "code", why.code, "reason", why.detail)...)
 	if why.code == CodeForeignRequest {

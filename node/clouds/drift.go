@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	// soonPart is the part of the interval after which a drift check runs when a session begins or
-	// a cloud was changed or removed.
+	// soonPart shortens the interval of drift checks after a session has begun or a cloud was changed or removed. The next
+	// check then runs within DriftCheckEvery / soonPart.
 	soonPart = 4
 	// keepRequestsFor is how long finished CSRs are kept for inspection.
 	keepRequestsFor = 5 * time.Minute
 )
 
-// checkDriftSoon schedules a drift check soon.
+// checkDriftSoon moves the next drift check forward (see soonPart).
 func (w *worker) checkDriftSoon() {
 	select {
 	case w.driftDue <- struct{}{}:
@@ -34,8 +34,8 @@ func (w *worker) checkDriftSoon() {
 	}
 }
 
-// checkDriftPeriodically checks for drift periodically: objects that a paused leader applied late,
-// or that others changed or deleted.
+// checkDriftPeriodically runs drift checks until ctx ends. They find objects that a paused leader applied late, and objects
+// that other parties changed or deleted.
 func (w *worker) checkDriftPeriodically(ctx context.Context) {
 	every := w.cfg.DriftCheckEvery
 	sleep.UnlessCalled(ctx, every/soonPart, nil)
@@ -57,8 +57,8 @@ func (w *worker) checkDriftPeriodically(ctx context.Context) {
 	}
 }
 
-// checkDrift deletes unused objects, and has missing or changed ones applied again. It reads the
-// state after the cluster, so that new objects are not mistaken for old ones.
+// checkDrift deletes unused objects, and schedules missing or changed ones to be applied again. It lists the cluster's
+// objects before it reads the desired state, so that a newly created object is not mistaken for an unused one.
 func (w *worker) checkDrift(ctx context.Context, c *connection) error {
 	before := w.session.View()
 	found, err := c.inventory(ctx, before.Meta().GetClusterId())
@@ -74,21 +74,22 @@ func (w *worker) checkDrift(ctx context.Context, c *connection) error {
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) { s.want(view, row) })
 	s.reapplyDrifted(found)
 	s.checkClouds(ctx, view, found)
-	s.live[generationID(owner(view, nil).CloudID(), 0)] = true // CSRs of checks
+	// The CSRs of Controller.Check belong to no cloud and have generation 0. They are kept like those of a live cloud.
+	s.live[generationID(owner(view, nil).CloudID(), 0)] = true
 	return errors.Join(s.deleteUnused(ctx, found), s.deleteRequests(ctx, found), s.releaseNamespaces(ctx, found))
 }
 
-// driftCheck has the wanted objects of a cluster.
+// driftCheck holds what one drift check expects to find in a cluster.
 type driftCheck struct {
 	worker         *worker
 	c              *connection
-	before         *fsm.View // the state before the cluster was read
-	upTo           uint64    // generation
+	before         *fsm.View // before is the state before the cluster was read.
+	upTo           uint64    // upTo is the last generation that the state has used.
 	policyObjects  map[objectID]policyObject
-	rows           map[objectID]*fsmpb.Certificate // by object
-	requests       map[string]bool                 // for which a certificate waits
-	live           map[string]bool                 // clouds with their generation
-	usedNamespaces map[string]bool                 // namespaces in use, or being removed by a task
+	rows           map[objectID]*fsmpb.Certificate // rows has the row that wants each object.
+	requests       map[string]bool                 // requests has the names of the CSRs that are still awaited.
+	live           map[string]bool                 // live has the generationID of each generation that is in use.
+	usedNamespaces map[string]bool                 // usedNamespaces are in use, or a task is removing them.
 }
 
 func generationID(cloudID string, generation uint64) string {
@@ -115,7 +116,7 @@ func (s *driftCheck) want(view *fsm.View, row *fsmpb.Certificate) {
 	}
 	list, err := policyObjects(who, cloud, tokenUsers(view, row, cloud)...)
 	if err != nil {
-		return // nothing of such a plan was applied
+		return // An invalid plan was never applied, so it has no objects.
 	}
 	for _, p := range list {
 		if s.rows[p.objectID] == nil || clusterOf(row) == s.worker.key {
@@ -145,8 +146,7 @@ func (s *driftCheck) wasApplied(row *fsmpb.Certificate) bool {
 	return row.GetWanted() != 0 && s.worker.rowIn(s.before, keyOf(row)).GetApplied() == row.GetWanted()
 }
 
-// checkClouds schedules plans to be applied again if labels of their namespace or their remarks
-// have changed.
+// checkClouds schedules a plan to be applied again if the labels of its namespace have drifted, or if its remarks have changed.
 func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inventory) {
 	have := make(map[string]*core.Namespace)
 	for _, n := range found.namespaces {
@@ -159,7 +159,8 @@ func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inv
 		cloud := cloudOf(view, row)
 		n := have[cloud.GetNamespace()]
 		labeled := n != nil && len(differing(cloud.GetLabels(), n.Labels)) == 0
-		if n != nil && !labeled { // another cloud in the namespace may set the same label
+		// Another cloud in the same namespace may set the same label to another value.
+		if n != nil && !labeled {
 			merged, _ := s.worker.namespaceLabels(view, cloud.GetNamespace())
 			labeled = len(differing(merged, n.Labels)) == 0
 		}
@@ -185,15 +186,15 @@ func (w *worker) hasDrifted(row *fsmpb.Certificate) bool {
 	return drifted && generation == row.GetGeneration()
 }
 
-// clearDrifted marks it as done.
+// clearDrifted records that the row's plan was applied again.
 func (w *worker) clearDrifted(row *fsmpb.Certificate) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.drifted, keyOf(row))
 }
 
-// isNewer reports whether an object has a generation that this state has not used yet: an older
-// backup was restored, and the object may be in use.
+// isNewer reports whether an object has a generation that this state has not used yet. That happens after an older backup
+// was restored, and the object may still be in use.
 func (s *driftCheck) isNewer(id objectID, o metav1.Object) bool {
 	if generationOf(o) <= s.upTo {
 		return false
@@ -222,7 +223,8 @@ func (s *driftCheck) delete(ctx context.Context, id objectID, o metav1.Object) e
 
 func (s *driftCheck) deleteUnused(ctx context.Context, found *inventory) error {
 	var errs []error
-	for _, of := range resources { // access first
+	// The objects that grant access are deleted first.
+	for _, of := range resources {
 		for id, o := range found.policyObjects {
 			if _, wanted := s.policyObjects[id]; !wanted && id.resource == of {
 				errs = append(errs, s.delete(ctx, id, o))

@@ -22,13 +22,14 @@ const (
 	loginsEvery = time.Minute
 )
 
-// reportHealth records the state of the cluster when it changes. A watch cannot tell: it stays open
-// after its credentials were revoked.
+// reportHealth probes the cluster and records its health when that changes. The watch of CSRs cannot replace the probe,
+// because a watch stays open after its credentials were revoked.
 func (w directRoute) reportHealth(ctx context.Context) {
-	var tested *connection // whose logins were tested, without a failure since
+	// tested is the connection on which the logins were last tested. It is reset when a probe fails.
+	var tested *connection
 	var testedAt time.Time
 	for ctx.Err() == nil {
-		called := w.called()
+		wake := w.linkChanged()
 		pause := healthEvery
 		c, why := w.connection()
 		version := ""
@@ -50,7 +51,7 @@ func (w directRoute) reportHealth(ctx context.Context) {
 				w.log.Warn("cannot test certificates", "error", err)
 			}
 		}
-		sleep.UnlessCalled(ctx, pause, called)
+		sleep.UnlessCalled(ctx, pause, wake)
 	}
 }
 
@@ -64,13 +65,13 @@ func (c *connection) probe(ctx context.Context) (version string, err error) {
 		Version string `json:"gitVersion"`
 	}{"unknown"}
 	if text, err := c.core.Read(ctx, "/version", runtime.ContentTypeJSON); err == nil {
-		_ = json.Unmarshal(text, &info) // a proxy may hide it
+		_ = json.Unmarshal(text, &info) // A proxy may hide the version, which then stays "unknown".
 	}
 	return fmt.Sprintf("%.64s", info.Version), err
 }
 
-// recordHealth reports whether the state has this health afterwards. Without version and reason
-// nothing is known yet.
+// recordHealth records the cluster's health if it has changed, and reports whether the state is up to date afterwards. If
+// both version and why are empty, the health is not known yet and nothing is recorded.
 func (w *worker) recordHealth(ctx context.Context, version string, why reason) bool {
 	cluster := w.registered()
 	if cluster == nil || version == "" && why.code == "" || ctx.Err() != nil {
@@ -87,7 +88,7 @@ func (w *worker) recordHealth(ctx context.Context, version string, why reason) b
 	return w.observeCluster(ctx, &fsmpb.ObserveCluster{Health: health}) == nil
 }
 
-// observeCluster records nothing until all members are upgraded.
+// observeCluster proposes an observation of the cluster. It does nothing until the feature level allows the command.
 func (w *worker) observeCluster(ctx context.Context, seen *fsmpb.ObserveCluster) error {
 	if !fsm.LiveChanges(w.session.View().Meta()) {
 		return nil

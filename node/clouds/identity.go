@@ -17,10 +17,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// identify records which Kubernetes cluster this is, by the UID of its namespace kube-system. It
-// returns an error if the clouds were applied to another one: their objects are not here, and
-// objects here must not be deleted. Without permission to read the namespace the identity stays
-// unknown, which is no error.
+// identify records which Kubernetes cluster the connection leads to, by the UID of its namespace kube-system. It returns an
+// error if the clouds were applied to a different cluster: their objects are not in this one, and the objects of this one
+// must not be deleted. If the credentials may not read the namespace, the identity stays unknown, which is not an error.
 func (w *worker) identify(ctx context.Context, c *connection) error {
 	found, err := c.core.Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
 	switch {
@@ -51,13 +50,12 @@ func (w *worker) identify(ctx context.Context, c *connection) error {
 type clusterMatch int
 
 const (
-	possiblySame clusterMatch = iota + 1 // the identity of one of them is unknown
-	same                                 // possibly under another name
+	possiblySame clusterMatch = iota + 1 // The UID of one of the two clusters is unknown.
+	same                                 // It is the same cluster, possibly under another name.
 )
 
-// matchingClusters returns the registered clusters that are or may be the Kubernetes cluster of
-// this worker. It can be registered under several names, and a drift check of one must not delete
-// the objects of another.
+// matchingClusters returns the registrations that are or may be the Kubernetes cluster of this worker. One cluster can be
+// registered under several names, and the drift check of one registration must not delete the objects of another.
 func (w *worker) matchingClusters(view *fsm.View) map[clusterKey]clusterMatch {
 	found := make(map[clusterKey]clusterMatch)
 	registered := view.KubernetesCluster(w.key.provider, w.key.name)
@@ -67,7 +65,8 @@ func (w *worker) matchingClusters(view *fsm.View) map[clusterKey]clusterMatch {
 		switch {
 		case key == w.key, mine != "" && mine == c.GetUid():
 			found[key] = same
-		case rsyncOf(view, key) != nil && !looksAlike(registered, c): // its UID will never be known
+		// The UID of a cluster behind rsync is never known. It counts as another cluster unless it shares an address or a CA.
+		case rsyncOf(view, key) != nil && !looksAlike(registered, c):
 		case mine == "" || c.GetUid() == "":
 			found[key] = possiblySame
 		}

@@ -15,7 +15,7 @@ import (
 // pageSize is the number of objects per list request.
 const pageSize = 500
 
-// inventory has all objects with our labels in a cluster.
+// inventory holds all objects in a cluster that have our labels.
 type inventory struct {
 	policyObjects map[objectID]metav1.Object
 	requests      []*certificates.CertificateSigningRequest

@@ -44,8 +44,9 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 	return r.issued(ctx, got, leaf)
 }
 
-// needsLogin reports whether only the API server can tell if a checked certificate works. A cluster
-// may sign client certificates with another CA than the registered one of its server.
+// needsLogin reports whether only a login at the API server can show that a certificate works. checked is the result of
+// certificate.Check. A cluster may sign client certificates with a different CA than the registered one, which signs the
+// server's certificate.
 func (r *csrTask) needsLogin(checked error, authority []byte) bool {
 	return errors.Is(checked, certificate.ErrOtherAuthority) || checked == nil && (len(authority) == 0 || r.row.GetRejectedSerial() != "")
 }
@@ -69,7 +70,7 @@ func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigni
 		return err
 	}
 	if _, row, _, ok := r.current(); !ok || row.GetPem() != o.GetPem() {
-		return nil // too late: another one is wanted
+		return nil // The state did not take the certificate, because it wants a newer one by now.
 	}
 	r.worker.controller.metrics.issued.Observe(r.worker.cfg.Now().Sub(r.wantedSince(r.row)).Seconds())
 	r.worker.log.Info("logical cloud certificate stored", attrs...)

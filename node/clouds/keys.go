@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// Limits of concurrently generated keys. An RSA key takes a core for seconds.
+// These constants limit how many keys are generated concurrently. An RSA key is slow: it occupies a core for seconds.
 const (
 	quickKeys = 32
 	slowKeys  = 1
@@ -30,7 +30,7 @@ type keyGenerator struct {
 	slow       chan struct{}
 
 	mu      sync.Mutex
-	reasons map[keyID]reason // of pending keys
+	reasons map[keyID]reason // reasons has an entry for each key that is being generated.
 }
 
 // keyID identifies a key to generate.
@@ -124,7 +124,7 @@ func (k *keyGenerator) generate(ctx context.Context, cloud *fsmpb.LogicalCloud) 
 	if algorithm != certificate.RSA4096 {
 		defer release()
 	} else {
-		release() // the next one may start while this one is proposed
+		release() // The next RSA key may be generated while this one is proposed.
 	}
 	defer key.Zero()
 	return k.install(ctx, cloud, key)
@@ -189,10 +189,10 @@ func sealKey(ring *seal.Keyring, command *fsmpb.InstallCloudKey, plain []byte) (
 	return err
 }
 
-// nextRequest names the CSR of a row's next round. The name is unpredictable.
+// nextRequest returns the request for a row's next round, with an unpredictable name for the CSR.
 func nextRequest(view *fsm.View, row *fsmpb.Certificate) *fsmpb.CertificateRequest {
 	var random [8]byte
-	_, _ = rand.Read(random[:]) // never fails
+	_, _ = rand.Read(random[:]) // crypto/rand.Read never fails.
 	round := row.GetRound() + 1
 	return &fsmpb.CertificateRequest{
 		Project: row.GetProject(), Cloud: row.GetCloud(), Reference: row.GetReference(),

@@ -18,27 +18,27 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/monitor"
 )
 
-// Field managers of labels that came from EMCO. They stay managers beside us, so that the end of a
-// cloud leaves these labels, and with them the namespace's pod security.
+// These field managers own the labels that came from EMCO. They remain owners beside Keysteward's own field manager, so
+// that terminating a cloud does not remove these labels, which may enforce the namespace's pod security.
 const (
 	managerRsync    = "rsync"
 	managerImported = certificate.FieldManager + "-imported"
 )
 
-// labelRemark begins all remarks about labels.
+// labelRemark is the prefix of all remarks about labels.
 const labelRemark = "labels "
 
 // labelOwners says who has set a label of a namespace.
 type labelOwners struct {
-	applied bool     // by us
-	others  []string // field managers
+	applied bool     // applied is set if Keysteward applied the label.
+	others  []string // others are the other field managers that own it.
 }
 
 func (o labelOwners) imported() bool {
 	return len(o.others) > 0 && !slices.ContainsFunc(o.others, func(m string) bool { return m != managerRsync && m != managerImported })
 }
 
-// ownersOfLabels omits labels that no cloud can have.
+// ownersOfLabels returns the owners of each label of a namespace. It omits the labels that a cloud cannot set.
 func ownersOfLabels(n *core.Namespace) map[string]labelOwners {
 	all := make(map[string]labelOwners)
 	for _, entry := range n.ManagedFields {
@@ -67,8 +67,9 @@ func ownersOfLabels(n *core.Namespace) map[string]labelOwners {
 	return all
 }
 
-// takeOverLabels changes and removes labels from EMCO as the clouds want. It adds to labels those that
-// we cannot remove: staying one of their managers is how [worker.labelRemarks] finds them later.
+// takeOverLabels changes and removes labels that came from EMCO, as the clouds in the namespace require. If an unwanted
+// label cannot be removed, it is added to labels. Keysteward then remains one of its field managers, which is how
+// [worker.labelRemarks] finds the label later.
 func (w *worker) takeOverLabels(ctx context.Context, c *connection, view *fsm.View, n *core.Namespace, labels map[string]string) error {
 	changes := make(map[string]any)
 	for name, owners := range ownersOfLabels(n) {
@@ -98,8 +99,8 @@ func (w *worker) takeOverLabels(ctx context.Context, c *connection, view *fsm.Vi
 	return nil
 }
 
-// isBeingLeft reports whether a cloud is being removed from a namespace. Its labels are no longer
-// wanted, although nobody has removed them.
+// isBeingLeft reports whether a cloud is being removed from a namespace. The labels of such a cloud are no longer wanted,
+// but no operator has asked to remove them, so those that came from EMCO must stay.
 func (w *worker) isBeingLeft(view *fsm.View, namespace string) (is bool) {
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) {
 		is = is || wantsRemoval(row) && view.Cloud(row.GetProject(), row.GetCloud()).GetNamespace() == namespace
@@ -107,7 +108,7 @@ func (w *worker) isBeingLeft(view *fsm.View, namespace string) (is bool) {
 	return is
 }
 
-// labelRemarks says how the labels of a namespace differ from those of a cloud after they were applied.
+// labelRemarks describes how the labels of a namespace still differ from a cloud's labels after those were applied.
 func (w *worker) labelRemarks(view *fsm.View, cloud *fsmpb.LogicalCloud, n *core.Namespace) []string {
 	left := make(map[string]string)
 	for name, owners := range ownersOfLabels(n) {

@@ -12,21 +12,21 @@ import (
 
 // link is the state of a worker's connection to its cluster.
 type link struct {
-	conn         *connection // nil before the first one
-	sealed       []byte      // kubeconfig of conn, encrypted
-	tried        []byte      // kubeconfig to which ready and unreachable refer
-	unreachable  reason      // why the cluster is unreachable; none while it is reachable
-	watchProblem reason      // why our CSRs cannot be watched
+	conn         *connection // conn is nil until the first connection is made.
+	sealed       []byte      // sealed is the encrypted kubeconfig of the latest attempt to connect.
+	tried        []byte      // tried is the encrypted kubeconfig to which ready and unreachable refer.
+	unreachable  reason      // unreachable says why the cluster is unreachable. It is zero otherwise.
+	watchProblem reason      // watchProblem says why our CSRs cannot be watched.
 	ready        bool
-	changed      chan struct{} // closed when any of this changes, or to end all pauses
-	reconnect    chan struct{} // closed to reconnect
+	changed      chan struct{} // changed is closed and replaced by wakeAll.
+	reconnect    chan struct{} // reconnect is closed and replaced to make the worker reconnect.
 }
 
 func newLink() link {
 	return link{changed: make(chan struct{}), reconnect: make(chan struct{}), unreachable: reason{}}
 }
 
-// wakeAll ends all pauses.
+// wakeAll wakes every goroutine that waits for the connection or backs off after a failure.
 func (l *link) wakeAll() {
 	close(l.changed)
 	l.changed = make(chan struct{})
@@ -56,7 +56,8 @@ func (w *worker) keepConnected(ctx context.Context) {
 			return
 		}
 		w.mu.Lock()
-		w.link.sealed = cluster.GetSealed() // so that a newer one is tried at once, whatever the result
+		// With this set, link.check notices a newer kubeconfig at once, even if this attempt fails.
+		w.link.sealed = cluster.GetSealed()
 		w.mu.Unlock()
 		c, err := w.open(ctx, cluster)
 		if err == nil {
@@ -77,7 +78,8 @@ func (w *worker) keepConnected(ctx context.Context) {
 	}
 }
 
-// use uses a connection until it is replaced. Its context, which tasks use, ends then.
+// use publishes a connection and watches CSRs on it until the worker reconnects or ctx ends. It then cancels the
+// connection's lifetime, which interrupts the tasks that use it.
 func (w *worker) use(ctx context.Context, c *connection, sealed []byte, reconnect <-chan struct{}) {
 	defer c.close()
 	watching, stop := context.WithCancel(ctx)
@@ -141,7 +143,7 @@ func (w *worker) noteWatch(c *connection, err error) {
 		w.log.Warn("CSR watch failed", "code", why.code, "reason", why.detail)
 	}
 	if !w.link.ready {
-		w.checkDriftSoon() // what remained there meanwhile
+		w.checkDriftSoon() // Objects may have drifted while the cluster was unreachable.
 	}
 	w.link.ready = true
 	w.link.unreachable = reason{}
@@ -168,7 +170,7 @@ func (w *worker) setUnreachable(c *connection, why reason) {
 	w.controller.metrics.reach(w.key, false)
 }
 
-// reconnectIfUnreachable ends the pause after a failed attempt to connect.
+// reconnectIfUnreachable makes the worker reconnect at once if the cluster is marked as unreachable.
 func (w *worker) reconnectIfUnreachable() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -196,7 +198,7 @@ func (w *worker) connected(ctx context.Context) (*connection, error) {
 	}
 }
 
-// connection returns none that was made with an earlier kubeconfig.
+// connection implements route. It never returns a connection or a reason that belongs to an earlier kubeconfig.
 func (w directRoute) connection() (*connection, reason) {
 	sealed := w.registered().GetSealed()
 	w.mu.Lock()
@@ -210,14 +212,14 @@ func (w directRoute) connection() (*connection, reason) {
 	return nil, w.link.unreachable
 }
 
-// called returns a channel that is closed to end pauses.
-func (w *worker) called() <-chan struct{} {
+// linkChanged returns a channel that the next link.wakeAll closes.
+func (w *worker) linkChanged() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.link.changed
 }
 
-// unwatched returns why CSRs cannot be watched, nil if they can.
+// unwatched returns why CSRs cannot be watched, or nil if they can.
 func (w *worker) unwatched() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

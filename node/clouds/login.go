@@ -23,8 +23,8 @@ import (
 // errNotAuthenticated means that the API server does not know the user of a certificate.
 var errNotAuthenticated = errors.New("the API server does not authenticate the certificate's user")
 
-// checkLogins has certificates replaced that the cluster no longer accepts, as after its CA was
-// replaced. It tries them oldest first, and trusts all of an issuer once one of them logs in.
+// checkLogins finds the certificates that the cluster no longer accepts, for example after its CA was replaced, and has
+// them issued again. It tries the oldest certificates first. Once one logs in, it skips the others of the same issuer.
 func (w *worker) checkLogins(ctx context.Context, c *connection) error {
 	view := w.session.View()
 	if !fsm.LiveChanges(view.Meta()) {
@@ -56,7 +56,7 @@ func (w *worker) checkLogins(ctx context.Context, c *connection) error {
 	return w.observer.observe(ctx, rejected...)
 }
 
-// issuerOf identifies the CA of a certificate, as far as the certificate does.
+// issuerOf identifies the CA of a certificate by the issuer's name and key ID. It returns "" for invalid input.
 func issuerOf(text string) string {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {
@@ -69,7 +69,7 @@ func issuerOf(text string) string {
 	return string(leaf.RawIssuer) + string(leaf.AuthorityKeyId)
 }
 
-// logIn is authenticate with the key of a cloud's user.
+// logIn decrypts the key of a cloud's user, and calls authenticate with that key and the certificate chain.
 func (w *worker) logIn(ctx context.Context, c *connection, cloud *fsmpb.LogicalCloud, chain []byte) error {
 	der, err := w.cfg.Secrets.CloudKey(ctx, cloud)
 	if err != nil {
@@ -106,7 +106,7 @@ func (c *connection) authenticate(ctx context.Context, user string, key certific
 	self, err := client.Self(ctx)
 	switch {
 	case apierrors.IsForbidden(err) && strings.Contains(err.Error(), user):
-		return nil // the message names the right user
+		return nil // The request was forbidden, but its error shows that the right user was authenticated.
 	case apierrors.IsForbidden(err) && strings.Contains(err.Error(), "system:anonymous"):
 		return fmt.Errorf("%w: it does not see client certificates", errNotAuthenticated)
 	case apierrors.IsUnauthorized(err):

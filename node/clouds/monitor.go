@@ -16,12 +16,13 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// pollPause grows with the time for which nothing has happened.
+// pollPause returns the time until the next poll. It grows with the time since the last activity, up to healthEvery.
 func pollPause(since time.Time) time.Duration {
 	return min(pollEvery+time.Since(since)/10, healthEvery)
 }
 
-// obtainFromMonitor is submit and follow without reading CSRs.
+// obtainFromMonitor does the work of submit and follow in a cluster whose CSRs are not read directly. It polls the copy
+// that EMCO's monitor keeps in a ResourceBundleState.
 func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
 	if r.row.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
 		if err := r.submitForMonitor(ctx); err != nil {
@@ -69,8 +70,8 @@ func (r *csrTask) submitForMonitor(ctx context.Context) error {
 	return r.report(ctx, got, fsmpb.CertificateObservation_KIND_APPROVED, reason{})
 }
 
-// createApproved creates a CSR for monitor to report, and approves the API server's response. An
-// existing CSR is never approved, because its copy in a ResourceBundleState proves nothing.
+// createApproved creates a CSR that EMCO's monitor will report, and approves the object that the API server returns. It
+// never approves an existing CSR, because other parties can write the copy in a ResourceBundleState.
 func (c *connection) createApproved(
 	ctx context.Context, wanted certificate.Wanted, now time.Time,
 ) (*certificates.CertificateSigningRequest, error) {
@@ -93,8 +94,8 @@ func (c *connection) createApproved(
 		metav1.UpdateOptions{FieldManager: certificate.FieldManager})
 }
 
-// noteSilence reports a missing certificate, and finally gives up the CSR: it may have been deleted,
-// or monitor may have missed its change.
+// noteSilence reports a missing certificate after SilentAfter, and abandons the CSR after FailAfter. By then the CSR may
+// have been deleted, or EMCO's monitor may have missed its change.
 func (r *csrTask) noteSilence(ctx context.Context, got *certificates.CertificateSigningRequest, waited time.Duration) error {
 	if waited > r.worker.cfg.FailAfter {
 		return r.fail(ctx, silence(r.wanted, got))
@@ -112,7 +113,7 @@ func silence(wanted certificate.Wanted, got *certificates.CertificateSigningRequ
 	return reason{CodeMonitorSilent, "EMCO's monitor has not reported the approved CSR " + wanted.Name + ": check that it runs in the cluster"}
 }
 
-// signThroughMonitor returns the certificate for the CSR of a check.
+// signThroughMonitor does the work of awaitSigner in a cluster whose CSRs are reported by EMCO's monitor.
 func (w *worker) signThroughMonitor(ctx context.Context, c *connection, wanted certificate.Wanted) ([]byte, error) {
 	defer func() { _ = c.deleteTracked(ctx, wanted.Name) }()
 	if _, err := c.createApproved(ctx, wanted, w.cfg.Now()); err != nil {
@@ -137,7 +138,8 @@ func (c *connection) listRequests(ctx context.Context, o metav1.ListOptions) (*c
 		return c.requests.List(ctx, o)
 	}
 	list, err := c.monitor.List(ctx, o)
-	if apierrors.IsNotFound(err) { // clouds can be removed without monitor
+	// It must be possible to remove clouds from a cluster in which EMCO's monitor is not installed.
+	if apierrors.IsNotFound(err) {
 		return &certificates.CertificateSigningRequestList{}, nil
 	}
 	return list, err
@@ -155,7 +157,7 @@ func (c *connection) deleteTracked(ctx context.Context, name string) error {
 	return nil
 }
 
-// pollMonitor replaces the watch as the test of the connection.
+// pollMonitor tests the connection periodically in a cluster whose CSRs are not watched.
 func (c *connection) pollMonitor(ctx context.Context, report func(error)) {
 	for ; ctx.Err() == nil; sleep.UnlessCalled(ctx, healthEvery, nil) {
 		_, err := c.listRequests(ctx, metav1.ListOptions{LabelSelector: c.selector, Limit: 1})

@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// annotationCreatedBy has the ID of the cluster that created a namespace. Only such a namespace is
-// ever deleted; the annotation is never added later.
+// annotationCreatedBy holds the ID of the Keysteward cluster that created a namespace. Only namespaces with our ID are ever
+// deleted. The annotation is never added to an existing namespace.
 const annotationCreatedBy = "keysteward.io/created-by"
 
 // lockNamespace serializes decisions about a namespace.
@@ -34,8 +34,8 @@ func (w *worker) lockNamespace(name string) (unlock func()) {
 	return lock.Unlock
 }
 
-// namespaceLabels returns the labels that all clouds of the cluster want for a namespace, and who may
-// use it, in words; that is empty if nobody does.
+// namespaceLabels returns the merged labels that the clouds in this Kubernetes cluster want for a namespace. usedBy is a
+// sentence for operators that says who uses or may use the namespace. It is empty if no cloud does.
 func (w *worker) namespaceLabels(view *fsm.View, namespace string) (labels map[string]string, usedBy string) {
 	labels = make(map[string]string)
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, k clusterMatch) {
@@ -96,7 +96,7 @@ func (c *connection) labelNamespace(ctx context.Context, name, id string, labels
 	all[certificate.LabelClusterID] = id
 	configuration := namespaceConfiguration(kubeclient.ApplyMeta{Name: name, Labels: all})
 	options := applyOptions
-	options.Force = false // keep labels of others in their namespace
+	options.Force = false // Labels that other parties own are overwritten only if mayForce allows it.
 	done, err := c.core.Namespaces().Apply(ctx, configuration, options)
 	if apierrors.IsConflict(err) {
 		err = c.mayForce(ctx, name, id, err)
@@ -113,8 +113,8 @@ func (c *connection) labelNamespace(ctx context.Context, name, id string, labels
 	return done, nil
 }
 
-// getUnshared returns a namespace unless another Keysteward has clouds in it: they would remove each
-// other's labels, and one of them the namespace.
+// getUnshared returns a namespace, or an error if another Keysteward cluster has clouds in it. The two would remove each
+// other's labels, and one of them could delete the namespace.
 func (c *connection) getUnshared(ctx context.Context, name, id string) (*core.Namespace, error) {
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -127,8 +127,8 @@ func (c *connection) getUnshared(ctx context.Context, name, id string) (*core.Na
 	return found, nil
 }
 
-// mayForce returns nil if we created a namespace and so may overwrite its labels; otherwise why
-// not.
+// mayForce returns nil if this Keysteward cluster created the namespace and may therefore overwrite its labels. Otherwise
+// it returns an error that explains the conflict.
 func (c *connection) mayForce(ctx context.Context, name, id string, conflict error) error {
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
 	switch {
@@ -145,7 +145,7 @@ func (c *connection) mayForce(ctx context.Context, name, id string, conflict err
 	return nil
 }
 
-// usedByOthers reports whether another Keysteward has objects in a namespace.
+// usedByOthers reports whether another Keysteward cluster has labeled a namespace or has role bindings in it.
 func (c *connection) usedByOthers(ctx context.Context, found *core.Namespace, id string) (bool, error) {
 	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != id {
 		return true, nil
@@ -162,9 +162,9 @@ func terminating(name string) error {
 	return reasonErrorf(CodeNamespaceTerminating, "Kubernetes is still deleting namespace %s", name)
 }
 
-// releaseNamespace deletes a cloud's namespace if we created it and no other cloud uses it;
-// otherwise it removes unused labels. It succeeds once that is complete, not while the namespace
-// is being deleted, and returns why it keeps a namespace that we created.
+// releaseNamespace deletes a cloud's namespace if we created it and no other cloud uses it. Otherwise it removes the labels
+// that are no longer wanted. It returns an error until Kubernetes has finished the deletion. If a namespace that we created
+// stays, kept says why.
 func (w *worker) releaseNamespace(ctx context.Context, c *connection, name string) (kept string, err error) {
 	defer w.lockNamespace(name)()
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})

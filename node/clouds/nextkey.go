@@ -8,18 +8,20 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// NextKey generates the key of the generation that an action on a cloud will begin, and names its
-// first CSRs, so that one commit decides all of it. It predicts the generation: the state machine
-// ignores the key if another one begins. It returns nil where the controller generates the key
-// later: if the action needs none or an RSA key, while another call generates one, on a sealed
-// node, and after any error.
+// NextKey generates the key for the generation that an action on a cloud will begin, and names the first CSRs, so that one
+// log entry holds the action, the key and the names. The generation is a prediction: the state machine ignores the key if a
+// different generation begins.
+//
+// NextKey returns nil if the action needs no key. It also returns nil for an RSA key, while another call is generating a
+// key, on a sealed node, and after any error. In those cases the controller generates the key later.
 func (s *Secrets) NextKey(project, name string, action fsmpb.ActOnCloud_Action) *fsmpb.InstallCloudKey {
 	if failpoint.Enabled && failpoint.Armed(PointKeyMade) {
-		return nil // only the controller reaches the point
+		return nil // Leave the key to the controller, because only it reaches the failpoint.
 	}
 	view := s.node.View()
 	cloud, rows := nextGeneration(view, project, name, action)
-	if cloud == nil || !s.generating.TryLock() { // concurrent calls would predict the same generation
+	// Concurrent calls would predict the same generation, so only one of them generates a key.
+	if cloud == nil || !s.generating.TryLock() {
 		return nil
 	}
 	defer s.generating.Unlock()
@@ -55,8 +57,8 @@ func generateKey(
 	return command, sealKey(ring, command, plain)
 }
 
-// nextGeneration returns what the cloud and its rows will be, as far as the key depends on it; nil
-// if the action begins no generation.
+// nextGeneration predicts the cloud and its rows after the action, with only the fields on which the key depends. It
+// returns nil if the action begins no generation.
 func nextGeneration(view *fsm.View, project, name string, action fsmpb.ActOnCloud_Action) (*fsmpb.LogicalCloud, []*fsmpb.Certificate) {
 	now := view.Cloud(project, name)
 	var references []string

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	maxObservations     = 1024      // per command
-	maxObservationBytes = 512 << 10 // per command
-	proposers           = 2         // concurrent commands
+	maxObservations     = 1024      // This many observations fit into one command.
+	maxObservationBytes = 512 << 10 // This many bytes of observations fit into one command.
+	proposers           = 2         // This many commands are proposed concurrently.
 )
 
 // controllerCaller identifies the controller in audit records.
@@ -31,15 +31,15 @@ type observer struct {
 
 type observation struct {
 	*fsmpb.CertificateObservation
-	done chan error // buffered
+	done chan error // done is buffered, so that the proposer never blocks.
 }
 
 func newObserver(s Session) *observer {
 	return &observer{session: s, wake: make(chan struct{}, proposers)}
 }
 
-// observe proposes observations and waits until they are applied. Outdated ones count as applied.
-// Either all of them get an error or none.
+// observe proposes observations and waits until they are applied. Outdated observations count as applied. They may be split
+// over several commands; observe returns the first error.
 func (o *observer) observe(ctx context.Context, seen ...*fsmpb.CertificateObservation) error {
 	list := make([]*observation, len(seen))
 	o.mu.Lock()

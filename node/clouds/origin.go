@@ -9,8 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// origin returns the API request that caused the task, if this leader received it. Renewals have
-// none.
+// origin returns the API request that caused the task, if this leader received it. Renewals have no origin.
 func (t *task) origin() tracing.Origin {
 	_, row, _ := t.worker.row(t.key.rowKey)
 	if t.key.kind == taskCertificate && row.GetPem() != "" {
@@ -35,7 +34,7 @@ func (t *task) startSpan(ctx context.Context, name string) (context.Context, tra
 	))
 }
 
-// logAttrs returns log attributes, including the ID of that request.
+// logAttrs returns the task's log attributes, including the ID of the API request that caused the task.
 func (t *task) logAttrs(more ...any) []any {
 	list := append([]any{"certificate", t.key.String()}, more...)
 	if id := t.origin().RequestID; id != "" {

@@ -61,11 +61,13 @@ func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, withTokens 
 	return append(list, bindings...), nil
 }
 
-// limitObjects returns the defaults before the quotas, which reject pods without them.
+// limitObjects returns the LimitRange with a cloud's defaults, followed by its quotas. The defaults come first, because a
+// quota can reject pods that state no requests and limits.
 func limitObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
 	var list []policyObject
 	if s := fsm.PlannedSettings(cloud); len(s.GetDefaultRequests())+len(s.GetDefaultLimits()) > 0 {
-		asked := make(map[string]string) // as the API server would complete them
+		// A missing default request takes the value of the default limit, because the API server would fill it in that way.
+		asked := make(map[string]string)
 		maps.Copy(asked, s.GetDefaultLimits())
 		maps.Copy(asked, s.GetDefaultRequests())
 		requests, badRequest := resourceList("default requests", asked)

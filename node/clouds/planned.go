@@ -14,11 +14,12 @@ type PlannedObject struct {
 	Name string
 }
 
-// PlannedObjects returns what a cloud's plan has in the cluster of a main row, without CSRs.
+// PlannedObjects returns the objects that a cloud's plan has in the cluster of a main row. CSRs are not included.
 func PlannedObjects(view *fsm.View, row *fsmpb.Certificate) []PlannedObject {
 	cloud := view.Cloud(row.GetProject(), row.GetCloud())
 	list := []PlannedObject{{core.SchemeGroupVersion.WithKind("Namespace"), cloud.GetNamespace()}}
-	objects, _ := policyObjects(owner(view, row), cloud, tokenUsers(view, row, cloud)...) // the row's reason reports an invalid plan
+	// The error of an invalid plan is ignored here, because the row's reason reports it.
+	objects, _ := policyObjects(owner(view, row), cloud, tokenUsers(view, row, cloud)...)
 	for _, o := range objects {
 		list = append(list, PlannedObject{o.resource.GroupVersion().WithKind(o.configuration().Kind), o.name})
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// Kinds in the names of objects.
+// These kinds are hashed into the names of objects (see certificate.ObjectName).
 const (
 	kindPermission  = "permission"
 	kindQuota       = "quota"
@@ -25,7 +25,7 @@ const (
 	kindUser        = "user"
 )
 
-// Resources of a cloud's objects. Those that grant access are first, and so deleted first.
+// These are the resources of a cloud's objects. The lists begin with those that grant access, which are deleted first.
 var (
 	clusterRoleBindings = rbac.SchemeGroupVersion.WithResource("clusterrolebindings")
 	roleBindings        = rbac.SchemeGroupVersion.WithResource("rolebindings")
@@ -58,16 +58,16 @@ func (p objectID) String() string {
 type policyObject struct {
 	objectID
 	owner    certificate.Owner
-	rule     rbac.PolicyRule     // of roles
-	subjects []rbac.Subject      // of bindings
-	role     rbac.RoleRef        // of bindings
-	hard     core.ResourceList   // of quotas
-	defaults core.LimitRangeItem // of limit ranges
+	rule     rbac.PolicyRule     // rule is set for roles.
+	subjects []rbac.Subject      // subjects is set for bindings.
+	role     rbac.RoleRef        // role is set for bindings.
+	hard     core.ResourceList   // hard is set for quotas.
+	defaults core.LimitRangeItem // defaults is set for limit ranges.
 }
 
 var applyOptions = metav1.ApplyOptions{FieldManager: certificate.FieldManager, Force: true}
 
-// apply applies the object.
+// apply creates or updates the object by server-side apply.
 func (p *policyObject) apply(ctx context.Context, c *connection) error {
 	var err error
 	switch configuration := p.configuration(); p.resource {
@@ -131,7 +131,7 @@ func (p *policyObject) configuration() *kubeclient.ApplyConfiguration {
 	}
 }
 
-// matches reports whether an object in the cluster matches.
+// matches reports whether an object in the cluster has the planned labels and content.
 func (p *policyObject) matches(found metav1.Object) bool {
 	have := found.GetLabels()
 	for key, value := range p.owner.Labels() {

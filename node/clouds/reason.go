@@ -13,56 +13,56 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/apierror"
 )
 
-// Why a logical cloud waits in one of its clusters: the codes of Certificate.code. They are stable,
-// and programs may use them.
+// These codes say why a logical cloud waits in one of its clusters. They are stored in Certificate.code. They are stable,
+// so programs may use them.
 const (
-	// CodeUnreachable: the API server returns no usable response.
+	// CodeUnreachable means that the API server returns no usable response.
 	CodeUnreachable = "cluster-unreachable"
-	// CodeAuthority: the API server did not prove that it is the registered one.
+	// CodeAuthority means that the API server did not prove that it is the registered one.
 	CodeAuthority = "cluster-authority"
-	// CodeUnauthorized: the API server rejects the registered credentials (401).
+	// CodeUnauthorized means that the API server rejects the registered credentials (401).
 	CodeUnauthorized = "cluster-unauthorized"
-	// CodeOtherCluster: this is another Kubernetes cluster than the one with the clouds.
+	// CodeOtherCluster means that the address leads to a different Kubernetes cluster than the one that has the clouds.
 	CodeOtherCluster = "other-cluster"
-	// CodeForbidden: the registered credentials lack a permission, which the detail names.
+	// CodeForbidden means that the registered credentials lack a permission, which the detail names.
 	CodeForbidden = "forbidden"
-	// CodeSealed: this leader cannot decrypt the cluster's secrets.
+	// CodeSealed means that this leader cannot decrypt the cluster's secrets.
 	CodeSealed = "sealed"
-	// CodePendingApproval: the CSR is not approved yet.
+	// CodePendingApproval means that the CSR is not approved yet.
 	CodePendingApproval = "csr-pending-approval"
-	// CodeSignerSilent: the CSR is approved, but no certificate was issued yet.
+	// CodeSignerSilent means that the CSR is approved, but no certificate was issued yet.
 	CodeSignerSilent = "signer-silent"
-	// CodeForeignRequest: another party's object has the name of the CSR.
+	// CodeForeignRequest means that another party's object has the name of the CSR.
 	CodeForeignRequest = "foreign-csr"
-	// CodeRequestGone: the CSR was deleted before a certificate was issued.
+	// CodeRequestGone means that the CSR was deleted before a certificate was issued.
 	CodeRequestGone = "csr-gone"
-	// CodeRefused: the issued certificate does not match the CSR.
+	// CodeRefused means that the issued certificate does not match the CSR.
 	CodeRefused = "certificate-refused"
-	// CodeRejected: the API server no longer accepts a certificate; another one is requested.
+	// CodeRejected means that the API server no longer accepts a certificate; another one is requested.
 	CodeRejected = "certificate-rejected"
-	// CodeClock: the issued certificate is not valid at this leader's time.
+	// CodeClock means that the issued certificate is not valid at this leader's time.
 	CodeClock = "clock"
-	// CodeNamespaceTerminating: the namespace is still being deleted.
+	// CodeNamespaceTerminating means that the namespace is still being deleted.
 	CodeNamespaceTerminating = "namespace-terminating"
-	// CodeNamespaceMissing: a permission requires a namespace that does not exist.
+	// CodeNamespaceMissing means that a permission requires a namespace that does not exist.
 	CodeNamespaceMissing = "namespace-missing"
-	// CodeLabelTaken: another party manages a label of a namespace that we did not create.
+	// CodeLabelTaken means that another party manages a label of a namespace that we did not create.
 	CodeLabelTaken = "label-taken"
-	// CodeApplyFailed: Kubernetes rejects an object.
+	// CodeApplyFailed means that Kubernetes rejects an object.
 	CodeApplyFailed = "apply-failed"
-	// CodeStuck: objects of a terminated cloud cannot be deleted.
+	// CodeStuck means that objects of a terminated cloud cannot be deleted.
 	CodeStuck = fsm.CodeStuck
-	// CodeInternal: this Keysteward cluster failed; its log has details.
+	// CodeInternal means that this Keysteward cluster failed; its log has details.
 	CodeInternal = "internal"
-	// CodeKubeconfig: the registered kubeconfig is invalid.
+	// CodeKubeconfig means that the registered kubeconfig is invalid.
 	CodeKubeconfig = "kubeconfig-invalid"
-	// CodeDenied: the CSR was denied, which is final.
+	// CodeDenied means that the CSR was denied, which is final.
 	CodeDenied = "denied"
-	// CodeFailed: the signer rejected the CSR, which is final.
+	// CodeFailed means that the signer rejected the CSR, which is final.
 	CodeFailed = "failed"
-	// CodeRsync: EMCO's rsync or its etcd cannot be used.
+	// CodeRsync means that EMCO's rsync or its etcd cannot be used.
 	CodeRsync = "rsync-unavailable"
-	// CodeMonitorSilent: EMCO's monitor does not report the CSR.
+	// CodeMonitorSilent means that EMCO's monitor does not report the CSR.
 	CodeMonitorSilent = "monitor-silent"
 )
 
@@ -71,7 +71,8 @@ const maxDetail = 1024
 
 type reason struct{ code, detail string }
 
-// Problem is why something does not work in a Kubernetes cluster: one of the codes, and words.
+// Problem says why something does not work in a Kubernetes cluster. Code is one of the Code constants, and Detail is a text
+// for operators.
 type Problem struct{ Code, Detail string }
 
 // Error implements error.
@@ -85,7 +86,7 @@ func problemOf(err error) *Problem {
 // reasonError is an error with a reason.
 type reasonError struct {
 	reason
-	err error // may be nil
+	err error // err may be nil.
 }
 
 // Error implements error.
@@ -98,8 +99,8 @@ func reasonErrorf(code, format string, args ...any) error {
 	return &reasonError{reason: reason{code, fmt.Sprintf(format, args...)}}
 }
 
-// explain returns the reason for an error; none for nil. It is equal for repeated errors, so that
-// they are logged once.
+// explain returns the reason for an error, or the zero value for nil. A repeated error yields the same reason, so that
+// callers can log it once.
 func explain(err error) reason {
 	r := reasonOf(err)
 	r.detail = shorten(r.detail)
@@ -165,7 +166,8 @@ func mainError(errs []error) error {
 	return found
 }
 
-// joinErrors joins errors: it has the code of the most important one and the texts of all.
+// joinErrors combines errors into one, which has the code of the most important error. Unless the whole cluster is
+// unreachable, its detail has the texts of all errors.
 func joinErrors(errs []error) error {
 	main := mainError(errs)
 	if main == nil {

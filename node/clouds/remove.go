@@ -46,7 +46,8 @@ func (t *task) remove(ctx context.Context, c *connection) error {
 	return nil
 }
 
-// removed is the observation that ends a removal. kept is why the namespace stays, if that needs a remark.
+// removed returns the observation that ends a removal. If kept is not empty, it says why the namespace stays, and may
+// become a remark.
 func (w *worker) removed(view *fsm.View, row *fsmpb.Certificate, kept string) *fsmpb.CertificateObservation {
 	o := newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
 	if kept != "" && fsm.LiveChanges(view.Meta()) && !w.hasOtherReference(view, row) {
@@ -55,8 +56,8 @@ func (w *worker) removed(view *fsm.View, row *fsmpb.Certificate, kept string) *f
 	return o
 }
 
-// hasOtherReference reports whether a row's cloud stays in this cluster, as when its reference is
-// renamed.
+// hasOtherReference reports whether a row's cloud stays in this cluster through another reference, for example because the
+// reference was renamed.
 func (w *worker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate) bool {
 	matching := w.matchingClusters(view)
 	for other := range view.Certificates(row.GetProject(), row.GetCloud()) {

@@ -6,14 +6,14 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// route is the way by which a worker reaches its cluster. Values are comparable.
+// route is the way by which a worker reaches its cluster. Implementations must be comparable with ==.
 type route interface {
 	// run does the worker's tasks until ctx ends, and returns after all its goroutines have ended.
 	run(ctx context.Context)
 	// check fills in the report of [Controller.Check].
 	check(ctx context.Context, r *Report) error
-	// connection returns the connection to the API server, or why there is none. Both are empty during
-	// the first attempt.
+	// connection returns the connection to the API server, or the reason why there is none. Both results are zero during the
+	// first attempt to connect.
 	connection() (*connection, reason)
 }
 

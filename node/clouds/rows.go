@@ -9,9 +9,10 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
+// rowKey identifies a row of the replicated state.
 type rowKey struct {
 	project, cloud, reference string
-	user                      uint64 // generation of a further user; 0 for the main row
+	user                      uint64 // user is the generation of a row for one user, and 0 for the main row.
 }
 
 func keyOf(row *fsmpb.Certificate) rowKey {
@@ -29,7 +30,7 @@ func cloudOf(view *fsm.View, row *fsmpb.Certificate) *fsmpb.LogicalCloud {
 
 func (k rowKey) String() string { return k.project + "/" + k.cloud + "/" + k.reference }
 
-// owner identifies the objects of a row.
+// owner returns the identity from which the names and labels of a row's objects are derived.
 func owner(view *fsm.View, row *fsmpb.Certificate) certificate.Owner {
 	return certificate.Owner{
 		ClusterID: view.Meta().GetClusterId(), Project: row.GetProject(), Cloud: row.GetCloud(),
@@ -46,8 +47,7 @@ func newObservation(row *fsmpb.Certificate, kind fsmpb.CertificateObservation_Ki
 	}
 }
 
-// wantsCertificate reports whether a row's certificate needs work now. Without the cloud's key it
-// does not.
+// wantsCertificate reports whether a row's certificate needs work now. No work is possible until the cloud has its key.
 func wantsCertificate(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now time.Time) bool {
 	if row.GetRemoving() || cloud.GetKey() == nil || cloud.GetGeneration() != row.GetGeneration() || !fsm.IsUp(cloud) {
 		return false
@@ -77,8 +77,8 @@ func wantsObjects(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) bool {
 // wantsRemoval reports whether objects may remain in a cluster that a cloud no longer uses.
 func wantsRemoval(row *fsmpb.Certificate) bool { return row.GetRemoving() && !row.GetRemoved() }
 
-// renewAt returns when to renew a certificate: after two thirds of its lifetime, plus up to a
-// twentieth, so that certificates issued together are not renewed together.
+// renewAt returns when to renew a certificate. That is the recorded time, normally after two thirds of the lifetime, plus
+// up to a twentieth of the lifetime, so that certificates issued together are not renewed together.
 func renewAt(row *fsmpb.Certificate) time.Time {
 	spread := (row.GetNotAfterWallMs() - row.GetNotBeforeWallMs()) / 20
 	h := fnv.New64a()
@@ -93,8 +93,8 @@ func renewAt(row *fsmpb.Certificate) time.Time {
 // minRenewalPause is the least time between a certificate's arrival and its renewal.
 const minRenewalPause = 30 * time.Second
 
-// earliestRenewal keeps a certificate that is due when it arrives from being renewed in a loop.
-// That happens if clocks differ, or if the signer's CA expires soon.
+// earliestRenewal returns the earliest time at which a new certificate may be renewed. It prevents a loop of renewals if
+// certificates are already due when they arrive, which happens if clocks differ or the signer's CA expires soon.
 func earliestRenewal(arrived, expires time.Time) time.Time {
 	return arrived.Add(max(minRenewalPause, expires.Sub(arrived)/2))
 }

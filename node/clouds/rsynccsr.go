@@ -13,9 +13,9 @@ import (
 // rsyncRequest is what a task remembers about its CSRs between passes.
 type rsyncRequest struct {
 	name     string
-	since    time.Time // when rsync had finished its context
+	since    time.Time // since is when rsync was last seen working on the CSR's context.
 	failures int
-	next     time.Time // of the next attempt
+	next     time.Time // next is the earliest time of the next attempt.
 }
 
 // certify takes one step toward a certificate.
@@ -43,7 +43,7 @@ func (p *rsyncPass) certify(ctx context.Context, t *task) {
 func (p *rsyncPass) obtain(ctx context.Context, t *task, row *fsmpb.Certificate, c *rsync.Context) error {
 	cloud := cloudOf(p.view, row)
 	r := &csrTask{task: t, row: row, cloud: cloud, wanted: wantedRequest(p.view, row, cloud)}
-	r.wanted.UID = types.UID("appcontext-" + c.ID) // monitor may not report the real one
+	r.wanted.UID = types.UID("appcontext-" + c.ID) // EMCO's monitor may not report the real UID.
 	if err := c.AddRequest(r.wanted); err != nil {
 		return r.fail(ctx, reason{CodeForeignRequest, err.Error()})
 	}
@@ -64,7 +64,7 @@ func (p *rsyncPass) obtain(ctx context.Context, t *task, row *fsmpb.Certificate,
 			t.setReason(p.slow(t))
 		}
 	case installed.open:
-		// A restarted rsync fails at its second approval, and the certificate arrives all the same.
+		// After a restart, rsync approves the CSR again and reports a failure. The certificate still arrives, so wait for it.
 		t.setReason(installed.why)
 		if waited > p.worker.cfg.SilentAfter {
 			return r.fail(ctx, installed.why)

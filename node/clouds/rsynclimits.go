@@ -10,8 +10,8 @@ import (
 
 func isLimit(r *rsync.Record) bool { return r.Has(kindResourceQuota) || r.Has(kindLimitRange) }
 
-// installLimit installs a quota or the defaults: as a new object, unless it has taken the place of
-// an old one.
+// installLimit installs a quota or the LimitRange with the defaults. It creates a new object, unless replaceBlocked has
+// chosen an old object to patch instead.
 func (p *rsyncPass) installLimit(ctx context.Context, c *rsync.Context, namespace stage) stage {
 	name := cloudName{c.Project, c.Cloud}
 	old, inPlace := p.replaced[c.ID]
@@ -29,13 +29,13 @@ func (p *rsyncPass) installLimit(ctx context.Context, c *rsync.Context, namespac
 	return result
 }
 
-// replaceBlocked patches an obsolete limit of the same cloud for each one that cannot be created: a
-// quota can limit the number of quotas, and deleting it first would leave the namespace unlimited.
-// This is the second choice, because rsync reports a rejected patch as applied.
+// replaceBlocked handles the quotas and limit ranges that cannot be created, for example because a quota limits the number
+// of quotas. For each one, it patches an obsolete object of the same cloud and kind. Deleting the old object first would
+// leave the namespace without limits. Patching is only the fallback, because rsync reports a rejected patch as applied.
 func (p *rsyncPass) replaceBlocked(ctx context.Context) {
 	for _, c := range p.blocked {
 		_, kind, _ := strings.Cut(c.Resources[0], "+")
-		for _, r := range slices.DeleteFunc(p.cluster.Records(), func(r rsync.Record) bool { return !p.isSpare(&r, c) || !r.Has(kind) }) {
+		for _, r := range slices.DeleteFunc(p.cluster.Records(), func(r rsync.Record) bool { return !p.isReplaceable(&r, c) || !r.Has(kind) }) {
 			if p.err != nil {
 				return
 			}
@@ -49,8 +49,9 @@ func (p *rsyncPass) replaceBlocked(ctx context.Context) {
 	}
 }
 
-// isSpare reports whether a context limits nothing that is still needed, or is the predecessor of c.
-func (p *rsyncPass) isSpare(r *rsync.Record, c *rsync.Context) bool {
+// isReplaceable reports whether the obsolete context r may be patched to become c. That is so if r is the predecessor of c, or if
+// the limit in r is not waiting for a successor of its own.
+func (p *rsyncPass) isReplaceable(r *rsync.Record, c *rsync.Context) bool {
 	return !p.wanted[r.ID] && r.Project == c.Project && r.Cloud == c.Cloud && r.Generation <= c.Generation &&
 		(r.Slot == c.Slot || !p.limiting[r.Slot])
 }

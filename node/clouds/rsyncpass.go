@@ -10,30 +10,41 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/rsync"
 )
 
-// rsyncPass takes one step with each context of a cluster, toward one view of the state.
+// rsyncPass advances each AppContext of a cluster by one step toward one view of the state. An AppContext ("context") is a
+// set of objects in etcd that EMCO's rsync applies. A slot names a planned object; each revision of the plan has a new
+// context for the slot.
 type rsyncPass struct {
 	worker  rsyncRoute
 	cluster *rsync.Cluster
 	view    *fsm.View
 
-	wanted    map[string]bool         // IDs
-	replacing map[string]bool         // slots whose next context is neither applied nor failed
-	unlimited map[cloudName]bool      // not all of its quotas are applied
-	limiting  map[string]bool         // slots of quotas that are not applied
-	replaced  map[string]rsync.Record // contexts that are patched, by the ID of the one that could not be created
-	blocked   []*rsync.Context        // quotas that cannot be created
-	remarks   map[cloudName][]string
-	objects   map[cloudName]stage // installations and removals
-	requests  map[cloudName]stage // removals of CSRs
+	// wanted has the IDs of the contexts that the state needs.
+	wanted map[string]bool
+	// replacing has the slots of permissions whose next context has neither been applied nor failed.
+	replacing map[string]bool
+	// unlimited has the clouds whose namespace and limits are not all applied.
+	unlimited map[cloudName]bool
+	// limiting has the slots of the limits that are not applied.
+	limiting map[string]bool
+	// replaced maps the ID of a context that could not be created to the old context that is patched instead.
+	replaced map[string]rsync.Record
+	// blocked has the contexts of the limits that cannot be created.
+	blocked []*rsync.Context
+	remarks map[cloudName][]string
+	// objects has the progress of each cloud's installations and removals, except for CSRs.
+	objects map[cloudName]stage
+	// requests has the progress of the removals of each cloud's CSRs.
+	requests map[cloudName]stage
 
 	waiting bool
 	health  reason
-	err     error // no step follows it
+	// err is the first error. The pass takes no further step after it.
+	err error
 }
 
 type cloudName struct{ project, cloud string }
 
-// stage is the progress of several contexts. Its zero value is done.
+// stage is the combined progress of several contexts. The zero value means that all of them are done.
 type stage struct {
 	open bool
 	why  reason
@@ -86,7 +97,7 @@ func (p *rsyncPass) run(ctx context.Context) {
 	}
 }
 
-// install takes a step with a context that was begun, or else once an earlier stage is done.
+// install advances a context by one step. It does not begin a new context until the earlier stage is done.
 func (p *rsyncPass) install(ctx context.Context, c *rsync.Context, earlier stage) stage {
 	p.wanted[c.ID] = true
 	if earlier.open && !p.cluster.Has(c.ID) || p.err != nil {
@@ -133,15 +144,15 @@ func (p *rsyncPass) applyPlan(ctx context.Context, row *fsmpb.Certificate, names
 	return all
 }
 
-// removeObsolete removes contexts that are not wanted. A permission stays until its successor is
-// applied or has failed, so that an update interrupts nobody; a quota until all new ones are applied.
+// removeObsolete removes the contexts that are no longer wanted. A permission stays until its successor is applied or has
+// failed, so that an update does not interrupt users. A quota stays until all new quotas are applied.
 func (p *rsyncPass) removeObsolete(ctx context.Context) {
 	for _, r := range p.cluster.Records() {
 		name := cloudName{r.Project, r.Cloud}
 		switch {
 		case p.err != nil, p.wanted[r.ID], p.replacing[r.Slot], isLimit(&r) && p.unlimited[name]:
-		case r.Created: // the namespace stays, and may be used again
-		case r.Generation > p.view.Meta().GetGeneration(): // an older backup was restored
+		case r.Created: // A namespace that we created stays, and may be used again.
+		case r.Generation > p.view.Meta().GetGeneration(): // An older backup was restored, and the context may be in use.
 		case r.Has(rsync.KindRequest):
 			p.requests[name] = p.requests[name].and(p.note(p.cluster.Remove(ctx, r.ID)))
 		default:

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// managedThroughRsync hides objects from the drift check of a direct registration of the same
-	// Kubernetes cluster, which does not know their names.
+	// managedThroughRsync is the managed-by label of objects that rsync applies. If the same Kubernetes cluster is also
+	// registered directly, the drift check of that registration must not see these objects, because it would delete them.
 	managedThroughRsync = certificate.ManagedBy + "-rsync"
 	kindResourceQuota   = "ResourceQuota"
 	kindLimitRange      = "LimitRange"
@@ -28,8 +28,8 @@ func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...a
 	}}
 }
 
-// installNamespace takes a step with the namespace that the clouds of these rows share. Its context
-// keeps its ID, which remembers whether we created it.
+// installNamespace advances the context of the namespace that the clouds of these rows share. That context always has the
+// same ID, because its record remembers whether we created the namespace.
 func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result stage) {
 	labels := make(map[string]string)
 	revision := uint64(0)
@@ -56,9 +56,9 @@ func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*f
 	return r.ID, p.note(progress, err)
 }
 
-// planContexts returns a context for each quota, and for each binding with its role: rsync gives up
-// a context at the first object that fails. Each revision has new contexts, and names end with the
-// context's ID, so that no late call for an old context touches a present object.
+// planContexts returns one context for each limit, and one for each binding together with its role. Contexts are small
+// because rsync abandons a context at the first object that fails. Each revision has new contexts, and object names end
+// with the context's ID, so that a late call for an old context cannot touch a current object.
 func (p *rsyncPass) planContexts(row *fsmpb.Certificate) (limits, access []*rsync.Context, err error) {
 	list, err := policyObjects(owner(p.view, row), cloudOf(p.view, row))
 	if err != nil {

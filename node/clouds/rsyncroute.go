@@ -23,7 +23,7 @@ func rsyncOf(view *fsm.View, key clusterKey) *fsmpb.Rsync {
 	return view.ClusterProvider(key.provider).GetRsync()
 }
 
-// run serves all tasks in one loop, because rsync does the work concurrently.
+// run serves all tasks in one loop. They need no goroutines, because rsync does the work concurrently.
 func (w rsyncRoute) run(ctx context.Context) {
 	var owned sync.WaitGroup
 	defer owned.Wait()
@@ -31,7 +31,8 @@ func (w rsyncRoute) run(ctx context.Context) {
 	for failures := 1; ctx.Err() == nil; failures++ {
 		via := rsyncOf(w.session.View(), w.key)
 		worked, err := w.useRsync(ctx, via)
-		if err == nil || ctx.Err() != nil || worked > w.cfg.RetryMax { // as when etcd's token has expired
+		// If the connection worked for a long time, reconnect without a backoff. For example, etcd's token may have expired.
+		if err == nil || ctx.Err() != nil || worked > w.cfg.RetryMax {
 			failures = 0
 			continue
 		}
@@ -55,7 +56,8 @@ func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time
 	}
 	defer client.Close()
 	cluster, err := client.Claim(ctx, w.session.View().Meta().GetClusterId(), w.key.provider, w.key.name, func() error {
-		return w.observeCluster(ctx, &fsmpb.ObserveCluster{}) // changes nothing, and fails after the session
+		// The empty observation changes nothing, but it fails if this node is no longer the leader.
+		return w.observeCluster(ctx, &fsmpb.ObserveCluster{})
 	})
 	if err != nil {
 		return 0, rsyncError(err)
@@ -121,7 +123,8 @@ func (w rsyncRoute) noteRsync(ctx context.Context, why reason) {
 	w.recordHealth(ctx, rsyncVersion, why)
 }
 
-// passiveTasks is assign for tasks without goroutines.
+// passiveTasks creates the missing tasks, drops the unnecessary ones and returns all that remain. Unlike
+// directRoute.assign, it starts no goroutines.
 func (w rsyncRoute) passiveTasks(view *fsm.View) []*task {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -42,7 +42,7 @@ func (s *Secrets) PutCluster(
 	})
 }
 
-// PutProvider is PutCluster for a provider and the JSON of its rsync.Config.
+// PutProvider is like PutCluster, for a cluster provider. config is the JSON of its rsync.Config.
 func (s *Secrets) PutProvider(
 	ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {

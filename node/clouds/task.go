@@ -18,7 +18,7 @@ const (
 	taskRemoval     taskKind = "removal"
 )
 
-// taskKey identifies a task, which exists at most once.
+// taskKey identifies a task. A worker has at most one task for each key.
 type taskKey struct {
 	rowKey
 	kind       taskKind
@@ -31,16 +31,16 @@ type task struct {
 	key               taskKey
 	cancel            context.CancelFunc
 	began             time.Time
-	onlyNamespaceLeft bool            // of a removal
-	planChanged       chan struct{}   // ends a pause, because permissions may have to be withdrawn
-	namespace         *core.Namespace // as it was applied
+	onlyNamespaceLeft bool            // onlyNamespaceLeft is set once a removal has deleted all other objects.
+	planChanged       chan struct{}   // planChanged ends a backoff, because permissions may have to be withdrawn.
+	namespace         *core.Namespace // namespace is the cloud's namespace as it was last applied.
 	request           rsyncRequest
 
-	// Guarded by the worker's mutex.
-	reason    reason             // why it waits
-	recording bool               // its result is being recorded
-	wanted    uint64             // last seen revision of the plan
-	interrupt context.CancelFunc // ends the current attempt
+	// The worker's mutex guards the following fields.
+	reason    reason             // reason says why the task waits.
+	recording bool               // recording is set while the task's result is being recorded.
+	wanted    uint64             // wanted is the last revision of the plan that the task has seen.
+	interrupt context.CancelFunc // interrupt ends the current attempt.
 }
 
 // run retries until nothing is left to do or ctx ends.
@@ -54,20 +54,21 @@ func (t *task) run(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		called := w.called()
-		with, done := context.WithCancel(ctx)
+		wake := w.linkChanged()
+		attempt, done := context.WithCancel(ctx)
 		w.mu.Lock()
 		t.interrupt = done
 		w.mu.Unlock()
 		stop := context.AfterFunc(c.lifetime, done) //nolint:contextcheck // ends with either context
-		err = try(with, c)
-		interrupted := with.Err() != nil
+		err = try(attempt, c)
+		interrupted := attempt.Err() != nil
 		stop()
 		done()
 		switch {
 		case ctx.Err() != nil, err == nil && !t.needed():
 			return
-		case interrupted, c.lifetime.Err() != nil: // another plan, or another kubeconfig
+		// The plan or the kubeconfig has changed, so the task starts again without a backoff.
+		case interrupted, c.lifetime.Err() != nil:
 			failures = 0
 			continue
 		}
@@ -76,9 +77,9 @@ func (t *task) run(ctx context.Context) {
 			w.log.Debug("task failed", t.logAttrs("task", t.key.kind, "error", err)...)
 		}
 		if explain(err).code == CodeNamespaceTerminating {
-			failures = min(failures, 2) // Kubernetes is still deleting it
+			failures = min(failures, 2) // Keep the backoff short while Kubernetes deletes the namespace.
 		}
-		if !t.pause(ctx, t.pauseAfter(failures), called) {
+		if !t.pause(ctx, t.pauseAfter(failures), wake) {
 			failures = 0
 		}
 	}
@@ -86,28 +87,29 @@ func (t *task) run(ctx context.Context) {
 
 func (t *task) pauseAfter(failures int) time.Duration {
 	pause := t.worker.cfg.pauseAfter(failures)
-	if t.key.kind == taskObjects { // drift checks leave its objects to this task
+	// Drift checks do not repair the objects of a pending plan, so this task must retry at least as often as they run.
+	if t.key.kind == taskObjects {
 		return min(pause, t.worker.cfg.DriftCheckEvery)
 	}
 	return pause
 }
 
-// pause is sleep that also ends when the plan changes.
-func (t *task) pause(ctx context.Context, d time.Duration, called <-chan struct{}) (byTime bool) {
+// pause sleeps for d. It ends early if wake is ready, the plan changes or ctx ends, and reports whether the full time passed.
+func (t *task) pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (byTime bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 		return true
-	case <-called:
+	case <-wake:
 	case <-t.planChanged:
 	case <-ctx.Done():
 	}
 	return false
 }
 
-// planChangedLocked ends the pause of a task whose plan changed, and its attempt to apply the former
-// one.
+// planChangedLocked tells a task the wanted revision of its plan. A newer revision ends the task's backoff, and interrupts
+// its attempt to apply the previous revision.
 func (t *task) planChangedLocked(wanted uint64) {
 	if wanted <= t.wanted {
 		return
@@ -132,8 +134,8 @@ func (t *task) setReason(r reason) {
 	}
 }
 
-// recordResult records the result of a task. Afterwards the task has nothing left to do, and would
-// be canceled before it logged its result; recording prevents that.
+// recordResult records the result of a task. As soon as the result is applied, the task is no longer wanted. The flag
+// t.recording keeps the worker from canceling the task before it has logged the result.
 func (t *task) recordResult(ctx context.Context, o *fsmpb.CertificateObservation) error {
 	recording := func(yes bool) {
 		t.worker.mu.Lock()

@@ -14,14 +14,14 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// AccountNamespace has the service accounts of users in clusters that sign no client certificates.
-// In a cloud's own namespace, a user who may create pods could act as any other.
+// AccountNamespace holds the service accounts of users in clusters that sign no client certificates. If the accounts were
+// in the cloud's own namespace, a user who may create pods could act as any other user.
 const AccountNamespace = "keysteward-users"
 
-// tokenSeconds is the lifetime of tokens of a cloud without an expiration.
+// tokenSeconds is the lifetime of tokens if the cloud sets no expiration.
 const tokenSeconds = 3600
 
-// Token returns a new token for the user of a row, which is not stored. The error is a [*Problem].
+// Token returns a new token for the user of a row. The token is not stored. The error is a [*Problem].
 func (c *Controller) Token(ctx context.Context, row *fsmpb.Certificate) (string, error) {
 	conn, view, err := c.connection(ctx, clusterOf(row))
 	if err != nil {
@@ -47,7 +47,7 @@ func tokenUsers(view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalClou
 	return names
 }
 
-// applyAccount applies a service account. Its namespace is created with the first one, and stays.
+// applyAccount applies a service account. It creates AccountNamespace if necessary; that namespace is never deleted.
 func (c *connection) applyAccount(ctx context.Context, account *kubeclient.ApplyConfiguration) error {
 	_, err := c.core.ServiceAccounts(AccountNamespace).Apply(ctx, account, applyOptions)
 	if !apierrors.IsNotFound(err) {
@@ -60,7 +60,7 @@ func (c *connection) applyAccount(ctx context.Context, account *kubeclient.Apply
 	return err
 }
 
-// namespaceOf returns where to list objects of a kind; empty for everywhere.
+// namespaceOf returns the namespace in which to list objects of a kind, or "" for all namespaces.
 func namespaceOf(kind schema.GroupVersionResource) string {
 	if kind == serviceAccounts {
 		return AccountNamespace

@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	reportEvery = 500 * time.Millisecond // between checks for changes
-	reportPause = 3 * time.Second        // between two reports about one row
-	reportAfter = 300 * time.Millisecond // until a reason is reported
+	reportEvery = 500 * time.Millisecond // This is the time between two checks for changed reasons.
+	reportPause = 3 * time.Second        // This is the least time between two reports about one row.
+	reportAfter = 300 * time.Millisecond // A task must have run this long before a row's reason is cleared.
 )
 
-// reportReasons records why rows wait when that changes.
+// reportReasons records in the state why rows wait, whenever a reason changes.
 func (w *worker) reportReasons(ctx context.Context) {
 	for sleep.UnlessCalled(ctx, reportEvery, nil) {
 		if list := w.unreportedReasons(); len(list) > 0 {
@@ -45,11 +45,11 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 			return
 		}
 		done[key] = true
-		if _, lately := w.reportedAt[key]; lately {
+		if _, recent := w.reportedAt[key]; recent {
 			return
 		}
 		if isRefused(row) {
-			return // its reason stays until an update
+			return // The reason of a denied or failed row stays until the cloud is updated.
 		}
 		cloud := cloudOf(view, row)
 		kind, why, settled := w.waitReasonLocked(row, cloud, now)
@@ -74,8 +74,9 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 	return w.appendOutdatedLocked(list, view, done)
 }
 
-// appendOutdatedLocked clears the reasons of rows that no longer wait: a reason can reach the log after
-// the result that ended the wait. seen has all other rows, unless the list is full.
+// appendOutdatedLocked appends observations that clear the reasons of rows that no longer wait. They are needed because a
+// reason can reach the log after the result that ended the wait. Unless the list is full, seen has all rows that may still
+// wait.
 func (w *worker) appendOutdatedLocked(
 	list []*fsmpb.CertificateObservation, view *fsm.View, seen map[rowKey]bool,
 ) []*fsmpb.CertificateObservation {
@@ -93,8 +94,8 @@ func (w *worker) appendOutdatedLocked(
 	return list
 }
 
-// otherClusterRowsLocked also adds complete rows if another Kubernetes cluster is or was connected,
-// because that is reported for them, too.
+// otherClusterRowsLocked calls add for the rows that must get or lose the reason CodeOtherCluster. Unlike other reasons,
+// this one is also reported for rows that have no work left.
 func (w *worker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.Certificate)) {
 	if !w.otherClusterSeen {
 		return
@@ -145,7 +146,7 @@ func (w *worker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reason, beg
 	return why, began
 }
 
-// stuck returns the reason for a removal that has failed for long.
+// stuck returns the reason for a removal that has been failing for longer than StuckAfter.
 func stuck(why reason) reason { return reason{CodeStuck, why.code + ": " + why.detail} }
 
 // otherReason returns the reason of the row's other tasks.

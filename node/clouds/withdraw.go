@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// withdraw takes away the access that the plan no longer grants: it deletes obsolete objects, and
-// applies existing ones, which may allow too much. It returns the objects that remain to be applied.
+// withdraw takes away the access that the plan no longer grants. It deletes obsolete objects, and applies the plan to
+// existing ones, which may allow too much. It returns the objects that remain to be applied.
 func (t *task) withdraw(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
 	release, err := acquire(ctx, t.worker.withdrawals)
 	if err != nil {
@@ -27,7 +27,8 @@ func (t *task) withdraw(ctx context.Context, c *connection, list []policyObject,
 	existing := make(map[objectID]bool)
 	errs := []error{t.deleteObsolete(ctx, c, accessResources, list, existing)}
 	var missing []policyObject
-	for _, p := range slices.Backward(list) { // bindings first: a removed user must not get a wider role
+	// Bindings are updated before roles, so that a removed user never gets the rights of a widened role.
+	for _, p := range slices.Backward(list) {
 		if !existing[p.objectID] {
 			missing = append(missing, p)
 			continue
@@ -70,7 +71,8 @@ func (c *connection) deleteIfDifferent(ctx context.Context, p *policyObject) err
 	return c.deleteObject(ctx, p.objectID, found)
 }
 
-// deleteObsoleteQuotas comes after the new quotas, so that the namespace is never without limits.
+// deleteObsoleteQuotas deletes the quotas and limit ranges that are not in the plan. It is called after the new ones were
+// applied, so that the namespace is not left without limits in between.
 func (t *task) deleteObsoleteQuotas(ctx context.Context, c *connection, list []policyObject) error {
 	release, err := acquire(ctx, t.worker.objects)
 	if err != nil {
@@ -128,7 +130,7 @@ func (t *task) eachObject(
 	return joinErrors(errs)
 }
 
-// generationOf returns the generation label of an object; 0 if there is none.
+// generationOf returns the generation label of an object, or 0 if there is none.
 func generationOf(o metav1.Object) uint64 {
 	n, _ := strconv.ParseUint(o.GetLabels()[certificate.LabelGeneration], 10, 64)
 	return n

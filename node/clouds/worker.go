@@ -11,13 +11,14 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// Limits of concurrent work in one Kubernetes cluster.
+// These constants limit the concurrent work in one Kubernetes cluster.
 const (
-	requestSlots = 16 // for certificates
-	objectSlots  = 8  // for other objects
+	requestSlots = 16 // This many CSRs are submitted at a time.
+	objectSlots  = 8  // This many clouds have their other objects applied at a time.
 )
 
-// worker applies clouds to one Kubernetes cluster, so that an unreachable one delays no other.
+// worker applies clouds to one Kubernetes cluster. Each cluster has its own worker, so that an unreachable cluster does not
+// delay the others.
 type worker struct {
 	controller *Controller
 	cfg        *Config
@@ -29,23 +30,23 @@ type worker struct {
 	route      route
 	cancel     context.CancelFunc
 
-	wake        chan struct{} // something may have changed
-	driftDue    chan struct{} // a drift check is due soon
-	requests    chan struct{} // slots
-	objects     chan struct{} // slots
-	withdrawals chan struct{} // slots of their own, so that they wait for nothing else
+	wake        chan struct{} // wake signals that the state may have changed.
+	driftDue    chan struct{} // driftDue moves the next drift check forward.
+	requests    chan struct{} // requests is the semaphore for submitting CSRs.
+	objects     chan struct{} // objects is the semaphore for applying objects.
+	withdrawals chan struct{} // withdrawals is a separate semaphore, so that withdrawing access waits for no other work.
 
 	mu               sync.Mutex
 	renewing         []rowKey
 	tasks            map[taskKey]*task
 	link             link
-	expected         int           // certificates that will probably be issued soon
-	idle             chan struct{} // closed while there are none
+	expected         int           // expected counts the certificates that are about to be issued.
+	idle             chan struct{} // idle is closed while expected is 0.
 	namespaceLocks   map[string]*sync.Mutex
 	reportedAt       map[rowKey]time.Time
-	waited           map[rowKey]bool   // rows that may have a reason in the state
-	otherClusterSeen bool              // another Kubernetes cluster may have been connected, which is reported for complete rows, too
-	drifted          map[rowKey]uint64 // rows whose plan must be applied again, by generation
+	waited           map[rowKey]bool   // waited has the rows that may have a wait reason in the state.
+	otherClusterSeen bool              // otherClusterSeen is set while rows may have to get or lose CodeOtherCluster.
+	drifted          map[rowKey]uint64 // drifted has the generation of each row whose plan must be applied again.
 }
 
 func newWorker(r *run, key clusterKey) *worker {
@@ -164,7 +165,7 @@ func (w *worker) wantedLocked(view *fsm.View) map[taskKey]bool {
 	return wanted
 }
 
-// ended removes a task, and checks whether there is more to do.
+// ended removes a finished task, and wakes the worker to check for more work.
 func (w *worker) ended(t *task) {
 	t.cancel()
 	w.mu.Lock()
@@ -173,8 +174,8 @@ func (w *worker) ended(t *task) {
 	w.poke()
 }
 
-// prioritize registers a certificate that will probably be issued soon, until done is called.
-// Objects of clouds wait for those.
+// prioritize counts a certificate as about to be issued, until done is called. The creation of other objects waits for such
+// certificates (see task.waitForCertificates).
 func (w *worker) prioritize() (done func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -192,7 +193,7 @@ func (w *worker) prioritize() (done func()) {
 	})
 }
 
-// whenIdle returns a channel that is closed while there is no such certificate.
+// whenIdle returns a channel that is closed once no certificate is about to be issued.
 func (w *worker) whenIdle() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -206,7 +207,7 @@ func (w *worker) row(key rowKey) (*fsm.View, *fsmpb.Certificate, *fsmpb.LogicalC
 	return view, row, cloudOf(view, row)
 }
 
-// rowIn returns nil if the row was deleted, or its reference names another cluster now.
+// rowIn returns the row with this key. It returns nil if the row was deleted, or if its reference now names another cluster.
 func (w *worker) rowIn(view *fsm.View, key rowKey) *fsmpb.Certificate {
 	row := view.CertificateFor(key.project, key.cloud, key.reference, key.user)
 	if keyOf(row) != key || clusterOf(row) != w.key {

@@ -1,5 +1,5 @@
-// Package apiresources finds permissions and quotas that match nothing in a Kubernetes cluster.
-// Kubernetes accepts them without a warning, and the user is told Forbidden.
+// Package apiresources finds permissions and quotas that match nothing in a Kubernetes cluster. Kubernetes accepts such
+// objects without a warning, and the user's requests later fail with Forbidden.
 package apiresources
 
 import (
@@ -8,11 +8,11 @@ import (
 	"slices"
 )
 
-// Accept asks /api and /apis for all resources in one response (aggregated discovery).
+// Accept is the Accept header that makes /api and /apis return all resources in one response (aggregated discovery).
 const Accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList," +
 	"application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList"
 
-// Catalog is what a cluster offers. It does not change after [Parse].
+// Catalog lists the API resources and the ClusterRoles of a cluster. It does not change after [Parse].
 type Catalog struct {
 	resources    []served
 	clusterRoles []string

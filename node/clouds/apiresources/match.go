@@ -10,16 +10,16 @@ import (
 
 // Mismatch is a name that matches nothing in a cluster.
 type Mismatch struct {
-	// Name is the name as it was given, Text what is wrong with it and what would match.
+	// Name is the name as it was given. Text says what is wrong with it and what would match.
 	Name, Text string
 	// Permanent is false if something that is installed later may match.
 	Permanent bool
 }
 
-// onlyInRules are checked by authorizers, but not served.
+// onlyInRules lists the resources that authorizers check although the API server does not serve them.
 var onlyInRules = []string{"*", "users", "groups", "uids", "userextras", "signers", "podsecuritypolicies"}
 
-// checkedInNamespace are cluster-wide resources for which a Role can have an effect.
+// checkedInNamespace lists the cluster-wide resources for which a Role can have an effect.
 var checkedInNamespace = []string{"namespaces", "clusterroles"}
 
 // Rule returns the resources of an RBAC rule that match in none of its API groups.
@@ -61,7 +61,7 @@ func (c *Catalog) match(groups []string, name string, namespaced bool) (text str
 
 func (r served) mismatch(sub string, namespaced bool) string {
 	if isExtensible(r.group) && !strings.HasSuffix(r.group, ".k8s.io") {
-		return "" // its own webhooks may check any subresource, in any namespace
+		return "" // The webhooks of an extension may check any subresource, in any namespace.
 	}
 	if namespaced && r.Scope == "Cluster" && !slices.Contains(checkedInNamespace, r.Resource) {
 		return fmt.Sprintf("resource %q is cluster-wide, so it matches nothing in a namespace", r.Resource)
@@ -77,7 +77,7 @@ func (r served) mismatch(sub string, namespaced bool) string {
 	return fmt.Sprintf("resource %q has no subresource %q, only %q", r.Resource, sub, known)
 }
 
-// isExtensible reports whether custom resources can be in an API group: they need a dot.
+// isExtensible reports whether an API group can contain custom resources. The name of such a group must contain a dot.
 func isExtensible(group string) bool { return group == "*" || strings.Contains(group, ".") }
 
 func groupsText(groups ...string) string {

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// verbs are those that Kubernetes itself checks.
+// verbs lists the verbs that Kubernetes itself checks.
 var verbs = []string{
 	"get", "list", "watch", "create", "update", "patch", "delete", "deletecollection", "*",
 	"use", "bind", "escalate", "impersonate", "approve", "sign", "attest", "proxy",
@@ -18,7 +18,7 @@ var verbs = []string{
 
 const commonVerbs = 9
 
-// CheckGroup returns why a name can be no API group in any cluster.
+// CheckGroup returns an error if the name cannot be an API group in any cluster.
 func CheckGroup(group string) error {
 	name, _, versioned := strings.Cut(group, "/")
 	switch {
@@ -33,7 +33,7 @@ func CheckGroup(group string) error {
 	return nil
 }
 
-// CheckResource returns why a name can be no resource in any cluster.
+// CheckResource returns an error if the name cannot be a resource in any cluster.
 func CheckResource(name string) error {
 	base, sub, _ := strings.Cut(name, "/")
 	if base != "*" && len(validation.IsDNS1123Subdomain(base)) > 0 || strings.Contains(sub, "*") {
@@ -42,8 +42,8 @@ func CheckResource(name string) error {
 	return nil
 }
 
-// CheckVerb returns why a verb is never checked in these API groups. Extensions, and features of
-// Kubernetes with verbs of several words, may have any in lower case.
+// CheckVerb returns an error if the verb is never checked in these API groups. Any lower-case verb is accepted for a group
+// that can contain custom resources. So is a verb with a hyphen or a colon, which some features of Kubernetes use.
 func CheckVerb(verb string, groups []string) error {
 	custom := slices.ContainsFunc(groups, isExtensible) || strings.ContainsAny(verb, "-:")
 	if slices.Contains(verbs, verb) || custom && verb == strings.ToLower(verb) && !strings.ContainsAny(verb, "*,") {
@@ -57,7 +57,7 @@ var standardQuota = regexp.MustCompile(`^((requests\.|limits\.)?(cpu|memory|ephe
 	`(requests\.)?hugepages-.+|` +
 	`pods|services(\.nodeports|\.loadbalancers)?|replicationcontrollers|resourcequotas|secrets|configmaps|persistentvolumeclaims)$`)
 
-// IsCount reports whether a limit of a quota is a number of things, which Kubernetes wants whole.
+// IsCount reports whether a limit of a quota counts things. Kubernetes requires a whole number for such a limit.
 func IsCount(name string) bool {
 	if strings.Contains(name, "/") {
 		return !strings.HasPrefix(name, "requests.") && !strings.Contains(name, "kubernetes.io/")
@@ -66,7 +66,7 @@ func IsCount(name string) bool {
 	return !slices.ContainsFunc(amounts, func(part string) bool { return strings.Contains(name, part) })
 }
 
-// CheckQuota returns why a name limits nothing in any cluster.
+// CheckQuota returns an error if a quota with this name would limit nothing in any cluster.
 func CheckQuota(name string) error {
 	prefix, _, qualified := strings.Cut(name, "/")
 	switch {

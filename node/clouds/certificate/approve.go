@@ -10,8 +10,8 @@ import (
 )
 
 var (
-	// ErrForeign means that the object with the recorded name is not the recorded CSR but another
-	// party's. It is kept and reported.
+	// ErrForeign means that the object with the recorded name is not the recorded CSR, but belongs to another party. Such an
+	// object is reported and not deleted.
 	ErrForeign = errors.New("the CSR in Kubernetes is not the recorded one")
 	// ErrReplaced means that the object has another UID than the recorded one: our CSR was deleted
 	// and another party created one of the same name. It wraps [ErrForeign].
@@ -20,10 +20,9 @@ var (
 	ErrDecided = errors.New("the CSR was denied or failed")
 )
 
-// Approve returns why we must not approve the object that Kubernetes has under the recorded name,
-// nil if we may. Errors name the field that differs and wrap [ErrForeign], [ErrReplaced],
-// [ErrDecided], or [ErrRequest] if the recorded bytes themselves must not be approved. It does not
-// check whether the object is approved already; [Progress] does.
+// Approve returns nil if we may approve the object that Kubernetes has under the recorded name. Errors name the field that
+// differs and wrap [ErrForeign], [ErrReplaced] or [ErrDecided]. They wrap [ErrRequest] if the recorded request itself must
+// not be approved. Approve does not check whether the object is approved already; [Progress] does.
 func Approve(w Wanted, got *certificates.CertificateSigningRequest) error {
 	if err := Ours(w, got); err != nil {
 		return err
@@ -39,8 +38,8 @@ func Approve(w Wanted, got *certificates.CertificateSigningRequest) error {
 	return nil
 }
 
-// Ours returns why the object in Kubernetes is not the recorded CSR, nil if it is. Errors name the
-// field that differs and wrap [ErrForeign] or [ErrReplaced].
+// Ours returns nil if the object in Kubernetes is the recorded CSR. Errors name the field that differs and wrap
+// [ErrForeign] or [ErrReplaced].
 func Ours(w Wanted, got *certificates.CertificateSigningRequest) error {
 	if got == nil {
 		return fmt.Errorf("%w: not found", ErrForeign)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Why a signer's response is not the requested certificate; errors of [Check] wrap one of these.
+// These errors say why a signer's response is not the requested certificate. Every error of [Check] wraps one of them.
 var (
 	ErrEmpty          = errors.New("the certificate is empty")
 	ErrTooLarge       = errors.New("the certificate is too large")
@@ -41,11 +41,10 @@ const (
 type Issued struct {
 	// PEM is the certificate, optionally followed by intermediate certificates.
 	PEM []byte
-	// SPKI is the requested public key (SubjectPublicKeyInfo, DER), CommonName the requested name.
+	// SPKI is the requested public key (SubjectPublicKeyInfo, DER), and CommonName is the requested name.
 	SPKI       []byte
 	CommonName string
-	// Authority has the accepted CA certificates in PEM; empty if they are unknown. The certificate
-	// must be valid at Now.
+	// Authority has the accepted CA certificates in PEM. It is empty if they are unknown. The certificate must be valid at Now.
 	Authority []byte
 	Now       time.Time
 }
@@ -56,7 +55,7 @@ type Leaf struct {
 	PEM []byte
 	// Serial is the serial number in hexadecimal.
 	Serial              string
-	NotBefore, NotAfter time.Time // in UTC
+	NotBefore, NotAfter time.Time // Both times are in UTC.
 }
 
 // Check reports whether an issued certificate may be stored and served. It must have the requested
@@ -64,9 +63,9 @@ type Leaf struct {
 // CA certificate, be valid at Now (it may begin [Skew] later) and chain to Authority. Errors wrap
 // one of the variables above.
 //
-// A cluster may sign client certificates with another CA than its server certificate, and only the
-// latter is in its kubeconfig. So the chain is checked last, and with [ErrOtherAuthority] the leaf
-// is returned, too: everything else is correct, and the caller decides.
+// A cluster may sign client certificates with a different CA than its server certificate, and its kubeconfig has only the
+// server's CA. So the chain is checked last, and the leaf is also returned with [ErrOtherAuthority]. In that case
+// everything else is correct, and the caller decides.
 func Check(i Issued) (Leaf, error) {
 	chain, err := parseChain(i.PEM)
 	if err != nil {
@@ -151,7 +150,7 @@ func checkChain(i Issued, chain []*x509.Certificate) error {
 	}
 	now := i.Now
 	if now.Before(chain[0].NotBefore) {
-		now = chain[0].NotBefore // within Skew
+		now = chain[0].NotBefore // checkLeaf has verified that NotBefore is at most Skew ahead.
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{
 		Roots: roots, Intermediates: between, CurrentTime: now,

@@ -23,7 +23,7 @@ type Algorithm string
 const (
 	// ECDSAP256 is ECDSA with the curve P-256: the default.
 	ECDSAP256 Algorithm = "ECDSA-P256"
-	// RSA4096 is RSA with 4,096 bits, which takes a core seconds to generate.
+	// RSA4096 is RSA with 4,096 bits. Generating such a key occupies a core for seconds.
 	RSA4096 Algorithm = "RSA-4096"
 	// Ed25519 is EdDSA on edwards25519 (RFC 8032).
 	Ed25519 Algorithm = "Ed25519"
@@ -57,12 +57,12 @@ func ParseAlgorithm(name string) (Algorithm, error) {
 // Key is a private key that prints as redacted; only PKCS8 and PEM return it. It is safe for
 // concurrent use, except during Zero.
 type Key struct {
-	// A pointer to a pointer, because fmt follows one.
+	// inner is a pointer to a pointer, so that fmt prints an address and not the key: fmt follows only one pointer.
 	inner **keyBytes
 }
 
 type keyBytes struct {
-	pkcs8     []byte // nil once zeroed
+	pkcs8     []byte // pkcs8 is nil after Zero.
 	spki      []byte
 	public    crypto.PublicKey
 	algorithm Algorithm
@@ -148,12 +148,10 @@ func (k Key) Public() crypto.PublicKey { return k.data().public }
 // SPKI returns a copy of the public key as SubjectPublicKeyInfo, DER (RFC 5280).
 func (k Key) SPKI() []byte { return bytes.Clone(k.data().spki) }
 
-// PKCS8 returns a copy of the private key in PKCS#8, DER, which the caller must clear; nil after
-// Zero.
+// PKCS8 returns a copy of the private key in PKCS#8, DER, which the caller must clear. It returns nil after Zero.
 func (k Key) PKCS8() []byte { return bytes.Clone(k.data().pkcs8) }
 
-// PEM returns a copy of the private key in PKCS#8, PEM, which the caller must clear; nil after
-// Zero.
+// PEM returns a copy of the private key in PKCS#8, PEM, which the caller must clear. It returns nil after Zero.
 func (k Key) PEM() []byte {
 	if k.data().pkcs8 == nil {
 		return nil
@@ -170,7 +168,7 @@ func (k Key) signer() (crypto.Signer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: cannot parse it", ErrKey)
 	}
-	return parsed.(crypto.Signer), nil // newKey accepts only signers
+	return parsed.(crypto.Signer), nil // newKey accepts only signers, so the assertion holds.
 }
 
 const redacted = "[redacted]"

@@ -5,7 +5,7 @@ import "strconv"
 // FieldManager owns the fields that Keysteward applies (server-side apply).
 const FieldManager = "keysteward"
 
-// Labels of every object that Keysteward creates in a cluster. Drift checks select by them.
+// Keysteward sets these labels on the objects that it creates in a cluster. Drift checks select objects by them.
 const (
 	// LabelManagedBy is Kubernetes' common label; its value is ManagedBy.
 	LabelManagedBy = "app.kubernetes.io/managed-by"
@@ -19,7 +19,7 @@ const (
 	LabelGeneration = "keysteward.io/generation"
 )
 
-// Annotations with names that do not fit into labels.
+// These annotations hold the names that do not fit into labels.
 const (
 	// AnnotationProject is the name of the project.
 	AnnotationProject = "keysteward.io/project"
@@ -29,8 +29,8 @@ const (
 	AnnotationReference = "keysteward.io/reference"
 )
 
-// Owner identifies to whom an object belongs: a generation of a logical cloud, in the cluster of
-// one reference. Names are those of the API.
+// Owner identifies what an object belongs to: one generation of a logical cloud, in the cluster of one reference. Project,
+// Cloud and Reference are the names that the API uses.
 type Owner struct {
 	ClusterID  string
 	Project    string

@@ -19,16 +19,15 @@ var ErrUser = errors.New("invalid user name")
 const (
 	// MaxUser is the maximum length of a user name in bytes.
 	MaxUser = 128
-	// userInName is how many bytes of it a common name contains.
+	// userInName is the maximum number of bytes of the user name that a common name contains.
 	userInName = 32
 	// reserved is the prefix of Kubernetes' own users and groups.
 	reserved = "system:"
 )
 
-// CheckUser returns why a name is invalid for a cloud's user; the error wraps [ErrUser] and does
-// not contain the name. A valid name has 1 to [MaxUser] bytes of printable UTF-8 without spaces at
-// the ends. Names that would lead to a common name with Kubernetes' reserved prefix "system:", in
-// any case, are invalid.
+// CheckUser returns an error if a name is invalid for a cloud's user. The error wraps [ErrUser] and does not contain the
+// name. A valid name has 1 to [MaxUser] bytes of printable UTF-8 without spaces at the ends. A name is invalid if its
+// common name would begin with Kubernetes' reserved prefix "system:", in upper or lower case.
 func CheckUser(user string) error {
 	switch {
 	case user == "":
@@ -63,26 +62,23 @@ func CloudID(clusterID, project, cloud string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// RequestName returns the name of a CSR, which is unique for each cloud, generation, reference,
-// round (attempt to get a certificate) and random value. The latter makes it unpredictable for
-// others. It is a DNS-1123 subdomain of at most 97 characters, and of at most 63 while generation
-// and round have six digits together.
+// RequestName returns the name of a CSR, which is unique for each cloud, generation, reference, round (attempt to get a
+// certificate) and random value. The random value keeps other parties from predicting the name. The name is a DNS-1123
+// subdomain of at most 97 characters. It has at most 63 as long as generation and round have six digits together.
 func RequestName(clusterID, project, cloud, reference string, generation, round uint64, random [8]byte) string {
 	sum := digest(0, reference)
 	return fmt.Sprintf("keysteward-%s-g%d-%x-r%d-%x",
 		CloudID(clusterID, project, cloud), generation, sum[:4], round, random)
 }
 
-// ObjectName returns the name of another object of a cloud, such as the Role of a permission: a
-// DNS-1123 label of at most 63 characters for any name, unique for each cloud, generation, kind and
-// name.
+// ObjectName returns the name of a cloud's object other than a CSR, such as the Role of a permission. The result is a
+// DNS-1123 label of at most 63 characters, and is unique for each cloud, generation, kind and name.
 func ObjectName(cloudID string, generation uint64, kind, name string) string {
 	sum := digest(generation, cloudID, kind, name)
 	return "keysteward-" + cloudID + "-g" + strconv.FormatUint(generation, 10) + "-" + lower32.EncodeToString(sum[:8])
 }
 
-// lower32 encodes 64 bits in 13 characters; with hexadecimal digits the longest name would exceed
-// 63.
+// lower32 encodes 64 bits in 13 characters. With hexadecimal digits, the longest object name would exceed 63 characters.
 var lower32 = base32.NewEncoding("0123456789abcdefghijklmnopqrstuv").WithPadding(base32.NoPadding)
 
 // digest returns SHA-256 over the parts, each preceded by its length, and the number. Lengths and

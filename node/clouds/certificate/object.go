@@ -12,17 +12,17 @@ import (
 const (
 	// Signer is Kubernetes' signer for clients of its API server.
 	Signer = certificates.KubeAPIServerClientSignerName
-	// MinExpirationSeconds is the minimum that Kubernetes accepts.
+	// MinExpirationSeconds is the shortest lifetime of a certificate that Kubernetes accepts.
 	MinExpirationSeconds = 600
 )
 
-// Wanted is a CSR as it was recorded before its creation, to compare objects in Kubernetes with.
+// Wanted is a CSR as it was recorded before its creation. Objects in Kubernetes are compared with it.
 type Wanted struct {
-	// Name of the object, by [RequestName].
+	// Name is the name of the object, from [RequestName].
 	Name string
-	// UID of the object, empty until it is known.
+	// UID is the UID of the object. It is empty until the object has been seen.
 	UID types.UID
-	// Owner is the cloud to which it belongs.
+	// Owner is the cloud to which the CSR belongs.
 	Owner Owner
 	// Request is the PKCS#10 request in DER.
 	Request []byte

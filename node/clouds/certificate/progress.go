@@ -11,19 +11,19 @@ import (
 // State is the progress of a CSR.
 type State string
 
-// States of a CSR.
+// These are the states of a CSR.
 const (
-	// StatePending waits for approval.
+	// StatePending means that the CSR waits for approval.
 	StatePending State = "pending"
-	// StateApproved waits for the signer.
+	// StateApproved means that the CSR waits for the signer.
 	StateApproved State = "approved"
-	// StateDenied was denied by an approver, which is final.
+	// StateDenied means that an approver denied the CSR, which is final.
 	StateDenied State = "denied"
-	// StateFailed was rejected by the signer, which is final.
+	// StateFailed means that the signer rejected the CSR, which is final.
 	StateFailed State = "failed"
-	// StateIssued has a certificate, which [Check] must check.
+	// StateIssued means that the CSR has a certificate, which the caller must verify with [Check].
 	StateIssued State = "issued"
-	// StateForeign is not the recorded CSR.
+	// StateForeign means that the object is not the recorded CSR.
 	StateForeign State = "foreign"
 )
 
@@ -56,7 +56,7 @@ func Progress(w Wanted, got *certificates.CertificateSigningRequest) (State, str
 	return StatePending, ""
 }
 
-// condition returns a condition that is true.
+// condition returns the CSR's condition of this kind, or nil if it is missing, false or unknown.
 func condition(
 	got *certificates.CertificateSigningRequest, kind certificates.RequestConditionType,
 ) *certificates.CertificateSigningRequestCondition {
@@ -90,7 +90,7 @@ func describe(got *certificates.CertificateSigningRequest, c *certificates.Certi
 	return printable(strings.Join(parts, ": "))
 }
 
-// printable returns text of others as one printable line of limited length.
+// printable turns a text from another party into one printable line of limited length.
 func printable(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {

@@ -41,8 +41,8 @@ func RequestPEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: requestBlock, Bytes: der})
 }
 
-// CheckRequest returns why a request in DER is not exactly for this common name and public key
-// (SubjectPublicKeyInfo, DER), or has an invalid signature. The error wraps [ErrRequest].
+// CheckRequest returns an error unless a request in DER has a valid signature and is exactly for this common name and
+// public key (SubjectPublicKeyInfo, DER). The error wraps [ErrRequest].
 func CheckRequest(der []byte, commonName string, spki []byte) error {
 	request, err := x509.ParseCertificateRequest(der)
 	if err != nil {

@@ -17,11 +17,11 @@ import (
 
 const manager = "rsync"
 
-// job is one call for a context.
+// job is one call of InstallApp or UninstallApp for a context.
 type job struct {
 	*Rsync
 
-	id, root, key, bundle string // key is that of the cluster
+	id, root, key, bundle string // key is the prefix of the cluster's keys in etcd.
 }
 
 func (r *Rsync) handle(id string, install bool) {
@@ -98,8 +98,8 @@ func (j job) create(o *unstructured.Unstructured) (*unstructured.Unstructured, e
 	return resourceOf(j.kube, o).Create(j.ctx, o, metav1.CreateOptions{FieldManager: manager})
 }
 
-// apply is client-side, as kubectl apply. The real rsync sends a strategic merge patch, which is the
-// same for objects without merge keys.
+// apply does a client-side apply, like kubectl apply. The real rsync sends a strategic merge patch, which has the same
+// effect on objects without merge keys.
 func (j job) apply(o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	annotations := map[string]string{core.LastAppliedConfigAnnotation: string(encode(o.Object))}
 	maps.Copy(annotations, o.GetAnnotations())
@@ -118,10 +118,11 @@ func (j job) apply(o *unstructured.Unstructured) (*unstructured.Unstructured, er
 			return patched, nil
 		}
 	}
-	return live, nil // the real rsync drops the errors of a patch
+	return live, nil // The real rsync also drops the errors of a patch.
 }
 
-// approve also tracks the CSR. The real rsync tracks every context.
+// approve approves a CSR, and copies its status to etcd through a ResourceBundleState. The real rsync tracks every context
+// in that way; this fake tracks only CSRs.
 func (j job) approve(csr *unstructured.Unstructured, approval object) error {
 	conditions, _, _ := unstructured.NestedSlice(csr.Object, "status", "conditions")
 	csr.Object["status"] = object{"conditions": append(conditions, approval)}

@@ -95,7 +95,7 @@ func follow(ctx context.Context, of dynamic.ResourceInterface, selector string, 
 	}
 }
 
-// SetEdit changes what is reported about the CSRs of a Keysteward cluster; nil ends that.
+// SetEdit changes what is reported about the CSRs of a Keysteward cluster. A nil edit restores the normal reports.
 func (m *Monitor) SetEdit(clusterID string, edit Edit) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

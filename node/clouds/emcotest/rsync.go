@@ -28,7 +28,7 @@ import (
 type Rsync struct {
 	// Address is its host and port.
 	Address string
-	// Away makes the cluster unreachable, Down rsync itself. NoDelete makes deletions fail.
+	// Away makes the Kubernetes cluster unreachable, Down makes rsync itself unavailable, and NoDelete makes deletions fail.
 	Away, Down, NoDelete atomic.Bool
 
 	ctx     context.Context
@@ -38,7 +38,7 @@ type Rsync struct {
 	owned   sync.WaitGroup
 
 	mu     sync.Mutex
-	queues map[string][]bool // by context; true installs
+	queues map[string][]bool // queues has the pending calls of each context: true for InstallApp, false for UninstallApp.
 }
 
 // StartRsync runs an rsync until the test ends. cluster is PROVIDER+CLUSTER.
@@ -81,7 +81,7 @@ func (r *Rsync) serve(_ any, stream grpc.ServerStream) error {
 	return stream.SendMsg(wrapperspb.Bool(true))
 }
 
-// Queue is a call of InstallApp or UninstallApp.
+// Queue has the effect of a call of InstallApp or UninstallApp.
 func (r *Rsync) Queue(id string, install bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,7 +130,7 @@ func (r *Rsync) Idle() bool {
 	return len(r.queues) == 0
 }
 
-// Keys returns the keys in etcd with a prefix, without it.
+// Keys returns the keys in etcd that have a prefix, with the prefix removed.
 func (r *Rsync) Keys(prefix string) ([]string, error) {
 	response, err := r.kv.Range(r.ctx, &etcd.RangeRequest{Key: []byte(prefix + "\x00"), RangeEnd: []byte(prefix + "\xff"), KeysOnly: true})
 	var keys []string

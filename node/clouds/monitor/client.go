@@ -18,7 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// Where ResourceBundleStates are, and the label by which monitor finds the one for an object.
+// Group, Resource and Namespace say where the ResourceBundleStates are. EMCO's monitor uses Label to find the
+// ResourceBundleState of an object.
 const (
 	Group     = "k8splugin.io"
 	Resource  = "resourcebundlestates"
@@ -29,11 +30,12 @@ const (
 	annotationRequest = "keysteward.io/request"
 )
 
-// Client keeps one ResourceBundleState per CSR: a shared one would outgrow the limit of objects.
-// Its errors are client-go's.
+// Client manages one ResourceBundleState per CSR, because a shared one would exceed the size limit of Kubernetes objects.
+// It returns the errors of client-go.
 type Client struct{ REST rest.Interface }
 
-// bundleName has EMCO's form, a number and an application, because rsync reads all of them.
+// bundleName returns the name of a CSR's ResourceBundleState. The name has EMCO's form, NUMBER-APPLICATION, because rsync
+// reads all ResourceBundleStates.
 func bundleName(request string) string {
 	sum := sha256.Sum256([]byte(request))
 	return fmt.Sprintf("%d-keysteward", binary.BigEndian.Uint64(sum[:])>>1)
@@ -47,7 +49,7 @@ func (c *Client) request(verb string, name ...string) *rest.Request {
 func decode(result rest.Result, into any) error {
 	text, err := result.Raw()
 	if err != nil {
-		return result.Error() // with the message of the API server
+		return result.Error() // Unlike err, this error has the message of the API server.
 	}
 	return json.Unmarshal(text, into)
 }
@@ -82,7 +84,7 @@ func (c *Client) Forget(ctx context.Context, request string) error {
 	return c.request(http.MethodDelete, bundleName(request)).Do(ctx).Error()
 }
 
-// List returns name, labels and age of tracked CSRs.
+// List returns the tracked CSRs, with only their names, labels and creation times.
 func (c *Client) List(ctx context.Context, o metav1.ListOptions) (*certificates.CertificateSigningRequestList, error) {
 	var bundles metav1.PartialObjectMetadataList
 	if err := decode(c.request(http.MethodGet).SpecificallyVersionedParams(&o, metav1.ParameterCodec, metav1.SchemeGroupVersion).Do(ctx),

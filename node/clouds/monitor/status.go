@@ -17,8 +17,8 @@ type Status struct {
 	Requests []json.RawMessage `json:"csrStatuses"`
 }
 
-// Find returns the recorded CSR with the status of its most advanced entry, nil without one. It
-// compares only name and request: depending on its version, the CRD drops UID and lifetime.
+// Find returns the recorded CSR with the status of the most advanced matching entry, or nil if no entry matches. It
+// compares only the name and the request, because some versions of the CRD drop the UID and the lifetime.
 func (s Status) Find(w certificate.Wanted) *certificates.CertificateSigningRequest {
 	found := certificate.Object(w)
 	best := -1

@@ -31,8 +31,8 @@ const (
 // errRejected means that rsync works, but did not queue a context.
 var errRejected = errors.New("rsync rejects it")
 
-// Client is a connection to rsync and to one member of its etcd. Dial again after an error: that
-// finds another member and renews etcd's token.
+// Client is a connection to rsync and to one member of its etcd. After an error, the caller should dial again, which finds
+// a working member and renews etcd's token.
 type Client struct {
 	rsync, etcd *grpc.ClientConn
 	token       string
@@ -85,7 +85,7 @@ func dial(address string, t *TLS, options []grpc.DialOption) (*grpc.ClientConn, 
 
 const scheme = "passthrough:///"
 
-// failure describes the error of a call; nil for nil.
+// failure adds the server's name and address to the error of a call. It returns nil if err is nil.
 func failure(what string, conn *grpc.ClientConn, err error) error {
 	if err == nil {
 		return nil
@@ -99,7 +99,8 @@ func (c *Client) logIn(ctx context.Context, config *Config) error {
 	if config.EtcdUser != "" {
 		response, err := etcd.NewAuthClient(c.etcd).Authenticate(ctx,
 			&etcd.AuthenticateRequest{Name: config.EtcdUser, Password: config.EtcdPassword})
-		if err != nil && status.Code(err) != codes.FailedPrecondition { // authentication is off
+		// FailedPrecondition means that etcd's authentication is turned off.
+		if err != nil && status.Code(err) != codes.FailedPrecondition {
 			return failure("etcd", c.etcd, err)
 		}
 		c.token = response.GetToken()
@@ -119,7 +120,8 @@ func (c *Client) Ping(ctx context.Context) error {
 	return failure("rsync", c.rsync, err)
 }
 
-// call queues a context. On the wire, rsync's messages begin like these wrappers.
+// call asks rsync to queue a context. It uses protobuf's wrapper types, which have the same encoding as the first fields of
+// rsync's messages.
 func (c *Client) call(ctx context.Context, method, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -12,24 +12,24 @@ import (
 )
 
 var (
-	// ErrFenced means that the cluster was claimed again.
+	// ErrFenced means that a later call of [Client.Claim] has replaced this claim.
 	ErrFenced = errors.New("another leader writes to etcd now")
 	// errChanged means that rsync has begun to work on a context since it was read.
 	errChanged = errors.New("the context changed")
 )
 
-// Cluster has the contexts of one Keysteward cluster for one Kubernetes cluster. It is not safe for
-// concurrent use, and must not be used after an error.
+// Cluster manages the contexts that one Keysteward cluster has for one Kubernetes cluster. It is not safe for concurrent
+// use, and must not be used after an error.
 type Cluster struct {
-	// Pause is the time until a call is repeated after this many attempts.
+	// Pause returns the backoff before a call is repeated after this many attempts.
 	Pause func(attempts int) time.Duration
 	// LastWrite is when a context was last written, retired or deleted.
 	LastWrite time.Time
 
 	client   *Client
-	name     string // in EMCO
-	prefix   string // of the claim and the records
-	claim    int64  // revision
+	name     string // name is the cluster's name in EMCO.
+	prefix   string // prefix is the key of the claim, and the prefix of the records' keys.
+	claim    int64  // claim is the etcd revision at which the claim was written.
 	contexts map[string]*tracked
 }
 
@@ -37,9 +37,9 @@ type Cluster struct {
 type tracked struct {
 	Record
 
-	appliedAt                   time.Time // when it was last seen applied
-	problem                     string    // stays during retries
-	again                       bool      // see RetryNamespace
+	appliedAt                   time.Time // appliedAt is when the context was last seen applied.
+	problem                     string    // problem describes the last failure. It is kept during retries.
+	again                       bool      // again is set by RetryNamespace.
 	install, uninstall, rewrite attempts
 }
 
@@ -48,7 +48,7 @@ type attempts struct {
 	next  time.Time
 }
 
-// due counts an attempt if it is time for one.
+// due reports whether the backoff has passed. If so, it counts a new attempt and starts the next backoff.
 func (c *Cluster) due(a *attempts) bool {
 	if time.Now().Before(a.next) {
 		return false
@@ -58,9 +58,9 @@ func (c *Cluster) due(a *attempts) bool {
 	return true
 }
 
-// Claim makes etcd reject all further writes under earlier claims, and reads the records. confirm
-// must fail unless the caller is the leader. It runs between reading and replacing the claim, so a
-// former leader cannot replace that of its successor, wherever it was paused.
+// Claim makes etcd reject all further writes under earlier claims, and reads the records. The function confirm must fail
+// unless the caller is the leader. It runs between reading and replacing the claim, so a former leader cannot replace its
+// successor's claim, no matter where it was paused.
 func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string, confirm func() error) (*Cluster, error) {
 	k := &Cluster{client: c, name: provider + "+" + cluster, contexts: make(map[string]*tracked), LastWrite: time.Now()}
 	k.prefix = ownKeys + clusterID + "/" + k.name + "/"
@@ -97,7 +97,7 @@ func (c *Cluster) Check(ctx context.Context) error {
 	return c.client.Ping(ctx)
 }
 
-// Records returns those of all contexts.
+// Records returns the records of all contexts, sorted by ID.
 func (c *Cluster) Records() []Record {
 	list := make([]Record, 0, len(c.contexts))
 	for _, id := range slices.Sorted(maps.Keys(c.contexts)) {

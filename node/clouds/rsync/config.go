@@ -29,7 +29,7 @@ type Config struct {
 	EtcdPassword  string   `json:"etcdPassword,omitempty"`
 }
 
-// TLS has PEM texts, all optional. Without a CA the system's are trusted.
+// TLS holds PEM texts, all of which are optional. Without a CA, the system's CAs are trusted.
 type TLS struct {
 	CA          string `json:"ca,omitempty"`
 	Certificate string `json:"certificate,omitempty"`

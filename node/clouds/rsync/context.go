@@ -16,7 +16,7 @@ import (
 
 const app = "logical-cloud"
 
-// Kinds of objects with rules of their own.
+// Contexts that contain objects of these kinds are treated specially.
 const (
 	KindNamespace = "Namespace"
 	KindRequest   = "CertificateSigningRequest"
@@ -24,12 +24,12 @@ const (
 
 // Record describes one of our contexts. It is written to etcd together with the context.
 type Record struct {
-	// ID is from [ID]. Two contexts must never contain the same object.
+	// ID is the context's ID, from [ID]. Two contexts must never contain the same object.
 	ID string `json:"id"`
-	// Version differs if a context with this ID must be written and applied again. Only namespaces
-	// and the results of [Context.InPlaceOf] have one.
+	// Version changes when a context with this ID must be written and applied again. Only the contexts of namespaces and the
+	// results of [Context.InPlaceOf] have a version.
 	Version string `json:"version,omitempty"`
-	// Project, Cloud, Generation and Slot are for the caller.
+	// Project, Cloud, Generation and Slot tell the caller what the context belongs to.
 	Project    string `json:"project,omitempty"`
 	Cloud      string `json:"cloud,omitempty"`
 	Generation uint64 `json:"generation,omitempty"`
@@ -37,15 +37,15 @@ type Record struct {
 	// Resources are NAME+KIND, in the order in which rsync applies them.
 	Resources []string `json:"resources"`
 
-	// Retired is set before the context is uninstalled; Incomplete if its last object was not applied
-	// by then.
+	// Retired is set before the context is uninstalled. Incomplete is set if its last object had not been applied by then.
 	Retired    bool `json:"retired,omitempty"`
 	Incomplete bool `json:"incomplete,omitempty"`
-	// Emptied objects grant nothing, and are only applied to be deleted.
+	// Emptied means that the objects were stripped of their content. They grant nothing, and are applied only so that rsync
+	// can delete them.
 	Emptied bool `json:"emptied,omitempty"`
 
-	// Step is the present form of a namespace's context. Created means that we created the namespace;
-	// Labels are those that we gave it last.
+	// Step is the current form of a namespace's context: stepCreate or stepLabel. Created means that we created the namespace.
+	// Labels are the labels that we last gave it.
 	Step    string            `json:"step,omitempty"`
 	Created bool              `json:"created,omitempty"`
 	Labels  map[string]string `json:"labels,omitempty"`
@@ -63,7 +63,7 @@ type Context struct {
 	objects []any
 }
 
-// ID derives a number of 63 bits, as EMCO's IDs are, from the JSON of the parts.
+// ID derives a context ID from the JSON of the parts. Like EMCO's IDs, it is a decimal number of 63 bits.
 func ID(parts ...any) string {
 	sum := sha256.Sum256([]byte(jsonText(parts)))
 	return strconv.FormatUint(binary.BigEndian.Uint64(sum[:])>>1, 10)
@@ -75,8 +75,8 @@ func (c *Context) Add(o *kubeclient.ApplyConfiguration) {
 	c.objects = append(c.objects, o)
 }
 
-// InPlaceOf returns a context that patches the only object of an old one to become the only one of c.
-// Its version is the ID of c.
+// InPlaceOf returns a context that gives the object of the old context the content of c's object, by a patch. Both contexts
+// must have exactly one object. The result has the ID of the old context, and the ID of c as its version.
 func (c *Context) InPlaceOf(old Record) *Context {
 	next := &Context{Record: c.Record}
 	next.Version = c.ID
@@ -90,7 +90,7 @@ func (c *Context) InPlaceOf(old Record) *Context {
 	return next
 }
 
-// AddRequest adds a CSR unless [certificate.Approve] rejects it: rsync approves whatever it gets.
+// AddRequest adds a CSR unless [certificate.Approve] rejects it. The check is made here, because rsync approves any CSR.
 func (c *Context) AddRequest(w certificate.Wanted) error {
 	w.UID = ""
 	csr := certificate.Object(w)
@@ -102,7 +102,7 @@ func (c *Context) AddRequest(w certificate.Wanted) error {
 	return nil
 }
 
-// layout has the keys of a context.
+// layout holds the etcd keys of a context.
 type layout struct{ root, active, cluster, clusterName string }
 
 func layoutOf(id, cluster string) layout {
@@ -112,7 +112,8 @@ func layoutOf(id, cluster string) layout {
 
 func (l layout) resource(name string) string { return l.cluster + "resource/" + name + "/" }
 
-// values returns what DCM would write. Instructions and objects are JSON inside of JSON strings.
+// values returns the etcd entries of the context, as EMCO's Distributed Cloud Manager (DCM) would write them. Instructions
+// and objects are JSON inside of JSON strings.
 func (c *Context) values(l layout) map[string]any {
 	values := map[string]any{
 		l.root: c.ID,
@@ -126,7 +127,8 @@ func (c *Context) values(l layout) map[string]any {
 		l.cluster:                              l.clusterName,
 		l.resource("instruction/order"):        jsonText(map[string]any{"resorder": c.Resources}),
 	}
-	if c.Step == stepCreate { // meant for Helm's CRDs, which are never patched
+	// rsync creates the objects under "crd-install" but never patches them. That list is meant for the CRDs of Helm charts.
+	if c.Step == stepCreate {
 		values[l.resource("instruction/order")] = `{"resorder":[]}`
 		values[l.resource("instruction/dependency")] = jsonText(map[string]any{"resdependency": map[string]any{"crd-install": c.Resources}})
 	}

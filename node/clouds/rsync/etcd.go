@@ -9,14 +9,14 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Prefixes of keys.
+// These are the prefixes of the keys in etcd.
 const (
 	ownKeys     = "/keysteward/"
 	contextKeys = "/context/"
-	activeKeys  = "/activecontext/" // what rsync has queued or is working on
+	activeKeys  = "/activecontext/" // The keys below it name the contexts that rsync has queued or is working on.
 )
 
-// entries are keys as they were read together.
+// entries holds the keys and values that one transaction has read.
 type entries map[string]*mvccpb.KeyValue
 
 func entriesOf(response *etcd.TxnResponse) entries {
@@ -34,7 +34,7 @@ func (c *Client) read(ctx context.Context, reads ...*etcd.RequestOp) (entries, e
 	return entriesOf(response), err
 }
 
-// revision is that of a key's last change, 0 if it does not exist.
+// revision returns the etcd revision of a key's last change, or 0 if the key does not exist.
 func (e entries) revision(key string) int64 {
 	if e[key] == nil {
 		return 0
@@ -42,7 +42,7 @@ func (e entries) revision(key string) int64 {
 	return e[key].ModRevision
 }
 
-// value is zero if the key is missing or invalid.
+// value decodes the JSON value of a key. It returns the zero value if the key is missing or invalid.
 func value[T any](e entries, key string) (v T) {
 	if e[key] != nil {
 		_ = json.Unmarshal(e[key].Value, &v)

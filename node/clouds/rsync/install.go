@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/monitor"
 )
 
-// rereadAfter is how long an applied context is assumed to stay so.
+// rereadAfter is how long a context that was seen applied is not read again.
 const rereadAfter = time.Minute
 
 // Progress is how far rsync is with a context.
@@ -35,7 +35,8 @@ func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) 
 	switch {
 	case t == nil:
 		t = &tracked{}
-	case t.Retired || t.Emptied: // wanted again after a restore
+	// The context is being removed but is wanted again, as after a restore. The removal must finish first.
+	case t.Retired || t.Emptied:
 		p, err := c.Remove(ctx, want.ID)
 		p.Done = false
 		return p, err
@@ -62,7 +63,8 @@ func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) 
 	return t.progress(s, done, err)
 }
 
-// progress keeps errors that concern only this context from stopping the others.
+// progress builds the result of a step. An error that concerns only this context is not returned, so that it does not stop
+// the other contexts.
 func (t *tracked) progress(s *state, done bool, err error) (Progress, error) {
 	p := Progress{Done: done && err == nil, Unreachable: !done && s.unreachable(), Reported: s.reported()}
 	if errors.Is(err, errRejected) {
@@ -105,7 +107,7 @@ func (c *Cluster) installAgain(ctx context.Context, s *state, t *tracked) error 
 			t.problem = fmt.Sprintf("rsync cannot apply %s to cluster %s: its log has the reason", cmp.Or(t.Slot, t.Resources[0]), c.name)
 		}
 		if t.Has(KindRequest) {
-			return nil // Kubernetes rejects a second approval
+			return nil // A retry would fail, because Kubernetes rejects a second approval.
 		}
 	}
 	return c.callIfDue(ctx, &t.install, methodInstall, t.ID)

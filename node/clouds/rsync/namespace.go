@@ -11,19 +11,21 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// rsync cannot read for us, and its patch removes whatever kubectl applied earlier. So the context of
-// a namespace has two forms. Each change begins with the first.
+// rsync cannot read objects for us, and its patch removes whatever kubectl applied earlier. So we must not patch a
+// namespace that we did not create. To ensure that, the context of a namespace has two forms, and each change begins with
+// stepCreate.
 const (
-	// stepCreate creates the namespace, and then a marker in it: a RoleBinding without subjects. It
-	// fails at an existing namespace, and leaves it untouched.
+	// stepCreate creates the namespace, and then a marker in it: a RoleBinding without subjects. If the namespace exists, the
+	// step fails and leaves it untouched.
 	stepCreate = "create"
-	// stepLabel follows if we created the namespace earlier. It applies the marker without its role,
-	// which is valid only as a patch. So it ends there if another party has created the namespace again.
+	// stepLabel follows if we created the namespace earlier. It first applies the marker without its role, which is valid only
+	// as a patch of an existing marker. If another party has created the namespace again, the marker is missing, and rsync
+	// stops before it changes the labels.
 	stepLabel = "label"
 )
 
-// InstallNamespace takes the next step to create a namespace with labels, or to set them if we created
-// it. It is also done if neither is possible: [Progress.Labels] tells.
+// InstallNamespace takes the next step to create a namespace with labels, or to set the labels if we created the namespace
+// earlier. It also reports Done if neither is possible. [Progress.Labels] says which labels were set.
 func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string, labels map[string]string) (Progress, error) {
 	t := c.contexts[want.ID]
 	if t == nil {
@@ -59,8 +61,8 @@ func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string
 	return p, err
 }
 
-// RetryNamespace has [Cluster.InstallNamespace] begin again after a pause. rsync does not tell
-// whether a creation failed because the namespace exists.
+// RetryNamespace makes [Cluster.InstallNamespace] start again, unless its backoff is still running. It is needed because
+// rsync does not report whether a creation failed because the namespace exists or for another reason.
 func (c *Cluster) RetryNamespace(id string) {
 	if t := c.contexts[id]; t != nil && c.due(&t.rewrite) {
 		t.again = true
@@ -68,8 +70,8 @@ func (c *Cluster) RetryNamespace(id string) {
 	}
 }
 
-// namespaceResult adds the result of the context's last run to what its record knows. The marker's
-// status outlasts a repeated call, which fails at the namespace.
+// namespaceResult combines the record with the result of the context's last run. It uses the marker's status, because that
+// survives a repeated call: the repetition fails at the namespace, before it reaches the marker.
 func (s *state) namespaceResult(r *Record, namespace, marker string) (created bool, labels map[string]string) {
 	justCreated := r.Step == stepCreate && s.statusOf(marker) == applied
 	switch {
@@ -101,7 +103,7 @@ func creating(r Record, name string, labels map[string]string) *Context {
 	c.Step = stepCreate
 	namespace := namespaceObject(name, labels)
 	marker := markerObject(r.ID, name)
-	// Without this, a later patch would not remove labels.
+	// Without this annotation, a later patch would not remove labels.
 	namespace.Metadata.Annotations = map[string]string{core.LastAppliedConfigAnnotation: jsonText(namespace)}
 	marker.RoleRef = &rbac.RoleRef{APIGroup: rbac.GroupName, Kind: "Role", Name: marker.Metadata.Name}
 	c.Add(namespace)
@@ -132,5 +134,6 @@ func markerObject(id, namespace string) *kubeclient.ApplyConfiguration {
 	return kubeclient.NewApplyConfiguration(rbac.SchemeGroupVersion, kindMarker, meta)
 }
 
-// isNamespace is also true for contexts of earlier versions, which have no step and patch any namespace.
+// isNamespace reports whether the context belongs to a namespace. That includes contexts of earlier Keysteward versions,
+// which have no step and patch any namespace.
 func (r *Record) isNamespace() bool { return r.Step != "" || r.Has(KindNamespace) }

@@ -67,7 +67,8 @@ func (c *Cluster) uninstall(ctx context.Context, s *state, t *tracked) error {
 	return c.callIfDue(ctx, &t.uninstall, methodUninstall, t.ID)
 }
 
-// retire commits all later leaders to the removal, because calls to rsync cannot be fenced.
+// retire records in etcd that the context is being removed, so that all later leaders finish the removal. They must,
+// because calls to rsync cannot be fenced: a former leader's UninstallApp may still arrive.
 func (c *Cluster) retire(ctx context.Context, s *state, t *tracked) error {
 	if t.Retired {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// What rsync writes about contexts and their resources.
+// rsync writes these statuses for contexts (first group) and for their resources (second group).
 const (
 	created           = "Created"
 	instantiating     = "Instantiating"
@@ -34,7 +34,8 @@ func (s *state) statusOf(key string) string {
 
 func (s *state) status() string { return s.statusOf(s.root) }
 
-// busy reports whether rsync is working on the context. Without a status it failed to start.
+// busy reports whether rsync is working on the context. An active context without a status does not count, because rsync
+// failed to start it.
 func (s *state) busy() bool { return s.revision(s.active) != 0 && s.status() != "" }
 
 func (s *state) started() bool { return s.busy() || s.status() != "" && s.status() != created }
@@ -45,7 +46,7 @@ func (s *state) unreachable() bool {
 	return value[string](s.entries, s.cluster+"readystatus/") == "Retrying"
 }
 
-// firstNot returns the first resource with another status, empty if there is none.
+// firstNot returns the first resource with another status, or "" if there is none.
 func (s *state) firstNot(status string, r *Record) string {
 	for _, name := range r.Resources {
 		if s.statusOf(s.resource(name)) != status {
@@ -55,26 +56,27 @@ func (s *state) firstNot(status string, r *Record) string {
 	return ""
 }
 
-// complete reports whether the last object, which is the one that grants or limits, may be applied.
+// complete reports whether the context's last object may have been applied. The last object is the one that grants access
+// or sets a limit.
 func (s *state) complete(r *Record) bool {
 	status := s.statusOf(s.resource(r.Resources[len(r.Resources)-1]))
 	return status == applied || status == pending
 }
 
-// removed reports whether nothing of an uninstalled context remains that matters. rsync says
-// Terminated even if deletions failed. Kubernetes deletes old CSRs itself.
+// removed reports whether an uninstalled context has left nothing behind that matters. It checks each object, because rsync
+// reports Terminated even if deletions failed. A CSR may remain, because Kubernetes deletes old CSRs itself.
 func (s *state) removed(r *Record) bool {
 	return s.firstNot(deleted, r) == "" || r.Incomplete && !s.complete(r) || r.Has(KindRequest)
 }
 
-// reported is what rsync copied from the context's ResourceBundleState.
+// reported returns the status that rsync copied from the context's ResourceBundleState.
 func (s *state) reported() (status monitor.Status) {
-	_ = json.Unmarshal([]byte(value[string](s.entries, s.cluster+"status/")), &status) // invalid is like missing
+	_ = json.Unmarshal([]byte(value[string](s.entries, s.cluster+"status/")), &status) // An invalid status counts as missing.
 	return status
 }
 
 func (s *state) object(key string) (o kubeclient.ApplyConfiguration) {
-	_ = json.Unmarshal([]byte(value[string](s.entries, key)), &o) // rsync reports an invalid object
+	_ = json.Unmarshal([]byte(value[string](s.entries, key)), &o) // If the object is invalid, rsync reports that.
 	return o
 }
 
