@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// mentionedField finds the field in client-go's errors. They also quote its value, which can be a
-// key in place of a file name, or a URL with a password.
+// mentionedField finds the name of a field in an error of client-go. Only the name is shown, because those errors also
+// quote the field's value, which can be a key in place of a file name, or a URL with a password.
 var mentionedField = regexp.MustCompile(`client-key|client-cert|certificate-authority|proxy-url|context|server|exec`)
 
 // fromFile reads the current context of a kubeconfig.
@@ -62,7 +62,8 @@ func fromFile(name string, files *reload.Files) (*rest.Config, error) {
 	return config, nil
 }
 
-// embedMarked replaces a file with a byte-order mark, which client-go cannot read, by its text.
+// embedMarked checks whether a file begins with a byte-order mark, which client-go cannot read. If so, it stores the
+// decoded text in data and clears name.
 func embedMarked(name *string, data *[]byte) {
 	raw, err := textfile.ReadUpTo(*name, textfile.MaxDocument)
 	defer clear(raw)

@@ -34,10 +34,10 @@ var ErrConfig = errors.New("invalid Kubernetes configuration")
 // requestTimeout bounds each request.
 const requestTimeout = 10 * time.Second
 
-// dialTimeout bounds connecting, and is the interval of keep-alive probes.
+// dialTimeout bounds the time to connect. It is also the interval of keep-alive probes.
 const dialTimeout = 5 * time.Second
 
-// Extra fields of a reviewed service account (KEP-1205, KEP-4193).
+// A TokenReview names the pod of a service account's token in these extra fields (KEP-1205, KEP-4193).
 const (
 	extraPodName = "authentication.kubernetes.io/pod-name"
 	extraPodUID  = "authentication.kubernetes.io/pod-uid"
@@ -49,8 +49,8 @@ const serviceAccountPrefix = "system:serviceaccount:"
 // connecting. Errors wrap [ErrConfig]. It rejects settings that would trust any server, because
 // that server decides which pods exist.
 //
-// The settings have a transport instead of credentials. It follows the kubeconfig and the files that this names; only
-// another server needs a restart. log may be nil.
+// The settings contain a transport instead of credentials. The transport is reloaded when the kubeconfig or a file that it
+// names changes. Only a different server address requires a restart. log may be nil.
 func Config(source string, log *slog.Logger) (*rest.Config, error) {
 	var first *rest.Config
 	transport, err := reload.NewTransport("--kubernetes", log, func(files *reload.Files) (reload.Transport, error) {
@@ -69,8 +69,8 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrConfig, source, err)
 	}
-	server, _, _ := rest.DefaultServerUrlFor(first) // its scheme can follow from the credentials
-	// No limit of queries: callers have their own.
+	server, _, _ := rest.DefaultServerUrlFor(first) // The URL's scheme can depend on the TLS settings.
+	// QPS -1 turns off client-go's rate limit, because the callers have their own limits.
 	return &rest.Config{Host: server.String(), Transport: transport, Timeout: requestTimeout, QPS: -1, UserAgent: "keysteward"}, nil
 }
 
@@ -89,7 +89,7 @@ func readConfig(source string, files *reload.Files) (config *rest.Config, err er
 	return config, requireTLS(config)
 }
 
-// idleCloser reaches the connections below client-go's wrappers.
+// idleCloser closes the idle connections of the transport that client-go has wrapped.
 type idleCloser struct{ http.RoundTripper }
 
 // CloseIdleConnections implements reload.Transport.
@@ -99,7 +99,7 @@ func (t idleCloser) CloseIdleConnections() { utilnet.CloseIdleConnectionsFor(t.R
 func requireTLS(config *rest.Config) error {
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
-		return errors.New("server address: expected https://HOST[:PORT]") // err can contain a password
+		return errors.New("server address: expected https://HOST[:PORT]") // err is dropped, because it can contain a password.
 	}
 	address, err := netip.ParseAddr(server.Hostname())
 	loopback := server.Hostname() == "localhost" || err == nil && address.IsLoopback()
@@ -165,7 +165,8 @@ func (r *Reviewer) podOf(status authentication.TokenReviewStatus) (podtoken.Pod,
 	if !status.Authenticated {
 		return reject("it expired, was modified, or its pod was deleted")
 	}
-	if !slices.Contains(status.Audiences, r.audience) { // very old API servers ignore audiences
+	// Very old API servers ignore the requested audience, so the response is checked.
+	if !slices.Contains(status.Audiences, r.audience) {
 		return reject("the audience is not %q", r.audience)
 	}
 	account, found := strings.CutPrefix(status.User.Username, serviceAccountPrefix)

@@ -16,8 +16,8 @@ import (
 
 // Reason explains why there was no usable response.
 type Reason struct {
-	// Untrusted: the server did not prove that it is the expected API server. Otherwise it, or the
-	// network, is unreachable.
+	// Untrusted means that the server did not prove that it is the expected API server. If it is false, the server or the
+	// network is unreachable.
 	Untrusted bool
 	// Detail is the same for repeated errors, so that callers log a problem once.
 	Detail string

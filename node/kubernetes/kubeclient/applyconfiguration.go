@@ -8,17 +8,17 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// ApplyConfiguration has the fields of a server-side apply. The API server keeps other fields, and
-// removes those that the same field manager applied earlier and no longer states. So empty fields
-// must not be sent, which the types of k8s.io/api would do.
+// ApplyConfiguration holds the fields of a server-side apply. The API server removes the fields that the same field manager
+// applied earlier and no longer states, and keeps all others. So empty fields must not be sent, but the types of k8s.io/api
+// would send them.
 type ApplyConfiguration struct {
 	metav1.TypeMeta `json:",inline"`
 
 	Metadata ApplyMeta         `json:"metadata"`
-	Spec     *ApplyLimits      `json:"spec,omitempty"`     // of a ResourceQuota or LimitRange
-	Rules    []rbac.PolicyRule `json:"rules,omitempty"`    // of a Role or ClusterRole
-	Subjects []rbac.Subject    `json:"subjects,omitempty"` // of a RoleBinding or ClusterRoleBinding
-	RoleRef  *rbac.RoleRef     `json:"roleRef,omitempty"`  // of the same
+	Spec     *ApplyLimits      `json:"spec,omitempty"`     // Spec is for a ResourceQuota or LimitRange.
+	Rules    []rbac.PolicyRule `json:"rules,omitempty"`    // Rules is for a Role or ClusterRole.
+	Subjects []rbac.Subject    `json:"subjects,omitempty"` // Subjects is for a RoleBinding or ClusterRoleBinding.
+	RoleRef  *rbac.RoleRef     `json:"roleRef,omitempty"`  // RoleRef is for a RoleBinding or ClusterRoleBinding.
 }
 
 // ApplyMeta is the metadata of [ApplyConfiguration].

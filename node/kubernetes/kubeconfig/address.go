@@ -4,8 +4,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// ParseAddress is [Parse] for a cluster to which Keysteward does not connect. It discards the
-// credentials, which may be missing.
+// ParseAddress is like [Parse], for a cluster to which Keysteward does not connect. It discards the credentials, which may
+// also be missing.
 func ParseAddress(data []byte) (Cluster, error) {
 	text, err := Decode(data)
 	if err != nil {

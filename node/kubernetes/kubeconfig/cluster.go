@@ -17,12 +17,11 @@ var ErrEmpty = errors.New("the cluster has no kubeconfig")
 
 // Public is the part of a registered cluster that may be stored and shown unencrypted.
 type Public struct {
-	// Server is the URL of its API: https, a host, optionally a port and a path.
+	// Server is the URL of the cluster's API: https, a host, and optionally a port and a path.
 	Server string
 	// TLSServerName is the name in the server's certificate, if it is not the host of Server.
 	TLSServerName string
-	// CA has the certificates of the CAs that may sign the server's certificate, in PEM; empty for
-	// public CAs.
+	// CA has the certificates of the CAs that may sign the server's certificate, in PEM. It is empty for public CAs.
 	CA []byte
 }
 
@@ -30,14 +29,14 @@ type Public struct {
 // marshals.
 type Cluster struct {
 	Public
-	// A pointer to a pointer, because fmt follows one.
+	// secret is a pointer to a pointer, so that fmt prints an address and not the credential: fmt follows only one pointer.
 	secret **credential
 }
 
 // credential is a client certificate, a token or both.
 type credential struct {
 	token            string
-	certificate, key []byte // PEM
+	certificate, key []byte // Both are in PEM.
 	notAfter         time.Time
 	canonical        []byte
 }

@@ -9,8 +9,9 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Current returns the cluster and user of the current context. If there is none, an only context
-// becomes the current one. The error is a [*Refused]; howToSelect is its advice on selecting a context.
+// Current returns the cluster and the user of the current context. If no context is current and the file has exactly one,
+// that one becomes current. The error is a [*Refused]. howToSelect is the advice that the error gives on selecting a
+// context.
 func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Cluster, *clientcmdapi.AuthInfo, error) {
 	names := slices.Sorted(maps.Keys(config.Contexts))
 	if config.CurrentContext == "" && len(names) == 1 {

@@ -11,9 +11,9 @@ import (
 // MaxSize is the maximum size of a kubeconfig in bytes, before base64.
 const MaxSize = 256 << 10
 
-// Decode is [Unwrap] for a kubeconfig of at most [MaxSize].
+// Decode is like [Unwrap], but rejects a kubeconfig that is larger than [MaxSize].
 func Decode(data []byte) ([]byte, error) {
-	const widest = 4 // bytes of a character in UTF-32
+	const widest = 4 // A character has this many bytes in UTF-32.
 	if len(data) > widest*MaxSize*3/2 {
 		return nil, tooLarge()
 	}
@@ -45,7 +45,7 @@ func decodeText(data []byte) ([]byte, error) {
 		return nil, refuse("", "empty: provide the file that kubectl uses for the cluster")
 	case bytes.HasPrefix(content, []byte("-----BEGIN ")):
 		return nil, refuse("", "a certificate or key in PEM: provide the file that kubectl uses for the cluster")
-	case bytes.ContainsRune(content, ':'): // every kubeconfig has one, base64 has none
+	case bytes.ContainsRune(content, ':'): // Every kubeconfig contains a colon, and base64 never does.
 		return bytes.TrimRight(text, " \t\n"), nil
 	}
 	defer clear(text)

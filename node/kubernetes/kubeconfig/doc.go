@@ -1,5 +1,5 @@
-// Package kubeconfig reads the kubeconfig that an operator registers for a Kubernetes cluster, and
-// writes those for users of logical clouds.
+// Package kubeconfig reads the kubeconfig that an operator registers for a Kubernetes cluster, and writes the kubeconfigs
+// for users of logical clouds.
 //
 // It uses no files, environment, clock or network. A registered kubeconfig is untrusted input that
 // the server uses. So [Parse] rejects settings that would make the server run a program, read a

@@ -17,8 +17,8 @@ as for "keysteward kubeconfig get". Or request a kubeconfig with an embedded cer
 type Plugin struct {
 	// Project and Cloud name the logical cloud.
 	Project, Cloud string
-	// User is passed as --user, which released versions of the command do not know; empty for the
-	// default user.
+	// User is passed as --user. It is empty for the default user, and the flag is then omitted, because released versions of
+	// the command do not know it.
 	User string
 	// Args are further arguments, such as "--server" and a URL. They are stored in a file, so they
 	// must not contain secrets.

@@ -16,7 +16,8 @@ import (
 // it contains the input.
 var lineNumber = regexp.MustCompile(`line \d{1,7}`)
 
-// wrongType and wrongKind find the names in client-go's errors about a field and about a manifest.
+// wrongType finds the field in client-go's error about a value of the wrong type. wrongKind finds the kind in its error
+// about a manifest that is not a kubeconfig.
 var (
 	wrongType = regexp.MustCompile(`cannot unmarshal (array|bool|number|object|string) into Go struct field \w*\.([-.\w]{1,80}) of type`)
 	wrongKind = regexp.MustCompile(`^no kind "([A-Z][A-Za-z]{1,24})" is registered`)
@@ -64,7 +65,7 @@ type entry struct {
 	} `json:"user"`
 }
 
-// findFault returns an error about the entry that client-go rejects; nil if it finds none.
+// findFault returns an error about the entry that client-go rejects, or nil if it finds none.
 func findFault(text []byte) error {
 	var file struct {
 		Clusters []entry `json:"clusters"`
@@ -93,7 +94,7 @@ func findFault(text []byte) error {
 	return nil
 }
 
-// notBase64 returns a field that is not base64 but must be.
+// notBase64 returns the name of the first field that must be base64 but is not, or "" if there is none.
 func (e *entry) notBase64() string {
 	for _, data := range []struct {
 		field string

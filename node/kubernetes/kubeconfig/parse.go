@@ -40,8 +40,8 @@ func Parse(data []byte) (Cluster, error) {
 	return Cluster{Public: public, secret: &secret}, nil
 }
 
-// DecodePEM converts embedded files to plain UTF-8: kubectl embeds them as they were saved. Invalid
-// ones stay, for their parser to reject.
+// DecodePEM converts embedded files to plain UTF-8, because kubectl embeds them in the encoding in which they were saved. A
+// field that cannot be converted is left unchanged, so that its parser rejects it.
 func DecodePEM(fields ...*[]byte) {
 	for _, field := range fields {
 		if text, err := textfile.PEM(*field); err == nil {

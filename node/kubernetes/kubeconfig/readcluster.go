@@ -31,7 +31,7 @@ func readCluster(c *clientcmdapi.Cluster) (Public, error) {
 	if err := checkServerName(c.TLSServerName); err != nil {
 		return Public{}, err
 	}
-	var ca []byte // empty for a public CA
+	var ca []byte // ca stays empty if the server's certificate is from a public CA.
 	if len(c.CertificateAuthorityData) > 0 {
 		var err error
 		ca, _, err = certificates("cluster.certificate-authority-data", c.CertificateAuthorityData, false)

@@ -38,11 +38,11 @@ func readUser(u *clientcmdapi.AuthInfo) (*credential, error) {
 	return secret, nil
 }
 
-// checkUser rejects settings that a server must not follow.
+// checkUser rejects the settings of a user that this server must not or cannot use.
 func checkUser(u *clientcmdapi.AuthInfo) error {
 	const flatten = "embed it (kubectl config view --minify --flatten --raw)"
 	const instead = "embed a service account token or a client certificate, or use keysteward clouds clusters register --create-account"
-	for _, no := range []struct {
+	for _, setting := range []struct {
 		has           bool
 		field, reason string
 	}{
@@ -58,8 +58,8 @@ func checkUser(u *clientcmdapi.AuthInfo) error {
 		{len(u.ImpersonateGroups) > 0, "user.as-groups", "impersonation is not allowed: remove it"},
 		{len(u.ImpersonateUserExtra) > 0, "user.as-user-extra", "impersonation is not allowed: remove it"},
 	} {
-		if no.has {
-			return refuse(no.field, no.reason)
+		if setting.has {
+			return refuse(setting.field, setting.reason)
 		}
 	}
 	return nil
@@ -84,8 +84,8 @@ func pair(certificate, key []byte) (cert, private []byte, notAfter time.Time, er
 	return cert, private, leaf.NotAfter.UTC(), nil
 }
 
-// firstKey returns the first private key of a text without headers; nil if there is none. Elliptic
-// curve keys often follow a block with their parameters.
+// firstKey returns the first private key in a PEM text, without its headers, or nil if there is none. It skips other
+// blocks, because elliptic curve keys often follow a block with their parameters.
 func firstKey(text []byte) []byte {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "PRIVATE KEY" || strings.HasSuffix(block.Type, " PRIVATE KEY") {

@@ -2,13 +2,13 @@ package kubeconfig
 
 // Refused says why a kubeconfig is rejected. It never contains secrets.
 type Refused struct {
-	// Field is the rejected field, such as "user.exec"; empty for the whole.
+	// Field is the rejected field, such as "user.exec". It is empty if the file as a whole is rejected.
 	Field string
 	// Reason says what is wrong and how to fix it.
 	Reason string
 }
 
-// Error returns field and reason.
+// Error returns the field and the reason.
 func (r *Refused) Error() string {
 	if r.Field == "" {
 		return "kubeconfig rejected: " + r.Reason

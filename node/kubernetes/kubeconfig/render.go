@@ -19,7 +19,7 @@ type Entry struct {
 	Reference string
 	// Cluster is the public part of the registered cluster.
 	Cluster Public
-	// Certificate and Key are the user's, in PEM. [RenderExec] needs neither.
+	// Certificate and Key are the user's credentials, in PEM. [RenderExec] needs neither.
 	Certificate []byte
 	Key         []byte `json:"-"`
 	// Token replaces Certificate and Key in a cluster that signs no certificates.
@@ -34,10 +34,10 @@ func (e Entry) Format(f fmt.State, _ rune) {
 	_, _ = io.WriteString(f, "entry "+e.Reference+" [key redacted]")
 }
 
-// Render returns the kubeconfig of a logical cloud's user, with a certificate and key for every
-// reference. Each cluster is named like its reference. Each context is named "<user>@<reference>"
-// and has the namespace; the first one is current. A single certificate's user is named like the
-// user; several certificates need a user each, named like the context. The result is deterministic.
+// Render returns the kubeconfig of a logical cloud's user, with credentials for every reference. Each cluster is named like
+// its reference. Each context is named "<user>@<reference>" and has the namespace; the first one is current. With a single
+// reference, the user entry is named like the user. With several, each has a user entry that is named like its context. The
+// result is deterministic.
 //
 // Errors wrap [ErrRender]: no entry, a duplicate reference, an empty certificate or key, a key of
 // another certificate, or anything that clientcmd rejects.

@@ -8,8 +8,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// fromSecret returns the kubeconfig in a Secret, where Cluster API, vcluster and others store it
-// under keys of their choice. Any other text is returned as it is.
+// fromSecret extracts the kubeconfig from the manifest of a Secret. It searches all keys, because Cluster API, vcluster and
+// others each use their own. Any other text is returned as it is.
 func fromSecret(text []byte) ([]byte, error) {
 	var secret struct {
 		Kind       string            `json:"kind"`

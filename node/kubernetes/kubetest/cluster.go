@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Issuer of the service-account tokens.
+// Issuer is the issuer of the service-account tokens.
 const Issuer = "https://kubernetes.default.svc"
 
 // startTimeout bounds the start of one program; the API server takes about 4 s.
@@ -31,12 +31,12 @@ type Cluster struct {
 	port   int
 	pki    *pki
 	core   *core.CoreV1Client
-	signer *rsa.PrivateKey // of service-account tokens
+	signer *rsa.PrivateKey // signer signs service-account tokens.
 
 	etcd     *process
-	etcds    int // started so far; each has its own data
+	etcds    int // etcds counts the etcd processes started so far. Each has its own data.
 	server   *process
-	signing  bool // runs kube-controller-manager
+	signing  bool // signing is set if the cluster runs kube-controller-manager.
 	managers *process
 }
 

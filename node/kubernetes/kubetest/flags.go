@@ -14,7 +14,7 @@ const (
 	etcdNowhere = "http://127.0.0.1:1"
 )
 
-// controllers are those with effects that tests can observe.
+// controllers lists the controllers of kube-controller-manager whose effects tests can observe.
 const controllers = "certificatesigningrequest-signing-controller,certificatesigningrequest-cleaner-controller," +
 	"namespace-controller,resourcequota-controller,garbage-collector-controller,clusterrole-aggregation-controller," +
 	"serviceaccount-controller,serviceaccount-token-controller,root-ca-certificate-publisher-controller"

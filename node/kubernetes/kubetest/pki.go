@@ -27,7 +27,7 @@ type pki struct {
 	t      testing.TB
 	dir    string
 	ca     *x509.Certificate
-	key    *ecdsa.PrivateKey // shared by all certificates
+	key    *ecdsa.PrivateKey // All certificates share this key.
 	signer *rsa.PrivateKey
 	serial int64
 }
@@ -44,7 +44,7 @@ func newPKI(t testing.TB, dir string) *pki {
 	template.IsCA = true
 	template.BasicConstraintsValid = true
 	template.KeyUsage = x509.KeyUsageCertSign
-	p.ca = template // self-signed
+	p.ca = template // The CA certificate is self-signed.
 	der := p.sign(template)
 	p.write("ca.crt", "CERTIFICATE", der)
 	p.ca, err = x509.ParseCertificate(der)
@@ -96,7 +96,7 @@ func (p *pki) config(port int, user string, groups ...string) *rest.Config {
 		Host: fmt.Sprintf("https://127.0.0.1:%d", port), QPS: -1,
 		TLSClientConfig: rest.TLSClientConfig{CAFile: p.file("ca.crt"), CertFile: p.file(user + ".crt"), KeyFile: p.file("server.key")},
 	}
-	// Not by their names: client-go would watch the files for as long as the process runs.
+	// The files are embedded, because client-go would otherwise watch them for as long as the process runs.
 	require.NoError(p.t, rest.LoadTLSFiles(c))
 	c.CAFile = ""
 	c.CertFile = ""

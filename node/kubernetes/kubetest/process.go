@@ -43,10 +43,9 @@ func start(t testing.TB, dir, name string, args ...string) *process {
 	return p
 }
 
-// run starts the process and waits for it on one thread, which must not exit before (see
-// withParent).
+// run starts the process and waits for it on one thread. That thread must outlive the process (see withParent).
 func (p *process) run(started chan<- error) {
-	runtime.LockOSThread() // never unlocked: the thread ends with the goroutine
+	runtime.LockOSThread() // The thread is never unlocked, so it ends with the goroutine.
 	defer close(p.done)
 	err := p.cmd.Start()
 	started <- err
@@ -63,7 +62,7 @@ func (p *process) await(t testing.TB, works func() bool) {
 	require.NoError(t, p.ended())
 }
 
-// ended returns why the process exited, nil while it runs.
+// ended returns why the process exited, or nil while it runs.
 func (p *process) ended() error {
 	select {
 	case <-p.done:
@@ -84,7 +83,7 @@ func (p *process) stop() {
 	})
 }
 
-// kill is enough at the end of a test, which needs no data afterwards.
+// kill ends the process at once. That is enough at the end of a test, which needs no data afterwards.
 func (p *process) kill() {
 	_ = p.cmd.Process.Kill()
 	<-p.done

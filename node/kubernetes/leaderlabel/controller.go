@@ -23,7 +23,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// Label and Leader are the label of the leader's pod and its value.
+// Label is the label of the leader's pod, and Leader is its value.
 const (
 	Label  = "keysteward.io/role"
 	Leader = "leader"
@@ -33,12 +33,11 @@ const (
 	// checkEvery is the longest time between two checks.
 	checkEvery = 30 * time.Second
 	retry      = time.Second
-	// removeTimeout bounds the removal of the label at the end.
+	// removeTimeout bounds the removal of the label when the leadership ends.
 	removeTimeout = time.Second
 )
 
-// ErrReplaced means that another pod has the name of this process's pod, which Kubernetes has
-// deleted.
+// ErrReplaced means that Kubernetes has deleted this process's pod, and another pod now has its name.
 var ErrReplaced = errors.New("pod was replaced by another one of the same name")
 
 // Config names the pod of this process.
@@ -52,11 +51,11 @@ type Config struct {
 // namespace.
 type Controller struct {
 	cfg        Config
-	pods       *kubeclient.Pods // with a timeout
-	podWatches *kubeclient.Pods // without a timeout
+	pods       *kubeclient.Pods // pods has a timeout for each request.
+	podWatches *kubeclient.Pods // podWatches has no timeout.
 
 	mu   sync.Mutex
-	self *v1.Pod // as first read; nil before
+	self *v1.Pod // self is this process's pod as it was first read, or nil before that.
 }
 
 var _ node.Controller = (*Controller)(nil)
@@ -70,9 +69,9 @@ func New(cfg Config) (*Controller, error) {
 	if err != nil {
 		return nil, fmt.Errorf("leader label: %w", err)
 	}
-	patient := rest.CopyConfig(cfg.Kubernetes)
-	patient.Timeout = 0 // watches are long-lived
-	long, err := kubeclient.NewCore(patient, nil)
+	watchConfig := rest.CopyConfig(cfg.Kubernetes)
+	watchConfig.Timeout = 0 // Watches are long-lived.
+	long, err := kubeclient.NewCore(watchConfig, nil)
 	if err != nil {
 		return nil, fmt.Errorf("leader label: %w", err)
 	}
@@ -82,8 +81,8 @@ func New(cfg Config) (*Controller, error) {
 // Name implements [node.Controller].
 func (c *Controller) Name() string { return "leader-label" }
 
-// Run implements [node.Controller]: until the context ends, this pod has the label and no other pod of
-// its StatefulSet.
+// Run implements [node.Controller]. Until the context ends, it keeps the label on this pod and removes it from the other
+// pods of the same StatefulSet.
 func (c *Controller) Run(ctx context.Context, _ *node.Session) error { return c.keepLabeled(ctx) }
 
 func (c *Controller) keepLabeled(ctx context.Context) error {
@@ -186,7 +185,8 @@ func (c *Controller) ownPod(ctx context.Context) (*v1.Pod, error) {
 	return pod, nil
 }
 
-// label sets the label of exactly this pod, by UID; nil removes it.
+// label sets the label of a pod, or removes it if value is nil. The patch contains the UID, so it cannot affect another pod
+// of the same name.
 func (c *Controller) label(ctx context.Context, pod *v1.Pod, value *string) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"uid": pod.UID, "labels": map[string]*string{Label: value},
@@ -195,9 +195,9 @@ func (c *Controller) label(ctx context.Context, pod *v1.Pod, value *string) erro
 		return fmt.Errorf("label pod %s: %w", pod.Name, err)
 	}
 	_, err = c.pods.Patch(ctx, pod.Name, types.MergePatchType, patch, metav1.PatchOptions{})
-	replaced := apierrors.IsConflict(err) || apierrors.IsInvalid(err) // a UID cannot be changed
+	replaced := apierrors.IsConflict(err) || apierrors.IsInvalid(err) // The API server rejects a patch with another UID.
 	switch {
-	case err == nil, value == nil && (replaced || apierrors.IsNotFound(err)): // deleted
+	case err == nil, value == nil && (replaced || apierrors.IsNotFound(err)): // A deleted pod has no label to remove.
 		return nil
 	case replaced:
 		return fmt.Errorf("label pod %s: %w", pod.Name, ErrReplaced)
@@ -205,7 +205,7 @@ func (c *Controller) label(ctx context.Context, pod *v1.Pod, value *string) erro
 	return fmt.Errorf("label pod %s: %s", pod.Name, reason(err))
 }
 
-// removeLabel tries once: otherwise the next leader removes the label.
+// removeLabel tries once to remove the label from this pod. If that fails, the next leader removes it.
 func (c *Controller) removeLabel(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()

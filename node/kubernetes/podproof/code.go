@@ -1,42 +1,41 @@
 package podproof
 
-// Why keys are in quarantine, or why a pod that is being deleted still holds them. The codes are
-// stable: they are in the state, in metrics and in Events, and programs may use them.
+// These codes say why keys are in quarantine, or why a pod that is being deleted still holds them. The codes are stable:
+// they appear in the state, in metrics and in Events, and programs may use them.
 const (
-	// CodeGone: the pod was deleted before its termination was observed.
+	// CodeGone means that the pod was deleted before its termination was observed.
 	CodeGone = "pod-gone"
-	// CodeForceDeleted: the pod was deleted while its containers were running.
+	// CodeForceDeleted means that the pod was deleted while its containers were running.
 	CodeForceDeleted = "force-deleted"
-	// CodeCollected: the pod garbage collector deleted it, because its Kubernetes node no longer
-	// exists.
+	// CodeCollected means that the pod garbage collector deleted the pod, because its Kubernetes node no longer exists.
 	CodeCollected = "pod-collected"
-	// CodeReplaced: a pod with another UID has the name.
+	// CodeReplaced means that a pod with another UID now has the pod's name.
 	CodeReplaced = "pod-replaced"
-	// CodeContainerUnknown: the pod terminated, but not provably all of its containers.
+	// CodeContainerUnknown means that the pod has a terminal phase, but there is no proof that all its containers terminated.
 	CodeContainerUnknown = "container-unknown"
-	// CodeNodeUnreachable: the pod is being deleted, and its Kubernetes node is not ready.
+	// CodeNodeUnreachable means that the pod is being deleted, and its Kubernetes node is not ready.
 	CodeNodeUnreachable = "node-unreachable"
-	// CodeReleased: the holder or an operator released the keys, which is no proof.
+	// CodeReleased means that the holder or an operator released the keys, which is no proof.
 	CodeReleased = "released"
-	// CodeOtherKubernetes: the connected Kubernetes cluster is not the one in which the pod ran.
+	// CodeOtherKubernetes means that the connected Kubernetes cluster is not the one in which the pod ran.
 	CodeOtherKubernetes = "other-kubernetes"
-	// CodeRestored: a backup was restored, and what happened to the pod since then is unknown.
+	// CodeRestored means that a backup was restored, and what happened to the pod since then is unknown.
 	CodeRestored = "restored"
 )
 
 // Holder is a pod whose keys are in quarantine, or that is being deleted and still holds keys.
 type Holder struct {
 	Namespace, Name, UID string
-	// Node is the recorded Kubernetes node of the pod, NodeUID the UID of the node's object. The
-	// out-of-service taint is proof only if both are known.
+	// Node is the recorded Kubernetes node of the pod, and NodeUID is the UID of that node's object. The out-of-service taint
+	// is proof only if both are known.
 	Node, NodeUID string
-	// Lease says when the holder's lease expires, such as "in 3m0s"; empty without a lease.
+	// Lease says when the holder's lease expires, such as "in 3m0s". It is empty without a lease.
 	Lease string
 }
 
-// EndedBy returns what would end a quarantine with this code, or let a pod that is being deleted
-// release its keys: the most likely first, and last the operator's confirmation, which always does.
-// That is not offered after a restore: the pod probably still signs.
+// EndedBy lists what would end a quarantine with this code, or would let a pod that is being deleted release its keys. The
+// most likely event comes first. The last entry is the operator's confirmation, which always works. It is not offered after
+// a restore, because the pod probably still signs.
 func EndedBy(code string, h Holder) (list []string) {
 	taint := ""
 	if h.Node != "" && h.NodeUID != "" {
@@ -56,7 +55,7 @@ func EndedBy(code string, h Holder) (list []string) {
 		list = append(list, "reconnection to the Kubernetes cluster in which the pod ran")
 		taint = ""
 	case CodeCollected:
-		taint = "" // its Kubernetes node no longer exists and cannot be tainted
+		taint = "" // The pod's Kubernetes node no longer exists and cannot be tainted.
 	}
 	if h.Lease != "" {
 		list = append(list, "expiry of its lease, "+h.Lease)

@@ -10,15 +10,15 @@ import (
 // no longer knows the container (k8s.io/kubernetes/pkg/kubelet/container).
 const reasonStatusUnknown = "ContainerStatusUnknown"
 
-// Reasons of the condition ContainersReady that a kubelet sets with a terminal phase
+// The kubelet gives the condition ContainersReady one of these reasons when it sets a terminal phase
 // (k8s.io/kubernetes/pkg/kubelet/status).
 const (
 	reasonPodCompleted = "PodCompleted"
 	reasonPodFailed    = "PodFailed"
 )
 
-// runningReason returns why a container of the pod may still run; empty if none can. Containers and
-// statuses must correspond one to one.
+// runningReason returns why a container of the pod may still run, or "" if none can. Containers and statuses must
+// correspond one to one.
 func runningReason(pod *core.Pod) string {
 	for _, kind := range []struct {
 		word     string
@@ -65,7 +65,7 @@ func ephemeral(containers []core.EphemeralContainer) []string {
 	return list
 }
 
-// containerRunningReason returns why a container may still run; empty if it cannot.
+// containerRunningReason returns why a container may still run, or "" if it cannot.
 func containerRunningReason(s *core.ContainerStatus) string {
 	end := s.State.Terminated
 	switch {
@@ -87,8 +87,8 @@ func containerRunningReason(s *core.ContainerStatus) string {
 	return ""
 }
 
-// neverStarted reports whether there is no sign that the container ever started. One that ran and
-// that the runtime has forgotten has a last termination state.
+// neverStarted reports whether there is no sign that the container ever started. A container that ran and that the runtime
+// has since forgotten still shows a sign: it has a last termination state.
 func neverStarted(s *core.ContainerStatus) bool {
 	if s.ContainerID != "" || s.ImageID != "" || s.RestartCount != 0 || s.Started != nil && *s.Started || s.Ready ||
 		s.LastTerminationState != (core.ContainerState{}) || s.State.Running != nil {
@@ -101,10 +101,11 @@ func neverStarted(s *core.ContainerStatus) bool {
 	return s.State.Waiting != nil
 }
 
-// phaseSetByKubelet reports whether the kubelet set the terminal phase, which it does only when no
-// container can run. Others set the phase and leave old statuses. Signs of the kubelet: the
-// condition that it sets with a terminal phase; a state that it writes only in its last update; or,
-// if no regular container ever started, an update since the deletion.
+// phaseSetByKubelet reports whether it was the kubelet that set the terminal phase. The kubelet does so only when no
+// container can run, whereas other components set the phase and leave old container statuses. Any of these signs counts:
+//   - ContainersReady is false with a reason that the kubelet sets together with a terminal phase.
+//   - A regular container that never started has a terminated state, which the kubelet writes only in its last update.
+//   - No regular container ever started, and the kubelet has updated ContainersReady since the deletion.
 func phaseSetByKubelet(pod *core.Pod) bool {
 	updated := false
 	for _, c := range pod.Status.Conditions {
@@ -114,7 +115,8 @@ func phaseSetByKubelet(pod *core.Pod) bool {
 		if c.Reason == reasonPodCompleted || c.Reason == reasonPodFailed {
 			return true
 		}
-		updated = c.ObservedGeneration == 0 || c.ObservedGeneration >= pod.Generation // 0 before Kubernetes 1.33
+		// ObservedGeneration is 0 before Kubernetes 1.33.
+		updated = c.ObservedGeneration == 0 || c.ObservedGeneration >= pod.Generation
 	}
 	started := false
 	for i := range pod.Status.ContainerStatuses {

@@ -4,15 +4,15 @@ package podproof
 type Presence int
 
 const (
-	// Unknown means that this could not be read, or not yet.
+	// Unknown means that the pod could not be read, or has not been read yet.
 	Unknown Presence = iota
 	// Present means that the object exists.
 	Present
 	// Deleted means that a watch reported the deletion, with the object's last state.
 	Deleted
-	// Gone means that no pod has the name, by a consistent read.
+	// Gone means that a consistent read found no pod with the name.
 	Gone
-	// Replaced means that a pod with another UID has the name, by a watch or a consistent read.
+	// Replaced means that a watch or a consistent read found a pod with the same name and another UID.
 	Replaced
 )
 
@@ -21,11 +21,9 @@ type Evidence struct {
 	Presence Presence
 	// LastStatus is the last known status of the pod, if any. The status of another UID is ignored.
 	LastStatus PodStatus
-	// NodeStatus is the status of the Kubernetes node that now has the name of the pod's node; zero
-	// if unknown.
+	// NodeStatus is the status of the Kubernetes node that now has the name of the pod's node. It is zero if unknown.
 	NodeStatus NodeStatus
-	// NodeUID is the UID that the pod's Kubernetes node had when the pod was recorded; empty if
-	// unknown.
+	// NodeUID is the UID that the pod's Kubernetes node had when the pod was recorded. It is empty if unknown.
 	NodeUID string
 }
 
@@ -39,9 +37,9 @@ const (
 	Terminating
 	// Quarantine means that the pod no longer exists, but may still sign.
 	Quarantine
-	// Terminated means that its containers provably terminated.
+	// Terminated means that the pod's containers provably terminated.
 	Terminated
-	// OutOfService means that an operator confirmed by a taint that its Kubernetes node is switched off.
+	// OutOfService means that an operator confirmed with a taint that the pod's Kubernetes node is switched off.
 	OutOfService
 )
 
@@ -52,9 +50,8 @@ func (k Kind) String() string {
 // IsProof reports whether the pod can no longer sign.
 func (k Kind) IsProof() bool { return k == Terminated || k == OutOfService }
 
-// Decision is what follows for a pod's keys. Code and Detail give the reason for a quarantine, or
-// for a pod that is being deleted and has not terminated; for a proof, Detail says what was
-// observed.
+// Decision says what the evidence means for a pod's keys. Code and Detail give the reason for a quarantine, or say why a
+// pod that is being deleted has not terminated. For a proof, Detail says what was observed.
 type Decision struct {
 	Kind         Kind
 	Code, Detail string
@@ -72,7 +69,7 @@ func Decide(uid string, e Evidence) Decision {
 	case e.Presence == Unknown:
 		return Decision{}
 	case last.UID == "" && (e.Presence == Present || e.Presence == Deleted):
-		return Decision{} // the status is that of another pod
+		return Decision{} // The known status belongs to another pod.
 	case last.Terminated:
 		return Decision{Terminated, "", "all its containers terminated" + onNode(last.Node)}
 	case e.Presence == Deleted && last.NeverBound:
@@ -86,9 +83,9 @@ func Decide(uid string, e Evidence) Decision {
 	}
 }
 
-// outOfService reports whether an operator confirmed that the pod's Kubernetes node is switched
-// off, and the node will not restart the pod when it returns. It must be the recorded node, not a
-// new one of the same name.
+// outOfService reports whether an operator confirmed that the pod's Kubernetes node is switched off, and whether that node
+// will not restart the pod when it returns. The taint must be on the recorded Kubernetes node, not on a new one of the same
+// name.
 func (e *Evidence) outOfService() bool {
 	last := e.LastStatus
 	node := e.NodeStatus

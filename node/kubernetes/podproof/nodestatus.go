@@ -10,13 +10,13 @@ import (
 // known.
 type NodeStatus struct {
 	Name string
-	// UID of the object, because another machine may register under the same name.
+	// UID is the UID of the Node object. It matters because another machine may register under the same name.
 	UID string
-	// Known: the object exists.
+	// Known means that the Node object exists.
 	Known bool
-	// Ready: the kubelet reports ready, and recently.
+	// Ready means that the condition Ready is true: the kubelet has recently reported that it is ready.
 	Ready bool
-	// OutOfService: it has the taint node.kubernetes.io/out-of-service, by which an operator
+	// OutOfService means that the Kubernetes node has the taint node.kubernetes.io/out-of-service, with which an operator
 	// confirms that it is switched off.
 	OutOfService bool
 }

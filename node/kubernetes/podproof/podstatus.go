@@ -6,29 +6,27 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// PodStatus is the relevant status of a pod, in a few hundred bytes. The zero value is no pod.
+// PodStatus holds the relevant status of a pod in a few hundred bytes. The zero value stands for no pod.
 type PodStatus struct {
 	Namespace, Name, UID string
 	// Node is the Kubernetes node to which the pod is bound, if any.
 	Node string
-	// NeverBound: it is being deleted, and was never bound to a Kubernetes node. The API server
-	// binds no pod that is being deleted.
+	// NeverBound means that the pod is being deleted and was never bound to a Kubernetes node. The API server does not bind a
+	// pod that is being deleted.
 	NeverBound bool
-	// Deleting: it has a deletion timestamp, so it is never bound or started again.
+	// Deleting means that the pod has a deletion timestamp, so it is never bound or started again.
 	Deleting bool
-	// TerminalPhase: its phase is Succeeded or Failed.
+	// TerminalPhase means that the pod's phase is Succeeded or Failed.
 	TerminalPhase bool
-	// GarbageCollected: the pod garbage collector is deleting it.
+	// GarbageCollected means that the pod garbage collector is deleting the pod.
 	GarbageCollected bool
-	// ToleratesOutOfService: it tolerates the out-of-service taint, which then proves nothing about
-	// it.
+	// ToleratesOutOfService means that the pod tolerates the out-of-service taint. The taint then proves nothing about the pod.
 	ToleratesOutOfService bool
-	// Mirror: it is the API object of a static pod, which runs independently of it.
+	// Mirror means that the object only mirrors a static pod, which runs whether or not the object exists.
 	Mirror bool
-	// Terminated: all its containers provably terminated and will not be restarted.
+	// Terminated means that all containers of the pod provably terminated and will not be restarted.
 	Terminated bool
-	// UnprovenReason is why Terminated is false; set only for pods that are being deleted or have a
-	// terminal phase.
+	// UnprovenReason says why Terminated is false. It is set only for pods that are being deleted or have a terminal phase.
 	UnprovenReason string
 }
 
@@ -52,8 +50,7 @@ func ReadPod(pod *core.Pod) PodStatus {
 	return s
 }
 
-// unprovenReason returns why the object does not prove that all containers terminated; empty if it
-// does.
+// unprovenReason returns why the object does not prove that all containers terminated, or "" if it does.
 func (s *PodStatus) unprovenReason(pod *core.Pod) string {
 	switch {
 	case !s.Deleting:

@@ -18,14 +18,14 @@ import (
 const requestTimeout = 10 * time.Second
 
 type client struct {
-	api       *kubeclient.Core // with a timeout per request
-	watchAPI  *kubeclient.Core // without a timeout
+	api       *kubeclient.Core // api has a timeout for each request.
+	watchAPI  *kubeclient.Core // watchAPI has no timeout.
 	transport http.RoundTripper
 }
 
 func newClient(from *rest.Config, wrap func(http.RoundTripper) http.RoundTripper) (*client, error) {
 	config := rest.CopyConfig(from)
-	// Callers have their own limits.
+	// The callers have their own timeouts and rate limits.
 	config.Timeout = 0
 	config.QPS = -1
 	config.UserAgent = "keysteward"

@@ -20,28 +20,27 @@ var ErrConfig = errors.New("invalid pod watcher configuration")
 type Config struct {
 	// Kubernetes is the connection to the cluster that runs the pods.
 	Kubernetes *rest.Config
-	// View returns the applied state of this node. Pods in it are remembered after their deletion.
+	// View returns the applied state of this node. Pods that the state references are remembered after their deletion.
 	View func() *fsm.View
-	// Namespaces to watch; all by default.
+	// Namespaces lists the namespaces to watch. If it is empty, all are watched.
 	Namespaces []string
 	// Node is the ID of this node, recorded in proofs and Events.
 	Node string
-	// RestAfterProof is the quarantine after proof of termination, in cluster time.
+	// RestAfterProof is how long keys stay in quarantine after proof of termination, in cluster time.
 	RestAfterProof time.Duration
 	// Logger discards everything by default.
 	Logger *slog.Logger
 	// Metrics is a new registry by default.
 	Metrics prometheus.Registerer
-	// RetryMin and RetryMax bound the pause after a failure; 0.2 and 15 seconds by default.
+	// RetryMin and RetryMax bound the backoff after a failure. The defaults are 0.2 and 15 seconds.
 	RetryMin, RetryMax time.Duration
 
 	// wrap lets tests intercept requests.
 	wrap func(http.RoundTripper) http.RoundTripper
 	// now is the clock for remembered pods.
 	now func() time.Time
-	// lagging is how long an existing pod may be missing from the list, because a watch is slightly
-	// behind. relistPause is the minimum time between two lists because of pods that are missing
-	// for longer.
+	// lagging is how long an existing pod may be missing from the list, because a watch can be slightly behind. If a pod is
+	// missing for longer, the pods are listed again, but at most once per relistPause.
 	lagging, relistPause time.Duration
 	// withdrawAfter is the time from a pod's deletion until its request is withdrawn.
 	withdrawAfter time.Duration

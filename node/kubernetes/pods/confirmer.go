@@ -12,33 +12,35 @@ import (
 // maxLookups limits concurrent reads.
 const maxLookups = 8
 
-// confirmer reads pods that are missing from the list, to confirm that they were deleted. If such a
-// pod still exists, the list is wrong and is read again; nothing is polled.
+// confirmer reads pods that are missing from the list, to confirm that they were deleted. If such a pod still exists, the
+// list is wrong and is read again. The confirmer also reads Kubernetes nodes, for example to confirm a taint.
 type confirmer struct {
 	w        *Watcher
-	answered chan struct{} // signals new results
+	answered chan struct{} // answered signals that there are new results.
 	wake     chan struct{}
 
 	mu       sync.Mutex
-	wanted   map[string]*lookup // by UID of a pod, or by "/" and the name of a Kubernetes node
+	wanted   map[string]*lookup // The key is a pod's UID, or "/" followed by the name of a Kubernetes node.
 	pass     int
 	relisted time.Time
 }
 
+// lookup is a pending read of a pod or of a Kubernetes node.
 type lookup struct {
-	pod      *fsmpb.Pod // or
+	pod      *fsmpb.Pod // Exactly one of pod and node is set.
 	node     string
 	pass     int
 	due      time.Time
 	failures int
-	found    int // how often the pod still existed
+	found    int // found counts the reads that found the pod still existing.
 }
 
 func newConfirmer(w *Watcher) *confirmer {
 	return &confirmer{w: w, answered: make(chan struct{}, 1), wake: make(chan struct{}, 1), wanted: make(map[string]*lookup)}
 }
 
-// begin starts a pass over the state, want adds lookups, end drops those that were not added again.
+// begin starts a pass over the state. During the pass, want and wantNode add lookups. The method end then drops the lookups
+// that this pass did not add.
 func (c *confirmer) begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,7 +49,7 @@ func (c *confirmer) begin() {
 
 func (c *confirmer) want(pod *fsmpb.Pod) { c.add(pod.GetUid(), lookup{pod: pod}) }
 
-// wantNode confirms that a Kubernetes node is out of service, repeatedly while it is wanted.
+// wantNode schedules a consistent read of a Kubernetes node. Each pass that still needs the read schedules it again.
 func (c *confirmer) wantNode(name string) { c.add("/"+name, lookup{node: name}) }
 
 func (c *confirmer) add(key string, l lookup) {

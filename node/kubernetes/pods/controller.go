@@ -24,14 +24,15 @@ type Session interface {
 }
 
 const (
-	maxObservations = 500 // per command
+	maxObservations = 500 // This many observations fit into one command.
 	// coalesce is how long to collect further changes after the first one.
 	coalesce = 20 * time.Millisecond
-	// busyShare is the ratio of pauses to passes, so that passes take at most a tenth of the time.
+	// busyShare throttles the control loop: after a pass, the loop sleeps at least this many times as long as the pass took.
+	// So passes take at most a tenth of the time.
 	busyShare = 9
-	// maxPause is the longest time between two passes, should a notification be missed.
+	// maxPause is the longest time between two passes, in case a notification is missed.
 	maxPause = time.Minute
-	// proposeAgainAfter is when an observation is proposed again that did not change the state.
+	// proposeAgainAfter is how long to wait before repeating an observation that did not change the state.
 	proposeAgainAfter = time.Minute
 )
 
@@ -76,11 +77,12 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	return nil
 }
 
-// run is the controller in one session.
+// run holds the state of the controller during one leadership session.
 type run struct {
-	w         *Watcher
-	session   Session
-	proposed  map[observationKey]time.Time // recently proposed observations that did not change the state, and when
+	w       *Watcher
+	session Session
+	// proposed holds the time of each recently proposed observation that may not have changed the state.
+	proposed  map[observationKey]time.Time
 	confirmer *confirmer
 	keyEvents *keyEvents
 	// unwatchedPods is the last logged text about pods in unwatched namespaces.
@@ -119,7 +121,7 @@ func (r *run) pass(view *fsm.View) (identity string, list []*fsmpb.PodObservatio
 			continue
 		}
 		if o := r.checkPod(view, a, identity); o != nil {
-			if _, lately := r.proposed[keyOf(o)]; !lately {
+			if _, recent := r.proposed[keyOf(o)]; !recent {
 				list = append(list, o)
 			}
 		}
@@ -130,7 +132,8 @@ func (r *run) pass(view *fsm.View) (identity string, list []*fsmpb.PodObservatio
 	return identity, list
 }
 
-// checkPod decides about the pod of one allocation, or schedules a lookup.
+// checkPod returns the observation to propose for the pod of one allocation. It returns nil if there is nothing new, or if
+// it has to schedule a lookup first.
 func (r *run) checkPod(view *fsm.View, a *fsmpb.Allocation, identity string) *fsmpb.PodObservation {
 	if o := otherClusterObservation(view, a, identity); o != nil {
 		return o
@@ -150,7 +153,7 @@ func (r *run) checkPod(view *fsm.View, a *fsmpb.Allocation, identity string) *fs
 	}
 	o := newObservation(a, e, d, identity)
 	if o.GetKind() == fsmpb.PodObservation_KIND_SEEN && a.GetNode() == "" && o.GetNode() != "" {
-		// The node is recorded only once, so its UID must be known.
+		// The pod's Kubernetes node is recorded only once, so wait until the UID of that node is known.
 		if known, ask := r.w.isNodeKnown(e); !known {
 			if ask {
 				r.confirmer.wantNode(o.GetNode())
@@ -161,8 +164,7 @@ func (r *run) checkPod(view *fsm.View, a *fsmpb.Allocation, identity string) *fs
 	return o
 }
 
-// listedIdentity returns the identity of the Kubernetes cluster whose pods are listed, empty if
-// none is.
+// listedIdentity returns the identity of the Kubernetes cluster whose pods are listed, or "" if none is.
 func (w *Watcher) listedIdentity() string {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -204,7 +206,6 @@ func (r *run) propose(ctx context.Context, identity string, list []*fsmpb.PodObs
 	return nil
 }
 
-// logObservation logs an observation.
 func (r *run) logObservation(o *fsmpb.PodObservation) {
 	pod := o.GetPod().GetNamespace() + "/" + o.GetPod().GetName()
 	switch o.GetKind() {
@@ -214,7 +215,8 @@ func (r *run) logObservation(o *fsmpb.PodObservation) {
 			"pod", pod, "uid", o.GetPod().GetUid(), "proof", o.GetProof().GetKind().String(), "seen", o.GetProof().GetDetail())
 	case fsmpb.PodObservation_KIND_GONE:
 		a := r.session.View().Allocation(o.GetPod().GetNamespace(), o.GetPod().GetName())
-		if a.GetPod().GetUid() != o.GetPod().GetUid() { // they were with the remote signer
+		// The allocation has ended. The remote signer held its keys, so they need no quarantine.
+		if a.GetPod().GetUid() != o.GetPod().GetUid() {
 			r.w.log.Info("keys freed", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail())
 			return
 		}
@@ -243,8 +245,8 @@ func (r *run) wait(ctx context.Context, changed fsm.Changes) {
 	watching.Wait()
 }
 
-// pauseAfter returns the pause after this many consecutive failures, starting with 1: exponential,
-// with random jitter of up to half.
+// pauseAfter returns the backoff after this many consecutive failures, counted from 1. The backoff doubles with each
+// failure up to RetryMax, and random jitter shortens it by up to half.
 func (c *Config) pauseAfter(failures int) time.Duration {
 	pause := c.RetryMin << min(failures-1, maxRetrySteps)
 	if pause > c.RetryMax || pause <= 0 {

@@ -13,19 +13,17 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// confirmationValidFor is how long a confirmation is valid that a Kubernetes node is out of
-// service.
+// confirmationValidFor is how long a consistent read counts as confirmation that a Kubernetes node is out of service.
 const confirmationValidFor = 10 * time.Second
 
 // absence is the result of a consistent read of a pod that is not listed.
 type absence struct {
 	name     podName
-	presence podproof.Presence // Gone or Replaced
+	presence podproof.Presence // presence is Gone or Replaced.
 }
 
-// evidence returns what the Kubernetes cluster with this identity shows about the pod of an
-// allocation. If the pod is not listed and its deletion was not observed, ask means that it must be
-// read first (confirm).
+// evidence returns what the Kubernetes cluster with this identity shows about the pod of an allocation. It sets ask if the
+// pod is not listed and its deletion was not observed. The caller must then have the pod read by Watcher.confirm.
 func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evidence, ask bool) {
 	pod := a.GetPod()
 	w.mu.RLock()
@@ -59,9 +57,9 @@ func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evi
 	return e, false
 }
 
-// lastStatusOf returns the last status of a deleted pod. If this node has none, it uses the
-// recorded Kubernetes node, which is recorded only for pods that do not tolerate the out-of-service
-// taint.
+// lastStatusOf returns the last status of a deleted pod. If this node never saw the pod, it builds a status from the
+// allocation. That status may leave ToleratesOutOfService false, because an allocation records the Kubernetes node only for
+// pods that do not tolerate the taint.
 func (w *Watcher) lastStatusOf(a *fsmpb.Allocation, past *pastPod) podproof.PodStatus {
 	if past != nil {
 		return past.last
@@ -73,7 +71,7 @@ func (w *Watcher) lastStatusOf(a *fsmpb.Allocation, past *pastPod) podproof.PodS
 	return s
 }
 
-// confirm reads a pod that is not listed, consistently, and remembers if it is gone.
+// confirm does a consistent read of a pod that is not listed. If the pod is gone or replaced, it remembers that.
 func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (gone bool, err error) {
 	w.mu.RLock()
 	before := w.identity
@@ -88,7 +86,7 @@ func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (gone bool, err e
 	case string(found.UID) == pod.GetUid():
 		return false, nil
 	}
-	// Another Kubernetes cluster than the listed one may have responded.
+	// The response may have come from a different Kubernetes cluster than the list.
 	now, err := w.client.identity(ctx)
 	if err != nil {
 		return false, err
@@ -102,16 +100,14 @@ func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (gone bool, err e
 	return true, nil
 }
 
-// confirmation is the confirmation by a consistent read that a Kubernetes node is out of service
-// and not ready.
+// confirmation records that a consistent read found a Kubernetes node out of service and not ready.
 type confirmation struct {
 	uid string
 	at  time.Time
 }
 
-// isConfirmedOff reports whether a recent consistent read confirmed that exactly this Kubernetes
-// node is out of service and not ready. A watch may be outdated, and a node that returned is no
-// proof.
+// isConfirmedOff reports whether a recent consistent read confirmed that exactly this Kubernetes node is out of service and
+// not ready. The watch alone is not enough: it may be outdated, and the Kubernetes node may be running again.
 func (w *Watcher) isConfirmedOff(status podproof.NodeStatus) bool {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -119,9 +115,9 @@ func (w *Watcher) isConfirmedOff(status podproof.NodeStatus) bool {
 	return known && confirmed.uid == status.UID && w.cfg.now().Sub(confirmed.at) < confirmationValidFor
 }
 
-// isNodeKnown reports whether the pod's Kubernetes node was read, even if it does not exist; ask
-// means that reading it may help, because the watch of nodes may be slightly behind that of pods.
-// Without permission to read nodes known is true, too: waiting for the node would never end.
+// isNodeKnown reports whether the pod's Kubernetes node was read, even if the read found that it does not exist. known is
+// also true without permission to read Kubernetes nodes, because the wait would never end. ask means that a direct read may
+// help, because the watch of Kubernetes nodes may be slightly behind the watch of pods.
 func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, ask bool) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -171,10 +167,9 @@ func (w *Watcher) relist(namespace string) {
 
 // Status is the state of a watcher's connection.
 type Status struct {
-	// Identity of the Kubernetes cluster: the UID of its namespace kube-system; empty before the
-	// first response.
+	// Identity identifies the Kubernetes cluster by the UID of its namespace kube-system. It is empty before the first response.
 	Identity string
-	// Code and Detail say why information is missing or outdated; empty if it is not.
+	// Code and Detail say why information is missing or outdated. It is empty if it is not.
 	Code, Detail string
 	// Pods is the number of watched pods.
 	Pods int
@@ -205,8 +200,8 @@ func (w *Watcher) Status() Status {
 	return s
 }
 
-// Check is a readiness check that never makes the node unready: without information about pods it
-// still serves, and no key is taken from a pod.
+// Check returns a readiness check that never makes the node unready. Without information about pods, the node still serves
+// requests, and no key is taken from a pod.
 func (w *Watcher) Check() node.Check {
 	s := w.Status()
 	if s.Code != "" {

@@ -10,16 +10,18 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// keyEvents posts Events about changes of allocations, whatever caused them. It compares with the
-// previous pass. The first pass of a session posts only why pods wait for keys or still hold them,
-// because the previous leader posted the rest; a change in between is reported in the next
-// eventPeriod, when Events about lasting states are repeated.
+// keyEvents posts Kubernetes Events about changes of allocations, whatever caused them. It finds the changes by comparing
+// each pass with the previous one.
+//
+// The first pass of a session posts only why pods wait for keys or still hold them, because the previous leader has posted
+// the rest. A change between the two leaders is reported in the next eventPeriod, when Events about lasting states are
+// repeated.
 type keyEvents struct {
 	w           *Watcher
 	pass        int
 	allocations map[podName]*keyState
-	waiting     map[podName]*keyState // pods that wait for keys of an earlier pod of the same name
-	unreachable map[string]int64      // period of the Event about an unreachable Kubernetes node, by pod UID
+	waiting     map[podName]*keyState // waiting has the pods that wait for the keys of an earlier pod of the same name.
+	unreachable map[string]int64      // unreachable has the period of the last EventKeysHeld, by pod UID.
 }
 
 // keyState is the last seen state of an allocation or request.
@@ -31,7 +33,7 @@ type keyState struct {
 	state  fsmpb.AllocationState
 	code   string
 	proof  fsmpb.Proof_Kind
-	period int64 // of its last Event
+	period int64 // period is the eventPeriod of the last Event about this state.
 }
 
 // reported reports whether the Event of the previous state still describes this one.
@@ -92,8 +94,8 @@ func codeOf(a *fsmpb.Allocation) string {
 	return a.GetCode()
 }
 
-// holder returns the pod of an allocation. It omits the lease's expiry, because an Event with the
-// same text is posted once.
+// holder describes the pod of an allocation. It omits when the lease expires, so that the text of the Event stays the same
+// and is not posted again at each renewal.
 func holder(a *fsmpb.Allocation) podproof.Holder {
 	p := a.GetPod()
 	h := podproof.Holder{Namespace: p.GetNamespace(), Name: p.GetName(), UID: p.GetUid(), Node: a.GetNode(), NodeUID: a.GetNodeUid()}
@@ -108,8 +110,7 @@ func endedBy(a *fsmpb.Allocation) string {
 	return strings.Join(podproof.EndedBy(codeOf(a), holder(a)), "; or ")
 }
 
-// recovery returns how the pod can get keys again, if it still runs although its keys are in
-// quarantine.
+// recovery returns advice for a pod that may still run although its keys are in quarantine. It returns "" for other pods.
 func recovery(name podName, a *fsmpb.Allocation) string {
 	switch codeOf(a) {
 	case podproof.CodeReleased, podproof.CodeContainerUnknown, podproof.CodeOtherKubernetes:
@@ -122,7 +123,7 @@ func deletion(name podName) string {
 	return "kubectl delete pod -n " + name.namespace + " " + name.name
 }
 
-// freeIn returns when keys with proof of termination become free.
+// freeIn returns a phrase that says when keys with proof of termination become free.
 func (e *keyEvents) freeIn(view *fsm.View, a *fsmpb.Allocation) string {
 	//nolint:gosec // bounded by the state
 	left := time.Duration(a.GetFreeAtMs()-min(a.GetFreeAtMs(), view.Meta().GetClusterTimeMs())) * time.Millisecond

@@ -22,34 +22,34 @@ import (
 // maxRetrySteps is more than enough to double the shortest pause up to the longest.
 const maxRetrySteps = 30
 
-// fewRestarts limits the pause before a restart to a second or two, since restarts are rare and
-// have different causes.
+// fewRestarts caps the backoff before a restart at a second or two, because restarts are rare and have unrelated causes.
 const fewRestarts = 4
 
-// listWatch keeps one list up to date by a watch: the pods of a namespace, or the nodes.
+// listWatch keeps one list up to date with a watch. The list holds either pods or the Kubernetes nodes.
 type listWatch struct {
 	w         *Watcher
-	name      string // in logs: "pods", "pods of NAMESPACE", "nodes"
-	namespace string // of the pods; empty for all
-	example   any    // an object of the watched type
+	name      string // name appears in logs: "pods", "pods of NAMESPACE" or "nodes".
+	namespace string // namespace is the namespace of the pods, or empty for all namespaces.
+	example   any    // example is an object of the watched type.
 	store     cache.ReflectorStore
 	list      func(context.Context, metav1.ListOptions) (runtime.Object, error)
 	watch     func(context.Context, metav1.ListOptions) (watch.Interface, error)
 
-	// Guarded by the watcher's lock.
-	synced    bool   // the store has the list of this Kubernetes cluster and is kept up to date
-	identity  string // of the listed Kubernetes cluster
+	// The watcher's lock guards the following fields.
+	synced    bool   // synced is set once the store has the list of the connected Kubernetes cluster.
+	identity  string // identity identifies the Kubernetes cluster that was listed.
 	problem   reason
-	lastEvent time.Time // time of the last event or list
+	lastEvent time.Time // lastEvent is the time of the last event or list.
 	lifetime  context.Context
 	restart   context.CancelFunc
 }
 
 // run lists and watches until ctx ends.
 func (l *listWatch) run(ctx context.Context) {
-	quiet := klog.Logger{} // has no sink
+	quiet := klog.Logger{} // The zero Logger discards everything.
 	for again := 0; ctx.Err() == nil; again++ {
-		if again > 0 { // it was restarted, and may be again
+		// Back off after a restart, so that repeated restarts do not become a busy loop.
+		if again > 0 {
 			sleep.UnlessCalled(ctx, l.w.cfg.pauseAfter(min(again, fewRestarts)), nil)
 		}
 		lifetime, stop := l.begin(klog.NewContext(ctx, quiet))
@@ -74,7 +74,7 @@ func (l *listWatch) begin(ctx context.Context) (lifetime context.Context, stop c
 	return lifetime, stop
 }
 
-// listing lists after identifying the Kubernetes cluster.
+// listing identifies the Kubernetes cluster and then lists the objects.
 func (l *listWatch) listing(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 	if _, err := l.identify(ctx); err != nil {
 		return nil, l.noteError(ctx, err)
@@ -86,9 +86,9 @@ func (l *listWatch) listing(ctx context.Context, o metav1.ListOptions) (runtime.
 	return list, nil
 }
 
-// watching continues a watch, or starts one that begins with the list as events. Events that were
-// missed during an outage can only be read by a watch that continues at the same resource version,
-// so that is retried until it succeeds, or until the API server no longer has them.
+// watching continues a watch, or starts one that begins with the list as events. Only a watch that continues at the same
+// resource version delivers the events that were missed during an outage. So watching retries such a watch until it
+// succeeds, or until the API server no longer has those events.
 func (l *listWatch) watching(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	begins := o.ResourceVersion == "" || o.SendInitialEvents != nil && *o.SendInitialEvents
 	for failures := 1; ; failures++ {
@@ -100,7 +100,7 @@ func (l *listWatch) watching(ctx context.Context, o metav1.ListOptions) (watch.I
 	}
 }
 
-// open opens a watch, but does not continue one of another Kubernetes cluster.
+// open opens a watch. It refuses to continue from a list that came from another Kubernetes cluster.
 func (l *listWatch) open(ctx context.Context, o metav1.ListOptions, begins bool) (watch.Interface, error) {
 	listed, err := l.identify(ctx)
 	if err != nil {
@@ -158,8 +158,8 @@ func (l *listWatch) acceptList(take func()) error {
 	return nil
 }
 
-// event handles an event before the store does, because only this event has the last state of a
-// deleted pod.
+// event sees each watch event before the store does. It remembers deleted pods, because only the deletion event has a pod's
+// last state.
 func (l *listWatch) event(e watch.Event) {
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
@@ -169,25 +169,25 @@ func (l *listWatch) event(e watch.Event) {
 	}
 }
 
-// noteError records and logs the state of the connection. It returns the error in a form after
-// which the reflector pauses: with the original one it would wait for an API server that refuses
-// connections and ignore its context.
+// noteError records and logs the state of the connection. It strips the type from most errors, so that the reflector takes
+// its normal backoff. Given the original error of a refused connection, the reflector would wait for the API server and
+// ignore its context.
 func (l *listWatch) noteError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
 	}
 	why := explain(err)
 	l.w.mu.Lock()
-	news := l.problem.code != why.code
+	changed := l.problem.code != why.code
 	l.problem = why
 	l.w.mu.Unlock()
 	switch {
 	case err == nil:
-		if news {
+		if changed {
 			l.w.log.Info("watch established", "what", l.name)
 		}
 		return nil
-	case news:
+	case changed:
 		l.w.log.Warn("watch failed: keys stay assigned", "what", l.name, "code", why.code, "reason", why.detail)
 	}
 	if apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || apierrors.IsInvalid(err) || apierrors.IsTimeout(err) {

@@ -21,14 +21,14 @@ func specificity(code string) int {
 	return 4
 }
 
-// newObservation returns what to propose for an allocation after a decision about its pod; nil if
-// the state has it already. Proposing it twice changes nothing.
+// newObservation returns what to propose for an allocation after a decision about its pod, or nil if the state has it
+// already. Proposing it twice changes nothing.
 func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decision, identity string) *fsmpb.PodObservation {
 	if a.GetProof() != nil {
 		return nil
 	}
 	o := &fsmpb.PodObservation{Pod: a.GetPod(), Fence: a.GetFence(), Detail: d.Detail}
-	// The node is recorded only for pods that its out-of-service taint applies to.
+	// The Kubernetes node is recorded only for pods that do not tolerate the out-of-service taint.
 	if !e.LastStatus.ToleratesOutOfService {
 		o.NodeUid = nodeUIDOf(e)
 		o.Node = e.LastStatus.Node
@@ -59,8 +59,8 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 	return nil
 }
 
-// isGone reports whether the pod loses its keys. Keys of the remote signer need no proof that it has
-// stopped: the signer refuses it from then on.
+// isGone reports whether the pod loses its keys. If the remote signer holds the keys, no proof of termination is needed,
+// because the signer refuses the pod's requests from then on.
 func isGone(a *fsmpb.Allocation, d podproof.Decision) bool {
 	return d.Kind == podproof.Quarantine || a.GetRemote() && d.Code == podproof.CodeNodeUnreachable
 }
@@ -71,8 +71,8 @@ func terminatingChanged(a *fsmpb.Allocation, d podproof.Decision) bool {
 	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && a.GetCode() != d.Code
 }
 
-// nodeUIDOf returns the UID of the pod's Kubernetes node. It is known only while both exist:
-// afterwards another node may have the name.
+// nodeUIDOf returns the UID of the pod's Kubernetes node. It returns "" once the pod no longer exists, because another
+// Kubernetes node may have taken the name by then.
 func nodeUIDOf(e podproof.Evidence) string {
 	if e.Presence != podproof.Present {
 		return ""
@@ -87,10 +87,9 @@ func withProof(o *fsmpb.PodObservation, kind fsmpb.Proof_Kind) *fsmpb.PodObserva
 	return o
 }
 
-// otherClusterObservation returns what to propose for an allocation whose pod ran in another
-// Kubernetes cluster than the connected one. The connected one says nothing about that pod, and a
-// wrong address must not quarantine all keys. So the keys are quarantined only once the next pod of
-// the same name waits for them, to tell it the reason.
+// otherClusterObservation returns what to propose for an allocation whose pod ran in a different Kubernetes cluster than
+// the connected one. The connected cluster says nothing about that pod, and a wrong address must not quarantine all keys.
+// So the keys are quarantined only when the next pod of the same name waits for them, which lets that pod learn the reason.
 func otherClusterObservation(view *fsm.View, a *fsmpb.Allocation, identity string) *fsmpb.PodObservation {
 	if a.GetKubernetesUid() == "" || a.GetKubernetesUid() == identity || a.GetProof() != nil ||
 		a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD ||

@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// keepUnreferenced is how long a deleted pod is remembered that the state does not reference.
-	// This node's state may be behind the leader's, and a pod may be deleted while it gets its
-	// keys.
+	// keepUnreferenced is how long a deleted pod is remembered if the state does not reference it. The reference may still
+	// arrive: this node's state may be behind the leader's, and a pod may be deleted while it gets its keys.
 	keepUnreferenced = 10 * time.Minute
-	// maxUnreferenced limits their number, to 2 MB.
+	// maxUnreferenced limits the number of such pods. They take about 2 MB at the limit.
 	maxUnreferenced = 8192
 )
 
 // pastPod is the last known status of a pod whose object no longer exists.
 type pastPod struct {
-	last    podproof.PodStatus
-	deleted bool // a watch reported the deletion; otherwise the pod was missing from a list
+	last podproof.PodStatus
+	// deleted is set if a watch reported the deletion. Otherwise the pod was only missing from a list.
+	deleted bool
 	at      time.Time
 }
 
@@ -55,8 +55,8 @@ func (w *Watcher) limitPastPodsLocked() {
 	}
 }
 
-// forgetPastPodsLocked drops pods that the state does not reference: those that are too old, and if
-// there are too many, all but the newest half of the limit, so that this is rare.
+// forgetPastPodsLocked drops the pods that the state does not reference and that are older than keepUnreferenced. If more
+// than maxUnreferenced remain, it keeps only the newest maxUnreferenced/2, so that the cleanup is rarely needed.
 func (w *Watcher) forgetPastPodsLocked() {
 	now := w.cfg.now()
 	var unreferenced []string

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// podListWatch watches the pods of a namespace, or all.
+// podListWatch returns a listWatch for the pods of a namespace, or of all namespaces if namespace is empty.
 func (w *Watcher) podListWatch(namespace string) *listWatch {
 	l := &listWatch{
 		w: w, name: "pods", namespace: namespace, example: &core.Pod{},
@@ -34,7 +34,8 @@ func (w *Watcher) podListWatch(namespace string) *listWatch {
 	return l
 }
 
-// putPodLocked stores a pod's status. Few updates of a kubelet change what is relevant here.
+// putPodLocked stores a pod's status. It notifies the controller only of a change, because most updates of a kubelet do not
+// affect PodStatus.
 func (w *Watcher) putPodLocked(s *podproof.PodStatus) {
 	s.Namespace = unique.Make(s.Namespace).Value()
 	s.Node = unique.Make(s.Node).Value()

@@ -16,48 +16,48 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Reasons of Events on pods, which are stable.
+// These are the reasons of the Events that are posted on pods. They are stable.
 const (
-	// EventKeysRest: the pod's keys are in quarantine; the message says why and what ends it.
+	// EventKeysRest reports that the pod's keys are in quarantine; the message says why and what ends it.
 	EventKeysRest = "KeysRest"
-	// EventKeysProven: termination of the pod is proven.
+	// EventKeysProven reports that termination of the pod is proven.
 	EventKeysProven = "KeysProven"
-	// EventKeysFree: the pod's keys were freed, reassigned or retired.
+	// EventKeysFree reports that the pod's keys were freed, reassigned or retired.
 	EventKeysFree = "KeysFree"
-	// EventKeysWaiting: the pod waits for quarantined keys of an earlier pod of the same name.
+	// EventKeysWaiting reports that the pod waits for quarantined keys of an earlier pod of the same name.
 	EventKeysWaiting = "KeysWaiting"
-	// EventKeysHeld: the pod is being deleted and holds its keys until it has terminated.
+	// EventKeysHeld reports that the pod is being deleted and holds its keys until it has terminated.
 	EventKeysHeld = "KeysHeld"
-	// EventLeaseRanOut: the holder did not renew its lease; its sidecar has stopped the validator.
+	// EventLeaseRanOut reports that the holder did not renew its lease; its sidecar has stopped the validator.
 	EventLeaseRanOut = "LeaseRanOut"
-	// EventNotAllowed: the pod is not allowed to request keys.
+	// EventNotAllowed reports that the pod is not allowed to request keys.
 	EventNotAllowed = "KeysNotAllowed"
 )
 
 const (
-	maxPosts    = 512  // queued
-	maxPosted   = 2048 // remembered to avoid duplicates
-	maxMessage  = 1000 // bytes; Kubernetes allows 1,024
-	maxPrefix   = 200  // bytes of the pod's name in the Event's name
+	maxPosts    = 512  // This many Events can be queued.
+	maxPosted   = 2048 // This many posted Events are remembered to avoid duplicates.
+	maxMessage  = 1000 // A message is cut to this many bytes. Kubernetes allows 1,024.
+	maxPrefix   = 200  // An Event's name contains at most this many bytes of the pod's name.
 	postsPerSec = 10
 	postsBurst  = 50
 
-	// Pods of any namespace can cause an Event of reason EventNotAllowed each, which must not delay
-	// other Events.
+	// Any pod in any namespace can cause an EventNotAllowed. These Events have their own queue and rate limit, so that they
+	// cannot delay the others.
 	maxRefusals    = 32
 	refusalsPerSec = 1
 	refusalsBurst  = 10
 )
 
-// eventPeriod is how often an Event is repeated while its state lasts. Kubernetes deletes Events
-// after an hour by default, so one repetition may be lost, as in a change of the leader.
+// eventPeriod is how often an Event is repeated while its state lasts. Kubernetes deletes Events after an hour by default,
+// so an Event stays visible even if one repetition is lost, for example when the leader changes.
 const eventPeriod = 20 * time.Minute
 
-// period numbers the present eventPeriod, equally on all nodes.
+// period returns the number of the current eventPeriod. All nodes compute it in the same way from their clocks.
 func (w *Watcher) period() int64 { return w.cfg.now().Truncate(eventPeriod).Unix() }
 
-// repeats reports whether an Event of a period is to be posted again now. Repetitions leave half of
-// the queue to new Events.
+// repeats reports whether an Event that was last posted in this period should be posted again now. Repetitions wait while
+// the queue is half full, so that new Events are not dropped.
 func (w *Watcher) repeats(period int64) bool {
 	return period != w.period() && len(w.poster.queue) < maxPosts/2
 }
@@ -69,7 +69,7 @@ type poster struct {
 	limiter *rate.Limiter
 
 	mu     sync.Mutex
-	posted map[string]bool // by names of Events
+	posted map[string]bool // posted has the names of the recently queued Events.
 }
 
 func newPoster(w *Watcher, maxQueued, perSec, burst int) *poster {
@@ -78,8 +78,8 @@ func newPoster(w *Watcher, maxQueued, perSec, burst int) *poster {
 	}
 }
 
-// Post posts an Event of type Warning or Normal on a pod, at most once per period, without blocking.
-// This node remembers posted Events for a while, and equal Events of all nodes have the same name.
+// Post posts an Event of type Warning or Normal on a pod, at most once per period, without blocking. This node remembers
+// the posted Events for a while. Equal Events have the same name on all nodes, so Kubernetes stores only one.
 func (w *Watcher) Post(namespace, name, uid string, warning bool, reason, message string) {
 	if len(message) > maxMessage {
 		message = message[:maxMessage]

@@ -9,29 +9,29 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/apierror"
 )
 
-// Why information about pods is missing: codes of [Status], which are stable.
+// These codes of [Status] say why information about pods is missing. They are stable.
 const (
-	// CodeStarting: pods are not listed yet.
+	// CodeStarting means that pods are not listed yet.
 	CodeStarting = "starting"
-	// CodeUnreachable: the API server returns no usable response.
+	// CodeUnreachable means that the API server returns no usable response.
 	CodeUnreachable = "kubernetes-unreachable"
-	// CodeAuthority: the API server did not prove that it is the configured one.
+	// CodeAuthority means that the API server did not prove that it is the configured one.
 	CodeAuthority = "kubernetes-authority"
-	// CodeUnauthorized: the API server rejects the credentials (401).
+	// CodeUnauthorized means that the API server rejects the credentials (401).
 	CodeUnauthorized = "kubernetes-unauthorized"
-	// CodeForbidden: the credentials lack a permission, which the detail names.
+	// CodeForbidden means that the credentials lack a permission, which the detail names.
 	CodeForbidden = "kubernetes-forbidden"
-	// CodeContradiction: a pod exists, but the API server does not list it.
+	// CodeContradiction means that a pod exists, but the API server does not list it.
 	CodeContradiction = "kubernetes-contradiction"
-	// CodeNotFollowed: pods hold keys in unwatched namespaces.
+	// CodeNotFollowed means that pods hold keys in unwatched namespaces.
 	CodeNotFollowed = "namespaces-not-followed"
 )
 
-// reason is why something does not work; the zero value is none.
+// reason says why something does not work. The zero value means that there is no problem.
 type reason struct{ code, detail string }
 
-// explain returns the reason for an error; none for nil. It is equal for repeated errors, so that
-// they are logged once.
+// explain returns the reason for an error, or the zero value for nil. A repeated error yields the same reason, so that
+// callers can log it once.
 func explain(err error) reason {
 	if err == nil {
 		return reason{}

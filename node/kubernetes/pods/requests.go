@@ -13,8 +13,8 @@ import (
 // maxWithdrawn limits the requests that one pass withdraws.
 const maxWithdrawn = 64
 
-// withdraw withdraws requests of pods that were deleted a while ago and not replaced, because a
-// deposit that no pod needs binds a stake. No key moves, so this requires no proof.
+// withdraw withdraws the key requests of pods that were deleted a while ago and not replaced. Such a request could cause a
+// deposit that stakes ETH for no pod. No key moves, so no proof of termination is required.
 func (r *run) withdraw(ctx context.Context, view *fsm.View) error {
 	taken := 0
 	for request := range view.Requests() {

@@ -14,8 +14,8 @@ type podName struct{ namespace, name string }
 
 func nameOf(s *podproof.PodStatus) podName { return podName{s.Namespace, s.Name} }
 
-// listed replaces an object while a list is read, to save memory: its status, and the metadata that
-// the reflector needs.
+// listed stands in for an object while a list is read, to save memory. It holds only the object's status and the metadata
+// that the reflector needs.
 type listed[T any] struct {
 	metav1.ObjectMeta
 	status T
@@ -25,7 +25,7 @@ type listed[T any] struct {
 type store[T any] struct {
 	listWatch *listWatch
 	read      func(any) (*T, *metav1.ObjectMeta, error)
-	put       func(*T) // with the watcher's lock, like the following ones
+	put       func(*T) // put, remove and replace are called with the watcher's lock held.
 	remove    func(*metav1.ObjectMeta)
 	replace   func([]*T)
 }

@@ -8,17 +8,17 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// maxNamed limits the namespaces in a text.
+// maxNamed limits the number of namespaces that unwatchedPods.String names.
 const maxNamed = 5
 
-// unwatchedPods are pods with keys, or with quarantined keys without proof, in unwatched
-// namespaces: their termination is not observed, so an operator must confirm it.
+// unwatchedPods summarizes the pods in unwatched namespaces that hold keys, or whose keys are in quarantine without proof.
+// The termination of these pods is not observed, so an operator must confirm it.
 type unwatchedPods struct {
 	pods       int
-	namespaces []string // sorted
+	namespaces []string // The names are sorted.
 }
 
-// unwatchedPods counts them in the state.
+// unwatchedPods finds the allocations without proof of termination whose pods are in unwatched namespaces.
 func (w *Watcher) unwatchedPods(view *fsm.View) (e unwatchedPods) {
 	if len(w.cfg.Namespaces) == 0 {
 		return e
@@ -37,7 +37,7 @@ func (w *Watcher) unwatchedPods(view *fsm.View) (e unwatchedPods) {
 	return e
 }
 
-// String returns a text for operators; empty if there are none.
+// String returns a text for operators, or "" if there are no such pods.
 func (e unwatchedPods) String() string {
 	if e.pods == 0 {
 		return ""
@@ -52,7 +52,7 @@ func (e unwatchedPods) String() string {
 		e.pods, strings.Join(names, ", "), more)
 }
 
-// logUnwatchedPods logs changes.
+// logUnwatchedPods logs a warning about pods in unwatched namespaces whenever its text changes.
 func (r *run) logUnwatchedPods(view *fsm.View) {
 	is := r.w.unwatchedPods(view).String()
 	if is != r.unwatchedPods && is != "" {

@@ -12,7 +12,7 @@ import (
 // forgetEvery is the time between two cleanups of remembered pods.
 const forgetEvery = time.Minute
 
-// Watcher watches the pods and nodes of a Kubernetes cluster, on every node.
+// Watcher watches the pods and the Kubernetes nodes of a Kubernetes cluster. It runs on every Keysteward node.
 type Watcher struct {
 	cfg     Config
 	log     *slog.Logger
@@ -21,18 +21,18 @@ type Watcher struct {
 	poster  *poster
 	// refusals posts the Events of reason EventNotAllowed.
 	refusals    *poster
-	listWatches []*listWatch // of pods, and last of nodes
+	listWatches []*listWatch // The last entry watches the Kubernetes nodes, and all others watch pods.
 
 	mu             sync.RWMutex
-	identity       string // of the Kubernetes cluster to which the following fields belong
+	identity       string // identity names the Kubernetes cluster that the following fields describe.
 	pods           map[podName]*podproof.PodStatus
 	nodeStatuses   map[string]podproof.NodeStatus
-	pastPods       map[string]*pastPod     // by UID
-	pastPodsLimit  int                     // number at which to clean up
-	absent         map[string]absence      // by UID
-	confirmedOff   map[string]confirmation // by name
-	lists          int                     // number of lists of pods so far
-	confirmProblem reason                  // why pods cannot be read
+	pastPods       map[string]*pastPod     // pastPods is keyed by the pod's UID.
+	pastPodsLimit  int                     // pastPodsLimit is the size of pastPods above which it is cleaned up.
+	absent         map[string]absence      // absent is keyed by the pod's UID.
+	confirmedOff   map[string]confirmation // confirmedOff is keyed by the name of the Kubernetes node.
+	lists          int                     // lists counts how often pods were listed.
+	confirmProblem reason                  // confirmProblem says why the confirmer's reads fail.
 	changed        chan struct{}
 }
 
@@ -110,7 +110,8 @@ func (w *Watcher) setIdentity(is string) {
 	for _, l := range w.listWatches {
 		l.synced = false
 		if was != "" && l.restart != nil {
-			l.restart() // also working watches, which may be connected to the former one
+			// Working watches are restarted too, because they may still be connected to the previous Kubernetes cluster.
+			l.restart()
 		}
 	}
 	w.notifyLocked()
@@ -124,7 +125,7 @@ func (w *Watcher) notifyLocked() {
 	}
 }
 
-// listWatchOf returns the source of a namespace's pods, nil if it is not watched.
+// listWatchOf returns the source of a namespace's pods, or nil if it is not watched.
 func (w *Watcher) listWatchOf(namespace string) *listWatch {
 	for _, l := range w.listWatches[:len(w.listWatches)-1] {
 		if l.namespace == "" || l.namespace == namespace {

@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// shortWatch is longer than the minimum duration of a watch without events after which a reflector
-// continues instead of listing again.
+// shortWatch is the least time for which a watch without events must appear to last. If such a watch ends within a second,
+// the reflector lists again instead of continuing the watch.
 const shortWatch = 1100 * time.Millisecond
 
 // watchFilter passes each event to a function first, and then to the reflector. It hides connection
@@ -24,7 +24,7 @@ type watchFilter struct {
 
 func newWatchFilter(from watch.Interface, onEvent func(watch.Event)) *watchFilter {
 	f := &watchFilter{from: from, result: make(chan watch.Event), done: make(chan struct{})}
-	go f.run(onEvent) // until Stop, which readers must call
+	go f.run(onEvent) // The goroutine is ended by Stop, which readers must call.
 	return f
 }
 

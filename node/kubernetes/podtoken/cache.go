@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Limits of a [Cache].
+// These constants are the limits of a [Cache].
 const (
 	// KeepAccepted bounds how long an accepted token is cached, and so how long the token of a
 	// deleted pod still works.
@@ -23,7 +23,7 @@ const (
 	// maxCached is the maximum number of cached results.
 	maxCached     = 20_000
 	reviewTimeout = 5 * time.Second
-	// reviewRate and reviewBurst limit reviews per second, maxConcurrent limits concurrent ones.
+	// reviewRate and reviewBurst limit the reviews per second, and maxConcurrent limits how many run at a time.
 	reviewRate    = 500
 	reviewBurst   = 1000
 	maxConcurrent = 64
@@ -39,7 +39,7 @@ type Cache struct {
 
 	mu       sync.Mutex
 	results  map[[sha256.Size]byte]*result
-	order    [][sha256.Size]byte // oldest first
+	order    [][sha256.Size]byte // order has the keys of results, oldest first.
 	accepted map[[sha256.Size]byte]acceptedPod
 }
 
@@ -47,11 +47,11 @@ type Cache struct {
 type acceptedPod struct {
 	pod     Pod
 	expires time.Time
-	refresh time.Time // when the next review is due
+	refresh time.Time // refresh is when the next review is due.
 }
 
-// Recall returns the pod of a token that Kubernetes accepted earlier, until the token expires or is
-// rejected. It is only for calls that keep a pod's present state.
+// Recall returns the pod of a token that Kubernetes accepted earlier, until the token expires or a review rejects it. The
+// result may be outdated, so use it only for requests that keep a pod's current state.
 func (c *Cache) Recall(token string) (Pod, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,15 +59,16 @@ func (c *Cache) Recall(token string) (Pod, bool) {
 	return v.pod, known && failpoint.Now().Before(v.expires)
 }
 
-// Refresh has a recalled token reviewed if that is due, within a second: all pods ask at the same moment of a slot, when their
-// signatures need the processors. The review ends within its own time limit.
+// Refresh starts a background review of a recalled token if one is due. The reviews are spread over a second, because all
+// pods send their requests at the same moment of a slot, when signing needs the processors. A review has its own timeout
+// and does not end with ctx.
 func (c *Cache) Refresh(ctx context.Context, token string) {
 	key := sha256.Sum256([]byte(token))
 	now := failpoint.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if v, known := c.accepted[key]; known && !now.Before(v.refresh) {
-		v.refresh = now.Add(reviewTimeout) // if this one fails
+		v.refresh = now.Add(reviewTimeout) // If this review fails, the next one is due after its timeout.
 		c.accepted[key] = v
 		time.AfterFunc(time.Duration(key[0])*time.Second/256, func() { _, _ = c.Review(context.WithoutCancel(ctx), token) })
 	}
@@ -93,12 +94,12 @@ func (c *Cache) updateAccepted(token string, r *result, expires time.Time) {
 	}
 }
 
-// result is pending until done is closed.
+// result is the outcome of a review. It is pending until done is closed.
 type result struct {
 	done  chan struct{}
 	pod   Pod
 	err   error
-	until time.Time // when it expires
+	until time.Time // until is when the result expires. It is zero while the result is pending.
 }
 
 // NewCache returns a cache for tokens with this audience.
@@ -110,7 +111,7 @@ func NewCache(reviewer Reviewer, audience string) *Cache {
 	}
 }
 
-// CheckClaims rejects tokens that need no review, without a request. Errors wrap [ErrRefused].
+// CheckClaims rejects a token whose claims alone show that it is invalid. It sends no request. Errors wrap [ErrRefused].
 func (c *Cache) CheckClaims(token string) error {
 	if _, ok := c.stillAccepted(sha256.Sum256([]byte(token))); ok {
 		return nil
@@ -119,8 +120,8 @@ func (c *Cache) CheckClaims(token string) error {
 	return err
 }
 
-// stillAccepted returns the pod of a token whose acceptance is cached. Its claims were checked then, and
-// the cached result ends no later than the token. A pending result has no end yet, so it does not count.
+// stillAccepted returns the pod of a token whose acceptance is cached. The claims need no new check: they were checked
+// before the review, and the cached result expires no later than the token. A pending result does not count.
 func (c *Cache) stillAccepted(key [sha256.Size]byte) (Pod, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -180,8 +181,8 @@ func (c *Cache) join(key [sha256.Size]byte) (r *result, mine bool) {
 func (c *Cache) evict(now time.Time) {
 	for len(c.order) > 0 {
 		oldest := c.results[c.order[0]]
-		over := !oldest.until.IsZero() && !now.Before(oldest.until)
-		if !over && len(c.order) <= maxCached {
+		expired := !oldest.until.IsZero() && !now.Before(oldest.until)
+		if !expired && len(c.order) <= maxCached {
 			return
 		}
 		delete(c.results, c.order[0])
@@ -189,8 +190,7 @@ func (c *Cache) evict(now time.Time) {
 	}
 }
 
-// ask reviews a token. Others may wait for the result, so it continues when the first caller's
-// context ends.
+// ask reviews a token and completes r. Other callers may wait for the result, so the review continues when ctx ends.
 func (c *Cache) ask(ctx context.Context, r *result, token string, expires time.Time) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reviewTimeout)
 	defer cancel()
@@ -210,10 +210,11 @@ func (c *Cache) ask(ctx context.Context, r *result, token string, expires time.T
 		}
 	case errors.Is(err, ErrRefused):
 		r.until = now.Add(KeepRefused)
-	default: // not cached
+	default: // Other errors are not cached.
 		r.until = now
 	}
-	if r.until.IsZero() { // zero means pending
+	// A zero time would mark the result as pending.
+	if r.until.IsZero() {
 		r.until = now
 	}
 }

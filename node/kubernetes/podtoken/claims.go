@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxToken bounds a token in bytes; those of Kubernetes have about 1,200.
+	// maxToken limits the length of a token in bytes. Tokens of Kubernetes have about 1,200.
 	maxToken = 8 << 10
-	// skew is how much later than Kubernetes' clock ours may be.
+	// skew is how far our clock may be ahead of the clock of Kubernetes.
 	skew = time.Minute
 )
 
@@ -42,15 +42,15 @@ func (a *audiences) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*[]string)(a))
 }
 
-// IsJWT reports whether a bearer token looks like one of Kubernetes: a signed JWT in compact form
-// (RFC 7515) of limited length. It decodes nothing.
+// IsJWT reports whether a bearer token looks like a Kubernetes token: a signed JWT in compact form (RFC 7515) of limited
+// length. It decodes nothing.
 func IsJWT(token string) bool {
 	return len(token) <= maxToken && strings.Count(token, ".") == 2 && strings.HasPrefix(token, "eyJ")
 }
 
-// CheckClaims reads a token's unverified claims and returns its expiry. It rejects, with errors
-// that wrap [ErrRefused], what Kubernetes would reject anyway: other audiences, expired tokens,
-// tokens not bound to a pod. So many such tokens cause no requests.
+// CheckClaims reads a token's unverified claims and returns its expiry. It rejects tokens for other audiences, expired
+// tokens, and tokens that are not bound to a pod. A review would reject them anyway, so a flood of them causes no requests
+// to Kubernetes. Errors wrap [ErrRefused].
 func CheckClaims(token, audience string, now time.Time) (expires time.Time, err error) {
 	if !IsJWT(token) {
 		return expires, fmt.Errorf("%w: not a JWT", ErrRefused)

@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// Pod is the pod of a token according to Kubernetes, not to the token.
+// Pod is the pod to which a token is bound. Its fields come from the review by Kubernetes, not from the token's claims.
 type Pod struct {
 	Namespace, Name, UID string
 	// ServiceAccount is the name of the pod's service account.

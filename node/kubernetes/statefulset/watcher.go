@@ -38,8 +38,8 @@ type Config struct {
 // this StatefulSet.
 type Watcher struct {
 	cfg        Config
-	sets       *kubeclient.StatefulSets // with a timeout
-	setWatches *kubeclient.StatefulSets // without a timeout
+	sets       *kubeclient.StatefulSets // sets has a timeout for each request.
+	setWatches *kubeclient.StatefulSets // setWatches has no timeout.
 	informer   cache.SharedInformer
 
 	mu          sync.Mutex
@@ -56,9 +56,9 @@ func New(cfg Config) (*Watcher, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", w, err)
 	}
-	patient := rest.CopyConfig(cfg.Kubernetes)
-	patient.Timeout = 0 // watches are long-lived
-	long, err := kubeclient.NewApps(patient, nil)
+	watchConfig := rest.CopyConfig(cfg.Kubernetes)
+	watchConfig.Timeout = 0 // Watches are long-lived.
+	long, err := kubeclient.NewApps(watchConfig, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", w, err)
 	}
@@ -140,7 +140,7 @@ func (w *Watcher) Wanted(context.Context) (int, error) {
 
 // Confirmed reads the current number of replicas, not from a cache. The error wraps [ErrUnknown].
 func (w *Watcher) Confirmed(ctx context.Context) (int, error) {
-	set, err := w.sets.Get(ctx, w.cfg.Name, metav1.GetOptions{}) // without a resource version: a consistent read
+	set, err := w.sets.Get(ctx, w.cfg.Name, metav1.GetOptions{}) // Without a resource version, the read is consistent.
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w: %s", w, ErrUnknown, reason(err))
 	}
@@ -150,7 +150,7 @@ func (w *Watcher) Confirmed(ctx context.Context) (int, error) {
 	return replicas(set), nil
 }
 
-// replicas returns the API's default of 1 if the field is unset.
+// replicas returns the desired number of replicas, or the API's default of 1 if the field is unset.
 func replicas(set *apps.StatefulSet) int {
 	if set.Spec.Replicas == nil {
 		return 1
@@ -175,8 +175,8 @@ func firstOrdinal(set *apps.StatefulSet) int {
 	return int(set.Spec.Ordinals.Start)
 }
 
-// Ordinal returns the position of a pod among the replicas, counted from spec.ordinals.start, and
-// not ok for pods of others. A pod before the start is beyond any number of replicas.
+// Ordinal returns the position of a pod among the replicas, counted from spec.ordinals.start. ok is false if the name does
+// not belong to this StatefulSet. A pod before the start gets math.MaxInt, which is beyond any number of replicas.
 func (w *Watcher) Ordinal(name string) (i int, ok bool) {
 	text, ok := strings.CutPrefix(name, w.cfg.Name+"-")
 	i, err := strconv.Atoi(text)
