@@ -68,7 +68,8 @@ func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, w
 	case http.StatusAccepted:
 		pending, err := decode[wire.PendingAllocation](r)
 		if err == nil {
-			answer.pending, answer.retryAfter = &pending, retryAfter(r.header)
+			answer.pending = &pending
+			answer.retryAfter = retryAfter(r.header)
 		}
 		return answer, err
 	default:

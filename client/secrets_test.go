@@ -95,7 +95,10 @@ func TestUntrustworthyAnswers(t *testing.T) {
 		{"another pod", func(o *wire.Allocation, _ *wire.AllocationSecrets) { o.Pod = "other" }, "for pod"},
 		{"another UID", func(o *wire.Allocation, _ *wire.AllocationSecrets) { o.PodUID = "other" }, "for pod"},
 		{"not held", func(o *wire.Allocation, _ *wire.AllocationSecrets) { o.State = wire.AllocationStateResting }, "resting"},
-		{"too few keys", func(o *wire.Allocation, i *wire.AllocationSecrets) { o.Keys, i.Keys = o.Keys[:2], i.Keys[:2] }, "2 keys"},
+		{"too few keys", func(o *wire.Allocation, i *wire.AllocationSecrets) {
+			o.Keys = o.Keys[:2]
+			i.Keys = i.Keys[:2]
+		}, "2 keys"},
 		{"fewer secrets", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Keys = i.Keys[:2] }, "but 2 secrets"},
 		{"lower fence", func(o *wire.Allocation, i *wire.AllocationSecrets) {
 			o.Fence = 4
@@ -107,7 +110,10 @@ func TestUntrustworthyAnswers(t *testing.T) {
 		{"swapped secrets", func(_ *wire.Allocation, i *wire.AllocationSecrets) {
 			i.Keys[0].Secret, i.Keys[1].Secret = i.Keys[1].Secret, i.Keys[0].Secret
 		}, "belongs to"},
-		{"same key twice", func(o *wire.Allocation, i *wire.AllocationSecrets) { o.Keys[1], i.Keys[1] = o.Keys[0], i.Keys[0] }, "duplicate key"},
+		{"same key twice", func(o *wire.Allocation, i *wire.AllocationSecrets) {
+			o.Keys[1] = o.Keys[0]
+			i.Keys[1] = i.Keys[0]
+		}, "duplicate key"},
 		{"no public key", func(o *wire.Allocation, _ *wire.AllocationSecrets) { o.Keys[0] = "0x12" }, "public key"},
 		{"zero secret", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Keys[0].Secret = make([]byte, 32) }, "secret key"},
 		{"path out of a folder", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Keys[0].Path = "../../x" }, "path"},

@@ -118,7 +118,8 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 	if c := asked.GetCluster(); c != nil {
 		w.keepClusterFields(c, old.GetCluster())
 	}
-	if c, was := asked.GetCloud(), old.GetCloud(); c != nil {
+	if c := asked.GetCloud(); c != nil {
+		was := old.GetCloud()
 		c.State = was.GetState()
 		c.Generation = was.GetGeneration()
 		c.Plan = was.GetPlan()

@@ -171,7 +171,8 @@ func TestOutOfServiceNeedsARecord(t *testing.T) {
 				r.ask("a", "1", 1)
 				observe := func(o *fsmpb.PodObservation) any {
 					o = proto.CloneOf(o)
-					o.Pod, o.Fence = testPod("a", "1"), r.View().Allocation("ns", "a").GetFence()
+					o.Pod = testPod("a", "1")
+					o.Fence = r.View().Allocation("ns", "a").GetFence()
 					return r.ok(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}})
 				}
 				if recorded != nil {

@@ -85,7 +85,8 @@ func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 		a.Detail = ""
 	}
 	if why.code != "" {
-		a.Code, a.Detail = truncate(why.code), truncate(why.detail)
+		a.Code = truncate(why.code)
+		a.Detail = truncate(why.detail)
 	}
 	if held {
 		a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
@@ -318,7 +319,9 @@ func (w *entryTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 	}
 	a := copyAllocation(old)
 	if o.GetNode() != "" && old.GetNode() == "" { // a pod never moves
-		a.Node, a.NodeUid, a.KubernetesUid = truncate(o.GetNode()), truncate(o.GetNodeUid()), kubernetes
+		a.Node = truncate(o.GetNode())
+		a.NodeUid = truncate(o.GetNodeUid())
+		a.KubernetesUid = kubernetes
 	}
 	why := releaseReason{code: o.GetCode(), detail: o.GetDetail()}
 	if o.GetKind() == fsmpb.PodObservation_KIND_PROVEN {
@@ -351,7 +354,8 @@ func (w *entryTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservatio
 	detail := a.GetNode() + " of " + a.GetKubernetesUid() + w.holderText(a)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	if o.GetKind() == fsmpb.PodObservation_KIND_GONE || held {
-		a.Code, a.Detail = truncate(o.GetCode()), truncate(o.GetDetail())
+		a.Code = truncate(o.GetCode())
+		a.Detail = truncate(o.GetDetail())
 	}
 	switch {
 	case held && a.GetCode() != old.GetCode():

@@ -172,7 +172,9 @@ func (o *owners) put(name string, s *fsmpb.PoolSettings) {
 func (o *owners) change() {
 	name := o.pool()
 	o.put(name, poolSettings(byte(o.number(2, "address")), func(s *fsmpb.PoolSettings) {
-		s.External, s.MaxKeys, s.Copies = (name == "b") != oneIn(o.t, 5, "other payer"), o.number(6, "maxKeys"), o.number(1, "copies")
+		s.External = (name == "b") != oneIn(o.t, 5, "other payer")
+		s.MaxKeys = o.number(6, "maxKeys")
+		s.Copies = o.number(1, "copies")
 		if s.GetCopies() > 0 && !s.GetExternal() {
 			s.SharedKeys = o.number(6, "shared keys")
 		}

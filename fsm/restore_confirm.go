@@ -86,7 +86,8 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 		codes := make([]string, len(list))
 		details := make([]string, len(list))
 		for i, m := range list {
-			codes[i], details[i] = m.Code, m.recordText()
+			codes[i] = m.Code
+			details[i] = m.recordText()
 		}
 		return Result{Refusal: refuseRestoreIncomplete(strings.Join(details, "; "), strings.Join(codes, ", "))}
 	}

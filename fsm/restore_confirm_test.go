@@ -221,7 +221,8 @@ func TestLostAfterRestoreIsRetired(t *testing.T) {
 	r := restored(t, func(r *replica) {
 		r.ask("a", "1", 2)
 		r.generate(2)
-		pending, planned = r.toSign()[0], r.toSign()[1]
+		pending = r.toSign()[0]
+		planned = r.toSign()[1]
 		r.sign(pending, planned)
 		r.observe(fsmpb.Observation_KIND_LOST, planned)
 	}, nil)

@@ -201,7 +201,9 @@ func (v *validators) sign(key []byte, r *fsmpb.SigningRequest) {
 
 // areSlashable is the rule of the beacon chain.
 func areSlashable(x, y *fsmpb.SigningRequest) bool {
-	if a, b := x.GetBlock(), y.GetBlock(); a != nil && b != nil {
+	if x.GetBlock() != nil && y.GetBlock() != nil {
+		a := x.GetBlock()
+		b := y.GetBlock()
 		return a.GetSlot() == b.GetSlot() && string(a.GetSigningRoot()) != string(b.GetSigningRoot())
 	}
 	a := x.GetAttestation()

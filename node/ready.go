@@ -20,7 +20,8 @@ func (n *Node) Status() Status {
 	}
 	_, usable := n.cfg.Sealer.Usable(view)
 	s.Sealed = !usable
-	s.LowDisk, s.Unfit = n.disk.isLow(), n.unfitReason() != ""
+	s.LowDisk = n.disk.isLow()
+	s.Unfit = n.unfitReason() != ""
 	_, elected := n.raft.LeaderWithID()
 	s.ElectedID = string(elected)
 	if inSession(view, s) {

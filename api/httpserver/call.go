@@ -124,7 +124,8 @@ func (c *Call) RequireUnsealed() error {
 
 // Propose proposes a command with the caller for its audit records.
 func (c *Call) Propose(cmd *fsmpb.Command) (any, error) {
-	cmd.Caller, cmd.RequestId = c.Caller.Proto(), c.RequestID()
+	cmd.Caller = c.Caller.Proto()
+	cmd.RequestId = c.RequestID()
 	return Await(c, func(ctx context.Context) (any, error) { return c.Node().Propose(ctx, cmd) })
 }
 

@@ -139,8 +139,10 @@ func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
 	}
 	const hours = 24
 	first := s.at.UTC().Truncate(time.Hour).Add(-(hours - 1) * time.Hour)
-	d.Pools, d.Pods = groups(s.chain.Pools), groups(s.chain.Pods)
-	d.Upcoming, d.MissedProposals = proposals(s.chain.Upcoming, s.at), proposals(s.chain.Missed, first)
+	d.Pools = groups(s.chain.Pools)
+	d.Pods = groups(s.chain.Pods)
+	d.Upcoming = proposals(s.chain.Upcoming, s.at)
+	d.MissedProposals = proposals(s.chain.Missed, first)
 	if c.Limited() {
 		return d
 	}
@@ -150,7 +152,8 @@ func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
 	var day beacon.Counts
 	for _, h := range s.chain.Hours {
 		if i := int(h.Start.Sub(first) / time.Hour); i >= 0 && i < hours {
-			d.Hours[i].Counts, day = wire.DutyCounts(h.Counts), day.Plus(h.Counts)
+			d.Hours[i].Counts = wire.DutyCounts(h.Counts)
+			day = day.Plus(h.Counts)
 		}
 	}
 	d.Day = wire.DutyCounts(day)

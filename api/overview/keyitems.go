@@ -88,7 +88,8 @@ func (s *snapshot) conflictItems() (items []item) {
 				if other.Slashable {
 					c = other
 				}
-				c.First, c.Last = slices.MinFunc(times, time.Time.Compare), slices.MaxFunc(times, time.Time.Compare)
+				c.First = slices.MinFunc(times, time.Time.Compare)
+				c.Last = slices.MaxFunc(times, time.Time.Compare)
 			}
 			pods[c.Namespace+"/"+c.Pod+"/"+c.UID] = c
 		}

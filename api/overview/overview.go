@@ -143,6 +143,8 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 		o.Cluster = withoutDetails(o.Cluster)
 		return o
 	}
-	o.Money, o.Duties, o.Cluster.Commits = s.money(view.DepositStatus().GetFunds()), last.duties(), last.commits()
+	o.Money = s.money(view.DepositStatus().GetFunds())
+	o.Duties = last.duties()
+	o.Cluster.Commits = last.commits()
 	return o
 }

@@ -129,7 +129,8 @@ func (c Chain) foreseeExit(
 		exit = max(present, possible, v.LastPendingEpoch) + rules.ExitDelay
 		withdrawable = exit + rules.WithdrawalDelay
 	}
-	p.ExitsAt, p.WithdrawableAt = c.startOf(exit), c.startOf(withdrawable)
+	p.ExitsAt = c.startOf(exit)
+	p.WithdrawableAt = c.startOf(withdrawable)
 	terms.obstacle = p.Obstacle
 	return p, terms
 }

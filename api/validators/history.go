@@ -91,12 +91,13 @@ func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []cl
 	for i, k := range file.Keys {
 		r := wire.ImportedHistory{Pubkey: k.PublicKey.String(), Result: wire.HistoryResultImported}
 		known := view.Key(k.PublicKey[:])
-		if known == nil {
-			r.Reason = c.rejectHistory(view, nil, k, clocks)
+		r.Reason = c.rejectHistory(view, known, k, clocks)
+		switch {
+		case known == nil:
 			r.Result = wire.HistoryResultUnknown
-		} else if r.Reason = c.rejectHistory(view, known, k, clocks); r.Reason != "" {
+		case r.Reason != "":
 			r.Result = wire.HistoryResultRejected
-		} else {
+		default:
 			command.Histories = append(command.Histories, importedHistory(k))
 		}
 		results.Keys[i] = r

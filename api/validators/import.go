@@ -131,7 +131,10 @@ func pathOf(k *fsmpb.Key) string {
 
 // showImported adds the fields of keys that came from outside the cluster.
 func showImported(w *wire.Key, k *fsmpb.Key) {
-	w.Imported, w.Returned, w.Reimportable, w.NoDeposit = k.GetImported(), k.GetReturned(), fsm.CanReturn(k), hasNoDeposit(k)
+	w.Imported = k.GetImported()
+	w.Returned = k.GetReturned()
+	w.Reimportable = fsm.CanReturn(k)
+	w.NoDeposit = hasNoDeposit(k)
 	if s := k.GetAdopted(); s != nil { // also the deposit of another payer
 		w.Adopted = wire.Stake{
 			TxHash: httpserver.Hex(s.GetTxHash()), BlockNumber: httpserver.Int(s.GetBlockNumber()),
@@ -141,7 +144,8 @@ func showImported(w *wire.Key, k *fsmpb.Key) {
 	if !fsm.IsQuarantinedWithoutPod(k) {
 		return
 	}
-	w.RestsUntil, w.ActiveEpoch = quarantineEnd(k), httpserver.Int(k.GetProof().GetActiveEpoch())
+	w.RestsUntil = quarantineEnd(k)
+	w.ActiveEpoch = httpserver.Int(k.GetProof().GetActiveEpoch())
 	if fsm.IsUnplaced(k) {
 		w.RestsUntil += "; and until an admin names its pool with keysteward keys move"
 	}

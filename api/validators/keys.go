@@ -68,8 +68,10 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 		answered.ForkVersion = httpserver.Hex(s.cfg.Stakes.Network.ForkVersion[:])
 	}
 	if !c.Caller.Limited() { // funds belong to the whole cluster
-		answered.Accounts, answered.Spares = accountsOf(view.Accounts()), sparesOf(view.Spares())
-		answered.Funds, answered.Pace = fundsOf(view.DepositStatus().GetFunds()), PaceOf(view)
+		answered.Accounts = accountsOf(view.Accounts())
+		answered.Spares = sparesOf(view.Spares())
+		answered.Funds = fundsOf(view.DepositStatus().GetFunds())
+		answered.Pace = PaceOf(view)
 	}
 	return httpserver.OK(answered), nil
 }

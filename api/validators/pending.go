@@ -123,7 +123,8 @@ func reasonFor(
 	reason := wire.Reason{Code: reasonCode(view, r)}
 	switch reason.Code {
 	case reasonOtherUID:
-		reason.Since, reason.Detail = httpserver.Time(a.GetSinceWallMs()), otherUID(view.Meta(), a)
+		reason.Since = httpserver.Time(a.GetSinceWallMs())
+		reason.Detail = otherUID(view.Meta(), a)
 	case reasonQuarantine:
 		due := view.DueFor(r)
 		now := view.Meta().GetClusterTimeMs()

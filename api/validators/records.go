@@ -37,7 +37,8 @@ func allocationOf(view *fsm.View, a *fsmpb.Allocation) wire.Allocation {
 	}
 	if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		w.State = wire.AllocationStateResting
-		w.RestsUntil, w.Rest = RestsUntil(m, a), restOf(m, a)
+		w.RestsUntil = RestsUntil(m, a)
+		w.Rest = restOf(m, a)
 	} else {
 		w.Holder = deletionOf(m, a)
 	}
@@ -59,7 +60,8 @@ func keyOf(view *fsm.View, k *fsmpb.Key) wire.Key {
 	w.ValidatorStatus = k.GetValidatorStatus()
 	if w.ValidatorStatus != "" {
 		index := httpserver.Int(k.GetValidatorIndex())
-		w.ValidatorIndex, w.EffectiveBalanceGwei = &index, httpserver.Int(k.GetEffectiveBalanceGwei())
+		w.ValidatorIndex = &index
+		w.EffectiveBalanceGwei = httpserver.Int(k.GetEffectiveBalanceGwei())
 	}
 	if h := k.GetHolder(); h != nil {
 		w.Holder = wire.Pod{Namespace: h.GetNamespace(), Pod: h.GetName(), PodUID: h.GetUid()}

@@ -73,7 +73,8 @@ func (s *spec) expand() (err error) {
 }
 
 func (c *cluster) complete() error {
-	c.Name, c.Cluster = cmp.Or(c.Name, c.Cluster), cmp.Or(c.Cluster, c.Name)
+	c.Name = cmp.Or(c.Name, c.Cluster)
+	c.Cluster = cmp.Or(c.Cluster, c.Name)
 	if c.Provider == "" || c.Cluster == "" {
 		return fmt.Errorf("cluster %.128q: expected PROVIDER/CLUSTER, or the fields provider and cluster", cmp.Or(c.Name, c.Provider))
 	}
