@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// Proposer is a leader's session, or the node that leads.
+// Proposer proposes commands on the leader. Both a leadership session and a node implement it.
 type Proposer interface {
 	// View returns the applied state.
 	View() *fsm.View
@@ -20,28 +20,30 @@ type Proposer interface {
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 }
 
-// Requester is who requested a change, for the audit record.
+// Requester identifies the caller and the request behind a change, for the audit record.
 type Requester struct {
 	Caller    *fsmpb.Caller
 	RequestID string
 }
 
-// Errors of changes to the key-encryption keys.
+// These errors explain why a key-encryption key cannot be added or removed.
 var (
 	// ErrUnknownKey says that no member has a key-encryption key with this ID.
 	ErrUnknownKey = errors.New("unknown key-encryption key")
-	ErrLastKey    = errors.New("cannot remove the last key-encryption key")
-	// ErrRemoved says that a key was removed before; adding it again must be forced.
+	// ErrLastKey says that no other key-encryption key wraps the root key.
+	ErrLastKey = errors.New("cannot remove the last key-encryption key")
+	// ErrRemoved says that the key was removed earlier, and can be added again only by force.
 	ErrRemoved = errors.New("key-encryption key was removed before")
-	// ErrLockedOut says that members would stay sealed.
+	// ErrLockedOut says that removing the key would leave members without a key that opens the keyring.
 	ErrLockedOut = errors.New("members would have no usable key-encryption key")
 )
 
-// changeTries is how often a change is repeated after concurrent ones.
+// changeTries is the maximum number of attempts at a change that conflicts with concurrent changes.
 const changeTries = 4
 
-// change replaces the keyring by a version that edit modifies. edit returns the key for the
-// audit record, and can be called several times.
+// change opens the keyring, lets edit modify it, and proposes the result. edit returns the name of the affected
+// key-encryption key for the audit record. If the state machine refuses the result as outdated, change starts again, so edit
+// can be called several times.
 func (s *Sealer) change(
 	ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change,
 	edit func(*fsm.View, *openedKeyring) (string, error),
@@ -77,7 +79,9 @@ func (s *Sealer) changeOnce(
 	if err != nil {
 		return err
 	}
-	if s.canOpen(r.rec) { // otherwise the change seals this node, like any other
+	// Keep the changed keyring in memory, so that this node need not decrypt it once the change is applied. If none of this
+	// node's keys opens the changed keyring, the node must become sealed, as any other member would.
+	if s.canOpen(r.rec) {
 		s.mu.Lock()
 		s.prepared = &prepared{record: record, ring: &r.Keyring}
 		s.mu.Unlock()
@@ -103,8 +107,7 @@ func (s *Sealer) canOpen(rec record) bool {
 	})
 }
 
-// Rotate creates a new data key for all new secrets. The controller re-encrypts existing
-// ones in the background.
+// Rotate creates a new data key for all new secrets. The controller re-encrypts the existing secrets in the background.
 func (s *Sealer) Rotate(ctx context.Context, p Proposer, requester Requester) error {
 	return s.change(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_ROTATE, func(_ *fsm.View, r *openedKeyring) (string, error) {
 		r.rotate()
@@ -112,11 +115,12 @@ func (s *Sealer) Rotate(ctx context.Context, p Proposer, requester Requester) er
 	})
 }
 
-// Add wraps the root key for another key-encryption key: one of this node, or one with a
-// public part that a member has announced. Its ID is the fingerprint of that part, so the
-// operator approves the key by naming the ID. Adding a key again has no effect. The error
-// wraps [ErrUnknownKey] if no member has such a key, and [ErrCannotWrap] if only other
-// members can use it.
+// Add wraps the root key for another key-encryption key. That key must be configured on this node, or have a public part
+// that a member has announced. The ID of such a key is the fingerprint of its public part, so the operator approves the key
+// by naming the ID. Adding a key that is already in the keyring has no effect.
+//
+// The error wraps [ErrUnknownKey] if no member has the key, [ErrCannotWrap] if only other members can use it, and
+// [ErrRemoved] if it was removed earlier and force is false.
 func (s *Sealer) Add(ctx context.Context, p Proposer, requester Requester, id string, force bool) error {
 	if rec, err := decodeRecord(p.View().Secret(fsm.SecretKeyring).GetSealed()); err == nil && rec.Wraps[id].Root != nil {
 		return nil
@@ -134,7 +138,7 @@ func (s *Sealer) Add(ctx context.Context, p Proposer, requester Requester, id st
 	})
 }
 
-// find returns a key of this node, or one that a member announced.
+// find returns the identity with this ID among this node's keys and the keys that members have announced.
 func (s *Sealer) find(view *fsm.View, id string) (Identity, error) {
 	for _, identity := range s.Identities() {
 		if identity.ID == id {
@@ -151,9 +155,10 @@ func (s *Sealer) find(view *fsm.View, id string) (Identity, error) {
 	return Identity{}, fmt.Errorf("%w %.100q: no member has it", ErrUnknownKey, id)
 }
 
-// Remove creates a new data key, and a new root key that this key-encryption key does not
-// wrap. So the removed key and an old backup cannot decrypt new secrets. The last key
-// cannot be removed ([ErrLastKey]); nor, without force, the only one of a member
+// Remove removes a key-encryption key from the keyring and replaces both the root key and the current data key. So a party
+// that has the removed key and an old backup cannot decrypt new secrets.
+//
+// The last key cannot be removed ([ErrLastKey]). Without force, every member must keep a key that opens the keyring
 // ([ErrLockedOut]).
 func (s *Sealer) Remove(ctx context.Context, p Proposer, requester Requester, id string, force bool) error {
 	return s.change(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_REMOVE, func(view *fsm.View, r *openedKeyring) (string, error) {
@@ -214,7 +219,8 @@ type Verified struct {
 	Err error
 }
 
-// Verify tests each of this node's key-encryption keys, in their order, as after a restart.
+// Verify tests whether each of this node's key-encryption keys opens the keyring, as it would have to after a restart. The
+// results are in the configured order of the keys.
 func (s *Sealer) Verify(ctx context.Context, view *fsm.View) ([]Verified, error) {
 	rec, err := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed())
 	if err != nil {
@@ -237,8 +243,8 @@ func (s *Sealer) Verify(ctx context.Context, view *fsm.View) ([]Verified, error)
 	return results, nil
 }
 
-// Wrapping returns the key-encryption keys that wrap the root key of this state, ordered by
-// ID; none without a keyring.
+// Wrapping returns the key-encryption keys that wrap the root key of this state, ordered by ID. It returns nil if the state
+// has no keyring.
 func Wrapping(view *fsm.View) []Identity {
 	rec, err := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed())
 	if err != nil {

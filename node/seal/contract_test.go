@@ -34,7 +34,7 @@ func everyKind(t testing.TB) map[string]struct {
 }
 
 // bound returns the additional authenticated data of a wrapped root key.
-func bound(clusterID, id string) []byte { return additional("root-key", clusterID, id) }
+func additionalData(clusterID, id string) []byte { return additional("root-key", clusterID, id) }
 
 // Requirements for every kind of key-encryption key.
 func TestContractOfEveryKind(t *testing.T) {
@@ -53,26 +53,26 @@ func TestContractOfEveryKind(t *testing.T) {
 			require.Equal(t, identity, again)
 
 			root := randomKey()
-			wrapped, err := c.kek.Wrap(ctx, testCluster, root, bound(testCluster, identity.ID))
+			wrapped, err := c.kek.Wrap(ctx, testCluster, root, additionalData(testCluster, identity.ID))
 			require.NoError(t, err)
 			require.NotContains(t, string(wrapped), string(root))
-			plain, err := c.kek.Unwrap(ctx, testCluster, wrapped, bound(testCluster, identity.ID))
+			plain, err := c.kek.Unwrap(ctx, testCluster, wrapped, additionalData(testCluster, identity.ID))
 			require.NoError(t, err)
 			require.Equal(t, root, plain)
-			second, err := c.kek.Wrap(ctx, testCluster, root, bound(testCluster, identity.ID))
+			second, err := c.kek.Wrap(ctx, testCluster, root, additionalData(testCluster, identity.ID))
 			require.NoError(t, err)
 			require.NotEqual(t, wrapped, second, "the same ciphertext tells that the root key is the same")
 
 			for name, id := range map[string]struct{ cluster, id string }{
 				"other cluster": {"facade", identity.ID}, "other key's place": {testCluster, "file:0"},
 			} {
-				_, err = c.kek.Unwrap(ctx, id.cluster, wrapped, bound(id.cluster, id.id))
+				_, err = c.kek.Unwrap(ctx, id.cluster, wrapped, additionalData(id.cluster, id.id))
 				require.ErrorIs(t, err, ErrOpen, name)
 				requireWithoutSecrets(t, err, root, []byte(c.secret))
 			}
-			requireChangesRejected(t, c.kek, wrapped, bound(testCluster, identity.ID))
+			requireChangesRejected(t, c.kek, wrapped, additionalData(testCluster, identity.ID))
 			requireEndsWithContext(t, c.kek, kind, wrapped)
-			bearsMany(t, c.kek, wrapped, root, bound(testCluster, identity.ID))
+			bearsMany(t, c.kek, wrapped, root, additionalData(testCluster, identity.ID))
 		})
 	}
 }

@@ -14,23 +14,26 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// Kinds of encrypted records, and the seed's ID. The ID of a validator key is its public
-// key in hexadecimal.
+// Each encrypted secret is identified by one of these kinds and an ID.
 const (
+	// KindSeed is the kind of the seed, whose ID is [SeedID].
 	KindSeed = "seed"
-	KindKey  = "key"
-	SeedID   = "0"
-	// The IDs of these kinds are [KubeconfigID] and [CloudKeyID].
+	// KindKey is the kind of a validator key, whose ID is its public key in hexadecimal.
+	KindKey = "key"
+	// SeedID is the ID of the cluster's only seed.
+	SeedID = "0"
+	// KindKubeconfig is the kind of a kubeconfig, whose ID is a [KubeconfigID].
 	KindKubeconfig = "kubeconfig"
-	KindCloudKey   = "cloud-key"
-	// The ID of this kind is the name of the cluster provider.
+	// KindCloudKey is the kind of a logical cloud's key, whose ID is a [CloudKeyID].
+	KindCloudKey = "cloud-key"
+	// KindRsync is the kind of a cluster provider's rsync secret, whose ID is the name of the provider.
 	KindRsync = "rsync"
 )
 
-// KubeconfigID is the record ID of a Kubernetes cluster's kubeconfig.
+// KubeconfigID returns the record ID of a Kubernetes cluster's kubeconfig.
 func KubeconfigID(provider, cluster string) string { return provider + "/" + cluster }
 
-// CloudKeyID is the record ID of the key of a logical cloud's generation.
+// CloudKeyID returns the record ID of a logical cloud's key in one generation.
 func CloudKeyID(project, cloud string, generation uint64) string {
 	return project + "/" + cloud + "/" + strconv.FormatUint(generation, 10)
 }
@@ -41,18 +44,18 @@ const (
 	errorPause  = time.Second
 )
 
-// controllerRequester is for audit records of the controller.
+// controllerRequester returns the requester that audit records name for the controller's own changes.
 func controllerRequester() Requester {
 	return Requester{Caller: &fsmpb.Caller{Name: "keyring", Role: "duty"}}
 }
 
-// Controller creates the keyring of a new cluster, rotates the data key, and re-encrypts
-// secrets with older versions.
+// Controller returns the controller that maintains the keyring on the leader. It creates the keyring of a new cluster,
+// rotates the data key, re-encrypts the secrets that use older data keys, and then deletes those keys.
 func (s *Sealer) Controller() node.Controller {
-	return node.ControllerFunc("keyring", func(ctx context.Context, session *node.Session) error { return s.keep(ctx, session) })
+	return node.ControllerFunc("keyring", func(ctx context.Context, session *node.Session) error { return s.maintain(ctx, session) })
 }
 
-func (s *Sealer) keep(ctx context.Context, p Proposer) error {
+func (s *Sealer) maintain(ctx context.Context, p Proposer) error {
 	logged := ""
 	for ctx.Err() == nil {
 		changed := p.View().WatchSecrets()
@@ -123,7 +126,7 @@ func (s *Sealer) rotationDue(view *fsm.View) bool {
 	return age >= uint64(s.maxAge.Milliseconds()) //nolint:gosec // never negative
 }
 
-// hasOldVersions reports whether secrets are encrypted by an older data key.
+// hasOldVersions reports whether any secret is encrypted with a data key other than the current one.
 func (s *Sealer) hasOldVersions(view *fsm.View) bool {
 	for _, t := range view.Meta().GetSeal().GetVersions() {
 		if t.GetVersion() < view.Meta().GetSeal().GetCurrentVersion() && t.GetRecords() > 0 {
@@ -133,7 +136,7 @@ func (s *Sealer) hasOldVersions(view *fsm.View) bool {
 	return false
 }
 
-// reencrypt re-encrypts some of the secrets with older data keys.
+// reencrypt re-encrypts up to resealBatch secrets that still use older data keys.
 func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 	view := p.View()
 	ring, err := s.Keyring(view)
@@ -226,12 +229,12 @@ func (k *Keyring) reencrypt(kind, id string, sealed []byte) (*fsmpb.Resealed, er
 		return nil, err
 	}
 	defer clear(plain)
-	anew, err := k.Seal(kind, id, plain)
+	ciphertext, err := k.Seal(kind, id, plain)
 	if err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(sealed)
-	return &fsmpb.Resealed{OldSha256: sum[:], Sealed: anew}, nil
+	return &fsmpb.Resealed{OldSha256: sum[:], Sealed: ciphertext}, nil
 }
 
 // prune deletes data keys that are no longer in use.
@@ -242,7 +245,7 @@ func (s *Sealer) prune(ctx context.Context, p Proposer) error {
 	})
 }
 
-// rewrap wraps the root key again if one of this node's keys has changed but kept its ID.
+// rewrap wraps the root key again if one of this node's key-encryption keys has a new version, as after a rotation in a KMS.
 func (s *Sealer) rewrap(ctx context.Context, p Proposer) error {
 	for _, wrapping := range Wrapping(p.View()) {
 		for _, now := range s.Identities() {

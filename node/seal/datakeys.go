@@ -7,23 +7,25 @@ import (
 	"slices"
 )
 
-const versionBytes = 4 // before every ciphertext: the data key's version
+// versionBytes is the size of the data key version that precedes the ciphertext of every secret.
+const versionBytes = 4
 
 func newDataKey() *secretBytes {
 	key := make([]byte, KeySize)
-	_, _ = rand.Read(key) // never fails
+	_, _ = rand.Read(key) // rand.Read never fails.
 	return takeSecret(key)
 }
 
-// dataKeys by version.
+// dataKeys maps versions to data keys.
 type dataKeys map[uint32]*secretBytes
 
 const dataKeyBytes = versionBytes + KeySize
 
-// encode returns the current version, then each version with its key, ascending. A JSON
-// encoder would leave copies of the keys in memory.
+// encode returns the current version, followed by each version and its key in ascending order. The format is binary, because
+// a JSON encoder would leave copies of the keys in memory.
 func (d dataKeys) encode(current uint32) ([]byte, error) {
-	b := make([]byte, 0, versionBytes+len(d)*dataKeyBytes) // never grows, which would leave a copy
+	// The slice has its final capacity, because growing it would leave a copy of the keys in memory.
+	b := make([]byte, 0, versionBytes+len(d)*dataKeyBytes)
 	b = binary.BigEndian.AppendUint32(b, current)
 	for _, version := range d.versions() {
 		err := d[version].use(func(key []byte) error {
@@ -38,7 +40,7 @@ func (d dataKeys) encode(current uint32) ([]byte, error) {
 	return b, nil
 }
 
-// versions returns all versions, ascending.
+// versions returns all versions in ascending order.
 func (d dataKeys) versions() []uint32 {
 	versions := make([]uint32, 0, len(d))
 	for version := range d {

@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// fileKEK is a key in a file that only owner and group may read: 32 bytes in hex, as
-// written by `openssl rand -hex 32`.
+// fileKEK is a key in a file that only the owner and the group may read. The file contains 32 bytes in hexadecimal, as
+// `openssl rand -hex 32` writes them.
 type fileKEK struct{ path string }
 
 const (
@@ -26,7 +26,8 @@ const (
 )
 
 func newFile(path string) (KEK, error) {
-	if !filepath.IsAbs(path) { // do not repeat it: it may be the key itself
+	if !filepath.IsAbs(path) {
+		// The error omits the value, which may be the key itself.
 		return nil, fmt.Errorf("%w: expected file:/PATH with an absolute path", ErrKEK)
 	}
 	return fileKEK{path: path}, nil
@@ -41,10 +42,11 @@ func (f fileKEK) load() ([]byte, error) {
 	return parseHex(text, f.path)
 }
 
-// readSecret reads a small file that is not accessible to all users. The caller clears the
-// result; errors contain the path but nothing of the content.
+// readSecret reads a small file, and rejects it if it is accessible to all users. The caller clears the result. Errors
+// contain the path, but nothing of the content.
 func readSecret(path string) ([]byte, error) {
-	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // do not block on a pipe
+	// O_NONBLOCK keeps the call from blocking if the path is a named pipe.
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrKEK, err)
 	}
@@ -69,7 +71,7 @@ func readSecret(path string) ([]byte, error) {
 	return text[:n], nil
 }
 
-// parseHex leaves no copy of the key in memory, and its error contains nothing of it.
+// parseHex decodes a key in hexadecimal. It leaves no other copy of the key in memory, and its errors do not quote the input.
 func parseHex(raw []byte, path string) ([]byte, error) {
 	text, err := textfile.Decode(raw)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// Check returns a readiness check of this node's key-encryption keys at the last test. It
-// is informational: an unavailable key does not affect an unsealed node until it restarts.
+// Check returns a readiness check that reports the last known state of this node's key-encryption keys. The check is
+// informational, because an unsealed node needs those keys only when it restarts or the keyring changes.
 func (s *Sealer) Check(view *fsm.View) node.Check {
 	wraps := make(map[string]bool)
 	for _, identity := range Wrapping(view) {
@@ -23,10 +23,10 @@ func (s *Sealer) Check(view *fsm.View) node.Check {
 	opening := 0
 	waiting := []string{}
 	failing := []string{}
-	for i, identity := range s.mine {
+	for i, identity := range s.identities {
 		switch {
-		case s.away[i] != nil:
-			failing = append(failing, s.away[i].Error())
+		case s.unavailable[i] != nil:
+			failing = append(failing, s.unavailable[i].Error())
 		case wraps[identity.ID]:
 			opening++
 		case identity.ID != "":
@@ -34,7 +34,7 @@ func (s *Sealer) Check(view *fsm.View) node.Check {
 		}
 	}
 	c := node.Check{Name: "key-encryption-keys", OK: len(failing) == 0}
-	c.Detail = fmt.Sprintf("%d of %d can decrypt the secrets", opening, len(s.mine))
+	c.Detail = fmt.Sprintf("%d of %d can decrypt the secrets", opening, len(s.identities))
 	if len(failing) > 0 {
 		c.Detail += "; unavailable: " + strings.Join(failing, "; ")
 	}
@@ -48,12 +48,12 @@ func (s *Sealer) Check(view *fsm.View) node.Check {
 	return c
 }
 
-// unavailableCount returns how many of this node's keys were unavailable at the last test.
+// unavailableCount returns how many of this node's keys were unavailable at the last check.
 func (s *Sealer) unavailableCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := 0
-	for _, err := range s.away {
+	for _, err := range s.unavailable {
 		if err != nil {
 			n++
 		}
@@ -73,14 +73,15 @@ func (s *Sealer) Register(r prometheus.Registerer) error {
 	return nil
 }
 
-// logUnavailable logs an unavailable key of an unsealed node, unless the message is the
-// same as before. It returns the message.
+// logUnavailable logs when key-encryption keys of an unsealed node become unavailable or recover. before is the result of
+// the previous call, so that the same failure is logged only once.
 func (s *Sealer) logUnavailable(ctx context.Context, sealed error, before string) string {
-	if ctx.Err() != nil || sealed != nil { // logged as sealed
+	// If the node is sealed, logState has already logged the reason.
+	if ctx.Err() != nil || sealed != nil {
 		return before
 	}
 	s.mu.Lock()
-	err := joined(s.away)
+	err := joined(s.unavailable)
 	s.mu.Unlock()
 	now := ""
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 // KeySize is the length in bytes of all keys (AES-256).
 const KeySize = 32
 
-// KEK is a key-encryption key: it wraps the root key. Its methods may take long, because a
-// key can be in another process or machine; they end with the context.
+// KEK is a key-encryption key, which wraps the root key. Its methods may be slow, because the key can be in another process
+// or on another machine. They stop waiting when the context ends.
 type KEK interface {
 	// Check returns why the key is unavailable, or nil.
 	Check(ctx context.Context) error
@@ -20,18 +20,17 @@ type KEK interface {
 	Identify(ctx context.Context, clusterID string) (Identity, error)
 	// Wrap encrypts a cluster's root key with this additional data.
 	Wrap(ctx context.Context, clusterID string, plaintext, additional []byte) ([]byte, error)
-	// Unwrap decrypts the result of Wrap. The error wraps [ErrOpen] if the key or the data
-	// differs, and [ErrKEK] if the key is unavailable.
+	// Unwrap decrypts the result of Wrap. The error wraps [ErrOpen] if the key is wrong or the data was modified, and [ErrKEK]
+	// if the key is unavailable.
 	Unwrap(ctx context.Context, clusterID string, wrapped, additional []byte) ([]byte, error)
 }
 
 // Identity identifies a key-encryption key without revealing it.
 type Identity struct {
-	// ID is the kind, a colon and hex digits: "file:0123456789abcdef". The keyring lists
-	// the IDs of the keys that wrap its root key.
+	// ID consists of the kind, a colon and hex digits, as in "file:0123456789abcdef". The keyring lists the IDs of the keys
+	// that wrap its root key.
 	ID string
-	// Public is the public part with which others can wrap the root key for this key
-	// ([WrapFor]); nil if there is none.
+	// Public is the public key with which other nodes can wrap the root key for this key ([WrapFor]). It is nil for a symmetric key.
 	Public []byte
 	// Version changes when the key changes but keeps its ID, as in a key management
 	// service. The root key is then wrapped again.
@@ -47,7 +46,7 @@ func (i Identity) Kind() string {
 // ErrKEK says that a key-encryption key is missing, unreadable or invalid.
 var ErrKEK = errors.New("key-encryption key")
 
-// joined is errors.Join in one line, for logs.
+// joined works like errors.Join, but keeps the text on one line for the log.
 func joined(failures []error) (all error) {
 	for _, err := range failures {
 		switch {
@@ -63,7 +62,7 @@ func joined(failures []error) (all error) {
 // ErrNotWrapped says that a keyring is not wrapped by this key-encryption key.
 var ErrNotWrapped = errors.New("key-encryption key does not open the keyring")
 
-// kinds are the constructors of each kind; rest follows "kind:".
+// kinds maps each kind of key-encryption key to its constructor, which receives the text after "KIND:".
 var kinds = map[string]func(rest string) (KEK, error){
 	"file":       newFile,
 	"passphrase": newPassphrase,
@@ -71,9 +70,8 @@ var kinds = map[string]func(rest string) (KEK, error){
 	"kms":        newKMS,
 }
 
-// ParseKEK returns the key-encryption key KIND:LOCATION. It does not access the location
-// yet, so a missing file is no error. Errors do not repeat the argument, which may be the
-// key itself.
+// ParseKEK parses a description of the form KIND:LOCATION. It does not access the location, so a missing file is not an
+// error. Errors do not repeat the description, which may be the key itself.
 func ParseKEK(description string) (KEK, error) {
 	kind, rest, _ := strings.Cut(description, ":")
 	parse := kinds[kind]
@@ -83,7 +81,7 @@ func ParseKEK(description string) (KEK, error) {
 	return parse(rest)
 }
 
-// WrapFor encrypts a root key for a key-encryption key by its public part.
+// WrapFor encrypts a root key with the public part of a key-encryption key. Only TPM keys have a public part.
 func WrapFor(to Identity, plaintext, additional []byte) ([]byte, error) {
 	if to.Kind() == "tpm" {
 		return wrapForTPM(to, plaintext, additional)

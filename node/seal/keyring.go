@@ -15,7 +15,8 @@ type Keyring struct {
 	clusterID string
 	current   uint32
 	keys      dataKeys
-	backups   *secretBytes // the keys of backups are derived from it
+	// backups is the secret from which the keys of backups and browser sessions are derived.
+	backups *secretBytes
 }
 
 // Seal encrypts a record with the current data key.
@@ -32,8 +33,8 @@ func (k *Keyring) Seal(kind, id string, plaintext []byte) ([]byte, error) {
 	return sealed, nil
 }
 
-// Open decrypts the result of Seal for the same kind and ID; otherwise the error wraps
-// [ErrOpen]. The caller clears the plaintext.
+// Open decrypts the result of Seal. The error wraps [ErrOpen] unless the kind and the ID are the same as for Seal. The
+// caller clears the plaintext.
 func (k *Keyring) Open(kind, id string, sealed []byte) ([]byte, error) {
 	if len(sealed) < versionBytes {
 		return nil, fmt.Errorf("decrypt %s %s: %w", kind, id, ErrOpen)
@@ -54,8 +55,8 @@ func (k *Keyring) Open(kind, id string, sealed []byte) ([]byte, error) {
 	return plaintext, nil
 }
 
-// opensAll reports whether the keyring has all data keys in use. It does not if it is an
-// old one, as on a node that applies its log again.
+// opensAll reports whether the keyring has every data key that a secret in the state uses. A keyring from another point in
+// the log may lack some, for example while a node replays its log.
 func (k *Keyring) opensAll(state *fsmpb.SealState) bool {
 	for _, t := range state.GetVersions() {
 		if _, ok := k.keys[t.GetVersion()]; !ok && t.GetRecords() > 0 {

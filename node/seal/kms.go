@@ -14,19 +14,21 @@ import (
 	kmsapi "k8s.io/kms/apis/v2"
 )
 
-// kmsTimeout bounds one call to a plugin; Kubernetes has the same default.
+// kmsTimeout bounds one call to a plugin. Kubernetes uses the same value by default.
 const kmsTimeout = 3 * time.Second
 
-// kmsKEK is a key in a plugin of the Kubernetes KMS v2 protocol, for a cloud service or a
-// hardware module. The protocol has no additional data. So the plugin encrypts a random
-// key, which encrypts the root key with its additional data.
+// kmsKEK is a key in a cloud service or a hardware module, reached through a plugin of the Kubernetes KMS v2 protocol. The
+// protocol has no additional data. So the plugin encrypts a random key, and that key encrypts the root key with additional
+// data.
 type kmsKEK struct {
-	name    string // the same on all nodes
-	socket  string // for net.Dial, with "@" before an abstract one
+	// name determines the key ID, so it must be the same on all nodes that share the key.
+	name string
+	// socket is the address for net.Dial. An abstract socket begins with "@".
+	socket  string
 	timeout time.Duration
 }
 
-// newKMS takes [NAME@]unix:///PATH or [NAME@]unix:///@ABSTRACT.
+// newKMS parses [NAME@]unix:///PATH or [NAME@]unix:///@ABSTRACT.
 func newKMS(rest string) (KEK, error) {
 	name, endpoint, named := strings.Cut(rest, "@unix:")
 	if named {
@@ -45,8 +47,8 @@ func newKMS(rest string) (KEK, error) {
 	return kmsKEK{name: name, socket: socket, timeout: kmsTimeout}, nil
 }
 
-// id is derived from the configured name. The plugin's key ID changes with every rotation,
-// and can differ between regions.
+// id derives the key ID from the configured name. The plugin's own key ID is unsuitable, because it changes with every
+// rotation and can differ between regions.
 func (k kmsKEK) id() string {
 	sum := sha256.Sum256(additional("keysteward kms key-encryption key ID", k.name))
 	return "kms:" + hex.EncodeToString(sum[:8])
@@ -75,11 +77,11 @@ func (k kmsKEK) Identify(ctx context.Context, _ string) (Identity, error) {
 	return Identity{ID: k.id(), Version: status.GetKeyId()}, nil
 }
 
-// Wrap implements KEK. It decrypts the result immediately, to notice a plugin that cannot.
+// Wrap implements KEK. It has the plugin decrypt the result immediately, to detect a plugin that can only encrypt.
 func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte) ([]byte, error) {
 	key := make([]byte, KeySize)
 	defer clear(key)
-	_, _ = rand.Read(key) // never fails
+	_, _ = rand.Read(key) // rand.Read never fails.
 	var box kmsEnvelope
 	err := k.dial(func(client kmsClient) error {
 		if _, err := client.status(ctx); err != nil {
@@ -98,7 +100,7 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 		}
 		defer clear(again)
 		if subtle.ConstantTimeCompare(key, again) != 1 {
-			return errKMSForgets
+			return errKMSRoundTrip
 		}
 		return nil
 	})
@@ -112,8 +114,8 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 	return box.encode()
 }
 
-// Unwrap implements KEK. A plugin's refusal may be temporary, so it is an [ErrKEK]; an
-// [ErrOpen] means that the data differs.
+// Unwrap implements KEK. If the plugin refuses the call, the error wraps [ErrKEK], because the refusal may be temporary.
+// [ErrOpen] means that the wrapped key or the additional data is wrong.
 func (k kmsKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte) ([]byte, error) {
 	box, err := decodeEnvelope(wrapped)
 	if err != nil {
@@ -121,7 +123,8 @@ func (k kmsKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte
 	}
 	var key []byte
 	err = k.dial(func(client kmsClient) error {
-		if _, err := client.status(ctx); err != nil { // the protocol forbids calls to an unhealthy plugin
+		// The protocol forbids calls to an unhealthy plugin.
+		if _, err := client.status(ctx); err != nil {
 			return err
 		}
 		key, err = client.decrypt(ctx, box.request())

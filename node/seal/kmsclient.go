@@ -13,14 +13,14 @@ import (
 	kmsapi "k8s.io/kms/apis/v2"
 )
 
-// kmsMaxResponse is the maximum size of a plugin's response.
+// kmsMaxResponse is the maximum size of a plugin's response in bytes.
 const kmsMaxResponse = 128 << 10
 
 var (
-	errKMSForgets = errors.New("KMS plugin decrypts to another value than it encrypted")
-	errKMSHealth  = errors.New("KMS plugin is unhealthy")
-	errKMSAnswer  = errors.New("KMS plugin violates the protocol")
-	errKMSCall    = errors.New("KMS plugin call failed")
+	errKMSRoundTrip = errors.New("KMS plugin decrypts to another value than it encrypted")
+	errKMSHealth    = errors.New("KMS plugin is unhealthy")
+	errKMSAnswer    = errors.New("KMS plugin violates the protocol")
+	errKMSCall      = errors.New("KMS plugin call failed")
 )
 
 // kmsClient calls a plugin over one connection.
@@ -29,11 +29,12 @@ type kmsClient struct {
 	timeout time.Duration
 }
 
-// dial calls use with a client, and closes the connection afterwards: calls are rare, and
-// each finds a restarted plugin.
+// dial calls use with a client, and closes the connection afterwards. Calls are rare, and a new connection for each use also
+// reaches a plugin that has restarted.
 func (k kmsKEK) dial(use func(kmsClient) error) (err error) {
 	conn, err := grpc.NewClient("passthrough:///plugin",
-		grpc.WithTransportCredentials(insecure.NewCredentials()), // protected by the socket's file mode
+		// There is no TLS, because the file mode of the socket controls access.
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", k.socket)
 		}),
@@ -49,7 +50,7 @@ func (k kmsKEK) dial(use func(kmsClient) error) (err error) {
 	return use(kmsClient{api: kmsapi.NewKeyManagementServiceClient(conn), timeout: k.timeout})
 }
 
-// call bounds one call in time, and the length of the plugin's error text.
+// call runs one call to the plugin with a timeout, and shortens the plugin's error text.
 func (c kmsClient) call(ctx context.Context, what string, do func(context.Context) error) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
@@ -60,8 +61,8 @@ func (c kmsClient) call(ctx context.Context, what string, do func(context.Contex
 	if err == nil {
 		return nil
 	}
-	if over := ctx.Err(); over != nil {
-		return fmt.Errorf("%s: %w: %w", what, errKMSCall, over)
+	if ctxErr := ctx.Err(); ctxErr != nil {
+		return fmt.Errorf("%s: %w: %w", what, errKMSCall, ctxErr)
 	}
 	if limited.Err() != nil {
 		return fmt.Errorf("%s: %w: no answer within %v: %w", what, errKMSCall, c.timeout, limited.Err())
@@ -71,12 +72,12 @@ func (c kmsClient) call(ctx context.Context, what string, do func(context.Contex
 }
 
 // quote quotes and shortens a plugin's text.
-func quote(words string) string {
-	const most = 200
-	if len(words) > most {
-		words = words[:most]
+func quote(text string) string {
+	const maxBytes = 200
+	if len(text) > maxBytes {
+		text = text[:maxBytes]
 	}
-	return fmt.Sprintf("%q", words)
+	return fmt.Sprintf("%q", text)
 }
 
 // status returns the status of a healthy plugin, with its current key ID.

@@ -13,21 +13,21 @@ import (
 	kmsapi "k8s.io/kms/apis/v2"
 )
 
-// Bounds of the KMS v2 protocol (the comments of k8s.io/kms/apis/v2/api.proto).
+// These limits in bytes come from the comments in k8s.io/kms/apis/v2/api.proto.
 const (
 	kmsMaxCiphertext  = 1 << 10
 	kmsMaxKeyID       = 1 << 10
-	kmsMaxAnnotations = 32 << 10 // keys and values together
+	kmsMaxAnnotations = 32 << 10 // This limit counts names and values together.
 )
 
-// kmsEnvelope is a root key wrapped by a plugin. Sealed is ours; the plugin needs the rest
-// to decrypt.
+// kmsEnvelope is a root key that was wrapped through a KMS plugin. Ciphertext is a random key that the plugin encrypted, and
+// the plugin needs KeyID and Annotations to decrypt it. Sealed is the root key, encrypted with that random key.
 type kmsEnvelope struct {
 	Version     int               `json:"version"`
-	Ciphertext  []byte            `json:"ciphertext"` // random key, encrypted by the plugin
+	Ciphertext  []byte            `json:"ciphertext"`
 	KeyID       string            `json:"keyId"`
 	Annotations map[string][]byte `json:"annotations,omitempty"`
-	Sealed      []byte            `json:"sealed"` // root key, encrypted by the random key
+	Sealed      []byte            `json:"sealed"`
 }
 
 const (
@@ -107,7 +107,8 @@ func checkKeyID(keyID string) error {
 
 var fqdn = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)+$`)
 
-// isFQDN follows Kubernetes: RFC 1123, at least two labels, a trailing dot allowed.
+// isFQDN reports whether Kubernetes accepts the name as a fully qualified domain name: it follows RFC 1123, has at least two
+// labels, and may end with a dot.
 func isFQDN(name string) bool {
 	name = strings.TrimSuffix(name, ".")
 	return len(name) <= 253 && fqdn.MatchString(name)

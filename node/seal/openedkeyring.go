@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// errNoCluster prevents a keyring that would open in every cluster.
+// errNoCluster rejects an empty cluster ID, with which a keyring would not be bound to one cluster.
 var errNoCluster = errors.New("keyring without a cluster ID")
 
-// ErrCannotWrap says that this node does not have the key-encryption key, and that it has
-// no public part.
+// ErrCannotWrap says that this node cannot wrap the root key for a key-encryption key, because the key is not available on
+// this node and has no public part.
 var ErrCannotWrap = errors.New("this node cannot encrypt for key-encryption key")
 
 // openedKeyring is a keyring with its root key, which is in memory only while the keyring
@@ -29,9 +29,8 @@ type openedKeyring struct {
 // zero clears the root key; the data keys stay in the keyring.
 func (r *openedKeyring) zero() { clear(r.root) }
 
-// NewKeyring creates a root key and a first data key, and returns the encoded keyring,
-// wrapped by those of the keys that are available. It becomes the cluster's keyring only if
-// there is no other.
+// NewKeyring creates a root key and a first data key, and returns the encoded keyring. The root key is wrapped with each of
+// keks that is available. The state machine installs the result only if the cluster has no keyring yet.
 func NewKeyring(ctx context.Context, clusterID string, keks ...KEK) ([]byte, error) {
 	if clusterID == "" {
 		return nil, errNoCluster
@@ -53,11 +52,11 @@ func NewKeyring(ctx context.Context, clusterID string, keks ...KEK) ([]byte, err
 
 func newRoot() []byte {
 	root := make([]byte, KeySize)
-	_, _ = rand.Read(root) // never fails
+	_, _ = rand.Read(root) // rand.Read never fails.
 	return root
 }
 
-// decryptKeyring decrypts a keyring with the first suitable key.
+// decryptKeyring decrypts a keyring with the first of keks that opens it. The caller clears the root key with zero.
 func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks []KEK) (*openedKeyring, error) {
 	if clusterID == "" {
 		return nil, errNoCluster
@@ -80,8 +79,8 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 	return nil, fmt.Errorf("open keyring: %w", joined(failures))
 }
 
-// spelling returns a key as this keyring knows it: as one that wraps the root key, or else as a
-// removed one.
+// spelling returns a passphrase key in the spelling whose ID the record lists; see spelledAs. The IDs that wrap the root key
+// take precedence over the removed IDs. Other kinds of keys are returned unchanged.
 func (r record) spelling(ctx context.Context, kek KEK, clusterID string) KEK {
 	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID, slices.Collect(maps.Keys(r.Wraps))...)
 }
@@ -101,7 +100,7 @@ func openBy(ctx context.Context, clusterID string, rec record, kek KEK) (*opened
 	if err != nil {
 		return nil, fmt.Errorf("unwrap root key by %s: %w", identity.ID, err)
 	}
-	plain, err := decrypt(root, rec.Keys, rec.bound(clusterID))
+	plain, err := decrypt(root, rec.Keys, rec.additionalData(clusterID))
 	if err != nil {
 		clear(root)
 		return nil, fmt.Errorf("open data keys: %w", err)
@@ -128,7 +127,7 @@ func (r *openedKeyring) encode() ([]byte, error) {
 		return nil, err
 	}
 	defer clear(plain)
-	r.rec.Keys, err = encrypt(r.root, plain, r.rec.bound(r.clusterID))
+	r.rec.Keys, err = encrypt(r.root, plain, r.rec.additionalData(r.clusterID))
 	if err != nil {
 		return nil, fmt.Errorf("seal data keys: %w", err)
 	}
@@ -149,7 +148,7 @@ func (r *openedKeyring) wrapBy(ctx context.Context, kek KEK) error {
 	return nil
 }
 
-// wrapFor wraps the root key by the public part of a key.
+// wrapFor wraps the root key with the public part of a key-encryption key.
 func (r *openedKeyring) wrapFor(to Identity) error {
 	root, err := WrapFor(to, r.root, additional("root-key", r.clusterID, to.ID))
 	if err != nil {
@@ -159,8 +158,8 @@ func (r *openedKeyring) wrapFor(to Identity) error {
 	return nil
 }
 
-// wrapEither wraps the root key by the public part of a key, if it has one, since that
-// needs no device; otherwise with the key itself, if it is one of keks.
+// wrapEither wraps the root key for the given key-encryption key. It prefers the public part, which needs no device. A key
+// without a public part must be one of keks.
 func (r *openedKeyring) wrapEither(ctx context.Context, to Identity, keks []KEK) error {
 	if len(to.Public) > 0 {
 		return r.wrapFor(to)
@@ -181,13 +180,14 @@ func (r *openedKeyring) wrapEither(ctx context.Context, to Identity, keks []KEK)
 
 // rotate adds a data key for all new secrets.
 func (r *openedKeyring) rotate() {
-	r.keys = maps.Clone(r.keys) // the present keyring may be in use
+	// Copy the map, so that a Keyring that shares it is not modified.
+	r.keys = maps.Clone(r.keys)
 	r.current++
 	r.keys[r.current] = newDataKey()
 }
 
-// rotateRootKey creates a new root key and wraps it for all remaining keys. A key that was
-// removed from the record before cannot decrypt the new record.
+// rotateRootKey creates a new root key and wraps it for every key-encryption key that is still in the record. It fails if
+// this node cannot wrap for one of them.
 func (r *openedKeyring) rotateRootKey(ctx context.Context, keks []KEK) error {
 	r.zero()
 	r.root = newRoot()

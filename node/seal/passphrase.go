@@ -20,44 +20,49 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// The second recommended parameters of RFC 9106, section 4. They are part of the salt, so
-// other parameters give another key and ID.
+// The Argon2id parameters are the second recommendation of RFC 9106, section 4. They are part of the salt, so other
+// parameters give another key and ID.
 const (
-	argonPasses  = 3
-	argonMemory  = 64 << 10 // KiB
-	argonLanes   = 4
-	minCharacter = 16
+	argonPasses   = 3
+	argonMemory   = 64 << 10 // The unit is KiB.
+	argonLanes    = 4
+	minCharacters = 16
 )
 
-// passphraseKEK is derived from a passphrase in a file that only owner and group may read.
-// The salt is the cluster ID, so that a passphrase gives another key in each cluster.
+// passphraseKEK is a key that is derived from a passphrase in a file that only the owner and the group may read. The salt
+// contains the cluster ID, so that the same passphrase gives a different key in each cluster.
 type passphraseKEK struct {
 	path string
-	// busy is a lock, held while a key is derived, that can be awaited with a context. One
-	// derivation at a time bounds the memory.
+	// busy is a lock that can be awaited with a context. It guards caches and allows one derivation at a time, which bounds the
+	// memory use.
 	busy chan struct{}
-	// spelling selects one of the results of load; caches has an entry for each.
+	// spelling is the index of the spelling in use, among those that load returns.
 	spelling int
-	caches   map[int]*derivedKeys
+	// caches holds the derived keys by the index of their spelling.
+	caches map[int]*derivedKeys
 }
 
-// derivedKeys caches the last result; a derivation takes 64 MiB and a quarter of a second.
+// derivedKeys caches the last derivation, which takes 64 MiB and about a quarter of a second.
 type derivedKeys struct {
-	pepper [KeySize]byte // random, so the fingerprint is useless elsewhere
-	of     [sha256.Size]byte
-	wrap   *secretBytes // encrypts the root key; nil before the first derivation
-	id     string
+	// pepper is the random HMAC key of fingerprint. Without it, the fingerprint cannot be used to guess the passphrase.
+	pepper [KeySize]byte
+	// fingerprint identifies the passphrase and the cluster ID of the last derivation.
+	fingerprint [sha256.Size]byte
+	// wrap is the key that encrypts the root key. It is nil before the first derivation.
+	wrap *secretBytes
+	id   string
 }
 
 func newPassphrase(path string) (KEK, error) {
-	if !filepath.IsAbs(path) { // do not repeat it: it may be the passphrase itself
+	if !filepath.IsAbs(path) {
+		// The error omits the value, which may be the passphrase itself.
 		return nil, fmt.Errorf("%w: expected passphrase:/PATH with an absolute path", ErrKEK)
 	}
 	return passphraseKEK{path: path, busy: make(chan struct{}, 1), caches: make(map[int]*derivedKeys)}, nil
 }
 
-// load returns the spellings of the passphrase, first the normal one (NFC); the caller clears them.
-// saved is the one that the file contains.
+// load reads the passphrase and returns its spellings: the byte sequences that encode the same text ([textfile.Spellings]).
+// The NFC form comes first, and saved is the index of the spelling in the file. The caller clears the spellings.
 func (p passphraseKEK) load() (spellings [][]byte, saved int, err error) {
 	raw, err := readSecret(p.path)
 	if err != nil {
@@ -68,15 +73,16 @@ func (p passphraseKEK) load() (spellings [][]byte, saved int, err error) {
 	defer clear(text)
 	length := utf8.RuneCount(text)
 	if bytes.HasPrefix(raw, []byte(textfile.Mark)) {
-		length++ // earlier versions counted it
+		// Earlier versions counted the byte-order mark as a character, and their passphrases must stay valid.
+		length++
 	}
 	switch {
 	case errors.Is(err, textfile.ErrEncoding):
 		return nil, 0, fmt.Errorf("%w %s: expected one line of text: %w", ErrKEK, p.path, err)
 	case bytes.ContainsAny(text, "\r\n"):
 		return nil, 0, fmt.Errorf("%w %s: expected one line of text", ErrKEK, p.path)
-	case length < minCharacter:
-		return nil, 0, fmt.Errorf("%w %s: passphrase must have at least %d characters", ErrKEK, p.path, minCharacter)
+	case length < minCharacters:
+		return nil, 0, fmt.Errorf("%w %s: passphrase must have at least %d characters", ErrKEK, p.path, minCharacters)
 	}
 	spellings = textfile.Spellings(text)
 	normal := max(0, slices.IndexFunc(spellings, norm.NFC.IsNormal))
@@ -85,15 +91,18 @@ func (p passphraseKEK) load() (spellings [][]byte, saved int, err error) {
 	return spellings, max(0, saved), nil
 }
 
-// spelledAs returns the key in the spelling that has one of these IDs, or else unchanged. Earlier
-// versions derived the key from the bytes of the file. Such a key keeps its ID, so that members of
-// those versions can open every later keyring.
+// spelledAs returns a passphrase key in the spelling that has one of these IDs. If no spelling matches, or the key is of
+// another kind, it returns kek unchanged.
+//
+// Earlier versions derived the key from the bytes of the file without normalizing them. Such a key keeps its ID, so that
+// members that run those versions can open every later keyring.
 func spelledAs(ctx context.Context, kek KEK, clusterID string, ids ...string) KEK {
 	p, is := kek.(passphraseKEK)
 	if !is || !slices.ContainsFunc(ids, func(id string) bool { return Identity{ID: id}.Kind() == "passphrase" }) {
 		return kek
 	}
-	spellings, saved, _ := p.load() // using the key reports the error
+	// The error can be ignored here, because the next use of the key reports it.
+	spellings, saved, _ := p.load()
 	textfile.Clear(spellings)
 	for i := range spellings {
 		p.spelling = (saved + i) % len(spellings)
@@ -116,7 +125,8 @@ func (p passphraseKEK) with(ctx context.Context, clusterID string, use func(key 
 	case <-ctx.Done():
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, ctx.Err())
 	}
-	if err := ctx.Err(); err != nil { // both cases may have been ready
+	// The select may have taken the lock although the context had already ended.
+	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, err)
 	}
 	spellings, _, err := p.load()
@@ -130,7 +140,7 @@ func (p passphraseKEK) with(ctx context.Context, clusterID string, use func(key 
 	cache := p.caches[p.spelling]
 	if cache == nil {
 		cache = new(derivedKeys)
-		_, _ = rand.Read(cache.pepper[:]) // never fails
+		_, _ = rand.Read(cache.pepper[:]) // rand.Read never fails.
 		p.caches[p.spelling] = cache
 	}
 	if err := cache.derive(spellings[p.spelling], clusterID); err != nil {
@@ -143,7 +153,7 @@ func (d *derivedKeys) derive(phrase []byte, clusterID string) error {
 	mac := hmac.New(sha256.New, d.pepper[:])
 	mac.Write(additional(clusterID))
 	mac.Write(phrase)
-	if of := [sha256.Size]byte(mac.Sum(nil)); d.wrap == nil || of != d.of {
+	if fingerprint := [sha256.Size]byte(mac.Sum(nil)); d.wrap == nil || fingerprint != d.fingerprint {
 		salt := additional("keysteward passphrase",
 			fmt.Sprintf("argon2id v=%d t=%d m=%d p=%d", argon2.Version, argonPasses, argonMemory, argonLanes), clusterID)
 		derived := argon2.IDKey(phrase, salt, argonPasses, argonMemory, argonLanes, KeySize)
@@ -160,7 +170,7 @@ func (d *derivedKeys) derive(phrase []byte, clusterID string) error {
 			d.wrap.destroy()
 		}
 		d.wrap = takeSecret(wrap)
-		d.of = of
+		d.fingerprint = fingerprint
 		d.id = "passphrase:" + hex.EncodeToString(id)
 	}
 	return nil
@@ -173,8 +183,7 @@ func (p passphraseKEK) Check(context.Context) error {
 	return err
 }
 
-// Identify implements KEK. Testing a passphrase against the ID costs as much as deriving
-// its key.
+// Identify implements KEK. The ID comes from the Argon2id result, so it offers no cheaper way to guess the passphrase.
 func (p passphraseKEK) Identify(ctx context.Context, clusterID string) (identity Identity, err error) {
 	err = p.with(ctx, clusterID, func(_ []byte, id string) error {
 		identity.ID = id

@@ -11,8 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// sealTries is how often a command is encrypted again whose data key was deleted before it
-// was applied.
+// sealTries is the maximum number of attempts at a command that the state machine refuses because its data key is outdated.
 const sealTries = 5
 
 const sealPause = 100 * time.Millisecond
@@ -23,13 +22,13 @@ type Opener interface {
 	Keyring(view *fsm.View) (*Keyring, error)
 }
 
-// RestoreOf returns the number that commands must carry if they contain secrets, or were
-// derived from the keyring. The state machine refuses them after a later restore.
+// RestoreOf returns the number of restores in the history of this state. A command must carry this number if it contains
+// secrets or was computed from the keyring. The state machine refuses the command if another restore has happened since.
 func RestoreOf(view *fsm.View) uint64 { return view.Meta().GetRestore().GetNumber() }
 
-// ProposeSealed proposes a command that build creates with encrypted secrets. It calls
-// build again if the data key was deleted or a backup was restored meanwhile. Errors wrap
-// [node.ErrSealed], or are those of build and of the proposal.
+// ProposeSealed calls build to create a command with encrypted secrets, and proposes that command. It calls build again if
+// the data key became outdated or a backup was restored in the meantime. The error wraps [node.ErrSealed], or comes from
+// build or from the proposal.
 func ProposeSealed(ctx context.Context, opener Opener, p Proposer, build func(*Keyring) (*fsmpb.Command, error)) (any, error) {
 	for tried := 1; ; tried++ {
 		view := p.View()
@@ -49,7 +48,8 @@ func ProposeSealed(ctx context.Context, opener Opener, p Proposer, build func(*K
 		if tried == sealTries {
 			return nil, fmt.Errorf("%w: the keyring has changed and is being opened: %w", node.ErrSealed, err)
 		}
-		select { // wait until the sealer has opened the changed keyring
+		// Give the sealer time to open the changed keyring.
+		select {
 		case <-time.After(sealPause):
 		case <-ctx.Done():
 			return nil, ctx.Err()

@@ -8,13 +8,14 @@ import (
 	"slices"
 )
 
-// record is the encoded keyring in the state.
+// record is the keyring as it is stored in the state.
 type record struct {
-	Version int             `json:"version"`
-	Wraps   map[string]wrap `json:"wraps"` // by ID of the key-encryption key
-	Keys    []byte          `json:"keys"`  // data keys, encrypted by the root key
-	// Removed are the IDs of removed keys, newest last, so that a leaked one is not added
-	// again by mistake.
+	Version int `json:"version"`
+	// Wraps holds the wrapped root key for each key-encryption key, by the ID of that key.
+	Wraps map[string]wrap `json:"wraps"`
+	// Keys holds the data keys, encrypted with the root key.
+	Keys []byte `json:"keys"`
+	// Removed lists the IDs of removed key-encryption keys, newest last, so that a leaked key is not added again by mistake.
 	Removed []string `json:"removed,omitempty"`
 }
 
@@ -23,17 +24,17 @@ const maxRemoved = 64
 // wrap is the root key, encrypted by one key-encryption key.
 type wrap struct {
 	Root []byte `json:"root"`
-	// Public and Version of the key's [Identity] when the root key was wrapped.
+	// Public and Version are copied from the key's [Identity] when the root key is wrapped.
 	Public  []byte `json:"public,omitempty"`
 	Version string `json:"version,omitempty"`
 }
 
-// identity returns the key-encryption key's identity when the root key was wrapped.
+// identity returns the identity that the key-encryption key had when the root key was wrapped.
 func (w wrap) identity(id string) Identity {
 	return Identity{ID: id, Public: w.Public, Version: w.Version}
 }
 
-// Versions of the record. The first one contained only wrapped root keys.
+// These are the versions of the record's format. The first version has no public parts, key versions or removed IDs.
 const (
 	firstKeyring   = 1
 	keyringVersion = 2
@@ -84,10 +85,10 @@ func decodeFirst(b []byte) (record, error) {
 	return r, nil
 }
 
-// bound returns the additional data of the data keys: the cluster, and everything public in
-// the record. So a party that can write the record but lacks the root key cannot insert its
-// own public key, for which the next root key would be wrapped.
-func (r record) bound(clusterID string) []byte {
+// additionalData returns the additional data with which the data keys are encrypted. It covers the cluster ID, the removed
+// IDs, and the ID, public part and version of each key-encryption key. So a party that can write the record but lacks the
+// root key cannot insert its own public key, for which the next root key would then be wrapped.
+func (r record) additionalData(clusterID string) []byte {
 	if r.Version == firstKeyring {
 		return additional("data-keys", clusterID)
 	}

@@ -15,42 +15,78 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// Sealer encrypts and decrypts the cluster's secrets on one node. It is sealed until one of
-// its key-encryption keys opens the state's keyring. Only [Sealer.Open] and changes of the
-// keyring use those keys, which may take long; everything else uses memory.
+// Sealer keeps the keyring open on one node. Opening a keyring needs a key-encryption key (KEK) and may be slow, so
+// [Sealer.Run] does it in the background. [Sealer.Keyring] only reads memory. It compares the keyring record in the caller's
+// view with the records that the sealer knows, and the first state that matches decides its result:
+//
+//	state        the view's record                                          result
+//	no keyring   does not exist                                             sealed
+//	open         is the one that was opened last                            its keyring
+//	prepared     is the one that this node proposed last                    its keyring
+//	failed       could not be opened at the last attempt                    sealed
+//	changed      differs, with the same cluster ID and number of restores   the previous keyring, if it has all data keys in use
+//	opening      is any other record                                        sealed
+//
+// The transitions are:
+//
+//   - A new record leads to prepared on the node that proposed it as a change, provided that one of the node's KEKs wraps
+//     its root key. The first call of Keyring then moves to open without using a KEK.
+//   - Any other new record leads to changed. It leads to opening instead if no keyring was open yet, or after a restore.
+//   - [Sealer.Open] moves from changed, opening or failed to open if a KEK opens the record, and to failed otherwise. Run
+//     retries a failed record.
+//
+// The invariants are:
+//
+//   - A node stays open while its KEKs are unavailable, until the record changes or the node restarts.
+//   - The previous keyring never stands in for a different record after a restore, because the restored history can use the
+//     same version numbers for other data keys.
+//   - A Keyring that was returned is never modified, so callers can use it without a lock.
+//   - mu is never held while a KEK is used.
 type Sealer struct {
 	keks []KEK
 	log  *slog.Logger
-	// A data key is replaced after this many uses, or this much cluster time.
+	// The data key is rotated after maxUses encryptions, or after maxAge of cluster time.
 	maxUses uint64
 	maxAge  time.Duration
 
-	mu       sync.Mutex
-	ring     *Keyring
-	restores uint64 // number of restores before the state that ring was opened for
-	ringOf   []byte // record from which ring was opened
-	tried    []byte // last record that was tried
-	failure  error  // why that record does not open
-	unusable error  // why no key is available, before there is a keyring
-	checked  bool   // unusable is valid
+	// mu guards the fields below.
+	mu sync.Mutex
+	// ring is the keyring that was opened last, or nil.
+	ring *Keyring
+	// restores is the number of restores in the state for which ring was opened.
+	restores uint64
+	// ringRecord is the record from which ring was opened.
+	ringRecord []byte
+	// tried is the record of the last attempt to open a keyring, and failure is the error of that attempt.
+	tried   []byte
+	failure error
+	// unusable says why no KEK is available to create the first keyring. It is meaningful only if checked is true.
+	unusable error
+	checked  bool
+	// prepared is the last change that this node proposed, or nil.
 	prepared *prepared
-	mine     []Identity // of keks, in their order; empty if never identified
-	away     []error    // why each of them was unavailable at the last check
+	// identities holds the last known identity of each of keks. An entry is empty if the key was never identified.
+	identities []Identity
+	// unavailable holds the error of each of keks at the last check.
+	unavailable []error
 }
 
-// prepared is a keyring that this node is proposing.
+// prepared is a changed keyring that this node has proposed, both encoded and decrypted.
 type prepared struct {
 	record []byte
 	ring   *Keyring
 }
 
 const (
-	defaultMaxUses = 1 << 31 // of one data key; random nonces are safe for 2^32
+	// defaultMaxUses is half of the 2^32 messages for which one key is safe with random nonces.
+	defaultMaxUses = 1 << 31
 	defaultMaxAge  = 90 * 24 * time.Hour
 
-	retryFirst = 500 * time.Millisecond // between attempts to open, doubled each time
-	retryMost  = 15 * time.Second
-	lookAgain  = 30 * time.Second // between two checks of available keys
+	// The delay between two attempts to open the keyring doubles from retryFirst to retryMax.
+	retryFirst = 500 * time.Millisecond
+	retryMax   = 15 * time.Second
+	// checkInterval is the time between two checks of the key-encryption keys while the node is unsealed.
+	checkInterval = 30 * time.Second
 )
 
 // NewSealer returns a sealer with the node's key-encryption keys.
@@ -59,7 +95,8 @@ func NewSealer(log *slog.Logger, keks ...KEK) *Sealer {
 		log = slog.New(slog.DiscardHandler)
 	}
 	return &Sealer{
-		keks: keks, mine: make([]Identity, len(keks)), away: make([]error, len(keks)), log: log, maxUses: defaultMaxUses, maxAge: defaultMaxAge,
+		keks: keks, identities: make([]Identity, len(keks)), unavailable: make([]error, len(keks)),
+		log: log, maxUses: defaultMaxUses, maxAge: defaultMaxAge,
 	}
 }
 
@@ -69,8 +106,8 @@ var (
 	errOpening   = fmt.Errorf("%w: opening the keyring", node.ErrSealed)
 )
 
-// Usable implements node.Sealer: it reports whether the state's secrets can be decrypted
-// or, before there is a keyring, whether one could be created.
+// Usable implements node.Sealer. It reports whether this node can decrypt the state's secrets, and if not, why. Before the
+// cluster has a keyring, it reports whether this node could create one.
 func (s *Sealer) Usable(view *fsm.View) (string, bool) {
 	_, err := s.Keyring(view)
 	if errors.Is(err, errNoKeyring) {
@@ -87,9 +124,10 @@ func (s *Sealer) Usable(view *fsm.View) (string, bool) {
 	return "", true
 }
 
-// Keyring returns the opened keyring of this state. The error wraps [node.ErrSealed] and
-// says why it is not open. While a changed keyring is being opened, the previous one is
-// returned if it has all data keys in use; what it encrypts will be re-encrypted.
+// Keyring returns the opened keyring of this state. The error wraps [node.ErrSealed] and says why the keyring is not open.
+//
+// While a changed keyring is being opened, Keyring returns the previous one if that has all data keys in use. A secret that
+// is encrypted with an older data key is either refused by the state machine or re-encrypted later.
 func (s *Sealer) Keyring(view *fsm.View) (*Keyring, error) {
 	record := view.Secret(fsm.SecretKeyring).GetSealed()
 	s.mu.Lock()
@@ -97,7 +135,7 @@ func (s *Sealer) Keyring(view *fsm.View) (*Keyring, error) {
 	switch {
 	case record == nil:
 		return nil, errNoKeyring
-	case s.ring != nil && bytes.Equal(record, s.ringOf):
+	case s.ring != nil && bytes.Equal(record, s.ringRecord):
 		return s.ring, nil
 	case s.prepared != nil && bytes.Equal(record, s.prepared.record):
 		s.setOpened(view, record, s.prepared.ring)
@@ -113,19 +151,18 @@ func (s *Sealer) Keyring(view *fsm.View) (*Keyring, error) {
 	return nil, errOpening
 }
 
-// setOpened stores the keyring with the number of restores, because another history can use
-// the same versions for other data keys.
+// setOpened makes ring the open keyring. The caller holds the lock.
 func (s *Sealer) setOpened(view *fsm.View, record []byte, ring *Keyring) {
 	s.restores = view.Meta().GetRestore().GetNumber()
 	s.ring = ring
-	s.ringOf = record
+	s.ringRecord = record
 	s.tried = record
 	s.failure = nil
 	s.prepared = nil
 }
 
-// Open opens the keyring of this state, unless it is open. Without a keyring it checks
-// whether a key-encryption key is available.
+// Open opens the keyring of this state, unless it is already open. If the state has no keyring, Open checks whether a
+// key-encryption key is available.
 func (s *Sealer) Open(ctx context.Context, view *fsm.View) error {
 	record := view.Secret(fsm.SecretKeyring).GetSealed()
 	clusterID := view.Meta().GetClusterId()
@@ -138,7 +175,7 @@ func (s *Sealer) Open(ctx context.Context, view *fsm.View) error {
 		return err
 	}
 	s.mu.Lock()
-	done := s.ring != nil && bytes.Equal(record, s.ringOf)
+	done := s.ring != nil && bytes.Equal(record, s.ringRecord)
 	s.mu.Unlock()
 	if done {
 		return nil
@@ -172,66 +209,68 @@ func (s *Sealer) checkKeys(ctx context.Context) error {
 	return joined(failures)
 }
 
-// Identities returns this node's key-encryption keys that could be identified at least
-// once.
+// Identities returns the last known identities of this node's key-encryption keys. It omits keys that were never available.
 func (s *Sealer) Identities() []Identity {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(s.mine), func(i Identity) bool { return i.ID == "" })
+	return slices.DeleteFunc(slices.Clone(s.identities), func(i Identity) bool { return i.ID == "" })
 }
 
-// Announced returns [Sealer.Identities] for the other members.
+// Announced returns [Sealer.Identities] in the form in which this node announces them to the other members.
 func (s *Sealer) Announced() []*fsmpb.KeyEncryptionKey {
-	mine := s.Identities()
-	list := make([]*fsmpb.KeyEncryptionKey, len(mine))
-	for i, identity := range mine {
+	identities := s.Identities()
+	list := make([]*fsmpb.KeyEncryptionKey, len(identities))
+	for i, identity := range identities {
 		list[i] = &fsmpb.KeyEncryptionKey{Id: identity.ID, Public: identity.Public}
 	}
 	return list
 }
 
+// identify asks each key-encryption key for its identity, and records which keys are unavailable.
 func (s *Sealer) identify(ctx context.Context, view *fsm.View) {
 	clusterID := view.Meta().GetClusterId()
 	if clusterID == "" {
 		return
 	}
-	rec, _ := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed()) // empty before the first keyring
+	// The record is empty if the cluster has no keyring yet.
+	rec, _ := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed())
 	for i, kek := range s.keks {
 		identity, err := rec.spelling(ctx, kek, clusterID).Identify(ctx, clusterID)
 		if ctx.Err() != nil {
 			return
 		}
 		s.mu.Lock()
-		s.away[i] = err
+		s.unavailable[i] = err
 		if err == nil {
-			s.mine[i] = identity
+			s.identities[i] = identity
 		}
 		s.mu.Unlock()
 	}
 }
 
-// Run opens the keyring whenever it changes, and retries with growing pauses, until the
-// context ends.
+// Run opens the keyring whenever it changes, until the context ends. It retries failures with exponential backoff.
 func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 	wait := retryFirst
-	said := ""
-	saidAway := ""
+	loggedState := ""
+	loggedUnavailable := ""
 	for ctx.Err() == nil {
 		view := views()
 		changed := view.WatchSecrets()
 		err := s.Open(ctx, view)
-		said = s.logState(ctx, err, said) // before identify, which can take seconds
+		// Log the state first, because identify can take seconds.
+		loggedState = s.logState(ctx, err, loggedState)
 		s.identify(ctx, view)
-		pause := lookAgain
+		pause := checkInterval
 		if err != nil {
 			pause = wait
-			wait = min(2*wait, retryMost)
+			wait = min(2*wait, retryMax)
 		} else {
 			wait = retryFirst
 		}
-		saidAway = s.logUnavailable(ctx, err, saidAway)
+		loggedUnavailable = s.logUnavailable(ctx, err, loggedUnavailable)
 		if view.Meta().GetClusterId() == "" {
-			pause = min(pause, retryFirst) // a new cluster ID does not wake those who watch secrets
+			// The keys cannot be identified without the cluster ID. WatchSecrets does not fire when that ID is set, so poll for it.
+			pause = min(pause, retryFirst)
 		}
 		timer, cancel := context.WithTimeout(ctx, pause)
 		if changed.Wait(timer.Done()) {
@@ -242,7 +281,7 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 	return nil
 }
 
-// logState logs a changed state, and returns it.
+// logState logs when the node becomes unsealed, or sealed for a new reason. before is the result of the previous call.
 func (s *Sealer) logState(ctx context.Context, err error, before string) string {
 	now := ""
 	if err != nil {

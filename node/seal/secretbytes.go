@@ -14,15 +14,15 @@ import (
 // errDestroyed says that a secret was used after it was destroyed.
 var errDestroyed = errors.New("secret was cleared from memory")
 
-// secretBytes is a short secret in memory pages of its own, outside of Go's heap. They are
-// locked against swapping and excluded from core dumps where the system allows it
-// ([harden.NewPages]). It prints as redacted, and is safe for concurrent use.
+// secretBytes holds a short secret in memory pages of its own, outside of Go's heap. Where the system allows it, the pages
+// are locked against swapping and excluded from core dumps ([harden.NewPages]). A secretBytes prints as redacted, and is
+// safe for concurrent use.
 type secretBytes struct{ inner *secretPages }
 
-// secretPages are behind a pointer, so that printing the structure prints an address.
+// secretPages holds the secret behind a pointer, so that printing a struct that contains a secretBytes shows only an address.
 type secretPages struct {
 	mu    sync.RWMutex
-	bytes []byte // nil once destroyed
+	bytes []byte // bytes is nil after destroy.
 	clean runtime.Cleanup
 }
 
@@ -32,13 +32,13 @@ func takeSecret(secret []byte) *secretBytes {
 	pages := harden.NewPages(len(secret))
 	copy(pages, secret)
 	s := &secretBytes{inner: &secretPages{bytes: pages[:len(secret)]}}
-	// Clears the secret if it becomes unreachable without destroy.
+	// The cleanup clears the secret if it becomes unreachable without a call of destroy.
 	s.inner.clean = runtime.AddCleanup(s.inner, harden.FreePages, pages)
 	return s
 }
 
-// use calls do with the secret, which do must neither keep nor modify. The secret is not
-// destroyed meanwhile. The error is errDestroyed or that of do.
+// use calls do with the secret and returns its error. do must not keep or modify the secret, and destroy waits until do has
+// returned. If the secret was already destroyed, use returns errDestroyed.
 func (s *secretBytes) use(do func(secret []byte) error) error {
 	s.inner.mu.RLock()
 	defer s.inner.mu.RUnlock()
@@ -50,8 +50,7 @@ func (s *secretBytes) use(do func(secret []byte) error) error {
 	return err
 }
 
-// destroy clears the secret and frees its pages, once it is not in use. It can be called
-// repeatedly.
+// destroy waits until the secret is not in use, then clears it and frees its pages. It can be called repeatedly.
 func (s *secretBytes) destroy() {
 	s.inner.mu.Lock()
 	defer s.inner.mu.Unlock()

@@ -12,16 +12,17 @@ import (
 	"github.com/google/go-tpm/tpm2/transport"
 )
 
-// tpmTimeout bounds one use of a TPM, which takes several commands. Creating the primary
-// key is the slowest, up to a second.
+// tpmTimeout bounds one use of a TPM, which takes several commands. The slowest command creates the primary key and takes up
+// to a second.
 const tpmTimeout = 10 * time.Second
 
 // tpmKEK is a P-256 key that a TPM 2.0 derives from its owner seed and a fixed template, so
 // that nothing is stored. The private key never leaves the TPM.
 type tpmKEK struct {
-	device  string // device, or unix:PATH for the socket of a software TPM
+	// device is the path of a device, or unix:PATH for the socket of a software TPM.
+	device  string
 	timeout time.Duration
-	// busy is a lock that can be awaited with a context: a TPM has memory for few keys.
+	// busy is a lock that can be awaited with a context. It allows one use at a time, because a TPM has memory for few keys.
 	busy chan struct{}
 }
 
@@ -33,7 +34,7 @@ func newTPM(device string) (KEK, error) {
 type loadedKey struct {
 	tpm    transport.TPM
 	handle tpm2.TPMHandle
-	name   tpm2.TPM2BName // reported by the TPM
+	name   tpm2.TPM2BName // The TPM reports this name when it creates the key.
 	public tpm2.TPMTPublic
 	point  *ecdh.PublicKey
 }
@@ -73,7 +74,8 @@ func (t tpmKEK) exclusive(ctx context.Context, use func() error) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if err := ctx.Err(); err != nil { // both cases may have been ready
+	// The select may have taken the lock although the context had already ended.
+	if err := ctx.Err(); err != nil {
 		return err
 	}
 	return use()
@@ -98,7 +100,7 @@ func loadPrimary(tpm transport.TPM) (*loadedKey, error) {
 	return key, nil
 }
 
-// explainTPM adds the next step to an error.
+// explainTPM adds the cause or the remedy to the TPM errors that an operator can fix.
 func explainTPM(err error) error {
 	switch {
 	case errors.Is(err, tpm2.TPMRCAuthFail), errors.Is(err, tpm2.TPMRCBadAuth):
@@ -120,7 +122,8 @@ func (k *loadedKey) PublicKey() *ecdh.PublicKey { return k.point }
 // ECDH implements ecdh.KeyExchanger in the TPM. The response is encrypted in a session that
 // only this TPM can decrypt, so that it cannot be read on the bus.
 func (k *loadedKey) ECDH(theirs *ecdh.PublicKey) ([]byte, error) {
-	point := theirs.Bytes() // 4, x, y
+	// The encoding is uncompressed: the byte 4, then x, then y.
+	point := theirs.Bytes()
 	if len(point) != 1+2*coordinate {
 		return nil, errors.New("not a point of P-256")
 	}
@@ -153,8 +156,7 @@ func (t tpmKEK) Check(ctx context.Context) error {
 	return t.with(ctx, func(*loadedKey) error { return nil })
 }
 
-// Identify implements KEK. The ID is the digest of the public area, which is also the TPM's
-// name of the key.
+// Identify implements KEK. The ID is the SHA-256 of the key's public area, from which the TPM also forms its name for the key.
 func (t tpmKEK) Identify(ctx context.Context, _ string) (identity Identity, err error) {
 	err = t.with(ctx, func(key *loadedKey) error {
 		identity = tpmIdentity(key.point)
@@ -163,7 +165,7 @@ func (t tpmKEK) Identify(ctx context.Context, _ string) (identity Identity, err 
 	return identity, err
 }
 
-// Wrap implements KEK with the public part only.
+// Wrap implements KEK. It needs the TPM only to read the public key.
 func (t tpmKEK) Wrap(ctx context.Context, clusterID string, plaintext, additional []byte) ([]byte, error) {
 	identity, err := t.Identify(ctx, clusterID)
 	if err != nil {
@@ -179,7 +181,8 @@ func (t tpmKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte
 	}
 	point := wrapped[1:tpmWrapHead]
 	sealed := wrapped[tpmWrapHead:]
-	if _, err := ecdh.P256().NewPublicKey(point); err != nil { // before using the TPM
+	// Reject an invalid point before it reaches the TPM.
+	if _, err := ecdh.P256().NewPublicKey(point); err != nil {
 		return nil, fmt.Errorf("wrapped for a TPM: %w: %w", ErrOpen, err)
 	}
 	err = t.with(ctx, func(key *loadedKey) error {

@@ -13,8 +13,8 @@ import (
 // tpmPoll is the time in milliseconds between two checks of the context.
 const tpmPoll = 50
 
-// openDevice opens a device of the kernel's TPM driver in non-blocking mode: poll(2) then
-// reports the response.
+// openDevice opens a device of the kernel's TPM driver. It uses non-blocking mode and poll(2), so that the wait for a
+// response can end with the context.
 func openDevice(ctx context.Context, path string) (transport.TPMCloser, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -49,7 +49,8 @@ func (d *tpmDevice) Send(command []byte) ([]byte, error) {
 		if err := d.wait(); err != nil {
 			return nil, err
 		}
-		answer := make([]byte, tpmAnswer) // the driver returns the whole response at once
+		// The driver returns the whole response in one read.
+		answer := make([]byte, tpmAnswer)
 		n, err := unix.Read(d.fd, answer)
 		if err != nil {
 			return nil, fmt.Errorf("read: %w", err)

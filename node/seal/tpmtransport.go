@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// Sizes of a TPM's response: its header has a tag, the length of the whole, and a response
-// code.
+// These are the sizes in bytes of the header of a TPM response, and of the largest response. The header consists of a tag,
+// the total length and a response code.
 const (
 	tpmHead   = 10
 	tpmAnswer = 4096
@@ -55,7 +55,7 @@ func openSocket(ctx context.Context, path string) (transport.TPMCloser, error) {
 	return s, nil
 }
 
-// tpmSocket sends raw commands over a stream, as for swtpm.
+// tpmSocket sends raw TPM commands over a stream socket, as the software TPM swtpm expects them.
 type tpmSocket struct {
 	ctx  context.Context
 	conn net.Conn

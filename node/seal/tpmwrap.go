@@ -13,14 +13,16 @@ import (
 )
 
 const (
-	coordinate     = 32 // bytes of a coordinate of P-256
+	// coordinate is the size of a P-256 coordinate in bytes.
+	coordinate     = 32
 	tpmWrapVersion = 1
-	tpmWrapHead    = 1 + 1 + 2*coordinate // version and HPKE's encapsulated key
+	// tpmWrapHead is the size of what precedes the ciphertext: the version byte and HPKE's encapsulated key.
+	tpmWrapHead = 1 + 1 + 2*coordinate
 )
 
-// tpmTemplate describes the key. It only decrypts, cannot leave its TPM, was created there,
-// and is unrestricted, which ECDH requires. Its unique value makes it differ from the
-// storage root key that all programs share. Any change here gives another key.
+// tpmTemplate returns the template from which the TPM derives the key. The key is created in the TPM, cannot leave it, and
+// only decrypts. It is unrestricted, as ECDH requires. The unique field makes it differ from the storage root key that all
+// programs share. Any change to the template gives a different key.
 func tpmTemplate() tpm2.TPMTPublic {
 	ours := sha256.Sum256([]byte("keysteward key-encryption key, version 1"))
 	return tpmPublic(ours[:], make([]byte, coordinate))
@@ -33,9 +35,11 @@ func tpmPublic(x, y []byte) tpm2.TPMTPublic {
 		NameAlg: tpm2.TPMAlgSHA256,
 		ObjectAttributes: tpm2.TPMAObject{
 			FixedTPM: true, FixedParent: true, SensitiveDataOrigin: true,
-			UserWithAuth: true, // with an empty password: access to the device is enough
-			NoDA:         true, // no password, so no lockout
-			Decrypt:      true,
+			// The password is empty, so access to the device is enough to use the key.
+			UserWithAuth: true,
+			// Without a password, the key needs no lockout against dictionary attacks.
+			NoDA:    true,
+			Decrypt: true,
 		},
 		Parameters: tpm2.NewTPMUPublicParms(tpm2.TPMAlgECC, &tpm2.TPMSECCParms{CurveID: tpm2.TPMECCNistP256}),
 		Unique: tpm2.NewTPMUPublicID(tpm2.TPMAlgECC, &tpm2.TPMSECCPoint{
@@ -61,7 +65,8 @@ func pointOf(public *tpm2.TPMTPublic) (*ecdh.PublicKey, error) {
 	if len(unique.X.Buffer) > coordinate || len(unique.Y.Buffer) > coordinate {
 		return nil, errors.New("not a point of P-256")
 	}
-	encoded := make([]byte, 1+2*coordinate) // some TPMs omit leading zeros
+	// Some TPMs omit leading zeros, so each coordinate is padded on the left.
+	encoded := make([]byte, 1+2*coordinate)
 	encoded[0] = 4
 	copy(encoded[1+coordinate-len(unique.X.Buffer):], unique.X.Buffer)
 	copy(encoded[1+2*coordinate-len(unique.Y.Buffer):], unique.Y.Buffer)
@@ -83,12 +88,13 @@ func tpmIdentity(point *ecdh.PublicKey) Identity {
 	return Identity{ID: "tpm:" + hex.EncodeToString(sum[:]), Public: public}
 }
 
-// tpmPointOf checks the public part that another node announced: the template with a point
-// of the curve, whose digest is the ID. It cannot show that the key is in a TPM; the
-// operator approves that.
+// tpmPointOf returns the public key that another node announced. It checks that the public part is the template with a point
+// on the curve, and that its digest matches the ID. It cannot prove that the private key is in a TPM; the operator confirms
+// that by adding the key.
 func tpmPointOf(to Identity) (*ecdh.PublicKey, error) {
 	public := to.Public
-	const points = 2 * (2 + coordinate) // each coordinate is preceded by its length
+	// The public area ends with the two coordinates, each preceded by a length of two bytes.
+	const points = 2 * (2 + coordinate)
 	if n := len(publicArea(basePoint())); len(public) != n {
 		return nil, fmt.Errorf("%w: %s: public part of %d bytes, expected %d", ErrKEK, to.ID, len(public), n)
 	}
@@ -103,21 +109,21 @@ func tpmPointOf(to Identity) (*ecdh.PublicKey, error) {
 	return point, nil
 }
 
-// basePoint is any point, to compute the encoded length.
+// basePoint returns the generator of P-256. It serves as a sample point to compute the length of a public area.
 func basePoint() *ecdh.PublicKey {
 	one := make([]byte, coordinate)
 	one[coordinate-1] = 1
 	key, err := ecdh.P256().NewPrivateKey(one)
 	if err != nil {
-		panic(err) // 1 is a scalar of P-256
+		panic(err) // This cannot happen, because 1 is a valid scalar of P-256.
 	}
 	return key.PublicKey()
 }
 
 func tpmInfo(id string) []byte { return additional("keysteward tpm key-encryption key", id) }
 
-// wrapForTPM uses HPKE (RFC 9180, base mode) with DHKEM(P-256, HKDF-SHA256), HKDF-SHA256
-// and AES-256-GCM.
+// wrapForTPM encrypts for a TPM key with HPKE (RFC 9180, base mode), using DHKEM(P-256, HKDF-SHA256), HKDF-SHA256 and
+// AES-256-GCM.
 func wrapForTPM(to Identity, plaintext, additional []byte) ([]byte, error) {
 	point, err := tpmPointOf(to)
 	if err != nil {
