@@ -26,13 +26,14 @@ const (
 	web3signer = "web3signer"
 )
 
-// hasLocalDefinitions reports whether Lighthouse would load keystores, which can be elsewhere.
+// hasLocalDefinitions reports whether Lighthouse's definitions file lists local keystores, which may be outside the folder.
 func hasLocalDefinitions(dir string) (bool, error) {
 	_, all, err := clientconfig.ReadDefinitions(dir)
 	return slices.ContainsFunc(all, func(d clientconfig.Definition) bool { return d.Type != web3signer }), err
 }
 
-// lighthouse keeps everything of an entry but its URL: enabled, fee recipient and others.
+// lighthouse encodes Lighthouse's definitions file. In an existing entry it replaces only the URL, so that settings such as
+// the fee recipient are kept.
 func lighthouse(dir, url string, keys []validator.PublicKey) (map[string][]byte, error) {
 	file, old, err := clientconfig.ReadDefinitions(dir)
 	if err != nil {
@@ -56,7 +57,7 @@ func lighthouse(dir, url string, keys []validator.PublicKey) (map[string][]byte,
 	return map[string][]byte{lighthouseFile: data}, err
 }
 
-// options are the names of a client's options for the signer's URL and the public keys.
+// options holds the names of a client's options for the signer's URL and for the public keys.
 type options struct{ url, keys string }
 
 var (
@@ -64,14 +65,16 @@ var (
 	lodestar     = options{"externalSigner.url", "externalSigner.pubkeys"}
 )
 
-// encode keeps other options: these clients read only one configuration file.
+// encode sets the two options in the configuration file. It keeps all unrelated options, because these clients read only one
+// configuration file.
 func (o options) encode(dir, url string, keys []validator.PublicKey) (map[string][]byte, error) {
 	file, err := clientconfig.Read(filepath.Join(dir, configFile), yaml.MappingNode)
 	if err != nil {
 		return nil, err
 	}
 	for _, other := range []options{tekuAndPrysm, lodestar} {
-		if other != o { // the folder was for another client
+		// The folder may have been written for another client before, so remove that client's options.
+		if other != o {
 			clientconfig.Delete(file.Root, other.url)
 			clientconfig.Delete(file.Root, other.keys)
 		}
@@ -105,7 +108,8 @@ func nimbus(dir, url string, keys []validator.PublicKey) (map[string][]byte, err
 	return files, nil
 }
 
-// remoteKeystore sets key and URL. The other members keep their order, on which Nimbus depends.
+// remoteKeystore sets the public key and the URL in a remote keystore of Nimbus. It keeps the order of the JSON members,
+// because Nimbus depends on it.
 func remoteKeystore(text []byte, key validator.PublicKey, url string) ([]byte, error) {
 	var values map[string]json.RawMessage
 	if err := json.Unmarshal(text, &values); err != nil {
@@ -120,7 +124,7 @@ func remoteKeystore(text []byte, key validator.PublicKey, url string) ([]byte, e
 	var members []string
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	for _, err := decoder.Token(); err == nil && decoder.More(); err = decoder.Decode(new(json.RawMessage)) {
-		token, _ := decoder.Token() // the text is valid
+		token, _ := decoder.Token() // The text was parsed successfully above.
 		name, _ := token.(string)
 		members = append(members, fmt.Sprintf("%s:%s", quote(name), values[name]))
 	}

@@ -1,10 +1,11 @@
 // Package remotekeys writes the configuration with which a validator client uses its keys
 // through the remote signer.
 //
-// The folder must have no keystores: a volume can outlive its pod, and a validator client would
-// sign with them although the keys may be with another pod by now. Files are replaced atomically.
-// A repeat with the same keys gives the same files, and other keys disappear from them. Whatever else the
-// operator or the client has set in them stays.
+// The folder must not contain keystores. A volume can outlive its pod, and a validator client would sign with those
+// keystores although another pod may hold the keys by now.
+//
+// Files are replaced atomically, and writing the same keys again gives the same files. All other keys are removed from the
+// files. Any other settings that the operator or the client has made in them are kept.
 package remotekeys
 
 import (
@@ -24,12 +25,12 @@ import (
 // ErrKeystores is wrapped when the folder has keystores.
 var ErrKeystores = errors.New("the folder has keystores")
 
-// configFile has the options of clients that read no file with keys.
+// configFile is the configuration file for clients that take the list of keys as an option.
 const configFile = clientconfig.RemoteSignerFile
 
-// encoders return the content of files, by name below the destination. before is the folder,
-// for settings that stay.
-var encoders = map[keystore.Layout]func(before, url string, keys []validator.PublicKey) (map[string][]byte, error){
+// encoders has a function for each layout that returns the content of its files, by path relative to the folder. The
+// function reads the existing files in dir to keep their settings.
+var encoders = map[keystore.Layout]func(dir, url string, keys []validator.PublicKey) (map[string][]byte, error){
 	keystore.Lighthouse: lighthouse,
 	keystore.Nimbus:     nimbus,
 	keystore.Teku:       tekuAndPrysm.encode,
@@ -73,7 +74,7 @@ func Check(dir string) error {
 		"stop the validator that uses them, move the folder away, then repeat the command", ErrKeystores, files[0], len(files))
 }
 
-// Write makes the files of the layout in dir name exactly these keys, and the signer's URL.
+// Write writes the files of the layout into dir, so that they list exactly these keys with the signer's URL.
 func Write(dir string, layout keystore.Layout, url string, keys []validator.PublicKey) error {
 	encode := encoders[layout]
 	if encode == nil {
@@ -100,7 +101,7 @@ func Write(dir string, layout keystore.Layout, url string, keys []validator.Publ
 	return removeOthers(dir, files)
 }
 
-// removeOthers removes Nimbus' files of keys that are not in files.
+// removeOthers removes the remote keystores of Nimbus that are not among the given files.
 func removeOthers(dir string, files map[string][]byte) error {
 	found, err := filepath.Glob(filepath.Join(dir, nimbusFolder, "0x*", nimbusFile))
 	if err != nil {
@@ -114,7 +115,8 @@ func removeOthers(dir string, files map[string][]byte) error {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("remove a key that is no longer assigned: %w", err)
 		}
-		_ = os.Remove(filepath.Dir(path)) // unless the client keeps other files there
+		// Removing the folder fails, as intended, if the client keeps other files in it.
+		_ = os.Remove(filepath.Dir(path))
 	}
 	return nil
 }

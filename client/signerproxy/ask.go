@@ -17,20 +17,20 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// Headers that pass in each direction.
+// The proxy forwards only these headers to the node and back to the validator client.
 var (
-	passedOn   = []string{"Accept", "Content-Type", "User-Agent", "X-Request-Id"}
-	passedBack = []string{"Content-Type", "WWW-Authenticate", "Retry-After"}
+	requestHeaders  = []string{"Accept", "Content-Type", "User-Agent", "X-Request-Id"}
+	responseHeaders = []string{"Content-Type", "WWW-Authenticate", "Retry-After"}
 )
 
-// answer is a complete response.
+// answer is a response whose body has been read completely.
 type answer struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-// newPost returns a request of the proxy itself.
+// newPost builds a POST request with a JSON body, for requests that originate in the proxy itself.
 func newPost(ctx context.Context, path string, content any) (r *http.Request, body []byte, err error) {
 	body, err = json.Marshal(content)
 	if err != nil {
@@ -44,8 +44,8 @@ func newPost(ctx context.Context, path string, content any) (r *http.Request, bo
 	return r, body, nil
 }
 
-// ask repeats a request until a node answers or ctx ends. Only attestations are batched: they all wait for the leader, and
-// other messages must not wait with them.
+// ask repeats a request until a node answers or ctx ends. Only attestations are batched, because every attestation has to
+// wait for the leader, and other messages must not be delayed by that wait.
 func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, attestation bool) (*answer, error) {
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		a, err := p.askAll(ctx, r, body, attestation && len(body) <= maxBatchedBody && len(r.RequestURI) <= maxBatchedURI)
@@ -58,7 +58,8 @@ func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, attestati
 	}
 }
 
-// askAll returns the first answer below 500, or else the last answer. The error has that of each node.
+// askAll tries each node once, starting with the current one, and returns the first answer with a status below 500. If there
+// is none, it returns the last answer with a higher status. If no node answered at all, it returns the errors of all nodes.
 func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batched bool) (*answer, error) {
 	first := p.current.Load()
 	var failed *answer
@@ -69,7 +70,9 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batche
 		switch {
 		case err != nil:
 			failures = errors.Join(failures, err)
-			if ctx.Err() == nil { // the next node may answer only after an election, and no other request is to try this one meanwhile
+			// Switch to the next node at once. That node may answer only after an election, and other requests should not try the
+			// failed node in the meantime.
+			if ctx.Err() == nil {
 				p.current.CompareAndSwap(n, (n+1)%int64(len(p.nodes)))
 			}
 		case a.status >= http.StatusInternalServerError:
@@ -115,7 +118,7 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range passedOn {
+	for _, name := range requestHeaders {
 		if values := r.Header.Values(name); len(values) > 0 {
 			request.Header[name] = values
 		}
@@ -141,7 +144,8 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 	return &answer{status: response.StatusCode, header: response.Header, body: text}, nil
 }
 
-// authenticate adds the token. Its file need not exist before the first request, and Kubernetes replaces it.
+// authenticate adds the Authorization header. The token file is read at the first request, so it need not exist at startup.
+// It is read again when it changes, because Kubernetes rotates the token.
 func (p *Proxy) authenticate(r *http.Request) (err error) {
 	header := p.authorization.Load()
 	if header == nil {

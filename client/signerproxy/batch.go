@@ -12,29 +12,35 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// Longer requests go alone, so that a full batch stays within the node's limit. An attestation has about 700 bytes.
+// A request that exceeds these sizes in bytes is sent alone, so that a full batch stays within the node's size limit. An
+// attestation request has about 700 bytes.
 const (
 	maxBatchedBody = 2 << 10
 	maxBatchedURI  = 256
 )
 
-// batcher sends attestations to one node. Those that come while the node is working on others go together in the next request,
-// because a request costs more than its signature.
+// batcher sends attestation requests to one node. If the node is idle, a request is sent at once. Otherwise the request
+// joins a batch, which is sent when the node answers or the batch is full. Batching pays off because handling an HTTP
+// request costs more than computing a signature.
 type batcher struct {
 	proxy *Proxy
 	node  *url.URL
 
-	mu      sync.Mutex
-	busy    int           // requests that the node has not answered
-	waiting *pendingBatch // nil unless the node is busy
+	mu sync.Mutex
+	// busy counts the HTTP requests that the node has not answered yet.
+	busy int
+	// waiting is the batch that is being collected. It is nil while the node is idle.
+	waiting *pendingBatch
 }
 
 type pendingBatch struct {
 	requests []wire.BatchedRequest
-	body     []byte        // of the last one
-	done     chan struct{} // closed when the fields below are set
-	answers  []*answer
-	err      error
+	// body is the body of the last request. A following request with the same body omits it.
+	body []byte
+	// done is closed once answers and err are set.
+	done    chan struct{}
+	answers []*answer
+	err     error
 }
 
 func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte) (*answer, error) {
@@ -80,12 +86,13 @@ func (b *batcher) answered(ctx context.Context) {
 	}
 }
 
-// flush needs the lock. The batch does not end with the request that caused it to be sent.
+// flush sends the waiting batch. The caller holds the lock. The batch has its own timeout, because it must not be canceled
+// together with the one request that triggered it.
 func (b *batcher) flush(ctx context.Context) {
 	next := b.waiting
 	b.waiting = nil
 	b.busy++
-	go func() { // ends with its timeout
+	go func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.proxy.attemptTime())
 		defer cancel()
 		next.answers, next.err = b.send(ctx, next.requests)
@@ -112,7 +119,8 @@ func (b *batcher) send(ctx context.Context, requests []wire.BatchedRequest) ([]*
 	}
 	var list []wire.BatchedAnswer
 	if whole.status != http.StatusOK || json.Unmarshal(whole.body, &list) != nil || len(list) != len(requests) {
-		b.proxy.mayBatch.Store(false) // the requests are repeated one by one
+		// The callers retry after this error, and then send their requests one by one.
+		b.proxy.mayBatch.Store(false)
 		return nil, fmt.Errorf("%s does not take batches: status %d: %.100q", b.node.Host, whole.status, whole.body)
 	}
 	for i, a := range list {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// logEvery is the time between two log lines for one status.
+// logEvery is the minimum time between two log lines about the same status or the same failing step.
 const logEvery = 10 * time.Second
 
 // failures counts the answers other than 200, by status.
@@ -23,7 +23,7 @@ type failureCount struct {
 	logged time.Time
 }
 
-// failure is the body of such an answer. Nimbus reads Error, other clients Message.
+// failure is the JSON body of an error response. Nimbus reads Error, and the other clients read Message.
 type failure struct {
 	Code    int    `json:"code"`
 	Message string `json:"message"`
@@ -32,11 +32,11 @@ type failure struct {
 
 func reasonIn(body []byte) string {
 	f := failure{Message: string(body)}
-	_ = json.Unmarshal(body, &f) // else it is text
+	_ = json.Unmarshal(body, &f) // If the body is not JSON, all of it is the message.
 	return f.Message
 }
 
-// fail answers a request that no node has answered.
+// fail logs an error of the proxy itself and sends it to the validator client.
 func (p *Proxy) fail(w http.ResponseWriter, r *http.Request, status int, err error) {
 	p.logFailure(r, status, err.Error())
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
@@ -44,7 +44,8 @@ func (p *Proxy) fail(w http.ResponseWriter, r *http.Request, status int, err err
 	_ = json.NewEncoder(w).Encode(failure{status, err.Error(), err.Error()}) //nolint:errchkjson // the client disconnected
 }
 
-// logFailure is the only place where the operator of some validator clients can read the reason.
+// logFailure logs a failed request, at most once per logEvery for each status. Some validator clients do not log the
+// response body, so their operators can find the reason only here.
 func (p *Proxy) logFailure(r *http.Request, status int, reason string) {
 	f := &p.failures
 	f.mu.Lock()
@@ -65,15 +66,16 @@ func (p *Proxy) logFailure(r *http.Request, status int, reason string) {
 	}
 }
 
-// fault is the state of something that is tried again and again.
+// fault tracks the last result of a step that is repeated continuously, so that its failures do not flood the log.
 type fault struct {
 	what   string
 	err    error
 	logged time.Time
-	text   string // that was logged
+	text   string // text is the error that was logged last. It is empty after a recovery.
 }
 
-// set logs a new error at once, and a changed one after a pause.
+// set records the result of the step. It logs the first failure and the recovery at once. While the step keeps failing, it
+// logs only an error that differs from the last one, and at most once per logEvery.
 func (f *fault) set(log *slog.Logger, err error) {
 	f.err = err
 	switch {

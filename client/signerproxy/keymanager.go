@@ -18,15 +18,16 @@ import (
 
 const (
 	remoteKeysPath = "/eth/v1/remotekeys"
-	// changeTime bounds a request that changes keys: some clients write a file for each.
+	// changeTime bounds each request to the keymanager API. It is long because some clients write a file for each added key.
 	changeTime = time.Minute
 )
 
 // keymanager calls the standard keymanager API of a validator client.
 type keymanager struct {
 	url, signer *url.URL
-	tokenFile   string // read each time: most clients write it when they start
-	transport   *http.Transport
+	// tokenFile is read for each request, because most clients write a token when they start.
+	tokenFile string
+	transport *http.Transport
 }
 
 type remoteKey struct {
@@ -53,7 +54,7 @@ func httpURL(what, text string) (*url.URL, error) {
 	return u, nil
 }
 
-// list returns the signer's URL of each remote key. The field readonly says nothing: Prysm sets it for all keys.
+// list returns the signer URL of each remote key, by public key. It ignores the field readonly, which Prysm sets for all keys.
 func (k *keymanager) list(ctx context.Context) (map[string]string, error) {
 	var answer struct{ Data []remoteKey }
 	if err := k.call(ctx, http.MethodGet, remoteKeysPath, nil, &answer); err != nil {
@@ -66,7 +67,8 @@ func (k *keymanager) list(ctx context.Context) (map[string]string, error) {
 	return signers, nil
 }
 
-// isProxy compares by host and port, because Prysm reports the URL of its flag instead of the one that it was given.
+// isProxy reports whether a signer URL points to this proxy. It compares only the host and the port, because Prysm reports
+// the URL from its command line instead of the URL with which the key was added.
 func (k *keymanager) isProxy(signer string) bool {
 	u, err := url.Parse(signer)
 	if err != nil || u.Port() != k.signer.Port() {
@@ -81,7 +83,8 @@ func (k *keymanager) add(ctx context.Context, keys []string) error {
 	for i, key := range keys {
 		list[i] = remoteKey{key, k.signer.String()}
 	}
-	// Keys that the client lists are never added, so "duplicate" means that it has the key in another way.
+	// The status "duplicate" counts as a failure. The loader adds only keys that the client does not list as remote keys, so a
+	// duplicate is a key that the client has in another form, such as a local keystore.
 	return k.change(ctx, http.MethodPost, map[string]any{"remote_keys": list}, keys, "imported")
 }
 

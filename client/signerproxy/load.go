@@ -10,13 +10,14 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// batch is how many keys one round adds, configures or removes. It keeps requests below the clients' limits.
-const batch = 250
+// maxKeysPerRound is how many keys one round adds, configures or removes. It keeps requests below the clients' size limits.
+const maxKeysPerRound = 250
 
-// loader keeps the client's keys equal to the share.
+// loader uses the keymanager API to keep the validator client's keys equal to the share.
 type loader struct {
 	*sharer
 
+	// configured holds the settings that were last applied to each loaded key.
 	configured            map[string]settings
 	gasFault, removeFault fault
 }
@@ -35,7 +36,8 @@ func (l *loader) run(ctx context.Context) {
 	}
 }
 
-// round reports whether it changed something, so that there may be more to do.
+// round compares the client's keys with the share once. It reports whether it changed something, in which case the next
+// round should follow at once.
 func (l *loader) round(ctx context.Context) bool {
 	changed, err := l.load(ctx)
 	if ctx.Err() != nil {
@@ -47,7 +49,8 @@ func (l *loader) round(ctx context.Context) bool {
 	return changed && err == nil
 }
 
-// list returns the keys that sign through this proxy, and the signers of all keys.
+// list reads the client's remote keys and records those that sign through this proxy as loaded. It returns these keys in
+// sorted order, and the signer URL of every remote key.
 func (l *loader) list(ctx context.Context) (own []string, signers map[string]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, l.slot())
 	defer cancel()
@@ -55,7 +58,8 @@ func (l *loader) list(ctx context.Context) (own []string, signers map[string]str
 	if errors.Is(err, context.Canceled) {
 		return nil, nil, err
 	}
-	configured := make(map[string]settings, len(signers)) // a client that has lost a key has lost its settings
+	// Forget the settings of keys that the client no longer lists, because the client has lost them together with the key.
+	configured := make(map[string]settings, len(signers))
 	for key, signer := range signers {
 		if l.keymanager.isProxy(signer) {
 			own = append(own, key)
@@ -94,16 +98,18 @@ func (l *loader) load(ctx context.Context) (changed bool, err error) {
 	if changed || err != nil {
 		return changed, err
 	}
-	// Last, because Prysm stops its duties while it has no keys.
+	// Keys are removed only after all new keys were added, because Prysm stops its duties while it has no keys.
 	if extra := without(own, share.Keys); current && len(extra) > 0 {
-		l.removeFault.set(l.log, l.keymanager.remove(ctx, extra)) // the client still serves its share
+		// A failed removal is only logged, because the client still serves its share.
+		l.removeFault.set(l.log, l.keymanager.remove(ctx, extra))
 		rest, _, err := l.list(ctx)
 		return len(rest) < len(own), err
 	}
 	return false, nil
 }
 
-// add returns the client's keys afterwards.
+// add adds keys to the client, and returns all keys that sign through this proxy afterwards. It fails if the client uses
+// another signer for one of the keys.
 func (l *loader) add(ctx context.Context, keys []string, signers map[string]string) (own []string, err error) {
 	if !slices.ContainsFunc(keys, func(key string) bool { return signers[key] != "" }) {
 		if err := l.keymanager.add(ctx, keys); err != nil {
@@ -131,7 +137,7 @@ func (l *loader) configure(ctx context.Context, share wire.PoolShare) (changed b
 	want := settings{share.FeeRecipient, share.GasLimit}
 	count := 0
 	for _, key := range share.Keys {
-		if has, loaded := l.configured[key]; !loaded || has == want || count == batch {
+		if has, loaded := l.configured[key]; !loaded || has == want || count == maxKeysPerRound {
 			continue
 		}
 		if want.feeRecipient != "" {
@@ -139,7 +145,9 @@ func (l *loader) configure(ctx context.Context, share wire.PoolShare) (changed b
 				return false, fmt.Errorf("set the fee recipient: %w", err)
 			}
 		}
-		if want.gasLimit != 0 { // Prysm refuses it unless it uses builders, and otherwise the execution client decides
+		if want.gasLimit != 0 {
+			// A failure is only logged. Prysm refuses a gas limit unless it uses builders, and without builders the execution client
+			// decides the limit anyway.
 			l.gasFault.set(l.log, l.keymanager.setGasLimit(ctx, key, want.gasLimit))
 		}
 		l.configured[key] = want
@@ -148,10 +156,10 @@ func (l *loader) configure(ctx context.Context, share wire.PoolShare) (changed b
 	return count > 0, nil
 }
 
-// without returns a batch of the keys that a sorted list lacks.
+// without returns up to maxKeysPerRound of the keys that are not in the sorted list.
 func without(keys, sorted []string) (rest []string) {
 	for _, key := range keys {
-		if _, found := slices.BinarySearch(sorted, key); !found && len(rest) < batch {
+		if _, found := slices.BinarySearch(sorted, key); !found && len(rest) < maxKeysPerRound {
 			rest = append(rest, key)
 		}
 	}

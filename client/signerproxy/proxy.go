@@ -1,8 +1,11 @@
 // Package signerproxy forwards the signing requests of a validator client to the cluster's nodes.
 //
-// Validator clients send no credentials, know one URL, and do not repeat a failed request. The proxy
-// adds the credential and asks another node if one fails. That is safe: the cluster signs the same
-// message again, and no other one in its place.
+// Validator clients send no credentials, know only one signer URL, and do not retry a failed request. The proxy adds the
+// credentials, and tries another node if one fails. Retrying is safe, because the cluster signs an identical message again
+// but refuses a conflicting one.
+//
+// With a [ShareConfig], the proxy also manages which keys the validator client has. The keys that the cluster currently
+// assigns to the pod are called its share.
 package signerproxy
 
 import (
@@ -24,7 +27,7 @@ import (
 	"github.com/keysteward/keysteward/node/reload"
 )
 
-// MaxRequest is the maximum length of a request in bytes. Longer ones are answered 400.
+// MaxRequest is the maximum length of a request body in bytes. A longer request is answered with status 400.
 const MaxRequest = 32 << 20
 
 // MaxBody is a length in bytes that is always accepted.
@@ -33,12 +36,12 @@ const MaxRequest = 32 << 20
 const MaxBody = 16 << 20
 
 const (
-	// maxAnswer bounds a list of 100,000 public keys.
+	// maxAnswer is the maximum length of a response in bytes. It is enough for a list of 100,000 public keys.
 	maxAnswer = 16 << 20
-	// totalTime bounds a request with all attempts: Nimbus waits for 3 s.
+	// totalTime bounds a request with all of its attempts. It is below the 3 s for which Nimbus waits.
 	totalTime = 2500 * time.Millisecond
-	// tryTime bounds an attempt if there is another node. It is longer than most elections, in which
-	// every node waits for the next leader.
+	// tryTime bounds one attempt if there is another node to try. It is longer than most elections, because trying another node
+	// does not help while all nodes wait for a new leader.
 	tryTime = time.Second
 	// dialTime bounds connecting to a node, and the TLS handshake.
 	dialTime = 500 * time.Millisecond
@@ -47,46 +50,52 @@ const (
 	maxPause   = 100 * time.Millisecond
 
 	headerTimeout = 10 * time.Second
-	// idleTimeout is longer than the clients': one that sends on a connection which is being closed
-	// misses its duty.
+	// idleTimeout is longer than the idle timeouts of the validator clients. If the proxy closed a connection just as a client
+	// sends a request on it, the client would miss its duty.
 	idleTimeout  = 3 * time.Minute
 	drainTimeout = 3 * time.Second
 )
 
-// Config has what [New] needs.
+// Config configures a [Proxy].
 type Config struct {
-	// Client has the URLs of the nodes' signers, and the token or certificate.
+	// Client holds the URLs of the nodes' signers, and the token or certificate for them.
 	Client client.Config
-	// PodUID is the UID of the pod that holds the keys, unless the token is that of the pod.
+	// PodUID is the UID of the pod that holds the keys. It is not needed if the token itself identifies the pod.
 	PodUID string
-	// Namespace and Pod tell pods with one UID apart. They are optional.
+	// Namespace and Pod are optional. They distinguish pods that have the same UID.
 	Namespace, Pod string
 	Logger         *slog.Logger
 	// Share is nil if the client's keys are fixed.
 	Share *ShareConfig
 }
 
-// Proxy is a handler for a validator client.
+// Proxy is the HTTP handler that a validator client uses as its remote signer.
 type Proxy struct {
 	cfg           Config
 	nodes         []*url.URL
 	transport     client.Transport
 	authorization atomic.Pointer[reload.Value[string]]
-	batchers      []batcher   // of each node
-	mayBatch      atomic.Bool // the node that answered last takes batches
-	mux           *http.ServeMux
-	current       atomic.Int64 // index of the node that is asked first
-	announced     atomic.Int64 // index of the node that the log last named as the one in use
-	failures      failures
-	sharer        *sharer // nil without Config.Share
+	// batchers has one entry for each of nodes.
+	batchers []batcher
+	// mayBatch is true if the node that last answered a POST request accepts batches.
+	mayBatch atomic.Bool
+	mux      *http.ServeMux
+	// current is the index of the node that is tried first.
+	current atomic.Int64
+	// announced is the index of the node that was last logged as being in use.
+	announced atomic.Int64
+	failures  failures
+	// sharer is nil if Config.Share is nil.
+	sharer *sharer
 
 	selections, registrations lane
 	peeked                    atomic.Pointer[summary]
 
-	totalTime, tryTime time.Duration // shorter in tests
+	// These fields hold the constants of the same names, so that tests can shorten them.
+	totalTime, tryTime time.Duration
 }
 
-// New sends no request yet.
+// New returns a proxy for the configured nodes. It does not connect to them yet.
 func New(cfg Config) (*Proxy, error) {
 	cfg.Client.DialTimeout = dialTime
 	nodes, transport, err := cfg.Client.Open()
@@ -125,19 +134,24 @@ func New(cfg Config) (*Proxy, error) {
 // ServeHTTP implements [http.Handler].
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) { p.mux.ServeHTTP(w, r) }
 
-// Serve answers until the context ends, and closes the listener. A pod of a shared pool first leaves it, which can take three epochs.
+// Serve handles requests until the context ends, and then closes the listener. A pod of a shared pool keeps signing until it
+// has left the pool, which can take up to three epochs.
 func (p *Proxy) Serve(ctx context.Context, ln net.Listener) error {
 	defer p.transport.CloseIdleConnections()
 	server := &http.Server{Handler: p, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout}
 	served := make(chan error, 1)
-	standing, stand := context.WithCancel(context.WithoutCancel(ctx)) // a pod that is leaving its pool still signs
-	var standby sync.WaitGroup
-	defer standby.Wait()
-	defer stand()
-	standby.Go(func() { p.standBy(standing) })
+	// The connections must outlive ctx, because a pod that is leaving its pool still signs.
+	warmCtx, stopWarming := context.WithCancel(context.WithoutCancel(ctx))
+	var warming sync.WaitGroup
+	defer warming.Wait()
+	defer stopWarming()
+	warming.Go(func() { p.keepWarm(warmCtx) })
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	go func() { served <- server.Serve(ln); stop() }()
+	go func() {
+		served <- server.Serve(ln)
+		stop()
+	}()
 	if p.sharer != nil {
 		p.sharer.run(ctx)
 	}
@@ -187,7 +201,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	} else if a.status != http.StatusOK {
 		p.logFailure(r, a.status, reasonIn(a.body))
 	}
-	for _, name := range passedBack {
+	for _, name := range responseHeaders {
 		if value := a.header.Get(name); value != "" {
 			w.Header().Set(name, value)
 		}
@@ -196,8 +210,8 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(a.body)
 }
 
-// knownStatus replaces codes that the signing interface does not have: Prysm reads their bodies as
-// signatures.
+// knownStatus returns the status to send to the validator client. For a signing request, it replaces a status that the
+// remote signing API does not define with 500, because Prysm would read the body of such a response as a signature.
 func knownStatus(r *http.Request, status int) int {
 	switch status {
 	case http.StatusOK, http.StatusBadRequest, http.StatusNotFound, http.StatusPreconditionFailed:

@@ -20,15 +20,16 @@ import (
 
 const sharePath = "/keysteward/v1/share"
 
-// ShareConfig makes the proxy decide which keys the validator client has.
+// ShareConfig makes the proxy manage which keys the validator client has.
 type ShareConfig struct {
-	// Pool is the shared pool to join. Without it the share is the pod's allocation.
+	// Pool is the shared pool to join. If it is empty, the share is the pod's allocation.
 	Pool string
-	// Node is the pod's machine. The copies of a key are on different ones.
+	// Node is the pod's Kubernetes node. The cluster places the copies of a key on different Kubernetes nodes.
 	Node string
-	// KeymanagerURL is that of the client's keymanager API. Without it the client must poll the public keys.
+	// KeymanagerURL is the URL of the client's keymanager API, and KeymanagerTokenFile contains the token for that API. If the
+	// URL is empty, the client must poll the proxy for its public keys.
 	KeymanagerURL, KeymanagerTokenFile string
-	// SignerURL is where the client reaches the proxy. Keys with another URL are never removed.
+	// SignerURL is the URL at which the client reaches the proxy. The proxy never removes keys that use another signer.
 	SignerURL string
 }
 
@@ -37,29 +38,49 @@ var (
 	errNoAnswer = errors.New("the cluster has not answered yet")
 )
 
-// sharer reports the client's state to the cluster, and learns the pod's share from the answers.
+// sharer reports the validator client's state to the cluster, and learns the pod's share from the answers. The client
+// receives the share through its keymanager API (see loader), or by polling publicKeys.
+//
+// Three latches record the pod's progress, and none is ever reset:
+//
+//   - joined is set when the cluster first answers with a share.
+//   - leaving is set by a request to [LeavePath], or when the proxy of a pod in a pool is told to stop.
+//   - done is set when the client may stop. For a pod that is leaving, that is when other pods serve its keys, the client is
+//     down, the cluster refuses the pod, or three epochs have passed. A pod that has joined no pool does not wait.
 type sharer struct {
 	ShareConfig
 
-	proxy      *Proxy
-	log        *slog.Logger
-	keymanager *keymanager // nil if the client polls
-	every      time.Duration
+	proxy *Proxy
+	log   *slog.Logger
+	// keymanager is nil if the client polls for its keys.
+	keymanager *keymanager
+	// every is the interval of the report loop and of the loader. Sending on reportNow or loadNow wakes them earlier.
+	every time.Duration
 
 	reportNow, loadNow    chan struct{}
 	joined, leaving, done latch
 
+	// mu guards the fields below.
 	mu sync.Mutex
-	// share has the keys of the last answer to a working client. Those to a client that is down have none, but it must get the
-	// same keys back: after a restart at once, and after a refusal so that it counts as down until it takes them.
+	// share is the cluster's last answer, except that the keys are those of the last answer that had a share. The cluster
+	// assigns no keys to a client that is down, but the proxy keeps offering the previous keys for two reasons. A client that
+	// has restarted gets them back at once. A client that refused them keeps counting as down until it accepts them.
 	share wire.PoolShare
-	// current is whether the last answer was a share from a leader that knew the loaded keys. Only then are keys removed.
-	current                  bool
-	loaded                   []string        // sorted
-	waiting                  map[string]bool // by loaded key
-	loadedVersion, toldOf    string          // toldOf is the version that the leader knows
-	attested                 bool
-	lastRequest              time.Time // of a client that polls
+	// current is true if the last answer had a share and came from a leader that knew the loaded keys. The loader removes keys
+	// from the client only while current is true.
+	current bool
+	// loaded lists the keys that the client has, in sorted order.
+	loaded []string
+	// waiting is true for each loaded key that has had no successful attestation request since it was loaded.
+	waiting map[string]bool
+	// loadedVersion is a hash of loaded, and leaderVersion is the hash that the leader knows. Reports include the list of keys
+	// only while the two differ.
+	loadedVersion, leaderVersion string
+	// attested is true if the client has requested an attestation since the last successful report.
+	attested bool
+	// lastRequest is the time of the client's last request. It is set only for a client that polls.
+	lastRequest time.Time
+	// clientFault says why the client counts as down, and answerFault says why the last report failed.
 	clientFault, answerFault fault
 }
 
@@ -76,14 +97,16 @@ func newSharer(p *Proxy, cfg ShareConfig) (s *sharer, err error) {
 	return s, err
 }
 
-// run returns when the pod has left, which begins when stop ends.
+// run reports to the cluster and loads keys. When stop ends, a pod of a pool first waits for other pods to take over its
+// keys, and then reports that it has left. run returns after that.
 func (s *sharer) run(stop context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
 	var group sync.WaitGroup
 	group.Go(func() {
 		if s.keymanager != nil {
 			l := &loader{sharer: s, gasFault: fault{what: "gas limit update"}, removeFault: fault{what: "key removal"}}
-			l.round(ctx) // a restarted proxy must not report a working client as down
+			// Check the client before the first report, so that a restarted proxy does not report a working client as down.
+			l.round(ctx)
 			group.Go(func() { l.run(ctx) })
 		}
 		for ctx.Err() == nil {
@@ -96,7 +119,7 @@ func (s *sharer) run(stop context.Context) {
 	case <-s.leaving.c:
 	}
 	if s.Pool != "" {
-		s.handOver(ctx)
+		s.awaitTakeover(ctx)
 	}
 	s.done.set()
 	<-stop.Done()
@@ -111,15 +134,16 @@ func (s *sharer) run(stop context.Context) {
 	}
 }
 
-// handOver waits until other pods serve the keys, or this one cannot.
-func (s *sharer) handOver(ctx context.Context) {
+// awaitTakeover marks the pod as leaving, and waits up to three epochs until other pods serve its keys. It returns earlier
+// if this pod can no longer serve them.
+func (s *sharer) awaitTakeover(ctx context.Context) {
 	s.leaving.set()
 	if !s.joined.isSet() {
 		return
 	}
 	limit := 3 * s.epoch()
 	s.log.Info("leaving pool; signing until other pods serve the keys", "pool", s.Pool, "limit", limit)
-	call(s.reportNow)
+	wake(s.reportNow)
 	if !sleep.UnlessCalled(ctx, limit, s.done.c) {
 		return
 	}
@@ -138,6 +162,7 @@ func (s *sharer) epoch() time.Duration {
 	return time.Duration(s.share.SecondsPerSlot*s.share.SlotsPerEpoch) * time.Second
 }
 
+// report sends the client's state to the cluster and stores the answer.
 func (s *sharer) report(ctx context.Context) {
 	r := s.nextReport()
 	answer, err := s.post(ctx, r)
@@ -157,9 +182,10 @@ func (s *sharer) report(ctx context.Context) {
 		s.attested = s.attested || r.Attested
 		return
 	}
-	s.toldOf = answer.LoadedVersion
-	if s.toldOf != r.LoadedVersion && r.Loaded == nil && len(s.loaded) > 0 {
-		call(s.reportNow) // a new leader
+	s.leaderVersion = answer.LoadedVersion
+	if s.leaderVersion != r.LoadedVersion && r.Loaded == nil && len(s.loaded) > 0 {
+		// The leader does not know the loaded keys, as after an election. Send the list at once.
+		wake(s.reportNow)
 	}
 	if !hasShare || answer.ShareVersion == s.share.ShareVersion {
 		answer.ShareVersion = s.share.ShareVersion
@@ -167,7 +193,7 @@ func (s *sharer) report(ctx context.Context) {
 	} else {
 		slices.Sort(answer.Keys)
 		s.log.Info("share changed", "pool", s.Pool, "keys", len(answer.Keys))
-		call(s.loadNow)
+		wake(s.loadNow)
 	}
 	s.share = answer
 	if hasShare {
@@ -191,7 +217,7 @@ func (s *sharer) nextReport() wire.PoolPodReport {
 	case s.leaving.isSet() && s.Pool != "":
 		r.State = wire.PoolPodReportStatePodLeaving
 	}
-	if s.toldOf != s.loadedVersion {
+	if s.leaderVersion != s.loadedVersion {
 		r.Loaded = s.loaded
 	}
 	r.Waiting = make([]byte, (len(s.loaded)+7)/8)
@@ -230,7 +256,8 @@ func (s *sharer) post(ctx context.Context, report wire.PoolPodReport) (share wir
 	return share, nil
 }
 
-// setLoaded takes sorted keys. The version of none is empty, as for a leader that knows nothing. The caller holds the lock.
+// setLoaded records the keys that the client has, which must be sorted. An empty list has the empty version, which is also
+// what a leader answers if it knows nothing about this pod. The caller holds the lock.
 func (s *sharer) setLoaded(keys []string) {
 	if slices.Equal(keys, s.loaded) {
 		return
@@ -247,18 +274,19 @@ func (s *sharer) setLoaded(keys []string) {
 		sum := sha256.Sum256([]byte(strings.Join(keys, "")))
 		s.loadedVersion = hex.EncodeToString(sum[:12])
 	}
-	call(s.reportNow)
+	wake(s.reportNow)
 }
 
-// setClientFault needs the lock.
+// setClientFault records whether the client works, and triggers a report if that has changed. The caller holds the lock.
 func (s *sharer) setClientFault(err error) {
 	if (err == nil) != (s.clientFault.err == nil) {
-		call(s.reportNow)
+		wake(s.reportNow)
 	}
 	s.clientFault.set(s.log, err)
 }
 
-// sawRequest notes a signing request. A key is served once its attestation is signed, for this pod or for one that was faster.
+// sawRequest records a request of the validator client. served is true if the cluster signed the message, or refused it
+// only because another pod of the pool had a different message signed for the same duty first.
 func (s *sharer) sawRequest(key string, attestation, served bool) {
 	key = "0x" + strings.TrimPrefix(strings.ToLower(key), "0x")
 	s.mu.Lock()
@@ -273,7 +301,7 @@ func (s *sharer) sawRequest(key string, attestation, served bool) {
 	}
 }
 
-// publicKeys answers a client that polls. Its first request joins the pool.
+// publicKeys returns the share to a client that polls for its keys. The client's first request makes the pod join the pool.
 func (s *sharer) publicKeys(w http.ResponseWriter, r *http.Request) {
 	s.sawRequest("", false, false)
 	if !s.joined.isSet() {
@@ -285,7 +313,8 @@ func (s *sharer) publicKeys(w http.ResponseWriter, r *http.Request) {
 	s.setLoaded(keys)
 	joined := s.joined.isSet()
 	s.mu.Unlock()
-	if !joined { // an empty list would make the client remove its keys
+	if !joined {
+		// Answer with an error, because an empty list would make the client remove its keys.
 		s.proxy.fail(w, r, http.StatusInternalServerError, errors.Join(errors.New("the pod has no share yet"), err))
 		return
 	}
@@ -293,15 +322,15 @@ func (s *sharer) publicKeys(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(append([]string{}, keys...)) //nolint:errchkjson // the client disconnected
 }
 
-// call wakes a loop.
-func call(c chan<- struct{}) {
+// wake wakes the loop that waits on the channel. It never blocks.
+func wake(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
 
-// latch is a channel that can be closed more than once.
+// latch is a flag that can be set but never reset. Its channel is closed when set is first called.
 type latch struct {
 	c   chan struct{}
 	set func()

@@ -15,7 +15,7 @@ import (
 func TestClientFollowsItsShare(t *testing.T) {
 	t.Parallel()
 	var many []string
-	for i := range 2*batch + 1 {
+	for i := range 2*maxKeysPerRound + 1 {
 		many = append(many, fmt.Sprintf("0x%04x", i))
 	}
 	p := newPod(t, many...)
@@ -30,7 +30,7 @@ func TestClientFollowsItsShare(t *testing.T) {
 	p.awaitKeys("0x0001", "0xb")
 	p.settle()
 	p.change(func() {
-		assert.Equal(t, batch, p.client.largestAdd)
+		assert.Equal(t, maxKeysPerRound, p.client.largestAdd)
 		assert.Equal(t, len(many)+2, p.client.gasLimits, "a refused gas limit is not repeated")
 		assert.Equal(t, []string{"up"}, p.leader.states)
 		p.leader.last = wire.PoolPodReport{} // a new leader

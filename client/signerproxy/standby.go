@@ -12,38 +12,41 @@ import (
 )
 
 const (
-	// greetEvery is shorter than the time for which an unused connection is kept.
+	// greetEvery is the time between two greetings to a node. It is shorter than the idle timeout of a connection.
 	greetEvery = 45 * time.Second
-	// checkEvery is the time until a lost connection is replaced.
+	// checkEvery is the time between two checks for closed connections.
 	checkEvery = time.Second
 )
 
-// standBy keeps a connection to the node in use and to the next one, and shows them the token, until the context ends. Otherwise
-// the death of a node would make all of its pods wait at once, for a TLS handshake and for Kubernetes to review their tokens.
-func (p *Proxy) standBy(ctx context.Context) {
+// keepWarm keeps authenticated connections open to the current node and to the next one, until the context ends. Without the
+// second connection, the failure of a node would make all of its pods wait at the same time for a TLS handshake and for
+// Kubernetes to review their tokens.
+func (p *Proxy) keepWarm(ctx context.Context) {
 	greetings := make([]greeting, len(p.nodes))
 	for pause := time.Duration(0); sleep.For(ctx, pause) == nil; pause = checkEvery {
 		current := p.current.Load()
 		for i := range int64(2) {
-			if n := (current + i) % int64(len(p.nodes)); !greetings[n].holds() {
+			if n := (current + i) % int64(len(p.nodes)); !greetings[n].isFresh() {
 				greetings[n] = p.greet(ctx, n)
 			}
 		}
 	}
 }
 
-// greeting is an answered request, and the connection that it took.
+// greeting records when a node answered a request that was sent only to keep a connection warm, and on which connection.
 type greeting struct {
 	at   time.Time
 	conn net.Conn
 }
 
-// holds reports whether the greeting is recent and its connection is open. Setting a deadline fails on a closed connection.
-func (g greeting) holds() bool {
+// isFresh reports whether the greeting is recent and its connection is still open. It detects a closed connection by setting
+// a deadline, which fails on such a connection.
+func (g greeting) isFresh() bool {
 	return time.Since(g.at) < greetEvery && g.conn.SetReadDeadline(time.Time{}) == nil
 }
 
-// greet ignores errors. Signing requests that fail for the same reason log them.
+// greet sends an authenticated upcheck request to node n. It ignores errors, because signing requests that fail for the same
+// reason are logged.
 func (p *Proxy) greet(ctx context.Context, n int64) (g greeting) {
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { g.conn = got.Conn }})
 	if r, err := http.NewRequestWithContext(ctx, http.MethodGet, "/upcheck?"+wire.SignerGreeting, nil); err == nil {

@@ -55,7 +55,7 @@ func TestNextNodeHasAConnectionAndTheTokenBeforeItIsNeeded(t *testing.T) {
 	var standby sync.WaitGroup
 	defer standby.Wait()
 	defer stop()
-	standby.Go(func() { p.standBy(ctx) })
+	standby.Go(func() { p.keepWarm(ctx) })
 
 	<-first.greeted
 	lost := <-second.greeted
