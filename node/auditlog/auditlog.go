@@ -17,25 +17,24 @@ import (
 )
 
 const (
-	// gather is how long to wait for further records that can share a disk sync.
-	gather = 200 * time.Millisecond
-	// firstRetry, doubled each time up to lastRetry, is the wait after a failure.
+	// batchDelay is how long to wait for further records that can share a disk sync.
+	batchDelay = 200 * time.Millisecond
+	// The delay after a failure doubles from firstRetry to lastRetry.
 	firstRetry = time.Second
 	lastRetry  = 30 * time.Second
 )
 
-// batchRecords is the maximum number of records in one sync, more than a busy cluster
-// creates meanwhile.
+// batchRecords is the maximum number of records in one sync. It is more than a busy cluster creates during a sync.
 const batchRecords = 4000
 
 // Config configures a [Shipper].
 type Config struct {
-	// Path of the file, created with mode 0600.
+	// Path is the path of the audit file, which is created with mode 0600.
 	Path string
-	// StateFile stores the last written record, so that a file rotation causes neither gaps
-	// nor repetitions. It belongs to the node's data.
+	// StateFile stores the position of the last written record, so that rotating the audit file causes neither gaps nor
+	// repetitions. It belongs in the node's data folder.
 	StateFile string
-	// FolderLost returns why StateFile must not be written any more, or nil. May be nil.
+	// FolderLost returns an error if StateFile must no longer be written. The function may be nil.
 	FolderLost func() error
 	// View returns the applied state.
 	View func() *fsm.View
@@ -44,23 +43,22 @@ type Config struct {
 	Metrics prometheus.Registerer
 }
 
-// Shipper appends a node's audit records to a file, which is locked against other processes
-// until Close.
+// Shipper appends a node's audit records to a file. It keeps the file locked against other processes until Close.
 type Shipper struct {
 	cfg     Config
 	log     *slog.Logger
 	out     *output
 	metrics *metrics
 
-	// last record that is on disk.
+	// last is the position of the last record that was written to disk.
 	last atomic.Pointer[audit.Head]
-	// restores is the number of restores before that record.
+	// restores is the number of restores that preceded the last written record.
 	restores uint64
-	trouble  atomic.Pointer[string]
+	failure  atomic.Pointer[string]
 }
 
-// Open opens the file and removes an incomplete last line. A file with other content than
-// audit records is left unchanged, and Open fails.
+// Open opens the audit file and removes an incomplete last line. If the file does not end with an audit record, Open fails
+// and leaves it unchanged.
 func Open(cfg Config) (*Shipper, error) {
 	s := &Shipper{cfg: cfg, log: cfg.Logger, metrics: newMetrics()}
 	if s.log == nil {
@@ -102,7 +100,7 @@ func (s *Shipper) Run(ctx context.Context) error {
 		view := s.cfg.View()
 		changes := view.WatchAudit()
 		more, err := s.ship(view)
-		s.logTrouble(err)
+		s.logFailure(err)
 		switch {
 		case err != nil:
 			_ = sleep.For(ctx, retry)
@@ -113,7 +111,7 @@ func (s *Shipper) Run(ctx context.Context) error {
 		}
 		retry = firstRetry
 		if changes.Wait(ctx.Done()) {
-			_ = sleep.For(ctx, gather)
+			_ = sleep.For(ctx, batchDelay)
 		}
 	}
 	return nil
@@ -129,22 +127,24 @@ func (s *Shipper) ship(view *fsm.View) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if reopened { // the file may end with another record
+	if reopened {
+		// The reopened file may end with a different record, so compute the batch again.
 		batch, more = s.next(view)
 		if len(batch) == 0 {
 			return false, nil
 		}
 	}
 	if err := s.out.append(batch); err != nil {
-		s.closeOutput() // reopening removes an incomplete line
+		// Close the file, because reopening it removes an incomplete line.
+		s.closeOutput()
 		return false, err
 	}
 	s.restores = max(s.restores, view.Meta().GetRestore().GetNumber())
 	return more, s.recordWritten(batch)
 }
 
-// next returns the next batch of lines. After a restore the history is another one, and
-// record numbers can be lower than before.
+// next returns the next batch of lines. After a restore it begins with a gap line and continues with the restored history,
+// whose record numbers can be lower than those in the file.
 func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 	last := *s.last.Load()
 	anchor := view.AuditAnchor()
@@ -158,7 +158,8 @@ func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 		return appendRecords(view, lines, anchor.Seq+1)
 	}
 	if head.Seq < last.Seq {
-		return nil, false // this node is still applying records that it applied before its restart
+		// This node is still replaying records that it had applied before its restart.
+		return nil, false
 	}
 	from := last.Seq + 1
 	if g := gapAfter(view, last, anchor); g != nil {
@@ -168,7 +169,7 @@ func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 	return appendRecords(view, lines, from)
 }
 
-// appendRecords appends the records from a number on.
+// appendRecords appends the records from the given number on, until the batch is full. It reports whether there are more.
 func appendRecords(view *fsm.View, lines []audit.Line, from uint64) (_ []audit.Line, more bool) {
 	for r := range view.AuditRecords(from) {
 		if len(lines) >= batchRecords {
@@ -179,7 +180,7 @@ func appendRecords(view *fsm.View, lines []audit.Line, from uint64) (_ []audit.L
 	return lines, false
 }
 
-// gapAfter returns which records are missing after the last line, or nil.
+// gapAfter returns a gap if records after the last line were dropped, or if the history was replaced. Otherwise it returns nil.
 func gapAfter(view *fsm.View, last, anchor audit.Head) *audit.Gap {
 	if anchor.Seq > last.Seq {
 		return &audit.Gap{
@@ -225,29 +226,28 @@ func headOf(l audit.Line) audit.Head {
 	return audit.Head{Seq: l.Record.Seq, Hash: l.Record.Hash}
 }
 
-// logTrouble logs when writing begins to fail and when it works again.
-func (s *Shipper) logTrouble(err error) {
+// logFailure logs when writing begins to fail and when it works again.
+func (s *Shipper) logFailure(err error) {
 	if err == nil {
-		if s.trouble.Swap(nil) != nil {
+		if s.failure.Swap(nil) != nil {
 			s.log.Info("audit file writable again", "file", s.cfg.Path)
 		}
 		return
 	}
 	s.metrics.errors.Inc()
 	text := err.Error()
-	if s.trouble.Swap(&text) == nil {
+	if s.failure.Swap(&text) == nil {
 		s.log.Error("cannot write audit file: the cluster keeps a limited number of records", "file", s.cfg.Path, "error", err)
 	}
 }
 
-// Check returns a readiness check that is informational: a problem with the file does not
-// make the node unready.
+// Check returns an informational readiness check. A problem with the file does not make the node unready.
 func (s *Shipper) Check() node.Check {
 	c := node.Check{Name: "audit-file", OK: true, Detail: fmt.Sprintf("written up to record %d", s.last.Load().Seq)}
 	if head := s.cfg.View().AuditHead().Seq; head < s.last.Load().Seq {
 		c.Detail += fmt.Sprintf("; this node has applied records up to %d", head)
 	}
-	if t := s.trouble.Load(); t != nil {
+	if t := s.failure.Load(); t != nil {
 		c.Detail = fmt.Sprintf("not written since record %d: %s", s.last.Load().Seq, *t)
 		c.OK = false
 	}

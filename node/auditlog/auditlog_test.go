@@ -177,12 +177,12 @@ func TestRecoveryAfterAMissingFolder(t *testing.T) {
 			synctest.Wait()
 		}
 		s.change(2)
-		settle(2 * gather)
+		settle(2 * batchDelay)
 		s.requireAll(1, s.path())
 		away := s.dir + ".away"
 		require.NoError(t, os.Rename(s.dir, away))
 		s.change(2)
-		settle(2 * gather)
+		settle(2 * batchDelay)
 		check := s.shipper.Check()
 		require.False(t, check.OK)
 		require.Contains(t, check.Detail, "not written since record 3: ")

@@ -26,7 +26,7 @@ func (m *metrics) collectors(s *Shipper) []prometheus.Collector {
 		gauge("last_seq", "Sequence number of the last audit record in the file.", func() float64 { return float64(s.last.Load().Seq) }),
 		gauge("lag_records", "Audit records that this node has applied but not written to the file.", func() float64 { return float64(s.Lag()) }),
 		gauge("failing", "1 while audit records cannot be written to the file.", func() float64 {
-			if s.trouble.Load() != nil {
+			if s.failure.Load() != nil {
 				return 1
 			}
 			return 0

@@ -26,8 +26,8 @@ type output struct {
 	file *os.File
 }
 
-// reopen opens the file at its path, and continues after its last record. A new file
-// continues after the previous one.
+// reopen opens the audit file again and continues after its last record. If the file is empty, the position in the previous
+// file stays valid.
 func (s *Shipper) reopen() error {
 	s.closeOutput()
 	out, last, err := openOutput(s.cfg.Path)
@@ -41,8 +41,7 @@ func (s *Shipper) reopen() error {
 	return nil
 }
 
-// reopenIfMoved opens the file again if it was rotated or is closed, and reports whether it
-// did: the file's last record may be another one then.
+// reopenIfMoved opens the file again if it was rotated or is closed, and reports whether it did.
 func (s *Shipper) reopenIfMoved() (reopened bool, err error) {
 	if s.out != nil {
 		mine, err := s.out.file.Stat()
@@ -56,8 +55,7 @@ func (s *Shipper) reopenIfMoved() (reopened bool, err error) {
 	return true, s.reopen()
 }
 
-// closeOutput closes the file after an error. Opening it again reports any remaining
-// problem.
+// closeOutput closes the file and ignores errors. If a problem persists, opening the file again reports it.
 func (s *Shipper) closeOutput() {
 	if s.out != nil {
 		_ = s.out.close()
@@ -72,7 +70,7 @@ func (o *output) close() error {
 	return nil
 }
 
-// typicalLine is larger than most lines, in bytes.
+// typicalLine is a size in bytes that most lines stay below.
 const typicalLine = 640
 
 // append writes and syncs lines.
@@ -94,7 +92,7 @@ func (o *output) append(lines []audit.Line) error {
 	return nil
 }
 
-// openOutput opens and locks the file; last is nil if it has no line.
+// openOutput opens, locks and repairs the file. last is the position of its last line, or nil if the file is empty.
 func openOutput(path string) (o *output, last *audit.Head, err error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND|os.O_CREATE|unix.O_NONBLOCK, 0o600)
 	if err != nil {
@@ -128,8 +126,8 @@ func openOutput(path string) (o *output, last *audit.Head, err error) {
 	return &output{path: path, file: f}, last, nil
 }
 
-// repair removes an incomplete last line, and returns the position of the last complete
-// one. Other content than audit records is left unchanged.
+// repair removes an incomplete last line, and returns the position of the last complete line. If the file ends with anything
+// but audit records, repair fails and leaves it unchanged.
 func repair(f *os.File, size int64) (*audit.Head, error) {
 	tail := make([]byte, min(size, 2*audit.MaxLine))
 	if _, err := f.ReadAt(tail, size-int64(len(tail))); err != nil && !errors.Is(err, io.EOF) {
@@ -144,7 +142,8 @@ func repair(f *os.File, size int64) (*audit.Head, error) {
 		case err == nil:
 			h := headOf(l)
 			last = &h
-		case bytes.IndexByte(whole[start:], 0) >= 0: // a power failure leaves zeros in unwritten blocks
+		case bytes.IndexByte(whole[start:], 0) >= 0:
+			// A power failure leaves zeros in blocks that were not written yet.
 			whole = whole[:start]
 		default:
 			return nil, fmt.Errorf("%w: last line: %w", ErrForeignFile, err)

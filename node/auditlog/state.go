@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// readState returns the last written record, stored as SEQ:HASH and, after a restore, the
-// number of restores; zero if nothing was written.
+// readState returns the position of the last written record and the number of restores before it. The file contains
+// "SEQ:HASH", followed by a space and that number if there was a restore. A missing file gives zero values.
 func readState(path string) (h audit.Head, restores uint64, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -47,7 +47,7 @@ type chain struct {
 
 func newChain(key Key) *chain { return &chain{mac: hmac.New(sha256.New, key.inner[:])} }
 
-// next returns the tag of a part; before is additional data of the first one.
+// next returns the tag of the next part. before is the first line of the file for the first part, and empty for all others.
 func (c *chain) next(before string, head uint32, part []byte) []byte {
 	c.mac.Reset()
 	_, _ = c.mac.Write(c.last[:])

@@ -16,44 +16,43 @@ import (
 // Format is the version of the file that [NewWriter] writes and [NewReader] reads.
 const Format = 1
 
-// MediaType of a backup over HTTP.
+// MediaType is the content type of a backup in HTTP.
 const MediaType = "application/vnd.keysteward.backup"
 
-// Suffix of file names.
+// Suffix ends the file name of every backup.
 const Suffix = ".ksbackup"
 
 // Manifest describes a backup. It is at the beginning of the file.
 type Manifest struct {
-	// FileID is random: 32 hex digits.
+	// FileID is a random ID of 32 hex digits.
 	FileID string `json:"fileId"`
-	// ClusterID of the state.
+	// ClusterID is the ID of the cluster whose state the backup contains.
 	ClusterID string `json:"clusterId"`
-	// History distinguishes a cluster from one with the same ID that was restored from its
-	// backup; see [HistoryOf]. Empty in a cluster that was never restored.
+	// History distinguishes a cluster from a copy that was restored from its backup and has the same ID; see [HistoryOf]. It is
+	// empty if the cluster was never restored.
 	History string `json:"history,omitempty"`
 	// MadeAt is when the state was read, by the node's clock.
 	MadeAt time.Time `json:"madeAt"`
-	// Node that created the backup, and its program's version.
+	// Node is the node that created the backup, and Program is the version of its program.
 	Node    string `json:"node"`
 	Program string `json:"program"`
-	// Index and Term of the last log entry in the state.
+	// Index and Term identify the last log entry that was applied to the state.
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
-	// SnapshotFormat is the version of the stream, FeatureLevel that of the state.
+	// SnapshotFormat is the version of the stream's format, and FeatureLevel is the feature level of the state.
 	SnapshotFormat int    `json:"snapshotFormat"`
 	FeatureLevel   uint32 `json:"featureLevel"`
 	// ClusterTimeMs is the cluster time in milliseconds.
 	ClusterTimeMs uint64 `json:"clusterTimeMs"`
 	// AuditSeq is the number of the newest audit record.
 	AuditSeq uint64 `json:"auditSeq"`
-	// Counts of objects in the state, for information.
+	// Counts summarizes the state. It is for information only.
 	Counts Counts `json:"counts"`
-	// Keyring contains the root key from which the file's key is derived, encrypted by
-	// key-encryption keys.
+	// Keyring is the cluster's encrypted keyring. The file's key is derived from the root key in it.
 	Keyring []byte `json:"keyring"`
 }
 
-// Counts of objects.
+// Counts holds the number of objects of each kind in a state.
 type Counts struct {
 	Keys        int64 `json:"keys"`
 	Held        int64 `json:"held"`
@@ -65,7 +64,7 @@ type Counts struct {
 
 // Trailer is at the end of the file.
 type Trailer struct {
-	// Bytes and SHA256 of the stream.
+	// Bytes is the length of the stream, and SHA256 is its hash.
 	Bytes  int64  `json:"bytes"`
 	SHA256 []byte `json:"sha256"`
 	// ManifestSHA256 is the hash of the encoded manifest.
@@ -77,18 +76,17 @@ const fileIDBytes = 16
 // NewFileID returns a random file ID.
 func NewFileID() string {
 	id := make([]byte, fileIDBytes)
-	_, _ = rand.Read(id) // never fails
+	_, _ = rand.Read(id) // rand.Read never fails.
 	return hex.EncodeToString(id)
 }
 
-// Name returns a file name with the creation time. Among backups of one cluster, the last
-// name is the newest one.
+// Name returns the file name of the backup. It contains the creation time, so the names of one [Lineage] sort by time.
 func (m *Manifest) Name() string {
 	return fmt.Sprintf("keysteward-%s-%s-%d%s", Lineage(m.ClusterID, m.History), m.MadeAt.UTC().Format(nameTime), m.Index, Suffix)
 }
 
-// KeyIDs returns the IDs of the key-encryption keys of which a restore needs one; none if the
-// keyring, which package seal defines, has an unknown format.
+// KeyIDs returns the IDs of the key-encryption keys that can open the backup. A restore needs one of them. The result is nil
+// if the keyring, whose format package seal defines, cannot be parsed.
 func (m *Manifest) KeyIDs() []string {
 	var keyring struct {
 		Wraps map[string]json.RawMessage `json:"wraps"`
@@ -99,8 +97,8 @@ func (m *Manifest) KeyIDs() []string {
 	return slices.Sorted(maps.Keys(keyring.Wraps))
 }
 
-// HistoryOf returns the name of the history that began with a restore: 8 hex digits derived
-// from the restore's random ID; empty if there was no restore.
+// HistoryOf returns the name of the history that began with a restore. The name has 8 hex digits, which are derived from the
+// restore's random ID. It is empty if there was no restore.
 func HistoryOf(restoreID string) string {
 	if restoreID == "" {
 		return ""
@@ -109,8 +107,8 @@ func HistoryOf(restoreID string) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// Lineage is common to the file names of one history of a cluster. Backups of a restored
-// copy, or from before a restore, have another one.
+// Lineage returns the part of the file name that all backups of one history of a cluster share. Each restore begins a new
+// lineage.
 func Lineage(clusterID, history string) string {
 	if history == "" {
 		return clusterID
@@ -120,8 +118,7 @@ func Lineage(clusterID, history string) string {
 
 const nameTime = "20060102T150405Z"
 
-// ParseName returns the [Lineage] and time in a [Manifest.Name]; false if the name is
-// invalid.
+// ParseName returns the [Lineage] and the time in a [Manifest.Name]. ok is false if the name is invalid.
 func ParseName(name string) (lineage string, madeAt time.Time, ok bool) {
 	rest, ends := strings.CutSuffix(name, Suffix)
 	rest, begins := strings.CutPrefix(rest, "keysteward-")

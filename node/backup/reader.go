@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// Errors of reading a backup.
+// These errors explain why a backup cannot be read.
 var (
 	// ErrForeign says that none of the given key-encryption keys decrypts the backup's
 	// keyring.
@@ -39,19 +39,19 @@ type Header struct {
 // Reader returns the stream of a backup and checks every chunk. The file is complete only
 // once Read has returned io.EOF.
 type Reader struct {
-	in      io.Reader
-	chain   *chain // nil without a key
-	sum     hash.Hash
-	n       int64
-	head    [sha256.Size]byte // hash of the manifest
-	chunk   []byte            // unread part of the current chunk
-	buffer  []byte
-	trailer Trailer
-	err     error
+	in          io.Reader
+	chain       *chain // chain is nil if the reader has no key.
+	sum         hash.Hash
+	n           int64
+	manifestSum [sha256.Size]byte
+	chunk       []byte // chunk is the unread part of the current chunk.
+	buffer      []byte
+	trailer     Trailer
+	err         error
 }
 
-// ReadHeader reads the manifest, which is authenticated only by [NewReader]. The error is
-// [ErrNotABackup], [ErrNewer], [ErrTruncated], [ErrDamaged] or that of reading.
+// ReadHeader reads the manifest but does not authenticate it; [NewReader] does that. The error wraps [ErrNotABackup],
+// [ErrNewer], [ErrTruncated], [ErrDamaged] or an I/O error.
 func ReadHeader(in io.Reader) (*Header, error) {
 	line := make([]byte, len(first))
 	n, err := io.ReadFull(in, line)
@@ -93,10 +93,10 @@ func checkFirst(line string) error {
 	}
 }
 
-// NewReader continues after [ReadHeader]. The error is [ErrDamaged] if the key does not
-// authenticate the manifest. A nil key checks everything except the tags.
+// NewReader returns a reader for the stream that follows the header from [ReadHeader]. The error wraps [ErrDamaged] if the
+// key does not authenticate the manifest. With a nil key, the reader checks everything except the tags.
 func NewReader(in io.Reader, h *Header, key *Key) (*Reader, error) {
-	r := &Reader{in: in, sum: sha256.New(), head: sha256.Sum256(h.raw)}
+	r := &Reader{in: in, sum: sha256.New(), manifestSum: sha256.Sum256(h.raw)}
 	if key == nil {
 		return r, nil
 	}
@@ -110,8 +110,8 @@ func NewReader(in io.Reader, h *Header, key *Key) (*Reader, error) {
 	return r, nil
 }
 
-// Read implements io.Reader. Errors wrap [ErrTruncated] or [ErrDamaged], or are those of
-// reading; io.EOF means that the file is complete and intact.
+// Read implements io.Reader. Errors wrap [ErrTruncated], [ErrDamaged] or an I/O error. io.EOF means that the file is
+// complete and intact.
 func (r *Reader) Read(p []byte) (int, error) {
 	for len(r.chunk) == 0 && r.err == nil {
 		r.err = r.next()
@@ -162,7 +162,7 @@ func (r *Reader) end(trailer []byte) error {
 	if err := json.Unmarshal(trailer, &r.trailer); err != nil {
 		return fmt.Errorf("%w: trailer: %w", ErrDamaged, err)
 	}
-	if r.trailer.Bytes != r.n || !bytes.Equal(r.trailer.SHA256, r.sum.Sum(nil)) || !bytes.Equal(r.trailer.ManifestSHA256, r.head[:]) {
+	if r.trailer.Bytes != r.n || !bytes.Equal(r.trailer.SHA256, r.sum.Sum(nil)) || !bytes.Equal(r.trailer.ManifestSHA256, r.manifestSum[:]) {
 		return fmt.Errorf("%w: trailer does not match the content", ErrDamaged)
 	}
 	var more [1]byte

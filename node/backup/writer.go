@@ -15,25 +15,28 @@ const (
 	// first is the first line of a file of this format.
 	first = magic + "1\n"
 
-	maxChunk    = 256 << 10 // bytes of the stream between two tags
-	maxManifest = 1 << 20   // mostly the keyring
+	// maxChunk is the maximum number of bytes of the stream between two tags.
+	maxChunk = 256 << 10
+	// maxManifest is the maximum size of the manifest in bytes. The keyring takes up most of a manifest.
+	maxManifest = 1 << 20
 	maxTrailer  = 1 << 10
-	lastPart    = 1 << 31 // bit of a length: this part is the trailer
-	tagBytes    = sha256.Size
+	// lastPart is the bit in a length field that marks the part as the trailer.
+	lastPart = 1 << 31
+	tagBytes = sha256.Size
 )
 
 var errNoKey = errors.New("the key of a backup is empty")
 
-// Writer writes a backup: the stream is passed to Write, and Close ends the file. Without
-// Close the file is truncated.
+// Writer writes a backup. The caller passes the snapshot stream to Write, and calls Close to end the file. Without Close,
+// readers reject the file as truncated.
 type Writer struct {
-	out   io.Writer
-	chain *chain
-	sum   hash.Hash
-	n     int64
-	head  [sha256.Size]byte // hash of the manifest
-	chunk []byte
-	err   error
+	out         io.Writer
+	chain       *chain
+	sum         hash.Hash
+	n           int64
+	manifestSum [sha256.Size]byte
+	chunk       []byte
+	err         error
 }
 
 // NewWriter writes the manifest. The writer buffers one chunk.
@@ -51,7 +54,9 @@ func NewWriter(out io.Writer, key Key, m *Manifest) (*Writer, error) {
 	if len(encoded) > maxManifest {
 		return nil, fmt.Errorf("manifest of a backup: %d bytes, at most %d", len(encoded), maxManifest)
 	}
-	w := &Writer{out: out, chain: newChain(key), sum: sha256.New(), head: sha256.Sum256(encoded), chunk: make([]byte, 0, maxChunk)}
+	w := &Writer{
+		out: out, chain: newChain(key), sum: sha256.New(), manifestSum: sha256.Sum256(encoded), chunk: make([]byte, 0, maxChunk),
+	}
 	w.err = writeAll(out, []byte(first))
 	if w.err == nil {
 		w.part(first, 0, encoded)
@@ -80,7 +85,7 @@ func (w *Writer) Close() error {
 	if w.err != nil {
 		return w.err
 	}
-	trailer, err := json.Marshal(Trailer{Bytes: w.n, SHA256: w.sum.Sum(nil), ManifestSHA256: w.head[:]})
+	trailer, err := json.Marshal(Trailer{Bytes: w.n, SHA256: w.sum.Sum(nil), ManifestSHA256: w.manifestSum[:]})
 	if err != nil {
 		return fmt.Errorf("end of a backup: %w", err)
 	}

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// warnBefore is how long before expiry warnings begin; for certificates with a short
-// lifetime, a third of it.
+// warnBefore is how long before expiry the warnings begin. They begin later if that would be more than a third of the
+// certificate's lifetime.
 const warnBefore = 14 * 24 * time.Hour
 
-// check reports whether the certificate is suitable for its port, expired or not.
+// check returns an error if the certificate is unsuitable for its port. It ignores expiry.
 func (m *Material) check(cfg Config, now time.Time) error {
 	leaf := m.chain[0]
 	if cfg.Host != "" {
@@ -35,9 +35,9 @@ func (m *Material) check(cfg Config, now time.Time) error {
 	return nil
 }
 
-// checkUsage requires all usages; a certificate without extended key usage allows all.
+// checkUsage returns an error unless the certificate allows each of uses. A certificate without extended key usages allows all.
 func checkUsage(leaf *x509.Certificate, uses []x509.ExtKeyUsage, path string) error {
-	words := map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "server", x509.ExtKeyUsageClientAuth: "client"}
+	names := map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "server", x509.ExtKeyUsageClientAuth: "client"}
 	if len(leaf.ExtKeyUsage) == 0 && len(leaf.UnknownExtKeyUsage) == 0 {
 		return nil
 	}
@@ -47,23 +47,23 @@ func checkUsage(leaf *x509.Certificate, uses []x509.ExtKeyUsage, path string) er
 			found = found || have == use || have == x509.ExtKeyUsageAny
 		}
 		if !found {
-			return fmt.Errorf("%w: %s is not a %s certificate (extended key usage)", ErrFiles, path, words[use])
+			return fmt.Errorf("%w: %s is not a %s certificate (extended key usage)", ErrFiles, path, names[use])
 		}
 	}
 	return nil
 }
 
-// verifyChain verifies the certificate against the node's own certificate authorities, now
-// or, if it is not valid now, at the beginning of its validity.
+// verifyChain verifies the certificate against the node's own certificate authorities. If that fails for the current time,
+// it tries the beginning of the certificate's validity, so that expiry alone is not an error.
 func (m *Material) verifyChain(now time.Time) error {
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, c := range m.chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 	var err error
 	for _, at := range []time.Time{now, m.chain[0].NotBefore.Add(time.Second)} {
 		_, err = m.chain[0].Verify(x509.VerifyOptions{
-			Roots: m.Authorities, Intermediates: between, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+			Roots: m.Authorities, Intermediates: intermediates, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 		})
 		if err == nil {
 			return nil
@@ -72,9 +72,9 @@ func (m *Material) verifyChain(now time.Time) error {
 	return err
 }
 
-// States of a port's certificates.
+// These codes describe the state of a port's certificates.
 const (
-	codeFine        = "valid"
+	codeValid       = "valid"
 	codeSoon        = "expires-soon"
 	codeNotReplaced = "not-replaced"
 	codeExpired     = "expired"
@@ -85,19 +85,19 @@ const (
 func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 	until := m.chain[0].NotAfter
 	for _, c := range m.chain {
-		if code, detail := within(c, cfg.Cert, now); code != codeFine {
+		if code, detail := within(c, cfg.Cert, now); code != codeValid {
 			return code, detail
 		}
 		until = earlier(until, c.NotAfter)
 	}
-	// One valid certificate authority is enough; others are for its replacement.
+	// One valid certificate authority is enough. The file can contain others while an authority is being replaced.
 	var worst, why string
 	var last time.Time
 	for _, c := range m.authorities {
 		code, detail := within(c, cfg.CA, now)
-		if code == codeFine && c.NotAfter.After(last) {
+		if code == codeValid && c.NotAfter.After(last) {
 			last = c.NotAfter
-		} else if code != codeFine {
+		} else if code != codeValid {
 			worst = code
 			why = detail
 		}
@@ -112,7 +112,7 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 	if left := until.Sub(now); left < min(warnBefore, life/3) {
 		return codeSoon, fmt.Sprintf("%s or its certificate authority expires in %s, at %s", cfg.Cert, durationText(left), stamp(until))
 	}
-	return codeFine, "valid until " + stamp(until)
+	return codeValid, "valid until " + stamp(until)
 }
 
 func within(c *x509.Certificate, path string, now time.Time) (code, detail string) {
@@ -124,7 +124,7 @@ func within(c *x509.Certificate, path string, now time.Time) (code, detail strin
 		return codeExpired, fmt.Sprintf("%s (%s) expired at %s, this machine's clock says %s. Renew it: "+
 			"docs/runbook.md#a-certificate-has-expired", path, c.Subject, stamp(c.NotAfter), stamp(now))
 	}
-	return codeFine, ""
+	return codeValid, ""
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -136,7 +136,7 @@ func earlier(a, b time.Time) time.Time {
 
 func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// durationText rounds down.
+// durationText formats a duration, rounded down to days or, below two days, to minutes.
 func durationText(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d >= 2*day {

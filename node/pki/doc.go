@@ -1,8 +1,7 @@
 // Package pki loads the certificate, key and certificate authorities of one port, and
 // reloads them when they are renewed.
 //
-// Files are checked at the beginning of a connection, at most once a second, and on a
-// timer. New files replace the old ones only as a valid set: a certificate without its key,
-// an unsuitable one, or a key that other users can read is reported in log, metrics and
-// readiness check, and the previous files stay in use.
+// The files are checked at the beginning of a connection and on a timer, at most once a second. New files replace the old
+// ones only as a valid set. If the certificate does not match its key or its port, or other users can read the key, the
+// previous files stay in use. The problem is then reported in the log, the metrics and the readiness check.
 package pki

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Expiry returns when the first certificate of the port's own chain expires.
+// Expiry returns the earliest expiry time in the port's own certificate chain.
 func (s *Source) Expiry() time.Time {
 	return slices.MinFunc(s.current.Load().chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }
 
-// Warning says why the certificates need an operator, empty if they do not.
+// Warning says why the certificates need an operator's attention. It is empty if they do not.
 func (s *Source) Warning() string {
-	if code, detail := s.state(); code != codeFine {
+	if code, detail := s.state(); code != codeValid {
 		return detail
 	}
 	return ""

@@ -21,7 +21,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (*Source) Describe(chan<- *prometheus.Desc) {
-	// None, so that a registry accepts one source for each port.
+	// Sending no descriptions makes this an unchecked collector, so that a registry accepts one Source for each port.
 }
 
 // Collect implements prometheus.Collector.
@@ -32,19 +32,20 @@ func (s *Source) Collect(ch chan<- prometheus.Metric) {
 	reloads := s.reloads
 	s.mu.Unlock()
 	_, usable := s.State()
-	tell := func(d *prometheus.Desc, value float64, labels ...string) {
+	emit := func(d *prometheus.Desc, value float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, append([]string{s.cfg.Port}, labels...)...)
 	}
-	told := make(map[string]bool) // a bundle can contain a certificate twice
+	// A bundle can contain a certificate twice, but a metric must be emitted only once.
+	emitted := make(map[string]bool)
 	for kind, list := range map[string][]*x509.Certificate{"own": m.chain, "authority": m.authorities} {
 		for _, c := range list {
-			if id := kind + string(c.Raw); !told[id] {
-				told[id] = true
-				tell(descNotAfter, float64(c.NotAfter.Unix()), kind, c.Subject.String(), c.SerialNumber.Text(16))
+			if id := kind + string(c.Raw); !emitted[id] {
+				emitted[id] = true
+				emit(descNotAfter, float64(c.NotAfter.Unix()), kind, c.Subject.String(), c.SerialNumber.Text(16))
 			}
 		}
 	}
-	tell(descUsable, gauge.OneIf(usable))
-	tell(descFailing, gauge.OneIf(failing))
+	emit(descUsable, gauge.OneIf(usable))
+	emit(descFailing, gauge.OneIf(failing))
 	ch <- prometheus.MustNewConstMetric(descReloads, prometheus.CounterValue, float64(reloads), s.cfg.Port)
 }

@@ -26,22 +26,23 @@ const (
 
 // Files are the paths of PEM files.
 type Files struct {
-	// Cert contains the node's certificate and intermediate ones.
+	// Cert contains the node's certificate, followed by any intermediate certificates.
 	Cert string
-	// Key is the certificate's private key; other users must not have access.
+	// Key contains the certificate's private key. Only the owner and the group may have access to it.
 	Key string
-	// CA contains the certificate authorities of the other side; may be empty.
+	// CA contains the certificate authorities that verify the other side. The path may be empty.
 	CA string
 }
 
 // Material is the content of the files at one time. It is immutable.
 type Material struct {
-	// Certificate is the node's, with Leaf.
+	// Certificate is the node's certificate. Its Leaf field is set.
 	Certificate tls.Certificate
-	// Authorities of the other side; nil without a CA file.
+	// Authorities verifies the other side. It is nil if there is no CA file.
 	Authorities *x509.CertPool
 
-	chain       []*x509.Certificate // of Certificate, leaf first
+	// chain is the parsed chain of Certificate, with the leaf first.
+	chain       []*x509.Certificate
 	authorities []*x509.Certificate
 }
 
@@ -116,7 +117,8 @@ func parseBundle(text []byte) ([]*x509.Certificate, error) {
 
 // readFile reads a small regular file whose mode has none of the forbidden bits.
 func readFile(path string, forbidden os.FileMode) ([]byte, error) {
-	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // do not block on a pipe
+	// O_NONBLOCK keeps the call from blocking if the path is a named pipe.
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFiles, err)
 	}
@@ -144,7 +146,7 @@ func readFile(path string, forbidden os.FileMode) ([]byte, error) {
 	return text, nil
 }
 
-// observe is called before read.
+// observe records the state of the files. It must be called before read, so that a change during the read is noticed later.
 func (f Files) observe() *reload.Files {
 	seen := new(reload.Files)
 	seen.Add(f.Cert, f.Key, f.CA)

@@ -6,10 +6,9 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// ServerConfig returns the configuration of an HTTPS server: TLS 1.3 (RFC 8446) and, with
-// certificate authorities, optional client certificates. VerifiedChains of a request
-// contains only verified ones. Session tickets are disabled, because they would admit
-// clients of a certificate authority that was removed.
+// ServerConfig returns the configuration of an HTTPS server with TLS 1.3 (RFC 8446). If the source has certificate
+// authorities, clients may present a certificate, which is then verified. Session tickets are disabled, because they would
+// admit clients of a certificate authority that was removed.
 func (s *Source) ServerConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
@@ -35,7 +34,7 @@ func (s *Source) serverConfig() *tls.Config {
 		c.ClientAuth = tls.VerifyClientCertIfGiven
 		c.ClientCAs = m.Authorities
 	}
-	// Not cached if the files were replaced meanwhile.
+	// Do not cache the configuration if the files were replaced in the meantime.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.current.Load() == m {

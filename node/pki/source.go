@@ -17,23 +17,23 @@ import (
 const (
 	// reloadInterval is the minimum time between two checks of the files.
 	reloadInterval = reload.Interval
-	// Intervals at which the log repeats problems and warnings.
+	// The log repeats a problem after repeatBad, and a warning about an upcoming expiry after repeatSoon.
 	repeatBad  = time.Hour
 	repeatSoon = 24 * time.Hour
 )
 
 // Config configures a [Source].
 type Config struct {
-	// Port is the port's name in logs, metrics and readiness checks: api, raft.
+	// Port is the port's name in logs, metrics and readiness checks, such as "api" or "raft".
 	Port string
 	Files
-	// Mutual requires a certificate for servers and clients from the same certificate
-	// authorities that the other side uses.
+	// Mutual requires the node's own certificate to be valid for both servers and clients, and to come from one of the
+	// certificate authorities in CA.
 	Mutual bool
-	// Host is a name or IP address that the certificate must be valid for; empty means any.
+	// Host is a name or IP address for which the certificate must be valid. If it is empty, the host is not checked.
 	Host   string
 	Logger *slog.Logger
-	// Now is the wall clock; the system's if nil.
+	// Now returns the wall clock time. If it is nil, the system clock is used.
 	Now func() time.Time
 }
 
@@ -41,20 +41,25 @@ type Config struct {
 type Source struct {
 	cfg     Config
 	current atomic.Pointer[Material]
-	server  atomic.Pointer[tls.Config] // for current; nil until first used
-	looking sync.Mutex                 // held while the files are read
+	// server caches the server configuration for current. It is nil until it is first needed.
+	server atomic.Pointer[tls.Config]
+	// reloading is held while the files are checked and read.
+	reloading sync.Mutex
 
-	mu       sync.Mutex
-	lastLook time.Time
-	seen     *reload.Files // as they were read last
-	failure  error         // why the present files are not in use; nil if they are
-	reloads  uint64
-	said     string // last logged state
-	saidAt   time.Time
+	mu        sync.Mutex
+	lastCheck time.Time
+	// seen is the state of the files when they were last read.
+	seen *reload.Files
+	// failure says why the files on disk are not in use. It is nil if they are.
+	failure error
+	reloads uint64
+	// loggedCode is the state that was logged last.
+	loggedCode string
+	loggedAt   time.Time
 }
 
-// Open reads the files, which must match; errors wrap ErrFiles. An expired certificate is
-// accepted, since it can be replaced while the node runs; State reports it.
+// Open reads the files and checks that they match each other. Errors wrap ErrFiles. Open accepts an expired certificate,
+// because it can be replaced while the node runs; State reports the expiry.
 func Open(cfg Config) (*Source, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -62,7 +67,7 @@ func Open(cfg Config) (*Source, error) {
 	if cfg.Now == nil {
 		cfg.Now = failpoint.Now
 	}
-	s := &Source{cfg: cfg, seen: cfg.observe(), lastLook: cfg.Now()}
+	s := &Source{cfg: cfg, seen: cfg.observe(), lastCheck: cfg.Now()}
 	m, err := cfg.read()
 	if err != nil {
 		return nil, err
@@ -109,33 +114,32 @@ func (s *Source) Run(ctx context.Context) {
 	}
 }
 
-// reload reads the files if they were replaced. Concurrent callers do not wait and use the
-// current ones.
+// reload reads the files again if they have changed. Concurrent callers do not wait, and keep using the current certificates.
 func (s *Source) reload() {
-	if !s.looking.TryLock() {
+	if !s.reloading.TryLock() {
 		return
 	}
-	defer s.looking.Unlock()
+	defer s.reloading.Unlock()
 	now := s.cfg.Now()
 	s.mu.Lock()
-	// Checks continue if the clock was set back.
-	due := now.Sub(s.lastLook) >= reloadInterval || now.Before(s.lastLook)
+	// The second condition keeps the checks running after the clock was set back.
+	due := now.Sub(s.lastCheck) >= reloadInterval || now.Before(s.lastCheck)
 	seen := s.seen
 	failed := s.failure != nil
 	if due {
-		s.lastLook = now
+		s.lastCheck = now
 	}
 	s.mu.Unlock()
 	if !due {
 		return
 	}
-	// After an error, unchanged files are read again: a certificate may have become valid.
+	// After an error, even unchanged files are read again, because a certificate may have become valid.
 	if seen.Changed() || failed {
 		s.replace(now)
 	}
 }
 
-// replace starts using the files, or records why not.
+// replace reads the files and starts using them, or records why they are unusable.
 func (s *Source) replace(now time.Time) {
 	seen := s.cfg.observe()
 	m, err := s.cfg.read()
@@ -163,7 +167,7 @@ func (s *Source) replace(now time.Time) {
 
 // checkValidity returns an error if an invalid certificate would replace a valid one.
 func (s *Source) checkValidity(m *Material, now time.Time) error {
-	usable := func(code string) bool { return code == codeFine || code == codeSoon }
+	usable := func(code string) bool { return code == codeValid || code == codeSoon }
 	code, detail := m.validity(s.cfg, now)
 	if old, _ := s.current.Load().validity(s.cfg, now); usable(code) || !usable(old) {
 		return nil
@@ -171,7 +175,7 @@ func (s *Source) checkValidity(m *Material, now time.Time) error {
 	return fmt.Errorf("%w: %s", ErrFiles, detail)
 }
 
-// state reports on the certificates in use first, then on new files.
+// state returns the most important finding. An invalid certificate in use takes precedence over unusable new files.
 func (s *Source) state() (code, detail string) {
 	code, detail = s.current.Load().validity(s.cfg, s.cfg.Now())
 	s.mu.Lock()
@@ -202,18 +206,18 @@ func (s *Source) logState() {
 	}
 	now := s.cfg.Now()
 	s.mu.Lock()
-	was := s.said
-	due := code != was || code != codeFine && now.Sub(s.saidAt) >= repeat
+	was := s.loggedCode
+	due := code != was || code != codeValid && now.Sub(s.loggedAt) >= repeat
 	if due {
-		s.said = code
-		s.saidAt = now
+		s.loggedCode = code
+		s.loggedAt = now
 	}
 	s.mu.Unlock()
 	switch {
 	case !due:
 	case code == codeExpired || code == codeEarly:
 		s.cfg.Logger.Error("certificates are not valid", "port", s.cfg.Port, "state", code, "reason", detail)
-	case code != codeFine:
+	case code != codeValid:
 		s.cfg.Logger.Warn("certificates need attention", "port", s.cfg.Port, "state", code, "reason", detail)
 	case was != "":
 		s.cfg.Logger.Info("certificates valid again", "port", s.cfg.Port, "detail", detail)

@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// VerifyErrorText returns a text without the current time, so that repeated errors are
-// equal.
+// VerifyErrorText returns the text of a certificate verification error without the current time, so that repetitions of the
+// error have the same text.
 func VerifyErrorText(err error) string {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
 	if !ok {

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 )
 
-// KeySource authenticates backups; see [seal.Sealer].
+// KeySource provides the keys that authenticate backups; see [seal.Sealer].
 type KeySource interface {
 	// BackupKey returns the key of a backup of this state.
 	BackupKey(view *fsm.View, fileID string) (backup.Key, error)
@@ -20,11 +20,11 @@ type KeySource interface {
 // Creator creates backups on one node.
 type Creator struct {
 	KeySource KeySource
-	// Node is the node's ID, Program its program's version.
+	// Node is the node's ID, and Program is the version of its program.
 	Node, Program string
 }
 
-// Backup is ready to be written.
+// Backup is a prepared backup that is ready to be written.
 type Backup struct {
 	Manifest backup.Manifest
 
@@ -32,8 +32,8 @@ type Backup struct {
 	key  backup.Key
 }
 
-// Prepare returns a backup of a state, which stays in memory as long as the backup. The
-// error wraps [node.ErrSealed] if the node is sealed.
+// Prepare returns a backup of a state. The state stays in memory for as long as the backup is referenced. The error wraps
+// [node.ErrSealed] if the node is sealed.
 func (m *Creator) Prepare(view *fsm.View, now time.Time) (*Backup, error) {
 	id := backup.NewFileID()
 	key, err := m.KeySource.BackupKey(view, id)
@@ -66,7 +66,7 @@ func (b *Backup) WriteTo(out io.Writer) (int64, error) {
 	return counted.n, nil
 }
 
-// Key returns the key of the file, to verify it after writing.
+// Key returns the key that authenticates the file, so that the caller can verify the file after writing it.
 func (b *Backup) Key() *backup.Key { return &b.key }
 
 func count(view *fsm.View) backup.Counts {

@@ -25,14 +25,13 @@ var ErrInvalidState = errors.New("state in the backup is invalid")
 // ErrNoMemory says that a restore would exceed this process's memory limit.
 var ErrNoMemory = errors.New("not enough memory for a restore")
 
-// memoryFactor is how many times the size of the stream a restore needs, beyond what the
-// process uses: the staged parts are in memory and in the log, and the state itself takes
-// two to three times its size in the stream.
+// memoryFactor estimates the additional memory that a restore needs, as a multiple of the stream's size. The staged parts
+// are both in memory and in the log, and the decoded state takes two to three times the size of the stream.
 const memoryFactor = 5
 
-// Examine must be called before [File.Restore]. It rejects a state that no cluster could
-// continue from ([fsm.CheckBackup]), or that exceeds this process's memory: all members
-// decode it at the same moment, and would all end.
+// Examine must be called before [File.Restore]. It rejects a state from which no cluster could continue ([fsm.CheckBackup]).
+// It also rejects a state that would exceed this process's memory limit, because all members decode the state at the same
+// moment and would all run out of memory.
 func (f *File) Examine(view *fsm.View) error {
 	if err := f.checkMemory(); err != nil {
 		return err
@@ -60,8 +59,8 @@ func (f *File) Examine(view *fsm.View) error {
 	return nil
 }
 
-// levelTime is how long a new cluster may take to reach its programs' feature level, and
-// levelPoll the time between two checks of that.
+// levelTime is how long a new cluster may take to reach the feature level that its members support. levelPoll is the time
+// between two checks of the level.
 const (
 	levelTime = 10 * time.Second
 	levelPoll = 100 * time.Millisecond
@@ -69,9 +68,9 @@ const (
 	restoreLevel = 1
 )
 
-// AwaitLevel waits until the cluster has reached the feature levels of the backup and of
-// the restore commands, which happens automatically within seconds if all members support
-// them. If it does not, Check or Restore fail.
+// AwaitLevel waits until the cluster has reached the feature level that the backup and the restore commands need. That
+// happens automatically within seconds if all members support the level. Otherwise AwaitLevel gives up, and a later step of
+// the restore fails.
 func (f *File) AwaitLevel(ctx context.Context, view func() *fsm.View) {
 	ctx, cancel := context.WithTimeout(ctx, levelTime)
 	defer cancel()
@@ -101,8 +100,8 @@ func (f *File) checkMemory() error {
 		ErrNoMemory, f.Trailer.Bytes>>20, need>>20, limit>>20)
 }
 
-// memoryLimit returns this process's memory limit in bytes, from the Go runtime or a
-// control group; 0 if there is none.
+// memoryLimit returns this process's memory limit in bytes, which is the lower of the limits of the Go runtime and of the
+// control group. It returns 0 if there is no limit.
 func memoryLimit() uint64 {
 	limit := uint64(math.MaxInt64)
 	if n := debug.SetMemoryLimit(-1); n > 0 && uint64(n) < limit {
@@ -114,7 +113,8 @@ func memoryLimit() uint64 {
 			limit = min(limit, n)
 		}
 	}
-	if limit > math.MaxInt64/2 { // no limit, or a number that means none
+	// Both sources express "no limit" as a huge number.
+	if limit > math.MaxInt64/2 {
 		return 0
 	}
 	return limit

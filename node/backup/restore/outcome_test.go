@@ -80,7 +80,7 @@ func TestOutcomeIsKnownWithTheNextSession(t *testing.T) {
 					return
 				}
 				require.ErrorIs(t, err, ErrStaging)
-				require.ErrorIs(t, err, errForgotten)
+				require.ErrorIs(t, err, errStagingDropped)
 				require.NotErrorIs(t, err, node.ErrUnknownOutcome)
 				require.Zero(t, o.View().Meta().GetRestore().GetNumber())
 			})

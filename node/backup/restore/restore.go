@@ -6,19 +6,17 @@
 // Raft's own Restore is not used: a leader that fails between installing and replicating a
 // snapshot leaves a node whose log and state contradict each other.
 //
-//   - The file is authenticated again while it is staged, because the disk may have changed
-//     it.
-//   - The leader decodes and checks the state before it proposes anything. The result of
-//     the check depends on the program's version, so the other members must not repeat it;
-//     the last command contains the hash of what was checked.
-//   - Staging a part can be repeated. Whether the last command was applied is visible in
-//     the state, by the restore's random ID. Staged parts are dropped with their leadership
-//     session, so once another node leads, an incomplete restore never completes.
-//   - A restore needs four times the file's size on disk: the file, the log, a snapshot
-//     with the staged parts, and one of the result.
-//   - All members decode the state at the same moment, and too little memory would end all
-//     of them, again at each start. So a file is rejected if five times its size exceeds
-//     the leader's memory limit; the factor is an estimate.
+//   - The file is authenticated again while it is staged, because it may have been corrupted on disk.
+//   - The leader decodes and checks the state before it proposes anything. The result of the check depends on the program's
+//     version, so the other members must not repeat it. Instead, the last command contains the hash of what was checked.
+//   - Staging a part is idempotent. The state records the restore's random ID, which shows whether the last command was
+//     applied. Staged parts are dropped when their leadership session ends, so an incomplete restore never completes under
+//     another leader.
+//   - A restore needs four times the file's size on disk: for the file, the log, a snapshot with the staged parts, and a
+//     snapshot of the result.
+//   - All members decode the state at the same moment. With too little memory they would all crash, and crash again at each
+//     start. So the leader rejects a file unless five times its size fits into the memory that is left below the leader's
+//     limit. The factor is an estimate.
 package restore
 
 import (
@@ -38,8 +36,8 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 )
 
-// Errors of a restore, besides those of package backup, [node.ErrSealed], and those of
-// proposing.
+// A restore can fail with these errors. It can also fail with the errors of package backup, with [node.ErrSealed], and with
+// the errors of a proposal.
 var (
 	// ErrBusy says that another restore is running.
 	ErrBusy = errors.New("another restore is running")
@@ -60,12 +58,11 @@ var (
 
 const (
 	prefix = "restore-"
-	// framing is the maximum size of a file without its stream: manifest, lengths and tags.
+	// framing is the maximum number of bytes that a file has besides its stream, for the manifest, the lengths and the tags.
 	framing = 2<<20 + fsm.MaxStaged/1000
-	// A restore needs this many times the file's size on disk: the file, the log, a
-	// snapshot with the staged parts, and one of the result.
+	// copies is how many times the file's size a restore needs on disk; see the package comment.
 	copies = 4
-	// keepFree is always left for the log.
+	// keepFree is the number of bytes that must always stay free for the log.
 	keepFree = 256 << 20
 	// checkEvery is the number of bytes between two checks of the free space.
 	checkEvery = 16 << 20
@@ -79,16 +76,18 @@ type KeySource interface {
 
 // Restorer restores backups on one node, one at a time.
 type Restorer struct {
-	// Folder is for received files, on the disk of the log.
+	// Folder stores the received files. It is on the same disk as the log.
 	Folder string
 	Logger *slog.Logger
 
-	busy   atomic.Bool
-	free   func() (uint64, error) // for tests
-	memory func() uint64          // limit of this process; 0 if there is none
+	busy atomic.Bool
+	// free replaces the query for free disk space in tests.
+	free func() (uint64, error)
+	// memory returns the memory limit of this process, or 0 if there is none.
+	memory func() uint64
 }
 
-// New also deletes files that a killed process left.
+// New returns a restorer that stores received files in the folder. It deletes the files that a killed process left there.
 func New(folder string, log *slog.Logger) *Restorer {
 	left, _ := filepath.Glob(filepath.Join(folder, prefix+"*"))
 	for _, path := range left {
@@ -150,7 +149,7 @@ func (f *File) receive(ctx context.Context, keySource KeySource, in io.Reader) e
 	if err := f.of.checkSpace(uint64(n) * (copies - 1)); err != nil { //nolint:gosec // not negative
 		return err
 	}
-	// Without a key first: with one, damage and forgery give the same error.
+	// Verify the file without a key first, so that accidental damage is reported as such and not as a foreign keyring.
 	if _, _, err := f.verify(nil); err != nil {
 		return err
 	}
@@ -180,9 +179,9 @@ func (f *File) rewind() (*backup.Header, error) {
 	return backup.ReadHeader(f.file)
 }
 
-// Options are what the operator accepts to lose.
+// Options says which data the operator agrees to lose.
 type Options struct {
-	// Replace is the ID of the present cluster, if it differs from the backup's.
+	// Replace confirms that a backup of another cluster may replace this cluster. It must be this cluster's ID.
 	Replace string
 	// Force discards changes made after the backup.
 	Force bool
@@ -275,7 +274,7 @@ type boundedWriter struct {
 	file  *os.File
 	free  func() (uint64, error)
 	n     int64
-	until int64 // bytes up to which the free space was checked
+	until int64 // The free space is checked again when n exceeds until.
 }
 
 // Write implements io.Writer.

@@ -15,17 +15,17 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Points at which tests stop a leader during a restore.
+// Tests stop a leader at these points of a restore.
 const (
-	// PointPartStaged: a part is staged.
+	// PointPartStaged is reached after each part has been staged.
 	PointPartStaged failpoint.Name = "restore-part-staged"
-	// PointAllStaged: all parts are staged, and the state is unchanged.
+	// PointAllStaged is reached when all parts are staged and the state is still unchanged.
 	PointAllStaged failpoint.Name = "restore-all-staged"
-	// PointFinished: the state is replaced, and the caller does not know yet.
+	// PointFinished is reached after the last command was proposed, before the caller learns the result.
 	PointFinished failpoint.Name = "restore-finished"
 )
 
-// Proposer is the node that leads.
+// Proposer proposes commands on the leader.
 type Proposer interface {
 	// View returns the applied state.
 	View() *fsm.View
@@ -49,30 +49,29 @@ const (
 
 // Done is the result of a restore.
 type Done struct {
-	// Number of the restore in this cluster, from 1.
+	// Number counts the restores of this cluster, starting at 1.
 	Number uint64
 }
 
 var errNotExamined = errors.New("state in the backup was not checked")
 
-// Requester is for the audit record.
+// Requester identifies the caller and the request behind a restore, for the audit record.
 type Requester struct {
 	Caller    *fsmpb.Caller
 	RequestID string
 }
 
-// Restore stages the backup and replaces the state. If the error wraps
-// [node.ErrUnknownOutcome], the state may have been replaced; after other errors it is
-// unchanged. Calling it again is another restore.
-func (f *File) Restore(ctx context.Context, p Proposer, ask Requester, w Options) (Done, error) {
+// Restore stages the backup and replaces the state. If the error wraps [node.ErrUnknownOutcome], the state may have been
+// replaced. After any other error the state is unchanged. Each call starts a new restore.
+func (f *File) Restore(ctx context.Context, p Proposer, requester Requester, w Options) (Done, error) {
 	if !f.examined {
 		return Done{}, errNotExamined
 	}
 	id := backup.NewFileID()
 	log := f.of.Logger.With("restore", id, "file", f.Manifest.FileID)
 	log.Warn("restoring backup", "cluster", f.Manifest.ClusterID, "index", f.Manifest.Index, "madeAt", f.Manifest.MadeAt,
-		"bytes", f.Trailer.Bytes, "caller", ask.Caller.GetName(), "replaces", w.Replace, "force", w.Force)
-	command := func() *fsmpb.Command { return &fsmpb.Command{Caller: ask.Caller, RequestId: ask.RequestID} }
+		"bytes", f.Trailer.Bytes, "caller", requester.Caller.GetName(), "replaces", w.Replace, "force", w.Force)
+	command := func() *fsmpb.Command { return &fsmpb.Command{Caller: requester.Caller, RequestId: requester.RequestID} }
 	if err := f.stage(ctx, p, command, id); err != nil {
 		log.Error("restore failed: state unchanged", "error", err)
 		f.abandon(ctx, p, command, id)
@@ -85,7 +84,8 @@ func (f *File) Restore(ctx context.Context, p Proposer, ask Requester, w Options
 		return Done{}, err
 	case err != nil:
 		log.Error("restore failed: state unchanged", "error", err)
-		if !errors.Is(err, errForgotten) { // the staged parts are deleted already
+		// After errStagingDropped there are no staged parts left to remove.
+		if !errors.Is(err, errStagingDropped) {
 			f.abandon(ctx, p, command, id)
 		}
 		return Done{}, err
@@ -94,8 +94,7 @@ func (f *File) Restore(ctx context.Context, p Proposer, ask Requester, w Options
 	return Done{Number: number}, nil
 }
 
-// stage proposes the stream in parts, and authenticates it again, since the disk may have
-// changed it.
+// stage proposes the stream in parts. It authenticates the file again, because it may have been corrupted on disk.
 func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Command, id string) error {
 	h, err := f.rewind()
 	if err != nil {
@@ -105,10 +104,11 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 	if err != nil {
 		return err
 	}
-	told := time.Now()
+	loggedAt := time.Now()
 	sent := int64(0)
 	for sequence := uint32(0); ; sequence++ {
-		data := make([]byte, fsm.MaxStagePart) // kept by the command
+		// Each part needs its own buffer, because the command keeps it.
+		data := make([]byte, fsm.MaxStagePart)
 		n, err := io.ReadFull(in, data)
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -119,21 +119,22 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 		cmd := command()
 		cmd.Body = &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: id, Sequence: sequence, Data: data[:n]}}
 		switch err := repeat(ctx, p, cmd, partTries); {
-		case errors.Is(err, node.ErrUnknownOutcome): // the state is unchanged
+		case errors.Is(err, node.ErrUnknownOutcome):
+			// Staging does not replace the state, so the outcome of the restore as a whole is known: it has failed.
 			return fmt.Errorf("%w at part %d: %v", ErrStaging, sequence, err) //nolint:errorlint // must not count as an unknown restore
 		case err != nil:
 			return fmt.Errorf("stage part %d of the backup: %w", sequence, err)
 		}
 		failpoint.Reach(PointPartStaged)
 		sent += int64(n)
-		if time.Since(told) >= logEvery {
-			told = time.Now()
+		if time.Since(loggedAt) >= logEvery {
+			loggedAt = time.Now()
 			f.of.Logger.Info("staging backup", "restore", id, "bytes", sent, "of", f.Trailer.Bytes)
 		}
 	}
 }
 
-// repeat proposes a part again if the outcome is unknown; that is safe.
+// repeat proposes a part, and proposes it again while the outcome is unknown. That is safe because staging is idempotent.
 func repeat(ctx context.Context, p Proposer, cmd *fsmpb.Command, tries int) error {
 	for {
 		_, err := p.Propose(ctx, cmd)
@@ -144,7 +145,8 @@ func repeat(ctx context.Context, p Proposer, cmd *fsmpb.Command, tries int) erro
 	}
 }
 
-// finish continues if the caller's context ends, so that the outcome becomes known.
+// finish proposes the command that replaces the state, and returns the number of the restore. It continues after the
+// caller's context has ended, so that the outcome becomes known.
 func (f *File) finish(ctx context.Context, p Proposer, command func() *fsmpb.Command, id string, w Options) (uint64, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
@@ -166,12 +168,11 @@ func (f *File) finish(ctx context.Context, p Proposer, command func() *fsmpb.Com
 	return f.await(ctx, p, id, before, err)
 }
 
-// errForgotten says that the staged parts were dropped with their leadership session, so
-// the restore will not happen.
-var errForgotten = errors.New("the leader changed before the restore was complete")
+// errStagingDropped says that the staged parts were dropped when their leadership session ended, so the restore will not happen.
+var errStagingDropped = errors.New("the leader changed before the restore was complete")
 
-// await finds out whether the last command was applied. before is the state when it was
-// proposed.
+// await polls the state to find out whether the last command was applied. before is the state's metadata from the time when
+// the command was proposed.
 func (f *File) await(ctx context.Context, p Proposer, id string, before *fsmpb.Meta, unknown error) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
@@ -184,7 +185,7 @@ func (f *File) await(ctx context.Context, p Proposer, id string, before *fsmpb.M
 			return r.GetNumber(), nil
 		case r.GetNumber() == before.GetRestore().GetNumber() && before.GetStaging().GetRestoreId() == id &&
 			meta.GetStaging().GetRestoreId() != id:
-			return 0, fmt.Errorf("%w: %w", ErrStaging, errForgotten)
+			return 0, fmt.Errorf("%w: %w", ErrStaging, errStagingDropped)
 		}
 		select {
 		case <-ctx.Done():

@@ -24,31 +24,29 @@ import (
 
 // BucketConfig configures an S3-compatible bucket.
 type BucketConfig struct {
-	// Bucket, and the prefix of object names, without a slash at either end.
+	// Bucket is the name of the bucket. Prefix precedes all object names, and has no slash at either end.
 	Bucket, Prefix string
-	// Endpoint is the server's URL; empty means AWS. http is allowed on loopback only.
+	// Endpoint is the server's URL. If it is empty, AWS is used. Plain http is allowed on loopback only.
 	Endpoint string
-	// Region of the bucket; empty asks the server.
+	// Region is the region of the bucket. If it is empty, the client asks the server.
 	Region string
 	// PathStyle puts the bucket into the URL's path instead of the host name.
 	PathStyle bool
-	// CredentialsFile is a shared credentials file (INI) with the Profile. It is read again
-	// when it changes. Without it, the variables AWS_ACCESS_KEY_ID,
-	// AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN apply, or the credentials of the machine
-	// or pod (IAM).
+	// CredentialsFile is an AWS shared credentials file (INI), and Profile selects a section in it. The file is read again when
+	// it changes. Without a file, the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN apply, or else
+	// the IAM role of the machine or pod.
 	CredentialsFile, Profile string
-	// CAFile contains the endpoint's certificate authorities in PEM; empty means the
-	// system's.
+	// CAFile contains the endpoint's certificate authorities in PEM. If it is empty, the system's authorities are used.
 	CAFile string
-	// Logger reports changes of CAFile; may be nil.
+	// Logger reports changes of CAFile. It may be nil.
 	Logger *slog.Logger
 
 	// roleEndpoint replaces AWS's STS and the machine's metadata service in tests.
 	roleEndpoint string
 }
 
-// partBytes is the size of an uploaded part, one of which is in memory. S3's maximum of
-// 10,000 parts allows 160 GB.
+// partBytes is the size of each part of an upload. One part at a time is kept in memory. With S3's maximum of 10,000 parts,
+// a backup can have 160 GB.
 const partBytes = 16 << 20
 
 // Bucket stores backups in an existing S3-compatible bucket.
@@ -59,7 +57,7 @@ type Bucket struct {
 
 var errEndpoint = errors.New("expected https://HOST[:PORT], or http:// on loopback")
 
-// NewBucket checks the configuration without connecting.
+// NewBucket returns a store for the bucket. It checks the configuration, but does not connect.
 func NewBucket(cfg BucketConfig) (*Bucket, error) {
 	endpoint := "s3.amazonaws.com"
 	secure := true
@@ -92,7 +90,7 @@ func NewBucket(cfg BucketConfig) (*Bucket, error) {
 	return &Bucket{cfg: cfg, client: client}, nil
 }
 
-// transport returns minio-go's, with the configured certificate authorities.
+// transport returns the default transport of minio-go with the configured certificate authorities.
 func (c *BucketConfig) transport(secure bool) (*http.Transport, error) {
 	t, err := minio.DefaultTransport(secure)
 	if err != nil {
@@ -118,7 +116,8 @@ func (c *BucketConfig) credentials() *credentials.Credentials {
 	return credentials.New(roleCredentials{&credentials.IAM{Endpoint: c.roleEndpoint, Client: &http.Client{Timeout: 10 * time.Second}}})
 }
 
-// roleCredentials reports why a role cannot be assumed. minio-go's chain would drop the error and send requests unsigned.
+// roleCredentials gets the credentials of an IAM role, and reports why the role cannot be assumed. The provider chain of
+// minio-go would drop that error and send unsigned requests.
 type roleCredentials struct{ *credentials.IAM }
 
 // RetrieveWithCredContext implements credentials.Provider.
@@ -135,12 +134,13 @@ func (r roleCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (c
 	if arn := os.Getenv("AWS_ROLE_ARN"); arn != "" && os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "" {
 		role = "the role " + arn
 	}
-	// Not wrapped: a network error here does not mean that the bucket is unreachable
+	// The cause is not wrapped, because a network error here would be mistaken for an unreachable bucket.
 	return v, fmt.Errorf("%w: cannot assume %s: %v; correct the role, or set --backup-s3-credentials-file, "+
 		"or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", errNoCredentials, role, err)
 }
 
-// fileCredentials reads the file again when it changes, and every few minutes for a credential_process.
+// fileCredentials provides the credentials in a file. It reads the file again when it changes. It also does so every few
+// minutes, because the file can name a credential_process whose results expire.
 type fileCredentials struct {
 	path, profile string
 	read          time.Time
@@ -181,7 +181,8 @@ func (b *Bucket) object(name string) string { return path.Join(b.cfg.Prefix, nam
 func (b *Bucket) Put(ctx context.Context, name string, content io.WriterTo) error {
 	in, out := io.Pipe()
 	written := make(chan error, 1)
-	go func() { // ends with the pipe; written waits for it
+	// The goroutine ends at the latest when the pipe is closed. Put waits for it by receiving from written.
+	go func() {
 		_, err := content.WriteTo(out)
 		written <- err
 		_ = out.CloseWithError(err)
@@ -189,9 +190,11 @@ func (b *Bucket) Put(ctx context.Context, name string, content io.WriterTo) erro
 	_, err := b.client.PutObject(ctx, b.cfg.Bucket, b.object(name), in, -1, minio.PutObjectOptions{
 		ContentType: "application/octet-stream", PartSize: partBytes, SendContentMd5: true,
 	})
-	_ = in.CloseWithError(context.Canceled) // unblock the writer if the upload failed
+	// Unblock the writer in case the upload has failed.
+	_ = in.CloseWithError(context.Canceled)
 	if failed := <-written; failed != nil && !errors.Is(failed, context.Canceled) {
-		return failed // takes precedence over the server's error
+		// An error of the writer is the cause of the upload's error, so it takes precedence.
+		return failed
 	}
 	return bucketError(err)
 }
@@ -208,7 +211,7 @@ func (b *Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 // List implements Store.
 func (b *Bucket) List(ctx context.Context) ([]Entry, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the goroutine of ListObjects
+	defer cancel() // Canceling ends the goroutine of ListObjects.
 	prefix := b.cfg.Prefix
 	if prefix != "" {
 		prefix += "/"
@@ -231,7 +234,7 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 // Reason implements Store.
 func (b *Bucket) Reason(err error) error { return bucketError(err) }
 
-// bucketError adds the reason to an error of the server or the connection.
+// bucketError wraps an error of the server or the connection in the matching error of this package, such as [ErrDenied].
 func bucketError(err error) error {
 	if err == nil {
 		return nil
@@ -239,9 +242,9 @@ func bucketError(err error) error {
 	var answer minio.ErrorResponse
 	_ = errors.As(err, &answer)
 	var network net.Error
-	var stranger *tls.CertificateVerificationError
+	var untrusted *tls.CertificateVerificationError
 	switch {
-	case errors.As(err, &stranger):
+	case errors.As(err, &untrusted):
 		return fmt.Errorf("%w: %w", ErrUntrusted, err)
 	case answer.Code == minio.NoSuchBucket, answer.Code == minio.NoSuchKey:
 		return fmt.Errorf("%w: %w", ErrMissing, err)

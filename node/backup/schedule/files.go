@@ -10,18 +10,18 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 )
 
-// concurrentReads hides the latency of a bucket.
+// concurrentReads is how many manifests are read at a time, to hide the latency of a bucket.
 const concurrentReads = 8
 
 // File is a backup with the IDs of the key-encryption keys that can decrypt it.
 type File struct {
 	Entry
 	Keys []string
-	// Err is why the keys are unknown.
+	// Err says why the manifest could not be read. Keys is empty then.
 	Err error
 }
 
-// Files reads the manifests of a cluster's backups, also of those from before a restore, newest first.
+// Files reads the manifests of a cluster's backups, including the backups from before a restore. The newest comes first.
 func Files(ctx context.Context, store Store, clusterID string) ([]File, error) {
 	all, err := store.List(ctx)
 	if err != nil {

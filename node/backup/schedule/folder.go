@@ -16,23 +16,23 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// temporary begins the names of incomplete files.
+// temporary is the prefix of the names of incomplete files.
 const temporary = ".keysteward-backup-"
 
 // abandoned is the age at which incomplete files are deleted.
 const abandoned = 24 * time.Hour
 
-// Folder stores backups in an existing folder; it is not created, because a disk may not be
-// mounted. Files have mode 0600.
+// Folder stores backups in an existing folder, as files with mode 0600. It never creates the folder, because a missing
+// folder can mean that a disk is not mounted.
 type Folder struct{ path string }
 
-// NewFolder does not access the folder.
+// NewFolder returns a store for the folder at path. It does not access the folder yet.
 func NewFolder(path string) *Folder { return &Folder{path: path} }
 
 // String implements Store.
 func (f *Folder) String() string { return f.path }
 
-// Put implements Store, atomically.
+// Put implements Store. It writes a temporary file and renames it.
 func (f *Folder) Put(ctx context.Context, name string, content io.WriterTo) (err error) {
 	out, err := os.CreateTemp(f.path, temporary+"*")
 	if err != nil {
@@ -79,7 +79,7 @@ func (f *Folder) List(context.Context) ([]Entry, error) {
 	for _, file := range files {
 		info, err := file.Info()
 		if err != nil || !info.Mode().IsRegular() {
-			continue // deleted meanwhile, or not a backup
+			continue // The file was deleted in the meantime, or is not a backup.
 		}
 		if strings.HasPrefix(file.Name(), temporary) {
 			if time.Since(info.ModTime()) > abandoned {
@@ -103,7 +103,7 @@ func (f *Folder) Remove(_ context.Context, name string) error {
 // Reason implements Store.
 func (f *Folder) Reason(err error) error { return diskError(err) }
 
-// diskError adds the reason to a file error.
+// diskError wraps a file error in the matching error of this package, such as [ErrFull].
 func diskError(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -43,7 +43,7 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	return nil
 }
 
-// counter counts what is read.
+// counter counts the bytes that are read through it.
 type counter struct {
 	in io.Reader
 	n  int64

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 )
 
-// Reasons of failed backups.
+// These errors are the reasons why a backup can fail.
 var (
 	// ErrMissing says that the folder or bucket does not exist.
 	ErrMissing = errors.New("backup destination does not exist")
@@ -24,7 +24,7 @@ var (
 	errNoCredentials = errors.New("no credentials for the backup destination")
 )
 
-// Codes of the reasons in metrics and status.
+// These codes name the reasons in the metrics and in the status.
 const (
 	ReasonMissing   = "missing"
 	ReasonDenied    = "denied"
@@ -36,7 +36,7 @@ const (
 	ReasonOther     = "other"
 )
 
-// reasons are all codes, so that the metric has each from the start.
+// reasons lists all codes, so that the metric has a series for each code from the start.
 var reasons = []string{ReasonMissing, ReasonDenied, ReasonFull, ReasonAway, ReasonUntrusted, ReasonUnlike, ReasonSealed, ReasonOther}
 
 // reasonOf returns the code of an error.

@@ -18,11 +18,11 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Points at which tests stop a leader during a scheduled backup.
+// Tests stop a leader at these points of a scheduled backup.
 const (
-	// PointWritten: the file is written, but not checked.
+	// PointWritten is reached when the file is written but not verified yet.
 	PointWritten failpoint.Name = "backup-written"
-	// PointProven: the file is checked, and old ones are not deleted yet.
+	// PointProven is reached when the file is verified and old backups are not deleted yet.
 	PointProven failpoint.Name = "backup-proven"
 )
 
@@ -30,11 +30,13 @@ const (
 	// MinEvery is the minimum interval.
 	MinEvery = time.Minute
 
-	retryFirst = 30 * time.Second // after a failure, doubled each time
-	retryMost  = 30 * time.Minute
-	// An attempt has a timeout, so that it is repeated if the destination hangs.
-	attemptLeast = 10 * time.Minute
-	attemptMost  = 12 * time.Hour
+	// The delay after a failure doubles from retryFirst to retryMax.
+	retryFirst = 30 * time.Second
+	retryMax   = 30 * time.Minute
+	// An attempt has a timeout, so that it is repeated if the destination hangs. The timeout is the backup interval, limited to
+	// the range from attemptMin to attemptMax.
+	attemptMin = 10 * time.Minute
+	attemptMax = 12 * time.Hour
 	// removeTimeout bounds the removal of an invalid backup.
 	removeTimeout = 10 * time.Second
 	// keyringPoll is the time between two checks whether a new cluster has a keyring.
@@ -66,36 +68,36 @@ type Schedule struct {
 	log     *slog.Logger
 	metrics *metrics
 	begun   chan leadership
-	// unproven are files that could not be read back. Only the worker uses it.
-	unproven map[string]bool
+	// unverified holds the names of files that could not be read back. Only the goroutine of Run uses it.
+	unverified map[string]bool
 
 	mu     sync.Mutex
 	status Status
 }
 
-// leadership of this node.
+// leadership describes one leadership session of this node. Its context ends with the session.
 type leadership struct {
 	ctx  context.Context
 	view func() *fsm.View
 }
 
-// Status of scheduled backups.
+// Status describes the state of scheduled backups.
 type Status struct {
-	// Store is the destination, for [Files]; To is its name.
+	// Store is the destination, which can be passed to [Files]. To is its name.
 	Store Store
 	To    string
 	Every time.Duration
 	Keep  int
-	// Next is when the next one is due; zero while this node does not lead.
+	// Next is when the next backup is due. It is zero while this node does not lead.
 	Next time.Time
-	// Last is the newest backup; without a name none is known.
+	// Last is the newest backup. Its name is empty if no backup is known.
 	Last Entry
-	// Failures in a row, and why the last one failed.
+	// Failures counts consecutive failed attempts. Code and Detail say why the last attempt failed.
 	Failures     int
 	Code, Detail string
 }
 
-// New checks the configuration. Errors wrap [ErrConfig].
+// New checks the configuration and returns a schedule. Errors about the configuration wrap [ErrConfig].
 func New(cfg Config) (*Schedule, error) {
 	switch {
 	case cfg.Store == nil, cfg.Create == nil:
@@ -106,7 +108,7 @@ func New(cfg Config) (*Schedule, error) {
 		return nil, fmt.Errorf("%w: cannot keep %d backups", ErrConfig, cfg.Keep)
 	}
 	s := &Schedule{
-		cfg: cfg, log: cfg.Logger, metrics: newMetrics(), begun: make(chan leadership), unproven: make(map[string]bool),
+		cfg: cfg, log: cfg.Logger, metrics: newMetrics(), begun: make(chan leadership), unverified: make(map[string]bool),
 		status: Status{Store: cfg.Store, To: cfg.Store.String(), Every: cfg.Every, Keep: cfg.Keep},
 	}
 	if s.log == nil {
@@ -123,8 +125,8 @@ func (s *Schedule) Status() Status {
 	return s.status
 }
 
-// Controller reports that this node leads. It does no work itself: a network folder that
-// hangs must not delay the end of a session.
+// Controller returns the controller that tells [Schedule.Run] when this node leads. It does no work itself, because a
+// network folder that hangs must not delay the end of a leadership session.
 func (s *Schedule) Controller() node.Controller {
 	return node.ControllerFunc("backups", func(ctx context.Context, session *node.Session) error {
 		return s.lead(ctx, session.View)
@@ -153,7 +155,7 @@ func (s *Schedule) Run(ctx context.Context) error {
 			s.work(working, o.view) //nolint:contextcheck // ends with the session and with ctx
 			stop()
 			cancel()
-			s.note(func(st *Status) { st.Next = time.Time{} })
+			s.updateStatus(func(st *Status) { st.Next = time.Time{} })
 		}
 	}
 }
@@ -168,38 +170,39 @@ func (s *Schedule) work(ctx context.Context, view func() *fsm.View) {
 		case err != nil:
 			s.failed(err, retry)
 			due = time.Now().Add(retry)
-			retry = min(2*retry, retryMost)
+			retry = min(2*retry, retryMax)
 		default:
-			s.note(func(st *Status) {
+			s.updateStatus(func(st *Status) {
 				st.Failures = 0
 				st.Code = ""
 				st.Detail = ""
 			})
 			retry = retryFirst
 		}
-		s.note(func(st *Status) { st.Next = due })
+		s.updateStatus(func(st *Status) { st.Next = due })
 		timer, cancel := context.WithDeadline(ctx, due)
 		<-timer.Done()
 		cancel()
 	}
 }
 
-// step creates a backup if one is due, and returns when the next one is.
+// step creates a backup if one is due, and returns when the next backup is due.
 func (s *Schedule) step(ctx context.Context, view *fsm.View) (due time.Time, err error) {
-	if view.Secret(fsm.SecretKeyring) == nil { // new cluster
+	if view.Secret(fsm.SecretKeyring) == nil {
+		// A new cluster cannot authenticate a backup until it has a keyring.
 		return time.Now().Add(keyringPoll), nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(max(s.cfg.Every, attemptLeast), attemptMost))
+	ctx, cancel := context.WithTimeout(ctx, min(max(s.cfg.Every, attemptMin), attemptMax))
 	defer cancel()
 	lineage := backup.Lineage(view.Meta().GetClusterId(), backup.HistoryOf(view.Meta().GetRestore().GetId()))
 	all, err := s.cfg.Store.List(ctx)
 	if err != nil {
 		return due, fmt.Errorf("list backups in %s: %w", s.cfg.Store, err)
 	}
-	all = slices.DeleteFunc(all, func(e Entry) bool { return s.unproven[e.Name] })
+	all = slices.DeleteFunc(all, func(e Entry) bool { return s.unverified[e.Name] })
 	now := time.Now()
 	if last, ok := newest(ofLineage(all, lineage), now); ok {
-		s.know(last)
+		s.setLast(last)
 		if due := last.MadeAt.Add(s.cfg.Every); due.After(now) {
 			return due, nil
 		}
@@ -209,14 +212,15 @@ func (s *Schedule) step(ctx context.Context, view *fsm.View) (due time.Time, err
 		return due, err
 	}
 	failpoint.Reach(PointProven)
-	s.know(made)
+	s.setLast(made)
 	s.log.Info("backup created", "to", s.cfg.Store.String(), "name", made.Name, "bytes", made.Bytes,
 		"took", time.Since(now).Round(time.Millisecond))
 	s.prune(ctx, append(all, made), lineage, made.Name, now)
 	return now.Add(s.cfg.Every), nil
 }
 
-// newest ignores times in the future: a wrong clock must not stop backups until then.
+// newest returns the first entry of a list that is sorted newest first. It skips times in the future, because a wrong clock
+// must not stop backups until that time.
 func newest(list []Entry, now time.Time) (Entry, bool) {
 	for _, e := range list {
 		if !e.MadeAt.After(now.Add(maxClockSkew)) {
@@ -238,14 +242,15 @@ func (s *Schedule) createOne(ctx context.Context, view *fsm.View, now time.Time)
 	}
 	failpoint.Reach(PointWritten)
 	size, err := s.readBack(ctx, name, b)
-	if err != nil { // it must not count as a backup, now or for the next leader
-		s.unproven[name] = true
+	if err != nil {
+		// The file must not count as a backup. Remove it, so that the next leader does not count it either.
+		s.unverified[name] = true
 		return Entry{}, errors.Join(fmt.Errorf("read %s back from %s: %w", name, s.cfg.Store, err), s.removeInvalid(ctx, name))
 	}
 	return Entry{Name: name, MadeAt: b.Manifest.MadeAt, Bytes: size}, nil
 }
 
-// removeInvalid also works if ctx has ended.
+// removeInvalid removes a backup that could not be verified, even if ctx has ended.
 func (s *Schedule) removeInvalid(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 	defer cancel()
@@ -272,14 +277,15 @@ func (s *Schedule) readBack(ctx context.Context, name string, b *create.Backup) 
 // prune deletes the oldest backups of this history. Failures are retried after the next
 // backup.
 func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, made string, now time.Time) {
-	// Times in the future, from a wrong clock, do not count as newest.
+	// Backups with a time in the future come from a wrong clock. They are neither counted nor deleted.
 	list := slices.DeleteFunc(ofLineage(all, lineage), func(e Entry) bool { return e.MadeAt.After(now.Add(maxClockSkew)) })
 	if s.cfg.Keep == 0 || len(list) <= s.cfg.Keep {
 		return
 	}
 	for _, e := range list[s.cfg.Keep:] {
 		if e.Name == made {
-			continue // our clock is behind the others'
+			// Keep the new backup. It can look old if this node's clock is behind the clocks of earlier leaders.
+			continue
 		}
 		if err := s.cfg.Store.Remove(ctx, e.Name); err != nil {
 			s.metrics.failures.WithLabelValues(reasonOf(err)).Inc()
@@ -290,24 +296,24 @@ func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, made string,
 	}
 }
 
-func (s *Schedule) know(e Entry) {
+func (s *Schedule) setLast(e Entry) {
 	s.metrics.last.Set(float64(e.MadeAt.Unix()))
 	s.metrics.size.Set(float64(e.Bytes))
-	s.note(func(st *Status) { st.Last = e })
+	s.updateStatus(func(st *Status) { st.Last = e })
 }
 
 func (s *Schedule) failed(err error, retry time.Duration) {
 	code := reasonOf(err)
 	s.metrics.failures.WithLabelValues(code).Inc()
 	s.log.Error("scheduled backup failed", "to", s.cfg.Store.String(), "reason", code, "error", err, "again", retry)
-	s.note(func(st *Status) {
+	s.updateStatus(func(st *Status) {
 		st.Detail = err.Error()
 		st.Failures++
 		st.Code = code
 	})
 }
 
-func (s *Schedule) note(change func(*Status)) {
+func (s *Schedule) updateStatus(change func(*Status)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.status)

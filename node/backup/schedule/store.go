@@ -12,13 +12,13 @@ import (
 type Entry struct {
 	// Name is a [backup.Manifest.Name].
 	Name string
-	// MadeAt is from the name, Bytes from the store.
+	// MadeAt is parsed from the name, and Bytes is the size that the store reports.
 	MadeAt time.Time
 	Bytes  int64
 }
 
-// Store is a destination for backups. Files appear in it atomically. Errors wrap one of
-// this package's reasons if it is known.
+// Store is a destination for backups. Files appear in it atomically. If the reason for a failure is known, the error wraps
+// one of this package's errors, such as [ErrDenied].
 type Store interface {
 	// String returns the destination without credentials.
 	String() string
@@ -26,11 +26,11 @@ type Store interface {
 	Put(ctx context.Context, name string, content io.WriterTo) error
 	// Open reads a file.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
-	// List returns everything that can be a backup.
+	// List returns all files that could be backups.
 	List(ctx context.Context) ([]Entry, error)
 	// Remove deletes a file, if it exists.
 	Remove(ctx context.Context, name string) error
-	// Reason adds the reason to an error of reading what Open returned.
+	// Reason wraps an error from the reader that Open returned in the matching error of this package.
 	Reason(err error) error
 }
 

@@ -30,10 +30,10 @@ type Authority struct {
 // Change modifies a certificate.
 type Change func(*x509.Certificate)
 
-// Expired makes a certificate expire an hour ago.
+// Expired sets the expiry of a certificate to an hour ago.
 func Expired(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Hour) }
 
-// Early makes a certificate valid in an hour.
+// Early makes a certificate valid only from an hour in the future.
 func Early(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) }
 
 // Until sets the expiry.
@@ -69,15 +69,14 @@ func (a *Authority) PEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Certificate.Raw})
 }
 
-// Pool contains only this authority.
+// Pool returns a certificate pool that contains only this authority.
 func (a *Authority) Pool() *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.Certificate)
 	return pool
 }
 
-// Issue creates a certificate for names and IP addresses, for servers and clients, valid
-// for 500 hours.
+// Issue creates a certificate for the given host names and IP addresses. It is valid for servers and clients for 500 hours.
 func (a *Authority) Issue(t testing.TB, hosts []string, changes ...Change) (certificate, key []byte) {
 	t.Helper()
 	template := &x509.Certificate{
