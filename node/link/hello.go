@@ -8,23 +8,23 @@ import (
 	"sync"
 )
 
-// Protocols on the port between members. The first byte of a connection selects one.
+// The first byte of a connection selects one of these protocols.
 const (
 	protocolRaft byte = 'R'
 	protocolPeer byte = 'P'
 	protocolTerm byte = 'T'
 )
 
-const maxTarget = 255 // bytes of a node ID
+// maxTarget is the maximum length of a node ID in bytes.
+const maxTarget = 255
 
 var errHello = errors.New("invalid hello")
 
-// encodeHello returns the first bytes of a connection: the protocol and, for Raft and terms, the
-// length and the ID of the intended node.
+// encodeHello returns the first bytes of a connection. They name the protocol and, except for the peer protocol, the ID of
+// the intended recipient, preceded by its length.
 //
-// Raft requests do not name their recipient. Without the ID, a node that lost its disk
-// would answer for its former self, and its vote, given with an empty log, could elect a
-// leader that lacks committed entries.
+// Raft requests do not name their recipient. Without the ID, a node that lost its disk and restarted under a new ID would
+// answer requests for its old ID. Its vote, given with an empty log, could elect a leader that lacks committed entries.
 func encodeHello(protocol byte, target string) ([]byte, error) {
 	if protocol == protocolPeer {
 		return []byte{protocol}, nil
@@ -69,7 +69,7 @@ type protocolListener struct {
 	once   sync.Once
 }
 
-func newAccepted(k *Link) *protocolListener {
+func newProtocolListener(k *Link) *protocolListener {
 	return &protocolListener{link: k, conns: make(chan *linkConn), closed: make(chan struct{})}
 }
 

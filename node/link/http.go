@@ -11,10 +11,12 @@ import (
 	"time"
 )
 
-// ErrVacant says that nothing listens at an address, or with TLS nothing that has a member's certificate for it.
+// ErrVacant says that no connection to a member at the address could be established. For example, nothing listens there, the
+// attempt timed out, or the listener has no member certificate for the address.
 var ErrVacant = errors.New("no member there")
 
-// Client speaks HTTP over the peer protocol. It keeps connections for this long without use; with 0 it keeps none.
+// Client returns an HTTP client for the peer protocol. It keeps unused connections open for the idle time. If idle is 0, it
+// does not reuse connections.
 func (k *Link) Client(idle time.Duration) *http.Client {
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

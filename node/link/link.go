@@ -17,19 +17,19 @@ import (
 )
 
 const (
-	// helloTimeout bounds the hello, and the wait for its protocol to accept the
+	// helloTimeout bounds the TLS handshake and the hello. It also bounds the wait until the protocol's listener accepts the
 	// connection.
 	helloTimeout = 5 * time.Second
-	// dialTimeout bounds name resolution and connecting: a restarted pod has another IP
-	// address, and packets to the old one may be dropped.
+	// dialTimeout bounds name resolution and connecting. It is short because a restarted pod has a new IP address, and packets
+	// to the old address may be dropped silently.
 	dialTimeout = 2 * time.Second
 	// AckTimeout is how long sent data may stay unacknowledged before the connection is
 	// closed. The next dial resolves the name again.
 	AckTimeout = 2 * time.Second
-	// maxPending connections may be before their hello; a new one closes the oldest, so
-	// that idle connections do not block members.
+	// maxPending is how many connections may be waiting to be passed to a protocol. A further connection closes the oldest of
+	// them, so that clients that send no hello cannot block members.
 	maxPending = 128
-	// maxAccepted bounds open connections; a member needs about ten.
+	// maxAccepted is the maximum number of open incoming connections. Each member needs about ten.
 	maxAccepted = 1024
 )
 
@@ -40,7 +40,7 @@ type Link struct {
 	Dialer func(ctx context.Context, address string) (net.Conn, error)
 
 	listener net.Listener
-	guard    *memberAuth // nil without TLS
+	auth     *memberAuth // auth is nil without TLS.
 	address  raft.ServerAddress
 	raft     *protocolListener
 	peer     *protocolListener
@@ -48,31 +48,35 @@ type Link struct {
 
 	raftEnded chan struct{}
 
-	ctx     context.Context // ends with the link and everything it dials
+	// ctx ends when the link is closed.
+	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu       sync.Mutex
-	open     map[*linkConn]struct{}
-	accepted int         // number of open incoming connections
-	pending  []*linkConn // accepted, before their hello, oldest first
+	mu   sync.Mutex
+	open map[*linkConn]struct{}
+	// accepted is the number of open incoming connections.
+	accepted int
+	// pending lists the incoming connections that were not passed to a protocol yet, oldest first.
+	pending []*linkConn
 }
 
 var errNotLoopback = errors.New("members authenticate each other with TLS: without TLS, use a loopback address")
 
-// Listen opens the port without TLS, which is allowed on loopback addresses only. advertise
-// is host:port; empty means the address itself.
+// Listen opens the port without TLS, which is allowed on loopback addresses only. advertise is the host:port at which other
+// members reach this one. If it is empty, the listening address is used.
 func Listen(ctx context.Context, address, advertise string) (*Link, error) {
 	return open(ctx, address, advertise, nil)
 }
 
 // ListenTLS opens the port for members, which authenticate each other with certificates.
 func ListenTLS(ctx context.Context, address, advertise string, security Security) (*Link, error) {
-	return open(ctx, address, advertise, newGuard(security))
+	return open(ctx, address, advertise, newMemberAuth(security))
 }
 
 func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link, error) {
-	lc := net.ListenConfig{Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()} // connections inherit it
+	// Accepted connections inherit the timeout and the keep-alive settings from the listener.
+	lc := net.ListenConfig{Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()}
 	l, err := lc.Listen(ctx, "tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("listen for members: %w", err)
@@ -81,7 +85,7 @@ func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link,
 		_ = l.Close()
 		return nil, fmt.Errorf("listen for members on %s: %w", l.Addr(), errNotLoopback)
 	}
-	k := &Link{listener: l, guard: g, address: raft.ServerAddress(advertise), open: make(map[*linkConn]struct{})}
+	k := &Link{listener: l, auth: g, address: raft.ServerAddress(advertise), open: make(map[*linkConn]struct{})}
 	if advertise == "" {
 		k.address = raft.ServerAddress(l.Addr().String())
 	}
@@ -90,23 +94,23 @@ func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link,
 		d := net.Dialer{LocalAddr: from, Timeout: dialTimeout, Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()}
 		return d.DialContext(ctx, "tcp", address)
 	}
-	k.raft = newAccepted(k)
-	k.peer = newAccepted(k)
-	k.terms = newAccepted(k)
+	k.raft = newProtocolListener(k)
+	k.peer = newProtocolListener(k)
+	k.terms = newProtocolListener(k)
 	k.raftEnded = make(chan struct{}, 1)
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	k.running.Go(k.accept)
 	return k, nil
 }
 
-// keepAlive detects dead idle connections within seconds.
+// keepAlive returns settings that detect a dead idle connection within seconds.
 func keepAlive() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 3}
 }
 
-// localAddr returns the address that outgoing connections use: the host of the listener if
-// it has one of its own, so that proxies between members can tell them apart, otherwise
-// nil.
+// localAddr returns the source address for outgoing connections, or nil to let the system choose. If the listener is bound
+// to a specific address other than localhost, connections use that address, so that a proxy between members can tell the
+// members apart.
 func localAddr(listening net.Addr) net.Addr {
 	a, ok := listening.(*net.TCPAddr)
 	if !ok || a.IP.IsUnspecified() || a.IP.Equal(net.IPv6loopback) || a.IP.Equal(net.IPv4(127, 0, 0, 1)) {
@@ -157,7 +161,8 @@ func (k *Link) accept() {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if sleep.For(k.ctx, 50*time.Millisecond) != nil { // probably out of file descriptors
+		// The process has probably run out of file descriptors, so wait before the next attempt.
+		if sleep.For(k.ctx, 50*time.Millisecond) != nil {
 			return
 		}
 	}
@@ -166,8 +171,9 @@ func (k *Link) accept() {
 // register adds an incoming connection, or closes it and returns nil.
 func (k *Link) register(conn net.Conn) *linkConn {
 	c := &linkConn{Conn: conn, raw: conn, link: k, incoming: true}
-	if k.guard != nil {
-		c.Conn = tls.Server(conn, k.guard.config) // the handshake follows in receiveHello
+	if k.auth != nil {
+		// The handshake happens later, in receiveHello.
+		c.Conn = tls.Server(conn, k.auth.config)
 	}
 	k.mu.Lock()
 	if k.ctx.Err() != nil || k.accepted >= maxAccepted {
@@ -223,8 +229,9 @@ func (k *Link) receiveHello(c *linkConn) (protocol byte, target string, err erro
 	secured, ok := c.Conn.(*tls.Conn)
 	if ok {
 		if err := secured.HandshakeContext(k.ctx); err != nil {
-			if k.ctx.Err() == nil && !errors.Is(err, io.EOF) { // probes send nothing
-				k.guard.logRejected(c.raw.RemoteAddr(), err)
+			// Port probes close the connection without sending anything, and are not logged.
+			if k.ctx.Err() == nil && !errors.Is(err, io.EOF) {
+				k.auth.logRejected(c.raw.RemoteAddr(), err)
 			}
 			return 0, "", fmt.Errorf("handshake: %w", err)
 		}
@@ -265,8 +272,8 @@ func (k *Link) dial(ctx context.Context, address string, protocol byte, target s
 		return nil, fmt.Errorf("connect to member: %w", err)
 	}
 	c := &linkConn{Conn: conn, raw: conn, link: k}
-	if k.guard != nil {
-		config, err := k.guard.clientConfig(address, protocol)
+	if k.auth != nil {
+		config, err := k.auth.clientConfig(address, protocol)
 		if err != nil {
 			_ = conn.Close()
 			return nil, err
@@ -274,12 +281,12 @@ func (k *Link) dial(ctx context.Context, address string, protocol byte, target s
 		c.Conn = tls.Client(conn, config)
 	}
 	k.mu.Lock()
-	over := k.ctx.Err() != nil
-	if !over {
+	closed := k.ctx.Err() != nil
+	if !closed {
 		k.open[c] = struct{}{}
 	}
 	k.mu.Unlock()
-	if over {
+	if closed {
 		_ = conn.Close()
 		return nil, fmt.Errorf("connect to member: %w", net.ErrClosed)
 	}
@@ -292,11 +299,14 @@ func (k *Link) dial(ctx context.Context, address string, protocol byte, target s
 
 // linkConn is a connection that is closed with its link.
 type linkConn struct {
-	net.Conn          // with TLS, if any
-	raw      net.Conn // without TLS
+	// Conn is the TLS connection, or the same as raw if the link has no TLS.
+	net.Conn
+	// raw is the underlying TCP connection.
+	raw      net.Conn
 	link     *Link
 	incoming bool
-	target   string // ID of the node that the client wants to reach
+	// target is the ID of the node that the client wants to reach.
+	target string
 }
 
 // sendHello completes the TLS handshake, if any, and sends the hello.
@@ -328,14 +338,14 @@ func (c *linkConn) Close() error {
 
 // Describe implements prometheus.Collector.
 func (k *Link) Describe(ch chan<- *prometheus.Desc) {
-	if k.guard != nil {
-		k.guard.count.Describe(ch)
+	if k.auth != nil {
+		k.auth.count.Describe(ch)
 	}
 }
 
 // Collect implements prometheus.Collector.
 func (k *Link) Collect(ch chan<- prometheus.Metric) {
-	if k.guard != nil {
-		k.guard.count.Collect(ch)
+	if k.auth != nil {
+		k.auth.count.Collect(ch)
 	}
 }

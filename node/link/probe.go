@@ -8,17 +8,18 @@ import (
 	"time"
 )
 
-// The port of a process that is ending can outlive its connections for a moment.
+// Refuses probes several times, because the port of an exiting process can stay open briefly after its connections have closed.
 const (
 	probes    = 3
 	probeTime = 10 * time.Millisecond
 )
 
-// RaftEnded receives a value after a connection on which another member sent Raft's requests has ended.
+// RaftEnded returns a channel that receives a value after an incoming Raft connection has closed.
 func (k *Link) RaftEnded() <-chan struct{} { return k.raftEnded }
 
-// Refuses reports whether a member's port refuses connections. One that is closed before anything was sent counts too: that is
-// how a proxy in front of the port refuses. Silence proves nothing.
+// Refuses reports whether a member's port refuses connections. A connection that the other side closes at once counts as
+// refused, because that is how a proxy in front of the port refuses. A timeout does not count, because the member may still
+// be running.
 func (k *Link) Refuses(ctx context.Context, address string) bool {
 	for range probes {
 		conn, err := k.Dialer(ctx, address)

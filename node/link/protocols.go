@@ -10,7 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// RaftLayer carries Raft's requests for the node with this ID. It dials addresses of the form ID@host:port.
+// RaftLayer returns the stream layer that carries Raft's requests for the node with this ID. It dials addresses of the form
+// ID@host:port.
 func (k *Link) RaftLayer(nodeID string, log *slog.Logger) raft.StreamLayer {
 	return &stream{protocolListener: k.raft, nodeID: nodeID, log: log, ended: k.raftEnded}
 }
@@ -32,7 +33,7 @@ func (k *Link) ServeTerms(nodeID string, log *slog.Logger, answer func(net.Conn)
 	})
 }
 
-// CloseTerms accepts no further connections of the term protocol, like a version that does not have it.
+// CloseTerms stops accepting connections of the term protocol, so that the node behaves like a version without that protocol.
 func (k *Link) CloseTerms() error { return k.terms.Close() }
 
 // DialTerms connects to a member's term protocol.
@@ -45,10 +46,11 @@ type stream struct {
 	*protocolListener
 	nodeID string
 	log    *slog.Logger
-	ended  chan<- struct{} // may be nil
+	ended  chan<- struct{} // ended may be nil.
 }
 
-// accepted reports that its reader has closed it, after the last request on it was answered.
+// accepted is an incoming connection that signals on ended when it is closed. Raft closes a connection only after it has
+// answered the last request on it.
 type accepted struct {
 	*linkConn
 	ended chan<- struct{}

@@ -22,8 +22,8 @@ import (
 	"github.com/keysteward/keysteward/node/pki"
 )
 
-// Names of the protocols between members (ALPN, RFC 7301). Clients that request none of
-// them have connected to the wrong port.
+// These are the ALPN names (RFC 7301) of the protocols between members. A client that requests neither of them has connected
+// to the wrong port.
 const (
 	alpnRaft = "keysteward-raft/1"
 	alpnPeer = "keysteward-peer/1"
@@ -36,17 +36,16 @@ func alpnOf(protocol byte) string {
 	return alpnPeer
 }
 
-// Security authenticates members to each other: TLS 1.3 with certificates on both sides,
-// from certificate authorities that are used for members only.
+// Security configures how members authenticate each other. They use TLS 1.3 with certificates on both sides, from
+// certificate authorities that are used for members only.
 type Security struct {
 	// Certificates are this node's certificate and the members' certificate authorities.
 	Certificates *pki.Source
-	// Founders are the host:port of founding members, which may connect even if they are
-	// not in the configuration: one that lost its disk is no member until it has joined
-	// again.
+	// Founders lists the host:port of the members that bootstrapped the cluster. They may connect even if they are not in the
+	// Raft configuration, because a node that lost its disk is not a member until it has joined again.
 	Founders []string
-	// AllowHost reports whether further members may be on a host; may be nil. A node that
-	// was disconnected can be led by a member that it does not know yet.
+	// AllowHost reports whether a host that is not a known member may connect. It may be nil. It is needed because a node that
+	// was disconnected can have a leader that it does not know yet.
 	AllowHost func(host string) bool
 	Logger    *slog.Logger
 }
@@ -58,15 +57,16 @@ var ErrNotMember = errors.New("not authenticated as a member")
 // memberAuth authenticates incoming and outgoing connections.
 type memberAuth struct {
 	Security
-	config  *tls.Config // for incoming connections
+	config  *tls.Config // config is used for incoming connections.
 	refused *rate.Limiter
 	count   *prometheus.CounterVec
 
-	mu      sync.Mutex
-	members func() []string // host:port of the members; nil before the node is open
+	mu sync.Mutex
+	// members returns the host:port of the current members. It is nil until Admit is called.
+	members func() []string
 }
 
-func newGuard(s Security) *memberAuth {
+func newMemberAuth(s Security) *memberAuth {
 	if s.Logger == nil {
 		s.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -81,9 +81,8 @@ func newGuard(s Security) *memberAuth {
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return &g.Certificates.Current().Certificate, nil
 		},
-		// Any certificate is accepted here and verified below, so that the log can name it.
-		// Without session tickets, nobody is admitted by a certificate authority that was
-		// removed.
+		// crypto/tls accepts any client certificate here, and verifyClient verifies it, so that the log can name a rejected
+		// certificate. Session tickets are disabled, because they would admit clients of a certificate authority that was removed.
 		ClientAuth:             tls.RequireAnyClientCert,
 		VerifyConnection:       g.verifyClient,
 		SessionTicketsDisabled: true,
@@ -95,16 +94,17 @@ func newGuard(s Security) *memberAuth {
 // verifyClient accepts valid client certificates from the members' certificate authorities
 // that are issued for the host of a member.
 func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
-	if s.NegotiatedProtocol == "" { // crypto/tls does not reject clients without ALPN
+	// crypto/tls itself does not reject clients that use no ALPN.
+	if s.NegotiatedProtocol == "" {
 		return fmt.Errorf("%w: client requested none of the member protocols", ErrNotMember)
 	}
 	leaf := s.PeerCertificates[0]
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, c := range s.PeerCertificates[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 	_, err := leaf.Verify(x509.VerifyOptions{
-		Roots: g.Certificates.Current().Authorities, Intermediates: between,
+		Roots: g.Certificates.Current().Authorities, Intermediates: intermediates,
 		CurrentTime: failpoint.Now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	if err != nil {
@@ -124,7 +124,7 @@ func (g *memberAuth) isAllowedHost(leaf *x509.Certificate) bool {
 	return g.AllowHost != nil && slices.ContainsFunc(namesOf(leaf), g.AllowHost)
 }
 
-// addresses returns those of founding and present members.
+// addresses returns the addresses of the founders and of the current members.
 func (g *memberAuth) addresses() []string {
 	g.mu.Lock()
 	members := g.members
@@ -141,11 +141,11 @@ func (g *memberAuth) addresses() []string {
 }
 
 // Admitted returns the addresses whose hosts may connect with TLS.
-func (k *Link) Admitted() []string { return k.guard.addresses() }
+func (k *Link) Admitted() []string { return k.auth.addresses() }
 
-// Admit lets the hosts of the present members connect, besides the founders. The function returns their host:port.
+// Admit allows the hosts of the current members to connect, in addition to the founders. members returns their host:port.
 func (k *Link) Admit(members func() []string) {
-	if g := k.guard; g != nil {
+	if g := k.auth; g != nil {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.members = members
@@ -172,8 +172,8 @@ func (g *memberAuth) clientConfig(address string, protocol byte) (*tls.Config, e
 	}, nil
 }
 
-// logRejected counts and logs a rejected connection. Connections that send nothing, such as
-// those of load balancers, are logged at debug level.
+// logRejected counts and logs a rejected connection. Connections that only closed or timed out, such as the health checks of
+// load balancers, are logged at debug level.
 func (g *memberAuth) logRejected(remote net.Addr, err error) {
 	why := "handshake"
 	if errors.Is(err, ErrNotMember) {

@@ -237,7 +237,7 @@ func TestRejectedConnectionsAreLoggedRarely(t *testing.T) {
 		closed(t, dialWith(t, k, "GET / HTTP/1.1\r\n\r\n"))
 	}
 	eventually(t, "all are counted", func() bool {
-		return testutil.ToFloat64(k.guard.count.WithLabelValues("handshake")) == 30
+		return testutil.ToFloat64(k.auth.count.WithLabelValues("handshake")) == 30
 	})
 	require.Less(t, len(j.String())/len("member connection rejected"), 60)
 }

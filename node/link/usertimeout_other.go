@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// tcpUserTimeout is available on Linux only.
+// tcpUserTimeout returns nil, because TCP_USER_TIMEOUT is available on Linux only.
 func tcpUserTimeout(time.Duration) func(network, address string, c syscall.RawConn) error { return nil }

@@ -2,7 +2,7 @@
 // a single sync for each append. The store also has a copy of term and vote (package
 // stablestore), from which the previously released version can continue.
 //
-// The store trusts the disk, and this package does not. Entries and values have their own
-// checksums, and a separate file records how much was written, so that a missing end of the
-// log is noticed. [Verify] reads everything before any of it is used.
+// Pebble trusts the disk, but this package does not. Entries and values have their own checksums, and a separate file
+// records how much was written, so that a missing end of the log is noticed. [Verify] reads everything before any of it is
+// used.
 package raftlog

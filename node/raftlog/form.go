@@ -14,7 +14,7 @@ import (
 // start: it could vote and lead without entries and votes that it confirmed.
 var ErrDamaged = errors.New("data of this node is damaged")
 
-// What Raft calls its values, and how the node is called whose log it is.
+// These are the names of the stored values. Raft defines the first three. KeyNodeID holds the ID of the node that owns the log.
 const (
 	KeyCurrentTerm  = "CurrentTerm"
 	KeyLastVoteTerm = "LastVoteTerm"
@@ -25,16 +25,15 @@ const (
 // ValueNames are the names of all values.
 var ValueNames = []string{KeyCurrentTerm, KeyLastVoteTerm, KeyLastVoteCand, KeyNodeID}
 
-// Keys in the store: a letter, and the index of an entry (8 bytes, big endian) or the name
-// of a value.
+// A key in the store is one of these letters, followed by the index of an entry (8 bytes, big endian) or the name of a value.
 const (
 	kindEntry = 'e'
 	kindValue = 'v'
 
 	indexBytes = 8
 	sumBytes   = 4
-	// headBytes precede the data of an entry: term, append time (Unix time in nanoseconds),
-	// type, and checksum.
+	// headBytes is the size of the header before the data of an entry. The header holds the term, the append time (Unix time in
+	// nanoseconds), the type and the checksum.
 	headBytes = 8 + 8 + 1 + sumBytes
 )
 
@@ -46,7 +45,7 @@ func entryKey(index uint64) []byte {
 
 func valueKey(name []byte) []byte { return append([]byte{kindValue}, name...) }
 
-// putEntry encodes an entry into a batch.
+// putEntry encodes an entry into the key and value buffers of a batch operation.
 func putEntry(key, value []byte, l *raft.Log) {
 	key[0] = kindEntry
 	binary.BigEndian.PutUint64(key[1:], l.Index)
@@ -61,7 +60,7 @@ func putEntry(key, value []byte, l *raft.Log) {
 	binary.BigEndian.PutUint32(value[headBytes-sumBytes:], entrySum(key, value))
 }
 
-// entrySum covers the whole entry except the checksum.
+// entrySum returns the checksum of an entry. It covers the key and all of the value except the checksum field.
 func entrySum(key, value []byte) uint32 {
 	sum := crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, value[:headBytes-sumBytes])
 	return crc32.Update(sum, castagnoli, value[headBytes:])

@@ -13,12 +13,13 @@ import (
 // markFile is in the store's folder; Pebble ignores it.
 const markFile = "MARK"
 
-// mark is a lower bound of what was written: the store cannot tell a log whose end is
-// missing from a shorter one. It is updated after each write without a sync, so it survives
-// the death of the process; after a power failure it may be too low, never too high. It is
-// lowered, and synced, before entries are deleted.
+// mark records a lower bound of what was written, because Pebble cannot distinguish a log whose end was lost from a shorter
+// log. The mark is updated after each write, without a sync. So it survives a crash of the process, and after a power
+// failure it may be too low, but never too high. Before entries are deleted from the end of the log, the mark is lowered and
+// synced.
 type mark struct {
-	last, lastTerm uint64 // newest entry
+	// last and lastTerm are the index and the term of the newest entry.
+	last, lastTerm uint64
 	term, voteTerm uint64
 }
 
@@ -34,7 +35,7 @@ func (m mark) encode() []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// readMark reads the mark of a folder. A missing file is damage.
+// readMark reads the mark of a folder. A missing file counts as damage.
 func readMark(folder string) (m mark, err error) {
 	path := filepath.Join(folder, markFile)
 	b, err := os.ReadFile(path)
@@ -86,7 +87,7 @@ func (k *marker) raise(m mark) error {
 	return k.write(m)
 }
 
-// lower updates the mark before entries are deleted.
+// lower updates and syncs the mark. It must be called before entries are deleted from the end of the log.
 func (k *marker) lower(m mark) error {
 	if err := k.write(m); err != nil {
 		return err

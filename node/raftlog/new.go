@@ -13,8 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// newSuffix ends the folder of a store that is being created; one left by a crash is
-// deleted.
+// newSuffix ends the folder name of a store that is still being created. If a crash left such a folder, it is deleted.
 const newSuffix = ".new"
 
 // createStore creates the store of a data folder atomically, unless it exists.
@@ -31,11 +30,13 @@ func createStore(disk vfs.FS, dataDir string, log *slog.Logger) error {
 		return err
 	}
 	err := writeEmpty(disk, unfinished, log)
-	if err == nil { // rename only what is on disk
+	// Rename the folder only after its content has been synced.
+	if err == nil {
 		err = os.Rename(unfinished, path)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("create %s: %w", unfinished, err), os.RemoveAll(unfinished)) // free a full disk
+		// Remove the unfinished store to free the space, in case the disk is full.
+		return errors.Join(fmt.Errorf("create %s: %w", unfinished, err), os.RemoveAll(unfinished))
 	}
 	return atomicfile.SyncFolder(dataDir)
 }

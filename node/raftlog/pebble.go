@@ -11,22 +11,22 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// The store contains some ten thousand entries, which are appended and deleted in order.
+// These sizes suit a store of some ten thousand entries, which are appended and deleted in order.
 const (
-	memTableBytes = 8 << 20 // twice this size is reserved on disk for the write-ahead log
+	// Pebble reserves twice memTableBytes on disk for the write-ahead log.
+	memTableBytes = 8 << 20
 	cacheBytes    = 4 << 20
 	openFiles     = 64
-	// partBytes of entries are written at once, plus the last entry. Pebble writes batches
-	// of half a memtable or more on another path, which ends the process if the write
-	// fails.
+	// partBytes is the size from which a batch takes no further entry. Pebble handles batches of half a memtable or more in a
+	// different way, which ends the process if the write fails.
 	partBytes = memTableBytes / 4
-	// format of the files. Its write-ahead log distinguishes an end that a crash
+	// format is the version of Pebble's files. In this version, the write-ahead log distinguishes a last write that a crash
 	// interrupted from damage in the middle.
 	format = pebble.FormatWALSyncChunks
 )
 
-// neverStall is an unreachable number of pending flushes and compactions. Writers that wait
-// for a flush would wait forever if flushing fails, since Pebble retries it endlessly.
+// neverStall is a threshold for pending flushes and compactions that is too high to be reached, so Pebble never stalls
+// writers. A stalled writer would wait forever if flushing fails, because Pebble retries a flush endlessly.
 const neverStall = 1 << 10
 
 // openStore opens the store of a folder, which must exist if readOnly. Errors about damage
@@ -35,9 +35,9 @@ func openStore(path string, readOnly bool, log *slog.Logger, fail func(error)) (
 	return openOn(vfs.Default, path, readOnly, log, fail)
 }
 
-// openOn is openStore on any file system.
+// openOn works like openStore on the given file system.
 func openOn(disk vfs.FS, path string, readOnly bool, log *slog.Logger, fail func(error)) (*pebble.DB, error) {
-	endless := make(chan error, 1)
+	backgroundErrors := make(chan error, 1)
 	options := &pebble.Options{
 		ReadOnly: readOnly, ErrorIfNotExists: readOnly, FormatMajorVersion: format,
 		MemTableSize: memTableBytes, CacheSize: cacheBytes, MaxOpenFiles: openFiles,
@@ -45,26 +45,28 @@ func openOn(disk vfs.FS, path string, readOnly bool, log *slog.Logger, fail func
 		FS:     reportingFS{FS: disk, fail: fail},
 		Logger: &logger{log: log, fail: fail},
 		EventListener: &pebble.EventListener{
-			BackgroundError: func(err error) { // Pebble would retry forever
+			// Pebble would retry a failed background operation forever, so the first failure is reported as fatal.
+			BackgroundError: func(err error) {
 				fail(err)
 				select {
-				case endless <- err:
+				case backgroundErrors <- err:
 				default:
 				}
 			},
-			DataCorruption: func(info pebble.DataCorruptionInfo) { // its String has a stack of 5 KB
+			// Use only the path and the details, because info.String includes a stack trace of 5 KB.
+			DataCorruption: func(info pebble.DataCorruptionInfo) {
 				fail(fmt.Errorf("%w: %s: %w", ErrDamaged, info.Path, info.Details))
 			},
 		},
 	}
 	options.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
-	return openUnless(endless, path, options)
+	return openUnless(backgroundErrors, path, options)
 }
 
-// openUnless opens a store, or returns the first error from endless: pebble.Open flushes
-// the write-ahead log and never returns if that fails, as on a full disk. Its goroutine is
-// leaked then, and the node stops.
-func openUnless(endless <-chan error, path string, options *pebble.Options) (*pebble.DB, error) {
+// openUnless opens a store, but gives up at the first error from backgroundErrors. pebble.Open flushes the write-ahead log,
+// and never returns if that fails, as on a full disk. In that case its goroutine is leaked, which is harmless because the
+// node stops.
+func openUnless(backgroundErrors <-chan error, path string, options *pebble.Options) (*pebble.DB, error) {
 	type result struct {
 		db  *pebble.DB
 		err error
@@ -88,14 +90,14 @@ func openUnless(endless <-chan error, path string, options *pebble.Options) (*pe
 	select {
 	case r := <-opened:
 		return r.db, AsDamaged(r.err)
-	case err := <-endless:
+	case err := <-backgroundErrors:
 		close(left)
 		return nil, AsDamaged(err)
 	}
 }
 
-// AsDamaged marks an error of opening or reading a store as damage, except errors of the
-// operating system, which may be temporary.
+// AsDamaged wraps an error of opening or reading a store in ErrDamaged. Errors of the operating system may be temporary and
+// are returned unchanged, unless they report a missing file.
 func AsDamaged(err error) error {
 	if err == nil || errors.Is(err, ErrDamaged) {
 		return err
@@ -106,8 +108,8 @@ func AsDamaged(err error) error {
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-// logger passes the store's messages to slog. Where Pebble would end the process, it
-// reports the error and panics with fatal instead, so that the node stops normally.
+// logger passes Pebble's messages to slog. Where Pebble would end the process, logger reports the error and panics with a
+// value of type fatal instead, so that the node can shut down in an orderly way.
 type logger struct {
 	log  *slog.Logger
 	fail func(error)
@@ -137,15 +139,15 @@ func (l *logger) Fatalf(format string, args ...any) {
 	panic(fatal{err})
 }
 
-// recovered returns a panic of the store as an error: Pebble panics if it finds unexpected
-// damage.
+// recovered calls do and turns a panic into an error. Pebble panics when it finds unexpected damage.
 func recovered(do func() error) (err error) {
 	defer func() {
 		switch p := recover().(type) {
 		case nil:
 		case fatal:
 			err = p.err
-		case error: // errors of the operating system are no damage
+		case error:
+			// AsDamaged keeps errors of the operating system from counting as damage.
 			err = AsDamaged(p)
 		default:
 			err = fmt.Errorf("%w: %v", ErrDamaged, p)

@@ -20,7 +20,7 @@ import (
 // Folder is the store's folder in a node's data folder.
 const Folder = "raft"
 
-// ErrNotFound says that a value was never set. Raft compares this text.
+// ErrNotFound says that a value was never set. The text must not change, because Raft recognizes the error by its text.
 var ErrNotFound = errors.New("not found")
 
 var errExtensions = errors.New("log entry extensions are not supported")
@@ -31,24 +31,29 @@ func HeldFiles(dataDir string) []string {
 	return []string{path, filepath.Join(path, markFile)}
 }
 
-// Store is the log on disk. The first failed write is reported once to the fail function of
-// Open, and nothing is written after it: Raft would ignore the failure, and a leader could
-// be elected again and again that cannot write. Stored entries and values survive a power
-// failure.
+// Store is the Raft log on disk. Stored entries and values survive a power failure.
+//
+// The first failed write is reported to the fail function of Open, and nothing is written after it. Raft itself would ignore
+// the failure, so a node that cannot write could be elected leader again and again.
 type Store struct {
 	path string
 	disk vfs.FS
 	fail func(error)
 	db   *pebble.DB
 
-	first, last atomic.Uint64 // indexes, 0 if the log is empty
+	// first and last are the indexes of the oldest and the newest entry. Both are 0 if the log is empty.
+	first, last atomic.Uint64
 
-	failed  atomic.Pointer[error] // reported error
-	writing sync.Mutex            // held during changes
+	// failed is the error that was passed to fail, or nil.
+	failed atomic.Pointer[error]
+	// writing is held during every change, and guards marker and broken.
+	writing sync.Mutex
 	marker  *marker
-	broken  error // why nothing can be written any more
+	// broken says why nothing can be written any more, or is nil.
+	broken error
 
-	reading sync.RWMutex // guards closed: Pebble panics if it is read after that
+	// reading guards closed. It is held while an entry is read, because Pebble panics on a read after Close.
+	reading sync.RWMutex
 	closed  bool
 }
 
@@ -57,8 +62,8 @@ var (
 	_ raft.StableStore = (*Store)(nil)
 )
 
-// Open opens the store of a data folder, or creates it. Call [Verify] before. fail receives
-// the first error that must stop the node, from any goroutine; it must not call the store.
+// Open opens the store of a data folder, or creates it. Call [Verify] first. fail receives the first error that must stop
+// the node. It can be called from any goroutine, and must not call the store.
 func Open(dataDir string, log *slog.Logger, fail func(error)) (*Store, error) {
 	return openIn(vfs.Default, dataDir, log, fail)
 }
@@ -88,7 +93,7 @@ func openIn(disk vfs.FS, dataDir string, log *slog.Logger, fail func(error)) (*S
 // OpenReadOnly opens an existing store for reading.
 func OpenReadOnly(dataDir string, log *slog.Logger, fail func(error)) (*Store, error) {
 	s := &Store{path: filepath.Join(dataDir, Folder), disk: vfs.Default, fail: fail}
-	s.broken = s.unwritten(errReadOnly)
+	s.broken = s.writeError(errReadOnly)
 	if err := s.open(true, log); err != nil {
 		return nil, errors.Join(fmt.Errorf("open log %s: %w", s.path, err), s.Close())
 	}
@@ -98,7 +103,7 @@ func OpenReadOnly(dataDir string, log *slog.Logger, fail func(error)) (*Store, e
 var errReadOnly = errors.New("opened read-only")
 
 func (s *Store) open(readOnly bool, log *slog.Logger) (err error) {
-	s.db, err = openOn(s.disk, s.path, readOnly, log, func(err error) { s.fail(s.unwritten(err)) })
+	s.db, err = openOn(s.disk, s.path, readOnly, log, func(err error) { s.fail(s.writeError(err)) })
 	if err != nil {
 		return err
 	}
@@ -123,7 +128,7 @@ func (s *Store) readBounds() error {
 	return err
 }
 
-// currentMark returns the mark of the store's content.
+// currentMark computes the mark from what the store contains.
 func (s *Store) currentMark() (m mark, err error) {
 	m.last = s.last.Load()
 	if m.last > 0 {
@@ -142,7 +147,7 @@ func (s *Store) currentMark() (m mark, err error) {
 	return m, nil
 }
 
-// bounds returns the first and last index between two keys, 0 if there is none.
+// bounds returns the first and the last index in a range of keys. Both are 0 if the range is empty.
 func bounds(db *pebble.DB, from, below []byte) (first, last uint64, err error) {
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: below})
 	if err != nil {
@@ -169,29 +174,30 @@ func (s *Store) Close() error {
 		err = recovered(s.db.Close)
 	}
 	if s.broken != nil && !errors.Is(s.broken, errReadOnly) {
-		err = nil // already reported
+		err = nil // The failure was already reported.
 	}
-	s.broken = s.unwritten(os.ErrClosed)
+	s.broken = s.writeError(os.ErrClosed)
 	if s.marker != nil {
 		err = errors.Join(err, s.marker.file.Close())
 	}
 	return err
 }
 
-func (s *Store) unwritten(err error) error { return fmt.Errorf("write log %s: %w", s.path, err) }
+func (s *Store) writeError(err error) error { return fmt.Errorf("write log %s: %w", s.path, err) }
 
 // change performs one write at a time, and none after a failure.
 func (s *Store) change(do func() error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	if failed := s.failed.Load(); s.broken == nil && failed != nil { // also failures of background flushes
+	// A failure outside of a write, such as a failed background flush, also ends all writing.
+	if failed := s.failed.Load(); s.broken == nil && failed != nil {
 		s.broken = *failed
 	}
 	if s.broken != nil {
 		return s.broken
 	}
 	if err := failpoint.Write(func() error { return recovered(do) }); err != nil {
-		s.broken = s.unwritten(err)
+		s.broken = s.writeError(err)
 		s.fail(s.broken)
 	}
 	return s.broken
@@ -234,7 +240,7 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	})
 }
 
-// append writes entries at the end, all or none.
+// append atomically writes entries at the end of the log.
 func (s *Store) append(logs []*raft.Log) error {
 	batch := s.db.NewBatch()
 	defer func() { _ = batch.Close() }()
@@ -259,8 +265,7 @@ func (s *Store) append(logs []*raft.Log) error {
 	return s.marker.raise(m)
 }
 
-// GetLog implements raft.LogStore. A damaged entry stops the node: Raft would retry
-// endlessly, or panic.
+// GetLog implements raft.LogStore. A damaged entry stops the node, because Raft would otherwise retry endlessly or panic.
 func (s *Store) GetLog(index uint64, l *raft.Log) error {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
@@ -301,7 +306,7 @@ func (s *Store) DeleteRange(from, to uint64) error {
 	})
 }
 
-// lowerMark lowers the mark to the future last entry, 0 for an empty log.
+// lowerMark lowers the mark to the entry that will be the last one after a deletion. last is 0 if the log will be empty.
 func (s *Store) lowerMark(last uint64) error {
 	m := s.marker.mark
 	m.last = last
@@ -333,7 +338,7 @@ func (s *Store) Set(name, value []byte) error {
 	})
 }
 
-// SetUint64 implements raft.StableStore. Raft panics if it fails for the term.
+// SetUint64 implements raft.StableStore. Raft panics if storing the term fails.
 func (s *Store) SetUint64(name []byte, v uint64) error {
 	return s.Set(name, binary.BigEndian.AppendUint64(nil, v))
 }
@@ -376,7 +381,7 @@ func (s *Store) Values() (map[string][]byte, error) {
 	return values, nil
 }
 
-// SetOwner stores the ID of the log's node, so that mixed data folders are detected.
+// SetOwner stores the ID of the node that owns the log, so that a log from another node's data folder is detected.
 func (s *Store) SetOwner(nodeID string) error {
 	if had, err := s.Get([]byte(KeyNodeID)); err == nil && string(had) == nodeID {
 		return nil

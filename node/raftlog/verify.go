@@ -9,23 +9,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Expected is what must match the log of a node.
+// Expected holds the facts about a node against which [Verify] checks its log.
 type Expected struct {
 	NodeID string
-	// SnapshotIndex and SnapshotTerm of the newest snapshot, 0 if there is none.
+	// SnapshotIndex and SnapshotTerm identify the newest snapshot. Both are 0 if there is none.
 	SnapshotIndex, SnapshotTerm uint64
-	// Covered is called for damaged entries that the snapshot covers; if it is nil, they
-	// are errors.
+	// Covered is called for each damaged entry that the snapshot covers. If it is nil, such an entry is an error.
 	Covered func(index uint64, err error)
 }
 
-// Found is the content of a log.
+// Found summarizes the content of a log.
 type Found struct {
-	Entries  int
-	Last     uint64 // index, 0 if the log is empty
+	Entries int
+	// Last is the index of the newest entry, or 0 if the log is empty.
+	Last     uint64
 	LastTerm uint64
-	Term     uint64 // highest known term
-	VoteTerm uint64 // term of the last vote, 0 if there is none
+	// Term is the node's current term.
+	Term uint64
+	// VoteTerm is the term of the last vote, or 0 if the node has never voted.
+	VoteTerm uint64
 }
 
 // Verify reads the whole log in a data folder and changes nothing. The error wraps
@@ -47,8 +49,7 @@ func Verify(dataDir string, want Expected, log *slog.Logger) (Found, error) {
 	return k.found, nil
 }
 
-// Read calls entry for all log entries of a stopped node, in order. The entries may be
-// kept.
+// Read calls entry for each log entry of a stopped node, in order. The function may keep the entries.
 func Read(dataDir string, log *slog.Logger, entry func(*raft.Log) error) error {
 	return walk(filepath.Join(dataDir, Folder), log, func(key, value []byte) error {
 		l := &raft.Log{}
@@ -59,7 +60,8 @@ func Read(dataDir string, log *slog.Logger, entry func(*raft.Log) error) error {
 	}, func([]byte, []byte) error { return nil })
 }
 
-// walk reads the store in a folder. The functions must not keep their arguments.
+// walk reads the store in a folder, and calls entry for each log entry and value for each value. These functions must not
+// keep their arguments.
 func walk(path string, log *slog.Logger, entry, value func(key, value []byte) error) error {
 	var failed firstError
 	db, err := openStore(path, true, log, failed.fail)
@@ -87,14 +89,16 @@ func walk(path string, log *slog.Logger, entry, value func(key, value []byte) er
 	return AsDamaged(errors.Join(err, failed.failure(), closed))
 }
 
-// verifier collects what must match.
+// verifier collects facts about a log while it is read, so that check can compare them.
 type verifier struct {
 	want  Expected
 	found Found
 	mark  mark
 
-	run      uint64 // first index of the consecutive entries at the end
-	markTerm uint64 // term of the entry that the mark names
+	// run is the first index of the last run of consecutive entries.
+	run uint64
+	// markTerm is the term that the log has at the mark's index, or 0 if that entry was not found.
+	markTerm uint64
 	voted    bool
 	owner    string
 }

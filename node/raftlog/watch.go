@@ -52,7 +52,7 @@ type reportingFile struct {
 	fail func(error)
 }
 
-func (f reportingFile) tell(err error) error {
+func (f reportingFile) report(err error) error {
 	if err != nil {
 		f.fail(err)
 	}
@@ -62,19 +62,19 @@ func (f reportingFile) tell(err error) error {
 // Write implements vfs.File.
 func (f reportingFile) Write(b []byte) (int, error) {
 	n, err := f.File.Write(b)
-	return n, f.tell(err)
+	return n, f.report(err)
 }
 
 // Sync implements vfs.File.
-func (f reportingFile) Sync() error { return f.tell(f.File.Sync()) }
+func (f reportingFile) Sync() error { return f.report(f.File.Sync()) }
 
 // SyncData implements vfs.File.
-func (f reportingFile) SyncData() error { return f.tell(f.File.SyncData()) }
+func (f reportingFile) SyncData() error { return f.report(f.File.SyncData()) }
 
 // SyncTo implements vfs.File.
 func (f reportingFile) SyncTo(length int64) (bool, error) {
 	full, err := f.File.SyncTo(length)
-	return full, f.tell(err)
+	return full, f.report(err)
 }
 
 // firstError keeps the first error that any goroutine reports.

@@ -12,10 +12,10 @@ import (
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
-// Values by name.
+// Values maps the names of stored values to their content.
 type Values map[string][]byte
 
-// Equal compares the values that Raft stores.
+// Equal reports whether v and other agree on every value in raftlog.ValueNames.
 func (v Values) Equal(other Values) bool {
 	for _, name := range raftlog.ValueNames {
 		if !bytes.Equal(v[name], other[name]) {
@@ -25,11 +25,12 @@ func (v Values) Equal(other Values) bool {
 	return true
 }
 
-// Create atomically replaces the store by one with these values, after reading them back.
+// Create atomically replaces the store with a new one that has these values. It reads the new file back before it renames it.
 func Create(dataDir string, values Values) error {
 	path := filepath.Join(dataDir, File)
 	unfinished := path + atomicfile.Suffix
-	if err := os.Remove(unfinished); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a crash
+	// A crash may have left an unfinished file.
+	if err := os.Remove(unfinished); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("create file for term and vote: %w", err)
 	}
 	err := fill(unfinished, values)

@@ -32,14 +32,15 @@ type Store struct {
 	copy raft.StableStore
 	fail func(error)
 
-	mu     sync.Mutex
-	broken error // the first failure; nothing is written after it
+	mu sync.Mutex
+	// broken is the error of the first failed write. Nothing is written to the file after it.
+	broken error
 }
 
 var _ raft.StableStore = (*Store)(nil)
 
-// Open opens the store of a data folder, which must exist: see [Create]. Values are written
-// to copied first. fail receives the first error of a write, and damage.
+// Open opens the store of a data folder. The store must exist; see [Create]. Every value is written to copied before it is
+// written to the store. fail receives the error of the first failed write, and of every failed read.
 func Open(dataDir string, copied raft.StableStore, fail func(error)) (*Store, error) {
 	s := &Store{path: filepath.Join(dataDir, File), copy: copied, fail: fail}
 	if err := exists(s.path); err != nil {
@@ -50,7 +51,7 @@ func Open(dataDir string, copied raft.StableStore, fail func(error)) (*Store, er
 	return s, err
 }
 
-// exists rejects missing and empty files, which bolt would initialize.
+// exists returns an error if the file is missing or empty, because bolt would silently initialize such a file.
 func exists(path string) error {
 	info, err := os.Stat(path)
 	switch {
@@ -99,9 +100,9 @@ func (s *Store) Get(name []byte) ([]byte, error) {
 
 func get(path string, db *raftboltdb.BoltStore, name []byte) (value []byte, err error) {
 	err = recovered(path, func() error {
-		sealed, err := db.Get(name)
+		stored, err := db.Get(name)
 		if err == nil {
-			value, err = raftlog.VerifyChecksum(name, sealed)
+			value, err = raftlog.VerifyChecksum(name, stored)
 		}
 		return err
 	})
@@ -130,8 +131,8 @@ func (s *Store) Close() error {
 	return recovered(s.path, s.db.Close)
 }
 
-// recovered turns panics and memory faults, which bolt causes for damaged files, into
-// errors that name the file.
+// recovered calls do, and adds the file's name to its error. It also turns panics and memory faults into errors, because
+// bolt causes them when it reads a damaged file.
 func recovered(path string, do func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -144,7 +145,8 @@ func recovered(path string, do func() error) (err error) {
 	case err == nil:
 		return nil
 	case errors.Is(err, raftboltdb.ErrKeyNotFound):
-		return raftlog.ErrNotFound // Raft compares the text
+		// Raft recognizes this error by its text, so it must not be wrapped.
+		return raftlog.ErrNotFound
 	case errors.Is(err, bolterrors.ErrTimeout), errors.Is(err, bolterrors.ErrDatabaseNotOpen):
 	default:
 		err = raftlog.AsDamaged(err)
