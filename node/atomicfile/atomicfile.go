@@ -28,9 +28,8 @@ func Write(path string, content []byte) error {
 	return Replace(f, path)
 }
 
-// Replace syncs and closes f, renames it to path in the same folder, and syncs the folder.
-// It stops at the first step that fails; f is closed in any case. After an error of the
-// last step the new content is at path, but may be lost in a power failure.
+// Replace syncs and closes f, renames it to path in the same folder, and syncs the folder. It stops at the first step that
+// fails, but always closes f. If only the last step fails, the new content is at path but may be lost in a power failure.
 func Replace(f *os.File, path string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
@@ -41,8 +40,8 @@ func Replace(f *os.File, path string) error {
 	return SyncFolder(filepath.Dir(path))
 }
 
-// MakeFolder creates a folder and its missing parents with mode 0700, so that they survive a
-// power failure. It returns the folders that it created, outermost first, also with an error.
+// MakeFolder creates a folder and its missing parents with mode 0700, and syncs them so that they survive a power failure.
+// It returns the folders that it created, outermost first, even if it also returns an error.
 func MakeFolder(path string) (made []string, err error) {
 	info, err := os.Stat(path)
 	if err == nil && !info.IsDir() {
@@ -58,7 +57,8 @@ func MakeFolder(path string) (made []string, err error) {
 	}
 	err = os.Mkdir(path, 0o700)
 	if err != nil {
-		if info, _ := os.Stat(path); info != nil && info.IsDir() { // created by another process meanwhile
+		// Another process may have created the folder in the meantime.
+		if info, _ := os.Stat(path); info != nil && info.IsDir() {
 			return made, nil
 		}
 		return made, err

@@ -12,7 +12,7 @@ import (
 
 func (f Folder) clock(node string) string { return filepath.Join(string(f), node+".clock") }
 
-// SetClock changes the node's wall clock by an offset; 0 resets it.
+// SetClock shifts the node's wall clock by an offset. An offset of 0 resets the clock.
 func (f Folder) SetClock(node string, offset time.Duration) error {
 	if offset != 0 {
 		return f.writeFile(f.clock(node), offset.String())
@@ -37,13 +37,13 @@ func (f Folder) offset(node string) time.Duration {
 
 func (f Folder) pace(node string) string { return filepath.Join(string(f), node+".pace") }
 
-// SlowClock makes the node's clock run this many times slower from its next start: the node
-// notices lost connections late, and considers itself leader for longer than the others do.
+// SlowClock makes the node's clock run slower by the given factor, from its next start on. The node then notices lost
+// connections late, and still considers itself the leader after the others have stopped doing so.
 func (f Folder) SlowClock(node string, times int) error {
 	return f.writeFile(f.pace(node), strconv.Itoa(times))
 }
 
-// clockFactor returns how many times slower the node's clock runs, normally 1.
+// clockFactor returns the factor that SlowClock has set for the node, or 1.
 func (f Folder) clockFactor(node string) int {
 	text, err := os.ReadFile(f.pace(node))
 	if err != nil {

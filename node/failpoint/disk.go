@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// LogFault is how writes to a node's log fail.
+// LogFault selects how writes to a node's log fail.
 type LogFault string
 
-// Kinds of [LogFault]. Nothing is written, except that LogUnsynced writes and fails to
-// sync.
+// With LogBroken and LogFull, a write fails and stores nothing. With LogUnsynced, the write is performed but reports an I/O
+// error, as after a failed sync.
 const (
 	LogBroken   LogFault = "eio"
 	LogUnsynced LogFault = "fsync"
@@ -26,7 +26,7 @@ const stall = "stall "
 
 var errLogFault = errors.New("not a fault of a log")
 
-// parse returns the error of a failed write, or its delay.
+// parse returns the error with which a write must fail, or the time by which it must be delayed.
 func (l LogFault) parse() (err error, late time.Duration) { //nolint:revive,staticcheck // the first is a value here
 	switch l {
 	case LogBroken, LogUnsynced:
@@ -49,8 +49,7 @@ func (f Folder) FailLog(node string, how LogFault) error {
 	return f.writeFile(f.log(node), string(how))
 }
 
-// StallLog delays every write to the node's log until HealLog, which also ends current
-// delays.
+// StallLog delays every write to the node's log until HealLog is called. HealLog also releases the writes that are waiting.
 func (f Folder) StallLog(node string, by time.Duration) error {
 	return f.writeFile(f.log(node), stall+by.String())
 }
@@ -80,7 +79,7 @@ func (f Folder) writeFile(path, text string) error {
 func (f Folder) write(node string, do func() error) error {
 	text, err := os.ReadFile(f.log(node))
 	if err != nil {
-		return do() // no fault
+		return do() // No fault is configured.
 	}
 	fault := LogFault(text)
 	failure, late := fault.parse()

@@ -12,8 +12,8 @@ func (f Folder) divergingFile(node string) string { return filepath.Join(string(
 
 // SetDiverging makes the node apply log entries differently from the others, as defective
 // memory or software could.
-func (f Folder) SetDiverging(node string, otherwise bool) error {
-	if otherwise {
+func (f Folder) SetDiverging(node string, diverging bool) error {
+	if diverging {
 		return f.writeFile(f.divergingFile(node), "")
 	}
 	if err := os.Remove(f.divergingFile(node)); err != nil && !errors.Is(err, fs.ErrNotExist) {

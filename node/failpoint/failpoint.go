@@ -4,10 +4,9 @@
 // Only programs that are built with the tag failpoints have such points. In all others
 // Reach is an empty function, which the compiler removes.
 //
-// Tests and processes share a Folder, which processes find in the environment variable
-// Variable. An armed point stops a single process: the file NAME.armed is renamed to
-// NAME.hit.PID. The process continues when that file is deleted, whatever happens to
-// contexts and sessions meanwhile.
+// Tests and processes communicate through a shared [Folder], whose path is in the environment variable [Variable]. An armed
+// point stops only one process, which claims the point by renaming the file NAME.armed to NAME.hit.PID. The process
+// continues only when that file is deleted, even if its context or leadership session ends in the meantime.
 package failpoint
 
 import (
@@ -21,7 +20,7 @@ import (
 	"time"
 )
 
-// Name of a point. It is part of a file name.
+// Name identifies a point. It becomes part of a file name.
 type Name string
 
 // Variable is the environment variable that names the Folder.
@@ -30,7 +29,7 @@ const Variable = "KEYSTEWARD_FAILPOINTS"
 // pollInterval is the time between two checks whether a stopped process may continue.
 const pollInterval = 2 * time.Millisecond
 
-// Folder is how tests and processes communicate.
+// Folder is the path of the folder through which tests and processes communicate.
 type Folder string
 
 func (f Folder) armed(n Name) string { return filepath.Join(string(f), string(n)+".armed") }
@@ -47,7 +46,7 @@ func (f Folder) Arm(n Name) error {
 	return nil
 }
 
-// Caught returns the ID of the process that is stopped at the point; 0 if none is.
+// Caught returns the ID of the process that is stopped at the point, or 0 if there is none.
 func (f Folder) Caught(n Name) (pid int, err error) {
 	prefix := string(n) + ".hit."
 	entries, err := os.ReadDir(string(f))
@@ -82,7 +81,7 @@ func (f Folder) Release(n Name) error {
 func (f Folder) reach(n Name) {
 	hit := f.hit(n, strconv.Itoa(os.Getpid()))
 	if os.Rename(f.armed(n), hit) != nil {
-		return // not armed, or another process reached it first
+		return // The point is not armed, or another process reached it first.
 	}
 	for {
 		if _, err := os.Lstat(hit); err != nil {

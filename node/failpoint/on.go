@@ -32,49 +32,47 @@ func Armed(n Name) bool {
 // Write performs a write to this node's log, with the configured fault.
 func Write(do func() error) error {
 	folder := os.Getenv(Variable)
-	node := here.Load()
+	node := thisNode.Load()
 	if folder != "" && node != nil {
 		return Folder(folder).write(*node, do)
 	}
 	return do()
 }
 
-// BeforeRaft is called before a request is passed to Raft. It returns unless requests are
-// held.
+// BeforeRaft is called before a request is passed to Raft. It blocks while [Folder.HoldRequests] is in effect.
 func BeforeRaft() {
 	folder := os.Getenv(Variable)
-	node := here.Load()
+	node := thisNode.Load()
 	if folder != "" && node != nil {
 		Folder(folder).awaitRelease(*node)
 	}
 }
 
-var here atomic.Pointer[string]
+var thisNode atomic.Pointer[string]
 
 // SetNode sets the name of the node that this process runs.
-func SetNode(node string) { here.Store(&node) }
+func SetNode(node string) { thisNode.Store(&node) }
 
 // Now returns the wall clock with the configured offset. It is for times that are stored or
 // compared with stored ones; durations are measured with time.Now.
 func Now() time.Time {
 	now := time.Now()
 	folder := os.Getenv(Variable)
-	node := here.Load()
+	node := thisNode.Load()
 	if folder == "" || node == nil {
 		return now
 	}
 	return now.Add(Folder(folder).offset(*node))
 }
 
-// unknownField changes an entry's bytes, over which the members compare a hash, but not its
-// meaning.
+// unknownField is a protobuf field that no message defines. Appending it to an entry changes the hash that the members
+// compare, but not the meaning of the entry.
 var unknownField = []byte{0xc0, 0x3e, 1}
 
-// Entry returns the log entry that this node applies, which is another one if it should
-// diverge.
+// Entry returns the log entry that this node should apply. After [Folder.SetDiverging], that is a modified copy of data.
 func Entry(data []byte) []byte {
 	folder := os.Getenv(Variable)
-	node := here.Load()
+	node := thisNode.Load()
 	if folder == "" || node == nil {
 		return data
 	}
@@ -87,7 +85,7 @@ func Entry(data []byte) []byte {
 // ClockFactor returns how many times longer this node's Raft timeouts are.
 func ClockFactor() int {
 	folder := os.Getenv(Variable)
-	node := here.Load()
+	node := thisNode.Load()
 	if folder == "" || node == nil {
 		return 1
 	}

@@ -1,4 +1,4 @@
-// Package format writes counts and amounts for people.
+// Package format formats counts and amounts for people to read.
 package format
 
 import (
@@ -7,18 +7,19 @@ import (
 	"strings"
 )
 
-// Decimal places of wei in ETH, and of wei in gwei or gwei in ETH.
+// ETHDigits is the number of decimal places between wei and ETH. GweiDigits is the number between wei and gwei, and also
+// between gwei and ETH.
 const (
 	ETHDigits  = 18
 	GweiDigits = 9
 )
 
-// Plural counts a noun whose plural ends with s.
+// Plural formats a number with a noun whose plural ends in "s", as in "1 key" and "2 keys".
 func Plural[N int | int64 | uint32 | uint64](n N, noun string) string {
 	return Count(n, noun, noun+"s")
 }
 
-// Count writes a number with the singular or the plural.
+// Count formats a number with the singular or the plural of a noun.
 func Count[N int | int64 | uint32 | uint64](n N, one, many string) string {
 	if n == 1 {
 		return "1 " + one
@@ -26,18 +27,19 @@ func Count[N int | int64 | uint32 | uint64](n N, one, many string) string {
 	return fmt.Sprint(n, " ", many)
 }
 
-// ETH writes wei as ETH.
+// ETH formats an amount of wei as a number of ETH.
 func ETH(wei *big.Int) string { return Decimal(wei, ETHDigits) }
 
-// Gwei writes wei as gwei.
+// Gwei formats an amount of wei as a number of gwei.
 func Gwei(wei *big.Int) string { return Decimal(wei, GweiDigits) }
 
-// Decimal divides by 10^places, exactly and without trailing zeros.
+// Decimal formats n divided by 10^places, exactly and without trailing zeros. places must be positive.
 func Decimal(n *big.Int, places int) string {
 	return strings.TrimSuffix(strings.TrimRight(new(big.Rat).SetFrac(n, power(places)).FloatString(places), "0"), ".")
 }
 
-// Hundredths divides by 10^places and keeps two decimals. An amount to pay is rounded up, others down.
+// Hundredths formats n divided by 10^places with two decimals. It rounds down unless roundUp is set, which suits an amount
+// to pay.
 func Hundredths(n *big.Int, places int, roundUp bool) string {
 	hundredths, rest := new(big.Int).QuoRem(n, power(places-2), new(big.Int))
 	if roundUp && rest.Sign() > 0 {

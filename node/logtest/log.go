@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Log is a log of several goroutines or of a process. The zero value is empty.
+// Log collects the output of several goroutines or of a process. The zero value is an empty log.
 type Log struct {
 	mu   sync.Mutex
 	text bytes.Buffer

@@ -1,6 +1,6 @@
-// Package reload follows the certificates, CAs, tokens and other settings in files while a process runs. Files are
-// checked when they are used, so there is no goroutine, and nothing depends on how a file was replaced: in place, by
-// renaming, or through a symbolic link as in Kubernetes.
+// Package reload picks up changes to certificates, CAs, tokens and other settings in files while a process runs. Files are
+// checked when they are used, so the package needs no goroutine. It works however a file is replaced: in place, by renaming,
+// or through a symbolic link as in Kubernetes.
 package reload
 
 import (
@@ -17,16 +17,17 @@ const Interval = time.Second
 
 var generation atomic.Uint64
 
-// All makes all files count as changed, also those with their previous size and time. SIGHUP calls it.
+// All makes all files count as changed, even if their size and modification time are the same. It is called on SIGHUP.
 func All() { generation.Add(1) }
 
-// Files remembers the state of files without reading them. The zero value has none.
+// Files remembers the metadata of files in order to detect changes. The zero value tracks no files.
 type Files struct {
 	generation uint64
-	seen       map[string]fs.FileInfo // nil for a missing file
+	// seen maps each path to its metadata, which is nil for a missing file.
+	seen map[string]fs.FileInfo
 }
 
-// Add remembers files; call it before reading them. It ignores empty paths.
+// Add records the current metadata of files. Call it before reading them. It ignores empty paths.
 func (f *Files) Add(paths ...string) {
 	if f.seen == nil {
 		f.generation = generation.Load()
@@ -39,7 +40,8 @@ func (f *Files) Add(paths ...string) {
 	}
 }
 
-// Changed reports whether the files must be read again. That is never so if one is a pipe, which can be read only once.
+// Changed reports whether the files must be read again. It always returns false if one of them is a pipe or another special
+// file, because a pipe can be read only once.
 func (f *Files) Changed() bool {
 	changed := f.generation != generation.Load()
 	for path, was := range f.seen {
@@ -59,8 +61,8 @@ func same(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode()
 }
 
-// Value is what was last read from files without an error, so a file that is half written or has a mistake changes
-// nothing. It is safe for concurrent use.
+// Value holds the result of the last successful read of some files, so a file that is half written or invalid has no effect.
+// It is safe for concurrent use.
 type Value[T any] struct {
 	what string
 	log  *slog.Logger
@@ -70,11 +72,12 @@ type Value[T any] struct {
 	checked time.Time
 	files   Files
 	value   T
-	failure string // of the last read
+	// failure is the error text of the last read. It is empty if that read succeeded.
+	failure string
 }
 
-// Watch calls read now, and again after a change of the files that read has added. what names them in the log, which
-// may be nil.
+// Watch calls read once, and returns a [Value] that calls it again when the files change. read must add the files that it
+// uses to its argument. The parameter what names the files in log messages. log may be nil.
 func Watch[T any](what string, log *slog.Logger, read func(*Files) (T, error)) (_ *Value[T], err error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -95,7 +98,8 @@ func (v *Value[T]) Current() T {
 		return v.value
 	}
 	v.checked = time.Now()
-	if v.files.Changed() || v.failure != "" { // a failure can pass without a change, for example after chown
+	// After a failure, read even unchanged files again, because a fix such as chown is not detected as a change.
+	if v.files.Changed() || v.failure != "" {
 		v.replace()
 	}
 	return v.value

@@ -8,12 +8,13 @@ import (
 // Transport is an HTTP transport that closes its idle connections on request.
 type Transport interface {
 	http.RoundTripper
-	// CloseIdleConnections is that of [http.Transport].
+	// CloseIdleConnections works like [http.Transport.CloseIdleConnections].
 	CloseIdleConnections()
 }
 
-// NewTransport is [Watch] for a transport that is built from CAs or credentials. After a change, requests use new
-// connections: an open one would present the old certificate even after its expiry. Running requests continue.
+// NewTransport returns a transport that is built again when its CA or credential files change; see [Watch]. After a change,
+// requests use new connections, because an open connection would keep using the old certificate even after it has expired.
+// Requests in flight continue.
 func NewTransport(what string, log *slog.Logger, build func(*Files) (Transport, error)) (Transport, error) {
 	var last Transport
 	value, err := Watch(what, log, func(files *Files) (Transport, error) {

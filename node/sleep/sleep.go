@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// For returns the context's error if that ends first.
+// For waits for the duration d and returns nil. If the context ends first, For returns the context's error.
 func For(ctx context.Context, d time.Duration) error {
 	if UnlessCalled(ctx, d, nil) {
 		return nil
@@ -14,7 +14,8 @@ func For(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// UnlessCalled also ends when it receives from a channel, which may be nil. It reports whether the time has passed.
+// UnlessCalled waits until the duration d has passed, the context ends, or it receives from the channel, which may be nil.
+// It reports whether the whole duration has passed.
 func UnlessCalled(ctx context.Context, d time.Duration, called <-chan struct{}) (byTime bool) {
 	select {
 	case <-time.After(d):

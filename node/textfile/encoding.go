@@ -14,19 +14,21 @@ import (
 // Mark is the byte-order mark in UTF-8.
 const Mark = "\ufeff"
 
-// invalid stands for bytes that are no character.
+// invalid stands for bytes that do not encode a character.
 const invalid rune = -1
 
 type encoding struct {
 	mark  string
-	unit  int // bytes
+	unit  int // unit is the size of a code unit in bytes.
 	order binary.ByteOrder
 }
 
-// encodingOf needs the first four bytes of a text.
+// encodingOf detects the encoding from the byte-order mark, and assumes UTF-8 if there is none. It needs the first four
+// bytes of the text.
 func encodingOf(start []byte) encoding {
 	for _, e := range [...]encoding{
-		{"\xff\xfe\x00\x00", 4, binary.LittleEndian}, // begins like the mark of UTF-16
+		// UTF-32 comes first, because its little-endian mark begins with the mark of UTF-16.
+		{"\xff\xfe\x00\x00", 4, binary.LittleEndian},
 		{"\x00\x00\xfe\xff", 4, binary.BigEndian},
 		{"\xff\xfe", 2, binary.LittleEndian},
 		{"\xfe\xff", 2, binary.BigEndian},
@@ -70,23 +72,25 @@ func (e *encoding) next(src []byte) (r rune, size int) {
 	return r, 4
 }
 
-// decoder converts one text to UTF-8. The decoders of x/text replace invalid bytes silently, which
+// decoder converts one text to UTF-8 and rejects invalid bytes. The decoders of x/text would replace them silently, which
 // would change a secret.
 type decoder struct {
 	transform.NopResetter
 	encoding
 
-	unixLines bool // CRLF and CR become LF
+	// unixLines converts CRLF and CR to LF.
+	unixLines bool
 	previous  rune
 	lines     int
 }
 
-// NewReader is Document for a stream of any length.
+// NewReader returns a reader that decodes a stream of any length in the same way as [Document].
 func NewReader(r io.Reader) io.Reader { return transform.NewReader(r, &decoder{unixLines: true}) }
 
-// all allocates once, to leave no copy of a secret.
+// all decodes a complete text. It allocates its buffer only once, so that no stray copy of a secret stays in memory.
 func (d *decoder) all(raw []byte) ([]byte, error) {
-	text := make([]byte, len(raw)*3/2+utf8.UTFMax) // two bytes of UTF-16 need up to three
+	// Two bytes of UTF-16 need up to three bytes in UTF-8.
+	text := make([]byte, len(raw)*3/2+utf8.UTFMax)
 	n, _, err := d.Transform(text, raw, true)
 	if err != nil {
 		clear(text)

@@ -30,8 +30,8 @@ func Quote(name string) string {
 	return fmt.Sprintf("(%d characters, not shown)", utf8.RuneCountInString(name))
 }
 
-// JSONError replaces an error of package json, which can quote the input, by the kind of fault and
-// its position in text. text is nil for a stream. The original is not wrapped.
+// JSONError replaces an error of package json, which can quote the input, with an error that gives only the kind of mistake
+// and its position in text. Pass nil as text for a stream. The original error is not wrapped.
 func JSONError(err error, text []byte) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && !strings.HasPrefix(syntax.Error(), "unexpected end") {
 		return fmt.Errorf("invalid JSON: unexpected character%s", position(text, syntax.Offset))
@@ -39,7 +39,8 @@ func JSONError(err error, text []byte) error {
 		return fmt.Errorf("unexpected end of JSON%s: the text is empty or incomplete", Line(text, len(bytes.TrimRight(text, " \t\r\n"))-1))
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		kind, _, _ := strings.Cut(wrong.Value, " ") // a number's digits follow
+		// For a number, Value continues with its digits, which must not be shown.
+		kind, _, _ := strings.Cut(wrong.Value, " ")
 		return fmt.Errorf("invalid JSON: unexpected %s for %s%s", kind, cmp.Or(wrong.Field, "the value"), position(text, wrong.Offset))
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
@@ -52,7 +53,7 @@ func JSONError(err error, text []byte) error {
 	return errors.New("invalid JSON: a value has the wrong format")
 }
 
-// Line returns " at line N" for an offset in the text, and nothing for one outside it.
+// Line returns " at line N" for an offset in the text. It returns an empty string if the offset is outside the text.
 func Line(text []byte, offset int) string {
 	if offset < 0 || offset >= len(text) {
 		return ""
@@ -74,7 +75,8 @@ func memberAt(text []byte, name string) int {
 	}
 }
 
-// ItemLine is Line for an item, from 0, of the list in a member of a valid JSON object.
+// ItemLine works like [Line] for an element of a JSON array. member is the name of the array in a valid JSON object, and
+// item is the index of the element, starting at 0.
 func ItemLine(text []byte, member string, item int) string {
 	start := memberAt(text, strconv.Quote(member))
 	if start < 0 {
@@ -93,7 +95,7 @@ func ItemLine(text []byte, member string, item int) string {
 	return Line(text, start+int(decoder.InputOffset())-len(value))
 }
 
-// position describes the last of the first count bytes.
+// position returns the line and column at which a parser stopped after reading count bytes.
 func position(text []byte, count int64) string {
 	if count < 1 || count > int64(len(text)) {
 		return ""
@@ -103,7 +105,7 @@ func position(text []byte, count int64) string {
 	return fmt.Sprintf(" at line %d, column %d", bytes.Count(before, []byte("\n"))+1, utf8.RuneCount(line)+1)
 }
 
-// YAMLError is JSONError for the YAML parsers.
+// YAMLError replaces an error of a YAML parser with an error that does not quote the input, as [JSONError] does for JSON.
 func YAMLError(err error) error {
 	text := err.Error()
 	where := ""

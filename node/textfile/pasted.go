@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// PasteHint returns what to add to an error about YAML that was copied from a page or chat, such as
-// "; line 3 is indented with a tab". It is empty if the text has no such trace.
+// PasteHint looks for signs that YAML was copied from a web page or a chat. It returns a hint to append to a parse error,
+// such as "; line 3 is indented with a tab", or an empty string.
 func PasteHint(text []byte) string {
 	n := 0
 	for line := range bytes.Lines(text) {

@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// PEM returns certificates or keys as package pem needs them, in new memory. Comments between the
+// PEM decodes a file with certificates or keys into new memory, in the form that package pem expects. Comments between the
 // blocks can be in any code page (RFC 7468). Errors wrap ErrEncoding.
 func PEM(raw []byte) ([]byte, error) {
 	text, err := Document(raw)
@@ -16,19 +16,20 @@ func PEM(raw []byte) ([]byte, error) {
 	case err == nil:
 	case bytes.Contains(raw, []byte("-----BEGIN ")):
 		text = raw
-	case raw[0] == 0x30: // an ASN.1 sequence
+	case raw[0] == 0x30:
+		// An ASN.1 sequence begins with this byte.
 		return nil, fmt.Errorf("%w: perhaps it is DER or PKCS #12: convert it to PEM with openssl", ErrEncoding)
 	default:
 		return nil, err
 	}
-	// Concatenated files have a mark before each block, and package pem would skip those blocks.
+	// Concatenated files can have a byte-order mark before each block, and package pem would skip those blocks.
 	return bytes.ReplaceAll(text, []byte(Mark), nil), nil
 }
 
-// ReadPEM returns the PEM in a file of at most MaxDocument. Errors name the file.
+// ReadPEM reads a file of at most MaxDocument bytes and decodes it with [PEM]. Errors name the file.
 func ReadPEM(name string) ([]byte, error) { return readWith(name, PEM) }
 
-// ReadAuthorities reads a file with at least one certificate.
+// ReadAuthorities reads the certificate authorities in a PEM file, which must contain at least one certificate.
 func ReadAuthorities(name string) (*x509.CertPool, error) {
 	text, err := ReadPEM(name)
 	if err != nil {
@@ -41,7 +42,7 @@ func ReadAuthorities(name string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// ReadKeyPair replaces tls.LoadX509KeyPair.
+// ReadKeyPair works like tls.LoadX509KeyPair, but accepts all encodings that [PEM] accepts.
 func ReadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 	certificate, err := ReadPEM(certificateFile)
 	if err != nil {

@@ -1,6 +1,6 @@
-// Package textfile reads the text that users provide: mnemonics, passwords, tokens, PEM, JSON and
-// YAML. Editors and shells save the same text in different encodings and line ends; all of them
-// must give the same result. Any file can contain a secret, so errors contain nothing of the text.
+// Package textfile reads the text that users provide: mnemonics, passwords, tokens, PEM, JSON and YAML. Editors and shells
+// save the same text with different encodings and line endings, and all of these must give the same result. Any file can
+// contain a secret, so errors do not quote the text.
 package textfile
 
 import (
@@ -11,11 +11,11 @@ import (
 	"os"
 )
 
-// Maximum file sizes in bytes.
+// These are the maximum file sizes in bytes.
 const (
-	// MaxSize is for a mnemonic or password.
+	// MaxSize is the limit for a mnemonic or a password.
 	MaxSize = 16 << 10
-	// MaxDocument is for PEM, JSON, YAML and INI.
+	// MaxDocument is the limit for PEM, JSON, YAML and INI files.
 	MaxDocument = 16 << 20
 )
 
@@ -26,10 +26,10 @@ var (
 	ErrEncoding = errors.New("the file is not text in UTF-8")
 )
 
-// Read returns the bytes of a file of at most MaxSize. The caller clears them.
+// Read returns the content of a file of at most MaxSize bytes. The caller clears the result.
 func Read(name string) ([]byte, error) { return ReadUpTo(name, MaxSize) }
 
-// ReadUpTo is Read with another limit.
+// ReadUpTo returns the content of a file of at most limit bytes. The caller clears the result.
 func ReadUpTo(name string, limit int) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -39,7 +39,7 @@ func ReadUpTo(name string, limit int) ([]byte, error) {
 	return ReadAll(f, name, limit)
 }
 
-// ReadAll is ReadUpTo for an open file.
+// ReadAll works like [ReadUpTo] for a file that is already open. The name is used in errors.
 func ReadAll(r io.Reader, name string, limit int) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
 	if err == nil && len(raw) > limit {
@@ -68,11 +68,11 @@ func Decode(raw []byte) ([]byte, error) {
 	return text, nil
 }
 
-// Document is Decode for the input of a parser: every line end becomes LF, and nothing is trimmed.
-// Errors wrap ErrEncoding.
+// Document decodes the input of a parser. It accepts the same encodings as [Decode], but converts every line ending to LF
+// and trims nothing. Errors wrap ErrEncoding.
 func Document(raw []byte) ([]byte, error) { return (&decoder{unixLines: true}).all(raw) }
 
-// ReadDocument returns the Document in a file of at most MaxDocument. Errors name the file.
+// ReadDocument reads a file of at most MaxDocument bytes and decodes it with [Document]. Errors name the file.
 func ReadDocument(name string) ([]byte, error) { return readWith(name, Document) }
 
 func readWith(name string, decode func([]byte) ([]byte, error)) ([]byte, error) {

@@ -10,9 +10,8 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 )
 
-// Continue starts a span in the context's trace; the caller ends it. Without a tracer or a
-// trace, it returns the context unchanged and a span that does nothing: only callers begin
-// traces.
+// Continue starts a span in the context's trace, and the caller ends that span. It never begins a new trace. If there is no
+// tracer or no trace, it returns the context unchanged and a span that does nothing.
 func Continue(ctx context.Context, t trace.Tracer, name string, options ...trace.SpanStartOption) (context.Context, trace.Span) {
 	if t == nil || !trace.SpanContextFromContext(ctx).IsValid() {
 		return ctx, noop.Span{}
@@ -20,8 +19,8 @@ func Continue(ctx context.Context, t trace.Tracer, name string, options ...trace
 	return t.Start(ctx, name, options...)
 }
 
-// End ends a span. It records the reason but not the error's text, which can contain data
-// of a request.
+// End ends a span. If err is not nil, it records the reason. It does not record the error's text, which can contain data of
+// a request.
 func End(span trace.Span, err error, reason string) {
 	if err != nil && span.IsRecording() {
 		span.SetStatus(codes.Error, reason)
@@ -34,7 +33,7 @@ func Accept(ctx context.Context, header http.Header) context.Context {
 	return propagation.TraceContext{}.Extract(ctx, propagation.HeaderCarrier(header))
 }
 
-// TraceID returns the context's trace ID, empty without a trace.
+// TraceID returns the context's trace ID, or an empty string if the context has no trace.
 func TraceID(ctx context.Context) string {
 	if s := trace.SpanContextFromContext(ctx); s.IsValid() {
 		return s.TraceID().String()

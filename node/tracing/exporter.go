@@ -16,12 +16,14 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// exporter counts the spans that the OTLP exporter delivered or dropped. The log says when losses begin and end.
+// exporter counts the spans that the OTLP exporter delivered or dropped. It logs when exports begin to fail and when they
+// recover.
 type exporter struct {
 	sdktrace.SpanExporter
-	log     *slog.Logger
-	spans   *prometheus.CounterVec
-	failing bool // ExportSpans is not called concurrently
+	log   *slog.Logger
+	spans *prometheus.CounterVec
+	// failing needs no lock, because the SDK never calls ExportSpans concurrently.
+	failing bool
 }
 
 func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter, error) {
@@ -71,5 +73,5 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpa
 			e.log.Info("trace export recovered")
 		}
 	}
-	return nil // logged above
+	return nil // A failure was already logged above.
 }

@@ -7,10 +7,10 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Origin is the request that caused something.
+// Origin identifies the request that caused some work.
 type Origin struct {
 	RequestID string
-	// Span of the request, invalid if it was not traced.
+	// Span identifies the request's span. It is invalid if the request was not traced.
 	Span trace.SpanContext
 }
 
@@ -22,18 +22,18 @@ func (o Origin) Context(ctx context.Context) context.Context {
 	return trace.ContextWithRemoteSpanContext(ctx, o.Span)
 }
 
-// Origins maps objects ([Pod] or [Cloud]) to the last request that caused work for them.
-// They are in the memory of the leader that proposed the command, whose controllers do the
-// work; the next leader does not know them. The oldest are dropped first. It is safe for
-// concurrent use; nil is empty.
+// Origins maps objects ([Pod] or [Cloud]) to the last request that caused work for them. The map exists only in the memory
+// of the leader that proposed the command, so the next leader does not know these origins. When the map is full, the oldest
+// object is dropped. It is safe for concurrent use, and a nil *Origins is empty.
 type Origins struct {
 	mu    sync.Mutex
 	known map[string]Origin
-	order []string // ring of the objects in known
+	// order is a ring buffer of the objects in known. When it is full, next is the index of the oldest object.
+	order []string
 	next  int
 }
 
-// maxOrigins bounds the memory; each takes some hundred bytes.
+// maxOrigins bounds the memory of the map. Each entry takes a few hundred bytes.
 const maxOrigins = 8192
 
 // NewOrigins returns an empty map.
@@ -58,7 +58,7 @@ func (o *Origins) Note(object string, by Origin) {
 	o.known[object] = by
 }
 
-// Of returns the request of an object, zero if unknown.
+// Of returns the last request that caused work for an object, or the zero value if none is known.
 func (o *Origins) Of(object string) Origin {
 	if o == nil {
 		return Origin{}
@@ -68,8 +68,8 @@ func (o *Origins) Of(object string) Origin {
 	return o.known[object]
 }
 
-// Pod returns the object of a pod; name is NAMESPACE/NAME.
+// Pod returns the key of a pod in [Origins]. name has the form NAMESPACE/NAME.
 func Pod(name string) string { return "pod/" + name }
 
-// Cloud returns the object of a logical cloud.
+// Cloud returns the key of a logical cloud in [Origins].
 func Cloud(project, name string) string { return "cloud/" + project + "/" + name }

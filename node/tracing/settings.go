@@ -14,7 +14,7 @@ import (
 // ErrConfig is wrapped by errors of flags and environment variables.
 var ErrConfig = errors.New("tracing")
 
-// settings of the exporter, from the variables in the OpenTelemetry specification
+// settings configures the exporter. The values come from the environment variables in the OpenTelemetry specification
 // ("OpenTelemetry Protocol Exporter").
 type settings struct {
 	url     string
@@ -28,10 +28,11 @@ const (
 	defaultTimeout = 10 * time.Second
 )
 
-// readSettings returns nil if no spans are exported. endpoint takes precedence over the
-// variables.
+// readSettings reads the exporter's settings, and returns nil if no spans are to be exported. endpoint takes precedence over
+// the environment variables.
 func readSettings(endpoint string, env func(string) string) (*settings, error) {
-	of := func(name string) string { // for traces, or for all signals
+	// A variable for traces takes precedence over the variable for all signals.
+	of := func(name string) string {
 		if v := env("OTEL_EXPORTER_OTLP_TRACES_" + name); v != "" {
 			return v
 		}
@@ -44,7 +45,8 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 	case endpoint != "":
 		s.url = joined(endpoint)
 	case env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") != "":
-		s.url = env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") // used as it is, according to the specification
+		// The specification says that this URL is used without appending a path.
+		s.url = env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
 	case env("OTEL_EXPORTER_OTLP_ENDPOINT") != "":
 		s.url = joined(env("OTEL_EXPORTER_OTLP_ENDPOINT"))
 	default:
@@ -52,7 +54,8 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 	}
 	u, err := url.Parse(s.url)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("%w: the endpoint must be an http or https URL with a host", ErrConfig) // the URL may contain a password
+		// The error omits the URL, which may contain a password.
+		return nil, fmt.Errorf("%w: the endpoint must be an http or https URL with a host", ErrConfig)
 	}
 	if p := of("PROTOCOL"); p != "" && p != "http/protobuf" {
 		return nil, fmt.Errorf("%w: protocol %q: must be http/protobuf", ErrConfig, p)
@@ -68,7 +71,8 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	if password, _ := u.User.Password(); u.User != nil && s.headers["Authorization"] == "" { // the exporter drops them from the URL
+	// The exporter ignores a user name and password in the URL, so send them as a header.
+	if password, _ := u.User.Password(); u.User != nil && s.headers["Authorization"] == "" {
 		s.headers["Authorization"] = "Basic " + base64.StdEncoding.EncodeToString([]byte(u.User.Username()+":"+password))
 	}
 	return s, nil
@@ -76,8 +80,8 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 
 func joined(base string) string { return strings.TrimSuffix(base, "/") + tracesPath }
 
-// parseHeaders reads name=value,…, percent-encoded. Errors do not repeat the text, which
-// may contain an API key.
+// parseHeaders parses a comma-separated list of NAME=VALUE pairs with percent-encoded values. Errors do not repeat the text,
+// which may contain an API key.
 func parseHeaders(text string) (map[string]string, error) {
 	headers := make(map[string]string)
 	for _, pair := range strings.Split(text, ",") {

@@ -18,11 +18,11 @@ type Config struct {
 	// Endpoint is the base URL of an OTLP/HTTP receiver. If it is empty, the variables
 	// OTEL_EXPORTER_OTLP_… apply; without them no spans are created.
 	Endpoint string
-	// Version of the program and Node, the node's name, identify the process.
+	// Version is the program's version, and Node is the node's name. They identify the process in its spans.
 	Version, Node string
 	Logger        *slog.Logger
-	// Env reads environment variables; nil is os.Getenv. The SDK reads those for sampler,
-	// batches and resource itself.
+	// Env reads environment variables. If it is nil, os.Getenv is used. The SDK reads the variables for sampling, batching and
+	// the resource directly from the process environment.
 	Env func(string) string
 }
 
@@ -56,7 +56,7 @@ func New(ctx context.Context, cfg Config) (*Tracing, error) {
 	return &Tracing{provider: provider, exporter: e}, nil
 }
 
-// Tracer returns nil if no spans are exported.
+// Tracer returns the tracer of this process, or nil if no spans are exported.
 func (t *Tracing) Tracer() trace.Tracer {
 	if t.provider == nil {
 		return nil
@@ -75,7 +75,7 @@ func (t *Tracing) Register(r prometheus.Registerer) error {
 	return nil
 }
 
-// Stop exports remaining spans until the context ends.
+// Stop exports the remaining spans. It gives up when the context ends.
 func (t *Tracing) Stop(ctx context.Context) error {
 	if t.provider == nil {
 		return nil

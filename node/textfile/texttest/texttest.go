@@ -16,7 +16,7 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// Forms returns a text as editors and shells save it, by the name of the form.
+// Forms returns the text in each encoding and with each line ending that editors and shells use, by the name of the form.
 func Forms(t testing.TB, text string) map[string]string {
 	t.Helper()
 	text = strings.TrimSuffix(text, "\n") + "\n"
@@ -44,7 +44,7 @@ func File(t testing.TB, content string) string {
 	return path
 }
 
-// The marked secrets of Broken.
+// Broken puts these recognizable secrets into its files, and Leaks searches for them.
 const (
 	marked       = "Zq7xKw9vJm3pRt5yHn8bLc2d"
 	markedNumber = "9182736455463728190918273645"
@@ -89,8 +89,8 @@ func Broken() map[string]string {
 	return files
 }
 
-// Leaks reports whether output contains the start of a marked secret of Broken: as text,
-// hexadecimal, base64 or decimal bytes, or its first character as package json quotes it.
+// Leaks reports whether output contains the start of a secret from [Broken] as text, hexadecimal, base64 or decimal bytes.
+// It also looks for the secret's first character in the form in which package json quotes it.
 func Leaks(output string) bool {
 	start := []byte(marked[:6])
 	for _, trace := range []string{
