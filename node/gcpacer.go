@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	runtimemetrics "runtime/metrics"
-	"sync"
 )
 
 const (
@@ -15,13 +14,10 @@ const (
 	mostPercent  = 1600
 )
 
-var hugePages sync.Once
-
 // PaceGarbageCollection lets at least 128 MiB of garbage accumulate before a collection. Go
 // would collect after 4 MiB, and a node with a small state would spend a fifth of its time
-// on that. GOMEMLIMIT still applies, and GOGC takes precedence. It also asks for huge pages.
+// on that. GOMEMLIMIT still applies, and GOGC takes precedence.
 func PaceGarbageCollection() {
-	hugePages.Do(askForHugePages)
 	if os.Getenv("GOGC") == "" {
 		(&pacer{percent: usualPercent}).look()
 	}
