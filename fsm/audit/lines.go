@@ -46,15 +46,25 @@ func (l Line) Encode() ([]byte, error) { return l.Append(nil) }
 
 // Append appends what [Line.Encode] returns.
 func (l Line) Append(to []byte) ([]byte, error) {
-	if l.Gap == nil {
-		to, err := appendRecord(to, l.Record)
-		return append(to, '\n'), err
-	}
-	text, err := json.Marshal(gapLine{l.Gap})
+	text, err := json.Marshal(l.value())
 	if err != nil {
-		return nil, fmt.Errorf("encode a gap of audit records: %w", err)
+		return nil, fmt.Errorf("encode a line of an audit file: %w", err)
 	}
-	return append(append(to, text...), '\n'), nil
+	to = append(to, text...)
+	return append(to, '\n'), nil
+}
+
+// value returns what is written as JSON. A record without a caller has an empty object instead of
+// null, because [ParseLine] accepts only one spelling of each record.
+func (l Line) value() any {
+	if l.Gap != nil {
+		return gapLine{l.Gap}
+	}
+	r := *l.Record
+	if r.Caller == nil {
+		r.Caller = map[string]string{}
+	}
+	return r
 }
 
 // ParseLine reads a line without its line break. Its JSON must be exactly what [Line.Encode]

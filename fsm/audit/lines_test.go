@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -100,29 +101,23 @@ func FuzzReadLines(f *testing.F) {
 	})
 }
 
-// Existing files and programs that read them have this format.
-func TestRecordsAreWrittenAsEncodingJSONDoes(t *testing.T) {
+// ParseLine accepts only the bytes that Encode writes. If a Go release escaped text in another way,
+// existing files could no longer be verified.
+func TestRecordsAreWrittenAsInExistingFiles(t *testing.T) {
 	t.Parallel()
-	text := rapid.OneOf(
-		rapid.StringMatching(`[ -~]{0,40}`), rapid.String(),
-		rapid.Map(rapid.SliceOf(rapid.Byte()), func(b []byte) string { return string(b) }),
-		rapid.SampledFrom([]string{"", `"`, `\`, "<b>&", "\u2028\u2029", "\x00\x1f\x7f", "é", "\xff", "a\tb\n"}),
-	)
-	rapid.Check(t, func(t *rapid.T) {
-		r := Record{
-			Seq: rapid.Uint64().Draw(t, "seq"), Index: rapid.Uint64().Draw(t, "index"), Term: rapid.Uint64().Draw(t, "term"),
-			Version: rapid.Uint32().Draw(t, "version"), WallMs: rapid.Int64().Draw(t, "wallMs"),
-			Caller:    rapid.MapOfN(text, text, -1, 7).Draw(t, "caller"),
-			RequestID: text.Draw(t, "request"), Action: text.Draw(t, "action"), Object: text.Draw(t, "object"),
-			Outcome: text.Draw(t, "outcome"), Detail: text.Draw(t, "detail"),
-			Hash: rapid.SliceOfN(rapid.Byte(), 0, 33).Draw(t, "hash"),
-		}
-		want, err := json.Marshal(r)
-		require.NoError(t, err)
-		got, err := Line{Record: &r}.Append([]byte("before "))
-		require.NoError(t, err)
-		require.Equal(t, "before "+string(want)+"\n", string(got))
-	})
+	r := Record{
+		Seq: math.MaxUint64, Index: 2, Term: 3, Version: Version, WallMs: -4,
+		Caller:    map[string]string{CallerRole: "admin", "<other>": "", CallerName: "é"},
+		RequestID: `"\/`, Action: "<b>&", Object: "\u2028\u2029", Outcome: "\xff",
+		Detail: "\x00\b\t\n\f\r\x1f\x7f", Hash: Hash{0xab, 0x01},
+	}
+	want := `{"seq":18446744073709551615,"index":2,"term":3,"version":1,"wallMs":-4,` +
+		`"caller":{"\u003cother\u003e":"","name":"é","role":"admin"},` +
+		`"requestId":"\"\\/","action":"\u003cb\u003e\u0026","object":"\u2028\u2029","outcome":"\ufffd",` +
+		`"detail":"\u0000\b\t\n\f\r\u001f` + "\x7f" + `","hash":"0xab01"}`
+	got, err := Line{Record: &r}.Append([]byte("before "))
+	require.NoError(t, err)
+	require.Equal(t, "before "+want+"\n", string(got))
 }
 
 func TestEveryFieldOfARecordIsWritten(t *testing.T) {
