@@ -89,6 +89,7 @@ linters:
             - {pkg: github.com/keysteward/keysteward/fsm/fsmtest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/clouds/emcotest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/logtest, desc: "only tests may import it"}
+            - {pkg: github.com/keysteward/keysteward/node/rafttest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/textfile/texttest, desc: "only tests may import it"}
         # When keys may move, and what is signed, depend on the arguments alone.
         pure:

@@ -32,7 +32,7 @@ func TestQueuedCommandsAreNotApplied(t *testing.T) {
 // A rolling restart continues when a node is ready, and may make it the leader.
 func TestRestartedNodeIsCaughtUpOnlyWithItsState(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts)
+	c := newCluster(t, 3)
 	const writes = 500
 	for i := range writes {
 		c.done(strconv.Itoa(i))

@@ -42,7 +42,7 @@ func (h *heldLog) StoreLogs(logs []*raft.Log) error {
 func holdLeader(t *testing.T, size int) (c *testCluster, leader *member, release func()) {
 	t.Helper()
 	logs := map[*member]*heldLog{}
-	c = newCluster(t, size, longTimeouts, func(m *member) {
+	c = newCluster(t, size, func(m *member) {
 		m.cfg.wrapLog = func(l raft.LogStore) raft.LogStore { logs[m] = newHeldLog(l); return logs[m] }
 	})
 	c.done("first")

@@ -25,7 +25,7 @@ const probe = "probe-of-a-damaged-entry"
 // usedFolder returns the data folder of a stopped member with snapshots.
 func usedFolder(t *testing.T) (path string) {
 	t.Helper()
-	c := newCluster(t, 1, longTimeouts)
+	c := newCluster(t, 1)
 	m := c.members[0]
 	for i := range 30 {
 		c.done("early-" + strconv.Itoa(i))

@@ -132,7 +132,7 @@ keysteward_disk_low 1
 func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	unfit := map[string]*atomic.Bool{}
-	c := newCluster(t, 3, longTimeouts, func(m *member) {
+	c := newCluster(t, 3, func(m *member) {
 		bad := new(atomic.Bool)
 		unfit[m.cfg.Name], m.cfg.diskInterval = bad, 20*time.Millisecond
 		m.cfg.Unfit = func() string {
@@ -181,7 +181,7 @@ func TestDiskIsFull(t *testing.T) {
 	for name, leads := range map[string]bool{"of the leader": true, "of a follower": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, 3, longTimeouts, func(m *member) {
+			c := newCluster(t, 3, func(m *member) {
 				if m.cfg.Name == "n1" {
 					m.cfg.DataDir, m.cfg.MinFreeDisk = tmpfs(t, "4m"), -1
 				}

@@ -13,7 +13,7 @@ import (
 // A node whose state differs from the majority's stops with an error. The others continue.
 func TestNodeThatDiffersStops(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts)
+	c := newCluster(t, 3)
 	lead := c.leader()
 	propose := func(cmd *fsmpb.Command) {
 		t.Helper()

@@ -74,7 +74,7 @@ func TestLeaderStopsWithoutItsDataFolder(t *testing.T) {
 	for name, lose := range lossesOfFolder {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, 3, longTimeouts, func(m *member) {
+			c := newCluster(t, 3, func(m *member) {
 				m.cfg.DataDir, m.cfg.diskInterval = filepath.Join(t.TempDir(), "data"), 50*time.Millisecond
 			})
 			c.done("before")
@@ -121,7 +121,7 @@ func TestDataFolderOfHealthyNodeIsNotLost(t *testing.T) {
 	data := t.TempDir()
 	link := filepath.Join(t.TempDir(), "link")
 	require.NoError(t, os.Symlink(data, link))
-	c := newCluster(t, 1, longTimeouts, func(m *member) { m.cfg.DataDir = link })
+	c := newCluster(t, 1, func(m *member) { m.cfg.DataDir = link })
 	m := c.members[0]
 	for i := range 3 {
 		c.done("entry")

@@ -19,11 +19,15 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	rafttest.RunManyAtOnce()
+	goleak.VerifyTestMain(m)
+}
 
-const patience = 20 * time.Second // enough for a busy machine
+const patience = rafttest.Patience
 
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
@@ -115,7 +119,7 @@ func newMember(t *testing.T, w *wires, name string) *member {
 	m := &member{t: t, wires: w, sealer: &fakeSealer{}, journal: &logtest.Log{}, address: "127.0.0.1:0"}
 	m.cfg = Config{
 		Name: name, DataDir: t.TempDir(), APIAdvertise: "http://" + name + ".test",
-		HeartbeatTimeout: 150 * time.Millisecond, ElectionTimeout: 150 * time.Millisecond, LeaseTimeout: 75 * time.Millisecond,
+		HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
 		TickInterval: time.Hour, CommitTimeout: 10 * time.Second,
 		Sealer: m.sealer, Logger: slog.New(slog.NewTextHandler(m.journal, nil)),
 	}
@@ -262,11 +266,6 @@ func (c *testCluster) done(id string) {
 		_, err := c.leader().Propose(ctx, write(id))
 		return err == nil
 	})
-}
-
-// longTimeouts sets long timeouts, so that a busy machine causes no elections.
-func longTimeouts(m *member) {
-	m.cfg.HeartbeatTimeout, m.cfg.ElectionTimeout, m.cfg.LeaseTimeout = time.Second, time.Second, 500*time.Millisecond
 }
 
 func isAny(err error, targets ...error) bool {

@@ -12,7 +12,7 @@ import (
 // A command above the feature level is not logged, because it would stop nodes of older versions.
 func TestCommandAboveTheLevelIsNotLogged(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, longTimeouts)
+	c := newCluster(t, 1)
 	lead := c.leader()
 	confirm := func() *fsmpb.Command {
 		return &fsmpb.Command{Body: &fsmpb.Command_ConfirmToken{ConfirmToken: &fsmpb.ConfirmToken{Id: "none"}}}

@@ -59,7 +59,7 @@ func TestRaftLoggerWhileLeaving(t *testing.T) {
 // An orderly stop logs no errors.
 func TestLeavingLogsNoErrors(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts)
+	c := newCluster(t, 3)
 	c.done("x")
 	c.agree()
 	var all sync.WaitGroup

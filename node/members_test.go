@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
 	"github.com/keysteward/keysteward/node/raftlog"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 func TestNameOf(t *testing.T) {
@@ -39,7 +40,7 @@ func (m *member) configuration() Configuration {
 // Members are added and removed one by one. Changes based on an outdated configuration are rejected.
 func TestMembersChange(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts)
+	c := newCluster(t, 3)
 	l := c.leader()
 	c.done("before")
 	more := newMember(t, c.wires, "n4")
@@ -86,7 +87,7 @@ func TestMembersChange(t *testing.T) {
 // The configuration's index survives a snapshot and the truncation of the log.
 func TestMembersIndexOfASnapshot(t *testing.T) {
 	t.Parallel()
-	m := newCluster(t, 1, longTimeouts).members[0]
+	m := newCluster(t, 1).members[0]
 	eventually(t, "it leads", func() bool { return m.Status().IsLeader })
 	index := m.configuration().Index
 	require.Positive(t, index)
@@ -104,7 +105,7 @@ func TestMembersIndexOfASnapshot(t *testing.T) {
 // A leader transfers leadership only to members that can lead.
 func TestTransferLeadership(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts)
+	c := newCluster(t, 3)
 	l := c.leader()
 	c.done("before")
 	require.ErrorIs(t, l.TransferLeadership(t.Context(), func(string) bool { return false }), errNoCandidate)
@@ -197,6 +198,7 @@ func TestMemberWithANewAddressIsFound(t *testing.T) {
 	}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		m := newMember(t, c.wires, name)
+		m.cfg.rpcTimeout = 2 * rafttest.HeartbeatTimeout // the program at the old address never answers
 		open(m)
 		c.members = append(c.members, m)
 		servers = append(servers, raft.Server{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(name + ".test:8300")})

@@ -20,12 +20,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+//nolint:paralleltest // encoding the large commands would delay the heartbeats of other tests
 func TestWaitingCommandsShareAnEntry(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, func(m *member) { // encoding the large commands can delay heartbeats by a second
-		m.cfg.HeartbeatTimeout, m.cfg.ElectionTimeout, m.cfg.LeaseTimeout = 4*time.Second, 4*time.Second, 2*time.Second
-	})
-	leader := c.leader()
+	c, leader := withoutTimeouts(t, 3)
 	before := leader.raft.LastIndex()
 	const writers = 400
 	large := strings.Repeat("x", MaxCommandBytes)
@@ -220,7 +217,7 @@ func TestOutcomes(t *testing.T) {
 // Waiting reads share one barrier, and include all acknowledged writes.
 func TestBarrier(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts)
+	c := newCluster(t, 3)
 	leader := c.leader()
 	var written, readers atomic.Int64
 	before := leader.raft.LastIndex()

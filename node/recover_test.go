@@ -30,7 +30,7 @@ func (m *member) recover(address string) (Recovered, error) {
 // becomes the only member, keeps its state under a higher term, and accepts new members.
 func TestRecoverFromLostQuorum(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts)
+	c := newCluster(t, 3)
 	c.done("before")
 	require.NoError(t, c.leader().raft.Snapshot().Error())
 	for i := range 5 {
@@ -97,7 +97,7 @@ func err2[T any](_ T, err error) error { return err }
 // An interrupted recovery can be repeated, and the node could also start without it.
 func TestRecoverAgain(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, longTimeouts)
+	c := newCluster(t, 1)
 	c.done("kept")
 	m := c.members[0]
 	m.down()
@@ -128,7 +128,7 @@ func TestWhatCanNotBeRecovered(t *testing.T) {
 	_, err = m.recover("")
 	require.ErrorIs(t, err, ErrNoData, "a node that was never part of a cluster")
 
-	c := newCluster(t, 1, longTimeouts)
+	c := newCluster(t, 1)
 	c.done("x")
 	m = c.members[0]
 	m.down()
@@ -145,7 +145,7 @@ func TestWhatCanNotBeRecovered(t *testing.T) {
 // An entry of an unknown kind stops a recovery, as it stops a node.
 func TestRecoverRejectsUnknownEntries(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, longTimeouts)
+	c := newCluster(t, 1)
 	c.done("x")
 	m := c.leader()
 	_ = m.raft.Apply([]byte{0xff}, patience).Error()

@@ -247,7 +247,7 @@ func TestTrapWipedDiskUnderTheSameName(t *testing.T) {
 // election. The node stops such a leader and reports the reason.
 func TestTrapTransferThatHangs(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts, func(m *member) { m.cfg.CommitTimeout, m.cfg.rpcTimeout = time.Second, time.Minute })
+	c := newCluster(t, 3, func(m *member) { m.cfg.CommitTimeout, m.cfg.rpcTimeout = time.Second, time.Minute })
 	old := c.leader()
 	heir, third := c.others(old)[0], c.others(old)[1]
 	g := newGate()

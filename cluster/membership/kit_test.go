@@ -17,11 +17,15 @@ import (
 	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	rafttest.RunManyAtOnce()
+	goleak.VerifyTestMain(m)
+}
 
-const patience = 20 * time.Second // for busy machines
+const patience = rafttest.Patience
 
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
@@ -113,8 +117,7 @@ func (p *testNode) open() {
 	var err error
 	p.node, err = node.Open(node.Config{
 		Name: p.name, DataDir: p.folder, APIAdvertise: p.api, Sealer: openSealer{}, Logger: log,
-		// Longer than usual, so that leaders stay on busy machines.
-		HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaseTimeout: 500 * time.Millisecond,
+		HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
 	}, p.link)
 	require.NoError(p.t, err)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/link"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -289,7 +290,7 @@ func lead(t *testing.T, folder string, v *Sealer, duties ...node.Controller) *no
 	require.NoError(t, err)
 	n, err := node.Open(node.Config{
 		Name: "n1", DataDir: folder, APIAdvertise: "http://n1.test", Sealer: v,
-		HeartbeatTimeout: 100 * time.Millisecond, ElectionTimeout: 100 * time.Millisecond, LeaseTimeout: 50 * time.Millisecond,
+		HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
 		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	}, link)
 	require.NoError(t, err)

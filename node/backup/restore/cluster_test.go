@@ -26,6 +26,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup/create"
 	"github.com/keysteward/keysteward/node/backup/restore"
 	"github.com/keysteward/keysteward/node/link"
+	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/seal"
 )
 
@@ -74,7 +75,7 @@ func bootstrap(t *testing.T, keks ...seal.KEK) *cluster {
 		dir := t.TempDir()
 		m.Node, err = node.Open(node.Config{
 			Name: fmt.Sprintf("n%d", i), DataDir: dir, APIAdvertise: "http://x", Sealer: m.sealer, Logger: slog.New(slog.DiscardHandler),
-			HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaseTimeout: 500 * time.Millisecond,
+			HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
 		}, link)
 		require.NoError(t, err)
 		m.restorer = restore.New(dir, nil)

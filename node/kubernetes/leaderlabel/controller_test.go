@@ -26,6 +26,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 const (
@@ -183,7 +184,10 @@ func TestLabelFollowsTheLeader(t *testing.T) {
 		name := fmt.Sprintf("ks-%d", i)
 		link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
 		require.NoError(t, err)
-		n, err := node.Open(node.Config{Name: name, DataDir: t.TempDir(), Sealer: openSealer{}}, link)
+		n, err := node.Open(node.Config{
+			Name: name, DataDir: t.TempDir(), Sealer: openSealer{},
+			HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
+		}, link)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = n.Close() })
 		nodes[name] = n

@@ -1,0 +1,31 @@
+// Package rafttest has the settings of all tests that run real Raft in their own process.
+package rafttest
+
+import (
+	"flag"
+	"time"
+)
+
+// These timeouts are long enough that a busy machine causes no election. A test that must not see
+// any election sets longer ones and elects its leader itself. No test sets shorter ones.
+const (
+	HeartbeatTimeout = time.Second
+	ElectionTimeout  = HeartbeatTimeout
+	LeaseTimeout     = HeartbeatTimeout / 2
+)
+
+// Patience is how long a test waits for a condition before it fails.
+const Patience = time.Minute
+
+// parallelTests is how many tests run at the same time. With twice as many, the clusters of package
+// membership need more processor time than a busy machine gives them, and lose their leaders.
+const parallelTests = "6"
+
+// RunManyAtOnce changes the default of -parallel, which is the number of processors. That number is
+// too low for tests that spend most of their time waiting for elections. Call it in TestMain.
+func RunManyAtOnce() {
+	err := flag.Set("test.parallel", parallelTests)
+	if err != nil {
+		panic(err)
+	}
+}
