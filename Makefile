@@ -35,13 +35,18 @@ demo: build ## like run, but in a temporary folder, and stop when done; exit cod
 build: setup ## bin/keysteward and bin/keysteward-local
 	@scripts/build '$(VERSION)'
 
+.PHONY: test-fast
+test-fast: setup ## the tests of packages that start no process and write no file; ARGS=-v adds flags
+	@scripts/test-fast $(ARGS)
+
 .PHONY: test
 test: setup ## the tests to run before a commit: all packages, and a cluster whose leader is killed
 	@scripts/apt-install swtpm swtpm
 	@scripts/tool keysteward keysteward-local >/dev/null
 	@echo "testing (first run: a few minutes to compile the tests)"
 	@# `make lint` runs vet; here it would first check all dependencies.
-	@go test -tags quick -vet=off -timeout 10m $(or $(ARGS),./...)
+	@# Many tests wait for timeouts, so two more packages run at a time than there are processors.
+	@go test -tags quick -vet=off -p $$(($$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 2)) -timeout 10m $(or $(ARGS),./...)
 
 .PHONY: test-more
 test-more: setup ## the long tests: crashes, chaos, upgrades, Kubernetes, data races, fuzzing
