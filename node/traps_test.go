@@ -254,7 +254,7 @@ func TestTrapWipedDiskUnderTheSameName(t *testing.T) {
 // election. The node stops such a leader and reports the reason.
 func TestTrapTransferThatHangs(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, longTimeouts, func(m *member) {
+	c := newCluster(t, 3, func(m *member) {
 		m.cfg.CommitTimeout = time.Second
 		m.cfg.rpcTimeout = time.Minute
 	})
