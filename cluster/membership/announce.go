@@ -26,9 +26,9 @@ type announcement struct {
 	Name string `json:"name"`
 	Raft string `json:"raft"`
 	API  string `json:"api"`
-	// Terms are its deposit settings, empty if it makes no deposits.
+	// Terms are the member's deposit settings. They are empty if it makes no deposits.
 	Terms string `json:"terms,omitempty"`
-	// Keys are its key-encryption keys: IDs and, where they exist, public parts.
+	// Keys describes the member's key-encryption keys by their IDs and, where they exist, their public parts.
 	Keys []announcedKey `json:"keys,omitempty"`
 }
 
@@ -106,7 +106,7 @@ var (
 	errAnnouncement = errors.New("malformed announcement")
 )
 
-// Limits of an announcement: bytes, and number of keys.
+// These are the limits of an announcement. maxKeys is a number of keys, and the others are in bytes.
 const (
 	maxURL    = 2048
 	maxTerms  = 1024
@@ -116,8 +116,8 @@ const (
 
 var keyID = regexp.MustCompile(`^[a-z]{1,16}:[0-9a-f]{8,64}$`)
 
-// check protects callers, whose Location headers contain the URL, and terminals, which show the
-// settings.
+// check validates an announcement. The URL is later sent to API clients in Location headers, and the deposit settings are
+// shown in terminals, so neither may contain arbitrary text.
 func (a announcement) check() error {
 	u, err := url.Parse(a.API)
 	if err != nil || len(a.API) > maxURL || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
@@ -168,7 +168,8 @@ func (p *peers) authenticate(ctx context.Context, a announcement) error {
 	return fmt.Errorf("announce %.100q: %w", a.ID, errNotMember)
 }
 
-// recordMember accepts only members, since callers send their credentials to the recorded URL.
+// recordMember proposes the record for an announcement. It accepts only members of the Raft configuration, since API clients
+// send their credentials to the recorded URL.
 func (p *peers) recordMember(ctx context.Context, a announcement) error {
 	if err := a.check(); err != nil {
 		return err

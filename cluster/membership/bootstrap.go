@@ -14,13 +14,14 @@ import (
 	"github.com/keysteward/keysteward/node/pki"
 )
 
-// Peer is a founding member.
+// Peer is a founder: one of the members with which the cluster is bootstrapped.
 type Peer struct {
 	Name string
-	Raft string // host:port
+	// Raft is the peer's address, in the form host:port.
+	Raft string
 }
 
-// ParsePeers parses NAME=HOST:PORT and sorts by ordinal: n2 before n10.
+// ParsePeers parses entries of the form NAME=HOST:PORT. It sorts them by ordinal, so that n2 comes before n10.
 func ParsePeers(list []string) ([]Peer, error) {
 	peers := make([]Peer, 0, len(list))
 	for _, text := range list {
@@ -40,7 +41,7 @@ func ParsePeers(list []string) ([]Peer, error) {
 	return peers, nil
 }
 
-// describe returns text that members compare: equal lists give equal text.
+// describe formats a list of founders as text, which members compare to verify that their lists are equal.
 func describe(founders []Peer) string {
 	list := make([]string, len(founders))
 	for i, f := range founders {
@@ -53,11 +54,13 @@ func (p *peers) isFounder() bool {
 	return slices.ContainsFunc(p.founders, func(f Peer) bool { return f.Name == p.node.Name() })
 }
 
-// bootstrap bootstraps the cluster once all founders answered that they have no state, on the one with
-// the lowest ordinal only. An unreachable founder means waiting. One with state means that a
-// cluster exists, so a first node that lost its disk joins it and never creates a second one. All
-// founders must have the same list, or two nodes could each be the first. Other nodes that match
-// the pattern are asked too: a cluster that grew may no longer have any of its founders.
+// bootstrap creates the cluster once all founders have answered that they have no state. Only the founder with the lowest
+// ordinal does that. The result says what this node is waiting for.
+//
+// While a founder is unreachable, bootstrap waits. If a founder has state, a cluster already exists, and this node asks to
+// join it. So a first node that lost its disk never creates a second cluster. All founders must have the same list of
+// founders, because otherwise two nodes could each consider themselves the first. Other nodes that match the pattern are
+// asked too, because a cluster that has grown may no longer contain any of its founders.
 func (s *discovery) bootstrap(ctx context.Context) (waiting string, err error) {
 	v := s.survey(ctx)
 	f := v.decide()
@@ -90,8 +93,8 @@ func describeFailure(err error) string {
 		}
 		return fmt.Sprintf("does not answer: DNS lookup of %s failed (%s)", dns.Name, dns.Err)
 	}
-	if said, ok := errors.AsType[errorResponse](err); ok {
-		return "rejected the request: " + said.Error()
+	if response, ok := errors.AsType[errorResponse](err); ok {
+		return "rejected the request: " + response.Error()
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return fmt.Sprintf("rejected this node's certificate (%v): see its log", op.Err)

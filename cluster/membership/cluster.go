@@ -21,17 +21,16 @@ type Config struct {
 	Link *link.Link
 	// API is the URL at which clients reach this node.
 	API string
-	// Terms are this node's deposit settings, which must be equal on all nodes; empty if it makes no
-	// deposits.
+	// Terms are this node's deposit settings, which must be equal on all nodes. They are empty if the node makes no deposits.
 	Terms string
-	// Keys returns the known key-encryption keys of this node; may be nil.
+	// Keys returns the known key-encryption keys of this node. It may be nil.
 	Keys func() []*fsmpb.KeyEncryptionKey
 	// Founders are all members of a new cluster. Other nodes can join it later if they match the
 	// founders' [Pattern].
 	Founders []Peer
 	// Scale is nil if the number of replicas is not managed.
 	Scale Scale
-	// Report may be nil.
+	// Report receives the result of the readiness check. It may be nil.
 	Report *Report
 	// Handlers answer further requests of other members, by path.
 	Handlers map[string]http.Handler
@@ -58,7 +57,7 @@ type Cluster struct {
 	peers *peers
 }
 
-// New needs an open node. Nothing happens before [Cluster.Run].
+// New returns the membership of an open node. Nothing happens before [Cluster.Run] is called.
 func New(cfg Config) *Cluster {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

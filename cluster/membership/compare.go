@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/failpoint"
@@ -19,12 +20,12 @@ import (
 
 const (
 	checkInterval = time.Second
-	// maxMarkWaits is how often to wait for the members' hashes at the last mark, which arrive once a
-	// second, before creating another mark.
+	// maxMarkWaits is how many checks the leader waits for the members to report their hashes at the last mark, before it
+	// creates a new mark. Members report once per second.
 	maxMarkWaits = 5
 )
 
-// checkpointInterval is the time between comparisons. They stop once everything logged was compared.
+// checkpointInterval returns the time between two comparisons. Comparisons stop while the log has no new entries.
 func checkpointInterval() time.Duration {
 	if failpoint.Enabled {
 		return time.Second
@@ -49,7 +50,8 @@ func checkMembers(ctx context.Context, p *peers) error {
 				err = p.compareHashes(ctx, status, c)
 			}
 			reason := ""
-			if err != nil && ctx.Err() == nil && !errors.Is(err, node.ErrNotLeader) { // else the next leader continues
+			// An error from a shutdown or from lost leadership is not reported, because the next leader continues the work.
+			if err != nil && ctx.Err() == nil && !errors.Is(err, node.ErrNotLeader) {
 				reason = err.Error()
 			}
 			if reason != "" && reason != logged {
@@ -63,8 +65,7 @@ func checkMembers(ctx context.Context, p *peers) error {
 	}
 }
 
-// commonFeatureLevel returns the highest feature level that all members support, 0 if one of them has not
-// reported yet.
+// commonFeatureLevel returns the highest feature level that all members support, or 0 if a member has not reported yet.
 func commonFeatureLevel(members []node.Peer) uint32 {
 	if len(members) == 0 {
 		return 0
@@ -89,19 +90,23 @@ func (p *peers) raiseFeatureLevel(ctx context.Context, status node.Status) error
 	return nil
 }
 
+// comparison is the leader's progress in comparing the members' running hashes. A checkpoint command creates a mark: a log
+// index at which every member remembers its running hash.
 type comparison struct {
-	last  time.Time // checkpoint
-	waits int       // checks in a row with too few hashes for the last mark
-	// final is the index after the last confirmed mark. If the log ends there, that entry is the
-	// checkpoint that confirmed it, and nothing is left to compare.
+	// last is the time of the last checkpoint.
+	last time.Time
+	// waits counts the consecutive checks at which too few members had reported their hash for the last mark.
+	waits int
+	// final is the index just after the last confirmed mark. If the log ends at this index, its last entry is the checkpoint
+	// that confirmed the mark, and nothing is left to compare.
 	final uint64
 }
 
-// compareHashes logs the hash that a majority of voters had at the last mark, and creates a new mark. A
-// member that had another hash stops when it applies that entry, even if it is this leader.
+// compareHashes proposes a checkpoint with the hash that a majority of the voters had at the last mark. The checkpoint also
+// creates a new mark. A member that had another hash stops when it applies the checkpoint, even if it is this leader.
 func (p *peers) compareHashes(ctx context.Context, status node.Status, c *comparison) error {
 	meta := p.node.View().Meta()
-	if meta.GetFeatureLevel() < 1 || meta.GetAppliedIndex() == c.final {
+	if meta.GetFeatureLevel() < fsm.RestoreLevel || meta.GetAppliedIndex() == c.final {
 		return nil
 	}
 	confirmed, undecided := majorityMark(meta.GetMark(), status.Peers)
@@ -131,8 +136,8 @@ func (p *peers) compareHashes(ctx context.Context, status node.Status, c *compar
 	return nil
 }
 
-// majorityMark returns the hash that a majority of voters had at this leader's mark, nil if there is
-// none yet. If voters differ without a majority, undecided lists their hashes.
+// majorityMark returns the hash that a majority of the voters had at this leader's mark, or nil if there is no majority yet.
+// If the voters differ and no hash has a majority, undecided lists their hashes.
 func majorityMark(mark *fsmpb.Mark, members []node.Peer) (confirmed *fsmpb.Mark, undecided string) {
 	if mark == nil {
 		return nil, ""

@@ -9,29 +9,33 @@ import (
 // joinContext is what a leader knows when it decides a join request.
 type joinContext struct {
 	clusterID string
-	// previousClusterID is the cluster's ID before a backup of another cluster was restored, if there
-	// was one. Nodes that were unreachable since then still use it.
+	// previousClusterID is the ID that the cluster had before a backup of another cluster was restored, if that has happened.
+	// Nodes that have been unreachable since the restore still use this ID.
 	previousClusterID string
 	config            node.Configuration
-	level             uint32 // feature level
+	// level is the cluster's feature level.
+	level uint32
 	// founders and pattern describe nodes that can join without an operator.
-	founders     []Peer
-	pattern      Pattern
-	replicaCount int // number of replicas, negative if unknown
+	founders []Peer
+	pattern  Pattern
+	// replicaCount is the configured number of replicas. It is negative if unknown.
+	replicaCount int
 	ordinal      func(name string) (int, bool)
-	invited      bool // an operator adds the node
-	// alive are the IDs of this leader and of the members that answered its last query.
+	// invited is true if an operator is adding the node.
+	invited bool
+	// alive has the IDs of this leader and of the members that answered its last query.
 	alive map[string]bool
 }
 
 type joinAction struct {
-	remove string // the node's ID before it lost its disk
+	// remove is the member to remove first: the ID that the joining node had before it lost its disk.
+	remove string
 	add    bool
 }
 
 const maxMembers = 9
 
-// decideJoin does not verify the node's address: the caller must, before it acts.
+// decideJoin decides about a join request. It does not verify the node's address, so the caller must do that before it acts.
 func (c *joinContext) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	answer := func(v verdict, format string, args ...any) (joinAnswer, joinAction) {
 		return joinAnswer{Verdict: v, ClusterID: c.clusterID, Detail: fmt.Sprintf(format, args...)}, joinAction{}
@@ -60,7 +64,8 @@ func (c *joinContext) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	return c.decideAddition(q)
 }
 
-// decideAddition decides about an eligible node by the names and addresses of the members.
+// decideAddition decides about a node that may join, by checking its feature level and comparing its name and address with
+// those of the members.
 func (c *joinContext) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 	answer := func(v verdict, format string, args ...any) (joinAnswer, joinAction) {
 		return joinAnswer{Verdict: v, ClusterID: c.clusterID, Detail: fmt.Sprintf(format, args...)}, joinAction{}
@@ -91,7 +96,8 @@ func (c *joinContext) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 	return joinAnswer{Verdict: verdictAdded, ClusterID: c.clusterID}, joinAction{add: true}
 }
 
-// canJoin accepts founders, nodes that match their pattern, and members with their old address.
+// canJoin reports whether a node is allowed to join. It must be invited, be a founder, match the founders' pattern, or have
+// the name and address of a member.
 func (c *joinContext) canJoin(q joinRequest) bool {
 	p := Peer{Name: q.Name, Raft: q.Raft}
 	if c.invited || c.pattern.Matches(p) {
@@ -137,9 +143,9 @@ func (c *joinContext) removalProblem(m node.Member) string {
 	return ""
 }
 
-// promotionProblem returns why a member cannot become a voter yet: a voter that lags or does not answer
-// only increases the majority. The identity is what answered at its address, and commit the commit
-// index at that time.
+// promotionProblem returns why a member cannot become a voter yet. A voter that lags or does not answer would enlarge the
+// quorum without helping to reach it. id and err are the result of querying the member's address, and commit is the leader's
+// commit index at that time.
 func (c *joinContext) promotionProblem(m node.Member, id Identity, err error, commit uint64) string {
 	switch {
 	case err != nil:

@@ -14,14 +14,16 @@ import (
 
 const (
 	discoveryInterval = 500 * time.Millisecond
-	// noLeaderDelay is how long a member has no leader before it looks for the reason.
+	// noLeaderDelay is how long a member must be without a leader before it investigates the reason.
 	noLeaderDelay = 2 * time.Second
 )
 
 type discovery struct {
 	*peers
-	noLeaderSince time.Time // since when there is no leader; zero if there is one
-	notMember     bool      // another member answered that this node is not a member
+	// noLeaderSince is when this node noticed that it has no leader. It is zero while there is a leader.
+	noLeaderSince time.Time
+	// notMember is true if another member has answered that this node is not a member.
+	notMember bool
 	// others are the last answers of other nodes that match the founders' pattern.
 	others   []probeResult
 	othersAt time.Time
@@ -83,7 +85,7 @@ func (s *discovery) noLeaderReason(ctx context.Context, config node.Configuratio
 		s.noLeaderSince = time.Now()
 	}
 	if time.Since(s.noLeaderSince) < noLeaderDelay {
-		return s.report.get() // the previous reason
+		return s.report.get() // The previous reason stays in place.
 	}
 	if reason, err := s.requestJoin(ctx, config); err == nil && s.notMember {
 		return reason

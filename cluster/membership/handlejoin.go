@@ -9,21 +9,22 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Points at which tests stop a leader that adds a member.
+// Tests stop a leader at these points while it adds a member.
 const (
 	PointBeforeRemoval   failpoint.Name = "join-before-removal"
 	PointAfterRemoval    failpoint.Name = "join-after-removal"
 	PointBeforePromotion failpoint.Name = "join-before-promotion"
 )
 
-// handleJoin decides a request and acts on it. Each step changes the configuration once and names the
-// one on which it was decided, so Raft rejects one of two concurrent changes. Nodes repeat their
-// request until they vote, so the next leader completes what this one does not.
+// handleJoin decides about a join request and acts on it. Each step makes one change, and passes the index of the
+// configuration on which the decision was based. So Raft rejects one of two concurrent changes. A node repeats its request
+// until it is a voter, so the next leader completes what this leader leaves unfinished.
 func (p *peers) handleJoin(ctx context.Context, q joinRequest) joinAnswer {
 	if a, decided := p.answerAsFollower(q); decided {
 		return a
 	}
-	for range 2 { // remove, then add
+	// Replacing a member takes two rounds: the first removes its old ID, and the second adds the new one.
+	for range 2 {
 		c, err := p.joinContext(ctx)
 		if err != nil {
 			return joinAnswer{Verdict: verdictWait, Detail: err.Error()}
@@ -75,7 +76,7 @@ func (p *peers) deleteRecord(ctx context.Context, id string) error {
 	return nil
 }
 
-// answerAsFollower answers requests that only the leader can decide.
+// answerAsFollower answers a join request if this node does not lead. On the leader, decided is false.
 func (p *peers) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
 	status := p.node.Status()
 	if status.IsLeader {
@@ -116,7 +117,7 @@ func (p *peers) joinContext(ctx context.Context) (*joinContext, error) {
 		return nil, node.ErrNotLeader
 	}
 	for _, peer := range status.Peers {
-		if peer.Lag >= 0 && !peer.Silent { // it answered the last query
+		if peer.Lag >= 0 && !peer.Silent { // The peer has answered the last query.
 			c.alive[peer.ID] = true
 		}
 	}
@@ -134,8 +135,8 @@ func (p *peers) joinContext(ctx context.Context) (*joinContext, error) {
 	return c, nil
 }
 
-// verifyAddress checks that the node itself answers at its address. While its predecessor still does,
-// the members must not change.
+// verifyAddress checks that the joining node itself answers at its address. The members must not change while the node that
+// it replaces still answers there.
 func (p *peers) verifyAddress(ctx context.Context, q joinRequest) (problem string) {
 	id, err := p.identity(ctx, q.Raft)
 	switch {

@@ -11,11 +11,11 @@ import (
 
 const invitePath = "/peer/v1/invite"
 
-// invitation of a leader, after an operator added the node. The node stores the cluster's ID before
-// it becomes a member, as after a join request of its own.
+// invitation is the leader's message to a node that an operator is adding. The node stores the cluster's ID before it
+// becomes a member, as it would after a join request of its own.
 type invitation struct {
 	ClusterID string `json:"clusterId"`
-	// Leader is its address.
+	// Leader is the leader's Raft address.
 	Leader string `json:"leader"`
 }
 

@@ -20,33 +20,33 @@ type joinRequest struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	Raft string `json:"raft"`
-	// ClusterID is that of the node's state or, without state, of the cluster that it is joining; may
-	// be empty.
+	// ClusterID is the cluster ID in the node's state. A node without state sends the ID of the cluster that it is joining, if
+	// any.
 	ClusterID string `json:"clusterId,omitempty"`
 	HasState  bool   `json:"hasState,omitempty"`
-	// Joining distinguishes a node that was not a member yet from a former member, if it has state.
+	// Joining is true if the node has never been a voter. If the node has state, this distinguishes it from a former member.
 	Joining bool `json:"joining,omitempty"`
-	// FeatureLevel is the highest one that it supports.
+	// FeatureLevel is the highest feature level that the node supports.
 	FeatureLevel uint32 `json:"featureLevel,omitempty"`
 }
 
 type verdict string
 
 const (
-	verdictMember   verdict = "member"        // already a member
-	verdictInvited  verdict = "invited"       // ask again with this cluster's ID
-	verdictAdded    verdict = "added"         // added as a non-voting member
-	verdictWait     verdict = "wait"          // not now
-	verdictNoLeader verdict = "no-leader"     // the asked node does not lead
-	verdictEmpty    verdict = "empty"         // the asked node has no cluster either
-	verdictRefused  verdict = "refused"       // needs a change by an operator
-	verdictOther    verdict = "other-cluster" // has data of another cluster
-	verdictRemoved  verdict = "removed"       // no longer a member
+	verdictMember   verdict = "member"        // The node is already a member.
+	verdictInvited  verdict = "invited"       // The node must ask again with this cluster's ID.
+	verdictAdded    verdict = "added"         // The node was added as a non-voting member.
+	verdictWait     verdict = "wait"          // The node must ask again later.
+	verdictNoLeader verdict = "no-leader"     // The node that was asked does not lead.
+	verdictEmpty    verdict = "empty"         // The node that was asked has no cluster either.
+	verdictRefused  verdict = "refused"       // An operator must change something first.
+	verdictOther    verdict = "other-cluster" // The node has data of another cluster.
+	verdictRemoved  verdict = "removed"       // The node is no longer a member.
 )
 
 type joinAnswer struct {
 	Verdict   verdict `json:"verdict"`
-	Detail    string  `json:"detail,omitempty"` // for people
+	Detail    string  `json:"detail,omitempty"` // Detail explains the verdict to the operator.
 	ClusterID string  `json:"clusterId,omitempty"`
 	// Leader is the address of another node that can decide, if known.
 	Leader string `json:"leader,omitempty"`

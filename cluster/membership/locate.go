@@ -18,12 +18,14 @@ import (
 // locateMembers looks for members, this one included, at other addresses than those of the configuration, until the
 // context ends. It sends no requests while all addresses agree.
 func locateMembers(ctx context.Context, p *peers) error {
-	listed := make(map[string]string) // by name
+	// listed maps a node's name to its address according to --peers.
+	listed := make(map[string]string)
 	for _, peer := range slices.Concat(p.pattern.others(p.founders, maxOthers), p.founders) {
 		listed[peer.Name] = peer.Raft
 	}
 	for {
-		config, _ := p.node.Configuration() // without members while the node closes
+		// While the node closes, the call fails and returns no members.
+		config, _ := p.node.Configuration()
 		var asked sync.WaitGroup
 		for _, m := range config.Members {
 			asked.Go(func() { p.locate(ctx, m, listed[m.Name()]) })
@@ -35,7 +37,8 @@ func locateMembers(ctx context.Context, p *peers) error {
 	}
 }
 
-// locate tries the address that --peers gives for a member, the one that it claims, and the stored one.
+// locate looks for a member at three addresses: the one from --peers (listed), the one that the member has claimed in a join
+// request, and the one in the Raft configuration.
 func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 	v, _ := p.claimed.LoadAndDelete(m.ID)
 	claimed, _ := v.(string)
@@ -67,9 +70,11 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 	}
 }
 
-// hasMoved decides about a member that has answered as found at another address. It must have left its known one: copies
-// of the data folders must not become a second cluster beside the first. One process that answers at both has moved only
-// if an operator has named the address, and the node advertises it.
+// hasMoved decides whether a member has moved to the given address, where it has answered with the identity found.
+//
+// The member must have left its old address, because copies of the data folders must not become a second cluster beside the
+// first. If the same process answers at both addresses, it has moved only if an operator has named the new address (named)
+// and the node advertises that address.
 func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (moved bool, problem string) {
 	old, err := p.identity(ctx, m.Address)
 	switch {
@@ -87,8 +92,8 @@ func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, fou
 	return true, ""
 }
 
-// noteClaim accepts the new address in a member's join request as a hint if its certificate is also for the old one. So
-// no member can pass for another.
+// noteClaim remembers the new address in a member's join request as a hint for locate. The sender's certificate must also be
+// valid for the member's old address, so that no member can impersonate another.
 func (p *peers) noteClaim(ctx context.Context, q joinRequest) {
 	config, _ := p.node.Configuration()
 	if m, member := config.Find(q.ID); member && m.Address != q.Raft && verifySender(ctx, m.Address) == nil {
@@ -96,7 +101,8 @@ func (p *peers) noteClaim(ctx context.Context, q joinRequest) {
 	}
 }
 
-// moveNotes describes, for a node without a leader, its own new address and those that it does not use.
+// moveNotes returns notes on changed addresses, to explain why this node has no leader. They say whether this node has
+// moved, and why it does not use the new address of a member.
 func (p *peers) moveNotes(config node.Configuration) (list []string) {
 	for _, m := range config.Members {
 		v, _ := p.unmoved.Load(m.ID)
@@ -110,7 +116,7 @@ func (p *peers) moveNotes(config node.Configuration) (list []string) {
 	return list
 }
 
-// storeMove changes the configuration at most once.
+// storeMove writes the new address of one moved member into the Raft configuration.
 func (t *reconciler) storeMove(c *joinContext) (changed bool, err error) {
 	for _, m := range c.config.Members {
 		if m.Stored == "" {
@@ -127,7 +133,8 @@ func (t *reconciler) storeMove(c *joinContext) (changed bool, err error) {
 	return changed, err
 }
 
-// move follows a member to the address that an operator gives. The reconciler stores it.
+// move makes this node use the address that an operator has given for a member. The reconciler later writes the address into
+// the Raft configuration.
 func (c *Cluster) move(ctx context.Context, by node.Requester, m node.Member, address string) error {
 	found, err := c.peers.identity(ctx, address)
 	if err != nil || found.ID != m.ID || found.Raft != address {

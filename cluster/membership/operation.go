@@ -13,11 +13,11 @@ import (
 
 const failedTimeout = 5 * time.Second
 
-// operation is an operator's request in the words of the audit records.
+// operation describes an operator's request for the audit record.
 type operation struct{ action, object, detail string }
 
-// recordOperation adds an audit record before the operation starts. Below the feature level that
-// introduced these records, there are only log messages.
+// recordOperation adds an audit record before the operation starts. If the cluster's feature level is too low for such a
+// record, the operation proceeds and appears only in the node's log.
 func (c *Cluster) recordOperation(ctx context.Context, by node.Requester, op operation) error {
 	err := c.propose(ctx, by, op.command(""))
 	if err != nil && !errors.Is(err, fsm.Refused(fsm.FeatureRefused)) {

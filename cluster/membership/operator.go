@@ -14,14 +14,18 @@ import (
 )
 
 const (
-	maxAttempts = 3               // attempts when another change came first
-	joinWait    = 5 * time.Second // for a node that joins automatically
+	// maxAttempts limits how often a change is tried when concurrent changes interfere.
+	maxAttempts = 3
+	// joinWait is how long Join waits for a node that joins automatically.
+	joinWait = 5 * time.Second
 )
 
-// Join adds the node at an address (host:port). It must have no data, and --peers of this cluster;
-// its name does not matter. It becomes a voter automatically once it has caught up. For a member,
-// Join only follows a new address. Errors are [node.MembershipError], and [node.ErrNotLeader] and
-// [node.ErrUnknownOutcome] as for [node.Node.Propose].
+// Join adds the node at an address (host:port). The node must have no data and must have been started with the --peers of
+// this cluster. It can have any name. It becomes a voter automatically once it has caught up. If the node is already a
+// member, Join only updates its address.
+//
+// The error is a [node.MembershipError], or wraps [node.ErrNotLeader] or [node.ErrUnknownOutcome] as for
+// [node.Node.Propose].
 func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (joined node.Member, err error) {
 	if host, port, err := net.SplitHostPort(address); err != nil || host == "" || port == "" {
 		return joined, node.MembershipErrorf(node.CannotJoin, "invalid address %.100q: expected HOST:PORT", address)
@@ -111,10 +115,9 @@ func (c *Cluster) addInvited(ctx context.Context, by node.Requester, known *join
 	return nil
 }
 
-// Remove removes a member. It fails if the remaining voters that answer would not be a majority,
-// and, unless forced, if the cluster would tolerate fewer failures. A leader that is to be removed
-// transfers leadership first and returns [node.ErrNotLeader]. Other errors are those of
-// [Cluster.Join].
+// Remove removes a member. It fails if the remaining voters that answer would not be a majority. Unless force is set, it
+// also fails if the cluster would tolerate fewer failures. A leader that is asked to remove itself transfers leadership and
+// returns [node.ErrNotLeader]. The other errors are the same as for [Cluster.Join].
 func (c *Cluster) Remove(ctx context.Context, by node.Requester, id string, force bool) error {
 	return c.retry(ctx, func(known *joinContext) error {
 		m, member := known.config.Find(id)
@@ -174,8 +177,8 @@ func (c *joinContext) checkRemoval(m node.Member, force bool) error {
 	return nil
 }
 
-// Promote makes a member that has caught up a voter, which otherwise happens automatically a moment
-// later. Errors are those of [Cluster.Join].
+// Promote makes a member a voter if it has caught up. Without this call, the leader does the same a moment later. The errors
+// are the same as for [Cluster.Join].
 func (c *Cluster) Promote(ctx context.Context, by node.Requester, id string) error {
 	return c.retry(ctx, func(known *joinContext) error {
 		m, member := known.config.Find(id)
@@ -240,8 +243,8 @@ func (c *Cluster) refreshAlive(ctx context.Context, known *joinContext) {
 	known.alive = alive
 }
 
-// createRecord creates the member's record if it is missing, so that the audit names the operator before
-// the members change.
+// createRecord creates the member's record if it is missing, so that an audit record names the operator before the Raft
+// configuration changes.
 func (c *Cluster) createRecord(ctx context.Context, by node.Requester, m node.Member) error {
 	if c.peers.node.View().Member(m.ID) != nil {
 		return nil

@@ -10,14 +10,16 @@ import (
 // ks-0=ks-0.peers:8300 and ks-1=ks-1.peers:8300, it matches ks-2 at ks-2.peers:8300. The zero
 // Pattern matches nothing.
 type Pattern struct {
-	name          string // before the ordinal
-	before, after string // around the ordinal in the host
+	// name is the part of a node's name before the ordinal.
+	name string
+	// before and after are the parts of the host around the ordinal.
+	before, after string
 	port          string
 	known         bool
 }
 
-// PatternOf returns the zero Pattern if the names do not end in ordinals, or if the hosts do not
-// contain these at one unambiguous position.
+// PatternOf derives the pattern from the founders. It returns the zero Pattern if their names do not end in ordinals, or if
+// the ordinal has no unambiguous position in their hosts.
 func PatternOf(founders []Peer) Pattern {
 	if len(founders) == 0 {
 		return Pattern{}
@@ -41,7 +43,8 @@ func PatternOf(founders []Peer) Pattern {
 		}
 	}
 	for _, p := range found {
-		if p.before == base { // the host begins with the name, as for pods
+		// A host that begins with the node's name is preferred, because the DNS names of pods have that form.
+		if p.before == base {
 			return p
 		}
 	}
@@ -76,7 +79,7 @@ func (p Pattern) Matches(node Peer) bool {
 	return p.known && ok && err == nil && base == p.name && port == p.port && host == p.before+strconv.Itoa(ordinal)+p.after
 }
 
-// MatchesHost reports whether a matching node can be at the host.
+// MatchesHost reports whether the host fits the pattern for some ordinal.
 func (p Pattern) MatchesHost(host string) bool {
 	rest, ok := strings.CutPrefix(host, p.before)
 	if !p.known || !ok {
@@ -99,7 +102,7 @@ func ordinalOf(name string) (base string, ordinal int, ok bool) {
 
 const maxOrdinal = 9999
 
-// parseOrdinal rejects leading zeros.
+// parseOrdinal parses a decimal number up to maxOrdinal. It rejects leading zeros.
 func parseOrdinal(text string) (int, bool) {
 	n, err := strconv.Atoi(text)
 	return n, err == nil && n >= 0 && n <= maxOrdinal && strconv.Itoa(n) == text

@@ -30,19 +30,19 @@ type Identity struct {
 	Joining bool `json:"joining,omitempty"`
 	// Sealed is true while the node cannot decrypt secrets, and so cannot lead.
 	Sealed bool `json:"sealed,omitempty"`
-	// LowDisk is true while it should not lead for lack of disk space.
+	// LowDisk is true while the node should not lead because it lacks disk space.
 	LowDisk bool `json:"lowDisk,omitempty"`
-	// Unfit is true while it should not lead because clients cannot connect to it.
+	// Unfit is true while the node should not lead, for example because clients cannot connect to it.
 	Unfit bool `json:"unfit,omitempty"`
-	// FeatureLevel is the highest one that it supports.
+	// FeatureLevel is the highest feature level that the node supports.
 	FeatureLevel uint32 `json:"featureLevel,omitempty"`
-	// Mark is the last checkpoint that it applied, with its running hash there.
+	// Mark is the last checkpoint that the node has applied, with its running hash at that point.
 	Mark *fsmpb.Mark `json:"mark,omitempty"`
-	// Restore is the highest number of a restore that it has applied or heard of. Older versions omit it.
+	// Restore is the highest restore number that the node has applied or heard of. Older versions omit it.
 	Restore uint64 `json:"restore,omitempty"`
-	// Raft is the address that it advertises. Older versions omit it.
+	// Raft is the address that the node advertises. Older versions omit it.
 	Raft string `json:"raft,omitempty"`
-	// Founders is its --peers. Founders compare it.
+	// Founders is the node's --peers list. Founders compare their lists before they bootstrap a cluster.
 	Founders string `json:"founders"`
 }
 
@@ -52,26 +52,31 @@ const (
 	peerTimeout     = 3 * time.Second
 	maxPeerBody     = 64 << 10
 	shutdownTimeout = 2 * time.Second
-	idleTimeout     = 2 * time.Minute // members may keep connections open between requests
+	idleTimeout     = 2 * time.Minute // Members may keep connections open between requests.
 )
 
 // peers implements the protocol between members: HTTP on the members' port.
 type peers struct {
-	node     *node.Node
-	address  string // of this node
+	node *node.Node
+	// address is this node's advertised Raft address.
+	address  string
 	founders []Peer
 	pattern  Pattern
-	scale    Scale // may be nil
+	// scale is nil if the number of replicas is not managed.
+	scale    Scale
 	report   *Report
 	handlers map[string]http.Handler
 	http     *http.Client
 	log      *slog.Logger
 
-	claimed sync.Map // member's ID → other address from which it asked to join
-	unmoved sync.Map // member's ID → why its new address is not used
+	// claimed maps a member's ID to the new address that the member gave in a join request.
+	claimed sync.Map
+	// unmoved maps a member's ID to the reason why its new address is not used.
+	unmoved sync.Map
 
-	mu       sync.Mutex
-	verdicts map[string]string // last logged verdict by name
+	mu sync.Mutex
+	// verdicts maps a node's name to the last verdict that was logged about it.
+	verdicts map[string]string
 }
 
 func newPeers(cfg Config) *peers {

@@ -8,12 +8,14 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// queryMembers queries the other members: every node for their last restore, the leader also for their
-// applied index and health. Followers do not rely on the leader, which may have an older version.
+// queryMembers periodically queries the other members. Every node records their last restore, and the leader also records
+// their applied index and health. Followers ask for themselves, because the leader may run an older version that does not
+// track missed restores.
 func queryMembers(ctx context.Context, p *peers) error {
 	for {
 		status := p.node.Status()
-		var asked sync.WaitGroup // concurrently, so that an unreachable member delays no other
+		// The queries run concurrently, so that an unreachable member does not delay the others.
+		var asked sync.WaitGroup
 		for _, peer := range status.Peers {
 			if peer.ID != status.NodeID {
 				asked.Go(func() { p.queryMember(ctx, peer, status.IsLeader) })
@@ -44,8 +46,9 @@ func (p *peers) queryMember(ctx context.Context, peer node.Peer, leads bool) {
 	}
 }
 
-// noteRestore records the last restore of the node at a member's address, unless it is unrelated. One of
-// the IDs can differ: a restore gives members the backup's cluster ID, and new nodes can replace lost ones.
+// noteRestore records the last restore of the node that answered at a member's address. That node must have either the
+// member's node ID or this cluster's ID. One match is enough: a restore changes the cluster ID to that of the backup, and a
+// node that replaces a lost member has a new node ID.
 func (p *peers) noteRestore(peer node.Peer, id Identity) {
 	if id.ID != peer.ID && (id.ClusterID == "" || id.ClusterID != p.node.ClusterID()) {
 		return

@@ -11,13 +11,13 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// Scale is the configured number of replicas. It is safe for concurrent use.
+// Scale provides the configured number of replicas. It is safe for concurrent use.
 type Scale interface {
-	// Ordinal returns false for a node that is not one of the replicas.
+	// Ordinal returns the ordinal of the node with this name. It returns false if the node is not one of the replicas.
 	Ordinal(name string) (i int, ok bool)
-	// Wanted returns the last known number. An error means that it is unknown.
+	// Wanted returns the last known number of replicas. An error means that the number is unknown.
 	Wanted(ctx context.Context) (int, error)
-	// Confirmed bypasses all caches.
+	// Confirmed reads the present number of replicas, bypassing all caches.
 	Confirmed(ctx context.Context) (int, error)
 }
 
@@ -26,24 +26,29 @@ const (
 	// requiredChecks is how many checks in a row must show that a member has caught up before its
 	// promotion, or that it is unreachable before its removal.
 	requiredChecks = 2
-	// minVoters remain when excess members are removed.
+	// minVoters is the number of voters below which the removal of excess members never goes.
 	minVoters = 3
-	// transferInterval is the time between attempts of an excess leader to transfer leadership.
+	// transferInterval is the time between two attempts to transfer leadership away from an excess member.
 	transferInterval = 5 * time.Second
 )
 
-// reconciler manages the members while this node leads. Its fields are reset in each term.
+// reconciler manages the members while this node leads. Its counters are reset in each term. An excess member is one whose
+// ordinal is beyond the configured number of replicas.
 type reconciler struct {
 	*peers
-	term          uint64
-	ready         map[string]int // by member: checks in a row at which it had caught up
-	silent        map[string]int // by member: checks in a row at which it was unreachable
-	transferTried time.Time      // last attempt to transfer leadership
-	lastProblem   string         // last logged problem
+	term uint64
+	// ready counts, by member ID, the consecutive checks at which the member had caught up.
+	ready map[string]int
+	// silent counts, by member ID, the consecutive checks at which the member was unreachable.
+	silent map[string]int
+	// transferTried is the time of the last attempt to transfer leadership.
+	transferTried time.Time
+	// lastProblem is the problem that was logged last.
+	lastProblem string
 }
 
-// reconcile stores new addresses, promotes members that have caught up, removes excess ones, and deletes
-// records of former ones.
+// reconcile runs until the context ends. While this node leads, it stores new addresses, promotes members that have caught
+// up, removes excess members, and deletes the records of former members.
 func reconcile(ctx context.Context, p *peers) error {
 	t := &reconciler{peers: p}
 	for {
@@ -62,7 +67,7 @@ func reconcile(ctx context.Context, p *peers) error {
 	}
 }
 
-// reconcile changes the configuration at most once.
+// reconcile runs one round, which changes the Raft configuration at most once.
 func (t *reconciler) reconcile(ctx context.Context, status node.Status) {
 	c, err := t.joinContext(ctx)
 	if err != nil {
@@ -76,7 +81,8 @@ func (t *reconciler) reconcile(ctx context.Context, status node.Status) {
 	if err == nil && !changed {
 		changed, err = t.promote(ctx, c, status)
 	}
-	if err == nil && !changed && t.scale != nil && c.replicaCount > 0 { // 0 replicas: a stop, not a removal
+	// Scaling to 0 replicas stops the cluster, and must not remove its members.
+	if err == nil && !changed && t.scale != nil && c.replicaCount > 0 {
 		err = t.removeExcess(ctx, c)
 	}
 	if err != nil && ctx.Err() == nil {
@@ -128,8 +134,8 @@ func (t *reconciler) promote(ctx context.Context, c *joinContext, status node.St
 	return false, nil
 }
 
-// removeExcess removes the unreachable excess member with the highest ordinal. An excess leader transfers
-// leadership first.
+// removeExcess removes the unreachable excess member with the highest ordinal. If the leader is itself an excess member, it
+// transfers leadership instead.
 func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 	if i, ok := t.scale.Ordinal(t.node.Name()); ok && i >= c.replicaCount {
 		return t.transferLeadership(ctx, c)
@@ -146,14 +152,15 @@ func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 	}
 	n, err := t.scale.Confirmed(ctx)
 	at, _ = t.scale.Ordinal(excess.Name())
-	if err != nil || at < n || n == 0 { // the first ordinal can change too
+	// The ordinal was read again above, because the first ordinal of the replicas can change as well as their number.
+	if err != nil || at < n || n == 0 {
 		return err
 	}
 	t.log.Warn("removing excess member", "node", excess.ID, "replicas", c.replicaCount)
 	return t.remove(ctx, excess.ID, c.config.Index)
 }
 
-// excessMember returns a negative ordinal if there is no unreachable excess member.
+// excessMember returns the unreachable excess member with the highest ordinal. The ordinal is negative if there is none.
 func (t *reconciler) excessMember(ctx context.Context, c *joinContext) (excess node.Member, ordinal int) {
 	ordinal = -1
 	for _, m := range c.config.Members {

@@ -9,19 +9,19 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// Report is the readiness check of the membership: why this node is not part of a working cluster.
-// It is safe for concurrent use.
+// Report is the readiness check for membership. It says why this node is not part of a working cluster. It is safe for
+// concurrent use.
 type Report struct {
 	mu      sync.Mutex
 	checked bool
 	reason  string
-	// divergence lists the hashes of members that differ without a majority.
+	// divergence lists the members' hashes if they differ and no hash has a majority.
 	divergence string
 	// compared is the index of the last mark that this node confirmed as leader.
 	compared atomic.Uint64
 }
 
-// Metrics returns the collector that shows how far the members were compared.
+// Metrics returns a collector for the log index up to which the members' states were compared.
 func (r *Report) Metrics() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_compared_index",
@@ -29,7 +29,7 @@ func (r *Report) Metrics() prometheus.Collector {
 	}, func() float64 { return float64(r.compared.Load()) })
 }
 
-// Check is the readiness check named cluster.
+// Check returns the readiness check named "cluster".
 func (r *Report) Check() node.Check {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -54,7 +54,7 @@ func (r *Report) set(reason string) (changed bool) {
 	return changed
 }
 
-// setDivergence takes an empty text if members do not differ.
+// setDivergence records how the members' states differ. An empty detail means that they do not differ.
 func (r *Report) setDivergence(detail string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

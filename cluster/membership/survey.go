@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// probeResult is the answer of a node, or the error.
+// probeResult is a node's answer to an identity request, or the error of that request.
 type probeResult struct {
 	Peer
 	id  Identity
@@ -23,15 +23,15 @@ type probeResult struct {
 
 func (n probeResult) hasState() bool { return n.err == nil && n.id.Name == n.Name && n.id.HasState }
 
-// absent reports whether there certainly is no node: its name does not exist, or the host refused
-// the connection.
+// absent reports whether the node certainly does not exist: its host name does not resolve, or its host refused the
+// connection.
 func (n probeResult) absent() bool {
 	dns, ok := errors.AsType[*net.DNSError](n.err)
 	return ok && dns.IsNotFound || errors.Is(n.err, syscall.ECONNREFUSED)
 }
 
-// unreachableIP reports whether no connection to an IP address was possible. Unlike a DNS name, such an
-// address does not suggest that there is a node.
+// unreachableIP reports whether the node's address is an IP address that could not be dialed. A DNS name that resolves
+// suggests that a node exists, but an IP address derived from the pattern does not.
 func (n probeResult) unreachableIP() bool {
 	host, _, err := net.SplitHostPort(n.Raft)
 	op, dialled := errors.AsType[*net.OpError](n.err)
@@ -40,7 +40,8 @@ func (n probeResult) unreachableIP() bool {
 
 // replicaCount is the configured number of replicas.
 type replicaCount struct {
-	managed bool // there is such a number
+	// managed is true if a number of replicas is configured. known is true if that number could be read.
+	managed bool
 	known   bool
 	n       int
 	ordinal func(name string) (int, bool)
@@ -67,18 +68,21 @@ func (p *peers) replicaCount(ctx context.Context) replicaCount {
 type survey struct {
 	selfName, selfID string
 	founders         []probeResult
-	// others are other nodes that match the founders' pattern. If there is no pattern, hasPattern is
-	// false.
+	// others has the results for the nodes that match the founders' pattern but are not founders. hasPattern is false if the
+	// founders have no pattern.
 	others       []probeResult
 	hasPattern   bool
 	replicaCount replicaCount
 }
 
-// bootstrapDecision is the decision about a survey. The first field that is set applies.
+// bootstrapDecision is the conclusion from a survey. Only the first field that is not empty applies.
 type bootstrapDecision struct {
-	withState []Peer        // nodes with state
-	waiting   string        // why the cluster cannot be bootstrapped yet
-	servers   []raft.Server // members to bootstrap it with
+	// withState lists the nodes that already have state.
+	withState []Peer
+	// waiting is the reason why the cluster cannot be bootstrapped yet.
+	waiting string
+	// servers are the members with which to bootstrap the cluster.
+	servers []raft.Server
 }
 
 func (v survey) decide() (f bootstrapDecision) {
@@ -88,7 +92,8 @@ func (v survey) decide() (f bootstrapDecision) {
 	}
 	known := describe(list)
 	note := func(n probeResult, problem string) {
-		if n.hasState() { // takes precedence over unreachable nodes
+		// A node with state takes precedence over any reason to wait.
+		if n.hasState() {
 			f.withState = append(f.withState, n.Peer)
 		}
 		if f.waiting == "" {
@@ -131,8 +136,9 @@ func identityProblem(n probeResult, known string) string {
 	return ""
 }
 
-// otherProblem returns why this node may be a member of an existing cluster. Configured replicas must
-// answer that they are not; for others it is enough that they do not exist.
+// otherProblem returns why the bootstrap must wait for a node that is not a founder. Such a node could be a member of an
+// existing cluster. If it is one of the configured replicas, it must answer. For any other node, it is enough that the node
+// does not exist.
 func (v survey) otherProblem(n probeResult, known string) string {
 	w := v.replicaCount
 	switch {
@@ -156,13 +162,14 @@ func (s *discovery) survey(ctx context.Context) survey {
 		others: s.others, hasPattern: s.pattern.known, replicaCount: w,
 	}
 	if f := v.decide(); f.waiting == "" && len(f.withState) == 0 {
-		s.othersAt = time.Time{} // bootstrapping needs current answers
+		// Bootstrapping needs current answers, so the cached ones are discarded.
+		s.othersAt = time.Time{}
 	}
 	v.others = s.probeOthers(ctx, w)
 	return v
 }
 
-// probeInterval limits queries of other nodes that match the pattern, since most do not exist.
+// probeInterval limits how often the other nodes that match the pattern are queried, since most of them do not exist.
 const probeInterval = time.Second
 
 func (s *discovery) probeOthers(ctx context.Context, w replicaCount) []probeResult {
@@ -203,8 +210,8 @@ func (p *peers) probe(ctx context.Context, list []Peer) []probeResult {
 
 const maxOthers = 99
 
-// others returns all nodes that match the pattern and can be members beside the founders: up to the
-// maximum number of members, or the configured number if that is higher.
+// others returns the nodes, other than the founders, that match the pattern and could be members. It covers maxMembers
+// ordinals, or replicaCount ordinals if that is more, but at most maxOthers.
 func (p Pattern) others(founders []Peer, replicaCount int) (list []Peer) {
 	if !p.known {
 		return nil

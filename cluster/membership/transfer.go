@@ -12,9 +12,9 @@ import (
 
 const newLeaderTimeout = 5 * time.Second
 
-// Transfer transfers leadership to a voter by ID, or to any eligible one if the ID is empty. It
-// returns the new leader, empty if it is not known yet. It does nothing if this leader is named.
-// Errors are those of [Cluster.Join].
+// Transfer transfers leadership to the voter with the given ID, or to any eligible voter if the ID is empty. It returns the
+// new leader's ID, or "" if that is not known yet. It does nothing if the ID is this leader's own. The errors are the same
+// as for [Cluster.Join].
 func (c *Cluster) Transfer(ctx context.Context, by node.Requester, to string) (leader string, err error) {
 	known, err := c.peers.joinContext(ctx)
 	if err != nil {

@@ -32,11 +32,11 @@ func (n *number) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// farFuture is FAR_FUTURE_EPOCH: not scheduled.
+// farFuture is FAR_FUTURE_EPOCH of the consensus specifications. It marks an event that is not scheduled.
 const farFuture number = math.MaxUint64
 
-// validatorsAnswer is the response to postStateValidators. A missing field counts as optimistic and
-// not finalized.
+// validatorsAnswer is the response to postStateValidators. If the flags are missing, the response counts as optimistic and
+// as not finalized.
 type validatorsAnswer struct {
 	Optimistic *bool             `json:"execution_optimistic"`
 	Finalized  *bool             `json:"finalized"`
@@ -65,7 +65,7 @@ type beaconValidator struct {
 
 var errContradiction = errors.New("inconsistent status and epochs")
 
-// statusForm matches unknown statuses too, because the Beacon API has renamed some before.
+// statusForm matches any well-formed status, even an unknown one, because the Beacon API has renamed statuses before.
 var statusForm = regexp.MustCompile(`^[a-z]+(_[a-zA-Z]+)*$`)
 
 const maxStatus = 64
@@ -102,7 +102,8 @@ func (v beaconValidator) isConsistent() bool {
 		if !slashed {
 			return false
 		}
-	case !strings.HasPrefix(v.Status, "withdrawal_"): // can be slashed or not
+	// The withdrawal_ statuses apply to both slashed and unslashed validators. The remaining ones imply "not slashed".
+	case !strings.HasPrefix(v.Status, "withdrawal_"):
 		if slashed {
 			return false
 		}
@@ -137,8 +138,8 @@ func (v beaconValidator) record(pubkey []byte) *fsmpb.Validator {
 	}
 }
 
-// isNews reports whether the state has to be updated.
-func isNews(k *fsmpb.Key, v *fsmpb.Validator) bool {
+// hasChanged reports whether the validator differs from what the state has recorded for its key.
+func hasChanged(k *fsmpb.Key, v *fsmpb.Validator) bool {
 	return k.GetValidatorStatus() != v.GetStatus() || k.GetValidatorIndex() != v.GetIndex() ||
 		k.GetEffectiveBalanceGwei() != v.GetEffectiveBalanceGwei()
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// nextBatch returns the next keys, from a public key on, that have or get a deposit and whose
-// validator can still change.
+// nextBatch returns up to limit keys, beginning at the public key from. It skips keys that are only generated or offered,
+// and retired keys whose stake was withdrawn.
 func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 	var keys []*fsmpb.Key
 	for k := range view.Keys(from) {
@@ -29,8 +29,8 @@ func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 
 func mayChange(k *fsmpb.Key) bool {
 	unpaid := k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED || k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED
-	gone := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED && k.GetValidatorStatus() == "withdrawal_done"
-	return !unpaid && !gone
+	withdrawn := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED && k.GetValidatorStatus() == "withdrawal_done"
+	return !unpaid && !withdrawn
 }
 
 func ids(keys []*fsmpb.Key) []string {
@@ -54,25 +54,25 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 	if err := c.retireFrontRun(ctx, s, keys, head.of); err != nil {
 		return err
 	}
-	over := candidates(keys, head.of)
-	if len(over) == 0 {
+	ended := candidates(keys, head.of)
+	if len(ended) == 0 {
 		return nil
 	}
 	if !head.final {
-		head, err = c.ask(ctx, stateFinalized, over)
+		head, err = c.ask(ctx, stateFinalized, ended)
 		if err != nil {
 			return err
 		}
 	}
 	if !head.final {
-		return c.retireByCheckpoint(ctx, s, candidates(over, head.of), head.of)
+		return c.retireByCheckpoint(ctx, s, candidates(ended, head.of), head.of)
 	}
-	return c.retire(ctx, s, over, head.of)
+	return c.retire(ctx, s, ended, head.of)
 }
 
-// retireFrontRun retires keys whose validator has another owner than the cluster's deposit. The head
-// suffices, because only a finalized deposit creates a validator. A key that an operator has
-// imported again stays.
+// retireFrontRun retires keys whose validator has other withdrawal credentials than the cluster's deposit named. Reading the
+// head state is enough, because only a finalized deposit creates a validator. A key that an operator has imported again is
+// not retired.
 func (c *Controller) retireFrontRun(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) error {
 	view := s.View()
 	for _, k := range keys {
@@ -100,8 +100,9 @@ func (c *Controller) retireFrontRun(ctx context.Context, s Session, keys []*fsmp
 
 var errNotFinal = errors.New("the beacon node's finalized state is ahead of its finalized checkpoint")
 
-// retireByCheckpoint retires keys by a finalized state that is not marked so, as from Prysm up to
-// 7.1.8. The exit must be final. A slashed validator exits later, but no reorg undoes its offense.
+// retireByCheckpoint retires keys based on a finalized state whose response is not marked as finalized, as Prysm up to 7.1.8
+// sends it. A validator's exit epoch must not be after the finalized checkpoint. A slashed validator is retired regardless:
+// its exit comes later, but no reorg can undo its offense.
 func (c *Controller) retireByCheckpoint(
 	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator,
 ) error {
@@ -127,20 +128,21 @@ func candidates(keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) [
 	})
 }
 
-// recordStatus records changed validators. One that is no longer on the chain loses its status.
+// recordStatus records the validators that have changed. If a key's validator is no longer on the chain, its status is
+// cleared.
 func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.Key, a answer) error {
 	cmd := &fsmpb.ObserveValidators{}
 	for _, k := range keys {
-		news := &fsmpb.Validator{Pubkey: k.GetPubkey()}
+		observed := &fsmpb.Validator{Pubkey: k.GetPubkey()}
 		switch v, found := a.of[validator.PublicKey(k.GetPubkey())]; {
 		case found:
-			news = v.record(k.GetPubkey())
+			observed = v.record(k.GetPubkey())
 			c.metrics.count(v.Status)
 		case a.unknown[validator.PublicKey(k.GetPubkey())]:
 			continue
 		}
-		if isNews(k, news) {
-			cmd.Validators = append(cmd.Validators, news)
+		if hasChanged(k, observed) {
+			cmd.Validators = append(cmd.Validators, observed)
 		}
 	}
 	if len(cmd.GetValidators()) == 0 {
@@ -149,7 +151,7 @@ func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.
 	return c.propose(ctx, s, &fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: cmd}})
 }
 
-// retire retires keys by a finalized response, with one command per reason and status.
+// retire retires keys based on a finalized response, with one command per reason and status.
 func (c *Controller) retire(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) error {
 	type ending struct{ reason, status string }
 	var order []ending

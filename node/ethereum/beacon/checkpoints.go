@@ -30,8 +30,8 @@ func (c *client) checkpoints(ctx context.Context) (justified, finalized number, 
 	return *a.Data.Justified.Epoch, *a.Data.Finalized.Epoch, checkVerified(a.Optimistic)
 }
 
-// JustifiedEpoch returns the source of attestations in the epoch that begins with a slot. It fails
-// if the head is before that slot, because the end of an epoch can justify a later one.
+// JustifiedEpoch returns the source epoch for attestations in the epoch that begins at firstSlot. It fails if the beacon
+// node's head is before that slot, because the processing at the end of an epoch can still justify a later source.
 func (e *Exits) JustifiedEpoch(ctx context.Context, firstSlot uint64) (uint64, error) {
 	return askSynced(ctx, e.nodes, func(c *client, head uint64) (uint64, error) {
 		if head < firstSlot {

@@ -11,21 +11,23 @@ import (
 	"net/url"
 )
 
-// maxResponse is in bytes. 500 validators have about 300,000.
+// maxResponse is the maximum size of a response, in bytes. A response with 500 validators has about 300,000 bytes.
 const maxResponse = 8 << 20
 
-// State IDs of the Beacon API.
+// These are state IDs of the Beacon API.
 const (
 	stateHead      = "head"
 	stateFinalized = "finalized"
 )
 
-// client is a connection to one beacon node. User, path and query of its URL can hold
-// credentials, so texts contain only url and host.
+// client is a connection to one beacon node. The user, path and query of the configured URL can hold credentials, so errors
+// and logs use only the fields url and host.
 type client struct {
-	cfg  Config
-	url  string // scheme and host, for errors
-	host string // for logs
+	cfg Config
+	// url is the scheme and the host, for use in errors.
+	url string
+	// host is used in logs.
+	host string
 }
 
 func newClient(cfg Config) (*client, error) {
@@ -65,7 +67,7 @@ func rejectsKeys(err error) bool {
 	return false
 }
 
-// validators reads validators by public key. The response can lack some, or contain others.
+// validators reads validators by their public keys. The response may omit requested validators, and may contain others.
 func (c *client) validators(ctx context.Context, state string, ids []string) (validatorsAnswer, error) {
 	body, err := json.Marshal(struct {
 		IDs []string `json:"ids"`
@@ -121,7 +123,8 @@ func (c *client) stream(ctx context.Context, method, path string, body []byte, r
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
-		data, _ := io.ReadAll(io.LimitReader(response.Body, maxResponse)) // the status is the error
+		// A read error is ignored, because the status is the error to report.
+		data, _ := io.ReadAll(io.LimitReader(response.Body, maxResponse))
 		return &statusError{status: response.StatusCode, message: message(data)}
 	}
 	return read(response.Body)

@@ -30,17 +30,17 @@ const (
 
 // Config configures the controller.
 type Config struct {
-	// URL of the Beacon API. Only its scheme and host appear in texts.
+	// URL is the URL of the Beacon API. Only its scheme and host appear in errors and logs.
 	URL string
 	// Fallbacks are the URLs of further beacon nodes, for failover.
 	Fallbacks []string
 	// Network is the expected network.
 	Network validator.Network
-	// Every is the time between the starts of two sweeps; 0 means Epoch.
+	// Every is the time between the starts of two sweeps. A sweep checks the validators of all keys once. 0 means Epoch.
 	Every time.Duration
 	// Batch is the number of keys per request; 0 means 500.
 	Batch int
-	// Timeout is per request; 0 means 30 s.
+	// Timeout limits each request. 0 means 30 s.
 	Timeout time.Duration
 	// HTTP is optional.
 	HTTP *http.Client

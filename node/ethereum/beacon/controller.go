@@ -11,18 +11,23 @@ import (
 
 // Controller periodically checks the validators of all keys.
 type Controller struct {
-	cfg     Config
-	nodes   *nodes
-	client  *client // of the present sweep
+	cfg   Config
+	nodes *nodes
+	// client is the beacon node of the present sweep.
+	client  *client
 	log     *slog.Logger
 	metrics *metrics
 	health  health
-	from    []byte // public key at which the next sweep starts
-	problem string // last logged error
-	left    int    // number of invalid keys that this sweep can still log
+	// from is the public key at which the next sweep starts.
+	from []byte
+	// problem is the error that was logged last.
+	problem string
+	// left is the number of invalid keys that this sweep may still log.
+	left int
 }
 
-// New returns a controller without connecting. Errors wrap ErrConfig or are about metrics.
+// New returns a controller without connecting to a beacon node. An error either wraps ErrConfig or comes from registering
+// the metrics.
 func New(cfg Config) (*Controller, error) {
 	n, err := newNodes(cfg)
 	if err != nil {
@@ -35,8 +40,8 @@ func New(cfg Config) (*Controller, error) {
 	return &Controller{cfg: n.cfg, nodes: n, client: n.current(), log: n.cfg.Logger, metrics: m}, nil
 }
 
-// Run makes sweeps until ctx ends, and returns nil. Errors are logged and retried. A controller
-// runs in one session at a time.
+// Run sweeps periodically until ctx ends, and then returns nil. Errors are logged, and the next sweep tries again. A
+// controller must run in only one session at a time.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer c.metrics.reset()
 	defer c.client.cfg.HTTP.CloseIdleConnections()
@@ -58,7 +63,7 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	}
 }
 
-// logChange logs errors that are new, have changed or have ended.
+// logChange logs the result of a sweep if it differs from the result of the previous sweep.
 func (c *Controller) logChange(err error) {
 	now := ""
 	if err != nil {
@@ -112,7 +117,7 @@ func (c *Controller) logInvalid(what string, reason error) {
 // maxFailures is the number of consecutive failed batches that ends a sweep.
 const maxFailures = 3
 
-// sweep checks all keys from c.from on. An error means that some were not checked.
+// sweep checks all keys, beginning at c.from. An error means that some keys were not checked.
 func (c *Controller) sweep(ctx context.Context, s Session) error {
 	from := c.from
 	counted := maps.Clone(c.metrics.counting)
@@ -131,7 +136,8 @@ func (c *Controller) sweepNode(ctx context.Context, s Session) error {
 		return err
 	}
 	var last error
-	failed := 0 // in a row
+	// failed counts the consecutive failed batches.
+	failed := 0
 	c.left = maxInvalidLogged
 	for {
 		keys := nextBatch(s.View(), c.from, c.cfg.Batch)
@@ -152,7 +158,7 @@ func (c *Controller) sweepNode(ctx context.Context, s Session) error {
 		}
 		last = err
 		if errors.Is(err, errNotFinal) {
-			continue // other batches can succeed
+			continue // Other batches can still succeed.
 		}
 		failed++
 		if failed == maxFailures {

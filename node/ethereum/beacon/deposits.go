@@ -15,25 +15,27 @@ import (
 )
 
 const (
-	// maxBlock and maxQueue limit responses, in bytes. A pending deposit has about 450.
+	// maxBlock and maxQueue limit the size of responses, in bytes. A pending deposit takes about 450 bytes.
 	maxBlock = 64 << 20
 	maxQueue = 1 << 30
-	// bridgeEpochs is how long after the Electra fork earlier deposits may still be missing from the
-	// state (EIP-6110). It takes about 200 epochs without a backlog.
+	// bridgeEpochs is for how many epochs after the Electra fork the state may still lack deposits from before the fork
+	// (EIP-6110). Without a backlog, the transition takes about 200 epochs.
 	bridgeEpochs = 2048
 )
 
-// Deposits reads deposits from the finalized state. Its errors are a *waiting.Reason, and also
-// wrap errors.ErrUnsupported if that state does not have, or does not show, all deposits.
-// Callers take turns, and begin with FinalBlock.
+// Deposits reads deposits from the finalized state. Its errors are of the type *waiting.Reason. They also wrap
+// errors.ErrUnsupported if that state does not contain all deposits, or if the beacon node cannot list them. Deposits is not
+// safe for concurrent use, and each series of reads must begin with FinalBlock.
 type Deposits struct {
-	nodes  *nodes
-	client *client // checked by the last FinalBlock
-	// queueRead keeps the next FinalBlock on the same node: only that one knows how new the queue's state can be.
+	nodes *nodes
+	// client is the beacon node that the last FinalBlock call has checked.
+	client *client
+	// queueRead is true after Pending has read the queue. The next FinalBlock call then uses the same beacon node, because only
+	// that node's finalized block gives an upper bound for the state that the queue came from.
 	queueRead bool
 }
 
-// NewDeposits does not connect. Errors wrap ErrConfig.
+// NewDeposits returns a reader without connecting to a beacon node. Errors wrap ErrConfig.
 func NewDeposits(cfg Config) (*Deposits, error) {
 	n, err := newNodes(cfg)
 	if err != nil {
@@ -76,8 +78,8 @@ type blockAnswer struct {
 	} `json:"data"`
 }
 
-// FinalBlock checks the beacon node and returns the last execution block whose deposits its
-// finalized state has. From Gloas on the number is 0: beacon blocks have only the hash.
+// FinalBlock checks the beacon node, and returns the number and hash of the last execution block whose deposits are in the
+// finalized state. From the Gloas fork on, the number is 0, because beacon blocks contain only the hash.
 func (d *Deposits) FinalBlock(ctx context.Context) (uint64, [32]byte, error) {
 	var a blockAnswer
 	read := func(c *client) (err error) {
@@ -94,7 +96,8 @@ func (d *Deposits) FinalBlock(ctx context.Context) (uint64, [32]byte, error) {
 	}
 	body := a.Data.Message.Body
 	if parent := body.Bid.Message.Parent; parent != (bytes32{}) {
-		return 0, parent, d.toReason(err) // the next block processes the payload of this one
+		// From Gloas on, a block's payload is processed by the next block, so the state includes only the parent's payload.
+		return 0, parent, d.toReason(err)
 	}
 	if err == nil && body.Payload.Number == 0 {
 		err = fmt.Errorf("%w: its finalized block has no execution payload", errors.ErrUnsupported)
@@ -119,7 +122,8 @@ func (d *Deposits) finalBlock(ctx context.Context) (a blockAnswer, err error) {
 	return a, d.checkBridge(ctx, a.Data.Message.Slot)
 }
 
-// checkBridge fails soon after the Electra fork. On public networks that is long past.
+// checkBridge fails if the slot is within bridgeEpochs of the Electra fork. It skips public networks, where that period has
+// ended.
 func (d *Deposits) checkBridge(ctx context.Context, slot number) error {
 	if slices.Contains(validator.NetworkNames(), d.client.cfg.Network.Name) {
 		return nil
@@ -131,14 +135,15 @@ func (d *Deposits) checkBridge(ctx context.Context, slot number) error {
 	return err
 }
 
-// Validators returns, without a signature, credentials and effective balance of the keys that have
-// a validator, whatever its status.
+// Validators returns the withdrawal credentials and the effective balance of each key that has a validator, whatever its
+// status. The results have no signature.
 func (d *Deposits) Validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error) {
 	var found []validator.DepositData
-	for batch := range slices.Chunk(keys, d.client.cfg.Batch) { // never empty, which would mean all validators
+	// A batch is never empty. An empty list of keys would request all validators.
+	for batch := range slices.Chunk(keys, d.client.cfg.Batch) {
 		more, err := d.validators(ctx, batch)
 		if err != nil {
-			d.nodes.leave(d.client)
+			d.nodes.failOver(d.client)
 			return nil, d.toReason(err)
 		}
 		found = append(found, more...)
@@ -182,7 +187,8 @@ type depositEntry struct {
 	Balance     number  `json:"effective_balance"`
 }
 
-// data does not require a point of the curve: the deposit contract accepts any 48 bytes.
+// data converts the entry. It does not check that the public key is a point on the curve, because the deposit contract
+// accepts any 48 bytes.
 func (e depositEntry) data() (validator.DepositData, error) {
 	key, err := hex.DecodeString(strings.TrimPrefix(e.Pubkey, "0x"))
 	if err != nil || len(key) != len(validator.PublicKey{}) {
@@ -193,8 +199,8 @@ func (e depositEntry) data() (validator.DepositData, error) {
 	}, nil
 }
 
-// Pending calls each for the deposits in the queue, without their signatures, as they arrive.
-// After an error the caller must discard them.
+// Pending streams the queue of pending deposits, and calls the function each for every deposit. The deposits have no
+// signatures. After an error, the caller must discard the deposits that it has received.
 func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
 	_, err := readList(ctx, d.client, "/eth/v1/beacon/states/finalized/pending_deposits", func(entry depositEntry) error {
 		data, err := entry.data()
@@ -203,7 +209,7 @@ func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)
 	})
 	d.queueRead = err == nil
 	if err != nil {
-		d.nodes.leave(d.client)
+		d.nodes.failOver(d.client)
 	}
 	return d.toReason(err)
 }

@@ -4,23 +4,23 @@
 //
 // Retirement is permanent, so a wrong one wastes a stake. A key is retired only if:
 //
-//   - the beacon node's chain ID and deposit contract are the configured ones, and the genesis too if
-//     it is known;
+//   - the beacon node's chain ID and deposit contract are the configured ones, and so is its genesis, if
+//     the genesis is known;
 //   - the beacon node is neither syncing nor optimistic, and its execution client is online;
-//   - the response is of the finalized state and not optimistic. If it is not marked as finalized, an
+//   - the response is from the finalized state and is not optimistic. If it is not marked as finalized, an
 //     exit must not be after the finalized checkpoint;
 //   - status, epochs and the slashed flag of the validator are consistent.
 //
 // An invalid key does not affect others: validators are decoded one by one, and a batch that the
 // beacon node rejects is halved until only the rejected keys are left. A batch that fails is
 // skipped. After several consecutive failures the sweep ends, and the next one continues after
-// them. A sweep has one batch in memory.
+// the failed batches. A sweep, which is one pass over all keys, keeps only one batch in memory.
 //
-// The state has the effective balance, because the balance of every validator changes in every
-// epoch.
+// The state records the effective balance instead of the actual balance, which changes for every
+// validator in every epoch.
 //
 // [Watcher] is a second controller: it reads the validators' duties, and finds keys that run elsewhere.
 //
-// [Deposits] reads existing deposits from the finalized state, for the deposit index. [Exits] serves
-// voluntary exits and stake changes, and [Liveness] the confirmation of a restore.
+// [Deposits] reads existing deposits from the finalized state, for the deposit index. [Exits] is used
+// for voluntary exits and stake changes. [Liveness] is used when a restore is confirmed.
 package beacon

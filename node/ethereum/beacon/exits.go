@@ -23,10 +23,11 @@ const NotScheduled = uint64(farFuture)
 // Exits reads validators and submits their voluntary exits.
 type Exits struct {
 	nodes *nodes
-	rules atomic.Pointer[Rules] // They never change, so they are read once.
+	// rules caches the chain's rules, which never change.
+	rules atomic.Pointer[Rules]
 }
 
-// NewExits does not connect. Errors wrap ErrConfig.
+// NewExits returns an Exits without connecting to a beacon node. Errors wrap ErrConfig.
 func NewExits(cfg Config) (*Exits, error) {
 	n, err := newNodes(cfg)
 	if err != nil {
@@ -45,14 +46,14 @@ type Validator struct {
 	ActivationEpoch, ExitEpoch, WithdrawableEpoch uint64
 	// EffectiveGwei is the effective balance.
 	EffectiveGwei uint64
-	// PendingGwei is the sum of its partial withdrawals in the queue, LastPendingEpoch the epoch from
-	// which the last of them is paid.
+	// PendingGwei is the sum of the validator's queued partial withdrawals. LastPendingEpoch is the epoch from which the last
+	// of them can be paid.
 	PendingGwei, LastPendingEpoch uint64
 	// HeadSlot is the slot of the beacon node's newest block.
 	HeadSlot uint64
 }
 
-// Validator returns the validator with a public key, nil if the chain does not know it.
+// Validator returns the validator with a public key, or nil if the chain does not know the key.
 func (e *Exits) Validator(ctx context.Context, pubkey validator.PublicKey) (*Validator, error) {
 	found, err := e.Validators(ctx, []validator.PublicKey{pubkey})
 	return found[pubkey], err
@@ -82,7 +83,7 @@ func (e *Exits) Validators(ctx context.Context, pubkeys []validator.PublicKey) (
 	})
 }
 
-// validator returns nil if the chain does not know the key.
+// validator reads one validator from the head state. It returns nil if the chain does not know the key.
 func (c *client) validator(ctx context.Context, pubkey validator.PublicKey) (*Validator, error) {
 	found := make(map[validator.PublicKey]*Validator)
 	err := c.addValidators(ctx, []validator.PublicKey{pubkey}, found)
@@ -137,8 +138,8 @@ type Rules struct {
 	CapellaForkVersion [4]byte
 	// MinActiveEpochs is how long a validator has to be active before it can exit.
 	MinActiveEpochs uint64
-	// ExitDelay is the minimum number of epochs until an exit takes effect, WithdrawalDelay that from
-	// there until the stake can be withdrawn.
+	// ExitDelay is the minimum number of epochs until an exit takes effect. WithdrawalDelay is the number of further epochs
+	// until the stake can be withdrawn.
 	ExitDelay, WithdrawalDelay uint64
 }
 

@@ -8,15 +8,16 @@ import (
 	"sync/atomic"
 )
 
-// nodes are the configured beacon nodes, of which one serves until it fails. Whole operations fail
-// over, not requests: a node's answers count only after that node was checked.
+// nodes holds the configured beacon nodes. One of them is used until it fails. A failover repeats a whole operation rather
+// than a single request, because a node's answers count only after that node was checked.
 type nodes struct {
 	cfg     Config
 	clients []*client
-	serving atomic.Int64 // index in clients
+	// serving is the index in clients of the node in use.
+	serving atomic.Int64
 }
 
-// newNodes does not connect. Errors wrap ErrConfig.
+// newNodes creates the clients without connecting. Errors wrap ErrConfig.
 func newNodes(cfg Config) (*nodes, error) {
 	if err := cfg.Check(); err != nil {
 		return nil, err
@@ -36,12 +37,13 @@ func newNodes(cfg Config) (*nodes, error) {
 
 func (n *nodes) current() *client { return n.clients[n.serving.Load()] }
 
-// leave lets the node after a failed one serve.
-func (n *nodes) leave(failed *client) {
+// failOver switches to the node that follows the failed one.
+func (n *nodes) failOver(failed *client) {
 	n.serving.Store(int64((slices.Index(n.clients, failed) + 1) % len(n.clients)))
 }
 
-// try calls do with each node, from the serving one on, until one does not fail.
+// try calls do with one node after another, beginning with the node in use. It stops when a call succeeds, or fails for a
+// reason that another node would not change.
 func (n *nodes) try(ctx context.Context, do func(*client) error) (err error) {
 	first := n.serving.Load()
 	count := int64(len(n.clients))
@@ -52,13 +54,14 @@ func (n *nodes) try(ctx context.Context, do func(*client) error) (err error) {
 			n.serving.Store(at)
 			return failure
 		}
-		n.leave(n.clients[at]) // also if ctx has ended: the caller's next attempt must not hang on the same node
+		// The switch happens even if ctx has ended, so that the caller's next attempt does not hang on the same node.
+		n.failOver(n.clients[at])
 		switch {
 		case count == 1:
 			return failure
 		case err == nil:
 			err = fmt.Errorf("%s: %w", n.clients[at].host, failure)
-		default: // the first failure decides the code
+		default: // Only the first failure is wrapped, so it determines the error code.
 			err = fmt.Errorf("%w; %s: %s", err, n.clients[at].host, failure.Error())
 		}
 		if ctx.Err() != nil {

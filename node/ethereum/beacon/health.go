@@ -7,22 +7,24 @@ import (
 	"time"
 )
 
-// probeInterval is one slot of public networks.
+// probeInterval is the time between two checks of a beacon node. It is one slot on public networks.
 const probeInterval = 12 * time.Second
 
-// Problem is why a beacon node cannot be used.
+// Problem says why a beacon node cannot be used.
 type Problem struct {
 	Host   string
 	Detail string
-	// Syncing is set if it answers, and waiting can help.
+	// Syncing is true if the beacon node answers but is not synced, so the problem may resolve itself.
 	Syncing bool
 }
 
-// health is what the leader knows of its beacon nodes.
+// health is what the leader knows about its beacon nodes.
 type health struct {
-	mu      sync.Mutex
-	probed  map[*client]error
-	refused map[*client]error // in its last sweep, although it answers probes
+	mu sync.Mutex
+	// probed has the result of each node's last probe.
+	probed map[*client]error
+	// refused has the error of a node that rejected requests in its last sweep. Such a node can still pass the probes.
+	refused map[*client]error
 }
 
 func (h *health) set(of *map[*client]error, c *client, err error) {
@@ -34,7 +36,8 @@ func (h *health) set(of *map[*client]error, c *client, err error) {
 	(*of)[c] = err
 }
 
-// Watch checks all beacon nodes until ctx ends. Sweeps are too rare for that, and use only one.
+// Watch probes all beacon nodes until ctx ends. Sweeps cannot show the health of the nodes, because they are rare and use
+// only one node.
 func (c *Controller) Watch(ctx context.Context) {
 	var probes sync.WaitGroup
 	for _, node := range c.nodes.clients {
@@ -53,13 +56,15 @@ func (c *Controller) Watch(ctx context.Context) {
 	probes.Wait()
 }
 
-// Problems lists the beacon nodes that cannot be used while Watch runs, and counts the others.
+// Problems lists the beacon nodes that cannot be used, and counts the usable ones. It reports problems only while Watch
+// runs.
 func (c *Controller) Problems() (problems []Problem, usable int) {
 	c.health.mu.Lock()
 	defer c.health.mu.Unlock()
 	for _, node := range c.nodes.clients {
 		err := c.health.probed[node]
-		if err == nil && node == c.nodes.current() { // the others get no sweep that would clear it
+		// A sweep's error counts only for the node in use, because the other nodes get no sweep that would clear it.
+		if err == nil && node == c.nodes.current() {
 			err = c.health.refused[node]
 		}
 		if err != nil {
@@ -69,7 +74,7 @@ func (c *Controller) Problems() (problems []Problem, usable int) {
 	return problems, len(c.nodes.clients) - len(problems)
 }
 
-// recordSweep keeps an error that probes do not see.
+// recordSweep records whether a beacon node rejected the requests of a sweep. Probes cannot detect that.
 func (h *health) recordSweep(c *client, err error) {
 	if err != nil && errorCode(err) != "refused" {
 		err = nil

@@ -12,8 +12,8 @@ import (
 
 var errNoData = errors.New("the response has no list named data")
 
-// readList calls each for the elements of a list as they arrive, and returns the fork that the
-// response names. After an error the caller must discard them.
+// readList streams the list in a response, and calls the function each for every element. It returns the fork that the
+// response names. After an error, the caller must discard the elements that it has received.
 func readList[T any](ctx context.Context, c *client, path string, each func(T) error) (fork string, err error) {
 	var optimistic *bool
 	listed := false
@@ -62,8 +62,8 @@ func decodeEach(in *json.Decoder, opening json.Delim, element func() error) erro
 	return err
 }
 
-// read decodes a response that is too long to keep in memory. The error wraps errors.ErrUnsupported
-// if the beacon node does not have what the path names.
+// read decodes a response that is too long to keep in memory. The error wraps errors.ErrUnsupported if the beacon node does
+// not provide the requested resource.
 func (c *client) read(ctx context.Context, path string, limit int64, decode func(*json.Decoder) error) error {
 	err := c.stream(ctx, http.MethodGet, path, nil, func(body io.Reader) error {
 		return decode(json.NewDecoder(io.LimitReader(body, limit)))

@@ -14,7 +14,8 @@ type metrics struct {
 	problem    *prometheus.GaugeVec
 	validators *prometheus.GaugeVec
 	sweeps     *prometheus.HistogramVec
-	counting   map[string]int // validators of this sweep by status
+	// counting has the number of validators in this sweep, by status.
+	counting map[string]int
 }
 
 func newMetrics(registry prometheus.Registerer) (*metrics, error) {
@@ -54,7 +55,7 @@ func (m *metrics) reset() {
 	clear(m.counting)
 }
 
-// maxStatuses limits the label's values, which the beacon node chooses.
+// maxStatuses limits the number of values of the label "status", because the beacon node chooses these values.
 const maxStatuses = 32
 
 func (m *metrics) count(status string) {
@@ -63,8 +64,8 @@ func (m *metrics) count(status string) {
 	}
 }
 
-// swept records a sweep. whole is set if it reached the last key; otherwise the next sweep adds
-// to its counts.
+// swept records a sweep. whole is true if the sweep reached the last key. Otherwise the counts are kept, and the next sweep
+// adds to them.
 func (m *metrics) swept(err error, took time.Duration, whole bool) {
 	result := "done"
 	up := 1.0

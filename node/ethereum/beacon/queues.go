@@ -29,7 +29,8 @@ type pendingConsolidation struct {
 	Target number `json:"target_index"`
 }
 
-// queueRules are the constants of Electra and Gloas that limit requests; 0 if the beacon node lacks one.
+// queueRules are the constants of the Electra and Gloas forks that limit withdrawal and consolidation requests. A constant
+// that the beacon node does not report is 0.
 type queueRules struct {
 	MaxWithdrawals    number `json:"PENDING_PARTIAL_WITHDRAWALS_LIMIT"`
 	MaxConsolidations number `json:"PENDING_CONSOLIDATIONS_LIMIT"`
@@ -39,7 +40,7 @@ type queueRules struct {
 	GloasQuotient     number `json:"CONSOLIDATION_CHURN_LIMIT_QUOTIENT"`
 }
 
-// getData reads a response of which only the member data matters.
+// getData sends a GET request and returns the field "data" of the response.
 func getData[T any](ctx context.Context, c *client, path string) (T, error) {
 	a, err := ask[struct {
 		Data T `json:"data"`
@@ -47,7 +48,7 @@ func getData[T any](ctx context.Context, c *client, path string) (T, error) {
 	return a.Data, err
 }
 
-// addPending adds their pending partial withdrawals to validators, which are by index.
+// addPending adds the pending partial withdrawals to the given validators. The map's keys are validator indexes.
 func (c *client) addPending(ctx context.Context, validators map[uint64]*Validator) error {
 	if len(validators) == 0 {
 		return nil
@@ -62,7 +63,7 @@ func (c *client) addPending(ctx context.Context, validators map[uint64]*Validato
 	return err
 }
 
-// QueueObstacle returns why the beacon chain now ignores all requests of this kind, or "".
+// QueueObstacle returns why the beacon chain currently ignores all requests of the same kind as op, or "" if it does not.
 func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (string, error) {
 	moves := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION && !slices.Equal(op.GetPubkey(), op.GetTarget())
 	if !moves && op.GetKind() != fsmpb.StakeOperation_KIND_WITHDRAWAL {
@@ -100,8 +101,8 @@ func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (st
 // maxSummed is the number of validators that fit in one response.
 const maxSummed = 10_000
 
-// churnObstacle reports that a chain has too little stake for consolidations. The Beacon API has no
-// total of the stake, so it can tell that only of a chain with few validators.
+// churnObstacle returns a reason if the chain has too little stake to allow consolidations. The Beacon API does not report
+// the total stake, so this function adds up the balances. It does that only for a chain with at most maxSummed validators.
 func (c *client) churnObstacle(ctx context.Context, rules queueRules, fork string) (string, error) {
 	beyond, err := c.validators(ctx, stateHead, []string{strconv.Itoa(maxSummed)})
 	if err != nil || len(beyond.Data) > 0 {

@@ -13,13 +13,11 @@ import (
 type answer struct {
 	final bool
 	of    map[validator.PublicKey]beaconValidator
-	// unknown are keys without a valid response. That they are missing in of does not mean that
-	// there is no validator.
+	// unknown has the keys without a valid response. Such a key may have a validator although it is missing from the map of.
 	unknown map[validator.PublicKey]bool
 }
 
-// maxRequests is the number of requests per batch. It suffices to isolate six rejected keys among
-// 500.
+// maxRequests is the maximum number of requests per batch. It is enough to isolate several rejected keys among 500.
 const maxRequests = 64
 
 var errRefused = errors.New("the beacon node rejects too many keys")
@@ -28,8 +26,9 @@ var errRefused = errors.New("the beacon node rejects too many keys")
 type batchRequest struct {
 	controller *Controller
 	state      string
-	left       int // requests
-	answer     answer
+	// left is the number of requests that may still be sent.
+	left   int
+	answer answer
 }
 
 // ask reads the validators of keys. Keys that the beacon node rejects, and validators that cannot
@@ -44,7 +43,8 @@ func (c *Controller) ask(ctx context.Context, state string, keys []*fsmpb.Key) (
 	return q.answer, nil
 }
 
-// request requests the keys, and each half separately if they are rejected.
+// request reads the validators of the keys. If the beacon node rejects the request, each half of the keys is requested
+// separately.
 func (q *batchRequest) request(ctx context.Context, keys []*fsmpb.Key) error {
 	if q.left == 0 {
 		return errRefused
@@ -69,7 +69,7 @@ func (q *batchRequest) request(ctx context.Context, keys []*fsmpb.Key) error {
 	return q.request(ctx, keys[half:])
 }
 
-// decode decodes a response.
+// decode adds the validators in a response to the answer.
 func (q *batchRequest) decode(keys []*fsmpb.Key, a validatorsAnswer) error {
 	if err := checkVerified(a.Optimistic); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (q *batchRequest) decode(keys []*fsmpb.Key, a validatorsAnswer) error {
 		_, twice := q.answer.of[pubkey]
 		switch {
 		case err == nil && !asked[pubkey]:
-			continue // not requested
+			continue // The validator was not requested.
 		case err == nil && !twice && !q.answer.unknown[pubkey]:
 			q.answer.of[pubkey] = v
 			continue
@@ -99,7 +99,8 @@ func (q *batchRequest) decode(keys []*fsmpb.Key, a validatorsAnswer) error {
 			unread++
 		}
 	}
-	if unread > 0 { // an undecodable validator can belong to any of them
+	// A validator that could not be decoded may belong to any requested key that has no result.
+	if unread > 0 {
 		for pubkey := range asked {
 			if _, found := q.answer.of[pubkey]; !found {
 				q.answer.unknown[pubkey] = true

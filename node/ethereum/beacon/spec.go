@@ -7,7 +7,8 @@ import (
 	"strconv"
 )
 
-// Parameters describe a beacon node's network, in the notation of the Beacon API. Those that it does not state are empty.
+// Parameters describe a beacon node's network, in the notation of the Beacon API. A parameter that the beacon node does not
+// report is empty.
 type Parameters struct {
 	ChainID, DepositContract                               string
 	GenesisTime, GenesisValidatorsRoot, GenesisForkVersion string
@@ -38,7 +39,8 @@ func AskParameters(ctx context.Context, cfg Config) (Parameters, error) {
 		for name, field := range fields {
 			*field, _ = answer.Data[name].(string)
 		}
-		text, _ := answer.Data["SLOT_DURATION_MS"].(string) // replaces SECONDS_PER_SLOT in newer specifications
+		// Newer specifications replace SECONDS_PER_SLOT with SLOT_DURATION_MS.
+		text, _ := answer.Data["SLOT_DURATION_MS"].(string)
 		if ms, err := strconv.ParseFloat(text, 64); err == nil {
 			p.SecondsPerSlot = cmp.Or(p.SecondsPerSlot, strconv.FormatFloat(ms/1000, 'f', -1, 64))
 		}

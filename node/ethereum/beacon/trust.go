@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Reasons to ignore the beacon node.
+// These errors are the reasons to ignore a beacon node.
 var (
 	errSyncing    = errors.New("the beacon node is not synced")
 	errOptimistic = fmt.Errorf("%w: it is optimistic", errSyncing)
@@ -42,8 +42,8 @@ type genesisAnswer struct {
 	} `json:"data"`
 }
 
-// checkNode returns why the beacon node cannot be used. The error wraps errSyncing or
-// errForeign, or is that of a failed request.
+// checkNode returns why the beacon node cannot be used. The error wraps errSyncing or errForeign, unless a request has
+// failed.
 func (c *client) checkNode(ctx context.Context) error {
 	if _, err := c.syncedHead(ctx); err != nil {
 		return err
@@ -51,9 +51,10 @@ func (c *client) checkNode(ctx context.Context) error {
 	return c.checkNetwork(ctx)
 }
 
-// syncedHead returns the slot of the head.
+// syncedHead returns the slot of the beacon node's head. It fails unless the node is synced and has verified that head.
 func (c *client) syncedHead(ctx context.Context) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout/3) // a node that hangs must leave time for the next one
+	// The timeout is shorter here, so that a beacon node that hangs leaves time to try the next one.
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout/3)
 	defer cancel()
 	syncing, err := ask[syncingAnswer](ctx, c, http.MethodGet, "/eth/v1/node/syncing", nil)
 	if err != nil {
@@ -72,7 +73,7 @@ func (c *client) syncedHead(ctx context.Context) (uint64, error) {
 	return uint64(syncing.Data.HeadSlot), nil
 }
 
-// checkVerified checks the field execution_optimistic of a response.
+// checkVerified fails unless the field execution_optimistic of a response is present and false.
 func checkVerified(optimistic *bool) error {
 	if optimistic == nil || *optimistic {
 		return fmt.Errorf("%w, or its response does not say", errOptimistic)
@@ -105,7 +106,7 @@ func sameContract(n validator.Network, a contractAnswer) error {
 	return nil
 }
 
-// sameGenesis distinguishes networks with equal chain IDs.
+// sameGenesis compares the beacon node's genesis with the network's, which distinguishes networks with equal chain IDs.
 func sameGenesis(n validator.Network, a genesisAnswer) error {
 	if !isHex(a.Data.ForkVersion, n.ForkVersion[:]) {
 		return fmt.Errorf("%w: genesis fork version %.20q, expected 0x%x", errForeign, a.Data.ForkVersion, n.ForkVersion)

@@ -16,8 +16,8 @@ type Request struct {
 
 	// Included is the time of the transaction's block.
 	Included time.Time
-	// Passed is the time of a block by which the system contract had passed the request on; zero
-	// while it can be in the contract's queue.
+	// Passed is the time of a block by which the system contract had passed the request on to the beacon chain. It is zero
+	// while the request may still be in the contract's queue.
 	Passed time.Time
 }
 
@@ -37,8 +37,8 @@ const (
 	unknown  = fsmpb.Verdict_VERDICT_UNKNOWN
 )
 
-// Judge looks for the effect of a request in the head state: the beacon chain records no refusals.
-// A missing effect counts only once the request has reached that state.
+// Judge determines what the beacon chain did with a request. The chain does not record rejected requests, so Judge looks for
+// the request's effect in the head state. A missing effect counts only after the request has reached that state.
 func (e *Exits) Judge(ctx context.Context, r Request) (Verdict, error) {
 	return askSynced(ctx, e.nodes, func(c *client, head uint64) (Verdict, error) {
 		clock, err := c.clock(ctx)
@@ -62,7 +62,8 @@ func (c *client) effectOf(ctx context.Context, r Request, clock slotClock, head 
 	if err != nil || v == nil {
 		return verdict(ignored, "it has no such validator"), err
 	}
-	const readSlots = 2 // by which the state can be newer than head
+	// The state that was just read can be up to readSlots newer than head.
+	const readSlots = 2
 	epoch := (head + readSlots) / clock.perEpoch
 	switch {
 	case op.GetKind() == fsmpb.StakeOperation_KIND_WITHDRAWAL:
@@ -79,7 +80,7 @@ func (c *client) effectOf(ctx context.Context, r Request, clock slotClock, head 
 	return c.effectOfConsolidation(ctx, r, v, epoch)
 }
 
-// effectOfWithdrawal gets the number of epochs since the transaction as age.
+// effectOfWithdrawal judges a partial withdrawal. age is the number of epochs since its transaction was included.
 func (c *client) effectOfWithdrawal(ctx context.Context, r Request, v *Validator, age, epoch uint64) (Verdict, error) {
 	rules, err := c.rules(ctx)
 	if err == nil {
@@ -96,7 +97,7 @@ func (c *client) effectOfWithdrawal(ctx context.Context, r Request, v *Validator
 	return verdict(ignored, "nothing more waits to be withdrawn; the validator is %s with %d gwei", v.Status, v.BalanceGwei), nil
 }
 
-// effectOfConsolidation is for a source that exits.
+// effectOfConsolidation judges a consolidation whose source validator has an exit epoch.
 func (c *client) effectOfConsolidation(ctx context.Context, r Request, source *Validator, epoch uint64) (Verdict, error) {
 	target, err := c.validator(ctx, validator.PublicKey(r.GetOperation().GetTarget()))
 	if err != nil || target == nil {
