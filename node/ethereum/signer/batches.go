@@ -10,25 +10,44 @@ import (
 )
 
 const (
-	// maxBatchBytes is about the size of the largest command.
+	// maxBatchBytes is the estimated command size at which a batch takes no further question.
 	maxBatchBytes = 64 << 10
-	// maxInFlight is the number of commands that wait for the leader: with more, each would have
-	// fewer decisions.
+	// maxInFlight is the number of commands that may wait for the leader at the same time. A higher number would spread the
+	// same questions over more, smaller commands.
 	maxInFlight = 1
-	// Every key adds about keyBytes to a command, every further message or pod about groupBytes.
+	// Each key adds about keyBytes to a command. Each distinct message, and each pod that signs it, adds about groupBytes.
 	keyBytes   = 50
 	groupBytes = 150
 )
 
 // question asks whether one key may sign a message.
 type question struct {
-	pod     *fsmpb.Pod
-	pubkey  validator.PublicKey
-	request *fsmpb.SigningRequest // without signers; shared by all attempts
-	answer  chan error            // buffered, because the asker may have stopped waiting
+	pod    *fsmpb.Pod
+	pubkey validator.PublicKey
+	// request names no signers. It is shared by all attempts for the message and must not be changed.
+	request *fsmpb.SigningRequest
+	// answer is buffered, because the caller may have stopped waiting.
+	answer chan error
 }
 
-// batches combines questions that wait at the same time into one command.
+// batches combines the questions that wait at the same time into one command for the leader.
+//
+// A question passes through these states:
+//
+//	queued     Its caller is blocked in decide, sending on the unbuffered queue. If the caller's context ends now, the
+//	           question is never sent.
+//	in flight  run has put it into a command. If the caller's context ends now, the command may still be committed.
+//	answered   send has delivered the key's decision, or the error of the whole command.
+//
+// These invariants hold:
+//
+//  1. At most maxInFlight commands are in flight. run takes questions only when it can send a command, so the questions
+//     that arrive during one round trip form the next command. No timer delays a question.
+//  2. Every question that run takes is answered exactly once, and run returns only after that.
+//  3. The answer is nil only if the leader has allowed this message for this key and this pod. Decisions are matched to
+//     questions by their position, and an answer with the wrong number of decisions fails all questions.
+//
+// A failed command is not repeated here: [Signer.retry] asks again.
 type batches struct {
 	queue chan *question
 	ask   func(context.Context, *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error)
@@ -38,8 +57,8 @@ func newBatches(ask func(context.Context, *fsmpb.DecideSignatures) (fsm.Signatur
 	return &batches{queue: make(chan *question), ask: ask}
 }
 
-// decide returns nil if the key may sign. An error that does not wrap [ErrRefused] means that the
-// outcome is unknown.
+// decide asks whether the pod may sign the request with the key, and returns nil if it may. An error that does not wrap
+// [ErrRefused] means that the outcome is unknown.
 func (b *batches) decide(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, request *fsmpb.SigningRequest) error {
 	q := &question{pod: p, pubkey: pubkey, request: request, answer: make(chan error, 1)}
 	select {
@@ -59,7 +78,8 @@ func (b *batches) decide(ctx context.Context, p *fsmpb.Pod, pubkey validator.Pub
 func (b *batches) run(ctx context.Context) {
 	slots := make(chan struct{}, maxInFlight)
 	defer func() {
-		for range maxInFlight { // wait for pending answers
+		// Taking all slots waits for the commands that are still in flight.
+		for range maxInFlight {
 			slots <- struct{}{}
 		}
 	}()
@@ -75,7 +95,8 @@ func (b *batches) run(ctx context.Context) {
 			return
 		case first := <-b.queue:
 			list := b.gather(first)
-			go func() { // ends with the answer; the slot waits for it
+			// The goroutine holds a slot until it has answered, so run can wait for it.
+			go func() {
 				defer func() { <-slots }()
 				b.send(ctx, list)
 			}()
@@ -83,7 +104,7 @@ func (b *batches) run(ctx context.Context) {
 	}
 }
 
-// gather returns the questions that wait now, as many as fit one command.
+// gather returns a batch with the questions that are waiting now, as many as fit into one command.
 func (b *batches) gather(first *question) *batch {
 	list := newBatch()
 	list.add(first)
@@ -109,23 +130,28 @@ func (b *batches) send(ctx context.Context, list *batch) {
 		case err != nil:
 			q.answer <- err
 		case decisions[i] != nil:
-			q.answer <- refusal(decisions[i])
+			q.answer <- refusedError(decisions[i])
 		default:
 			q.answer <- nil
 		}
 	}
 }
 
-// batch groups questions by message, then by pod: validators that vote alike share a signing root.
+// batch is the content of one command. It groups the questions by message and then by pod, which keeps the command small:
+// validators that vote the same way share a signing root.
 type batch struct {
 	requests []*fsmpb.SigningRequest
-	groups   [][][]*question // of each request, and each pod in it
-	messages map[string]int  // signing root → place in requests
-	pods     map[podOfMessage]int
-	size     int
+	// groups[i][j] has the questions for requests[i] from its j-th pod.
+	groups [][][]*question
+	// messages maps a signing root to its index in requests.
+	messages map[string]int
+	// pods maps a pod to its index among the signers of a message.
+	pods map[podOfMessage]int
+	size int
 }
 
-// podOfMessage names the whole pod: the answer for one pod must never serve another.
+// podOfMessage identifies a pod within one message. It includes the pod's namespace, name and UID, because a decision for
+// one pod must never be given to another.
 type podOfMessage struct {
 	message              int
 	namespace, name, uid string
@@ -162,7 +188,7 @@ func (b *batch) add(q *question) {
 	b.size += keyBytes
 }
 
-// inOrder returns the questions in the order of the command.
+// inOrder returns the questions in the order of their keys in the command, which is also the order of the decisions.
 func (b *batch) inOrder() (list []*question) {
 	for _, pods := range b.groups {
 		for _, questions := range pods {

@@ -15,13 +15,14 @@ type Chain struct {
 	SlotsPerEpoch         int64
 }
 
-// slot is the present slot, 0 before the genesis.
+// slot returns the slot at the given time, or 0 before genesis.
 func (c Chain) slot(now time.Time) uint64 {
 	return uint64(max(0, int64(now.Sub(c.GenesisTime)/time.Second)) / c.SecondsPerSlot) //nolint:gosec // not negative
 }
 
-// check refuses messages of another chain, and of epochs beyond the next one by this node's
-// clock: their decision would block the key until then. The clock of another node may be right.
+// check rejects a message for another chain. It also rejects a block or an attestation beyond the next epoch, because a
+// decision for it would block the key until that epoch. That error is ErrUnavailable rather than ErrRefused, since this
+// node's clock may be the one that is wrong.
 func (c Chain) check(m *message.Message, now time.Time) error {
 	if m.HasFork && m.GenesisValidatorsRoot != c.GenesisValidatorsRoot {
 		return fmt.Errorf("%w: genesis_validators_root 0x%x is of another chain: expected 0x%x",
@@ -40,7 +41,7 @@ func (c Chain) checkEpoch(slot uint64, now time.Time) error {
 	return nil
 }
 
-// slotOf is the slot of a block or an attestation, 0 for other messages.
+// slotOf returns the slot of a block or an attestation, or 0 for other messages.
 func slotOf(m *message.Message) uint64 {
 	switch {
 	case m.Block != nil:

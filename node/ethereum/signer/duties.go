@@ -14,13 +14,15 @@ import (
 )
 
 const (
-	// refusalMemory is longer than two epochs, in which every validator attests.
+	// refusalMemory is how long a refusal is remembered. It is longer than two epochs, so every validator attests within that
+	// time.
 	refusalMemory = 15 * time.Minute
-	// maxRefusals bounds memory and metrics. Further pods are counted together, without a name.
+	// maxRefusals limits the number of Refusals, and thus memory and metric series. Further pods are counted together, without
+	// a name.
 	maxRefusals = 100
 	// logEvery is the time between two log lines for one pod and reason.
 	logEvery = 10 * time.Second
-	// maxDetail is in bytes.
+	// maxDetail is the maximum length of Refusals.Detail, in bytes.
 	maxDetail = 400
 )
 
@@ -30,7 +32,7 @@ type DutyHour struct {
 	Signed, Missed int64
 }
 
-// Failure is a request of a validator client that was not answered with 200. What is unknown of it is empty.
+// Failure describes a request of a validator client that was not answered with status 200. Unknown fields are empty.
 type Failure struct {
 	Pod    *fsmpb.Pod
 	Key    string
@@ -39,19 +41,19 @@ type Failure struct {
 	Err    error
 }
 
-// Refusals sums up the recent failures of one pod for one reason. Key and Detail are those of the last one.
+// Refusals summarizes the recent failures of one pod for one reason. Key and Detail describe the latest failure.
 type Refusals struct {
 	Namespace, Pod, UID, Reason string
 	Key, Detail                 string
 	Count                       int64
-	// Duty is true if a block or an attestation was among them.
+	// Duty is true if one of the failed requests was for a block or an attestation.
 	Duty        bool
 	First, Last time.Time
 
 	logged time.Time
 }
 
-// duties are the recent requests to this node.
+// duties keeps statistics about the recent requests to this node.
 type duties struct {
 	mu       sync.Mutex
 	hours    [24]DutyHour
@@ -80,11 +82,11 @@ func (d *duties) signed(now time.Time, t message.Type) {
 	}
 }
 
-// failed counts a failure. It returns the sum if that is due to be logged.
+// failed counts a failure. It returns the updated summary, and whether it is time to log that summary.
 func (d *duties) failed(now time.Time, f Failure) (sum Refusals, log bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	// If another pod holds the key, that one may have signed.
+	// A duty does not count as missed if another pod is responsible for the key, because that pod may have signed.
 	if isDuty(f.Type) && !slices.Contains([]fsm.Code{fsm.NotHolder, fsm.LostRace, NotInShare}, fsm.Code(f.Reason)) &&
 		!errors.Is(f.Err, ErrUnknownKey) {
 		d.hour(now).Missed++
@@ -142,12 +144,12 @@ func (d *duties) recent(now time.Time) (hours []DutyHour, refusals []Refusals) {
 	return slices.DeleteFunc(slices.Clone(d.hours[:]), func(h DutyHour) bool { return now.Sub(h.Start) >= 24*time.Hour }), refusals
 }
 
-// Duties returns the hours of the last day that had requests, in no order, and the refusals that went on within the
-// last 15 minutes.
+// Duties returns the counts for each hour of the last day that had requests, in no particular order. It also returns the
+// refusals that last occurred within the past 15 minutes.
 func (s *Signer) Duties() ([]DutyHour, []Refusals) { return s.duties.recent(time.Now()) }
 
-// Failed counts and logs a failure, whether [Signer.Sign] or its caller refused the request. Some validator clients
-// show their operator no reason.
+// Failed counts and logs a failed request, whether [Signer.Sign] or its caller refused it. The log matters because some
+// validator clients do not show the reason to their operator.
 func (s *Signer) Failed(f Failure) {
 	s.metrics.refused.WithLabelValues(f.Reason).Inc()
 	if sum, due := s.duties.failed(time.Now(), f); due && f.Reason != string(fsm.LostRace) {

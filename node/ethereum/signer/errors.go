@@ -8,21 +8,21 @@ import (
 	"github.com/keysteward/keysteward/fsm/refusaltext"
 )
 
-// Errors of [Signer.Sign]. Nothing was signed.
+// [Signer.Sign] returns these errors. In each case, nothing was signed.
 var (
-	// ErrUnknownKey means that the caller has nothing to do with the key, or that it does not exist.
+	// ErrUnknownKey means that the key does not exist, or that it belongs to another namespace or pool than the caller.
 	ErrUnknownKey = errors.New("unknown key")
-	// ErrRefused means that the pod must not sign the message: a repeat is useless. It wraps an
-	// [*fsm.Refusal] if the state machine decided.
+	// ErrRefused means that the pod must not sign the message, so repeating the request is useless. If the state machine
+	// refused, the error also wraps a [*fsm.Refusal].
 	ErrRefused = errors.New("signature refused")
 	// ErrUnavailable means that no decision was reached in time, or that this node is sealed or
 	// waits for a restore.
 	ErrUnavailable = errors.New("signer unavailable")
 )
 
-// refusal is an error for a decision of the state machine.
-func refusal(no *fsm.Refusal) error {
-	return fmt.Errorf("%w: %w", ErrRefused, refusalError{no})
+// refusedError converts a refusal to an error that wraps ErrRefused.
+func refusedError(refusal *fsm.Refusal) error {
+	return fmt.Errorf("%w: %w", ErrRefused, refusalError{refusal})
 }
 
 type refusalError struct{ *fsm.Refusal }

@@ -6,16 +6,17 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// maxHashedRoots covers the messages of a slot.
+// maxHashedRoots is large enough for the distinct messages of one slot.
 const maxHashedRoots = 256
 
-// hashedRoots keeps the newest signing roots as points of the curve: all validators that vote
-// alike sign the same root, and hashing it takes half the time of a signature.
+// hashedRoots caches the curve points of the newest signing roots. All validators that vote the same way sign the same root,
+// and hashing a root to the curve takes half the time of a signature.
 type hashedRoots struct {
 	mu     sync.Mutex
 	points map[[32]byte]validator.HashedRoot
-	roots  [maxHashedRoots][32]byte // in points, the oldest at next
-	next   int
+	// roots is a ring of the keys in points. The oldest one is at the index next.
+	roots [maxHashedRoots][32]byte
+	next  int
 }
 
 func newHashedRoots() *hashedRoots {

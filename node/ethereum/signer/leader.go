@@ -21,7 +21,7 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// Paths of the protocol between members.
+// These are the HTTP paths at which a member sends requests to the leader.
 const (
 	SharePath     = "/peer/v1/signatures/share"
 	OperationPath = "/peer/v1/signatures/operation"
@@ -30,15 +30,16 @@ const (
 )
 
 const (
-	// askTimeout is how long the leader may take: it can be paused or cut off.
+	// askTimeout limits the wait for the leader, which may be paused or unreachable.
 	askTimeout = time.Second
-	// maxMessage is the maximum length of a question or an answer, in bytes. A share can have all keys of a pool.
+	// maxMessage is the maximum length of a question or an answer, in bytes. It is large because a share can list all keys of a
+	// pool.
 	maxMessage = 32 << 20
 	// idleTimeout keeps the connection to the leader open between slots.
 	idleTimeout = time.Minute
 )
 
-// leader asks the leader, which may be this node.
+// leader sends questions to the leader, and answers them if this node is the leader.
 type leader struct {
 	node   *node.Node
 	chain  Chain
@@ -49,21 +50,22 @@ type leader struct {
 	maxExitsPerDay uint32
 }
 
-// refused is a decision in an answer between members.
+// refused is the JSON form of a refusal in an answer between members.
 type refused struct {
 	Code   fsm.Code `json:"code"`
 	Detail string   `json:"detail"`
 }
 
-// answer has the refused keys by their place in the command; all others may sign.
+// answer is the leader's answer about a list of keys. Refused has the refusals by the key's position in the question. All
+// other keys may sign.
 type answer struct {
 	Keys    int             `json:"keys"`
 	Refused map[int]refused `json:"refused,omitempty"`
-	// Index is the last log entry in the state by which a holder was confirmed.
+	// Index is the last log entry that the leader had applied when it checked the holders.
 	Index uint64 `json:"index,omitempty"`
 }
 
-// decide has the leader commit a decision.
+// decide asks the leader to commit the decisions for a command, and returns them.
 func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -75,22 +77,25 @@ func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Sig
 		return nil, err
 	}
 	list := make(fsm.SignatureDecisions, max(0, min(got.Keys, node.MaxCommandBytes)))
-	for i, no := range got.Refused {
+	for i, refusal := range got.Refused {
 		if i < 0 || i >= len(list) {
 			return nil, fmt.Errorf("the leader's answer has a decision %d of %d", i, len(list))
 		}
-		list[i] = &fsm.Refusal{Code: no.Code, Detail: no.Detail}
+		list[i] = &fsm.Refusal{Code: refusal.Code, Detail: refusal.Detail}
 	}
 	return list, nil
 }
 
-// propose runs on the leader. Messages beyond the next epoch by its clock are not proposed.
+// propose commits the decisions for a command. It runs on the leader. Messages beyond the next epoch, according to the
+// leader's clock, are refused without being proposed.
 func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
-	if err := l.node.MissedRestore(); err != nil { // the asking member may not know
+	// The member that asks may not know about the restore.
+	if err := l.node.MissedRestore(); err != nil {
 		return nil, err
 	}
 	now := failpoint.Now()
-	if r := c.GetRequests(); len(r) > 0 && r[0].GetBlock() != nil { // also one that another node was asked for
+	// The leader also throttles its bulk work for a block that another node signs, so that the commit is not delayed.
+	if r := c.GetRequests(); len(r) > 0 && r[0].GetBlock() != nil {
 		l.pauses.note(proposal, now)
 	}
 	c.PresentSlot = l.chain.slot(now)
@@ -112,8 +117,8 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 	}
 	list := make(fsm.SignatureDecisions, 0, keys)
 	for i := range keys {
-		if no := early[i]; no != nil {
-			list = append(list, no)
+		if refusal := early[i]; refusal != nil {
+			list = append(list, refusal)
 			continue
 		}
 		if len(decided) == 0 {
@@ -125,8 +130,9 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 	return list, nil
 }
 
-// withoutEarly returns the command without requests beyond the next epoch, notes the keys of
-// those by their place, and counts all keys.
+// withoutEarly returns the command without the requests that are beyond the next epoch, and the number of keys in the
+// original command. For each key that it removes, it stores a refusal in early, under the key's position in the original
+// command.
 func (l *leader) withoutEarly(
 	c *fsmpb.DecideSignatures, now time.Time, early map[int]*fsm.Refusal,
 ) (rest *fsmpb.DecideSignatures, keys int) {
@@ -149,7 +155,7 @@ func (l *leader) withoutEarly(
 	return rest, keys
 }
 
-// checkHolder confirms by the leader's state that the pod holds the key, or has it in its share.
+// checkHolder asks the leader to confirm that the pod holds the key or has the key in its share.
 func (l *leader) checkHolder(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -167,15 +173,15 @@ func (l *leader) checkHolder(ctx context.Context, p *fsmpb.Pod, pubkey validator
 	return got.first()
 }
 
-// first is the refusal in an answer about one key.
+// first returns the refusal in an answer about a single key as an error, or nil if the key may sign.
 func (a *answer) first() error {
-	if no, is := a.Refused[0]; is {
-		return refusal(&fsm.Refusal{Code: no.Code, Detail: no.Detail})
+	if refusal, is := a.Refused[0]; is {
+		return refusedError(&fsm.Refusal{Code: refusal.Code, Detail: refusal.Detail})
 	}
 	return nil
 }
 
-// updatePause is the time between two looks at this node's state.
+// updatePause is how often update checks this node's applied index.
 const updatePause = 5 * time.Millisecond
 
 // update returns once this node has applied everything that was committed before the call.
@@ -200,7 +206,7 @@ func (l *leader) update(ctx context.Context) error {
 	}
 }
 
-// holder runs on the leader.
+// holder checks whether a pod may sign with its keys, based on a linearizable read. It runs on the leader.
 func (l *leader) holder(ctx context.Context, k *fsmpb.KeysOfPod) (answer, error) {
 	if err := l.node.MissedRestore(); err != nil {
 		return answer{}, err
@@ -211,26 +217,26 @@ func (l *leader) holder(ctx context.Context, k *fsmpb.KeysOfPod) (answer, error)
 	view := l.node.View()
 	got := answer{Keys: len(k.GetPubkeys()), Index: view.Meta().GetAppliedIndex()}
 	for i, pubkey := range k.GetPubkeys() {
-		no := view.RefuseSigner(k.GetPod(), pubkey)
-		if no == nil {
-			no = l.refuseShare(view, k.GetPod(), pubkey)
+		refusal := view.RefuseSigner(k.GetPod(), pubkey)
+		if refusal == nil {
+			refusal = l.refuseShare(view, k.GetPod(), pubkey)
 		}
-		got.refuse(i, no)
+		got.refuse(i, refusal)
 	}
 	return got, nil
 }
 
-func (a *answer) refuse(i int, no *fsm.Refusal) {
-	if no == nil {
+func (a *answer) refuse(i int, refusal *fsm.Refusal) {
+	if refusal == nil {
 		return
 	}
 	if a.Refused == nil {
 		a.Refused = make(map[int]refused)
 	}
-	a.Refused[i] = refused{no.Code, no.Detail}
+	a.Refused[i] = refused{refusal.Code, refusal.Detail}
 }
 
-// encode uses JSON for what is no protocol buffer.
+// encode encodes a protocol buffer message in its binary form, and any other value as JSON.
 func encode(question any) ([]byte, error) {
 	if m, is := question.(proto.Message); is {
 		return proto.Marshal(m)
@@ -265,15 +271,16 @@ func (l *leader) ask(ctx context.Context, path string, question, got any) error 
 	return nil
 }
 
-// Handlers answer other members, by path.
+// Handlers returns the HTTP handlers that answer other members, by path.
 func (s *Signer) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
 		DecidePath: handler(func(ctx context.Context, c *fsmpb.DecideSignatures) (answer, error) {
-			s.leader.node.AwaitLeader(ctx) // a follower can know of this node's session just before it opens
+			// A follower can learn of this node's session just before the session opens here.
+			s.leader.node.AwaitLeader(ctx)
 			list, err := s.leader.propose(ctx, c)
 			got := answer{Keys: len(list)}
-			for i, no := range list {
-				got.refuse(i, no)
+			for i, refusal := range list {
+				got.refuse(i, refusal)
 			}
 			return got, err
 		}),
@@ -281,7 +288,8 @@ func (s *Signer) Handlers() map[string]http.Handler {
 	}
 }
 
-// handler decodes a question and encodes the answer. Errors are 503: the member asks again.
+// handler decodes a question, calls decide and encodes the answer. If decide fails, the status is 503 and the member asks
+// again.
 func handler[Q, A any](decide func(context.Context, *Q) (A, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxMessage))
@@ -299,6 +307,6 @@ func handler[Q, A any](decide func(context.Context, *Q) (A, error)) http.Handler
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(got) // the member may have disconnected
+		_ = json.NewEncoder(w).Encode(got) // An error means that the member has disconnected.
 	})
 }

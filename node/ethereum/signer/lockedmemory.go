@@ -4,7 +4,7 @@ import "github.com/keysteward/keysteward/node/harden"
 
 const (
 	secretLength    = 32
-	secretsPerBlock = 2048 // 64 KiB
+	secretsPerBlock = 2048 // A block has 64 KiB.
 )
 
 // lockedMemory stores secrets side by side in blocks of [harden.NewPages].
@@ -13,7 +13,7 @@ type lockedMemory struct {
 	used   uint32
 }
 
-// add returns the place of the stored copy.
+// add stores a copy of the secret and returns its position.
 func (m *lockedMemory) add(secret []byte) uint32 {
 	if m.used == uint32(len(m.blocks))*secretsPerBlock { //nolint:gosec // far below 2^32 keys
 		m.blocks = append(m.blocks, harden.NewPages(secretLength*secretsPerBlock))

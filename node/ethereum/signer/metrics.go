@@ -40,16 +40,16 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	return nil
 }
 
-// ReasonOf names an error of [Signer.Sign] for a [Failure].
+// ReasonOf returns the value of [Failure.Reason] for an error of [Signer.Sign].
 func ReasonOf(err error) string {
-	no := (*fsm.Refusal)(nil)
+	refusal := (*fsm.Refusal)(nil)
 	switch {
 	case errors.Is(err, ErrUnavailable):
 		return "unavailable"
 	case errors.Is(err, ErrUnknownKey):
 		return "unknown-key"
-	case errors.As(err, &no):
-		return string(no.Code)
+	case errors.As(err, &refusal):
+		return string(refusal.Code)
 	}
 	return "invalid"
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// SignOperation signs an exit or a deposit for a caller who may have it. The audit record comes first. Errors are those of
-// [Signer.Sign].
+// SignOperation signs an exit or a deposit. The caller must already be authorized. The leader commits an audit record before
+// anything is signed. The errors are the same as for [Signer.Sign].
 func (s *Signer) SignOperation(
 	ctx context.Context, by *fsmpb.Caller, pubkey validator.PublicKey, op *message.Operation,
 ) (validator.Signature, error) {
@@ -48,7 +48,7 @@ func (s *Signer) SignOperation(
 	return s.secrets.sign(ctx, s.node.View(), pubkey, op.Root)
 }
 
-// record runs on the leader.
+// record commits the command that allows an exit or a deposit. It runs on the leader.
 func (l *leader) record(ctx context.Context, cmd *fsmpb.Command) (got answer, err error) {
 	if err := l.node.MissedRestore(); err != nil {
 		return got, err
@@ -59,15 +59,15 @@ func (l *leader) record(ctx context.Context, cmd *fsmpb.Command) (got answer, er
 	}
 	allow.Caller = cmd.GetCaller()
 	_, err = l.node.Propose(ctx, allow)
-	if no := finalRefusal(err); no != nil {
-		got.refuse(0, no)
+	if refusal := finalRefusal(err); refusal != nil {
+		got.refuse(0, refusal)
 		return got, nil
 	}
 	return got, err
 }
 
-// commandFor returns the command that allows the operation that a member asks for. Members of every version ask for an
-// exit with its audit record, and the leader applies its own daily limit.
+// commandFor returns the command that allows the operation that a member asks for. Members of every version ask for an exit
+// by sending its audit record. The leader converts that record to a command with its own daily limit of exits.
 func (l *leader) commandFor(asked *fsmpb.Command) (*fsmpb.Command, error) {
 	if asked.GetApproveDeposit() != nil {
 		return &fsmpb.Command{Body: asked.GetBody()}, nil

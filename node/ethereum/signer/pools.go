@@ -16,13 +16,14 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Codes of refusals that a node decides by itself, because no slashing depends on them.
+// These are the codes of refusals that a node decides without the state machine, because no slashing depends on them.
 const (
 	WrongRecipient fsm.Code = "fee-recipient"
 	NotInShare     fsm.Code = "not-in-share"
 )
 
-// slotsAhead is how early a pod of a shared pool may ask for a block or an attestation. An earlier decision would block the other pods.
+// slotsAhead is how many slots in advance a pod of a shared pool may ask for a block or an attestation. A decision for a
+// later slot would block the key for the other pods until then.
 const slotsAhead = 2
 
 // checkShare keeps a compromised pod of a shared pool from blocking the keys of the others.
@@ -35,7 +36,7 @@ func (s *Signer) checkShare(ctx context.Context, p *fsmpb.Pod, pubkey validator.
 	slot := slotOf(m)
 	present := s.chain.slot(failpoint.Now())
 	if slot > present+slotsAhead {
-		return refusal(fsm.RefuseSlot(slot, present))
+		return refusedError(fsm.RefuseSlot(slot, present))
 	}
 	if s.shares.MaySign(member, pubkey) {
 		return nil
@@ -44,7 +45,8 @@ func (s *Signer) checkShare(ctx context.Context, p *fsmpb.Pod, pubkey validator.
 	return s.retry(ctx, func(ctx context.Context) error { return s.leader.checkHolder(ctx, p, pubkey) })
 }
 
-// refuseShare runs on the leader, for a pod that the state machine lets sign with the key.
+// refuseShare returns a refusal if the key is outside the pod's share. It runs on the leader, after the state machine has
+// accepted the pod as a signer for the key.
 func (l *leader) refuseShare(view *fsm.View, p *fsmpb.Pod, pubkey []byte) *fsm.Refusal {
 	member := view.PoolPod(p)
 	if member == nil || proto.Equal(view.Key(pubkey).GetHolder(), p) || l.shares.MaySign(member, validator.PublicKey(pubkey)) {
@@ -62,7 +64,7 @@ func checkFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m *message.Me
 	if len(want) == 0 || bytes.Equal(want, m.FeeRecipient[:]) {
 		return nil
 	}
-	return refusal(&fsm.Refusal{Code: WrongRecipient, Detail: fmt.Sprintf("key %s is of pool %s, whose fee recipient is %s, not %s",
+	return refusedError(&fsm.Refusal{Code: WrongRecipient, Detail: fmt.Sprintf("key %s is of pool %s, whose fee recipient is %s, not %s",
 		pubkey, pool.GetName(), validator.FormatAddress([20]byte(want)), validator.FormatAddress(*m.FeeRecipient))})
 }
 
@@ -72,7 +74,7 @@ type shareAnswer struct {
 	Refused *refused     `json:"refused,omitempty"`
 }
 
-// Share passes a pod's report to the leader. Errors are those of [Signer.Sign].
+// Share sends a pod's report to the leader and returns the pod's share. The errors are the same as for [Signer.Sign].
 func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -87,7 +89,7 @@ func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, err
 		return s.leader.ask(ctx, SharePath, r, &got)
 	})
 	if err == nil && got.Refused != nil {
-		err = refusal(&fsm.Refusal{Code: got.Refused.Code, Detail: got.Refused.Detail})
+		err = refusedError(&fsm.Refusal{Code: got.Refused.Code, Detail: got.Refused.Detail})
 	}
 	return got.Share, err
 }
@@ -97,16 +99,16 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 		return got, err
 	}
 	got.Share, err = s.shares.Report(ctx, r)
-	if no := finalRefusal(err); no != nil {
-		return shareAnswer{Refused: &refused{no.Code, no.Detail}}, nil //nolint:nilerr // a refusal is an answer
+	if refusal := finalRefusal(err); refusal != nil {
+		return shareAnswer{Refused: &refused{refusal.Code, refusal.Detail}}, nil //nolint:nilerr // a refusal is an answer
 	}
 	return got, err
 }
 
 // finalRefusal returns the refusal in an error, unless another leader may decide otherwise.
-func finalRefusal(err error) (no *fsm.Refusal) {
-	if errors.As(err, &no) && no.Code != fsm.StaleSession {
-		return no
+func finalRefusal(err error) (refusal *fsm.Refusal) {
+	if errors.As(err, &refusal) && refusal.Code != fsm.StaleSession {
+		return refusal
 	}
 	return nil
 }

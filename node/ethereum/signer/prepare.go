@@ -12,8 +12,8 @@ import (
 // prepareEvery is the shortest time between two searches for new keys.
 const prepareEvery = 200 * time.Millisecond
 
-// prepare loads the secrets of all keys that pods use through the signer, until the context ends.
-// Keys that are asked for meanwhile do not wait for it.
+// prepare loads the secrets of all keys that pods use through the signer, in the background until the context ends. A
+// request does not wait for prepare: it loads a missing secret itself.
 func (s *Signer) prepare(ctx context.Context) {
 	for {
 		view := s.node.View()
@@ -24,7 +24,8 @@ func (s *Signer) prepare(ctx context.Context) {
 		if !view.WatchSigner().Wait(ctx.Done()) {
 			return
 		}
-		if sleep.For(ctx, prepareEvery) != nil { // so that many changes cost little
+		// The delay combines many changes into one search.
+		if sleep.For(ctx, prepareEvery) != nil {
 			return
 		}
 	}
@@ -40,7 +41,7 @@ func (s *Signer) loadAll(ctx context.Context, view *fsm.View) {
 				return
 			}
 			if pubkey := validator.PublicKey(key); !s.secrets.has(pubkey) {
-				_ = s.secrets.load(ctx, view, pubkey) // the request that needs it reports the error
+				_ = s.secrets.load(ctx, view, pubkey) // A request that needs the secret reports the error.
 			}
 		}
 	}

@@ -6,7 +6,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// registrations keeps each key's last signed registration with builders, which clients ask for again in every epoch.
+// registrations caches each key's last signed builder registration, because validator clients ask for it again in every
+// epoch.
 type registrations struct {
 	mu    sync.RWMutex
 	byKey map[validator.PublicKey]registration

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Keys is implemented by package node/ethereum/keys.
+// Keys provides the secrets of validator keys. Package node/ethereum/keys implements it.
 type Keys interface {
 	// Secrets returns the secrets of keys. The caller clears them.
 	Secrets(ctx context.Context, keys []*fsmpb.Key) ([]*validator.SecretKey, error)
@@ -18,7 +18,7 @@ type Keys interface {
 	Sealed() (reason string, sealed bool)
 }
 
-// secrets has the secret keys that were needed, or will be, in locked memory.
+// secrets caches secret keys in locked memory.
 type secrets struct {
 	keys  Keys
 	roots *hashedRoots
@@ -75,8 +75,8 @@ func (s *secrets) has(pubkey validator.PublicKey) bool {
 	return known
 }
 
-// load derives or decrypts a secret. It verifies that a derived one belongs to the public key; the
-// encryption of an imported one does.
+// load derives or decrypts a secret and stores it. It verifies that a derived secret belongs to the public key. An imported
+// secret needs no such check, because its encryption binds it to the public key.
 func (s *secrets) load(ctx context.Context, view *fsm.View, pubkey validator.PublicKey) error {
 	k := view.Key(pubkey[:])
 	if k == nil {

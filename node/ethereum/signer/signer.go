@@ -30,15 +30,15 @@ type Config struct {
 	// Keys decrypts and derives secrets.
 	Keys  Keys
 	Chain Chain
-	// MaxExitsPerDay limits the exits of each pool while this node leads; 0 is no limit.
+	// MaxExitsPerDay limits the exits of each pool while this node leads. 0 means no limit.
 	MaxExitsPerDay uint32
-	// Timeout bounds the wait for a decision, over changes of the leader; 0 is 2.5 seconds.
+	// Timeout limits the total wait for a decision, including leader changes. 0 means 2.5 seconds.
 	Timeout  time.Duration
 	Registry prometheus.Registerer
 	Logger   *slog.Logger
 }
 
-// answerWithin is the time in which validator clients want an answer at all.
+// answerWithin is the default timeout. Validator clients expect an answer within this time.
 const answerWithin = 2500 * time.Millisecond
 
 // Signer signs on this node.
@@ -48,7 +48,7 @@ type Signer struct {
 	secrets *secrets
 	shares  *shares.Shares
 	leader  *leader
-	// A block does not wait for a command that is full of attestations.
+	// Blocks have their own queue, so that a block does not wait for a command that is full of attestations.
 	blocks, votes *batches
 	turns         *turns
 	pauses        *pauses
@@ -59,7 +59,7 @@ type Signer struct {
 	log           *slog.Logger
 }
 
-// New needs an open node. Decisions need [Signer.Run].
+// New returns a signer for an open node. Blocks and attestations get decisions only while [Signer.Run] runs.
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
 		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), pauses: &pauses{chain: cfg.Chain},
@@ -81,7 +81,7 @@ func New(cfg Config) (*Signer, error) {
 	return s, s.metrics.register(cfg.Registry)
 }
 
-// Shares are those of the shared pools, nil without a signer. The leader must run them.
+// Shares returns the shares of the shared pools, or nil if s is nil. The leader must run their controller.
 func (s *Signer) Shares() *shares.Shares {
 	if s == nil {
 		return nil
@@ -129,7 +129,8 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 	if err := s.permit(ctx, p, pubkey, m); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
-	if s.node.View().Key(pubkey[:]) == nil { // the leader knows it
+	// The leader knows the key, so this node's state is behind.
+	if s.node.View().Key(pubkey[:]) == nil {
 		if err := s.retry(ctx, s.leader.update); err != nil {
 			return validator.Signature{}, err
 		}
@@ -151,7 +152,8 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}
 	defer func() { leave(s.pauses.after(u, failpoint.Now())) }()
-	if err := s.checkRestore(); err != nil { // again: the request may have waited for seconds
+	// The restore is checked again, because the request may have waited for seconds.
+	if err := s.checkRestore(); err != nil {
 		return validator.Signature{}, err
 	}
 	signature, err := s.secrets.sign(ctx, s.node.View(), pubkey, m.Root)
@@ -161,8 +163,8 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 	return signature, err
 }
 
-// Update returns once this node has applied everything that was committed before the call. Until
-// then its state cannot show that a pod has no keys.
+// Update returns once this node has applied everything that was committed before the call. Call it before concluding from
+// this node's state that a pod has no keys.
 func (s *Signer) Update(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -172,13 +174,14 @@ func (s *Signer) Update(ctx context.Context) error {
 // staleAfter is how long a node without a leader answers from its own state. It is longer than an election.
 const staleAfter = 5 * time.Second
 
-// Stale reports whether this node may have missed for too long that keys moved or tokens were revoked.
+// Stale reports whether this node has been without a leader for so long that its state cannot be trusted: keys may have
+// moved, and tokens may have been revoked.
 func (s *Signer) Stale() bool {
 	silent := s.node.LastContact()
 	return silent < 0 || silent > staleAfter
 }
 
-// Ready returns why this node signs nothing, nil if it does.
+// Ready returns an error if this node is sealed or waits for a restore, and thus cannot sign.
 func (s *Signer) Ready() error {
 	if reason, sealed := s.secrets.keys.Sealed(); sealed {
 		return fmt.Errorf("%w: this node is sealed: %s", ErrUnavailable, reason)
@@ -196,8 +199,8 @@ func (s *Signer) checkRestore() error {
 	return nil
 }
 
-// permit returns once the pod may sign. Blocks and attestations need a committed decision, other
-// messages only that the pod holds the key.
+// permit returns nil once the pod may sign. A block or an attestation needs a committed decision. For other messages it is
+// enough that the pod holds the key.
 func (s *Signer) permit(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) error {
 	request := requestOf(m)
 	if request == nil {
@@ -206,11 +209,11 @@ func (s *Signer) permit(ctx context.Context, p *fsmpb.Pod, pubkey validator.Publ
 		}
 		return s.retry(ctx, func(ctx context.Context) error { return s.leader.checkHolder(ctx, p, pubkey) })
 	}
-	if no, final := s.node.View().ForeseeSignature(p, pubkey[:], request); final {
-		if no == nil {
+	if refusal, final := s.node.View().ForeseeSignature(p, pubkey[:], request); final {
+		if refusal == nil {
 			return nil
 		}
-		return refusal(no)
+		return refusedError(refusal)
 	}
 	batches := s.votes
 	if m.Block != nil {
@@ -219,11 +222,11 @@ func (s *Signer) permit(ctx context.Context, p *fsmpb.Pod, pubkey validator.Publ
 	return s.retry(ctx, func(ctx context.Context) error { return batches.decide(ctx, p, pubkey, request) })
 }
 
-// retryPause is the time between questions that fail although the leader does not change.
+// retryPause is the time before a failed question is repeated. A leader change ends the wait early.
 const retryPause = 20 * time.Millisecond
 
-// retry repeats a question until it is answered, or until the context ends: a decision that may
-// have been committed is given again.
+// retry repeats a question until it is answered or the context ends. Repeating is safe even if an earlier attempt was
+// committed, because the state machine allows the same message again.
 func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) error {
 	for {
 		changed := s.node.AwaitLeader(ctx)
@@ -238,18 +241,18 @@ func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) err
 	}
 }
 
-// explain names the present holder to a pod that no longer holds the key, within its namespace.
-// Keys of other namespaces and pools are as unknown as those that do not exist.
+// explain adjusts the error for a pod that does not hold the key. If the holder is in the pod's namespace, the error names
+// the holder. A key of another namespace or pool is reported as unknown, like a key that does not exist.
 func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) error {
-	no := (*fsm.Refusal)(nil)
-	if !errors.As(err, &no) || no.Code != fsm.NotHolder && no.Code != fsm.NotFound {
+	refusal := (*fsm.Refusal)(nil)
+	if !errors.As(err, &refusal) || refusal.Code != fsm.NotHolder && refusal.Code != fsm.NotFound {
 		return err
 	}
 	view := s.node.View()
 	k := view.Key(pubkey[:])
 	own := cmp.Or(view.PoolPod(p).GetPool(), view.Allocation(p.GetNamespace(), p.GetName()).GetPool())
 	switch holder := k.GetHolder(); {
-	case no.Code == fsm.NotFound, own != 0 && fsm.PoolID(k) != own, holder != nil && holder.GetNamespace() != p.GetNamespace():
+	case refusal.Code == fsm.NotFound, own != 0 && fsm.PoolID(k) != own, holder != nil && holder.GetNamespace() != p.GetNamespace():
 		return fmt.Errorf("%w %s", ErrUnknownKey, pubkey)
 	case holder == nil || holder.GetUid() == p.GetUid():
 		return err
@@ -273,7 +276,7 @@ func (s *Signer) PublicKeys(p *fsmpb.Pod) []validator.PublicKey {
 	return list
 }
 
-// requestOf is what the state machine decides about, nil for messages that cannot be slashed.
+// requestOf returns the request that the state machine must decide about, or nil for a message that cannot be slashed.
 func requestOf(m *message.Message) *fsmpb.SigningRequest {
 	switch {
 	case m.Block != nil:
@@ -290,7 +293,7 @@ func requestOf(m *message.Message) *fsmpb.SigningRequest {
 // maxSilence is how long the leader may be silent before the signer counts as unhealthy.
 const maxSilence = 2 * time.Second
 
-// Healthy returns why signatures cannot be expected now, nil if they can.
+// Healthy returns nil if this node can be expected to sign now, and otherwise the reason why it cannot.
 func (s *Signer) Healthy() error {
 	if err := s.Ready(); err != nil {
 		return err

@@ -10,28 +10,67 @@ import (
 	"time"
 )
 
-// turns divides the processors: by urgency, and within one urgency among the pods that wait, one after the other. A pod has only so
-// many urgent turns in a slot, so one that floods the signer waits for itself.
+// turns decides which signing request gets a processor next. A turn is the right to compute one signature.
+//
+// Every turn needs one of the GOMAXPROCS processors. Bulk work (see [urgency.bulk]) also needs a bulk slot. There are half
+// as many bulk slots as processors, but at least one. That leaves processors for Raft and for requests that have not been
+// read yet.
+//
+// A request is in one of these states:
+//
+//	waiting    It is in the queue of its urgency, and holds nothing.
+//	running    It holds a processor, and a bulk slot if it is bulk work.
+//	throttled  It is bulk work that has been signed. It still holds its bulk slot, which delays the next bulk work.
+//	done       It holds nothing.
+//
+// The transitions are:
+//
+//	new → running        The resources that the request needs are free (enter).
+//	new → waiting        They are not free. If the pod has used up its quota (turnsPerSlot), the request gets the lowest
+//	                     urgency, and is bulk work from then on.
+//	waiting → running    Resources are released, and the request is the next one that can use them (release).
+//	waiting → done       The request's context ends.
+//	running → done       The caller calls leave, and no throttle delay applies.
+//	running → throttled  The caller calls leave for bulk work, with a delay. The type pauses chooses that delay.
+//	throttled → done     The delay has passed.
+//
+// These invariants hold whenever the mutex is not held:
+//
+//  1. free plus the number of running requests is the number of processors.
+//  2. bulk plus the number of running and throttled bulk requests is the number of bulk slots.
+//  3. No request waits while the resources that it needs are free. So a new request that runs immediately overtakes no
+//     request that could have run.
+//
+// Waiting requests run in the order of their urgency, except that bulk work is skipped while no bulk slot is free. Within
+// one urgency, the pods are served round-robin, and each pod's requests in the order of their arrival. Together with the
+// quota, this ensures that a pod that floods the signer mainly delays itself.
 type turns struct {
-	mu   sync.Mutex
+	mu sync.Mutex
+	// free is the number of processors that no turn holds.
 	free int
-	// bulk is how many more selection proofs and signatures for later may run. They come by the thousand, and leave half of the
-	// processors to Raft and to requests that have not been read yet.
+	// bulk is the number of free bulk slots.
 	bulk   int
 	queues [urgencies]queue
-	slot   uint64
-	used   map[string]*[urgencies]int // in that slot, by UID
+	// slot is the beacon chain slot for which used counts.
+	slot uint64
+	// used counts the requests of each pod that had to wait, by the pod's UID and by urgency.
+	used map[string]*[urgencies]int
 
+	// waiting is the number of waiting requests of each urgency. It is read without the mutex.
 	waiting [urgencies]atomic.Int64
 }
 
-// allPauses limits the total time that pauses add to a queued signature: signer-proxy gives a node one second.
-const allPauses = 500 * time.Millisecond
+// throttleBudget is divided by the length of the queue for the urgency later to limit a single throttle delay. So while that
+// queue keeps its length, a request in it waits at most about this long for throttling. signer-proxy gives a node one
+// second.
+const throttleBudget = 500 * time.Millisecond
 
-// queue has the waiting signatures of one urgency.
+// queue holds the waiting requests of one urgency.
 type queue struct {
-	pods map[string]*list.List // UID → chan struct{} of each waiting signature
-	next list.List             // UIDs of those pods
+	// pods maps a pod's UID to its waiting requests, oldest first. Each is a chan struct{} that is closed to grant the turn.
+	pods map[string]*list.List
+	// next lists the UIDs in pods, in the order in which the pods get their turns.
+	next list.List
 }
 
 func newTurns() *turns {
@@ -42,26 +81,27 @@ func newTurns() *turns {
 	return t
 }
 
-// enter waits for the pod's turn in the present slot. leave ends it: it frees the processor at once, and the place of bulk work
-// after a pause.
-func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (leave func(pause time.Duration), err error) {
-	leave = func(pause time.Duration) {
-		if pause == 0 {
+// enter waits for a turn for the pod with this UID. slot is the present slot. After a success, the caller must call leave
+// exactly once. That releases the processor immediately. For bulk work, it releases the bulk slot only after the given
+// throttle delay.
+func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (leave func(throttle time.Duration), err error) {
+	leave = func(throttle time.Duration) {
+		if throttle == 0 {
 			t.release(1, u.bulk())
 			return
 		}
 		t.release(1, 0)
-		time.AfterFunc(min(pause, allPauses/time.Duration(1+t.waiting[later].Load())), func() { t.release(0, u.bulk()) })
+		time.AfterFunc(min(throttle, throttleBudget/time.Duration(1+t.waiting[later].Load())), func() { t.release(0, u.bulk()) })
 	}
 	t.mu.Lock()
-	if t.open(u) {
+	if t.available(u) {
 		t.bulk -= u.bulk()
 		t.free--
 		t.mu.Unlock()
 		return leave, nil
 	}
 	turn := make(chan struct{})
-	u = t.allowed(uid, u, slot)
+	u = t.chargeQuota(uid, u, slot)
 	q := &t.queues[u]
 	waiting := q.pods[uid]
 	if waiting == nil {
@@ -80,18 +120,19 @@ func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (
 	}
 	t.mu.Lock()
 	select {
-	case <-turn: // meanwhile
+	case <-turn: // The turn was granted while the context ended.
 		t.mu.Unlock()
 		leave(0)
 	default:
-		waiting.Remove(place) // pass skips pods without waiting signatures
+		waiting.Remove(place) // If the pod's list is now empty, grantNext drops it.
 		t.mu.Unlock()
 	}
 	return nil, fmt.Errorf("waiting for a processor: %w", ctx.Err())
 }
 
-// allowed counts a turn, and returns the lowest urgency if the pod has had too many.
-func (t *turns) allowed(uid string, u urgency, slot uint64) urgency {
+// chargeQuota counts a waiting request against the pod's quota for the slot. It returns the urgency with which the request
+// waits: u within the quota, and later beyond it.
+func (t *turns) chargeQuota(uid string, u urgency, slot uint64) urgency {
 	if slot != t.slot {
 		t.slot = slot
 		clear(t.used)
@@ -106,24 +147,25 @@ func (t *turns) allowed(uid string, u urgency, slot uint64) urgency {
 	return u
 }
 
-// open reports whether a signature can begin.
-func (t *turns) open(u urgency) bool { return t.free > 0 && t.bulk >= u.bulk() }
+// available reports whether the resources for a turn of this urgency are free.
+func (t *turns) available(u urgency) bool { return t.free > 0 && t.bulk >= u.bulk() }
 
+// release returns processors and bulk slots, and grants as many waiting turns as possible, the most urgent first.
 func (t *turns) release(free, bulk int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.free += free
 	t.bulk += bulk
 	for u := range urgencies {
-		for t.open(u) && t.queues[u].pass() {
+		for t.available(u) && t.queues[u].grantNext() {
 			t.bulk -= u.bulk()
 			t.free--
 		}
 	}
 }
 
-// pass gives the turn to the next pod, and reports whether one was waiting.
-func (q *queue) pass() bool {
+// grantNext grants the turn to the oldest request of the next pod, and reports whether any request was waiting.
+func (q *queue) grantNext() bool {
 	for front := q.next.Front(); front != nil; front = q.next.Front() {
 		uid, _ := q.next.Remove(front).(string)
 		waiting := q.pods[uid]

@@ -10,24 +10,25 @@ import (
 type urgency int
 
 const (
-	// proposal is a block, and what its proposer signs with it.
+	// proposal is the urgency of a block, and of the other messages that its proposer signs for it.
 	proposal urgency = iota
-	// selection is a selection proof of the present slot: Prysm asks for all of them before it proposes.
+	// selection is the urgency of a selection proof for the present slot. Prysm asks for all such proofs before it proposes.
 	selection
-	// vote is an attestation, an aggregate or a message of a committee.
+	// vote is the urgency of an attestation, an aggregate or a committee message.
 	vote
-	// later is what no duty of the present slot needs.
+	// later is the urgency of messages that no duty of the present slot needs.
 	later
 	urgencies
 )
 
-// turnsPerSlot are enough for a pod with 50,000 keys.
+// turnsPerSlot is each pod's quota of waiting requests in one slot, by urgency. It is enough for a pod with 50,000 keys.
 var turnsPerSlot = [urgencies]int{proposal: 32, selection: 2048, vote: 4096}
 
-// laterWithin bounds the wait of a signature that is not urgent.
+// laterWithin limits how long a request with the urgency later waits for its turn.
 const laterWithin = time.Minute
 
-// bulk is 1 for what clients ask for by the thousand, else 0.
+// bulk returns the number of bulk slots that a turn needs: 1 for messages that clients request by the thousand, and
+// otherwise 0.
 func (u urgency) bulk() int {
 	if u == selection || u == later {
 		return 1
