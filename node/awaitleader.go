@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// leaderSignal says since when this node has, or lacks, a leader that serves requests.
+// leaderSignal records whether this node knows a leader that serves requests, and when that last changed.
 type leaderSignal struct {
 	mu      sync.Mutex
 	known   bool
@@ -16,27 +16,30 @@ type leaderSignal struct {
 	changed chan struct{}
 }
 
-// AwaitLeader waits for an election that has just begun. It returns when a leader serves requests, and at once in a cluster that
-// has lacked one for longer than an election takes. The channel is closed when the leader is lost or found.
+// AwaitLeader waits for the end of an election that has just begun. It returns as soon as a leader serves requests. It does
+// not wait if this node has been without a leader for two heartbeat timeouts. The returned channel is closed the next time
+// that a leader is lost or found.
 func (n *Node) AwaitLeader(ctx context.Context) (changed <-chan struct{}) {
 	for {
 		left, changed := n.noteLeader()
 		if left <= 0 || ctx.Err() != nil || n.ctx.Err() != nil {
 			return changed
 		}
-		// A leader that refused wrongly is only heard again, which has no signal.
+		// The loop also polls: if a leader was wrongly taken to be down, its next request corrects that without closing the
+		// channel.
 		sleep.UnlessCalled(ctx, min(left, n.cfg.HeartbeatTimeout/10), changed)
 	}
 }
 
-// noteLeader wakes those who wait if the leader was lost or found. It returns for how long waiting is still worthwhile.
+// noteLeader updates the leaderSignal, and wakes the waiting goroutines if a leader was lost or found. It returns how much
+// longer AwaitLeader should wait.
 func (n *Node) noteLeader() (left time.Duration, changed <-chan struct{}) {
 	s := &n.leader
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, elected := n.raft.LeaderWithID()
 	status := Status{NodeID: n.ID(), IsLeader: n.Leads(), ElectedID: string(elected), Term: n.raft.CurrentTerm()}
-	if known := inSession(n.View(), status) && !n.trans.refusals.refused(status.Term); known != s.known {
+	if known := inSession(n.View(), status) && !n.trans.downTracker.isDown(status.Term); known != s.known {
 		close(s.changed)
 		s.known = known
 		s.since = time.Now()

@@ -7,25 +7,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// backgroundLog lets a leader write its disk while followers write theirs (Ongaro's dissertation,
-// section 10.2.1); the library alone would replicate only afterwards. It counts the leader's copy
-// when StoreLogs returns, so everything that relies on that copy waits for the write:
-//   - acknowledgements of followers, without which nothing is committed ([transport]);
-//   - a new term, without which this node acknowledges nothing to another leader ([stableStore]);
-//   - every other change of the log.
+// backgroundLog lets a leader write to its disk while the followers write to theirs (Ongaro's dissertation, section
+// 10.2.1). Without it, the Raft library would replicate an entry only after the leader's write. The library counts the
+// leader's copy as stored when StoreLogs returns, so everything that relies on that copy waits for the write:
+//   - The [transport] holds back the followers' acknowledgements, so the entry is not committed before the write.
+//   - The [stableStore] holds back a new term, so this node acknowledges nothing to another leader before the write.
+//   - Every other change of the log waits.
 type backgroundLog struct {
 	raft.LogStore
 
 	// needsFollowers reports whether this node leads and cannot commit alone.
 	needsFollowers func() bool
-	// stepDown is called after a failed write, of which Raft knows nothing yet.
+	// stepDown is called after a background write has failed, because Raft still believes that the write succeeded.
 	stepDown func()
-	// newest is the only write that can be incomplete. After a failure it is never replaced.
+	// newest is the latest background write, and the only one that can be incomplete. A failed write is never replaced, so all
+	// later writes fail too.
 	newest atomic.Pointer[backgroundWrite]
 }
 
 type backgroundWrite struct {
-	first uint64 // index
+	// first is the index of the first entry in the write.
+	first uint64
 	done  chan struct{}
 	err   error
 }
@@ -33,8 +35,8 @@ type backgroundWrite struct {
 // StoreLog implements raft.LogStore.
 func (b *backgroundLog) StoreLog(l *raft.Log) error { return b.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. Only commands are written in the background: a configuration
-// can leave the leader as the only voter.
+// StoreLogs implements raft.LogStore. Only commands are written in the background. A configuration entry is not, because it
+// can make the leader the only voter, which commits without waiting for a follower.
 func (b *backgroundLog) StoreLogs(logs []*raft.Log) error {
 	if err := b.awaitAll(); err != nil {
 		return err
@@ -56,7 +58,7 @@ func (b *backgroundLog) StoreLogs(logs []*raft.Log) error {
 
 // GetLog implements raft.LogStore.
 func (b *backgroundLog) GetLog(index uint64, l *raft.Log) error {
-	_ = b.await(index) // after a failure the entry is not found
+	_ = b.await(index) // If the write has failed, GetLog does not find the entry.
 	return b.LogStore.GetLog(index, l)
 }
 
@@ -83,12 +85,14 @@ func (b *backgroundLog) awaitAll() error { return b.await(^uint64(0)) }
 func (n *Node) newBackgroundLog() *backgroundLog {
 	return &backgroundLog{
 		LogStore: n.cfg.wrapLog(n.store), needsFollowers: n.needsFollowers,
-		stepDown: func() { n.raft.Barrier(0) }, // a leader steps down when it cannot store an entry
+		// The barrier's entry cannot be stored either, and Raft makes a leader step down when it cannot store an entry.
+		stepDown: func() { n.raft.Barrier(0) },
 	}
 }
 
-// needsFollowers runs in Raft's loop, where neither the configuration nor the leadership can change
-// meanwhile. That loop starts before n.raft is set.
+// needsFollowers reports whether this node leads and is not the only voter. It runs in Raft's main loop, so neither the
+// configuration nor the leadership can change during the call. That loop starts before n.raft is set, so live is checked
+// first.
 func (n *Node) needsFollowers() bool {
 	return n.replica.live.Load() && n.raft.State() == raft.Leader &&
 		slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != n.ID() })

@@ -9,12 +9,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// tick logs the elapsed time, measured by the monotonic clock. Time without a leader is not
-// counted.
+// tick advances cluster time: at every interval it proposes the time that has elapsed on the monotonic clock. Time without a
+// leader is not counted.
 //
-// It also detects a leader that keeps its leadership but cannot commit: after several
-// failed ticks in a row the node stops. Failures are counted, not timed, so that a process
-// that was paused does not stop.
+// It also detects a leader that keeps its leadership but cannot commit: after several failed ticks in a row, the node stops.
+// It counts failures instead of measuring their duration, so that a process that was merely paused does not stop.
 func (s *Session) tick(ctx context.Context) {
 	ticker := time.NewTicker(s.node.cfg.TickInterval)
 	defer ticker.Stop()
@@ -29,7 +28,8 @@ func (s *Session) tick(ctx context.Context) {
 		}
 		now := time.Now()
 		err := s.logTick(ctx, now.Sub(last))
-		if err == nil || errors.Is(err, ErrUnknownOutcome) { // never count the same time twice
+		// A tick with an unknown outcome may have been applied, and the same time must never be counted twice.
+		if err == nil || errors.Is(err, ErrUnknownOutcome) {
 			last = now
 		}
 		switch {

@@ -22,12 +22,14 @@ type appliedEntry struct {
 	began, ended time.Time
 }
 
-// entryTiming is when a log entry passed each step, on its leader.
+// entryTiming records when a log entry passed each step on the leader.
 type entryTiming struct {
-	index    uint64
-	enqueued time.Time // passed to Raft
-	began    time.Time // committed, begins to be applied; zero if it was not
-	ended    time.Time
+	index uint64
+	// enqueued is when the entry was passed to Raft.
+	enqueued time.Time
+	// began and ended are when the state machine began and finished applying the entry. They are zero if it was not applied.
+	began time.Time
+	ended time.Time
 }
 
 // timingOf returns the timing of a completed entry.
@@ -55,7 +57,7 @@ func kindOf(cmd *fsmpb.Command) string {
 	return string(f.Name())
 }
 
-// Outcomes of commands in metrics and the log.
+// These are the outcomes of commands, as they appear in metrics and in the log.
 const (
 	outcomeDone    = "done"
 	outcomeRefused = "refused"
@@ -75,7 +77,8 @@ func outcomeOf(err error) string {
 	case refused:
 		return outcomeRefused
 	}
-	return outcomeNever // too large, or the caller stopped waiting before it was taken
+	// The command was too large, or the caller stopped waiting while it was still in the queue.
+	return outcomeNever
 }
 
 // recordOutcome adds the outcome of a command to metrics, log and trace.
@@ -92,7 +95,7 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 	}
 	level := n.cfg.RequestLevel
 	if cmd.GetRequestId() == "" {
-		level = min(level, slog.LevelDebug) // controllers log their work themselves
+		level = min(level, slog.LevelDebug) // Controllers log their own work.
 	}
 	if cmd.GetTick() != nil || !n.log.Enabled(ctx, level) {
 		return
@@ -101,8 +104,9 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 		slog.String("kind", kindOf(cmd)), slog.String("request_id", cmd.GetRequestId()), slog.String("outcome", result),
 		slog.Uint64("session", s.term), slog.Duration("took", took),
 	}
-	if o.way.index > 0 { // applied in the session's term
-		attributes = append(attributes, slog.Uint64("index", o.way.index), slog.Uint64("term", s.term))
+	// The entry was applied, so it belongs to the session's term.
+	if o.timing.index > 0 {
+		attributes = append(attributes, slog.Uint64("index", o.timing.index), slog.Uint64("term", s.term))
 	}
 	if id := tracing.TraceID(ctx); id != "" {
 		attributes = append(attributes, slog.String("trace_id", id))
@@ -114,8 +118,8 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 func (s *Session) trace(ctx context.Context, span trace.Span, cmd *fsmpb.Command, began time.Time, o outcome) {
 	span.SetAttributes(
 		attribute.String("keysteward.command", kindOf(cmd)), attribute.String("keysteward.request_id", cmd.GetRequestId()),
-		attribute.Int64("keysteward.session", int64(s.term)),         //nolint:gosec // terms fit
-		attribute.Int64("keysteward.raft_index", int64(o.way.index)), //nolint:gosec // indexes fit
+		attribute.Int64("keysteward.session", int64(s.term)),            //nolint:gosec // terms fit
+		attribute.Int64("keysteward.raft_index", int64(o.timing.index)), //nolint:gosec // indexes fit
 	)
 	step := func(name string, from, to time.Time) {
 		if from.IsZero() || to.IsZero() {
@@ -124,9 +128,9 @@ func (s *Session) trace(ctx context.Context, span trace.Span, cmd *fsmpb.Command
 		_, part := s.node.cfg.Tracer.Start(ctx, name, trace.WithTimestamp(from))
 		part.End(trace.WithTimestamp(to))
 	}
-	step("queue", began, o.way.enqueued)
-	step("commit", o.way.enqueued, o.way.began)
-	step("apply", o.way.began, o.way.ended)
+	step("queue", began, o.timing.enqueued)
+	step("commit", o.timing.enqueued, o.timing.began)
+	step("apply", o.timing.began, o.timing.ended)
 }
 
 // noteOrigin remembers the request that causes a controller's work.
@@ -134,7 +138,8 @@ func (n *Node) noteOrigin(ctx context.Context, cmd *fsmpb.Command, o outcome) {
 	object := ""
 	switch b := cmd.GetBody().(type) {
 	case *fsmpb.Command_Allocate:
-		if got, ok := o.value.(fsm.Allocated); ok && got.Request != nil && o.err == nil { // it waits
+		// A Request in the result means that the pod has to wait for its keys.
+		if got, ok := o.value.(fsm.Allocated); ok && got.Request != nil && o.err == nil {
 			object = tracing.Pod(b.Allocate.GetPod().GetNamespace() + "/" + b.Allocate.GetPod().GetName())
 		}
 	case *fsmpb.Command_ActOnCloud:

@@ -13,7 +13,7 @@ type CommitMinute struct {
 	Median, P99 time.Duration
 }
 
-// Each bucket ends 10 % after the one before, from 10 µs to 38 s.
+// The histogram's buckets range from 10 µs to 38 s. Each upper bound is 10 % above the previous one.
 const (
 	firstCommitBucket = 10 * time.Microsecond
 	commitBucketRatio = 1.1

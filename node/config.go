@@ -17,8 +17,7 @@ import (
 
 // Config configures a node. Zero durations are replaced by defaults.
 type Config struct {
-	// Name of the node, such as its pod's name. The node's ID is derived from it once and
-	// kept in DataDir.
+	// Name is the node's name, such as the name of its pod. The node's ID is derived from it once and kept in DataDir.
 	Name string
 	// DataDir holds the log, the snapshots and the node's ID.
 	DataDir string
@@ -26,8 +25,7 @@ type Config struct {
 	// only if no other member can. 0 means [DefaultMinFreeDisk] or 5 % of the disk,
 	// whichever is less; a negative number disables the check.
 	MinFreeDisk int64
-	// SnapshotsKept is the number of snapshots on disk, at least 1; 0 means
-	// [DefaultSnapshotsKept].
+	// SnapshotsKept is the number of snapshots that stay on disk. 0 means [DefaultSnapshotsKept].
 	SnapshotsKept int
 	// RaftAdvertise is the host:port at which other members reach this one.
 	RaftAdvertise string
@@ -36,57 +34,58 @@ type Config struct {
 
 	// HeartbeatTimeout is the time without a message from the leader before an election.
 	HeartbeatTimeout time.Duration
-	// ElectionTimeout is the time after which a candidate tries again; at least
-	// HeartbeatTimeout, which is the default.
+	// ElectionTimeout is the time after which a candidate tries again. It must be at least HeartbeatTimeout, which is also the
+	// default.
 	ElectionTimeout time.Duration
-	// LeaseTimeout is the time without a quorum after which a leader steps down; at most
-	// half of HeartbeatTimeout, which is the default.
+	// LeaseTimeout is the time without a quorum after which a leader steps down. It must be at most half of HeartbeatTimeout,
+	// which is also the default.
 	LeaseTimeout time.Duration
-	// TickInterval is the time between two entries of cluster time.
+	// TickInterval is the time between two log entries that advance cluster time.
 	TickInterval time.Duration
-	// CommitTimeout is how long a leader may be unable to commit, and a controller may take
-	// to stop, before the process ends.
+	// CommitTimeout is how long a leader may be unable to commit, and how long a controller may take to stop. The process ends
+	// if either takes longer.
 	CommitTimeout time.Duration
 
 	// Sealer decides whether this node may lead.
 	Sealer Sealer
 	Logger *slog.Logger
-	// Checks returns additional readiness checks; may be nil.
+	// Checks returns additional readiness checks. It may be nil.
 	Checks func() []Check
-	// Unfit returns why another node should lead, such as an expired certificate; empty if
-	// this one may. May be nil.
+	// Unfit returns a reason why another node should lead, such as an expired certificate, or "" if there is none. It may be
+	// nil.
 	Unfit func() string
 
-	// Tracer traces commands and reads; nil traces nothing.
+	// Tracer traces commands and reads. If it is nil, nothing is traced.
 	Tracer trace.Tracer
-	// Origins records which request caused a controller's work; may be nil.
+	// Origins records which request caused a controller's work. It may be nil.
 	Origins *tracing.Origins
 	// RequestLevel is the log level of commands.
 	RequestLevel slog.Level
 
-	// For tests: free returns the free space, diskInterval is the time between two checks
-	// of it, rpcTimeout is the time for another member's response, and wrapLog delays writes.
+	// Only tests set the following fields. free measures the free disk space, and diskInterval is the time between two
+	// measurements. rpcTimeout limits the wait for another member's response. wrapLog lets a test delay writes to the log.
 	free         func(folder string) (space, error)
 	diskInterval time.Duration
 	rpcTimeout   time.Duration
 	wrapLog      func(raft.LogStore) raft.LogStore
 }
 
-// Sealer tells whether this node has a usable key-encryption key.
+// Sealer reports whether this node has a usable key-encryption key.
 type Sealer interface {
-	// Usable reports whether secrets of this state can be decrypted, and if not, why. If
-	// not, the node votes and replicates but does not lead.
+	// Usable reports whether this node can decrypt the secrets in the view, and gives the reason if it cannot. Such a node
+	// votes and replicates, but does not lead.
 	Usable(view *fsm.View) (reason string, ok bool)
 }
 
 const (
-	// DefaultHeartbeatTimeout replaces a crashed leader in about a second.
+	// DefaultHeartbeatTimeout is short enough that a failed leader is replaced in about a second.
 	DefaultHeartbeatTimeout = 400 * time.Millisecond
 	defaultTickInterval     = 5 * time.Second
 	defaultCommitTimeout    = 20 * time.Second
-	sealedTimeoutFactor     = 4 // factor of the election timeout of a sealed node
-	maxNameBytes            = 200
-	// DefaultSnapshotsKept keeps one more than the newest, which can be damaged.
+	// sealedTimeoutFactor multiplies the election timeout of a node that is sealed or unfit to lead.
+	sealedTimeoutFactor = 4
+	maxNameBytes        = 200
+	// DefaultSnapshotsKept keeps a second snapshot in case the newest one is damaged.
 	DefaultSnapshotsKept = 2
 )
 

@@ -22,6 +22,6 @@ func BenchmarkProposed(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		ctx, span := tracing.Continue(b.Context(), n.cfg.Tracer, "propose")
-		s.recordOutcome(ctx, span, cmd, time.Now(), outcome{way: entryTiming{index: 1}})
+		s.recordOutcome(ctx, span, cmd, time.Now(), outcome{timing: entryTiming{index: 1}})
 	}
 }

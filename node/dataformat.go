@@ -30,7 +30,7 @@ const (
 // ErrNewerFormat says that this version cannot read the data folder.
 var ErrNewerFormat = errors.New("a newer version of keysteward wrote the data folder")
 
-// Points at which tests kill a process while it upgrades its data folder.
+// Tests kill a process at these points while it upgrades its data folder.
 const (
 	PointStableMissing   failpoint.Name = "stable-missing"
 	PointStableUncounted failpoint.Name = "stable-uncounted"
@@ -57,8 +57,8 @@ func (f *folder) format() (int, error) {
 	return format, nil
 }
 
-// verifyStable compares term and vote with their copy in the log store. The copy is written
-// first, so it can be newer, but never older.
+// verifyStable compares the term and the vote in the stable store with their copies in the log store. A copy is written
+// first, so it can be newer than the value in the stable store, but never older.
 func (f *folder) verifyStable(inLog raftlog.Found) error {
 	format, err := f.format()
 	if err != nil || format < dataFormat {
@@ -87,10 +87,11 @@ func (f *folder) verifyStable(inLog raftlog.Found) error {
 	return nil
 }
 
-// openStable opens the store of term and vote in a verified folder. It creates the store from
-// the copy in the log store if the folder has format 1, or if the values differ: then the
-// previous version ran on the folder, or a crash interrupted the two writes of a value. The
-// store is valid once the format file is written.
+// openStable opens the stable store, which holds the term and the vote. The folder must have been verified.
+//
+// The store is created from the copies in the log store if the folder has format 1, or if the two stores differ. They differ
+// after the previous version has run on the folder, or after a crash between the two writes of a value. A new store becomes
+// valid when the format file is written.
 func (f *folder) openStable(inLog *raftlog.Store, log *slog.Logger, fail func(error)) (*stablestore.Store, error) {
 	format, err := f.format()
 	if err != nil {

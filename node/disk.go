@@ -17,11 +17,12 @@ import (
 const (
 	// DefaultMinFreeDisk is the free space required on large disks, in bytes.
 	DefaultMinFreeDisk = 256 << 20
-	minFreePart        = 20 // required fraction of smaller disks: a twentieth
-	diskInterval       = 2 * time.Second
+	// minFreePart sets the free space required on smaller disks: one twentieth of their size.
+	minFreePart  = 20
+	diskInterval = 2 * time.Second
 )
 
-// space of a file system, in bytes.
+// space is the free and the total space of a file system, in bytes.
 type space struct{ free, all uint64 }
 
 // statfs returns the space that unprivileged processes can use.
@@ -59,7 +60,7 @@ func newDisk(cfg Config) *Disk {
 	return d
 }
 
-// required returns how many of all bytes must be free.
+// required returns how many bytes must be free on a disk of the given size.
 func (d *Disk) required(all uint64) uint64 {
 	switch {
 	case d.min < 0:
@@ -70,8 +71,8 @@ func (d *Disk) required(all uint64) uint64 {
 	return uint64(d.min)
 }
 
-// refresh measures the free space. A disk that was low must have an eighth more than
-// required to count as healthy again, so that small writes do not toggle the state.
+// refresh measures the free space. Once a disk is low, it needs an eighth more than the required space to count as healthy
+// again, so that small writes do not toggle the state.
 func (d *Disk) refresh() {
 	s, err := d.ask(d.folder)
 	d.mu.Lock()
@@ -130,34 +131,35 @@ func (d *Disk) Describe(ch chan<- *prometheus.Desc) {
 func (d *Disk) Collect(ch chan<- prometheus.Metric) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	tell := gauge.To(ch)
-	tell(diskFree, float64(d.last.free))
-	tell(diskSize, float64(d.last.all))
-	tell(diskLow, gauge.OneIf(d.low))
+	emit := gauge.To(ch)
+	emit(diskFree, float64(d.last.free))
+	emit(diskSize, float64(d.last.all))
+	emit(diskLow, gauge.OneIf(d.low))
 }
 
 // Disk returns the free space of the data folder.
 func (n *Node) Disk() *Disk { return n.disk }
 
-// watchDisk checks the data folder and everything else that makes the node unfit to lead. A
-// leader with a nearly full disk transfers leadership, because a full disk stops it and
-// clients then wait for an election. One with expired certificates keeps its connections,
-// but clients cannot reach it. Without a fit successor the node continues to lead.
+// watchDisk periodically checks the data folder and all other reasons why the node can be unfit to lead.
+//
+// An unfit leader transfers leadership. A full disk would stop it, and clients would have to wait for an election. With
+// expired certificates it would keep its connections to the members, but clients could not reach it. If no other voter is
+// fit, the node continues to lead.
 func (n *Node) watchDisk(ctx context.Context) {
-	for looks := 0; ; {
+	for unfitChecks := 0; ; {
 		n.disk.refresh()
 		if err := n.folder.held.checkTwice(); err != nil {
 			n.stopWithoutFolder(ctx, err)
 			return
 		}
 		reason := n.unfitReason()
-		looks++
+		unfitChecks++
 		if reason == "" || n.session.Load() == nil {
-			looks = 0
+			unfitChecks = 0
 		}
-		// The intervals double: if the certificates of all nodes expire together, transfers
-		// do not help.
-		if looks > 0 && looks&(looks-1) == 0 {
+		// A transfer is attempted at the 1st, 2nd, 4th, 8th, … check. The intervals grow because transfers do not help if the
+		// certificates of all nodes expire together.
+		if unfitChecks > 0 && unfitChecks&(unfitChecks-1) == 0 {
 			n.transferToFit(ctx, reason, !n.disk.isLow())
 		}
 		if sleep.For(ctx, n.cfg.diskInterval) != nil {
@@ -166,7 +168,7 @@ func (n *Node) watchDisk(ctx context.Context) {
 	}
 }
 
-// unfitReason returns why another node should lead; empty if this one may.
+// unfitReason returns a reason why another node should lead, or "" if there is none.
 func (n *Node) unfitReason() string {
 	if err := n.folder.held.lastCheck(); err != nil {
 		return err.Error()
@@ -180,9 +182,8 @@ func (n *Node) unfitReason() string {
 	return ""
 }
 
-// transferToFit transfers leadership to a voter that reported no problem. If ignoreSilent
-// is true, voters that do not answer count as well, with their last report: a leader that
-// nobody can connect to is itself the reason for their silence.
+// transferToFit transfers leadership to a voter whose last report showed no problem. If ignoreSilent is true, that includes
+// voters that have stopped answering, since the cause may be this leader's own invalid certificate.
 func (n *Node) transferToFit(ctx context.Context, reason string, ignoreSilent bool) {
 	n.log.Warn("transferring leadership: leader unhealthy", "reason", reason)
 	err := n.transferTo(ctx, func(s raft.Server) bool {
@@ -213,7 +214,8 @@ func (n *Node) stopWithoutFolder(ctx context.Context, lost error) {
 	n.fail(lost)
 }
 
-// diskFailed stops the node. It logs at once, since Raft may panic for the same reason.
+// diskFailed stops the node. It logs the error immediately, because the same failure may make Raft panic before the node has
+// stopped.
 func (n *Node) diskFailed(err error) {
 	if lost := n.folder.held.check(); lost != nil {
 		err = fmt.Errorf("%w: %w", err, lost)

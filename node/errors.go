@@ -2,16 +2,16 @@ package node
 
 import "errors"
 
-// Errors of proposals and reads. All other errors of Propose are refusals of the state
-// machine (*fsm.Refusal).
+// These are the errors of proposals and reads. If the state machine refuses a command, the error wraps a *fsm.Refusal
+// instead.
 var (
-	// ErrNotLeader: this node has no leadership session; nothing was changed.
+	// ErrNotLeader means that this node has no leadership session. Nothing was changed.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrUnknownOutcome: the command may have been applied, or may be later. Every command
-	// can be repeated safely.
+	// ErrUnknownOutcome means that the command may have been applied, or may still be applied later. Every command can be
+	// repeated safely.
 	ErrUnknownOutcome = errors.New("outcome unknown")
-	// ErrTooLarge: the command exceeds MaxCommandBytes; nothing was changed.
+	// ErrTooLarge means that the command exceeds MaxCommandBytes. Nothing was changed.
 	ErrTooLarge = errors.New("command too large")
-	// ErrSealed: this node has no usable key-encryption key.
+	// ErrSealed means that this node has no usable key-encryption key.
 	ErrSealed = errors.New("sealed")
 )

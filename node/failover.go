@@ -12,14 +12,54 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+// This file and leaderdown.go implement fast failover. When the leader's process ends, its kernel closes its connections
+// and refuses new ones. Followers take that as the signal for an early election, instead of waiting for the heartbeat
+// timeout. T stands for that timeout below.
+//
+// With respect to the leader of its term, a follower is in one of these states:
+//
+//	following    It has no leaderDown record.
+//	leader down  It has a valid record. It may grant pre-votes, and may ask for them if it is a voter that is fit to lead.
+//	yielding     It has a valid record, and has granted a pre-vote within the last T/4. It does not ask for pre-votes,
+//	             and grants them only to the same voter.
+//	finished     Its record has expired or has led to an election. It neither grants nor asks.
+//
+// The transitions are:
+//
+//	following → leader down    An incoming Raft connection closes, and the leader's port then refuses a connection
+//	                           (checkLeader). A timeout is not a refusal.
+//	leader down → yielding     The node grants a pre-vote (grant).
+//	yielding → leader down     T/4 passes without a further grant.
+//	leader down → finished     A majority of all voters, counting this node, grants its pre-vote (gatherMajority). The
+//	                           node passes TimeoutNow to its own Raft, which begins the election (claimElection).
+//	leader down or yielding    3T/4 has passed since the leader's last message. Raft's own timeout takes over.
+//	  → finished
+//	any state → following      A request other than a pre-vote arrives, so a leader or a candidate exists (intercept).
+//
+// These invariants hold:
+//
+//  1. A node grants a pre-vote only if the leader of the same term has refused it too. So an early election needs a
+//     majority that was refused. This matters because TimeoutNow skips all of Raft's checks, including its own
+//     pre-vote: otherwise one wrong refusal would depose a healthy leader.
+//  2. A node grants a pre-vote only to a voter whose log is at least as new as its own.
+//  3. A node begins at most one early election per term. It does so only before its record expires, and only if it is
+//     still a follower in that term. The transport passes no request to Raft between this check and TimeoutNow.
+//  4. A node that is sealed, unfit or shutting down grants pre-votes, but never asks for them.
+//
+// Two rules make a split vote unlikely. Voters begin to ask in the order of their IDs. If two with equal logs ask each
+// other, only the one with the higher ID yields.
+//
+// Raft's safety depends on none of this: the result is an ordinary election that begins early.
+
 const (
-	// rankTime separates the first questions of two voters.
-	rankTime = 10 * time.Millisecond
-	// askAgain is the time between two rounds of questions: other voters may be refused a moment later.
-	askAgain = 2 * time.Millisecond
+	// rankDelay staggers the voters: each waits this long for every voter with a lower ID before it first asks for pre-votes.
+	rankDelay = 10 * time.Millisecond
+	// preVoteInterval is the time between two rounds of pre-votes. Other voters may notice a moment later that the leader is
+	// down.
+	preVoteInterval = 2 * time.Millisecond
 )
 
-// watchLeader replaces a leader whose process has ended, without waiting for the heartbeat timeout. DESIGN.md has the rules.
+// watchLeader checks whether the leader is down each time that an incoming Raft connection closes.
 func (n *Node) watchLeader(ctx context.Context) {
 	for {
 		select {
@@ -31,8 +71,9 @@ func (n *Node) watchLeader(ctx context.Context) {
 	}
 }
 
+// checkLeader starts an election if the leader refuses connections and a majority of the voters confirms that.
 func (n *Node) checkLeader(ctx context.Context) {
-	// Raft's own election must not have begun when ours does.
+	// The early election must begin before the heartbeat timeout makes Raft begin its own.
 	deadline := n.raft.LastContact().Add(n.cfg.HeartbeatTimeout * 3 / 4)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
@@ -43,14 +84,14 @@ func (n *Node) checkLeader(ctx context.Context) {
 	if i < 0 || string(leader) == n.ID() || !n.link.Refuses(ctx, string(servers[i].Address)) {
 		return
 	}
-	r := n.trans.refusals.note(n.ID(), term, n.lastEntry(), deadline, n.cfg.HeartbeatTimeout/4)
+	r := n.trans.downTracker.record(n.ID(), term, n.lastEntry(), deadline, n.cfg.HeartbeatTimeout/4)
 	n.noteLeader()
 	voters := slices.DeleteFunc(servers, func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 	quorum := len(voters)/2 + 1
 	voters = slices.DeleteFunc(voters, func(s raft.Server) bool { return s.ID == leader })
 	if _, usable := n.mayLead(); usable && n.unfitReason() == "" && n.gatherMajority(ctx, r, voters, quorum) {
 		n.trans.campaign(ctx, func() bool {
-			if n.raft.State() != raft.Follower || n.raft.CurrentTerm() != term || !n.trans.refusals.stand(r) {
+			if n.raft.State() != raft.Follower || n.raft.CurrentTerm() != term || !n.trans.downTracker.claimElection(r) {
 				return false
 			}
 			n.log.Warn("leader refuses connections: starting an election", "leader", leader, "term", term)
@@ -59,20 +100,21 @@ func (n *Node) checkLeader(ctx context.Context) {
 	}
 }
 
-// gatherMajority reports whether a quorum, this node included, was refused too and would elect it.
-func (n *Node) gatherMajority(ctx context.Context, r *refusal, voters []raft.Server, quorum int) bool {
+// gatherMajority asks for pre-votes until a quorum, including this node, has found the leader down and would elect this
+// node. It returns false if r becomes invalid first, or if this node is not a voter.
+func (n *Node) gatherMajority(ctx context.Context, r *leaderDown, voters []raft.Server, quorum int) bool {
 	slices.SortFunc(voters, func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
 	rank := slices.IndexFunc(voters, func(s raft.Server) bool { return string(s.ID) == n.ID() })
 	if rank < 0 {
 		return false
 	}
 	others := slices.Delete(voters, rank, rank+1)
-	for pause := time.Duration(rank) * rankTime; sleep.For(ctx, pause) == nil; pause = askAgain {
-		switch holds, may := n.trans.refusals.ask(r); {
-		case !holds:
+	for delay := time.Duration(rank) * rankDelay; sleep.For(ctx, delay) == nil; delay = preVoteInterval {
+		switch valid, may := n.trans.downTracker.mayAsk(r); {
+		case !valid:
 			return false
 		case may && 1+n.preVotes(ctx, r, others, quorum-1) >= quorum:
-			_, may = n.trans.refusals.ask(r)
+			_, may = n.trans.downTracker.mayAsk(r)
 			if may {
 				return true
 			}
@@ -81,20 +123,22 @@ func (n *Node) gatherMajority(ctx context.Context, r *refusal, voters []raft.Ser
 	return false
 }
 
-// preVotes counts grants until there are enough. A silent voter is not waited for: it is asked again in the next round.
-func (n *Node) preVotes(ctx context.Context, r *refusal, voters []raft.Server, enough int) (granted int) {
+// preVotes asks the voters for pre-votes once, and counts the grants until there are enough. It waits only briefly for a
+// voter that does not answer, because the next round asks again.
+func (n *Node) preVotes(ctx context.Context, r *leaderDown, voters []raft.Server, enough int) (granted int) {
 	q := &raft.RequestPreVoteRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: []byte(refusedAddress)},
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: []byte(leaderDownAddress)},
 		Term:      r.term + 1, LastLogTerm: r.last.term, LastLogIndex: r.last.index,
 	}
 	answers := make(chan bool, len(voters))
 	for _, s := range voters {
-		go func() { // ends with the transport's timeout, or when the link is closed
+		// The goroutine ends at the latest with the transport's timeout, or when the link is closed.
+		go func() {
 			var a raft.RequestPreVoteResponse
 			answers <- n.trans.RequestPreVote(s.ID, s.Address, q, &a) == nil && a.Granted
 		}()
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.standBack/2)
+	ctx, cancel := context.WithTimeout(ctx, r.yieldFor/2)
 	defer cancel()
 	for left := len(voters); left > 0 && granted < enough; left-- {
 		select {
@@ -109,7 +153,7 @@ func (n *Node) preVotes(ctx context.Context, r *refusal, voters []raft.Server, e
 	return granted
 }
 
-// lastEntry is that of the log or of the snapshot, whichever is newer.
+// lastEntry returns the position of the last entry in the log or in the snapshot, whichever is newer.
 func (n *Node) lastEntry() position {
 	stats := n.raft.Stats()
 	read := func(of string) (p position) {

@@ -76,16 +76,16 @@ func TestWrongRefusalDeposesNoLeader(t *testing.T) {
 		return nil
 	})
 	c.wires.set(leader.address, refused.address, true)
-	eventually(t, "the member is refused", func() bool { return refused.trans.refusals.refused(term) })
+	eventually(t, "the member is refused", func() bool { return refused.trans.downTracker.isDown(term) })
 	eventually(t, "it asks the other one", func() bool { return asked.Load() > 0 })
-	r := refused.trans.refusals.note("", term, position{}, time.Time{}, 0)
+	r := refused.trans.downTracker.record("", term, position{}, time.Time{}, 0)
 	require.Zero(t, refused.preVotes(t.Context(), r,
 		[]raft.Server{{ID: raft.ServerID(other.ID()), Address: raft.ServerAddress(other.address)}}, 1))
 	c.wires.set(leader.address, refused.address, false)
 	c.done("after")
 	c.agree()
 	// A connection that ended late can cause one more refusal, which the leader's next request ends.
-	eventually(t, "the leader is heard", func() bool { return !refused.trans.refusals.refused(term) })
+	eventually(t, "the leader is heard", func() bool { return !refused.trans.downTracker.isDown(term) })
 	require.Equal(t, term, c.leader().raft.CurrentTerm())
 }
 
@@ -93,41 +93,42 @@ func TestRulesOfAPreVoteAfterARefusal(t *testing.T) {
 	t.Parallel()
 	const term = 5
 	own := position{5, 10}
-	ask := func(f *refusals, id string, forTerm uint64, last position) bool {
+	ask := func(f *downTracker, id string, forTerm uint64, last position) bool {
 		answer := make(chan raft.RPCResponse, 1)
-		require.True(t, f.see(raft.RPC{RespChan: answer, Command: &raft.RequestPreVoteRequest{
-			RPCHeader: raft.RPCHeader{ID: []byte(id), Addr: []byte(refusedAddress)}, Term: forTerm, LastLogTerm: last.term, LastLogIndex: last.index,
+		require.True(t, f.intercept(raft.RPC{RespChan: answer, Command: &raft.RequestPreVoteRequest{
+			RPCHeader: raft.RPCHeader{ID: []byte(id), Addr: []byte(leaderDownAddress)},
+			Term:      forTerm, LastLogTerm: last.term, LastLogIndex: last.index,
 		}}))
 		return (<-answer).Response.(*raft.RequestPreVoteResponse).Granted
 	}
-	refused := func() (*refusals, *refusal) {
-		f := &refusals{}
-		return f, f.note("m", term, own, time.Now().Add(time.Hour), time.Hour)
+	refused := func() (*downTracker, *leaderDown) {
+		f := &downTracker{}
+		return f, f.record("m", term, own, time.Now().Add(time.Hour), time.Hour)
 	}
-	require.False(t, ask(&refusals{}, "a", term+1, own), "not refused")
+	require.False(t, ask(&downTracker{}, "a", term+1, own), "not refused")
 
 	f, r := refused()
 	require.False(t, ask(f, "a", term+2, own), "another term")
 	require.False(t, ask(f, "a", term+1, position{5, 9}), "an older log")
 	require.True(t, ask(f, "z", term+1, own))
 	require.False(t, ask(f, "a", term+1, own), "a second asker")
-	require.False(t, f.stand(r), "it stands back")
+	require.False(t, f.claimElection(r), "it stands back")
 
 	f, r = refused()
-	f.ask(r)
+	f.mayAsk(r)
 	require.False(t, ask(f, "z", term+1, own), "this node asks too, and ranks first")
-	require.True(t, f.stand(r))
-	require.False(t, f.stand(r), "once in a term")
+	require.True(t, f.claimElection(r))
+	require.False(t, f.claimElection(r), "once in a term")
 	require.False(t, ask(f, "a", term+1, own), "it stands itself")
 
 	f, r = refused()
-	f.see(raft.RPC{Command: &raft.AppendEntriesRequest{Entries: []*raft.Log{{Term: 5, Index: 11}}}})
-	require.False(t, f.stand(r), "the leader was heard")
-	f.note("m", term, own, time.Now().Add(time.Hour), time.Hour)
+	f.intercept(raft.RPC{Command: &raft.AppendEntriesRequest{Entries: []*raft.Log{{Term: 5, Index: 11}}}})
+	require.False(t, f.claimElection(r), "the leader was heard")
+	f.record("m", term, own, time.Now().Add(time.Hour), time.Hour)
 	require.False(t, ask(f, "a", term+1, own), "an entry is still being written")
 
-	f = &refusals{}
-	require.False(t, f.stand(f.note("m", term, own, time.Now(), time.Hour)), "too close to the heartbeat timeout")
+	f = &downTracker{}
+	require.False(t, f.claimElection(f.record("m", term, own, time.Now(), time.Hour)), "too close to the heartbeat timeout")
 }
 
 func TestRequestsDoNotWaitForALeaderThatNeverWas(t *testing.T) {

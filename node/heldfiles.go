@@ -17,9 +17,10 @@ var ErrFolderLost = errors.New("the data folder was deleted or replaced while th
 // while the node runs. They stay open, because file systems may reuse the inode number of a
 // closed file.
 type heldFiles struct {
-	mu      sync.Mutex
-	files   []*os.File
-	missing error // result of the last check
+	mu    sync.Mutex
+	files []*os.File
+	// missing is the result of the last check by checkTwice.
+	missing error
 }
 
 func (h *heldFiles) add(paths ...string) error {
@@ -59,8 +60,8 @@ func (h *heldFiles) check() error {
 	return nil
 }
 
-// checkTwice returns an error if this check and the previous one failed: a network file
-// system can miss files briefly while it changes servers.
+// checkTwice runs a check, and returns an error only if the previous check failed too. A network file system can briefly
+// report files as missing while it switches servers.
 func (h *heldFiles) checkTwice() error {
 	err := h.check()
 	h.mu.Lock()

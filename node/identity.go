@@ -16,9 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
-// Errors about a data folder. Nothing in it was changed.
+// Opening a data folder can fail with these errors. Nothing in the folder was changed then.
 var (
-	// ErrForeignFolder says that the folder contains other data than a node's.
+	// ErrForeignFolder says that the folder contains data that does not belong to this node.
 	ErrForeignFolder = errors.New("not the data folder of a keysteward node")
 	// ErrFolderInUse says that another process uses the folder.
 	ErrFolderInUse = errors.New("data folder is in use by another process")
@@ -35,19 +35,19 @@ type folder struct {
 	nodeID string
 	// held includes the lock, which is released when the files are closed.
 	held *heldFiles
-	// cluster that the node belongs to.
+	// belongs names the cluster that the node belongs to.
 	belongs clusterRecord
 	restore reportedRestore
 }
 
-// openFolder locks the data folder, creates it with mode 0700 if necessary, and reads or
-// creates the node's ID. It creates no ID in a folder with other content: a node with an
-// old name and an empty disk would have forgotten its votes.
+// openFolder locks the data folder, creates it with mode 0700 if necessary, and reads or creates the node's ID. It does not
+// create an ID in a folder that has other content: that content could belong to a node that has lost its ID file.
 func openFolder(path, name string) (_ *folder, err error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("data folder: %w", err)
 	}
-	if _, err := readID(path, name); err != nil { // before anything is changed
+	// A foreign folder is rejected before the lock file is created in it.
+	if _, err := readID(path, name); err != nil {
 		return nil, err
 	}
 	lock, err := os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
@@ -65,7 +65,8 @@ func openFolder(path, name string) (_ *folder, err error) {
 	case err != nil:
 		return nil, fmt.Errorf("lock data folder: %w", err)
 	}
-	id, err := readID(path, name) // the previous lock holder may have created it
+	// The ID is read again, because the previous holder of the lock may have created it.
+	id, err := readID(path, name)
 	if err == nil && id == "" {
 		id, err = mintID(path, name)
 	}
@@ -88,7 +89,7 @@ func (f *folder) close() error {
 	return nil
 }
 
-// readID returns the ID in the folder, empty if the folder is new.
+// readID returns the ID that is stored in the folder, or "" if the folder is new.
 func readID(path, name string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(path, idFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -115,9 +116,9 @@ func checkNew(path string) error {
 	}
 	for _, e := range entries {
 		switch e.Name() {
-		case "lost+found": // created by the file system
-		case lockFile, idFile + atomicfile.Suffix: // left by a failed start
-		case idFile: // created by another process just now; the lock decides
+		case "lost+found": // The file system creates this folder.
+		case lockFile, idFile + atomicfile.Suffix: // A failed start leaves these files behind.
+		case idFile: // Another process has just created the ID. The lock decides which process runs.
 			return nil
 		default:
 			err := fmt.Errorf("%s contains %q but no %s: %w", path, e.Name(), idFile, ErrForeignFolder)
@@ -134,7 +135,7 @@ const suffixBytes = 4
 
 func mintID(path, name string) (string, error) {
 	suffix := make([]byte, suffixBytes)
-	_, _ = rand.Read(suffix) // never fails
+	_, _ = rand.Read(suffix) // Read never fails.
 	id := name + "-" + hex.EncodeToString(suffix)
 	if err := atomicfile.Write(filepath.Join(path, idFile), []byte(id+"\n")); err != nil {
 		return "", fmt.Errorf("node ID: %w", err)

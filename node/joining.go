@@ -13,10 +13,11 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// clusterFile contains the ID of the node's cluster and, while the node is joining, the
-// word joining. It is written before the node asks to join. The log is not enough, since
-// its entries may not be applied yet: for a node with a log that is not a member, the word
-// distinguishes one that never joined from one that was removed.
+// clusterFile contains the ID of the node's cluster, followed by the word "joining" while the node is joining. The file is
+// written before the node asks to be added.
+//
+// The log cannot replace this file, since its entries may not be applied yet. If a node has a log but is not a member, the
+// word shows whether the node has yet to join or was removed.
 const clusterFile = "cluster"
 
 const joiningWord = " joining"
@@ -58,7 +59,8 @@ func (f *folder) recordCluster(cluster string, joining bool) error {
 	if b.cluster == cluster && b.joining == joining {
 		return nil
 	}
-	if err := f.held.check(); err != nil { // do not write into a new node's folder
+	// If the folder was replaced, it may belong to a new node and must not be written to.
+	if err := f.held.check(); err != nil {
 		return fmt.Errorf("record the node's cluster: %w", err)
 	}
 	path := filepath.Join(f.path, clusterFile)

@@ -18,9 +18,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// followLeadership calls start for each leadership. Every value on the channel ends the
-// previous leadership: true after true means that leadership was lost and regained. start
-// returns a function that ends the leadership and waits for that.
+// followLeadership calls start each time that this node becomes the leader. The function that start returns must end that
+// leadership and wait until it has ended. Every value on the channel ends the previous leadership, because two true values
+// in a row mean that leadership was lost and regained.
 func followLeadership(ctx context.Context, leading <-chan bool, start func(context.Context) (end func())) {
 	end := func() {}
 	defer func() { end() }()
@@ -58,7 +58,7 @@ func (n *Node) startLeadership(ctx context.Context) (end func()) {
 		case <-done:
 			return
 		case <-time.After(n.cfg.CommitTimeout):
-			// Until the controller stops, this node can hold leadership without leading.
+			// While a controller is stuck, Raft can elect this node again, but the node cannot open a session.
 			n.fail(fmt.Errorf("%w: %s", errStuck, n.activeControllers()))
 		}
 		<-done
@@ -70,13 +70,15 @@ func (n *Node) runLeadership(ctx context.Context) error {
 	if err := n.awaitEligible(ctx); err != nil {
 		return err
 	}
-	n.indexes.Clear() // from an earlier leadership
+	// The reports are left over from an earlier leadership.
+	n.reports.Clear()
 	for ctx.Err() == nil {
 		term, err := n.beginSession(ctx)
 		if err != nil {
 			return err
 		}
-		// Followers learn with the next entry that the session is committed, or else only up to 80 ms later.
+		// Followers learn from the next entry that the session's first entry is committed. Without this barrier they would learn
+		// it up to 80 ms later.
 		_ = n.raft.Barrier(n.cfg.CommitTimeout).Error()
 		n.log.Info("leadership session started", "session", term, "node", n.ID())
 		n.runSession(ctx, term)
@@ -116,7 +118,7 @@ func (n *Node) runSession(ctx context.Context, term uint64) {
 // beginSession logs the beginning of a session and returns its number, the entry's term.
 func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 	clusterID := make([]byte, 16)
-	_, _ = rand.Read(clusterID) // never fails
+	_, _ = rand.Read(clusterID) // Read never fails.
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{{
 		Version: fsm.CommandVersion, WallMs: failpoint.Now().UnixMilli(),
 		Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{
@@ -164,8 +166,8 @@ func (n *Node) commit(ctx context.Context, what string, op func() error) error {
 	}
 }
 
-// cannotCommit reports whether an error can mean that a leader is unable to commit. Losing
-// leadership does not: a paused leader can learn of it by such an error.
+// cannotCommit reports whether an error can mean that a leader is unable to commit. Errors about lost leadership do not
+// count, because a healthy leader gets them too after its process was paused.
 func cannotCommit(err error) bool {
 	return !errors.Is(err, raft.ErrNotLeader) && !errors.Is(err, raft.ErrLeadershipLost) &&
 		!errors.Is(err, fsm.Refused(fsm.StaleSession))

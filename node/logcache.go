@@ -8,8 +8,8 @@ import (
 
 const (
 	cachedEntries = 1024
-	// cachedBytes is the maximum size of a cached entry: the parts of a restored backup
-	// would take half a gigabyte.
+	// cachedBytes is the maximum size of a cached entry. Without a limit, the entries that restore a backup would fill half a
+	// gigabyte of cache.
 	cachedBytes = 64 << 10
 )
 
@@ -49,7 +49,7 @@ func (c *logCache) StoreLogs(logs []*raft.Log) error {
 	for _, l := range logs {
 		kept := l
 		if len(l.Data) > cachedBytes {
-			kept = nil // also removes the entry that was in its place
+			kept = nil // Storing nil also evicts the older entry at this position.
 		}
 		c.ring[l.Index%cachedEntries] = kept
 	}

@@ -52,7 +52,8 @@ func aboutConnections(args []any) bool {
 		if !ok {
 			continue
 		}
-		var decoding interface{ Cause() error } // msgpack's errors have no Unwrap
+		// The errors of msgpack have a Cause method instead of Unwrap.
+		var decoding interface{ Cause() error }
 		if errors.As(err, &decoding) {
 			err = decoding.Cause()
 		}

@@ -13,25 +13,27 @@ import (
 // Configuration is the Raft configuration as this node knows it. It may not be committed
 // yet, and other nodes may have another one.
 type Configuration struct {
-	// Index of the configuration's committed log entry, 0 if this node does not lead. A
-	// change names it, and fails if the configuration has changed.
+	// Index is the log index of the newest committed configuration, or 0 if this node does not lead. A membership change passes
+	// this index, and fails if the configuration has changed since.
 	Index   uint64
 	Members []Member
 }
 
 // Member is a server of the Raft configuration.
 type Member struct {
-	ID      string
-	Address string // host:port
+	ID string
+	// Address has the form host:port.
+	Address string
 	Voter   bool
-	// Stored is the address in the configuration while the member is at another one: see [Node.UseAddress].
+	// Stored is set only while the member is reached at an address other than the one in the Raft configuration. It then holds
+	// the address in the configuration. See [Node.UseAddress].
 	Stored string
 }
 
-// Name returns the node's name, empty if the ID is invalid.
+// Name returns the node's name, or "" if the ID is invalid.
 func (m Member) Name() string { return NameOf(m.ID) }
 
-// NameOf returns the name in a node ID, NAME-SUFFIX; empty if the ID is invalid.
+// NameOf returns the name in a node ID of the form NAME-SUFFIX, or "" if the ID is invalid.
 func NameOf(id string) string {
 	i := strings.LastIndexByte(id, '-')
 	if i < 1 || len(id)-i-1 != 2*suffixBytes {
@@ -70,12 +72,10 @@ func (c Configuration) Without(id string) Configuration {
 	return less
 }
 
-// Configuration returns the newest configuration, without members before the node is part
-// of a cluster.
+// Configuration returns the newest configuration. It has no members until the node is part of a cluster.
 //
-// The library does not return the configuration's index, and accepts 0 for "any". So the
-// index is that of the newest committed configuration. It is read before the members: if
-// those are newer, a change that names the index fails.
+// The Raft library does not return the index of a configuration, so Index is taken from the newest committed one. The index
+// is read before the members. If the members are newer than the index, a change that passes the index fails safely.
 func (n *Node) Configuration() (Configuration, error) {
 	var c Configuration
 	if n.raft.State() == raft.Leader {
@@ -100,12 +100,12 @@ func (n *Node) member(stored raft.Server) Member {
 	return m
 }
 
-// membersIndex returns the index of the newest committed configuration, 0 if unknown.
+// membersIndex returns the index of the newest committed configuration, or 0 if it is unknown.
 func (n *Node) membersIndex() uint64 {
 	if i := n.replica.members.Load(); i > 0 {
 		return i
 	}
-	list, err := n.snapshots.List() // newest first
+	list, err := n.snapshots.List() // The newest snapshot comes first.
 	if err != nil || len(list) == 0 {
 		return 0
 	}
@@ -115,26 +115,25 @@ func (n *Node) membersIndex() uint64 {
 // changeTimeout bounds the wait for an earlier configuration change.
 const changeTimeout = 2 * time.Second
 
-// AddNonvoter adds a non-voting member if the configuration still has this index. The error
-// wraps [ErrUnknownOutcome] if the member may have been added, and [ErrNotLeader] if this
-// node does not lead; with other errors, too, nothing was changed. Adding a member twice
-// has no effect.
+// AddNonvoter adds a non-voting member if the configuration still has the given index. Adding a member twice has no effect.
+// The error wraps [ErrUnknownOutcome] if the member may have been added. After any other error nothing was changed; the
+// error wraps [ErrNotLeader] if this node does not lead.
 func (n *Node) AddNonvoter(id, address string, index uint64) error {
 	return n.change("add "+id, index, func() raft.IndexFuture {
 		return n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), index, changeTimeout)
 	})
 }
 
-// Promote makes a member a voter; otherwise it is like [Node.AddNonvoter]. The member
-// should have caught up, since the quorum may depend on it immediately.
+// Promote makes a member a voter. The index and the errors are as for [Node.AddNonvoter]. The member should have caught up,
+// since the quorum may depend on it immediately.
 func (n *Node) Promote(id, address string, index uint64) error {
 	return n.change("promote "+id, index, func() raft.IndexFuture {
 		return n.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), index, changeTimeout)
 	})
 }
 
-// Remove removes a member; otherwise it is like [Node.AddNonvoter]. The caller checks that
-// the remaining members have a quorum.
+// Remove removes a member. The index and the errors are as for [Node.AddNonvoter]. The caller must check that the remaining
+// members have a quorum.
 func (n *Node) Remove(id string, index uint64) error {
 	return n.change("remove "+id, index, func() raft.IndexFuture {
 		return n.raft.RemoveServer(raft.ServerID(id), index, changeTimeout)
@@ -153,7 +152,7 @@ func (n *Node) change(what string, index uint64, begin func() raft.IndexFuture) 
 		return fmt.Errorf("%s: %w: %w", what, ErrUnknownOutcome, err)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return fmt.Errorf("%s: %w: %w", what, ErrNotLeader, err)
-	default: // not enqueued, or the configuration has changed: nothing was written
+	default: // Nothing was written: the change was not enqueued, or the index was outdated.
 		return fmt.Errorf("%s: %w", what, err)
 	}
 }

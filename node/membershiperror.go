@@ -9,23 +9,21 @@ import (
 // MembershipCode says why members or leadership were not changed. The values are stable.
 type MembershipCode string
 
-// Codes of a [MembershipError].
+// These are the codes of a [MembershipError].
 const (
-	// NotMember: the cluster has no such member.
+	// NotMember means that the cluster has no such member.
 	NotMember MembershipCode = "not-a-member"
-	// QuorumAtRisk: the remaining members that answer would not be a majority.
+	// QuorumAtRisk means that the remaining voters that answer would not be a majority.
 	QuorumAtRisk MembershipCode = "quorum-at-risk"
-	// LessTolerant: the cluster would tolerate fewer failures, and the change was not
-	// forced.
+	// LessTolerant means that the cluster would tolerate fewer failures, and that the change was not forced.
 	LessTolerant MembershipCode = "less-tolerant"
-	// CannotJoin: the node cannot join in its present state.
+	// CannotJoin means that the node cannot join in its present state.
 	CannotJoin MembershipCode = "not-let-in"
-	// NotCaughtUp: the member is not ready to vote.
+	// NotCaughtUp means that the member is not ready to vote.
 	NotCaughtUp MembershipCode = "not-caught-up"
-	// CannotLead: the named voter, or every other voter, did not take over leadership.
+	// CannotLead means that leadership could not be transferred to the named voter or, if none was named, to any voter.
 	CannotLead MembershipCode = "can-not-lead"
-	// MembersBusy: another configuration change was made at the same time; repeat the
-	// request.
+	// MembersBusy means that another configuration change was made at the same time. The request can be repeated.
 	MembersBusy MembershipCode = "members-busy"
 )
 
@@ -50,6 +48,6 @@ type Requester struct {
 	RequestID string
 }
 
-// Tolerance returns how many more voters can fail before the quorum is lost, if silent ones
-// have failed already.
+// Tolerance returns how many more voters can fail before the quorum is lost. voters is the total number of voters, and
+// silent is the number that have already failed.
 func Tolerance(voters, silent int) int { return max(0, voters-silent-(voters/2+1)) }

@@ -12,8 +12,9 @@ import (
 )
 
 type metrics struct {
-	commands      *prometheus.CounterVec
-	counters      sync.Map // commandKey → its counter in commands: saves finding and hashing the labels
+	commands *prometheus.CounterVec
+	// counters caches the counters of commands by commandKey, which saves building and hashing the labels for every command.
+	counters      sync.Map
 	commandTook   prometheus.Histogram
 	entryCommands prometheus.Histogram
 	commitTook    prometheus.Histogram
@@ -26,7 +27,7 @@ type metrics struct {
 }
 
 func newMetrics() *metrics {
-	quick := prometheus.ExponentialBuckets(0.00025, 2, 16) // to 8 s
+	quick := prometheus.ExponentialBuckets(0.00025, 2, 16) // The last bucket ends at 8 s.
 	histogram := func(name, help string, buckets []float64) prometheus.Histogram {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: "keysteward", Name: name, Help: help, Buckets: buckets})
 	}
@@ -75,12 +76,12 @@ func (m *metrics) command(cmd *fsmpb.Command, outcome string) {
 }
 
 // entry records a log entry with this many commands.
-func (m *metrics) entry(commands int, way entryTiming) {
+func (m *metrics) entry(commands int, timing entryTiming) {
 	m.entryCommands.Observe(float64(commands))
-	if !way.began.IsZero() {
-		m.commitTook.Observe(way.began.Sub(way.enqueued).Seconds())
-		m.commits.observe(way.began, way.began.Sub(way.enqueued))
-		m.applyTook.Observe(way.ended.Sub(way.began).Seconds())
+	if !timing.began.IsZero() {
+		m.commitTook.Observe(timing.began.Sub(timing.enqueued).Seconds())
+		m.commits.observe(timing.began, timing.began.Sub(timing.enqueued))
+		m.applyTook.Observe(timing.ended.Sub(timing.began).Seconds())
 	}
 }
 
@@ -95,8 +96,8 @@ func (m *metrics) snapshot(err error, took time.Duration) {
 	m.snapshotTook.WithLabelValues(result).Observe(took.Seconds())
 }
 
-// watchElections counts elections until the node closes. Raft does not wait for observers,
-// so it can miss some.
+// watchElections counts elections and updates the leaderSignal until the node closes. It can miss events, because Raft drops
+// them when the channel is full.
 func (n *Node) watchElections() {
 	seen := make(chan raft.Observation, 64)
 	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {

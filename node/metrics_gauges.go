@@ -53,13 +53,13 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	for _, m := range c.n.metrics.all() {
 		m.Collect(ch)
 	}
-	tell := gauge.To(ch)
+	emit := gauge.To(ch)
 	s := c.n.Status()
-	tell(descTerm, float64(s.Term))
-	tell(descSession, float64(c.n.View().Meta().GetSession()))
-	tell(descCommitted, float64(s.CommitIndex))
+	emit(descTerm, float64(s.Term))
+	emit(descSession, float64(c.n.View().Meta().GetSession()))
+	emit(descCommitted, float64(s.CommitIndex))
 	if s.LastContact >= 0 {
-		tell(descContact, s.LastContact.Seconds())
+		emit(descContact, s.LastContact.Seconds())
 	}
 	voters := 0
 	for _, p := range s.Peers {
@@ -67,40 +67,40 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 			voters++
 		}
 		if s.IsLeader && p.Lag >= 0 {
-			tell(descLag, float64(p.Lag), p.ID)
+			emit(descLag, float64(p.Lag), p.ID)
 		}
 		if s.IsLeader {
-			tell(descSilent, gauge.OneIf(p.Silent), p.ID)
+			emit(descSilent, gauge.OneIf(p.Silent), p.ID)
 		}
 	}
-	tell(descMembers, float64(voters), "yes")
-	tell(descMembers, float64(len(s.Peers)-voters), "no")
-	c.collectDisk(tell)
+	emit(descMembers, float64(voters), "yes")
+	emit(descMembers, float64(len(s.Peers)-voters), "no")
+	c.collectDisk(emit)
 }
 
-func (c collector) collectDisk(tell gauge.Tell) {
+func (c collector) collectDisk(emit gauge.Tell) {
 	first, err1 := c.n.store.FirstIndex()
 	last, err2 := c.n.store.LastIndex()
-	if err1 == nil && err2 == nil { // fails once the log is closed
+	if err1 == nil && err2 == nil { // Both calls fail once the log is closed.
 		entries := 0.0
 		if last > 0 {
 			entries = float64(last-first) + 1
 		}
-		tell(descEntries, entries)
+		emit(descEntries, entries)
 	}
-	if list, err := c.n.snapshots.List(); err == nil && len(list) > 0 { // newest first
-		tell(descSnapIndex, float64(list[0].Index))
-		tell(descSnapSize, float64(list[0].Size))
+	if list, err := c.n.snapshots.List(); err == nil && len(list) > 0 { // The newest snapshot comes first.
+		emit(descSnapIndex, float64(list[0].Index))
+		emit(descSnapSize, float64(list[0].Size))
 		if at, ok := snapshotTime(list[0].ID); ok {
-			tell(descSnapTime, float64(at.UnixMilli())/1000)
+			emit(descSnapTime, float64(at.UnixMilli())/1000)
 		}
 	}
 	for name, size := range dataSizes(c.n.cfg.DataDir) {
-		tell(descFiles, float64(size), name)
+		emit(descFiles, float64(size), name)
 	}
 }
 
-// LastSnapshot returns when the newest snapshot was created, zero if there is none.
+// LastSnapshot returns when the newest snapshot was created, or the zero time if there is none.
 func (n *Node) LastSnapshot() time.Time {
 	if list, err := n.snapshots.List(); err == nil && len(list) > 0 {
 		if at, ok := snapshotTime(list[0].ID); ok {
@@ -110,14 +110,14 @@ func (n *Node) LastSnapshot() time.Time {
 	return time.Time{}
 }
 
-// snapshotTime reads the creation time from an ID, TERM-INDEX-MILLISECONDS.
+// snapshotTime reads the creation time from a snapshot ID, which has the form TERM-INDEX-MILLISECONDS.
 func snapshotTime(id string) (at time.Time, ok bool) {
 	ms, err := strconv.ParseInt(id[strings.LastIndexByte(id, '-')+1:], 10, 64)
 	return time.UnixMilli(ms), err == nil
 }
 
-// dataSizes returns the bytes of the data folder by content. Files that disappear meanwhile
-// are skipped.
+// dataSizes returns the size of the data folder in bytes, by kind of content. Files that disappear during the scan are
+// skipped.
 func dataSizes(folder string) map[string]int64 {
 	sizes := map[string]int64{"log": 0, "snapshots": 0, "deposit-events": 0, "other": 0}
 	entries, err := os.ReadDir(folder)

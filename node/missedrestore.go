@@ -14,20 +14,21 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// restoreFile contains the highest number of a restore that the node heard of before it had
-// applied it. After a restart, the member that reported it may be unreachable.
+// restoreFile contains the highest restore number that another member reported before this node had applied that restore.
+// The number is kept on disk because that member may be unreachable after this node restarts.
 const restoreFile = "reported-restore"
 
-// ErrMissedRestore means that the node's state was replaced on other members, by a restore or a
-// recovery. Holders and signing histories in it may be wrong.
+// ErrMissedRestore means that a restore or a recovery has replaced the state on other members, but not on this node. The
+// holders and signing histories in this node's state may be wrong.
 var ErrMissedRestore = errors.New("this node missed a restore")
 
 // reportedRestore is the content of the restore file.
 type reportedRestore struct {
 	number atomic.Uint64
 
-	mu     sync.Mutex
-	stored uint64 // lower than number after a failed write
+	mu sync.Mutex
+	// stored is the number on disk. It is lower than number after a failed write.
+	stored uint64
 }
 
 func (f *folder) readRestore() error {
@@ -47,7 +48,8 @@ func (f *folder) readRestore() error {
 	return nil
 }
 
-// forgetRestore is for a recovery, whose operator confirms that all other members are lost.
+// forgetRestore deletes the restore file. Only a recovery may do that, because its operator confirms that all other members
+// are lost.
 func (f *folder) forgetRestore() error {
 	if err := os.Remove(filepath.Join(f.path, restoreFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("delete the number of the last restore: %w", err)
@@ -60,8 +62,8 @@ func (n *Node) appliedRestore() uint64 { return n.View().Meta().GetRestore().Get
 // LastRestore returns the highest number of a restore that this node has applied or heard of.
 func (n *Node) LastRestore() uint64 { return max(n.appliedRestore(), n.folder.restore.number.Load()) }
 
-// RecordRestore stores another member's [Node.LastRestore]. After an error the number counts until
-// the process ends, and the next call stores it.
+// RecordRestore stores another member's [Node.LastRestore]. If the write fails, the number still takes effect in memory, and
+// the next call tries again to store it.
 func (n *Node) RecordRestore(member string, number uint64) error {
 	applied := n.appliedRestore()
 	r := &n.folder.restore
@@ -74,7 +76,8 @@ func (n *Node) RecordRestore(member string, number uint64) error {
 		r.number.Store(number)
 		n.log.Warn("signing stopped until restore is applied", "restore", number, "applied", applied, "member", member)
 	}
-	err := n.folder.held.check() // do not write into a new node's folder
+	// If the folder was replaced, it may belong to a new node and must not be written to.
+	err := n.folder.held.check()
 	if err == nil {
 		err = atomicfile.Write(filepath.Join(n.folder.path, restoreFile), fmt.Appendln(nil, r.number.Load()))
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// moves are the addresses at which members were found instead of those in the Raft configuration, which cannot change
-// without a leader. They decide only where this node connects to: votes and quorums count IDs, and a connection names
-// the ID that it is for.
+// moves overrides the addresses in the Raft configuration for members that were found at a new address. The configuration
+// itself cannot change without a leader. An override affects only where this node connects: votes and quorums count IDs, and
+// every connection names the ID of the node that it is meant for.
 type moves struct{ byID sync.Map }
 
-// move applies while the configuration has the address from.
+// move is the override for one member. It applies only while the configuration still has the address in from.
 type move struct{ from, to raft.ServerAddress }
 
 func (m *moves) address(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
@@ -24,7 +24,8 @@ func (m *moves) address(id raft.ServerID, stored raft.ServerAddress) raft.Server
 	return stored
 }
 
-// forgetOutdated drops a move once the configuration has changed, so that it does not apply again if the member returns.
+// forgetOutdated drops a move once the configuration has another address for the member. Otherwise the move would apply
+// again if the member returned to its old address.
 func (m *moves) forgetOutdated(s raft.Server) {
 	v, _ := m.byID.Load(s.ID)
 	if found, ok := v.(move); ok && found.from != s.Address {
@@ -49,8 +50,8 @@ func (n *Node) storedServers() []raft.Server {
 	return f.Configuration().Servers
 }
 
-// UseAddress makes this node reach a member at another address, until the configuration's address of that member
-// changes or the process ends. The caller has verified that the member is there.
+// UseAddress makes this node reach a member at another address, until that member's address in the configuration changes or
+// the process ends. The caller must have verified that the member answers at the address.
 func (n *Node) UseAddress(m Member, address string) {
 	stored := m.Address
 	if m.Stored != "" {
@@ -59,11 +60,12 @@ func (n *Node) UseAddress(m Member, address string) {
 	n.trans.moves.byID.Store(raft.ServerID(m.ID), move{from: raft.ServerAddress(stored), to: raft.ServerAddress(address)})
 }
 
-// StoreAddress writes the address of a moved member into the configuration; otherwise it is like [Node.AddNonvoter].
+// StoreAddress writes the address of a moved member into the configuration. The index and the errors are as for
+// [Node.AddNonvoter].
 //
-// Raft allows no two members at one address and changes one at a time, so members that swapped their addresses would
-// block each other. The first one gets its address with a zero before the port, which reaches it too, and the usual
-// form in a later call.
+// Raft rejects two members with the same address and changes one member at a time, so two members that swapped addresses
+// would block each other. StoreAddress therefore first stores an equivalent spelling with a zero before the port, such as
+// host:08300. A later call stores the usual spelling.
 func (n *Node) StoreAddress(m Member, index uint64) (changed bool, err error) {
 	address := m.Address
 	if slices.ContainsFunc(n.storedServers(), func(s raft.Server) bool { return string(s.Address) == address }) {
@@ -73,7 +75,8 @@ func (n *Node) StoreAddress(m Member, index uint64) (changed bool, err error) {
 	if address == m.Stored {
 		return false, nil
 	}
-	if err := n.AddNonvoter(m.ID, address, index); err != nil { // a voter stays one
+	// For an existing voter, AddNonvoter changes only the address.
+	if err := n.AddNonvoter(m.ID, address, index); err != nil {
 		return false, err
 	}
 	n.UseAddress(Member{ID: m.ID, Address: address}, m.Address)

@@ -9,7 +9,7 @@ import (
 const emptyFolderStep = "If the other members are a majority, start this node with an empty data folder: docs/runbook.md#a-disk-is-lost. " +
 	"Never empty the folders of half of the voters or more"
 
-// withNextStep adds to an error of the data folder what the operator can do.
+// withNextStep appends advice for the operator to an error about the data folder.
 func withNextStep(err error) error {
 	var step string
 	switch {

@@ -44,31 +44,37 @@ type Node struct {
 	leader  leaderSignal
 	caught  atomic.Bool
 	leaving atomic.Bool
-	// Number of consecutive leadership transfers of an ineligible node, and the time of the
-	// last.
+	// transfers counts the consecutive leadership transfers while this node was not eligible to lead, and lastTransfer is the
+	// time of the latest one.
 	transfers    int
 	lastTransfer time.Time
-	indexes      sync.Map // node ID → lastReport, of this leadership
+	// reports maps a node ID to its lastReport. It is cleared when a leadership begins.
+	reports sync.Map
 
 	controllers []Controller
-	working     sync.Map        // names of running controllers
-	ctx         context.Context // from Open to Close
-	stop        context.CancelFunc
-	running     sync.WaitGroup
-	life        sync.Mutex // guards begun, and ensures that nothing starts once the node closes
-	begun       bool
-	close       func() error
-	failed      chan error
+	// working has the names of the running controllers as its keys.
+	working sync.Map
+	// ctx is canceled when the node closes or fails.
+	ctx     context.Context
+	stop    context.CancelFunc
+	running sync.WaitGroup
+	// life guards begun, and ensures that nothing starts once the node closes.
+	life   sync.Mutex
+	begun  bool
+	close  func() error
+	failed chan error
 }
 
 const (
-	snapshotAfter = 65_536  // log entries
-	trailingLogs  = 131_072 // a follower that was disconnected for a while needs no snapshot
+	// snapshotAfter is the number of new log entries after which Raft takes a snapshot.
+	snapshotAfter = 65_536
+	// trailingLogs is the number of entries kept after a snapshot, so that a follower can catch up from the log after an
+	// outage.
+	trailingLogs = 131_072
 )
 
-// Open opens the node's data folder and joins the members that its log names. The node
-// votes and replicates; it leads only after Start. The link is closed by Close, or by Open if
-// that fails.
+// Open opens the node's data folder and connects to the members that its log names. The node then votes and replicates, but
+// opens no leadership session before Start. The node owns the link: Close closes it, and so does Open if it fails.
 func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	cfg.RaftAdvertise = link.Advertised()
 	failpoint.SetNode(cfg.Name)
@@ -194,7 +200,7 @@ func (n *Node) raftConfig() *raft.Config {
 		c.TrailingLogs = math.MaxInt64
 	}
 	c.BatchApplyCh = true
-	c.ShutdownOnRemove = false // a removed node still answers pending requests
+	c.ShutdownOnRemove = false // A removed node must still answer pending requests.
 	return c
 }
 
@@ -224,12 +230,12 @@ func (n *Node) HasState() bool { return n.raft.LastIndex() > 0 || n.raft.Current
 // Bootstrap creates a cluster of these members. It must be called on a single node, after
 // all members have reported that they have no state.
 func (n *Node) Bootstrap(servers []raft.Server) error {
-	if err := n.folder.recordCluster("", false); err != nil { // forget a cluster that the node was joining
+	// The node forgets any cluster that it was joining.
+	if err := n.folder.recordCluster("", false); err != nil {
 		return err
 	}
 	founded := make(chan error, 1)
-	// This goroutine is leaked if Raft's loop ends because the disk fails: it then never
-	// answers.
+	// This goroutine leaks if a disk failure ends Raft's main loop, because Raft then never answers.
 	go func() { founded <- n.raft.BootstrapCluster(raft.Configuration{Servers: servers}).Error() }()
 	select {
 	case err := <-founded:
@@ -251,11 +257,10 @@ func (n *Node) shutDown() error {
 	n.life.Lock()
 	n.stop()
 	n.life.Unlock()
-	// Raft must run until the session has ended: when it stops, it leaves pending requests
-	// without an answer.
+	// Raft must keep running until the session has ended, because it leaves pending requests without an answer when it stops.
 	err := n.awaitRunning()
 	down := n.raft.Shutdown()
-	err = errors.Join(err, n.link.Close()) // unblocks pending requests
+	err = errors.Join(err, n.link.Close()) // Closing the link unblocks pending requests.
 	n.trans.closePipelines()
 	return errors.Join(err, down.Error(), n.closeStores())
 }
@@ -281,7 +286,7 @@ func (n *Node) closeStores() error {
 	}
 	errs = append(errs, n.link.Close())
 	if n.entries != nil {
-		_ = n.entries.awaitAll() // the store has reported the error
+		_ = n.entries.awaitAll() // The log store has already reported any error.
 	}
 	if n.stable != nil {
 		errs = append(errs, n.stable.Close())

@@ -12,12 +12,12 @@ import (
 // ErrNotOwner says that another user owns the data folder.
 var ErrNotOwner = errors.New("data folder belongs to another user")
 
-// checkOwner prevents files that the node cannot read. It checks the file with the node's
-// ID, which the node itself wrote; a volume's folder can belong to root.
+// checkOwner fails if this process runs as another user than the node, because the node could not read the files that this
+// process creates. It checks the owner of the node's ID file, since the folder of a volume can belong to root.
 func checkOwner(folder string, euid int) error {
 	owner, err := ownerOf(filepath.Join(folder, idFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // no data
+		return nil // The folder has no data.
 	}
 	if err != nil {
 		return fmt.Errorf("owner of the data folder: %w", withOwner(err))
@@ -29,7 +29,8 @@ func checkOwner(folder string, euid int) error {
 	return nil
 }
 
-// withOwner adds to a permission error who owns the file, or its nearest accessible folder.
+// withOwner extends a permission error with the owner of the file, or with the owner of its nearest accessible parent
+// folder.
 func withOwner(err error) error { return withOwnerFor(err, os.Geteuid()) }
 
 func withOwnerFor(err error, euid int) error {

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// pieceBytes of a snapshot are written and synced at a time.
+	// pieceBytes is how many bytes of a snapshot are written between two syncs.
 	pieceBytes = 1 << 20
 	// maxPause bounds the pause between two pieces.
 	maxPause = 20 * time.Millisecond
 )
 
-// pacedWriter writes and syncs a snapshot in pieces: one sync of the whole snapshot would
-// delay the log's writes and with them the clients. After each piece it pauses for as long
-// as the piece took, so that a snapshot uses at most half a core.
+// pacedWriter writes and syncs a snapshot in pieces, because a single sync of the whole snapshot would delay writes to the
+// log, and thus the clients. After each piece it sleeps for as long as the piece took, up to maxPause, so that a snapshot
+// uses about half a core.
 type pacedWriter struct {
 	out   io.Writer
 	sync  func()

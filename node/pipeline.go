@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline closes the library's pipeline after a timeout, because that can block forever:
-// its reader ends at the first unsuccessful response, and if two requests are pending then,
-// the next one waits for a response that nobody reads. Replication to that member would
-// stop until another node leads, and Raft could not shut down. After the pipeline is
-// closed, the library continues with single requests.
+// pipeline wraps the Raft library's pipeline and closes it when a request is blocked for too long.
+//
+// The library's pipeline can block forever. Its reader exits at the first unsuccessful response. If two requests are pending
+// at that moment, the next request waits for a response that nobody reads. Replication to that member would stop until
+// another node leads, and Raft could not shut down. Once the pipeline is closed, the library continues with single requests.
 type pipeline struct {
 	raft.AppendPipeline
 
@@ -31,7 +31,7 @@ func (t *transport) watched(p raft.AppendPipeline) *pipeline {
 	return w
 }
 
-// forward passes on each response when the leader has written the same entries.
+// forward passes each response on to Raft once the leader has written the same entries to its own disk.
 func (p *pipeline) forward(ctx context.Context) {
 	for {
 		select {

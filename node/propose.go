@@ -22,33 +22,41 @@ import (
 const MaxCommandBytes = 1 << 20
 
 const (
-	maxBatch       = 256          // commands in one log entry
-	maxBatchBytes  = 512 << 10    // of one log entry, unless a single command is larger
-	queueLength    = 2 * maxBatch // without a buffer, each proposer would be woken twice
+	// maxBatch is the maximum number of commands in one log entry.
+	maxBatch = 256
+	// maxBatchBytes is the size at which a log entry takes no further command.
+	maxBatchBytes = 512 << 10
+	// queueLength gives the queue a buffer. Without one, each proposer would be woken twice.
+	queueLength    = 2 * maxBatch
 	enqueueTimeout = 5 * time.Second
 )
 
 // proposal is a command that waits for its outcome.
 type proposal struct {
-	cmd     []byte       // encoded by the proposer, so that invalid commands do not affect a shared entry
-	done    chan outcome // buffered, because the proposer may have stopped waiting
+	// cmd is encoded by the proposer, so that an invalid command cannot affect the others in its log entry.
+	cmd []byte
+	// done is buffered, because the proposer may have stopped waiting.
+	done    chan outcome
 	claimed atomic.Bool
 }
 
-// claim succeeds once: for a log entry, which then answers the proposal, or for the proposer, who
-// withdraws it.
+// claim takes ownership of the proposal, and succeeds only once. Either coalesce claims the proposal and later answers it,
+// or the proposer claims it to withdraw it.
 func (p *proposal) claim() bool { return p.claimed.CompareAndSwap(false, true) }
 
 type outcome struct {
 	value any
 	err   error
-	way   entryTiming // zero if no log entry was written
+	// timing is zero if no log entry was written.
+	timing entryTiming
 }
 
-// Propose replicates and applies a command, and returns its value. It sets the command's
-// version, session and wall clock, and keeps the command. The error wraps *fsm.Refusal if
-// the state machine refused, [ErrNotLeader], [ErrTooLarge] or only the context's error if
-// nothing happened, and [ErrUnknownOutcome] if the command may have been applied.
+// Propose replicates and applies a command, and returns the command's result. It takes ownership of the command and sets its
+// version, session and wall clock time.
+//
+// If the state machine refused the command, the error wraps a *fsm.Refusal. If the command may have been applied, the error
+// wraps [ErrUnknownOutcome]. After any other error, such as [ErrNotLeader], [ErrTooLarge] or the context's error, nothing
+// has happened.
 func (n *Node) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	s := n.session.Load()
 	if s == nil || n.leaving.Load() {
@@ -71,8 +79,8 @@ func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
 	cmd.Version = fsm.CommandVersion
 	cmd.Session = s.term
 	cmd.WallMs = failpoint.Now().UnixMilli()
-	if no, ok := errors.AsType[*fsm.Refusal](s.node.View().Accepts(cmd)); ok {
-		return outcome{err: refused(no)}
+	if refusal, ok := errors.AsType[*fsm.Refusal](s.node.View().Accepts(cmd)); ok {
+		return outcome{err: refused(refusal)}
 	}
 	encoded, err := proto.Marshal(cmd)
 	if err != nil {
@@ -95,13 +103,15 @@ func (s *Session) submit(ctx context.Context, p *proposal) outcome {
 		}
 	}
 	if p.claim() {
-		p.cmd = nil // it can stay in the queue for long
+		// The withdrawn proposal can stay in the queue for a long time, so its memory is released here.
+		p.cmd = nil
 		if ctx.Err() != nil {
 			return outcome{err: fmt.Errorf("command not proposed: %w", ctx.Err())}
 		}
 		return outcome{err: ErrNotLeader}
 	}
-	select { // coalesce answers every command that it claimed, also when the session ends
+	// coalesce has claimed the proposal, and it answers every claimed proposal even if the session ends.
+	select {
 	case o := <-p.done:
 		return o
 	case <-ctx.Done():
@@ -109,7 +119,7 @@ func (s *Session) submit(ctx context.Context, p *proposal) outcome {
 	}
 }
 
-// offer waits for room in the queue.
+// offer adds a proposal to the queue. It returns false if the session or the context ends while the queue is full.
 func (s *Session) offer(ctx context.Context, p *proposal) bool {
 	select {
 	case s.queue <- p:
@@ -137,7 +147,7 @@ func (s *Session) coalesce(ctx context.Context) {
 	}
 }
 
-// gather returns the commands that are waiting now.
+// gather claims and returns the proposals that are waiting now, as many as fit into one log entry.
 func (s *Session) gather(first *proposal) []*proposal {
 	batch := []*proposal{first}
 	size := len(first.cmd)
@@ -155,8 +165,8 @@ func (s *Session) gather(first *proposal) []*proposal {
 	return batch
 }
 
-// PointEnqueue is where commands were taken from the queue, but not passed to Raft. Fault tests
-// hold a leader here until it has lost and regained leadership.
+// PointEnqueue is reached after commands were taken from the queue and before they are passed to Raft. Fault tests hold a
+// leader here until it has lost and regained leadership.
 const PointEnqueue failpoint.Name = "enqueue"
 
 // enqueue passes an encoded [fsmpb.Batch] to Raft.
@@ -181,38 +191,38 @@ const batchCommands protowire.Number = 1
 // deliver waits for the log entry and answers its proposals.
 func deliver(batch []*proposal, future raft.ApplyFuture, enqueued time.Time) entryTiming {
 	results, err := applied(future, len(batch))
-	way := timingOf(future, enqueued)
+	timing := timingOf(future, enqueued)
 	for i, p := range batch {
 		if err != nil {
-			p.done <- outcome{err: err, way: way}
+			p.done <- outcome{err: err, timing: timing}
 			continue
 		}
-		p.done <- outcome{value: results[i].Value, err: refused(results[i].Refusal), way: way}
+		p.done <- outcome{value: results[i].Value, err: refused(results[i].Refusal), timing: timing}
 	}
-	return way
+	return timing
 }
 
 func refused(r *fsm.Refusal) error {
 	switch {
 	case r == nil:
 		return nil
-	case r.Code == fsm.StaleSession: // leadership ended before the command was written
-		return fmt.Errorf("%w: %w", ErrNotLeader, refusalInWords{r})
+	case r.Code == fsm.StaleSession: // The leadership ended before the command was written.
+		return fmt.Errorf("%w: %w", ErrNotLeader, readableRefusal{r})
 	default:
-		return fmt.Errorf("refused: %w", refusalInWords{r})
+		return fmt.Errorf("refused: %w", readableRefusal{r})
 	}
 }
 
-// refusalInWords is a refusal with the text for people.
-type refusalInWords struct{ *fsm.Refusal }
+// readableRefusal is a refusal whose error message uses the wording for users from package refusaltext.
+type readableRefusal struct{ *fsm.Refusal }
 
-func (r refusalInWords) Error() string {
+func (r readableRefusal) Error() string {
 	return fmt.Sprintf("%s: %s", r.Code, refusaltext.Of(r.Detail))
 }
 
-func (r refusalInWords) Unwrap() error { return r.Refusal }
+func (r readableRefusal) Unwrap() error { return r.Refusal }
 
-// applied waits for the results of a log entry. Only ErrNotLeader means that it was not
+// applied waits for the results of a log entry. Only an error that wraps ErrNotLeader guarantees that the entry was not
 // written.
 func applied(future raft.ApplyFuture, want int) ([]fsm.Result, error) {
 	err := future.Error()

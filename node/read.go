@@ -18,8 +18,8 @@ func (n *Node) ReadBarrier(ctx context.Context) error {
 	return n.timedRound(ctx, func(s *Session) chan chan error { return s.readers })
 }
 
-// Barrier is [Node.ReadBarrier] for decisions: it also waits for the entries that are in the log
-// but not committed yet. Concurrent callers share one log entry.
+// Barrier is like [Node.ReadBarrier], but it also waits for entries that are in the log and not yet committed. Use it before
+// deciding about a command. Concurrent callers share one log entry.
 func (n *Node) Barrier(ctx context.Context) error {
 	return n.timedRound(ctx, func(s *Session) chan chan error { return s.barriers })
 }
@@ -54,7 +54,7 @@ func (n *Node) awaitRound(ctx context.Context, queue func(*Session) chan chan er
 	}
 }
 
-// serveInRounds runs one round after another, each for the callers that came before it.
+// serveInRounds calls round repeatedly. The result of each call answers all callers that were waiting when the call began.
 func serveInRounds(ctx context.Context, queue <-chan chan error, round func() error) {
 	for {
 		var waiting []chan error
@@ -84,11 +84,11 @@ func (s *Session) barrier() error {
 	future := s.node.raft.Barrier(enqueueTimeout)
 	err := future.Error()
 	if err == nil && s.node.replica.broken.Load() {
-		err = errBroken // this node did not apply the whole log
+		err = errBroken // This node has not applied the whole log.
 	}
 	if err == nil {
 		if entry, ok := future.(raft.IndexFuture); ok {
-			s.node.replica.advance(entry.Index()) // the state machine does not see barriers
+			s.node.replica.advance(entry.Index()) // The state machine does not see barriers.
 		}
 		return nil
 	}

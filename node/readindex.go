@@ -11,24 +11,27 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// askAllAfter is how long a read waits for the voters that answered first last time, before it
-// asks the others, too.
+// askAllAfter is how long a read waits for the voters that were fastest last time, before it asks the other voters too.
 const askAllAfter = 2 * time.Millisecond
 
-// readIndex confirms reads without a log entry (Ongaro's dissertation, section 6.4). A voter
-// stores a higher term before it votes in it. So if a majority still has the session's term, no
-// other leader was elected before they were asked, and the commit index covers everything that was
-// acknowledged by then. The session's first entry is committed, so that includes earlier terms.
+// readIndex confirms linearizable reads without writing a log entry (Ongaro's dissertation, section 6.4).
+//
+// A voter stores a higher term before it votes in that term. So if a majority still reports the session's term, no other
+// leader had been elected when they were asked, and this leader's commit index covers every write that was acknowledged by
+// then. That includes the writes of earlier terms, because the session's first entry is committed.
 type readIndex struct {
 	*Session
 	servers []raft.Server
-	quorum  int           // answers needed from others
-	voters  []*termClient // the others, fastest first
-	stop    func()        // ends the clients and waits for them
+	// quorum is the number of other voters that must report the session's term.
+	quorum int
+	// voters has a client for each other voter, the fastest first.
+	voters []*termClient
+	// stop ends the clients and waits for them.
+	stop func()
 }
 
-// serveReaders falls back to a barrier for any doubt: a member of an older version, another term,
-// a late answer.
+// serveReaders answers linearizable reads until the context ends. If the voters do not confirm the term, it commits a
+// barrier instead. That happens when members run an older version, report another term, or answer too late.
 func (s *Session) serveReaders(ctx context.Context) {
 	r := &readIndex{Session: s, stop: func() {}}
 	defer func() { r.stop() }()
@@ -62,7 +65,7 @@ func (r *readIndex) confirm(ctx context.Context) bool {
 	return !n.replica.broken.Load()
 }
 
-// connect replaces the clients with those of a configuration's other voters.
+// connect replaces the clients with new ones, one for each other voter among servers.
 func (r *readIndex) connect(ctx context.Context, servers []raft.Server) {
 	r.stop()
 	var running sync.WaitGroup
@@ -85,8 +88,8 @@ func (r *readIndex) connect(ctx context.Context, servers []raft.Server) {
 	r.quorum = (len(r.voters)+own)/2 + 1 - own
 }
 
-// majorityAgrees asks for terms. Each round has a channel of its own, so that an answer to an
-// earlier question cannot count.
+// majorityAgrees asks the voters for their terms, and reports whether a majority has the session's term. Each round has its
+// own channel, so that an answer to an earlier round cannot count.
 func (r *readIndex) majorityAgrees(limit <-chan time.Time) bool {
 	answers := make(chan termAnswer, len(r.voters))
 	asked := 0

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// readinessInterval is the time between two checks for the log. Failures that last for a
-// single check, such as a leader change, are not logged.
+// readinessInterval is how often LogReadiness runs the checks. A failure that is seen only once, such as during a leader
+// change, is not logged.
 const readinessInterval = time.Second
 
 // LogReadiness logs when one of the node's [Checks] fails and when it recovers, until the
@@ -14,13 +14,13 @@ const readinessInterval = time.Second
 func (n *Node) LogReadiness(ctx context.Context) {
 	ticker := time.NewTicker(readinessInterval)
 	defer ticker.Stop()
-	told := readinessLog{failing: make(map[string]int), said: make(map[string]string)}
+	history := readinessLog{failing: make(map[string]int), logged: make(map[string]string)}
 	for {
 		for _, c := range n.Checks() {
-			switch told.observe(c) {
+			switch history.observe(c) {
 			case lineFails:
 				n.log.Warn("not ready", "check", c.Name, "reason", c.Detail)
-			case lineWell:
+			case lineRecovered:
 				n.log.Info("ready again", "check", c.Name, "detail", c.Detail)
 			case lineNone:
 			}
@@ -33,36 +33,38 @@ func (n *Node) LogReadiness(ctx context.Context) {
 	}
 }
 
-// line is what an observation adds to the log.
+// line says which log line, if any, the result of a check causes.
 type line int
 
 const (
 	lineNone line = iota
 	lineFails
-	lineWell
+	lineRecovered
 )
 
-// readinessLog remembers observations and what was logged.
+// readinessLog remembers the results of earlier checks and what was logged about them.
 type readinessLog struct {
-	failing map[string]int    // check → consecutive failures
-	said    map[string]string // check → logged reason
+	// failing counts the consecutive failures of each check.
+	failing map[string]int
+	// logged has the reason that was logged for each failing check.
+	logged map[string]string
 }
 
 func (r readinessLog) observe(c Check) line {
-	_, told := r.said[c.Name]
+	_, wasLogged := r.logged[c.Name]
 	if c.OK {
 		delete(r.failing, c.Name)
-		delete(r.said, c.Name)
-		if told {
-			return lineWell
+		delete(r.logged, c.Name)
+		if wasLogged {
+			return lineRecovered
 		}
 		return lineNone
 	}
 	r.failing[c.Name]++
 	// A failing check is logged once, even if its message changes.
-	if told || r.failing[c.Name] < 2 {
+	if wasLogged || r.failing[c.Name] < 2 {
 		return lineNone
 	}
-	r.said[c.Name] = c.Detail
+	r.logged[c.Name] = c.Detail
 	return lineFails
 }

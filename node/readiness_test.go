@@ -8,7 +8,7 @@ import (
 
 func TestReadinessLogTellsWhatLasts(t *testing.T) {
 	t.Parallel()
-	r := readinessLog{failing: make(map[string]int), said: make(map[string]string)}
+	r := readinessLog{failing: make(map[string]int), logged: make(map[string]string)}
 	for i, step := range []struct {
 		check Check
 		want  line
@@ -19,7 +19,7 @@ func TestReadinessLogTellsWhatLasts(t *testing.T) {
 		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, lineFails},
 		{Check{Name: "leader", OK: true}, lineNone},
 		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, lineNone}, // already logged
-		{Check{Name: "unsealed", OK: true}, lineWell},
+		{Check{Name: "unsealed", OK: true}, lineRecovered},
 		{Check{Name: "unsealed", OK: true}, lineNone},
 	} {
 		require.Equal(t, step.want, r.observe(step.check), "step %d", i)

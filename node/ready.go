@@ -59,7 +59,7 @@ func (n *Node) peer(server raft.Server, s Status) Peer {
 		p.Heard = n.raft.LastContact()
 	}
 	if heard, ok := n.lastReportOf(p.ID); ok && s.IsLeader {
-		// a full disk may be why it is silent
+		// LowDisk is shown for a silent member too, because a full disk may be the reason for its silence.
 		p.Heard = heard.at
 		p.LowDisk = heard.LowDisk
 		p.Silent = heard.silent
@@ -75,20 +75,20 @@ func (n *Node) peer(server raft.Server, s Status) Peer {
 
 // MemberReport is a member's last answer to the leader.
 type MemberReport struct {
-	Applied uint64 // last applied log entry
+	// Applied is the index of the last log entry that the member has applied.
+	Applied uint64
 	Sealed  bool
 	LowDisk bool
 	// Unfit is true if another node should lead, for example because clients cannot connect
 	// to this one.
 	Unfit bool
-	// FeatureLevel is the highest one that its program supports, 0 before feature levels
-	// existed.
+	// FeatureLevel is the highest feature level that the member supports. It is 0 for versions without feature levels.
 	FeatureLevel uint32
-	// Mark is the last checkpoint that it applied, with its running hash; may be nil.
+	// Mark is the last checkpoint that the member has applied, with its running hash. It may be nil.
 	Mark *fsmpb.Mark
 }
 
-// lastReport is a member's last answer, and whether the next request failed.
+// lastReport is a member's last answer. silent is true if a later request to the member has failed.
 type lastReport struct {
 	MemberReport
 
@@ -96,24 +96,24 @@ type lastReport struct {
 	silent bool
 }
 
-// lastReportOf returns false if the member was not asked in this leadership.
+// lastReportOf returns a member's last report. It returns false if the member was not asked during this leadership.
 func (n *Node) lastReportOf(nodeID string) (h lastReport, ok bool) {
-	v, _ := n.indexes.Load(nodeID)
+	v, _ := n.reports.Load(nodeID)
 	h, ok = v.(lastReport)
 	return h, ok
 }
 
 // RecordReport stores a member's answer. The leader derives the member's lag from it.
 func (n *Node) RecordReport(nodeID string, what MemberReport) {
-	n.indexes.Store(nodeID, lastReport{MemberReport: what, at: time.Now()})
+	n.reports.Store(nodeID, lastReport{MemberReport: what, at: time.Now()})
 }
 
 // RecordNoAnswer stores that a member did not answer. The leader shows it as silent and
 // does not count on it.
 func (n *Node) RecordNoAnswer(nodeID string) {
 	h, _ := n.lastReportOf(nodeID)
-	h.silent = true // its last answer is kept
-	n.indexes.Store(nodeID, h)
+	h.silent = true // The member's last answer is kept.
+	n.reports.Store(nodeID, h)
 }
 
 // Leads reports whether this node leads; it is cheaper than [Node.Status].
@@ -158,7 +158,7 @@ func (n *Node) diskCheck() Check {
 	return n.disk.check()
 }
 
-// memberCheck fails for non-voting members, which rolling restarts must not count on.
+// memberCheck passes only for a voter, because a rolling restart must not count a non-voting member as available.
 func memberCheck(s Status) Check {
 	c := Check{Name: "member", Detail: "not part of a cluster"}
 	for _, p := range s.Peers {
@@ -191,9 +191,9 @@ func (n *Node) leaderDetail(s Status) string {
 	return fmt.Sprintf("%s was elected but has no session: %s", s.ElectedID, pick(ok, "starting", reason))
 }
 
-// caughtUpCheck succeeds once the node has applied everything that was committed when it
-// first heard from a leader. Its own commit index is no measure, since it never exceeds its
-// own log. It fails again while the node lacks a restore.
+// caughtUpCheck passes once the node has applied everything that was committed when it first heard from a leader. The node's
+// own commit index would be the wrong goal, since it never exceeds the node's own log. The check also fails while the node
+// has missed a restore.
 func (n *Node) caughtUpCheck(s Status) Check {
 	if err := n.MissedRestore(); err != nil {
 		return Check{Name: "caught-up", Detail: err.Error()}
@@ -213,7 +213,7 @@ func (n *Node) caughtUpCheck(s Status) Check {
 	return Check{Name: "caught-up", OK: ok, Detail: detail}
 }
 
-// CaughtUp returns the readiness check of that name.
+// CaughtUp returns the readiness check named "caught-up".
 func (n *Node) CaughtUp() Check { return n.caughtUpCheck(n.Status()) }
 
 func pick(ok bool, yes, no string) string {
@@ -223,8 +223,7 @@ func pick(ok bool, yes, no string) string {
 	return no
 }
 
-// LeaderAddress returns the address of the elected leader for members, empty if this node knows
-// none.
+// LeaderAddress returns the Raft address of the elected leader, or "" if this node knows no leader.
 func (n *Node) LeaderAddress() string {
 	address, _ := n.raft.LeaderWithID()
 	return string(address)

@@ -24,8 +24,7 @@ import (
 // Recovery describes how to make one stopped node a cluster of its own.
 type Recovery struct {
 	DataDir string
-	// Address at which other members reach the node from now on; empty keeps the present
-	// one.
+	// Address is where other members reach the node after the recovery. If it is empty, the node keeps its address.
 	Address string
 	// By is the operator, for the audit record.
 	By     string
@@ -35,20 +34,19 @@ type Recovery struct {
 
 // Recovered is the result of a [Recovery].
 type Recovered struct {
-	// Before is the previous content of the folder, and Copy the folder with a copy of it.
+	// Before describes the data folder before the recovery. Copy is the path of a copy of that data.
 	Before Inspection
 	Copy   string
-	// Term and Index of the snapshot that the node continues from.
+	// Term and Index identify the snapshot from which the node continues.
 	Term, Index uint64
 	Address     string
 }
 
-var errOutcast = errors.New("this node is not a member according to its own data: it was removed, or never joined")
+var errNotMember = errors.New("this node is not a member according to its own data: it was removed, or never joined")
 
-// Recover makes a node the only member of its cluster after the quorum was lost. Everything
-// in its log counts as committed; what only the other nodes had is lost. Since nobody knows
-// what that was, the state continues as after the restore of a backup: see quarantineAll.
-// The folder is copied first. Recover can be repeated after any failure.
+// Recover makes a node the only member of its cluster after the quorum was lost. Every entry in its log counts as committed,
+// and entries that only the other nodes had are lost. Since their content is unknown, the state is treated like a restored
+// backup: see quarantineAll. The folder is copied first. Recover can be repeated after any failure.
 //
 // The error wraps [ErrNotOwner] if another user owns the data.
 func Recover(r Recovery) (done Recovered, err error) {
@@ -63,7 +61,7 @@ func Recover(r Recovery) (done Recovered, err error) {
 	done.Before = s.found
 	i := slices.IndexFunc(s.found.Members, func(m Member) bool { return m.ID == s.found.NodeID })
 	if i < 0 {
-		return done, fmt.Errorf("%s: %w", s.found.NodeID, errOutcast)
+		return done, fmt.Errorf("%s: %w", s.found.NodeID, errNotMember)
 	}
 	done.Address = r.Address
 	if done.Address == "" {
@@ -90,9 +88,8 @@ func Recover(r Recovery) (done Recovered, err error) {
 	return done, s.folder.forgetRestore()
 }
 
-// replaceData writes a snapshot with this node as the only member and empties the log.
-// After a crash in between the node can start as well, since the snapshot is newer than the
-// log.
+// replaceData writes a snapshot with this node as the only member, and then empties the log. The node can also start after a
+// crash between these steps, since the snapshot is newer than the log.
 func (s *stopped) replaceData(done Recovered) error {
 	if err := s.stable.SetUint64([]byte(raftlog.KeyCurrentTerm), done.Term); err != nil {
 		return fmt.Errorf("current term: %w", err)
@@ -127,7 +124,7 @@ func (s *stopped) copyData(now time.Time) (string, error) {
 		return "", err
 	}
 	unique := make([]byte, 2)
-	_, _ = rand.Read(unique) // never fails
+	_, _ = rand.Read(unique) // Read never fails.
 	to := filepath.Join(from, "before-recovery-"+now.UTC().Format("20060102T150405Z")+"-"+hex.EncodeToString(unique))
 	for _, part := range recoveredParts {
 		err := filepath.WalkDir(filepath.Join(from, part), func(path string, d fs.DirEntry, err error) error {
@@ -177,12 +174,12 @@ func (s *stopped) checkSpace(folder string) error {
 	}
 	need *= 2
 	if have.free < need {
-		return fmt.Errorf("%s: %s required, %s free: %w", folder, bytesText(need), bytesText(have.free), errNoRoom)
+		return fmt.Errorf("%s: %s required, %s free: %w", folder, bytesText(need), bytesText(have.free), errNoSpace)
 	}
 	return nil
 }
 
-var errNoRoom = errors.New("not enough disk space")
+var errNoSpace = errors.New("not enough disk space")
 
 func copyDurably(from, to string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {

@@ -12,10 +12,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// quarantineAll treats the state like a backup that was made when the other nodes were
-// lost: keys are in quarantine, tokens suspended, and accounts and deposits checked again
-// until an operator confirms. It applies the commands that restore a backup, in a session
-// of their own in this term, and returns the index of the resulting state.
+// quarantineAll treats the state like a backup that was made when the other nodes were lost. Until an operator confirms the
+// restore, keys are in quarantine, tokens are suspended, and accounts and deposits are checked again. It applies the
+// commands that restore a backup, in a new session of the given term, and returns the index of the resulting state.
 func (s *stopped) quarantineAll(term uint64, r Recovery) (index uint64, err error) {
 	var state bytes.Buffer
 	view := s.machine.View()
@@ -55,7 +54,7 @@ type applier struct {
 	err                  error
 }
 
-// apply does nothing after an error.
+// apply applies one command. It does nothing if an earlier command has failed.
 func (a *applier) apply(cmd *fsmpb.Command) {
 	if a.err != nil {
 		return

@@ -23,14 +23,14 @@ type replica struct {
 	fail    func(error)
 	metrics *metrics
 	dataDir string
-	// live is set once the node runs. Before that, Raft itself falls back to older
-	// snapshots.
+	// live is set once Raft has started. Before that, a snapshot that cannot be restored does not stop the node, because Raft
+	// then tries an older one.
 	live   atomic.Bool
 	broken atomic.Bool
-	// members is the index of the newest committed configuration, 0 if there was none since
-	// the start or the last restored snapshot.
+	// members is the index of the newest committed configuration. It is 0 if none was applied since the node started or last
+	// restored a snapshot.
 	members atomic.Uint64
-	// applied is an index up to which the log is applied; advanced wakes one goroutine when it grows.
+	// applied is an index up to which the log is known to be applied. advanced wakes one waiting goroutine when applied grows.
 	applied  atomic.Uint64
 	advanced chan struct{}
 }

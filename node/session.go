@@ -16,7 +16,7 @@ import (
 // context ends, but must be correct even if the process is paused at any instruction and
 // continues while another node leads.
 type Controller interface {
-	// Name of the controller in audit records and the log.
+	// Name returns the controller's name in audit records and in the log.
 	Name() string
 	// Run works until the context ends. After an error, Run is called again while the
 	// session lasts.
@@ -44,7 +44,7 @@ type Session struct {
 	node  *Node
 	term  uint64
 	queue chan *proposal
-	// These have no buffer: what was taken from them is answered.
+	// readers and barriers are unbuffered, so that every request that was sent is also answered, even if the session ends.
 	readers  chan chan error
 	barriers chan chan error
 	done     <-chan struct{}

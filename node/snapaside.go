@@ -10,17 +10,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// damagedPrefix begins the names of damaged snapshots that were moved into the data folder.
+// damagedPrefix is the prefix in the name of a damaged snapshot that was moved out of the snapshot folder.
 const damagedPrefix = "damaged-snapshot-"
 
-// moveDamagedSnapshots moves old snapshots with an invalid meta.json out of the snapshot
-// folder. The library ignores those and never deletes them, so every start would warn
-// again. Call it after newestSnapshot, which ensures that a newer snapshot is intact.
+// moveDamagedSnapshots moves old snapshots with an invalid meta.json out of the snapshot folder. The Raft library ignores
+// them and never deletes them, so every start would warn about them again. Call it after newestSnapshot, which ensures that
+// a newer snapshot is intact.
 func moveDamagedSnapshots(data string, log *slog.Logger) {
 	folder := filepath.Join(data, snapshotsFolder)
 	list, err := os.ReadDir(folder)
 	if err != nil {
-		return // no snapshots
+		return
 	}
 	for _, e := range list {
 		if !e.IsDir() || strings.HasSuffix(e.Name(), tmpSuffix) {

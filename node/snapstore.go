@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// Files of a snapshot. Raft's checksum in meta.json covers state.bin only, so meta.json has
-// its own checksum in another file, which can be missing after a crash.
+// These are the names of a snapshot's files. Raft's checksum in meta.json covers only state.bin, so the checksum of
+// meta.json is kept in a file of its own. That file can be missing after a crash.
 const (
 	snapshotsFolder = "snapshots"
 	metaFile        = "meta.json"
@@ -29,7 +29,8 @@ type snapshotStore struct {
 	held   *heldFiles
 }
 
-// Create implements raft.SnapshotStore. The library would create a deleted folder again.
+// Create implements raft.SnapshotStore. It fails if the data folder was deleted, because the Raft library would create it
+// again.
 func (s snapshotStore) Create(
 	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport,
 ) (raft.SnapshotSink, error) {
@@ -47,7 +48,8 @@ type summedSink struct {
 	raft.SnapshotSink
 
 	folder string
-	ended  bool // Raft also closes sinks that were closed or canceled
+	// ended makes Close do nothing, because Raft also closes sinks that were already closed or canceled.
+	ended bool
 }
 
 // Cancel implements raft.SnapshotSink.

@@ -8,24 +8,24 @@ import (
 	"github.com/keysteward/keysteward/node/stablestore"
 )
 
-// stableStore keeps Raft's term and votes. Raft panics if it cannot store a term, which
-// would interrupt the node's shutdown. Instead, the calling goroutine ends: it is Raft's
-// main loop, which must not continue.
+// stableStore keeps Raft's term and votes. Raft panics if storing a term returns an error, and the panic would interrupt the
+// node's shutdown. So a failed write ends the calling goroutine instead. That goroutine is Raft's main loop, which must not
+// continue without the stored term.
 type stableStore struct {
 	*stablestore.Store
 
 	log *backgroundLog
 }
 
-// SetUint64 implements raft.StableStore. It does not write an unchanged value: Raft does
-// that when it starts, in the caller's goroutine, which must not end.
+// SetUint64 implements raft.StableStore. It skips the write if the value is unchanged. Raft stores the unchanged term when
+// it starts, in the goroutine of Open, and a failed write must not end that goroutine.
 func (s stableStore) SetUint64(name []byte, v uint64) error {
 	had, err := s.GetUint64(name)
 	if had == v && (err == nil || errors.Is(err, raftlog.ErrNotFound)) {
 		return nil
 	}
 	if s.log.awaitAll() != nil || s.Store.SetUint64(name, v) != nil {
-		runtime.Goexit() // the store has reported the error
+		runtime.Goexit() // The failed store has already reported the error.
 	}
 	return nil
 }

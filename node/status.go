@@ -11,8 +11,7 @@ import (
 type Status struct {
 	NodeID   string
 	IsLeader bool
-	// LeaderID and LeaderAPI (its advertised URL) are empty without a leader that has a
-	// session.
+	// LeaderID and LeaderAPI are the leader's ID and advertised URL. They are empty until the leader has opened its session.
 	LeaderID  string
 	LeaderAPI string
 	// ElectedID is the elected node, with or without a session.
@@ -21,8 +20,8 @@ type Status struct {
 	// AppliedIndex and CommitIndex are Raft indexes.
 	AppliedIndex uint64
 	CommitIndex  uint64
-	// LastContact is the time since the last message from the leader, 0 on the leader,
-	// negative if there was none.
+	// LastContact is the time since the last message from the leader. It is 0 on the leader, and negative if there was no
+	// message.
 	LastContact time.Duration
 	// Sealed is true if this node has no usable key-encryption key. It cannot lead then.
 	Sealed bool
@@ -41,11 +40,11 @@ type Peer struct {
 	Raft  string
 	API   string
 	Voter bool
-	// Moved is true while the Raft configuration has another address than Raft.
+	// Moved is true while the peer's present address, in the field Raft, differs from its address in the Raft configuration.
 	Moved bool
-	// DepositSettings that the peer has announced.
+	// DepositSettings are the deposit settings that the peer has announced.
 	DepositSettings string
-	// Lag is the number of log entries that the peer has not applied, -1 if unknown.
+	// Lag is the number of log entries that the peer has not applied, or -1 if that is unknown.
 	Lag int64
 	// Silent is true if this node leads and the peer did not answer the last request.
 	Silent bool
@@ -53,14 +52,12 @@ type Peer struct {
 	Sealed bool
 	// LowDisk is true if this node leads and the peer last reported too little disk space.
 	LowDisk bool
-	// Heard is the time of the peer's last report to this leader; zero if unknown. A follower
-	// has that of its last message from a leader, for the leader and itself.
+	// Heard is, on a leader, the time of the peer's last report. A follower sets it only for the leader and for itself, to the
+	// time of the leader's last message. It is zero if unknown.
 	Heard time.Time
-	// FeatureLevel is the highest one that the peer's program supports; 0 if unknown or if
-	// this node does not lead.
+	// FeatureLevel is the highest feature level that the peer supports. It is 0 if unknown or if this node does not lead.
 	FeatureLevel uint32
-	// Mark is the last checkpoint that the peer applied; nil if unknown or if this node does
-	// not lead.
+	// Mark is the last checkpoint that the peer has applied. It is nil if unknown or if this node does not lead.
 	Mark *fsmpb.Mark
 }
 
@@ -88,8 +85,7 @@ func (s Status) FailureTolerance() int {
 // MaxPromotionLag is how many log entries a member may lack when it becomes a voter.
 const MaxPromotionLag = 64
 
-// Waiting returns why a member does not vote yet; empty for a voter. Only a leader knows
-// its progress.
+// Waiting returns why a member does not vote yet, or "" for a voter. Only a leader knows the member's progress.
 func (p Peer) Waiting() string {
 	switch {
 	case p.Voter:

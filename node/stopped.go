@@ -24,16 +24,16 @@ var ErrNoData = errors.New("no data of a cluster member")
 type Inspection struct {
 	NodeID    string
 	ClusterID string
-	// Members of the newest configuration in the log, which may not be committed.
+	// Members are the members of the newest configuration in the log, which may not be committed.
 	Members []Member
-	// LastTerm and LastIndex of the newest log entry. The node with the highest term, and
-	// among those with the highest index, has the most data.
+	// LastTerm and LastIndex identify the newest log entry. Among several nodes, the one with the highest term has the most
+	// data; the index breaks a tie.
 	LastTerm, LastIndex uint64
 	// CurrentTerm is the highest term that the node knows.
 	CurrentTerm uint64
-	// FirstIndex of the log, 0 if it is empty.
+	// FirstIndex is the index of the oldest log entry, or 0 if the log is empty.
 	FirstIndex uint64
-	// SnapshotTerm and SnapshotIndex of the newest readable snapshot.
+	// SnapshotTerm and SnapshotIndex identify the newest readable snapshot.
 	SnapshotTerm, SnapshotIndex uint64
 	// View is the state with the whole log applied, including entries that may not be
 	// committed.
@@ -42,9 +42,10 @@ type Inspection struct {
 
 // stopped is the locked data folder of a stopped node.
 type stopped struct {
-	folder    *folder
-	log       *raftlog.Store
-	stable    *stablestore.Store // nil while the folder is only read
+	folder *folder
+	log    *raftlog.Store
+	// stable is nil until writable is called.
+	stable    *stablestore.Store
 	snapshots raft.SnapshotStore
 	machine   *fsm.StateMachine
 	found     Inspection
@@ -96,7 +97,7 @@ func openStopped(dataDir string, log *slog.Logger) (_ *stopped, err error) {
 	return s, s.read()
 }
 
-// writable opens the log and the term and vote for writing.
+// writable opens the log and the stable store for writing.
 func (s *stopped) writable(log *slog.Logger) error {
 	err := s.log.Close()
 	s.log = nil
@@ -159,7 +160,7 @@ func (s *stopped) read() error {
 
 func (s *stopped) restore() error {
 	f := &s.found
-	list, err := s.snapshots.List() // newest first
+	list, err := s.snapshots.List() // The newest snapshot comes first.
 	if err != nil {
 		return fmt.Errorf("snapshots: %w", err)
 	}
@@ -178,7 +179,7 @@ func (s *stopped) restore() error {
 		return nil
 	}
 	s.machine = fsm.New()
-	if f.FirstIndex == 1 { // the log is complete
+	if f.FirstIndex == 1 { // The log is complete, so no snapshot is needed.
 		return nil
 	}
 	return errors.Join(failures...)

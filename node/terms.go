@@ -12,9 +12,11 @@ import (
 	"github.com/keysteward/keysteward/node/link"
 )
 
-// In the term protocol, each byte is a question, and its answer is the node's Raft term in 8 bytes.
+// The term protocol asks a member for its Raft term. The client sends one byte of any value, and the member answers with its
+// term in 8 big-endian bytes.
 
-// redialAfter is the pause after a failure, in which questions fail at once.
+// redialAfter is how long a termClient waits after a failure before it connects again. During that time, questions fail
+// immediately.
 const redialAfter = 100 * time.Millisecond
 
 func (n *Node) answerTerms(conn net.Conn) {
@@ -32,18 +34,19 @@ func (n *Node) answerTerms(conn net.Conn) {
 
 // termClient asks one member for its term, one question at a time.
 type termClient struct {
-	link      *link.Link
-	server    raft.Server
-	questions chan chan<- termAnswer // the next one
+	link   *link.Link
+	server raft.Server
+	// questions holds at most one question, in the form of the channel for its answer.
+	questions chan chan<- termAnswer
 }
 
 type termAnswer struct {
 	from *termClient
-	term uint64 // 0 after an error
+	term uint64 // The term is 0 after an error.
 }
 
-// ask replaces a question that was not sent yet. It must not be called concurrently, and the
-// channel must have room for the answer.
+// ask queues a question, replacing any that was not sent yet. It must not be called concurrently. The channel must have a
+// free buffer slot for the answer.
 func (c *termClient) ask(answers chan<- termAnswer) {
 	select {
 	case <-c.questions:
@@ -52,7 +55,7 @@ func (c *termClient) ask(answers chan<- termAnswer) {
 	c.questions <- answers
 }
 
-// next returns nil when the context ends.
+// next waits for the next question. It returns nil when the context ends.
 func (c *termClient) next(ctx context.Context) chan<- termAnswer {
 	select {
 	case q := <-c.questions:
@@ -75,7 +78,8 @@ func (c *termClient) run(ctx context.Context) {
 	}
 }
 
-// answerUntilFailure uses one connection, and returns the question that it could not answer.
+// answerUntilFailure answers q and the following questions over one connection. It returns the first question that it could
+// not answer.
 func (c *termClient) answerUntilFailure(ctx context.Context, q chan<- termAnswer) chan<- termAnswer {
 	conn, err := c.link.DialTerms(ctx, c.server)
 	if err != nil {

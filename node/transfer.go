@@ -22,24 +22,25 @@ func (n *Node) mayLead() (reason string, ok bool) {
 	return n.cfg.Sealer.Usable(n.View())
 }
 
-const maxTransferPause = 8 // heartbeat timeouts between two transfers
+// maxTransferPause is the longest time between two leadership transfers, in heartbeat timeouts.
+const maxTransferPause = 8
 
-// awaitEligible waits until the node may lead. Until then it transfers leadership, with
-// growing pauses, so that sealed nodes do not pass it around quickly.
+// awaitEligible waits until the node may lead. Until then it tries to transfer leadership at growing intervals, so that
+// leadership does not circulate quickly among sealed nodes.
 func (n *Node) awaitEligible(ctx context.Context) error {
 	err := n.commit(ctx, "barrier", func() error { return n.raft.Barrier(n.cfg.CommitTimeout).Error() })
 	if err != nil {
 		return err
 	}
-	for said := ""; ; {
+	for logged := ""; ; {
 		reason, ok := n.mayLead()
 		if ok {
 			n.transfers = 0
 			return nil
 		}
-		if reason != said {
+		if reason != logged {
 			n.log.Warn("not eligible to lead: transferring leadership", "reason", reason)
-			said = reason
+			logged = reason
 		}
 		if n.transferDue() {
 			if err := n.transferToAny(ctx); err != nil {
@@ -62,9 +63,8 @@ func (n *Node) transferDue() bool {
 	return true
 }
 
-// transferToAny offers leadership to all other voters in the order of the configuration,
-// beginning after this node. So it reaches every voter, and does not alternate between two
-// that are not eligible.
+// transferToAny offers leadership to the other voters in the order of the configuration, beginning after this node. With
+// this order, repeated transfers reach every voter, instead of alternating between two that are not eligible.
 func (n *Node) transferToAny(ctx context.Context) error {
 	return n.transferTo(ctx, func(raft.Server) bool { return true })
 }
@@ -84,8 +84,8 @@ func (n *Node) transferTo(ctx context.Context, accept func(raft.Server) bool) er
 	return errors.Join(failures...)
 }
 
-// TransferLeadership transfers leadership to another voter that accept returns true for, if
-// this node leads. The node may lead again later.
+// TransferLeadership transfers leadership to another voter for which accept returns true. It does nothing if this node does
+// not lead. The node may lead again later.
 func (n *Node) TransferLeadership(ctx context.Context, accept func(id string) bool) error {
 	if n.raft.State() != raft.Leader {
 		return nil
@@ -150,7 +150,8 @@ func (n *Node) spawn(f func()) bool {
 	return true
 }
 
-// transferBeforeStop first lets Raft choose the most advanced follower.
+// transferBeforeStop transfers the leadership of a node that is stopping. It first lets Raft choose the most up-to-date
+// follower, and then tries all voters until a transfer succeeds.
 func (n *Node) transferBeforeStop(ctx context.Context) error {
 	if len(n.transferCandidates()) == 0 {
 		return errNoCandidate

@@ -27,29 +27,31 @@ const (
 //     raise the term while the leader's loop runs: a deposed leader would then write
 //     commands in a term that it never led.
 //   - It names the node that it wants to reach, and a node answers only for itself.
-//   - It adds a candidate's ID to its address, by which alone the library remembers a vote. A member that
-//     took over the address of another would get a second vote in the same term.
+//   - It adds a candidate's ID to the candidate's address, because the library remembers a vote by the address alone.
+//     Otherwise a member that took over the address of another could get a second vote in the same term.
 //   - It records the first commit index that a leader sends.
-//   - It answers the pre-votes of members that the leader has refused, and can start an election: see [Node.watchLeader].
-//   - It passes on the acknowledgement of an entry only when this node has written it, too.
+//   - It answers the pre-votes for an early election, and can start such an election: see failover.go.
+//   - It passes on the acknowledgement of an entry to Raft only after this node has written the entry too.
 type transport struct {
 	*raft.NetworkTransport
-	rpcs      chan raft.RPC
-	closed    chan struct{}
-	once      sync.Once
-	running   sync.WaitGroup
-	moves     moves
-	refusals  refusals
+	rpcs        chan raft.RPC
+	closed      chan struct{}
+	once        sync.Once
+	running     sync.WaitGroup
+	moves       moves
+	downTracker downTracker
+	// campaigns carries the requests of campaign to forward.
 	campaigns chan func() bool
-	// committed is the first commit index that a leader sent, 0 until then.
+	// committed is the first commit index that a leader has sent to this node, or 0 if none has arrived.
 	committed atomic.Uint64
 	// stuckAfter bounds the wait of a request in a pipeline.
 	stuckAfter time.Duration
-	// awaitDisk returns nil when the log is on disk up to an index.
+	// awaitDisk waits until the log is on disk up to an index, and returns the error of that write.
 	awaitDisk func(index uint64) error
 
-	mu        sync.Mutex
-	pipelines map[*pipeline]bool // open ones
+	mu sync.Mutex
+	// pipelines is the set of open pipelines.
+	pipelines map[*pipeline]bool
 }
 
 var (
@@ -57,7 +59,7 @@ var (
 	_ raft.WithClose   = (*transport)(nil)
 )
 
-// newTransportWithin sets the timeout of requests.
+// newTransportWithin returns a transport whose requests have the given timeout.
 func newTransportWithin(k *link.Link, nodeID string, timeout time.Duration, logger hclog.Logger, log *slog.Logger) *transport {
 	t := &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -85,7 +87,7 @@ func (t *transport) forward() {
 			rpc.Command = &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 			rpc.RespChan = make(chan raft.RPCResponse, 1)
 		case rpc = <-t.NetworkTransport.Consumer():
-			if t.refusals.see(rpc) {
+			if t.downTracker.intercept(rpc) {
 				continue
 			}
 			if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex > 0 {
@@ -97,13 +99,14 @@ func (t *transport) forward() {
 		}
 		select {
 		case t.rpcs <- rpc:
-		case <-t.closed: // the library answers the request
+		case <-t.closed: // The Raft library answers the request.
 			return
 		}
 	}
 }
 
-// campaign lets Raft begin an election at once, without pre-votes, if may agrees. No other request reaches Raft in between.
+// campaign makes Raft begin an election immediately, without Raft's own pre-votes, if may returns true. No other request
+// reaches Raft between the call of may and the start of the election.
 func (t *transport) campaign(ctx context.Context, may func() bool) {
 	select {
 	case t.campaigns <- may:
@@ -129,7 +132,7 @@ func (t *transport) Close() error {
 	return nil
 }
 
-// at returns the present address of the intended node, with its ID.
+// at returns the dial target for a member, in the form ID@ADDRESS, with the member's present address.
 func (t *transport) at(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "@" + t.moves.address(id, stored)
 }

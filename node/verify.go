@@ -12,28 +12,27 @@ import (
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
-// ErrDamaged says that data on disk differs from what the node wrote. The node must not
-// start: it could vote and lead without entries and votes that it confirmed.
+// ErrDamaged says that the data on disk differs from what the node wrote. The node must not start, because it could vote and
+// lead while lacking entries or votes that it has acknowledged.
 var ErrDamaged = raftlog.ErrDamaged
 
-// verify checks all data of the folder before any is used, and changes nothing. A new
-// folder is valid.
+// verify checks all data in the folder before any of it is used, and changes nothing. A new folder is valid.
 func (f *folder) verify(log *slog.Logger) error { return f.verifyWith(log, nil) }
 
-// verifyStopped is verify for data that is inspected or recovered. It only logs damaged
-// entries that the newest snapshot covers. A running node needs those for members that are
-// behind.
+// verifyStopped is like verify, but for a folder that is inspected or recovered. It only logs damaged entries that the
+// newest snapshot covers. A running node cannot tolerate such entries, because it sends them to members that lag.
 func (f *folder) verifyStopped(log *slog.Logger) error {
 	return f.verifyWith(log, func(index uint64, err error) {
 		log.Warn("damaged log entry covered by snapshot", "index", index, "error", err)
 	})
 }
 
-// verifyWith calls covered, unless nil, for damaged entries that the newest snapshot
-// covers.
+// verifyWith checks the folder. If covered is not nil, it is called for each damaged entry that the newest snapshot covers,
+// and such an entry is not an error.
 func (f *folder) verifyWith(log *slog.Logger, covered func(index uint64, err error)) error {
 	began := time.Now()
-	if _, err := f.format(); err != nil { // the rest of a newer format would look damaged
+	// The format is checked first, because the files of a newer format would look damaged.
+	if _, err := f.format(); err != nil {
 		return err
 	}
 	snapshot, err := newestSnapshot(filepath.Join(f.path, snapshotsFolder), log)
@@ -65,7 +64,8 @@ func (f *folder) missingLog() error {
 	if cluster, joining := f.read(); cluster != "" && !joining {
 		return fmt.Errorf("%w: the node was a cluster member, but its log %s is missing", ErrDamaged, raftlog.Folder)
 	}
-	for _, later := range []string{snapshotsFolder, formatFile} { // created right after the log
+	// These two are created just after the log.
+	for _, later := range []string{snapshotsFolder, formatFile} {
 		if _, err := os.Lstat(filepath.Join(f.path, later)); err == nil {
 			return fmt.Errorf("%w: %s exists, but the log %s is missing", ErrDamaged, later, raftlog.Folder)
 		}

@@ -25,10 +25,9 @@ type storedMeta struct {
 	CRC []byte
 }
 
-// newestSnapshot checks all snapshots and returns the newest; zero if there is none. The
-// library skips damaged snapshots, but a node that lost its newest one may have lost
-// entries that it confirmed. Damaged ones that are older than an intact one are only
-// logged.
+// newestSnapshot checks all snapshots and returns the newest, or the zero value if there is none. It fails if the newest
+// snapshot is damaged. The Raft library would skip that snapshot, but the node may then lack entries that it has
+// acknowledged. A damaged snapshot that is older than an intact one is only logged.
 func newestSnapshot(folder string, log *slog.Logger) (newest raft.SnapshotMeta, err error) {
 	entries, err := os.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -93,11 +92,11 @@ func readSnapshots(folder string, entries []fs.DirEntry) []checkedSnapshot {
 	return list
 }
 
-// tmpSuffix ends the folder name of a snapshot that is being written.
+// tmpSuffix is the suffix in the folder name of a snapshot that is still being written.
 const tmpSuffix = ".tmp"
 
-// removeIncomplete removes snapshots that a crash interrupted; the library does not.
-// Failures are only logged.
+// removeIncomplete removes snapshots that a crash interrupted, because the Raft library leaves them behind. Failures are
+// only logged.
 func removeIncomplete(folder string, log *slog.Logger) {
 	list, err := os.ReadDir(folder)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -124,12 +123,11 @@ func newer(a, b raft.SnapshotMeta) bool {
 // removal.
 var errFilesMissing = errors.New("snapshot files are missing")
 
-// readSnapshot checks a snapshot without applying it. For a damaged or incomplete one it
-// returns the term and index in the directory's name. Errors that do not wrap ErrDamaged mean
-// that a file could not be read.
+// readSnapshot checks a snapshot without applying it. For a damaged or incomplete snapshot, it returns the term and index
+// from the folder's name. An error that does not wrap ErrDamaged means that a file could not be read.
 //
-// The library relies on meta.json alone. inPlace is true if it will not mistake a damaged
-// snapshot for a newer one: its meta.json is intact, or invalid JSON.
+// The Raft library orders snapshots by their meta.json alone. inPlace is true if the library cannot mistake a damaged
+// snapshot for a newer one. That is the case if meta.json is intact, or if it is invalid JSON, which the library skips.
 func readSnapshot(folder string) (found raft.SnapshotMeta, inPlace bool, err error) {
 	name := filepath.Base(folder)
 	found.ID = name
@@ -163,7 +161,7 @@ func readSnapshotMeta(folder string, named raft.SnapshotMeta) (meta storedMeta, 
 		return meta, inPlace, fmt.Errorf("%w: invalid %s: %w", ErrDamaged, metaFile, err)
 	}
 	switch sum, err := os.ReadFile(filepath.Join(folder, metaSumFile)); {
-	case errors.Is(err, fs.ErrNotExist): // written by an older version, or lost in a crash
+	case errors.Is(err, fs.ErrNotExist): // Older versions wrote no checksum, and a crash can lose it.
 	case err != nil:
 		return meta, false, err
 	case strings.TrimSpace(string(sum)) != sumText(text):

@@ -9,9 +9,9 @@ import (
 
 const sealInterval = 500 * time.Millisecond
 
-// watchSeal gives a node that is sealed, or unfit to lead, a longer election timeout. The
-// heartbeat timeout stays the same: a node that believes in a failed leader refuses its
-// vote to others. A leader that is sealed at two checks in a row transfers leadership.
+// watchSeal gives a node that is sealed or unfit to lead a longer election timeout, so that other nodes win elections. The
+// heartbeat timeout stays the same, because a node denies its vote to others until that timeout shows that the leader has
+// failed. A leader that is sealed at two checks in a row transfers leadership.
 func (n *Node) watchSeal(ctx context.Context) {
 	for sealed := 0; ; {
 		reason, usable := n.cfg.Sealer.Usable(n.View())
@@ -20,7 +20,8 @@ func (n *Node) watchSeal(ctx context.Context) {
 		if usable || n.session.Load() == nil {
 			sealed = 0
 		}
-		if sealed > 1 && sealed&(sealed-1) == 0 { // with doubling intervals
+		// A transfer is attempted at the 2nd, 4th, 8th, … check.
+		if sealed > 1 && sealed&(sealed-1) == 0 {
 			n.log.Warn("sealed: transferring leadership", "reason", reason)
 			if err := n.transferToAny(ctx); err != nil {
 				n.log.Warn("leadership transfer failed", "error", err)

@@ -6,12 +6,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hideMemory blocks debuggers, /proc/PID/mem, and core dumps that are piped to a program,
-// which ignore the size limit. It also raises the limit of locked memory to its maximum.
+// hideMemory blocks debuggers and reads of /proc/PID/mem. It also blocks core dumps that are piped to a program, to which
+// the size limit for core files does not apply. Finally, it raises the limit of locked memory as far as allowed.
 func hideMemory() error {
 	if limit := new(unix.Rlimit); unix.Getrlimit(unix.RLIMIT_MEMLOCK, limit) == nil && limit.Cur < limit.Max {
 		limit.Cur = limit.Max
-		_ = unix.Setrlimit(unix.RLIMIT_MEMLOCK, limit) // Unlocked reports if it is too low
+		_ = unix.Setrlimit(unix.RLIMIT_MEMLOCK, limit) // If the limit stays too low, Unlocked reports that.
 	}
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return fmt.Errorf("cannot hide memory from other processes of this user: %w", err)

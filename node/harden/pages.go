@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// unlocked has the pages in use that could not be locked.
+// unlocked tracks the pages that are in use but could not be locked.
 var unlocked = struct {
 	sync.Mutex
 	pages  map[*byte]bool
@@ -48,12 +48,13 @@ func FreePages(pages []byte) {
 	unmap(pages)
 }
 
-// Unlocked returns how many bytes of [NewPages] are in use without a lock, and the last failure with its remedy.
+// Unlocked returns how many bytes from [NewPages] are in use without being locked. The error describes the last failure to
+// lock memory and how to fix it.
 func Unlocked() (bytes int, reason error) {
 	unlocked.Lock()
 	defer unlocked.Unlock()
 	return unlocked.bytes, unlocked.reason
 }
 
-// LockFailed is closed when pages cannot be locked for the first time.
+// LockFailed returns a channel that is closed the first time that pages cannot be locked.
 func LockFailed() <-chan struct{} { return unlocked.first }
