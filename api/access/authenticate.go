@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// authenticate identifies the caller by the bearer token, if there is one, else by the session's
-// cookie, else by the client certificate.
+// authenticate identifies the caller. It uses the first credential that the request has: the bearer token, a valid session
+// cookie, or the client certificate.
 func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, error) {
 	if token, given := bearer(r); given {
 		return g.authenticateToken(r.Context(), token, remote, rule)
@@ -42,8 +42,9 @@ func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string)
 	return caller, nil
 }
 
-// authenticateToken always looks the token up: that is cheap, so callers with valid tokens are not
-// limited by those with wrong ones. Only token reviews by Kubernetes are limited.
+// authenticateToken identifies the caller of an access token or a pod token. Access tokens are looked up before any limit
+// applies, so callers with wrong tokens cannot lock out those with valid ones. That lookup is cheap, unlike a token review
+// by Kubernetes.
 func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
 	caller, expires, suspended, known := g.ownerOf(token)
 	switch {
@@ -69,8 +70,8 @@ func (g *Gate) checkToken(remote string, expires time.Time, suspended bool) erro
 	return nil
 }
 
-// ownerOf finds the token's caller in the server's file or the state of this node. It compares
-// hashes, so its timing reveals nothing about tokens.
+// ownerOf looks an access token up in the token file, then in the state of this node. It compares hashes, so its timing
+// reveals nothing about tokens.
 func (g *Gate) ownerOf(token string) (caller Caller, expires time.Time, suspended, known bool) {
 	return g.ownerOfHash(sha256.Sum256([]byte(token)))
 }
@@ -90,7 +91,8 @@ func (g *Gate) ownerOfHash(hash [sha256.Size]byte) (caller Caller, expires time.
 	return callerOf(t), expires, t.GetSuspended(), true
 }
 
-// wrongToken rejects an unknown token, and limits callers with too many of them.
+// wrongToken rejects a token that failed a local check. If too many such tokens have arrived, it tells the caller to wait
+// instead.
 func (g *Gate) wrongToken(remote, reason, detail string) error {
 	if wait := g.logins.wrong.count(remote); wait > 0 {
 		return g.tooManyLogins(remote, wait)
@@ -102,7 +104,7 @@ func (g *Gate) tooManyLogins(remote string, wait time.Duration) error {
 	return g.denyTemporarily(remote, "too-many-logins", wait, "too many unknown tokens from this address, or in total")
 }
 
-// callerOf returns the caller of a token of the state.
+// callerOf returns the caller for an access token that is stored in the replicated state.
 func callerOf(t *fsmpb.Token) Caller {
 	return Caller{
 		Name: t.GetName(), Role: Role(t.GetRole()), Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Pools: t.GetPools(),
@@ -110,7 +112,7 @@ func callerOf(t *fsmpb.Token) Caller {
 	}.forPod(t.GetPod(), int(t.GetMaxKeys()))
 }
 
-// HasBearer reports whether a request has a bearer token. No other credential counts then.
+// HasBearer reports whether a request has a bearer token. If it has one, its other credentials are ignored.
 func HasBearer(r *http.Request) bool {
 	_, given := bearer(r)
 	return given
@@ -125,7 +127,7 @@ func bearer(r *http.Request) (token string, given bool) {
 	return strings.TrimSpace(token), true
 }
 
-// certificateOf returns the client certificate that the TLS handshake has verified, else nil.
+// certificateOf returns the client certificate that the TLS handshake has verified, or nil if there is none.
 func certificateOf(r *http.Request) *x509.Certificate {
 	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 || len(r.TLS.VerifiedChains[0]) == 0 {
 		return nil

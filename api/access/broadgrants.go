@@ -8,20 +8,21 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// BroadGrant is a rule of --pods, or the tokens of one namespace, that can take the keys of several pools although they
-// name none. Every namespace may use the pool default, so one named pool that lists the namespace is enough for that.
+// BroadGrant describes credentials that name no pool, and can therefore take keys from several pools. They are either one
+// rule of --pods or the access tokens of one namespace. Every namespace may use the default pool, so a grant is broad as
+// soon as one named pool allows its namespace.
 type BroadGrant struct {
-	// Rule is NAMESPACE/SERVICEACCOUNT, or empty for tokens.
+	// Rule is the rule of --pods as NAMESPACE/SERVICEACCOUNT. It is empty if the grant is about access tokens.
 	Rule      string
 	Namespace string
-	// Tokens has their names in order.
+	// Tokens lists the names of the access tokens, sorted.
 	Tokens []string
-	// Pools begins with the pool default.
+	// Pools lists the pools that the credentials can use. The default pool is first.
 	Pools []string
 }
 
-// BroadGrants returns the rules and tokens that can take the keys of several owners. Admins and operators without any
-// limit are meant to, and are left out.
+// BroadGrants returns the rules and tokens that can take keys from several pools. It leaves out admins and operators without
+// any limit, because they are meant to have that access.
 func (g *Gate) BroadGrants(view *fsm.View, now time.Time) (grants []BroadGrant) {
 	named := poolsByNamespace(view)
 	if len(named) == 0 {
@@ -41,7 +42,8 @@ func (g *Gate) BroadGrants(view *fsm.View, now time.Time) (grants []BroadGrant) 
 	return grants
 }
 
-// tokensWithoutPool returns, by namespace, the names of valid tokens that may request keys there from any pool.
+// tokensWithoutPool returns the names of the unexpired tokens that may request keys and are not limited to pools. They are
+// grouped by the namespaces to which they are limited.
 func (g *Gate) tokensWithoutPool(view *fsm.View, now time.Time) map[string][]string {
 	tokens := make(map[string][]string)
 	add := func(c Caller) {
@@ -65,7 +67,7 @@ func (g *Gate) tokensWithoutPool(view *fsm.View, now time.Time) map[string][]str
 	return tokens
 }
 
-// namespacePools has the named pools that list each namespace, or [anyName].
+// namespacePools maps a namespace to the named pools that allow it. Pools that allow all namespaces are under [anyName].
 type namespacePools map[string][]string
 
 func poolsByNamespace(view *fsm.View) namespacePools {
@@ -78,7 +80,7 @@ func poolsByNamespace(view *fsm.View) namespacePools {
 	return pools
 }
 
-// reachedFrom returns the pools that pods of a namespace, or of any, may use.
+// reachedFrom returns the pools that the pods of a namespace may use. For [anyName] it returns the pools of all namespaces.
 func (n namespacePools) reachedFrom(namespace string) []string {
 	named := slices.Concat(n[namespace], n[anyName])
 	if namespace == anyName {

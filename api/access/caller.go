@@ -12,11 +12,11 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// Role is what a caller may do.
+// Role determines which operations a caller may use.
 type Role string
 
-// An admin can do everything, an operator manages allocations, a viewer reads what is not secret. A
-// pod manages its own allocation. A user gets its own credential of one logical cloud.
+// These are the roles. An admin can do everything, an operator manages allocations, and a viewer reads what is not secret. A
+// pod manages its own allocation. A user gets its own credential for one logical cloud.
 const (
 	RoleAdmin    Role = "admin"
 	RoleOperator Role = "operator"
@@ -25,10 +25,10 @@ const (
 	RoleUser     Role = "user"
 )
 
-// givenRoles are those that certificates and tokens of a file can have.
-var givenRoles = []Role{RoleAdmin, RoleOperator, RoleViewer}
+// assignableRoles are the roles that a client certificate or an entry of the token file can have.
+var assignableRoles = []Role{RoleAdmin, RoleOperator, RoleViewer}
 
-// How callers authenticate, as audit records name it.
+// These are the authentication methods, as audit records name them.
 const (
 	byToken       = "token"
 	byTokenFile   = "token-file"
@@ -36,32 +36,34 @@ const (
 	byPodToken    = "pod"
 )
 
-// Caller is who sends a request.
+// Caller is the sender of a request, with its role and its limits.
 type Caller struct {
-	// Name of the token or certificate, or namespace and name of the pod; "anonymous" for routes
-	// without authentication.
+	// Name is the name of the token, certificate or OIDC user, or NAMESPACE/NAME of the pod. It is "anonymous" on routes that
+	// need no authentication.
 	Name string
 	Role Role
 	// Remote is the host that the request came from.
 	Remote string
-	// Namespaces, Projects and Pools limit the caller; if all are empty, it has access to the whole cluster. With namespaces and
-	// pools, it has the pods that are in both.
+	// Namespaces, Projects and Pools limit the caller. If all three are empty and Pod is nil, the caller has access to the
+	// whole cluster. If both Namespaces and Pools are set, a pod must match both.
 	Namespaces, Projects, Pools []string
 	// Method is how the caller authenticated. Credential is the ID of its token, the serial number
 	// of its certificate, or the UID and service account of its pod.
 	Method, Credential string
-	// Pod is set for the role pod. An access token names no UID, and stands for every UID of the pod's name.
+	// Pod is set if the caller has the role pod. If the caller used an access token, the UID is empty, and the token is valid
+	// for every pod with that namespace and name.
 	Pod *podtoken.Pod
-	// MaxKeys limits the keys of a pod.
+	// MaxKeys is the maximum number of keys that the pod may request.
 	MaxKeys int
-	// RemoteKeysOnly: the pod may use keys through the remote signer only.
+	// RemoteKeysOnly means that the pod gets no keystores and must use the remote signer.
 	RemoteKeysOnly bool
 
-	state func() *fsm.View // tells the pools of pods and keys
+	state func() *fsm.View // state is used to look up the pools of pods and keys.
 }
 
-// forPod limits a caller with the role pod to that pod of its only namespace. It gets no keystores, because it could
-// escape the custody of its keys under another UID.
+// forPod limits an access token with the role pod to the named pod in the token's only namespace. It leaves other roles
+// unchanged. Such a caller gets no keystores: the token is not tied to a UID, so the caller could use another UID to switch
+// its keys between keystores and the remote signer.
 func (c Caller) forPod(name string, maxKeys int) Caller {
 	if c.Role == RolePod {
 		c.Pod = &podtoken.Pod{Namespace: c.Namespaces[0], Name: name}
@@ -72,7 +74,7 @@ func (c Caller) forPod(name string, maxKeys int) Caller {
 	return c
 }
 
-// Proto is the caller in commands and audit records.
+// Proto returns the caller in the form that commands and audit records use.
 func (c Caller) Proto() *fsmpb.Caller {
 	return &fsmpb.Caller{Name: c.Name, Role: string(c.Role), Remote: c.Remote, Method: c.Method, Credential: c.Credential}
 }
@@ -98,7 +100,8 @@ func (c Caller) Sees(namespace, pod string) bool {
 	return c.mayUse(namespace, pod) && len(c.state().PoolsOfPod(namespace, pod)) > 0
 }
 
-// mayUse is [Caller.Sees], also for a pod that has no pool yet.
+// mayUse reports whether the caller may act for a pod. Unlike [Caller.Sees], it also accepts a pod that belongs to no pool
+// yet. A caller that is limited to pools must have every pool that the pod belongs to.
 func (c Caller) mayUse(namespace, pod string) bool {
 	return c.hasName(namespace, pod) && (len(c.Pools) == 0 || c.Pod != nil ||
 		!slices.ContainsFunc(c.state().PoolsOfPod(namespace, pod), func(pool string) bool { return !c.InPool(pool) }))
@@ -109,16 +112,18 @@ func (c Caller) SeesInPool(namespace, pod, pool string) bool {
 	return c.hasName(namespace, pod) && c.InPool(pool)
 }
 
-// InPool reports whether the caller's limit to pools, if it has one, allows this one.
+// InPool reports whether the caller may use the named pool, or a part of it. An empty name means the default pool.
 func (c Caller) InPool(name string) bool {
 	return len(c.Pools) == 0 || slices.Contains(c.Pools, cmp.Or(name, fsm.DefaultPool))
 }
 
-// HasPool reports whether the caller has access to a whole pool.
+// HasPool reports whether the caller has access to a whole pool. A caller that is limited to namespaces or to one pod does
+// not.
 func (c Caller) HasPool(name string) bool {
 	return !c.Limited() || c.Pod == nil && len(c.Namespaces) == 0 && len(c.Pools) > 0 && c.InPool(name)
 }
 
+// hasName reports whether the caller's limits allow a pod's namespace and name. It does not check the pod's pools.
 func (c Caller) hasName(namespace, pod string) bool {
 	switch {
 	case !c.Limited():
@@ -137,8 +142,10 @@ func (c Caller) SeesProject(project string) bool {
 	return !c.Limited() || c.Pod == nil && slices.Contains(c.Projects, project)
 }
 
-// SeesKey reports whether the caller can read about a key: one of its pools; one that its pods hold, request, or held
-// before the quarantine; or a retired one, because its last holder must learn of that.
+// SeesKey reports whether the caller can read about a key. A caller that is limited to pools never sees the keys of other
+// pools, and sees all keys of a pool that it has as a whole. Apart from that, a limited caller sees the keys that its pods
+// hold, have reserved, or held before a quarantine. It also sees retired keys, because a key's last holder must be able to
+// learn of the retirement.
 func (c Caller) SeesKey(k *fsmpb.Key) bool {
 	if len(c.Pools) > 0 {
 		if pool := c.state().PoolOf(k); c.HasPool(pool) || !c.InPool(pool) {
@@ -155,7 +162,7 @@ func (c Caller) SeesKey(k *fsmpb.Key) bool {
 	return reserved && c.Sees(namespace, pod)
 }
 
-// Limits describes the limits of the caller, to follow "limited".
+// Limits describes the caller's limits in words that can follow "limited", such as "to the pools a, b".
 func (c Caller) Limits() string {
 	var parts []string
 	if c.Pod != nil {
@@ -178,7 +185,7 @@ func CheckLimits(namespaces, projects, pools []string) error {
 	for _, l := range []struct {
 		field string
 		names []string
-		fits  func(string) bool
+		valid func(string) bool
 	}{
 		{"namespaces", namespaces, naming.IsLabel},
 		{"projects", projects, naming.Object.MatchString},
@@ -188,7 +195,7 @@ func CheckLimits(namespaces, projects, pools []string) error {
 			return problem.BadField(l.field, "%d entries: expected at most %d", len(l.names), fsm.MaxTokenLimits)
 		}
 		for i, name := range l.names {
-			if !l.fits(name) || slices.Contains(l.names[:i], name) {
+			if !l.valid(name) || slices.Contains(l.names[:i], name) {
 				return problem.BadField(l.field, "invalid or duplicate name %s", problem.Quote(name))
 			}
 		}

@@ -18,7 +18,8 @@ import (
 // ErrCertificateRoles is wrapped by every error about a certificate roles file.
 var ErrCertificateRoles = errors.New("invalid certificate roles file")
 
-// certificateRolePrefix marks an organization that gives a role, without a certificate roles file.
+// certificateRolePrefix begins an organization that names a role, such as keysteward:admin. Organizations name roles only if
+// there is no certificate roles file.
 const certificateRolePrefix = "keysteward:"
 
 // CertificateRoles maps client certificates to callers:
@@ -26,10 +27,11 @@ const certificateRolePrefix = "keysteward:"
 //	{"certificates":[{"organization":"platform","role":"operator","namespaces":["staging"]},
 //	                 {"uri":"spiffe://example.org/ci","name":"ci","role":"viewer"}]}
 //
-// An entry has at least one of commonName, organization, dnsName, email and uri, and matches
-// certificates that have all of them. The first matching entry counts; without one the certificate
-// is rejected. The file is reloaded like that of [Tokens]; if it is removed, all certificates are
-// rejected. A nil CertificateRoles uses the organization: keysteward:admin, keysteward:operator or
+// An entry sets at least one of commonName, organization, dnsName, email and uri. It matches a certificate that has every
+// value that the entry sets. The first matching entry applies, and a certificate that matches none is rejected. The file is
+// reloaded in the same way as the file of [Tokens]. If it is removed, all certificates are rejected.
+//
+// A nil CertificateRoles takes the role from the certificate's organization: keysteward:admin, keysteward:operator or
 // keysteward:viewer.
 type CertificateRoles struct {
 	file *watched[[]certificateEntry]
@@ -72,7 +74,7 @@ func parseCertificateRoles(data []byte) ([]certificateEntry, error) {
 			return nil, fmt.Errorf("%s: matches every certificate: set commonName, organization, dnsName, email or uri", entry())
 		case e.Name != "" && !TokenName.MatchString(e.Name):
 			return nil, fmt.Errorf("%s: invalid name %s", entry(), textfile.Quote(e.Name))
-		case !slices.Contains(givenRoles, e.Role):
+		case !slices.Contains(assignableRoles, e.Role):
 			return nil, fmt.Errorf("%s: role %s must be admin, operator or viewer", entry(), textfile.Quote(string(e.Role)))
 		case limits != nil:
 			return nil, fmt.Errorf("%s: %w", entry(), limits)
@@ -92,7 +94,7 @@ func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, e
 		return byOrganization(c, caller)
 	}
 	for _, e := range r.file.current() {
-		if !e.fits(c) {
+		if !e.matches(c) {
 			continue
 		}
 		caller.Role = e.Role
@@ -107,8 +109,9 @@ func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, e
 	return Caller{}, fmt.Errorf("no entry of the certificate roles file matches the client certificate of %s", subject(c))
 }
 
-func (e certificateEntry) fits(c *x509.Certificate) bool {
-	has := func(want string, all []string) bool { // an editor may have decomposed accents
+func (e certificateEntry) matches(c *x509.Certificate) bool {
+	// The NFC form of a value matches too, because an editor may have saved accented letters in decomposed form.
+	has := func(want string, all []string) bool {
 		return want == "" || slices.Contains(all, want) || slices.Contains(all, norm.NFC.String(want))
 	}
 	uris := make([]string, len(c.URIs))
@@ -119,7 +122,7 @@ func (e certificateEntry) fits(c *x509.Certificate) bool {
 		has(e.DNSName, c.DNSNames) && has(e.Email, c.EmailAddresses) && has(e.URI, uris)
 }
 
-// byOrganization rejects a certificate with no role or several.
+// byOrganization takes the caller's role from the certificate's organizations. Exactly one of them must name a role.
 func byOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 	for _, organization := range c.Subject.Organization {
 		role, names := strings.CutPrefix(organization, certificateRolePrefix)
@@ -127,7 +130,7 @@ func byOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 		case !names:
 		case caller.Role != "":
 			return Caller{}, fmt.Errorf("the client certificate of %s has several roles", subject(c))
-		case !slices.Contains(givenRoles, Role(role)):
+		case !slices.Contains(assignableRoles, Role(role)):
 			return Caller{}, fmt.Errorf("the client certificate of %s has the role %q, which must be admin, operator or viewer",
 				subject(c), problem.Shorten(role))
 		default:
@@ -149,7 +152,7 @@ func named(c *x509.Certificate, caller Caller) (Caller, error) {
 	return caller, nil
 }
 
-// subject returns a name that is short enough for an error.
+// subject returns the certificate's subject, quoted and shortened for an error message.
 func subject(c *x509.Certificate) string {
 	return fmt.Sprintf("%q", problem.Shorten(c.Subject.String()))
 }

@@ -131,7 +131,7 @@ func FuzzRoleFile(f *testing.F) {
 		r := &CertificateRoles{file: &watched[[]certificateEntry]{current: func() []certificateEntry { return entries }}}
 		caller, err := r.Lookup(certificateFor(cn, organization), time.Now())
 		if err == nil {
-			require.Contains(t, givenRoles, caller.Role)
+			require.Contains(t, assignableRoles, caller.Role)
 			require.Regexp(t, TokenName, caller.Name)
 			return
 		}

@@ -18,20 +18,22 @@ import (
 // Cookies encrypts values that browsers keep (AES-256-GCM). All unsealed members have the same key,
 // so a cookie needs no replicated state and works without a leader.
 type Cookies struct {
-	shared func() ([]byte, error) // can be nil
-	// own is used while the node is sealed: an operator must be able to sign in and see why.
+	shared func() ([]byte, error) // shared returns the key that all members have. It can be nil.
+	// own is a random key of this process. It is used while the shared key is unavailable, so that an operator can sign in to a
+	// sealed node and see why it is sealed.
 	own []byte
 }
 
-// Nonces are not needed: each value has its own key, derived with a random salt. Anybody can have
-// values encrypted by starting a sign-in, which must not use up one key.
+// Each value is encrypted with its own key, which is derived with a random salt, so the GCM nonce can always be zero. A
+// single key with random nonces is safe for a limited number of messages only, and anybody can make the node encrypt a value
+// by starting a sign-in.
 const (
 	keyBytes   = 32
 	saltBytes  = 24
 	nonceBytes = 12
 )
 
-// maxCookie is what browsers keep of a value, in bytes.
+// maxCookie is the maximum length of a cookie's value in bytes. Browsers drop cookies that are much longer.
 const maxCookie = 4000
 
 func newCookies(shared func() ([]byte, error)) *Cookies {
@@ -40,7 +42,7 @@ func newCookies(shared func() ([]byte, error)) *Cookies {
 	return c
 }
 
-// keys returns the key to encrypt with first.
+// keys returns the keys that can decrypt a cookie. The first one is used to encrypt.
 func (c *Cookies) keys() [][]byte {
 	if c.shared != nil {
 		if key, err := c.shared(); err == nil {
@@ -109,17 +111,18 @@ func (c *Cookies) New(r *http.Request, name string, value any, life time.Duratio
 	return cookie, nil
 }
 
-// Read reports whether the request has a cookie that [Cookies.New] created.
+// Read decrypts the named cookie into the given value. It reports whether the request has such a cookie from [Cookies.New].
 func (c *Cookies) Read(r *http.Request, name string, into any) bool {
 	cookie, err := r.Cookie(ExpiredCookie(r, name).Name)
 	return err == nil && c.decrypt(name, cookie.Value, into)
 }
 
-// ExpiredCookie removes a cookie from the browser.
+// ExpiredCookie returns a cookie that removes the named cookie from the browser. Its name and attributes are also the
+// template for new cookies.
 func ExpiredCookie(r *http.Request, name string) *http.Cookie {
 	secure := r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
 	if secure {
-		name = "__Host-" + name // other hosts of the domain cannot set it
+		name = "__Host-" + name // With this prefix, other hosts of the domain cannot set the cookie.
 	}
 	//nolint:gosec // plain HTTP is for loopback only
 	return &http.Cookie{Name: name, Path: "/", MaxAge: -1, HttpOnly: true, Secure: secure, SameSite: http.SameSiteStrictMode}

@@ -16,11 +16,11 @@ import (
 
 const (
 	delegationPurpose = "forwarded request"
-	// delegationLife allows for clocks that differ.
+	// delegationLife is how long a delegation is valid. It is generous because the members' clocks can differ.
 	delegationLife = 5 * time.Minute
 )
 
-// delegation is a follower's statement to the leader of who sent a request.
+// delegation tells the leader who sent a request that a follower forwards. It is encrypted like a cookie.
 type delegation struct {
 	Session session `json:"session"`
 	Remote  string  `json:"remote"`
@@ -28,7 +28,8 @@ type delegation struct {
 
 type delegationKey struct{}
 
-// Delegate describes the credential of an admitted request for [Gate.Delegated] on another member.
+// Delegate returns an encrypted description of the credential of an admitted request. Another member passes that text to
+// [Gate.Delegated].
 func (g *Gate) Delegate(r *http.Request) (string, error) {
 	s, valid := g.sessionOf(r)
 	if !valid {
@@ -39,8 +40,8 @@ func (g *Gate) Delegate(r *http.Request) (string, error) {
 	return g.cookies.encrypt(delegationPurpose, delegation{Session: s, Remote: remoteOf(r)})
 }
 
-// Delegated returns the request with the credential and address of its original caller, who must
-// still be admitted.
+// Delegated attaches the original caller's credential and address to a forwarded request. It only checks that the text is
+// authentic and has not expired: the request must still pass [Gate.Admit].
 func (g *Gate) Delegated(r *http.Request, text string) (_ *http.Request, valid bool) {
 	var d delegation
 	if !g.cookies.decrypt(delegationPurpose, text, &d) || !failpoint.Now().Before(d.Session.Expires) {
@@ -54,7 +55,8 @@ func (g *Gate) Delegated(r *http.Request, text string) (_ *http.Request, valid b
 // IsDelegated reports whether another member forwarded the request.
 func IsDelegated(r *http.Request) bool { return r.Context().Value(delegationKey{}) != nil }
 
-// certificateNames is what [CertificateRoles.Lookup] needs. A whole certificate may not fit a cookie.
+// certificateNames has the parts of a certificate that [CertificateRoles.Lookup] needs. A whole certificate may not fit into
+// a cookie.
 type certificateNames struct {
 	SHA256        []byte    `json:"sha256"`
 	Serial        *big.Int  `json:"serial"`

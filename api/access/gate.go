@@ -23,39 +23,39 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// Rate limits protect a node from faulty callers; others stay far below them.
+// The rate limit protects a node from faulty callers. Callers that work correctly stay far below it.
 const (
-	// DefaultRateLimit is the number of requests per second of one caller.
+	// DefaultRateLimit is the default number of requests per second that one caller may send.
 	DefaultRateLimit = 500
-	// rateBurst is the burst in seconds of the rate limit. It lets many pods with one token start
+	// rateBurst is how many seconds' worth of requests a caller may send at once. It lets many pods that share one token start
 	// at the same time.
 	rateBurst = 4
 )
 
 // Config configures a [Gate].
 type Config struct {
-	// Tokens are those of --token-hashes; nil is none.
+	// Tokens are the access tokens from the file of --token-hashes. It is nil if there is no such file.
 	Tokens *Tokens
-	// Certificates maps client certificates to callers; nil uses their organization.
+	// Certificates maps client certificates to callers. If it is nil, a certificate's organization names its role.
 	Certificates *CertificateRoles
-	// PodTokens verifies pod tokens; nil rejects them.
+	// PodTokens verifies the service-account tokens of pods. If it is nil, such tokens are rejected.
 	PodTokens PodTokens
-	// Pods lists the pods that may request keys; required with PodTokens.
+	// Pods lists the pods that may request keys. It is required if PodTokens is set.
 	Pods PodRules
-	// AllowedNamespaces limits Pods further; empty allows all namespaces.
+	// AllowedNamespaces restricts the pods in Pods to these namespaces. If it is empty, it restricts nothing.
 	AllowedNamespaces []string
 	// PodRefused is called for authenticated pods that may not request keys. It must not block. It
 	// can be nil.
 	PodRefused func(pod podtoken.Pod, why string)
-	// RateLimit is the number of requests per second of one caller, with a burst of four seconds; 0
-	// is no limit.
+	// RateLimit is the number of requests per second that one caller may send. A caller may send four seconds' worth at once. 0
+	// disables the limit.
 	RateLimit int
 	// SessionKey returns 32 secret bytes that all members share. If it is nil or fails, sessions are
 	// valid on this node only.
 	SessionKey func() ([]byte, error)
-	// SessionDuration is the life of browser sessions; 0 is [DefaultSessionDuration].
+	// SessionDuration is how long a browser session is valid. 0 means [DefaultSessionDuration].
 	SessionDuration time.Duration
-	// Users maps users of the OIDC provider to callers; nil without one.
+	// Users maps users of the OIDC provider to callers. It is nil if there is no provider.
 	Users *UserRoles
 }
 
@@ -72,47 +72,48 @@ func (c Config) check() error {
 // Gate authenticates and authorizes all callers.
 type Gate struct {
 	cfg   Config
-	state func() *fsm.View // state of this node, which contains access tokens
-	// pace limits the requests of each caller, nil without a limit. logins limits wrong tokens.
-	pace   *ratelimit.Buckets
-	logins *logins
+	state func() *fsm.View // state returns the state of this node, which contains the access tokens.
+	// requestLimit limits the requests of each caller, and is nil if there is no limit. logins limits wrong tokens.
+	requestLimit *ratelimit.Buckets
+	logins       *logins
 
-	denied *prometheus.CounterVec // by reason
-	// lines limits the log messages about denied requests; unlogged counts the omitted ones.
-	lines    *rate.Limiter
+	denied *prometheus.CounterVec // denied counts denied requests by reason.
+	// logLimit limits the log messages about denied requests. unlogged counts the messages that were omitted since the last
+	// one.
+	logLimit *rate.Limiter
 	unlogged atomic.Int64
 
 	cookies *Cookies
 	origins http.CrossOriginProtection
 }
 
-// NewGate creates a gate that uses the tokens of the file and of the state.
+// NewGate creates a gate that accepts the access tokens in the token file and in the replicated state.
 func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer) (*Gate, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
 	g := &Gate{
-		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLogins(), lines: rate.NewLimiter(rate.Every(time.Second), 10),
+		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLogins(), logLimit: rate.NewLimiter(rate.Every(time.Second), 10),
 		denied: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_refused_callers_total", Help: "Requests denied because of their caller or rate, by reason.",
 		}, []string{"reason"}),
 	}
 	if n := cfg.RateLimit; n > 0 {
-		g.pace = ratelimit.New(float64(n), rateBurst*n)
+		g.requestLimit = ratelimit.New(float64(n), rateBurst*n)
 	}
 	return g, registry.Register(g.denied)
 }
 
-// Admit authenticates the caller and checks its role and, unless unpaced, its rate limit. Routes for
-// probes and scrapers are unpaced.
-func (g *Gate) Admit(r *http.Request, rule Rule, unpaced bool) (Caller, error) {
+// Admit authenticates the caller, and checks its rate limit and its role. If the rule lets the request in without
+// authentication, skipRateLimit exempts it from the rate limit. That is meant for health probes and metrics scrapers.
+func (g *Gate) Admit(r *http.Request, rule Rule, skipRateLimit bool) (Caller, error) {
 	remote := remoteOf(r)
 	if err := g.checkOrigin(r, remote); err != nil {
 		return Caller{}, err
 	}
 	if rule.Open != nil && rule.Open(r) {
 		caller := Caller{Name: "anonymous", Remote: remote}
-		if unpaced {
+		if skipRateLimit {
 			return caller, nil
 		}
 		return caller, g.checkRateLimit(caller)
@@ -126,7 +127,7 @@ func (g *Gate) Admit(r *http.Request, rule Rule, unpaced bool) (Caller, error) {
 	if err := g.checkRateLimit(caller); err != nil {
 		return Caller{}, err
 	}
-	return caller, g.inRole(caller, rule)
+	return caller, g.checkRole(caller, rule)
 }
 
 func remoteOf(r *http.Request) string {
@@ -136,8 +137,9 @@ func remoteOf(r *http.Request) string {
 	return r.RemoteAddr
 }
 
-// AdmitAgain checks a held request again: its token may have been revoked, its certificate expired,
-// its pod deleted. It does not count for the rate limit.
+// AdmitAgain repeats the checks for a request that was admitted earlier, such as one that waits for keys. Since then its
+// token may have been revoked, its certificate may have expired, or its pod may have been deleted. The repetition does not
+// count toward the rate limit.
 func (g *Gate) AdmitAgain(r *http.Request, rule Rule, before Caller) (Caller, error) {
 	caller, err := g.authenticate(r, before.Remote, rule)
 	if err != nil {
@@ -145,10 +147,10 @@ func (g *Gate) AdmitAgain(r *http.Request, rule Rule, before Caller) (Caller, er
 	}
 	caller.Remote = before.Remote
 	caller.state = g.state
-	return caller, g.inRole(caller, rule)
+	return caller, g.checkRole(caller, rule)
 }
 
-func (g *Gate) inRole(caller Caller, rule Rule) error {
+func (g *Gate) checkRole(caller Caller, rule Rule) error {
 	if slices.Contains(rule.Roles, caller.Role) {
 		return nil
 	}
@@ -156,19 +158,18 @@ func (g *Gate) inRole(caller Caller, rule Rule) error {
 		problem.New(problem.Forbidden, "%s has the role %s, which does not permit this", caller.Name, caller.Role))
 }
 
-// checkRateLimit enforces the rate limit.
 func (g *Gate) checkRateLimit(c Caller) error {
-	if g.pace == nil {
+	if g.requestLimit == nil {
 		return nil
 	}
-	wait := g.pace.Take(c.Key(), time.Now())
+	wait := g.requestLimit.Take(c.Key(), time.Now())
 	if wait == 0 {
 		return nil
 	}
 	return g.denyTemporarily(c.Remote, "too-many-requests", wait, "%s sends more than %d requests per second", c.Name, g.cfg.RateLimit)
 }
 
-// deniedRequest is the problem of a denied request.
+// deniedRequest is the error for a denied request. It adds what [Gate.LogDenied] logs to the problem that the caller gets.
 type deniedRequest struct {
 	*problem.Problem
 	remote, reason string
@@ -179,7 +180,8 @@ func (r *deniedRequest) Unwrap() error { return r.Problem }
 
 const unknownToken = "unknown-token"
 
-// ErrUnknownToken matches the denial of a token that this node's state lacks, unless its sender has tried too many.
+// ErrUnknownToken matches the error for a token that this node does not know. It does not match once the sender has tried so
+// many wrong tokens that it must wait.
 var ErrUnknownToken = errors.New("unknown token")
 
 // Is implements the interface of errors.Is.
@@ -187,7 +189,7 @@ func (r *deniedRequest) Is(target error) bool {
 	return target == ErrUnknownToken && r.reason == unknownToken
 }
 
-// Deny counts a denied request. The problem is logged when the request is answered.
+// Deny counts a denied request and returns its error. [Gate.LogDenied] logs that error when the request is answered.
 func (g *Gate) Deny(remote, reason string, p *problem.Problem) error {
 	g.denied.WithLabelValues(reason).Inc()
 	return &deniedRequest{p, remote, reason}
@@ -200,13 +202,13 @@ func (g *Gate) denyTemporarily(remote, reason string, wait time.Duration, format
 	return g.Deny(remote, reason, p)
 }
 
-// LogDenied logs the error if the request was denied, within the limit for such messages.
+// LogDenied logs the error if it is the denial of a request. It omits messages that exceed a rate limit.
 func (g *Gate) LogDenied(err error, requestID string, log *slog.Logger) {
 	var r *deniedRequest
 	if !errors.As(err, &r) {
 		return
 	}
-	if !g.lines.Allow() {
+	if !g.logLimit.Allow() {
 		g.unlogged.Add(1)
 		return
 	}

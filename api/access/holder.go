@@ -17,44 +17,48 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Errors of [Holder.PodFor].
+// These are the errors of [Holder.PodFor].
 var (
-	// ErrNoHolder: the pod of the caller uses no keys through the remote signer.
+	// ErrNoHolder means that the caller's pod uses no keys through the remote signer.
 	ErrNoHolder = errors.New("no keys with the remote signer")
-	// ErrNotVisible: the caller has nothing to do with the key, or it does not exist.
+	// ErrNotVisible means that the key does not exist, or that the caller has no access to it.
 	ErrNotVisible = errors.New("unknown key")
-	// ErrAmbiguous: the caller gave only a UID, and sees several pods with it.
+	// ErrAmbiguous means that the caller gave only a UID, and has access to several pods with that UID.
 	ErrAmbiguous = errors.New("several pods have the UID")
 )
 
-// Holders authenticates validator clients, which use HTTP Basic authentication. A pod gives its
-// service-account token as password (or as bearer token). Others give an access token, or a
-// client certificate, and the UID of the pod that holds the keys as user name, also as
-// NAMESPACE/POD/UID; with the role pod they need none.
+// Holders authenticates the callers of the remote signer. Validator clients use HTTP Basic authentication.
+//
+// A pod sends its service-account token as the password or as a bearer token. Other callers send an access token or a client
+// certificate, and name the pod that holds the keys in the user name, as UID or as NAMESPACE/POD/UID. An access token with
+// the role pod already names its pod, so it needs no user name.
+//
+// A caller that names no pod is called a tool. Examples are a monitoring program and the software of a staking protocol.
 type Holders struct {
 	gate  *Gate
 	state func() *fsm.View
 }
 
-// Holders returns the authentication for validator clients. They have no rate limit: all keys of a
-// pod sign at the same time.
+// Holders returns the authenticator for validator clients. It applies no rate limit to requests, because all keys of a pod
+// can sign at the same time.
 func (g *Gate) Holders() *Holders { return &Holders{gate: g, state: g.state} }
 
-// holderRule is for callers that ask for signatures.
+// holderRule lists the roles that may ask for signatures.
 var holderRule = Rule{Roles: []Role{RoleAdmin, RoleOperator, RolePod}, signing: true}
 
-// noPodText is for validator clients without a user name.
+// noPodText is the error message for a validator client that does not name its pod.
 const noPodText = "give the UID of the pod that holds the keys, or NAMESPACE/POD/UID, as user name"
 
-// Holder is an authenticated caller.
+// Holder is an authenticated caller of the remote signer.
 type Holder struct {
 	caller Caller
-	named  *fsmpb.Pod // by the credential or the user name; it can lack the name or the UID, and is nil for a tool
-	gate   *Gate
-	state  func() *fsm.View
+	// named is the pod that the credential or the user name identifies. It can lack its name or its UID. It is nil for a tool.
+	named *fsmpb.Pod
+	gate  *Gate
+	state func() *fsm.View
 }
 
-// Authenticate returns a [problem.Problem] if the caller is unknown.
+// Authenticate identifies the caller and the pod that it names. It returns a [problem.Problem] if the caller is denied.
 func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	remote := remoteOf(r)
 	user, password, basic := r.BasicAuth()
@@ -74,9 +78,9 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 		user = caller.Name
 	}
 	if user == "" && caller.Pod == nil {
-		return Holder{caller: caller, gate: h.gate, state: h.state}, h.gate.inRole(caller, Readers)
+		return Holder{caller: caller, gate: h.gate, state: h.state}, h.gate.checkRole(caller, Readers)
 	}
-	if err := h.gate.inRole(caller, holderRule); err != nil {
+	if err := h.gate.checkRole(caller, holderRule); err != nil {
 		return Holder{}, err
 	}
 	named, valid := podOfUser(user)
@@ -89,12 +93,12 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	return Holder{caller: caller, named: named, gate: h.gate, state: h.state}, nil
 }
 
-// RequirePod denies a caller that names no pod: a monitoring tool, or that of a staking protocol.
+// RequirePod denies a tool, which is a caller that names no pod.
 func (h Holder) RequirePod() error {
 	if h.named != nil {
 		return nil
 	}
-	if err := h.gate.inRole(h.caller, holderRule); err != nil {
+	if err := h.gate.checkRole(h.caller, holderRule); err != nil {
 		return err
 	}
 	return h.gate.Deny(h.caller.Remote, "no-holder", challenge("", noPodText))
@@ -103,7 +107,7 @@ func (h Holder) RequirePod() error {
 // IsTool reports whether the caller names no pod.
 func (h Holder) IsTool() bool { return h.named == nil }
 
-// Caller is who authenticated.
+// Caller returns the authenticated caller.
 func (h Holder) Caller() Caller { return h.caller }
 
 // VisibleKeys iterates over the keys in use that the caller can read about.
@@ -118,16 +122,18 @@ func (h Holder) VisibleKeys() iter.Seq[*fsmpb.Key] {
 	}
 }
 
-// MayOperate denies a caller that lacks the role, or access to the key's whole pool.
+// MayOperate checks whether the caller may have an exit or a deposit signed with a key. The caller needs access to the key's
+// whole pool, and one of the rule's roles.
 func (h Holder) MayOperate(rule Rule, pubkey []byte) error {
 	view := h.state()
 	if k := view.Key(pubkey); k == nil || !h.caller.HasPool(view.PoolOf(k)) {
 		return fmt.Errorf("%w 0x%x", ErrNotVisible, pubkey)
 	}
-	return h.gate.inRole(h.caller, rule)
+	return h.gate.checkRole(h.caller, rule)
 }
 
-// PodIn is [Holder.Pod] for a pod that may be new to a shared pool.
+// PodIn is like [Holder.Pod], but also accepts a pod that the state does not know yet because it is joining a shared pool.
+// The caller must give the full name of such a pod.
 func (h Holder) PodIn(pool string) (*fsmpb.Pod, error) {
 	p := h.named
 	switch {
@@ -145,7 +151,8 @@ func (h Holder) PodIn(pool string) (*fsmpb.Pod, error) {
 	return p, nil
 }
 
-// podOfUser reads a user name. It reaches the log, so it must be as valid as that of an allocation.
+// podOfUser parses a user name of the form UID or NAMESPACE/POD/UID. The name ends up in the log, so it is validated as
+// strictly as the pod of an allocation.
 func podOfUser(user string) (p *fsmpb.Pod, valid bool) {
 	switch parts := strings.SplitN(user, "/", 3); len(parts) {
 	case 1:
@@ -162,11 +169,11 @@ func (h *Holders) LogDenied(err error, requestID string, log *slog.Logger) {
 	h.gate.LogDenied(err, requestID, log)
 }
 
-// Key identifies the caller for limits.
+// Key identifies the caller and its pod, for limits that apply to each caller.
 func (h Holder) Key() string { return h.caller.Key() + " " + h.named.GetUid() }
 
-// Named returns what is known of the caller's pod, for reports. It is nil for the zero Holder, and has no name that
-// the caller may not use.
+// Named returns what is known about the caller's pod, for reports of failures. The result has a namespace and a name only if
+// the caller has access to that pod. It is nil if the caller names no pod.
 func (h Holder) Named() *fsmpb.Pod {
 	if h.named == nil {
 		return nil
@@ -177,7 +184,7 @@ func (h Holder) Named() *fsmpb.Pod {
 	return &fsmpb.Pod{Uid: h.named.GetUid()}
 }
 
-// pods returns those that the caller can mean, among the pods that it sees.
+// pods returns the pods that match what the caller has named, and to which the caller has access.
 func (h Holder) pods() []*fsmpb.Pod {
 	pods := []*fsmpb.Pod{h.named}
 	namespace := h.named.GetNamespace()
@@ -194,7 +201,8 @@ func (h Holder) pods() []*fsmpb.Pod {
 	return slices.DeleteFunc(pods, func(p *fsmpb.Pod) bool { return !h.caller.Sees(p.GetNamespace(), p.GetName()) })
 }
 
-// Pod returns the pod for which the caller signs, nil if the state does not know it.
+// Pod returns the pod for which the caller signs. It returns nil if there is no such pod, or if the caller has no access to
+// it.
 func (h Holder) Pod() (*fsmpb.Pod, error) {
 	switch pods := h.pods(); len(pods) {
 	case 0:
@@ -206,8 +214,8 @@ func (h Holder) Pod() (*fsmpb.Pod, error) {
 		ErrAmbiguous, h.named.GetUid())
 }
 
-// PodFor is [Holder.Pod] for a key, which decides between pods of one UID. Its error names the present holder of the
-// key if the caller may know it.
+// PodFor is like [Holder.Pod] for a request about one key. If several pods have the caller's UID, it chooses the one that
+// holds the key. Its error names the key's present holder only if the caller has access to that pod.
 func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
 	pods := h.pods()
 	if len(pods) == 1 {

@@ -9,48 +9,48 @@ import (
 	"github.com/keysteward/keysteward/api/ratelimit"
 )
 
-// Limits protect a node from faulty callers; others stay far below them.
+// These limits protect a node from faulty callers. Callers that work correctly stay far below them.
 const (
-	// Wrong tokens per second, by address and in total.
-	failuresPerAddress = 5
-	failuresBurst      = 50
-	failuresInAll      = 100
-	failuresInAllBurst = 500
+	// These are the rates per second and the bursts of wrong tokens, for one address and for all addresses together.
+	failuresPerAddress   = 5
+	failuresBurst        = 50
+	failuresInTotal      = 100
+	failuresInTotalBurst = 500
 
-	// maxVerified limits the remembered pod tokens.
+	// maxVerified is the maximum number of valid pod tokens that are remembered.
 	maxVerified = 20_000
 	// verifiedFor is how long a valid pod token bypasses the limits.
 	verifiedFor = 10 * time.Minute
 )
 
-// logins limits the cost of wrong tokens. It does not affect tokens of the file or the state, which
-// are always looked up.
+// logins limits the work that wrong tokens cause. It does not affect valid access tokens, because those are looked up before
+// any limit applies.
 type logins struct {
-	// wrong counts tokens rejected without a request to Kubernetes, reviews those that Kubernetes
-	// rejected. They are separate, so that cheap rejections do not block pods.
+	// wrong counts the tokens that were rejected without a request to Kubernetes, and reviews counts those that Kubernetes
+	// rejected. They are separate so that cheap rejections do not block pods.
 	wrong, reviews failures
 
-	// verified has hashes of valid pod tokens, so that pods are not limited by other callers behind the
-	// same address.
+	// verified maps the hash of each valid pod token to the time until which it bypasses the limits. Without it, a faulty
+	// caller could lock out the pods that share its address.
 	seed     maphash.Seed
 	mu       sync.Mutex
 	verified map[uint64]time.Time
 }
 
-// failures are counted by address and in total.
+// failures counts wrong tokens for each address and in total.
 type failures struct {
 	addresses *ratelimit.Buckets
-	all       *ratelimit.Buckets // under one name
+	all       *ratelimit.Buckets // all has a single bucket, whose name is empty.
 }
 
 func newFailures() failures {
 	return failures{
 		addresses: ratelimit.New(failuresPerAddress, failuresBurst),
-		all:       ratelimit.New(failuresInAll, failuresInAllBurst),
+		all:       ratelimit.New(failuresInTotal, failuresInTotalBurst),
 	}
 }
 
-// count counts a failure. It returns how long to wait, 0 within the limit.
+// count records a failure. It returns how long the caller must wait, or 0 if no limit is exceeded.
 func (f failures) count(remote string) (wait time.Duration) {
 	now := time.Now()
 	return max(f.addresses.Take(network(remote), now), f.all.Take("", now))
@@ -60,8 +60,8 @@ func newLogins() *logins {
 	return &logins{wrong: newFailures(), reviews: newFailures(), seed: maphash.MakeSeed(), verified: make(map[uint64]time.Time)}
 }
 
-// reviewWait returns how long to wait before the next review for this address, 0 if there is no need
-// to. The total limit only affects addresses with failures.
+// reviewWait returns how long an address must wait before Kubernetes reviews another of its tokens, or 0 if it need not
+// wait. The total limit applies only to addresses with recent failures.
 func (l *logins) reviewWait(remote, token string) time.Duration {
 	now := time.Now()
 	wait := l.reviews.addresses.Empty(network(remote), now)
@@ -79,13 +79,13 @@ func (l *logins) reviewWait(remote, token string) time.Duration {
 	return wait
 }
 
-// remember remembers a valid pod token.
+// remember lets a valid pod token bypass the limits for a while.
 func (l *logins) remember(token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	name := maphash.String(l.seed, token)
 	if _, known := l.verified[name]; !known && len(l.verified) >= maxVerified {
-		for other := range l.verified { // any
+		for other := range l.verified { // Evict an arbitrary entry.
 			delete(l.verified, other)
 			break
 		}
@@ -93,8 +93,8 @@ func (l *logins) remember(token string) {
 	l.verified[name] = time.Now().Add(verifiedFor)
 }
 
-// network returns the part of an address that its owner cannot change at will: an IPv6 host has
-// 2^64 addresses.
+// network returns the part of an address that its owner cannot change at will. That is a whole IPv4 address, but only the
+// /64 prefix of an IPv6 address, because one host can use all addresses with that prefix.
 func network(remote string) string {
 	address, err := netip.ParseAddr(remote)
 	if err != nil || address.Unmap().Is4() {

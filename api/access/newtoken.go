@@ -8,14 +8,14 @@ import (
 	"fmt"
 )
 
-// tokenPrefix lets scanners find leaked tokens.
+// tokenPrefix lets secret scanners recognize leaked tokens.
 const tokenPrefix = "kst_"
 
 // NewToken generates a bearer token of 32 random bytes and returns it with its SHA-256 for a token
 // file.
 func NewToken() (token, sha256hex string) {
 	var secret [32]byte
-	_, _ = rand.Read(secret[:]) // never fails
+	_, _ = rand.Read(secret[:]) // rand.Read never fails.
 	token = tokenPrefix + hex.EncodeToString(secret[:])
 	clear(secret[:])
 	hash := sha256.Sum256([]byte(token))

@@ -9,17 +9,18 @@ import (
 // Rule defines which roles may call a route; the zero value denies all requests.
 type Rule struct {
 	Roles []Role
-	// Open selects requests that need no authentication.
+	// Open reports whether a request needs no authentication. If it is nil, all requests need it.
 	Open func(*http.Request) bool
-	// RecallPods accepts pod tokens that were verified before, while Kubernetes is unreachable. It
-	// is for routes on which a pod can only keep what it has.
+	// RecallPods accepts a pod token that was verified earlier if Kubernetes is unreachable now. It is meant for routes on
+	// which a pod can only keep what it already has, such as the renewal of a lease.
 	RecallPods bool
-	// signing accepts such tokens at once and has them reviewed in the background, because a duty cannot wait for
-	// Kubernetes. It ignores the cookies of browsers, which send them to every port of a host.
+	// signing marks the rule of the remote signer. A pod token that was verified earlier is accepted at once and reviewed again
+	// in the background, because a validator's duty cannot wait for Kubernetes. Session cookies are ignored, because browsers
+	// send them to every port of a host.
 	signing bool
 }
 
-// Rules by role.
+// These are the common rules. Each admits one role and the roles above it.
 var (
 	Admins   = Rule{Roles: []Role{RoleAdmin}}
 	Changers = Rule{Roles: []Role{RoleAdmin, RoleOperator}}
@@ -28,21 +29,21 @@ var (
 
 // Object is what a request is about; the zero value is the whole cluster.
 type Object struct {
-	// Filtered: the answer contains only what the caller can read.
+	// Filtered means that the handler itself limits the answer to what the caller can read.
 	Filtered bool
-	// The pod; the UID is empty if the request does not contain it.
+	// Namespace, Pod and UID identify a pod. UID is empty if the request does not contain it.
 	Namespace, Pod, UID string
-	// Pool is what a request without a pod is about.
+	// Pool is set if the request is about a whole pool instead of a pod.
 	Pool string
-	// ConfirmsStop: the request confirms that a pod is stopped, which pods cannot do.
+	// ConfirmsStop means that the request confirms that the pod is stopped. A pod may not confirm that itself.
 	ConfirmsStop bool
-	// Clouds: the request is about an object under /v2, in Project or shared by all projects if
-	// that is empty.
+	// Clouds means that the request is about an object under /v2. Project is the object's project, or empty if all projects
+	// share the object.
 	Clouds  bool
 	Project string
 }
 
-// Permit checks a request against the limits of its caller.
+// Permit checks a request against the limits of its caller. It does not check the role, which [Gate.Admit] has done.
 func (g *Gate) Permit(c Caller, o Object) error {
 	if o.Filtered || !c.Limited() {
 		return nil

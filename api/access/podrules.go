@@ -23,23 +23,23 @@ const anyName = "*"
 type PodRules []podRule
 
 type podRule struct {
-	namespace, account string // or anyName
+	namespace, account string // Either name can be anyName.
 	keys               int
 	remoteOnly         bool     // The pods get no keystores.
 	pools              []string // The pods may use only these; empty allows every pool that lists their namespace.
 }
 
-// podRuleSyntax is the form of a rule.
+// podRuleSyntax describes the form of a rule in error messages.
 const podRuleSyntax = "NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME]"
 
-// ParsePodRules reads entries of the form NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME]. An asterisk as either
-// name matches all. MAXKEYS limits the keys of one pod: 1 to most, by default most. With :remote the pods get no keystores.
-// With :pool, which can be repeated, they may use only these pools. The first matching entry counts. Errors wrap
-// [ErrPodRules].
-func ParsePodRules(entries []string, most int) (PodRules, error) {
+// ParsePodRules parses entries of the form NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME]. An asterisk in place of
+// either name matches all names. MAXKEYS limits the keys of one pod. It must be between 1 and maxKeys, and defaults to
+// maxKeys. With :remote, the pods get no keystores. With :pool, which can be repeated, they may use only the named pools.
+// The first entry that matches a pod applies. Errors wrap [ErrPodRules].
+func ParsePodRules(entries []string, maxKeys int) (PodRules, error) {
 	var rules PodRules
 	for _, entry := range entries {
-		r, err := parsePodRule(entry, most)
+		r, err := parsePodRule(entry, maxKeys)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %q: %w", ErrPodRules, entry, err)
 		}
@@ -51,18 +51,18 @@ func ParsePodRules(entries []string, most int) (PodRules, error) {
 	return rules, nil
 }
 
-func parsePodRule(entry string, most int) (podRule, error) {
+func parsePodRule(entry string, maxKeys int) (podRule, error) {
 	parts := strings.Split(entry, ":")
 	names, number, limited := strings.Cut(parts[0], "=")
 	namespace, account, both := strings.Cut(names, "/")
-	r := podRule{namespace: namespace, account: account, keys: most}
+	r := podRule{namespace: namespace, account: account, keys: maxKeys}
 	if !both || namespace != anyName && !naming.IsLabel(namespace) || account != anyName && !naming.IsSubdomain(account) {
 		return r, fmt.Errorf("expected %s; * can only replace a whole name", podRuleSyntax)
 	}
 	if limited {
 		n, err := strconv.Atoi(number)
-		if err != nil || n < 1 || n > most {
-			return r, fmt.Errorf("expected 1 to %d keys", most)
+		if err != nil || n < 1 || n > maxKeys {
+			return r, fmt.Errorf("expected 1 to %d keys", maxKeys)
 		}
 		r.keys = n
 	}

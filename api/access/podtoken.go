@@ -13,17 +13,17 @@ import (
 // PodTokens verifies service-account tokens of pods. Errors wrap [podtoken.ErrRefused] or
 // [podtoken.ErrUnavailable].
 type PodTokens interface {
-	// CheckClaims rejects what cannot be a pod token, without a request to Kubernetes.
+	// CheckClaims rejects a token whose claims show that it is not a valid pod token. It sends no request to Kubernetes.
 	CheckClaims(token string) error
-	// Review returns the pod of a token.
+	// Review has Kubernetes verify a token, and returns the token's pod.
 	Review(ctx context.Context, token string) (podtoken.Pod, error)
 	// Recall returns the pod of a token that was reviewed before and has not expired.
 	Recall(token string) (podtoken.Pod, bool)
-	// Refresh begins another review of such a token if one is due, and does not wait for it.
+	// Refresh starts another review of a recalled token if one is due. It does not wait for the result.
 	Refresh(ctx context.Context, token string)
 }
 
-// authenticatePod has Kubernetes verify a token, within the limits.
+// authenticatePod has Kubernetes verify a pod token, unless too many reviews have failed for the caller's address.
 func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
 	if rule.signing {
 		if pod, known := g.cfg.PodTokens.Recall(token); known {
@@ -53,7 +53,8 @@ func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule R
 	return g.callerOfPod(pod, remote)
 }
 
-// callerOfPod rejects pods that may not request keys, and reports them with PodRefused.
+// callerOfPod returns the caller for an authenticated pod. If the pod may not request keys, it denies the pod and calls
+// Config.PodRefused.
 func (g *Gate) callerOfPod(pod podtoken.Pod, remote string) (Caller, error) {
 	var caller Caller
 	var p *problem.Problem

@@ -11,14 +11,14 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// DefaultSessionDuration is the life of a browser session.
+// DefaultSessionDuration is how long a browser session is valid by default.
 const DefaultSessionDuration = 4 * time.Hour
 
 // SessionCookie is the name of the session's cookie.
 const SessionCookie = "keysteward-session"
 
-// session names one credential. It has no role: that is looked up for each request, so a session
-// ends with its credential.
+// session is the content of a session cookie. It names exactly one credential. It contains no role: the role is looked up
+// for each request, so a session ends when its credential is revoked.
 type session struct {
 	Expires     time.Time         `json:"expires"`
 	TokenHash   []byte            `json:"token,omitempty"`
@@ -26,11 +26,11 @@ type session struct {
 	User        *User             `json:"user,omitempty"`
 }
 
-// Cookies encrypts the cookies of this node.
+// Cookies returns the encrypter for the cookies of this node.
 func (g *Gate) Cookies() *Cookies { return g.cookies }
 
-// SignIn returns the cookie of a new session for an access token, or for the request's own token or
-// client certificate if that is empty. A session cannot create another one.
+// SignIn starts a session for an access token, and returns the session's cookie. If token is empty, it uses the request's
+// bearer token or client certificate. A session cannot start another session.
 func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, error) {
 	token = strings.TrimSpace(token)
 	if token == "" {
@@ -45,7 +45,7 @@ func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, erro
 
 // SignInUser is [Gate.SignIn] for a user whom the OIDC provider has authenticated.
 func (g *Gate) SignInUser(r *http.Request, u User) (Caller, *http.Cookie, error) {
-	u.Groups = g.cfg.Users.knownGroups(u.Groups) // hundreds would not fit a cookie
+	u.Groups = g.cfg.Users.knownGroups(u.Groups) // Hundreds of groups would not fit into a cookie.
 	return g.beginSession(r, session{User: &u})
 }
 
@@ -67,7 +67,7 @@ func (g *Gate) beginSession(r *http.Request, s session) (Caller, *http.Cookie, e
 	caller, expires, err := g.callerOfSession(s, remoteOf(r))
 	if err == nil {
 		caller.Remote = remoteOf(r)
-		err = g.inRole(caller, Readers)
+		err = g.checkRole(caller, Readers)
 	}
 	if err != nil {
 		return Caller{}, nil, err
@@ -81,7 +81,8 @@ func (g *Gate) beginSession(r *http.Request, s session) (Caller, *http.Cookie, e
 	return caller, cookie, err
 }
 
-// sessionOf returns the session of a request without a bearer token, unless it has expired.
+// sessionOf returns the session of a request, and whether it is valid. A forwarded request has the session of its
+// delegation. A request with a bearer token has no session.
 func (g *Gate) sessionOf(r *http.Request) (s session, valid bool) {
 	if d, forwarded := r.Context().Value(delegationKey{}).(delegation); forwarded {
 		return d.Session, true
@@ -92,12 +93,14 @@ func (g *Gate) sessionOf(r *http.Request) (s session, valid bool) {
 	return g.sessionOfCookie(r)
 }
 
-// sessionOfCookie is separate because its result is allocated, which requests with a token should not pay.
+// sessionOfCookie is separate from sessionOf because its result escapes to the heap. Requests with a bearer token should not
+// pay for that allocation.
 func (g *Gate) sessionOfCookie(r *http.Request) (s session, valid bool) {
 	if !g.cookies.Read(r, SessionCookie, &s) || !failpoint.Now().Before(s.Expires) {
 		return session{}, false
 	}
-	if s.Certificate != nil && !s.Certificate.describes(certificateOf(r)) { // its CA may have been removed
+	// The browser must still present the session's certificate, because its CA may no longer be trusted.
+	if s.Certificate != nil && !s.Certificate.describes(certificateOf(r)) {
 		return session{}, false
 	}
 	return s, true
@@ -109,13 +112,14 @@ func HasSession(r *http.Request) bool {
 	return err == nil
 }
 
-// SessionEnd is zero for a request without a session.
+// SessionEnd returns when the request's session expires, or the zero time if it has no valid session.
 func (g *Gate) SessionEnd(r *http.Request) time.Time {
 	s, _ := g.sessionOf(r)
 	return s.Expires
 }
 
-// callerOfSession also returns the expiry of the credential, zero for never.
+// callerOfSession looks up the caller of a session's credential. It also returns when the credential expires, or the zero
+// time if it never does.
 func (g *Gate) callerOfSession(s session, remote string) (caller Caller, expires time.Time, err error) {
 	switch {
 	case s.Certificate != nil:
@@ -136,8 +140,8 @@ func (g *Gate) callerOfSession(s session, remote string) (caller Caller, expires
 	return caller, expires, g.checkToken(remote, expires, suspended)
 }
 
-// checkOrigin rejects changes that another site makes a browser send: browsers add cookies and
-// client certificates automatically, but not bearer tokens.
+// checkOrigin protects against cross-site request forgery. Browsers add cookies and client certificates to the requests of
+// other sites automatically. They never add a bearer token, so requests with one need no check.
 func (g *Gate) checkOrigin(r *http.Request, remote string) error {
 	if _, given := bearer(r); given || g.origins.Check(r) == nil {
 		return nil

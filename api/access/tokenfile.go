@@ -28,15 +28,17 @@ var TokenName = regexp.MustCompile(`^[A-Za-z0-9._:@/-]{1,128}$`)
 //	{"tokens":[{"name":"ci","role":"operator","sha256":"<64 hex digits>",
 //	            "namespaces":["staging"],"projects":[],"expires":"2027-01-31T00:00:00Z"}]}
 //
-// They give access before the cluster has tokens, and after all of those are lost. The file is
-// reloaded when it changes. If it becomes invalid, the previous version stays in use; if it is
-// removed, its tokens are rejected. A nil Tokens has none. The file can be readable by all users,
-// because hashes of 32 random bytes reveal nothing, but must be writable by its owner only.
+// These tokens give access before the cluster has stored any tokens, or after all stored tokens are lost. The file is
+// reloaded when it changes. If it becomes invalid, the previous version stays in use. If it is removed, its tokens are
+// rejected. A nil Tokens contains no tokens.
+//
+// The file may be readable by all users, because the hash of 32 random bytes reveals nothing. Only its owner may be able to
+// write it.
 type Tokens struct {
 	file *watched[map[[sha256.Size]byte]fileToken]
 }
 
-// fileToken is a caller and the expiry of its token, zero for never.
+// fileToken is a parsed entry of the token file. If expires is zero, the token never expires.
 type fileToken struct {
 	caller  Caller
 	expires time.Time
@@ -87,7 +89,8 @@ func (t *Tokens) all() map[[sha256.Size]byte]fileToken {
 	return t.file.current()
 }
 
-// decodeFile rejects unknown fields: a typing error must not remove a limit.
+// decodeFile decodes the JSON of a configuration file. It rejects unknown fields, because a misspelled field name would
+// otherwise remove a limit.
 func decodeFile(data []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
@@ -116,7 +119,7 @@ func parseTokens(data []byte) (map[[sha256.Size]byte]fileToken, error) {
 			return nil, fmt.Errorf("%s: sha256 must have 64 hex digits", entry())
 		case !TokenName.MatchString(e.Name) || names[e.Name]:
 			return nil, fmt.Errorf("%s: invalid or duplicate name %s", entry(), textfile.Quote(e.Name))
-		case !slices.Contains(givenRoles, e.Role):
+		case !slices.Contains(assignableRoles, e.Role):
 			return nil, fmt.Errorf("%s: role %s must be admin, operator or viewer", entry(), textfile.Quote(string(e.Role)))
 		case limits != nil:
 			return nil, fmt.Errorf("%s: %w", entry(), limits)

@@ -26,7 +26,7 @@ func FuzzTokenFile(f *testing.F) {
 			return
 		}
 		for hash, token := range tokens {
-			require.Contains(t, givenRoles, token.caller.Role)
+			require.Contains(t, assignableRoles, token.caller.Role)
 			require.Regexp(t, TokenName, token.caller.Name)
 			require.Equal(t, tokenIDOf(hash), token.caller.Credential)
 			require.NoError(t, CheckLimits(token.caller.Namespaces, token.caller.Projects, nil))

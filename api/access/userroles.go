@@ -23,7 +23,7 @@ type User struct {
 
 var notInUserName = regexp.MustCompile(`[^A-Za-z0-9._:@/+|-]`)
 
-// name is safe for logs and audit records.
+// name returns the user's email address or subject in a form that is safe for logs and audit records.
 func (u User) name() string {
 	const most = 128
 	name := notInUserName.ReplaceAllString(cmp.Or(u.Email, u.Subject), "_")
@@ -35,8 +35,8 @@ func (u User) name() string {
 //	{"users":[{"email":"ada@example.org","role":"admin"},
 //	          {"group":"staking","role":"operator","namespaces":["staging"]}]}
 //
-// An entry has at least one of subject, email and group, and matches users who have all of them. The
-// first matching entry counts. The file is reloaded like that of [Tokens]. A nil UserRoles matches
+// An entry sets at least one of subject, email and group. It matches a user who has every value that the entry sets. The
+// first matching entry applies. The file is reloaded in the same way as the file of [Tokens]. A nil UserRoles matches
 // nobody.
 type UserRoles struct {
 	file *watched[[]userEntry]
@@ -93,7 +93,8 @@ func (r *UserRoles) entries() []userEntry {
 
 func (r *UserRoles) lookup(u User) (_ Caller, found bool) {
 	for _, e := range r.entries() {
-		// Equal lengths keep Unicode's folding, such as the Kelvin sign to k, from matching another address.
+		// The lengths are compared because Unicode case folding would otherwise match different addresses. For example, it treats
+		// the Kelvin sign as the letter k.
 		sameEmail := len(e.Email) == len(u.Email) && strings.EqualFold(e.Email, u.Email)
 		if (e.Subject == "" || e.Subject == u.Subject) && (e.Email == "" || sameEmail) && (e.Group == "" || slices.Contains(u.Groups, e.Group)) {
 			return Caller{
@@ -104,7 +105,7 @@ func (r *UserRoles) lookup(u User) (_ Caller, found bool) {
 	return Caller{}, false
 }
 
-// knownGroups returns the groups that the file names.
+// knownGroups returns those of the given groups that appear in the file.
 func (r *UserRoles) knownGroups(groups []string) []string {
 	entries := r.entries()
 	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {

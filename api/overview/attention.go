@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// maxPerCode keeps the list readable when, say, all pods wait.
+// maxPerCode is the maximum number of listed items with the same code. It keeps the list readable when, for example, all
+// pods wait for keys.
 const maxPerCode = 20
 
 // kind is what items with one code have in common.
@@ -25,7 +26,7 @@ const (
 	warning  = wire.SeverityWarning
 )
 
-// kinds are by code. A test compares them with docs/monitoring.md.
+// kinds maps each item code to its severity and area. A test compares the codes with docs/monitoring.md.
 var kinds = map[string]kind{
 	"no-leader":             {critical, wire.AreaCluster},
 	"restore-unconfirmed":   {critical, wire.AreaCluster},
@@ -69,17 +70,18 @@ var kinds = map[string]kind{
 	"kubernetes-credential": {warning, wire.AreaClouds},
 }
 
-// item is a [wire.AttentionItem] with the rules of when and to whom it is shown.
+// item is a problem that needs a person. It has the content of a [wire.AttentionItem], and the rules for when and to whom it
+// is shown.
 type item struct {
 	code, object                 string
 	title, text, action, command string
-	// since is zero if the state has no time.
+	// since is when the problem began. It is zero if the state does not record that, and [Service.due] then fills it in.
 	since time.Time
-	// age is how long it has lasted when it first appears, without since.
+	// age is how long the problem has already lasted when this node first notices it. It is used only if since is zero.
 	age time.Duration
-	// grace is how long it may last before it needs a person.
+	// grace is how long the problem may last before the item is shown.
 	grace time.Duration
-	// concerns selects the limited callers that see it; nil is none.
+	// concerns reports whether a limited caller sees the item. If it is nil, only callers without limits do.
 	concerns func(*access.Caller) bool
 }
 
@@ -91,7 +93,8 @@ func seesPod(namespace, name string) func(*access.Caller) bool {
 	return func(c *access.Caller) bool { return c.Sees(namespace, name) }
 }
 
-// due gives items the time of their first appearance, and omits those within their grace.
+// due returns the items that have lasted longer than their grace period. An item without a start time gets the time at which
+// this node first noticed it.
 func (s *Service) due(now time.Time, items []item) (due []item) {
 	seen := make(map[itemKey]time.Time, len(items))
 	for _, it := range items {
@@ -130,7 +133,8 @@ func (s *snapshot) attention(c *access.Caller) wire.Attention {
 			})
 		}
 	})
-	slices.SortFunc(a.Items, func(x, y wire.AttentionItem) int { // "critical" sorts before "warning"
+	// Severities are compared as strings: "critical" sorts before "warning".
+	slices.SortFunc(a.Items, func(x, y wire.AttentionItem) int {
 		return cmp.Or(cmp.Compare(x.Severity, y.Severity), x.Since.Compare(y.Since), cmp.Compare(x.Title, y.Title))
 	})
 	return a
@@ -138,7 +142,8 @@ func (s *snapshot) attention(c *access.Caller) wire.Attention {
 
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9._/:-]+$`)
 
-// shell quotes words, because people paste commands and callers choose names.
+// shell joins words to a command line, and quotes them for a shell where necessary. The words contain names that callers
+// have chosen, and people paste these commands into a terminal.
 func shell(words ...string) string {
 	for i, word := range words {
 		if !plainWord.MatchString(word) {

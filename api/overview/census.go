@@ -12,16 +12,18 @@ import (
 )
 
 const (
-	// censusLife is how late an item can appear if only time passes.
+	// censusLife is how long a census is reused if the state does not change. An item that becomes due only because time passes
+	// can appear this much later.
 	censusLife = 10 * time.Second
-	// A census of more than freeRows is reused for reusePerRow times the rest, even if the state
-	// changes. That bounds its share of the processor.
+	// A large census is reused even if the state changes: for reusePerRow per row beyond the first freeRows. That bounds the
+	// share of processor time that scans take. Each item that the census finds counts as rowsPerItem rows.
 	freeRows    = 5000
 	reusePerRow = 20 * time.Microsecond
 	rowsPerItem = 10
 )
 
-// census is what needs a scan: of pods, pending deposits and clouds, but not of all keys.
+// census has the counts and items that need a scan of the state. The scan covers pods, pending deposits and logical clouds,
+// but not all keys.
 type census struct {
 	taken      time.Time
 	index      uint64
@@ -29,13 +31,14 @@ type census struct {
 	namespaces map[string]*namespaceCounts
 	byKeys     []*namespaceCounts
 	projects   map[string]*wire.CloudFigures
-	found      []item // oldest first
+	found      []item // found lists the items of the scan, oldest first.
 	// unconfirmed counts imported and adopted keys without an operator confirmation.
 	unconfirmed int
-	// unplaced counts adopted keys without a pool, and returned are offered keys that got a deposit after their retirement.
+	// unplaced counts the adopted keys that have no pool.
 	unplaced int
+	// returned lists the offered keys that got a deposit after they were retired.
 	returned []*fsmpb.Key
-	// contradicted are keys in quarantine that signed after their confirmation, by pool.
+	// contradicted lists, by pool ID, the quarantined keys that signed after an operator had confirmed that they were stopped.
 	contradicted map[uint32][]*fsmpb.Key
 }
 
@@ -81,13 +84,14 @@ func (c *census) namespace(name string) *namespaceCounts {
 	return n
 }
 
-// lasted reports whether the duration has passed since a time of the state.
+// lasted reports whether at least d passed between wallMs, in Unix milliseconds, and the time of the census.
 func (c *census) lasted(wallMs int64, d time.Duration) bool {
 	return c.taken.Sub(time.UnixMilli(wallMs)) >= d
 }
 
 func (c *census) countAllocations(view *fsm.View) {
-	restoring := view.RestoreOpen() // its own item covers all pods
+	// An unconfirmed restore has one item that covers all pods, so they get no items of their own.
+	restoring := view.RestoreOpen()
 	for a := range view.Allocations() {
 		n := c.namespace(a.GetPod().GetNamespace())
 		state := fsmpb.KeyState_KEY_STATE_RESTING

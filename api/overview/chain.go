@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-// Chain returns the newest summary that any member has reported, nil if there is none.
+// Chain returns the newest summary of duties on the chain that any member has reported, or nil if there is none.
 func (r *Reports) Chain() (newest *beacon.Summary) {
 	for _, report := range r.all() {
 		if s := report.Chain; s != nil && (newest == nil || s.Epoch > newest.Epoch || s.Epoch == newest.Epoch && s.At.After(newest.At)) {
@@ -22,19 +22,21 @@ func (r *Reports) Chain() (newest *beacon.Summary) {
 	return newest
 }
 
-// outdatedAfter is the number of epochs after its end at which an epoch no longer shows the present. Its successor is
-// read after two.
+// outdatedAfter is the age, in epochs, at which a summary is outdated. The age is measured from the end of the summarized
+// epoch. Normally the next summary arrives at an age of two epochs.
 const outdatedAfter = 4
 
-// silence has the pods whose keys asked for no attestation in two epochs. It needs a scan of all keys with the remote
-// signer, so it is taken once per epoch.
+// silence describes the keys for which the remote signer has signed no attestation in two epochs. Finding them needs a scan
+// of all keys that use the remote signer, so it is done only once per epoch.
 type silence struct {
 	epoch uint64
 	keys  int
 	items []item
 }
 
-// watchChain gives the snapshot what the chain saw. If that is unknown, it returns items about what the signer saw.
+// watchChain adds the newest summary of duties on the chain to the snapshot, and returns an item if duties cannot be read.
+// If there is no recent summary, it falls back on the remote signer's history, and also returns items for pods that have
+// stopped attesting.
 func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	next.chain = s.cfg.Reports.Chain()
 	if next.chain != nil && next.chain.Problem != "" {
@@ -51,7 +53,7 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	if next.chain != nil && next.at.Sub(next.chain.Ended) < outdatedAfter*s.cfg.Epoch {
 		return items
 	}
-	if next.chain != nil { // the day's totals stay true
+	if next.chain != nil { // The details of the last epoch are outdated, but the totals of the day are still correct.
 		next.chain = &beacon.Summary{Epoch: next.chain.Epoch, Ended: next.chain.Ended, Hours: next.chain.Hours, Missed: next.chain.Missed}
 	}
 	if epoch := uint64(max(0, next.at.Sub(s.cfg.Genesis)/s.cfg.Epoch)); epoch != s.silence.epoch && epoch >= 2 {
@@ -61,8 +63,9 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	return append(items, s.silence.items...)
 }
 
-// findSilence gets the start of the epoch before last. A new key that never signed is counted, but is no item: its
-// validator may wait for activation.
+// findSilence finds the keys without a recent attestation. It skips pods that got their keys after since, which is the start
+// of the epoch before last. A new key that has never signed is counted, but raises no attention item, because its validator
+// may still wait for activation.
 func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
 	found := silence{epoch: epoch}
 	for a := range view.Allocations() {
@@ -91,8 +94,9 @@ func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
 	return found
 }
 
-// why tells refused requests from none, which only the members that were asked know.
-func (s *snapshot) why(g beacon.Group, refusals []wire.SigningRefusals) wire.MissReason {
+// missReason returns why a group of keys missed duties. If the keys did not sign, it uses the members' reports to tell
+// whether the remote signer refused the pod's requests or was never asked.
+func (s *snapshot) missReason(g beacon.Group, refusals []wire.SigningRefusals) wire.MissReason {
 	switch {
 	case g.Why != beacon.WhyNotSigned:
 		return wire.MissReason(g.Why)
@@ -121,7 +125,8 @@ func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
 		for _, g := range all {
 			if seesHolder(c, g.Holder) {
 				list = append(list, wire.DutyGroup{
-					Pool: g.Pool, Namespace: g.Namespace, Pod: g.Pod, Counts: wire.DutyCounts(g.Counts), Failing: g.Failing, Why: s.why(g, refusals),
+					Pool: g.Pool, Namespace: g.Namespace, Pod: g.Pod, Counts: wire.DutyCounts(g.Counts), Failing: g.Failing,
+					Why: s.missReason(g, refusals),
 				})
 			}
 		}

@@ -49,9 +49,9 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 	}
 	refusals := s.refusals()
 	for _, g := range s.chain.Pods {
-		switch why := s.why(g, refusals); {
-		case g.Failing == 0, why == wire.MissReasonPaused: // the pause is an item
-		case g.Pod == "" && why != wire.MissReasonUnassigned: // shared keys
+		switch why := s.missReason(g, refusals); {
+		case g.Failing == 0, why == wire.MissReasonPaused: // A pause has its own item.
+		case g.Pod == "" && why != wire.MissReasonUnassigned: // The keys belong to a shared pool.
 			items = append(items, item{
 				code: "duties-missed", object: g.Pool, concerns: hasPool(g.Pool), title: "Pool " + g.Pool + " misses duties",
 				text:   s.missedText(g, why),
@@ -90,7 +90,7 @@ func manyElsewhereItem(keys int, epoch uint64, target ...string) item {
 	}
 }
 
-// contradictedItems has one item for each pool.
+// contradictedItems returns one item for each pool with keys that signed after they were confirmed to be stopped.
 func (c *census) contradictedItems(view *fsm.View) (items []item) {
 	for _, pool := range slices.Sorted(maps.Keys(c.contradicted)) {
 		items = append(items, contradictedItem(view.PoolName(pool), c.contradicted[pool]))

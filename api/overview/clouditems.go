@@ -12,13 +12,15 @@ import (
 )
 
 const (
-	// cloudGrace is longer than the restart of a Kubernetes API server.
+	// cloudGrace is how long a problem with a Kubernetes cluster may last before it is listed. It is longer than a restart of
+	// the API server.
 	cloudGrace = time.Minute
 	// credentialNotice is how long before its expiry a registered credential is listed.
 	credentialNotice = 14 * 24 * time.Hour
 )
 
-// checkClouds lists a cloud once for a cluster, however many of its users are affected.
+// checkClouds adds items for the logical clouds that have a problem in one Kubernetes cluster. A cloud is not listed again
+// for each affected user.
 func (c *census) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
 	listed := make(map[string]bool)
 	for row := range rows {

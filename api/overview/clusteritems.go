@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// electionGrace is longer than a change of leader.
+	// electionGrace is a grace period that outlasts a normal leader election.
 	electionGrace = 5 * time.Second
-	// memberGrace is longer than the start of a node.
+	// memberGrace is a grace period that outlasts the normal start of a node.
 	memberGrace = 30 * time.Second
 )
 
@@ -143,7 +143,8 @@ func restoreItems(view *fsm.View) []item {
 	}}
 }
 
-// withReason ends a sentence with a detail, which is worded like an error.
+// withReason completes a sentence with a colon, the detail and a period. The detail is worded like an error message, and can
+// be empty.
 func withReason(sentence, detail string) string {
 	if detail == "" {
 		return sentence + "."

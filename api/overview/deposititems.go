@@ -17,11 +17,12 @@ import (
 
 const depositsList = "keysteward deposits list"
 
-// depositAdvice has the reasons that differ from the default in [census.waitingItem].
+// depositAdvice overrides the default grace period and action of [census.waitingItem] for some of the reasons why deposits
+// wait.
 var depositAdvice = map[waiting.Code]struct {
 	grace  time.Duration
 	action string
-	// intended reasons matter only while pods wait.
+	// intended marks a reason that results from the configuration. Such a reason is listed only while pods wait for keys.
 	intended bool
 }{
 	waiting.Unconfigured:     {intended: true, action: "Set --execution-rpc on the servers, or import keys."},
@@ -88,7 +89,8 @@ func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
 	it.title = "Funding account is low"
 	it.grace = 0
 	it.action = "Send ETH to the funding account. Deposits then continue automatically."
-	if missing := wei(f.GetMissingWei()); missing.Sign() > 0 { // the figures can be older than the reason
+	// The missing amount can be zero, because the figures about the funds can be older than the reason.
+	if missing := wei(f.GetMissingWei()); missing.Sign() > 0 {
 		it.text = format.Count(int(httpserver.Int(f.GetWaiting())), "deposit waits", "deposits wait") + " for money."
 		it.action = fmt.Sprintf("Send at least %s ETH to %s. Deposits then continue automatically.",
 			format.Hundredths(missing, format.ETHDigits, true), it.object)

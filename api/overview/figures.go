@@ -17,7 +17,7 @@ import (
 
 const maxNamespaces = 100
 
-// Names of states, by their number minus one.
+// These are the API's names of the key states and of the pending deposit states. State number n is at index n-1.
 var (
 	keyStates = []wire.KeyState{
 		wire.KeyStateGenerated, wire.KeyStateDepositing, wire.KeyStateFree, wire.KeyStateHeld, wire.KeyStateResting, wire.KeyStateRetired,
@@ -32,7 +32,8 @@ func addCounts[S ~string](to map[string]int64, names []S, counts []uint64) {
 		if i+1 < len(counts) {
 			n = counts[i+1]
 		}
-		if n > 0 || i < int(fsmpb.KeyState_KEY_STATE_RETIRED) { // states of pools appear with their first key
+		// The states offered and shared exist only with pools, so they are omitted while no key has them.
+		if n > 0 || i < int(fsmpb.KeyState_KEY_STATE_RETIRED) {
 			to[string(name)] += httpserver.Int(n)
 		}
 	}
@@ -71,7 +72,8 @@ func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigu
 	return k, d
 }
 
-// addPools also gives a caller that is limited to pools its figures, which the census has by namespace only.
+// addPools adds the pools to the key figures. For a caller that is limited to pools, it also counts the keys and pods,
+// because the census counts them by namespace only.
 func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools []wire.Pool) {
 	k.Pools = pools
 	if len(pools) == 1 && pools[0].Name == fsm.DefaultPool {
@@ -139,7 +141,7 @@ func (s *Service) money(f *fsmpb.Funds) wire.Money {
 	}
 	m.MaxFeeWei = strconv.FormatUint(s.cfg.MaxFeeWei, 10)
 	if left.Sub(left, wei(f.GetWaitingWei())).Sign() > 0 {
-		m.KeysLeft = math.MaxInt64 // test chains have any balance
+		m.KeysLeft = math.MaxInt64 // On a test chain, the balance can be so large that the number of keys overflows.
 		if left.Div(left, s.cfg.KeyCost(wei(f.GetGasPriceWei()))).IsInt64() {
 			m.KeysLeft = left.Int64()
 		}
@@ -167,7 +169,7 @@ func (s *snapshot) duties() (d wire.Duties) {
 	return d
 }
 
-// commits uses the slower times for a minute that had two leaders.
+// commits merges the members' commit times of the last hour. If a minute had two leaders, it uses the slower times.
 func (s *snapshot) commits() []wire.CommitMinute {
 	minutes := make(map[int64]wire.CommitMinute)
 	for _, r := range s.reports {

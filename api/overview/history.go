@@ -13,16 +13,17 @@ import (
 
 const (
 	maxLeaders = 10
-	// eventShown ends the items about past events, which no command can solve.
+	// eventShown is how long an item about a past event is listed. Such items need a time limit, because no command can resolve
+	// them.
 	eventShown = 24 * time.Hour
 )
 
-// history is what only audit records have. It reads each record once.
+// history has the facts that only the audit records contain: past leaders and past events. It reads each record once.
 type history struct {
 	cluster string
 	restore uint64
 	next    uint64
-	leaders []wire.Leadership // newest first, without names
+	leaders []wire.Leadership // leaders lists past leaders, newest first. Their names are not filled in.
 	events  []item
 }
 
@@ -48,7 +49,8 @@ func (h *history) read(view *fsm.View, now time.Time) {
 	h.events = slices.DeleteFunc(h.events, func(it item) bool { return now.Sub(it.since) > eventShown })
 }
 
-// namedLeaders looks names up late: the first leader announces its own after the election.
+// namedLeaders returns the past leaders with their names. Names are looked up here and not when the record is read, because
+// the first leader announces its name only after its election.
 func (h *history) namedLeaders(view *fsm.View) []wire.Leadership {
 	list := slices.Clone(h.leaders)
 	for i := range list {

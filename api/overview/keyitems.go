@@ -14,11 +14,12 @@ import (
 )
 
 const (
-	// quarantineGrace is longer than a pod needs to terminate.
+	// quarantineGrace is a grace period that outlasts the normal termination of a pod.
 	quarantineGrace = 2 * time.Minute
-	// requestGrace is longer than a deposit needs to become final.
+	// requestGrace is a grace period that outlasts the normal wait for a deposit to be finalized.
 	requestGrace = time.Hour
-	// conflictGrace lets a pod that is being deleted ask with its former keys.
+	// conflictGrace is how long a pod's signing requests may be refused before that is listed. A pod that is being deleted
+	// briefly goes on using its former keys.
 	conflictGrace = time.Minute
 )
 
@@ -75,11 +76,12 @@ func (c *census) unconfirmedItems() []item {
 	}}
 }
 
-// conflictItems has one item for a pod, whichever members it asks.
+// conflictItems returns one item for each pod with a [Conflict], even if several members report that pod.
 func (s *snapshot) conflictItems() (items []item) {
 	pods := make(map[string]Conflict)
 	for _, m := range s.cluster.Members {
-		if m.State == wire.MemberStateUnreachable { // its conflicts would never expire
+		// The last report of an unreachable member is never replaced, so its conflicts would never expire.
+		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
 		for _, c := range s.reports[m.ID].Conflicts {
@@ -104,7 +106,7 @@ func (s *snapshot) conflictItems() (items []item) {
 
 func conflictItem(c Conflict) item {
 	it := podItem("signature-refused", &fsmpb.Pod{Namespace: c.Namespace, Name: c.Pod}, c.First)
-	if c.Pod == "" { // it has no allocation, and gave only its UID
+	if c.Pod == "" { // The pod has no allocation and gave only its UID.
 		it.object = c.UID
 	}
 	it.text = "Its requests with key " + c.Key + " were refused. Nothing was signed twice."

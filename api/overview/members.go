@@ -10,10 +10,10 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// maxLag is the number of log entries that a healthy member can lack under load.
+// maxLag is the number of log entries by which a healthy member can lag behind under load.
 const maxLag = 1000
 
-// Names of readiness checks.
+// These are names of readiness checks.
 const (
 	unsealedCheck = "unsealed"
 	diskCheck     = "disk"
@@ -71,7 +71,7 @@ func stateOf(p node.Peer, leader string) wire.MemberState {
 	return wire.MemberStateInSync
 }
 
-// withoutDetails has what /v1/cluster shows to limited callers.
+// withoutDetails reduces the figures to what /v1/cluster shows to limited callers.
 func withoutDetails(f wire.ClusterFigures) wire.ClusterFigures {
 	f.Members = slices.Clone(f.Members)
 	f.Backups = wire.Backups{}

@@ -1,8 +1,8 @@
-// Package overview has the list of what needs a person, and the cluster's main figures. The page,
-// keysteward status and the alerts all use it.
+// Package overview computes the cluster's main figures and the attention list, which is the list of problems that need a
+// person. The web page, keysteward status and the alerts all use it.
 //
-// It needs no leader: its sources are this node's state (census.go, history.go) and what members
-// report about themselves (reports.go). The files *items.go have the rules of the list.
+// The package works without a leader. Its sources are this node's state (census.go, history.go) and what the members report
+// about themselves (reports.go). The files named *items.go contain the rules that produce attention items.
 package overview
 
 import (
@@ -32,14 +32,14 @@ type Config struct {
 	Pools func(*fsm.View, access.Caller, *shares.Shares, []shares.Coverage) []wire.Pool
 	// BroadGrants lists the credentials that reach the keys of several owners.
 	BroadGrants func(*fsm.View, time.Time) []access.BroadGrant
-	// MaxExitsPerDay is the limit for each pool; 0 is no limit.
+	// MaxExitsPerDay is the daily limit of exits for each pool. 0 means no limit.
 	MaxExitsPerDay uint32
-	// Genesis and Epoch are the chain's clock.
+	// Genesis is the start of the beacon chain, and Epoch is the length of an epoch.
 	Genesis time.Time
 	Epoch   time.Duration
 }
 
-// Service has the overview of one node.
+// Service computes the overview as this node sees it.
 type Service struct {
 	cfg    Config
 	node   httpserver.Node
@@ -49,25 +49,29 @@ type Service struct {
 	last    *snapshot
 	history history
 	silence silence
-	seen    map[itemKey]time.Time // when items without a time of their own first appeared
+	// seen records when each item first appeared, for items whose start the state does not record.
+	seen map[itemKey]time.Time
 }
 
-// snapshot is shared by all callers and never changes.
+// snapshot is the overview at one time, before it is filtered for a caller. All callers share it, so it is never modified
+// once it is complete.
 type snapshot struct {
 	*census
 	at      time.Time
 	nodeID  string
 	cluster wire.ClusterFigures
 	reports map[string]received
-	chain   *beacon.Summary // nil if no leader has read the chain
-	silent  int             // keys that asked for nothing, if the chain is not read
-	items   []item          // besides those of the census
+	chain   *beacon.Summary // chain is nil if no leader has read the duties from the chain.
+	// silent counts the keys without a recent attestation. It is set only if there is no recent summary of the chain.
+	silent int
+	items  []item // items lists the attention items other than those in census.found.
 }
 
-// New also registers the metric of the attention list.
+// New creates the service and registers the metric of the attention list.
 func New(cfg Config, server httpserver.Config) (*Service, error) {
 	s := &Service{cfg: cfg, node: server.Node, shares: server.Shares, last: &snapshot{census: &census{}}}
-	if cfg.Reports != nil { // times of first appearance must not depend on callers
+	// A snapshot is taken after each round of reports, so that an item's start time does not depend on when a caller asks.
+	if cfg.Reports != nil {
 		cfg.Reports.collected = func() { s.snapshot(0) }
 	}
 	return s, server.Registry.Register(collector{s})
@@ -117,15 +121,15 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 // Attention lists what needs the caller's attention.
 func (s *Service) Attention(c access.Caller) wire.Attention { return s.snapshot(0).attention(&c) }
 
-// Summary is for frequent callers: it can be a second old.
+// Summary returns the leader's ID and the number of attention items that the caller sees. It is meant to be called often,
+// and its result can be up to a second old.
 func (s *Service) Summary(c access.Caller) (leader string, items int) {
 	last := s.snapshot(time.Second)
 	last.eachItem(&c, func(*item) { items++ })
 	return last.cluster.Leader, items
 }
 
-// Overview returns the figures that the caller can see. Callers share its lists and must not change
-// them.
+// Overview returns the figures that the caller can see. The slices in the result are shared, and must not be modified.
 func (s *Service) Overview(c access.Caller) wire.Overview {
 	last := s.snapshot(0)
 	view := s.node.View()

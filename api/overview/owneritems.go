@@ -15,10 +15,11 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// keystoresNotice is how long the list says that a pool allows keystores again.
+// keystoresNotice is how long an item is listed after a pool's ban on keystores was lifted.
 const keystoresNotice = 24 * time.Hour
 
-// ownerItems are about the limits that protect the owner of a pool.
+// ownerItems returns the items about the safeguards for the owners of pools: exit limits, bans on keystores, and credentials
+// that reach several pools.
 func (s *Service) ownerItems(view *fsm.View, now time.Time) (items []item) {
 	for _, pool := range slices.AppendSeq([]*fsmpb.Pool{nil}, view.Pools()) {
 		name := view.PoolName(pool.GetId())
@@ -88,7 +89,8 @@ func broadGrantItem(g access.BroadGrant) item {
 func (s *snapshot) refusedExitItems() (items []item) {
 	latest := make(map[[2]string]RefusedExit)
 	for _, m := range s.cluster.Members {
-		if m.State == wire.MemberStateUnreachable { // Its refusals would never expire.
+		// The last report of an unreachable member is never replaced, so its refusals would never expire.
+		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
 		for _, r := range s.reports[m.ID].RefusedExits {

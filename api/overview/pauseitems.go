@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// pauseItems has an item for each pause, whose object is the name of its target. If operators have paused many keys of a
-// pool, these share one item.
+// pauseItems returns an item for each pause of signing. The item's object is the name of the paused target. If operators
+// have paused many keys of one pool, those pauses share one item.
 func pauseItems(view *fsm.View) (items []item) {
 	keysByPool := make(map[string][]*fsmpb.Pause)
 	for p := range view.Pauses() {

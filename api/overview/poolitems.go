@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// A pod that starts needs some seconds, and one that is replaced some minutes.
+// These grace periods outlast normal events: a pod starts within seconds, and is replaced within minutes.
 const (
 	unservedGrace = 30 * time.Second
 	copiesGrace   = 5 * time.Minute

@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// ReportPath is where [Reports] answers on the members' port.
+// ReportPath is the path at which [Reports] answers other members, on the Raft port.
 const ReportPath = "/peer/v1/report"
 
 const (
@@ -25,7 +25,8 @@ const (
 	maxReportBytes = 256 << 10
 )
 
-// Report is what only a member itself knows. Members of different versions exchange it.
+// Report has the facts that only a member itself knows. Members of different versions exchange it, so its JSON must stay
+// compatible.
 type Report struct {
 	ID                 string    `json:"id"`
 	Version            string    `json:"version"`
@@ -35,26 +36,26 @@ type Report struct {
 	Snapshot           time.Time `json:"snapshot,omitzero"`
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
 	CertificateWarning string    `json:"certificateWarning,omitempty"`
-	// Failing has the details of the failing lines of /readyz, by name.
+	// Failing maps the name of each failing readiness check to its detail.
 	Failing map[string]string   `json:"failing,omitempty"`
 	Commits []wire.CommitMinute `json:"commits,omitempty"`
 	Backups wire.Backups        `json:"backups,omitzero"`
-	// Coverage is reported by the leader.
+	// Coverage says how well pods serve the keys of each shared pool. Only the leader reports it.
 	Coverage  []shares.Coverage      `json:"coverage,omitempty"`
 	Signer    bool                   `json:"signer,omitempty"`
 	Duties    []wire.DutyHour        `json:"duties,omitempty"`
 	Conflicts []Conflict             `json:"conflicts,omitempty"`
 	Refusals  []wire.SigningRefusals `json:"refusals,omitempty"`
-	// RefusedExits are requests to the ejector's webhook.
+	// RefusedExits lists the refused requests to the webhook for Lido's validator ejector.
 	RefusedExits []RefusedExit `json:"refusedExits,omitempty"`
-	// Only the leader checks its beacon nodes.
+	// BeaconProblems and BeaconUsable are reported only by the leader, because only it checks its beacon nodes.
 	BeaconProblems []BeaconProblem `json:"beaconProblems,omitempty"`
 	BeaconUsable   int             `json:"beaconUsable,omitempty"`
-	// Chain is from the time when the member last led.
+	// Chain summarizes the duties on the chain. It dates from the last time that this member was the leader.
 	Chain *beacon.Summary `json:"chain,omitempty"`
 }
 
-// BeaconProblem is why a beacon node cannot be used.
+// BeaconProblem says why a beacon node cannot be used.
 type BeaconProblem struct {
 	Host    string `json:"host"`
 	Detail  string `json:"detail"`
@@ -71,7 +72,7 @@ type RefusedExit struct {
 	Last   time.Time `json:"last"`
 }
 
-// Conflict is a pod that asks for a slashable signature, or with a key that it does not hold.
+// Conflict describes a pod that asks for a slashable signature, or for a signature with a key that it does not hold.
 type Conflict struct {
 	Namespace string    `json:"namespace"`
 	Pod       string    `json:"pod"`
@@ -82,8 +83,8 @@ type Conflict struct {
 	Last      time.Time `json:"last"`
 }
 
-// Reports has the last report of each member. Every node asks all others, so that it can tell which
-// are unreachable when there is no leader. A nil Reports has none.
+// Reports keeps the last report of each member. Every node asks all other members, so that it can tell which are unreachable
+// even if there is no leader. A nil Reports contains no reports.
 type Reports struct {
 	own     func() Report
 	members http.RoundTripper
@@ -92,19 +93,20 @@ type Reports struct {
 	collected func()
 }
 
-// received has no report from a member of an older version.
+// received is a member's last report with the time of its arrival. The report is empty if the member's version is too old to
+// send reports.
 type received struct {
 	Report
 	at          time.Time
 	unreachable bool
 }
 
-// NewReports asks nobody before [Reports.Run].
+// NewReports creates an empty collection. It sends no requests until [Reports.Run] is called.
 func NewReports(own func() Report, members http.RoundTripper) *Reports {
 	return &Reports{own: own, members: members, collected: func() {}}
 }
 
-// ServeHTTP answers another member.
+// ServeHTTP sends this node's report to another member.
 func (r *Reports) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", httpserver.JSONType)
 	_ = json.NewEncoder(w).Encode(r.own()) //nolint:errchkjson // the member disconnected
@@ -158,7 +160,7 @@ func (r *Reports) ask(ctx context.Context, p node.Peer) (report Report, answered
 	}
 	defer answer.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(answer.Body, maxReportBytes))
-	if answer.StatusCode == http.StatusNotFound { // an older version
+	if answer.StatusCode == http.StatusNotFound { // The member is reachable, but too old to send reports.
 		return report, true
 	}
 	answered = err == nil && json.Unmarshal(data, &report) == nil && report.ID == p.ID

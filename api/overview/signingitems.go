@@ -15,7 +15,8 @@ import (
 func (s *snapshot) refusals() []wire.SigningRefusals {
 	sums := make(map[[4]string]wire.SigningRefusals)
 	for _, m := range s.cluster.Members {
-		if m.State == wire.MemberStateUnreachable { // its refusals would never expire
+		// The last report of an unreachable member is never replaced, so its refusals would never expire.
+		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
 		for _, r := range s.reports[m.ID].Refusals {
@@ -35,8 +36,9 @@ func (s *snapshot) refusals() []wire.SigningRefusals {
 	})
 }
 
-// refusalGraces have the reasons that need a person, and for how long they may go on before. Conflicts have items of
-// their own. A key that just moved in, and a client that waits for the challenge, are refused as they should be.
+// refusalGraces lists the reasons for refused signatures that need a person. Each maps to how long the refusals may go on
+// before they are listed. Conflicts are missing here because they have their own items. Expected refusals are missing too,
+// such as those for a key that has just moved in, or for a client that sends its password only after a challenge.
 var refusalGraces = map[string]time.Duration{
 	"malformed": 0, "invalid": 0, "clock-differs": conflictGrace, "unauthenticated": conflictGrace, "unknown-key": conflictGrace,
 	"fee-recipient": 0, "no-share": conflictGrace, "not-in-share": 15 * time.Minute,

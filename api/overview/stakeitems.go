@@ -21,7 +21,8 @@ const (
 	listRetired   = "keysteward keys list --state retired"
 )
 
-// slashedItems do not wait for finality: a second validator client slashes more keys meanwhile.
+// slashedItems returns items for slashings that are not finalized yet. They are listed at once, because a second validator
+// client could get more keys slashed in the meantime.
 func slashedItems(view *fsm.View) (items []item) {
 	for k := range view.SlashedKeys() {
 		key := httpserver.Hex(k.GetPubkey())
@@ -43,16 +44,19 @@ func slashedItem(view *fsm.View, a *fsmpb.Audit) item {
 	}
 }
 
-// formerHolder selects the callers that have the pool of a retired key, or see its pod.
+// formerHolder returns a filter for the callers that may see the retirement of a key. They are those that have the key's
+// pool, or the namespace of the pod that held it.
 func formerHolder(view *fsm.View, a *fsmpb.Audit) func(*access.Caller) bool {
 	pubkey, _ := hex.DecodeString(strings.TrimPrefix(a.GetObject(), "0x"))
-	_, holder, found := strings.Cut(a.GetDetail(), "; held by ") // texts of records never change
+	// Parsing the text is safe, because the texts of audit records never change.
+	_, holder, found := strings.Cut(a.GetDetail(), "; held by ")
 	namespace, _, _ := strings.Cut(holder, "/")
 	pool := view.PoolOf(view.Key(pubkey))
 	return func(c *access.Caller) bool { return c.HasPool(pool) || found && c.Sees(namespace, "") }
 }
 
-// isFrontRun gets the detail of a retirement's record, which begins with its reason.
+// isFrontRun reports whether a key was retired because its deposit went to another owner. The argument is the detail of the
+// audit record, which has the form "REASON: TEXT".
 func isFrontRun(detail string) bool {
 	_, rest, _ := strings.Cut(detail, ": ")
 	return strings.HasPrefix(rest, fsm.FrontRun)
@@ -79,7 +83,8 @@ func ignoredItem(a *fsmpb.Audit) item {
 
 func (s *snapshot) beaconItems() (items []item) {
 	for _, m := range s.cluster.Members {
-		if m.State == wire.MemberStateUnreachable { // its last report would never expire
+		// The last report of an unreachable member is never replaced, so its problems would never expire.
+		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
 		r := s.reports[m.ID]
