@@ -47,7 +47,7 @@ func (s *Server) signBatched(r *http.Request, holder access.Holder, q wire.Batch
 	var f signer.Failure
 	var err error
 	defer func() {
-		if cause := recover(); cause != nil { // net/http does this only in its own goroutine
+		if cause := recover(); cause != nil { // net/http recovers from panics only in the handler's own goroutine.
 			err = fmt.Errorf("internal error: %v", cause)
 		}
 		if err != nil {

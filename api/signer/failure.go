@@ -14,18 +14,20 @@ import (
 )
 
 var (
-	// errBody is an unreadable or too long body.
+	// errBody means that the request body could not be read, or is too long.
 	errBody = errors.New("read the request")
 	errPath = errors.New("no such path or method: the signer's URL must have no path")
 )
 
-// handle authenticates the caller. Every failure is counted with what the handler has noted about it.
+// handle wraps a handler with authentication and error handling. The handler fills in the [signer.Failure] as it learns
+// about the request, so that a failure is counted with those details.
 func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.Holder, *signer.Failure) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(wire.SignerBatchHeader, "1")
 		var f signer.Failure
 		holder, err := s.cfg.Holders.Authenticate(r)
-		// The token may be revoked and the keys may have moved, or the token may be newer than this node's state.
+		// If this node's state is stale, the token may have been revoked or the keys may have moved. If the token is unknown, it
+		// may be newer than the state. In both cases the state is updated and the caller is authenticated again.
 		if err == nil && s.cfg.Signer.Stale() || errors.Is(err, access.ErrUnknownToken) {
 			err = s.cfg.Signer.Update(r.Context())
 			if err == nil {
@@ -59,16 +61,17 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 		f.Reason = "no-share"
 	}
 	f.Err = err
-	if f.Type != shareRequest || status < http.StatusInternalServerError { // a report is repeated every second
+	// Server errors for share reports are not counted, because the proxy repeats its report every second.
+	if f.Type != shareRequest || status < http.StatusInternalServerError {
 		s.cfg.Signer.Failed(f)
 	}
-	if status == http.StatusUnauthorized { // clients send a password only after this challenge
+	if status == http.StatusUnauthorized { // Some clients send their password only after this challenge.
 		w.Header().Set("WWW-Authenticate", `Basic realm="keysteward", charset="UTF-8"`)
 	}
 	answerJSON(w, status, struct {
 		Code    int    `json:"code"`
 		Message string `json:"message"`
-		Error   string `json:"error"` // for Nimbus
+		Error   string `json:"error"` // Nimbus reads this field.
 	}{status, err.Error(), err.Error()})
 }
 
@@ -79,7 +82,8 @@ func classify(r *http.Request, err error) (status int, reason string) {
 	switch {
 	case errors.As(err, &denied):
 		if denied.Kind.Status != http.StatusUnauthorized && denied.Kind.Status != http.StatusForbidden {
-			return http.StatusInternalServerError, signer.ReasonOf(signer.ErrUnavailable) // Kubernetes, or too many wrong tokens
+			// Kubernetes is unreachable, or the address has sent too many wrong tokens.
+			return http.StatusInternalServerError, signer.ReasonOf(signer.ErrUnavailable)
 		}
 		if r.Header.Get("Authorization") == "" && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0) {
 			return http.StatusUnauthorized, "no-credentials"
@@ -91,7 +95,7 @@ func classify(r *http.Request, err error) (status int, reason string) {
 		return http.StatusBadRequest, "not-signed"
 	case invalid != nil, errors.As(err, new(*http.MaxBytesError)):
 		return http.StatusBadRequest, "malformed"
-	case errors.Is(err, errBody): // the client gave up, which says nothing about its settings
+	case errors.Is(err, errBody): // The client gave up, which does not mean that it is misconfigured.
 		return http.StatusBadRequest, "interrupted"
 	case errors.Is(err, errPath):
 		return http.StatusNotFound, "unknown-path"

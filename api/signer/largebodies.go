@@ -7,13 +7,13 @@ import (
 )
 
 const (
-	// largeBody is beyond what any message but a proposer's own payload needs.
+	// largeBody is the size in bytes above which a body counts as large. Only a proposer's own execution payload needs more.
 	largeBody = 64 << 10
-	// largeBodiesPerCaller may be in memory at once.
+	// largeBodiesPerCaller is how many large bodies are read from one caller at the same time.
 	largeBodiesPerCaller = 4
 )
 
-// largeBodies lets a caller with many large requests wait for itself.
+// largeBodies limits the large requests of each caller separately, so that a caller with many of them delays only itself.
 type largeBodies struct {
 	mu      sync.Mutex
 	callers map[string]*largeBodiesOf
@@ -21,10 +21,10 @@ type largeBodies struct {
 
 type largeBodiesOf struct {
 	slots chan struct{}
-	users int // that hold a slot or wait for one
+	users int // users counts the requests that hold a slot or wait for one.
 }
 
-// enter waits for one of the caller's slots; leave frees it.
+// enter waits for one of the caller's slots. The returned function frees the slot.
 func (l *largeBodies) enter(ctx context.Context, caller string) (leave func(), err error) {
 	l.mu.Lock()
 	if l.callers == nil {

@@ -21,32 +21,33 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// MaxBody is the maximum length of a request in bytes: a proposer that builds its own payload
-// sends every transaction of it. The largest block (EIP-7934) has about 24 MiB in JSON.
+// MaxBody is the maximum length of a request in bytes. It is so large because a proposer that builds its own payload sends
+// all of the payload's transactions. The largest block (EIP-7934) has about 24 MiB in JSON.
 const MaxBody = 32 << 20
 
 const (
 	headerTimeout = 10 * time.Second
 	bodyTimeout   = 30 * time.Second
-	// idleTimeout is longer than the clients': one that sends on a connection which is being
-	// closed misses its duty.
+	// idleTimeout is longer than the idle timeouts of validator clients, so that the client closes first. A client that sends
+	// on a connection which the server is closing would miss its duty.
 	idleTimeout  = 3 * time.Minute
 	drainTimeout = 5 * time.Second
 )
 
 // Signer is implemented by package node/ethereum/signer.
 type Signer interface {
-	// Sign returns an error that wraps one of that package.
+	// Sign signs a message for a pod. Its errors wrap the errors that package node/ethereum/signer exports.
 	Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error)
-	// SignOperation has the errors of Sign.
+	// SignOperation signs an exit or a deposit. It returns the same errors as Sign.
 	SignOperation(ctx context.Context, by *fsmpb.Caller, pubkey validator.PublicKey, op *message.Operation) (validator.Signature, error)
-	// Share has the errors of Sign.
+	// Share takes the report of a pod of a shared pool, and returns the pod's share of the keys. It returns the same errors as
+	// Sign.
 	Share(ctx context.Context, r *shares.Report) (shares.Share, error)
 	// PublicKeys returns the keys that the pod can use.
 	PublicKeys(p *fsmpb.Pod) []validator.PublicKey
 	// Failed counts and logs a request that was not answered with 200.
 	Failed(f signer.Failure)
-	// Stale reports whether this node must not answer from its state before an Update.
+	// Stale reports whether this node's state may be so old that Update must be called before answering.
 	Stale() bool
 	// Update applies what was committed before the call.
 	Update(ctx context.Context) error
@@ -75,7 +76,7 @@ type Server struct {
 	attestation atomic.Pointer[parsed]
 }
 
-// New does not listen yet.
+// New creates a server. It does not listen until [Server.Serve] is called.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg}
 	mux := http.NewServeMux()
@@ -93,8 +94,8 @@ func New(cfg Config) *Server {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.handler.ServeHTTP(w, r) }
 
-// Serve answers until the context ends, and closes the listener. Without TLS only loopback
-// addresses are allowed. Teku and Nimbus speak TLS 1.2 at most.
+// Serve answers requests until the context ends, and closes the listener. Without TLS, only loopback addresses are allowed.
+// Unlike the API, it accepts TLS 1.2, because Teku and Nimbus support nothing newer.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, config *tls.Config) error {
 	if config == nil && !httpserver.IsLoopback(ln.Addr().String()) {
 		_ = ln.Close()
@@ -134,7 +135,8 @@ func listen(server *http.Server, ln net.Listener, config *tls.Config) error {
 	return server.ServeTLS(ln, "", "")
 }
 
-// withTLS12 returns a copy that also accepts TLS 1.2, for every client.
+// withTLS12 returns a copy of the configuration that also accepts TLS 1.2. It does the same for the configurations that
+// GetConfigForClient returns.
 func withTLS12(config *tls.Config) *tls.Config {
 	config = config.Clone()
 	config.MinVersion = tls.VersionTLS12

@@ -39,7 +39,7 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 	}
 	f.Type = m.Type
 	f.Pod, err = holder.PodFor(pubkey[:])
-	if err != nil { // this node may lag behind
+	if err != nil { // This node's state may lag behind, so update it and try again.
 		err = s.cfg.Signer.Update(r.Context())
 		if err == nil {
 			f.Pod, err = holder.PodFor(pubkey[:])
@@ -74,7 +74,8 @@ func (s *Server) parse(body []byte) (*message.Message, error) {
 	return m, err
 }
 
-// operate signs an exit or a deposit. Callers that name a pod get neither: their proxies may carry an operator's token.
+// operate signs an exit or a deposit for a caller that names no pod. Callers that name a pod get neither, because a
+// validator client's proxy may carry an operator's token.
 func (s *Server) operate(w http.ResponseWriter, r *http.Request, tool access.Holder, pubkey validator.PublicKey, body []byte) error {
 	if s.cfg.ExitDomain == nil {
 		var invalid *message.Error
@@ -94,7 +95,7 @@ func (s *Server) operate(w http.ResponseWriter, r *http.Request, tool access.Hol
 	if op.Type == message.TypeDeposit {
 		rule = access.Admins
 	}
-	if err := s.cfg.Signer.Update(r.Context()); err != nil { // the key may be new
+	if err := s.cfg.Signer.Update(r.Context()); err != nil { // The key may be newer than this node's state.
 		return err
 	}
 	if err := tool.MayOperate(rule, pubkey[:]); err != nil {

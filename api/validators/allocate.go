@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// allocate requests keys for a pod. While a request is pending, repeating it costs no log entry.
-// Afterwards the same command grants the keys and records their disclosure.
+// allocate requests keys for a pod, and can hold the request until they are ready. While the request is pending, repeating
+// it adds no log entry. Once the keys are ready, a single command grants them and records their disclosure.
 func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.Answer, error) {
 	wait, err := c.Wait()
 	if err != nil {
@@ -28,7 +28,8 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 		return httpserver.Answer{}, err
 	}
 	if body.Recipient != nil {
-		if err := c.RequireUnsealed(); err != nil { // before anything is allocated
+		// A sealed node could not disclose the keys, so it fails before any are allocated.
+		if err := c.RequireUnsealed(); err != nil {
 			return httpserver.Answer{}, err
 		}
 	}
@@ -65,7 +66,8 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	return stillWaiting(c, body, view, fresh || slot.Stopping())
 }
 
-// request proposes the command. It is done if the pod has its keys, or after an error.
+// request proposes the allocation command, unless keystores must be withheld. done is false if the request is still pending,
+// and true if there is an answer or an error.
 func (s *Service) request(
 	c *httpserver.Call, view *fsm.View, body allocationBody, held bool,
 ) (answer httpserver.Answer, done bool, err error) {
@@ -87,7 +89,8 @@ func (s *Service) request(
 	return answer, true, err
 }
 
-// checkAgain runs before the command that can disclose keys.
+// checkAgain runs before the command that can disclose keys. It authorizes a held request again, and limits repeated
+// requests.
 func (s *Service) checkAgain(c *httpserver.Call, view *fsm.View, body allocationBody, held bool) error {
 	if held {
 		if err := c.AdmitAgain(); err != nil {
@@ -97,9 +100,8 @@ func (s *Service) checkAgain(c *httpserver.Call, view *fsm.View, body allocation
 	return s.limitRepeats(c, view, body)
 }
 
-// reasonChanged reports whether the request waits for another reason than before, and stores the
-// new one in known. Neither a new block number in the text counts, nor the step from generating to
-// depositing.
+// reasonChanged reports whether the request now waits for another reason than *known, and stores the new reason there. Only
+// the reason's code counts, not its text. The step from generating to depositing does not count as a change.
 func reasonChanged(view *fsm.View, body allocationBody, known *string) bool {
 	now := reasonCode(view, view.Request(body.Namespace, body.Pod))
 	if now == reasonGenerating {
@@ -110,8 +112,8 @@ func reasonChanged(view *fsm.View, body allocationBody, known *string) bool {
 	return old != "" && old != now
 }
 
-// stillWaiting answers 202. Unless a command was just applied, it reads the state again after a
-// Barrier, because a former leader may have old state.
+// stillWaiting answers 202. Unless fresh is set, it reads the state again after a barrier, because this node may be a former
+// leader with an outdated state.
 func stillWaiting(c *httpserver.Call, body allocationBody, view *fsm.View, fresh bool) (httpserver.Answer, error) {
 	if !fresh {
 		if err := c.Barrier(); err != nil {
@@ -123,8 +125,7 @@ func stillWaiting(c *httpserver.Call, body allocationBody, view *fsm.View, fresh
 	return httpserver.Pending(p, retryAfter(p)), nil
 }
 
-// isPending reports whether the state has this request, so that another command would change
-// nothing.
+// isPending reports whether the state already contains this request, so that another command would change nothing.
 func isPending(view *fsm.View, body allocationBody) bool {
 	r := view.Request(body.Namespace, body.Pod)
 	return r.GetPod().GetUid() == body.PodUID && int64(r.GetKeys()) >= body.Keys && r.GetRemote() == body.RemoteSigner &&
@@ -132,8 +133,7 @@ func isPending(view *fsm.View, body allocationBody) bool {
 		(!r.GetBlocked() || r.GetSlashingProtection() == body.SlashingProtection)
 }
 
-// granted reports whether the pod holds all requested keys. The command then has recorded the
-// disclosure.
+// granted reports whether the pod holds all requested keys. If so, the command has also recorded any disclosure.
 func granted(got fsm.Allocated, body allocationBody) bool {
 	a := got.Allocation
 	return got.Request == nil && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
@@ -143,8 +143,8 @@ func granted(got fsm.Allocated, body allocationBody) bool {
 func (s *Service) ask(c *httpserver.Call, body allocationBody) (fsm.Allocated, error) {
 	if body.RemoteSigner {
 		sees := func(p *fsmpb.Pod) bool { return c.Caller.Sees(p.GetNamespace(), p.GetName()) }
-		if no := c.Node().View().RefuseSharedUID(body.pod(), sees); no != nil {
-			return fsm.Allocated{}, no
+		if refusal := c.Node().View().RefuseSharedUID(body.pod(), sees); refusal != nil {
+			return fsm.Allocated{}, refusal
 		}
 		return httpserver.ProposeFor[fsm.Allocated](c,
 			&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
@@ -163,7 +163,7 @@ func (s *Service) ask(c *httpserver.Call, body allocationBody) (fsm.Allocated, e
 	}}})
 }
 
-// answerGranted answers 200, or 202 for secrets that the pod must not have yet.
+// answerGranted answers 200, or 202 if the pod holds the keys but must not get their secrets yet.
 func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm.Allocated) (httpserver.Answer, error) {
 	view := c.Node().View()
 	a := got.Allocation

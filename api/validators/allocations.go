@@ -67,7 +67,7 @@ func (r reading) writeJSON(w io.Writer) error {
 	return nil
 }
 
-// lastSignedEpochs are the target epochs of attestations by the remote signer.
+// lastSignedEpochs returns, by public key, the target epoch of the last attestation in the remote signer's history.
 func (r reading) lastSignedEpochs(a *fsmpb.Allocation) map[string]int64 {
 	if !a.GetRemote() {
 		return nil

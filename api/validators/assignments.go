@@ -24,8 +24,8 @@ func assignments(c *httpserver.Call) (httpserver.Answer, error) {
 	return a, nil
 }
 
-// writeLines writes a line per held key. Pods outside of the namespace default have their namespace
-// in front, so that a line does not depend on other pods.
+// writeLines writes one line for each held key. A pod's name is prefixed with its namespace unless that is "default". The
+// prefix does not depend on which other pods exist, so a line stays the same when they change.
 func (r reading) writeLines(w io.Writer) error {
 	for a := range r.allocations() {
 		if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD {

@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// missingDeposits looks up keys that are not imported yet.
+// missingDeposits answers which of the given keys have no deposit on the chain. It is meant for keys that are not imported
+// yet.
 func (s *Service) missingDeposits(c *httpserver.Call, body wire.PublicKeys) (httpserver.Answer, error) {
 	answer := wire.PublicKeys{Pubkeys: []string{}}
 	pubkeys, err := pubkeyList(body.Pubkeys, maxExportedKeys)

@@ -18,7 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// ejectorBody ignores unknown fields: the ejector posts its whole record of an event, and that grows with its versions.
+// ejectorBody is the request of Lido's validator ejector. Unlike other bodies it may have unknown fields, because the
+// ejector posts its whole record of an event, and new versions of the ejector add fields.
 type ejectorBody wire.EjectorRequest
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -26,7 +27,8 @@ func (b *ejectorBody) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*wire.EjectorRequest)(b))
 }
 
-// requestExit is the webhook of Lido's ejector, which repeats it for as long as it sees the validator active.
+// requestExit is the webhook for Lido's validator ejector. The ejector repeats its request for as long as it sees the
+// validator as active.
 func (s *Service) requestExit(c *httpserver.Call, body ejectorBody) (httpserver.Answer, error) {
 	index, err := strconv.ParseInt(body.ValidatorIndex, 10, 64)
 	if err != nil {
@@ -40,7 +42,7 @@ func (s *Service) requestExit(c *httpserver.Call, body ejectorBody) (httpserver.
 	return httpserver.OK(wire.EjectorRequest(body)), err
 }
 
-// noteRefusedExit sees every error of the webhook, also those about the caller, and leaves the answer as it is.
+// noteRefusedExit records every error of the webhook, including failed authentication. It does not change the answer.
 func (s *Service) noteRefusedExit(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error) {
 	if p.Kind.Status < http.StatusBadRequest {
 		return httpserver.Answer{}, p
@@ -53,8 +55,8 @@ func (s *Service) noteRefusedExit(c *httpserver.Call, p *problem.Problem) (https
 	return httpserver.Answer{}, p
 }
 
-// subjectOfExit returns the key and the pool of a request. It has no key unless the caller may exit it, so that nobody can
-// raise an alarm about the validator of another owner.
+// subjectOfExit returns the key and the pool that a request is about. The key is empty unless the caller has the key's pool,
+// so that nobody can raise an alarm about another owner's validator.
 func subjectOfExit(c *httpserver.Call) RefusedExit {
 	var subject RefusedExit
 	if c.Caller.Name == "" {
@@ -77,11 +79,13 @@ func subjectOfExit(c *httpserver.Call) RefusedExit {
 }
 
 const (
-	// A refusal is remembered until its validator exits, but at most for refusedExitMemory after the last request. Without a
-	// key nothing shows that the cause has ended, so it lasts for three of the ejector's rounds of 384 seconds.
+	// A refusal is remembered until its validator exits, but for at most refusedExitMemory after the last request. If the key
+	// is unknown, nothing can show that the problem is solved. Such a refusal is remembered for unknownRefusalMemory, which is
+	// about three of the ejector's rounds of 384 seconds.
 	refusedExitMemory    = 24 * time.Hour
 	unknownRefusalMemory = 20 * time.Minute
-	// Beyond these numbers, refusals are summed up without their key, or without their pool too.
+	// Beyond maxRefusedOfPool entries for one pool, further refusals are summed up without their key. Beyond maxRefusedExits
+	// entries in total, they can lose their pool too.
 	maxRefusedOfPool = 10
 	maxRefusedExits  = 100
 	// maxRefusalDetail is in bytes.
@@ -104,7 +108,7 @@ type RefusedExits struct {
 	logged time.Time
 }
 
-// Recent returns the refusals whose validators do not exit yet.
+// Recent returns the refusals that have not expired, and whose validators are not exiting yet.
 func (r *RefusedExits) Recent(view *fsm.View, now time.Time) (recent []RefusedExit) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -137,7 +141,8 @@ func (r *RefusedExits) add(refused RefusedExit, now time.Time) (log bool) {
 	if refused.Key != "" {
 		return true
 	}
-	if sum.Count > 1 && now.Sub(r.logged) < refusalLogInterval { // Anybody can send these.
+	// Anybody can cause refusals without a key, so their log messages are limited.
+	if sum.Count > 1 && now.Sub(r.logged) < refusalLogInterval {
 		return false
 	}
 	r.logged = now
@@ -166,7 +171,7 @@ func (r *RefusedExits) sumFor(key, pool string) *RefusedExit {
 	return sum
 }
 
-// forget ends the refusal of a key whose exit was submitted.
+// forget removes the refusals of a key whose exit was submitted.
 func (r *RefusedExits) forget(key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -43,7 +43,7 @@ func errNoBeaconNode() error {
 		"the servers have no beacon node: start them with --beacon-api, or sign the exit only, with its validator index, and submit it elsewhere")
 }
 
-// exitingKey returns a key in the state of the leader.
+// exitingKey parses a public key and looks it up, after confirming that this node is the leader.
 func (s *Service) exitingKey(c *httpserver.Call, text string) (*Chain, *fsmpb.Key, error) {
 	chain, err := s.chain()
 	if err != nil {
@@ -66,12 +66,12 @@ func (s *Service) exitingKey(c *httpserver.Call, text string) (*Chain, *fsmpb.Ke
 // exitTerms are what the signature of an exit covers.
 type exitTerms struct {
 	epoch, index uint64
-	version      [4]byte // of the fork
+	version      [4]byte // version is the fork version.
 	obstacle     string
 }
 
-// exitEpoch is an epoch that the head of beacon nodes has reached: Teku and Nimbus refuse the
-// clock's epoch until its first block. An earlier epoch does not change an exit's effect.
+// exitEpoch returns the epoch to put into an exit, which is the epoch of a quarter of an epoch ago. Teku and Nimbus reject
+// an exit for the current epoch until that epoch has its first block. An earlier epoch does not change the exit's effect.
 func (c Chain) exitEpoch(now time.Time) uint64 {
 	return c.epochAt(now.Add(-time.Duration(c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second / 4))
 }
@@ -89,7 +89,7 @@ func (s *Service) planExit(c *httpserver.Call, chain *Chain, pubkey validator.Pu
 	if err != nil {
 		return wire.ExitPreview{}, exitTerms{}, beaconProblem(err)
 	}
-	preview, terms := chain.foreseeExit(c.Node().View(), pubkey, v, rules)
+	preview, terms := chain.predictExit(c.Node().View(), pubkey, v, rules)
 	return preview, terms, nil
 }
 
@@ -97,8 +97,8 @@ func errNoValidator(pubkey string) error {
 	return problem.New(problem.WrongState, "the beacon chain has no validator with key %s", pubkey)
 }
 
-// foreseeExit returns what the exit of a validator means, and what its signature must cover.
-func (c Chain) foreseeExit(
+// predictExit returns the expected consequences of a validator's exit, and the values that its signature must cover.
+func (c Chain) predictExit(
 	view *fsm.View, pubkey validator.PublicKey, v *beacon.Validator, rules beacon.Rules,
 ) (wire.ExitPreview, exitTerms) {
 	p := wire.ExitPreview{
@@ -135,7 +135,8 @@ func (c Chain) foreseeExit(
 	return p, terms
 }
 
-// startOf is zero for epochs beyond any schedule.
+// startOf returns when an epoch begins. It returns the zero time for an epoch in the far future, such as the one that means
+// "not scheduled".
 func (c Chain) startOf(epoch uint64) time.Time {
 	const most = 1 << 32
 	if epoch > most {
@@ -203,7 +204,7 @@ type plannedExit struct {
 
 func (x plannedExit) pubkey() validator.PublicKey { return validator.PublicKey(x.key.GetPubkey()) }
 
-// detail is that of the audit record.
+// detail returns the detail for the exit's audit record.
 func (x plannedExit) detail() string {
 	detail := fmt.Sprintf("validator %d from epoch %d", x.index, x.epoch)
 	if !x.submit {
@@ -219,7 +220,8 @@ func (x plannedExit) signed() wire.SignedExit {
 	}
 }
 
-// sign adds the signatures to exits. The state machine counts and records them first, so none is signed without that.
+// sign adds the signatures to exits. It first has the state machine count and record the exits, so no exit is signed without
+// an audit record or beyond the daily limit.
 func (s *Service) sign(c *httpserver.Call, chain *Chain, exits []plannedExit) error {
 	allow := &fsmpb.AllowExits{MaxPerDay: s.cfg.MaxExitsPerDay}
 	exiting := make([]*fsmpb.Key, len(exits))
@@ -288,7 +290,8 @@ func (s *Service) termsOfExit(
 	case body.ValidatorIndex != nil && *body.ValidatorIndex != preview.ValidatorIndex:
 		return terms, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex,
 			*body.ValidatorIndex)
-	case preview.Obstacle != "" && body.Submit: // a signed exit stays valid until the obstacle is gone (EIP-7044)
+	// An obstacle prevents only the submission. A signed exit never expires (EIP-7044), so it can be submitted later.
+	case preview.Obstacle != "" && body.Submit:
 		err = problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
 		if preview.Obstacle == errExiting.Error() {
 			err = errors.Join(err, errExiting)
@@ -299,7 +302,8 @@ func (s *Service) termsOfExit(
 	return terms, nil
 }
 
-// givenForkVersion is that of the network or of the request; zero if neither has one.
+// givenForkVersion returns the Capella fork version from the request or the network's configuration, which must agree. It
+// returns zero if neither has one.
 func givenForkVersion(chain *Chain, text string) ([4]byte, error) {
 	if text == "" {
 		return chain.CapellaForkVersion, nil

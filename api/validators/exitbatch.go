@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// maxExitBatch is the number of keys that one request to the beacon node carries.
+// maxExitBatch is the maximum number of keys in a batch. They are looked up with one request to the beacon node.
 const maxExitBatch = 500
 
 func (s *Service) previewExits(c *httpserver.Call, body wire.ExitBatch) (httpserver.Answer, error) {
@@ -78,7 +78,7 @@ func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch) (wire.ExitP
 			previews.KeysWithoutValidator = append(previews.KeysWithoutValidator, pubkey.String())
 			continue
 		}
-		preview, terms := chain.foreseeExit(view, pubkey, found[pubkey], rules)
+		preview, terms := chain.predictExit(view, pubkey, found[pubkey], rules)
 		terms.version = cmp.Or(version, terms.version)
 		previews.Validators = append(previews.Validators, preview)
 		exits = append(exits, plannedExit{key: key, exitTerms: terms})
@@ -86,7 +86,8 @@ func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch) (wire.ExitP
 	return previews, exits, nil
 }
 
-// exitingKeys looks keys up in the state of the leader. It treats those of other pools than the caller's as unknown.
+// exitingKeys looks keys up after confirming that this node is the leader. Keys in pools that the caller does not have are
+// treated as unknown.
 func exitingKeys(c *httpserver.Call, texts []string) (known []validator.PublicKey, unknown []string, err error) {
 	pubkeys, err := pubkeyList(texts, maxExitBatch)
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// fundsOf is zero, and omitted, before the leader has seen the funding account.
+// fundsOf converts the funds to their form in the API. It returns the zero value, which JSON omits, until the leader has
+// seen the funding account.
 func fundsOf(f *fsmpb.Funds) wire.Funds {
 	if len(f.GetAccount()) == 0 {
 		return wire.Funds{}

@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	// maxExportedKeys is per request.
+	// maxExportedKeys is the maximum number of keys in one request.
 	maxExportedKeys = 1000
-	// maxImportAttempts bounds repetitions after a key was allocated between check and command.
+	// maxImportAttempts limits how often an import is tried. An attempt fails if a key is allocated between the check and the
+	// command.
 	maxImportAttempts = 5
 )
 
@@ -74,7 +75,8 @@ func (s *Service) importHistory(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 }
 
-// clock is the present epoch by one of two clocks, of which one can be wrong.
+// clock is the present epoch according to the leader's or the caller's clock. Both are checked, because one of them can be
+// wrong.
 type clock struct {
 	name  string
 	epoch uint64
@@ -105,8 +107,8 @@ func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []cl
 	return results, command
 }
 
-// rejectHistory returns why a history is not imported, or "". What is stored never decreases, so an
-// epoch far in the future would block the key permanently.
+// rejectHistory returns why a key's history must not be imported, or "" if it may be. The stored history never moves
+// backward, so an epoch far in the future would block the key permanently.
 func (c Chain) rejectHistory(view *fsm.View, known *fsmpb.Key, k signinghistory.Key, clocks []clock) string {
 	h := known.GetHolder()
 	if known.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
@@ -168,7 +170,7 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 	return httpserver.OK(file), nil
 }
 
-// mayStillSign reports whether the holder of a key signs, or is not proven to be terminated.
+// mayStillSign reports whether a key is in use, or is in quarantine without proof that its last holder has terminated.
 func mayStillSign(view *fsm.View, k *fsmpb.Key) bool {
 	switch k.GetState() { //nolint:exhaustive // keys in other states have no holder
 	case fsmpb.KeyState_KEY_STATE_HELD, fsmpb.KeyState_KEY_STATE_SHARED:

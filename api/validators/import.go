@@ -135,7 +135,7 @@ func showImported(w *wire.Key, k *fsmpb.Key) {
 	w.Returned = k.GetReturned()
 	w.Reimportable = fsm.CanReturn(k)
 	w.NoDeposit = hasNoDeposit(k)
-	if s := k.GetAdopted(); s != nil { // also the deposit of another payer
+	if s := k.GetAdopted(); s != nil { // This is also set for a deposit that another party paid.
 		w.Adopted = wire.Stake{
 			TxHash: httpserver.Hex(s.GetTxHash()), BlockNumber: httpserver.Int(s.GetBlockNumber()),
 			WithdrawalCredentials: httpserver.Hex(s.GetCredentials()), AmountGwei: httpserver.Int(s.GetAmountGwei()),

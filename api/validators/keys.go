@@ -67,7 +67,7 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 		answered.Network = s.cfg.Stakes.Network.Name
 		answered.ForkVersion = httpserver.Hex(s.cfg.Stakes.Network.ForkVersion[:])
 	}
-	if !c.Caller.Limited() { // funds belong to the whole cluster
+	if !c.Caller.Limited() { // The funds belong to the whole cluster.
 		answered.Accounts = accountsOf(view.Accounts())
 		answered.Spares = sparesOf(view.Spares())
 		answered.Funds = fundsOf(view.DepositStatus().GetFunds())
@@ -89,11 +89,11 @@ func getDeposit(c *httpserver.Call) (httpserver.Answer, error) {
 }
 
 // page returns the first matching rows, and a cursor if there are more.
-func page[R, W any](rows iter.Seq[R], limit int, pubkey func(R) []byte, fits func(R) bool, show func(R) W) (items []W, next string) {
+func page[R, W any](rows iter.Seq[R], limit int, pubkey func(R) []byte, matches func(R) bool, show func(R) W) (items []W, next string) {
 	items = []W{}
 	var last []byte
 	for row := range rows {
-		if !fits(row) {
+		if !matches(row) {
 			continue
 		}
 		if len(items) == limit {

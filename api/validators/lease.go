@@ -36,7 +36,7 @@ func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	// A former leader would at worst make the client repeat the call.
+	// This read needs no barrier. At worst, the answer of a former leader makes the client repeat the call.
 	a := c.Node().View().Allocation(pod.GetNamespace(), pod.GetName())
 	if !begin && a.GetPod().GetUid() == pod.GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
 		a.GetLeaseUntilMs() == 0 {
@@ -57,8 +57,8 @@ func (s *Service) leaseOf(c *httpserver.Call, pod *fsmpb.Pod) *wire.Lease {
 	}
 }
 
-// notHolder uses a type of its own for the answer after which the pod must stop signing: unknown
-// paths are not-found too.
+// notHolder converts the refusals after which the pod must stop signing. They get their own problem type, because not-found
+// is also the answer for an unknown path.
 func notHolder(err error) error {
 	var refusal *fsm.Refusal
 	if errors.As(err, &refusal) && (refusal.Code == fsm.NotFound || refusal.Code == fsm.StaleFence) {

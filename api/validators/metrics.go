@@ -99,13 +99,13 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 // census has the counts that need a scan.
 type census struct {
 	held, resting, waiting int
-	oldest                 time.Time // of the oldest request; zero without requests
+	oldest                 time.Time // oldest is when the oldest request began, or zero if there is none.
 	at                     time.Time
 	took                   time.Duration
 }
 
-// censusReuse is how long a census is reused, as a multiple of the time it took. With a million
-// pods it takes a part of a second, which frequent scrapes must not repeat.
+// censusReuse is how long a census is reused, as a multiple of the time that it took. With a million pods, a census takes a
+// noticeable fraction of a second, which frequent scrapes must not repeat.
 const censusReuse = 50
 
 func (c *keyCollector) count(view *fsm.View, now time.Time) census {
@@ -133,7 +133,7 @@ func (c *keyCollector) count(view *fsm.View, now time.Time) census {
 	return n
 }
 
-// age of the oldest request in seconds.
+// age returns the age of the oldest request in seconds.
 func (n census) age(now time.Time) float64 {
 	if n.oldest.IsZero() {
 		return 0

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// offerPage keys take less than a second.
+	// offerPage is the number of keys in one page. Deriving and signing that many takes less than a second.
 	offerPage = 250
-	// A registration has up to maxRegistration deposits, and derives registrationStep more keys to find them. The search ends
-	// registrationGap indexes after the last known one.
+	// One registration request has at most maxRegistration deposits. To find their indexes, it derives about registrationStep
+	// further keys. The search ends registrationGap indexes after the last index that is known to be used.
 	maxRegistration  = 100
 	registrationStep = 2048
 	registrationGap  = 5 * fsm.MaxOffer
@@ -32,7 +32,8 @@ const (
 
 var batchID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
 
-// offeredKeys serializes offers, whose indexes depend on the state, and remembers what registrations have derived.
+// offeredKeys serializes offers, because the indexes of an offer depend on the state. It also caches the indexes of the
+// public keys that registrations have derived.
 type offeredKeys struct {
 	sync.Mutex
 
@@ -40,7 +41,7 @@ type offeredKeys struct {
 	indexes map[validator.PublicKey]uint64
 }
 
-// beginOffer returns the leader's state, and the pool of the path.
+// beginOffer checks that keys can be offered. It returns the leader's state, and the pool that the path names.
 func (s *Service) beginOffer(c *httpserver.Call) (*fsm.View, *fsmpb.Pool, error) {
 	if err := c.RequireUnsealed(); err != nil {
 		return nil, nil, err
@@ -63,7 +64,8 @@ func (s *Service) beginOffer(c *httpserver.Call) (*fsm.View, *fsmpb.Pool, error)
 	return view, pool, nil
 }
 
-// offerKeys signs deposit data only for keys that the state has as offered, so the cluster never pays for them too.
+// offerKeys returns deposit data for keys that another party pays for. It signs the data only after the state has marked the
+// keys as offered, so the cluster never pays for them too.
 func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpserver.Answer, error) {
 	s.offered.Lock()
 	defer s.offered.Unlock()
@@ -156,7 +158,8 @@ func zeroAll(secrets []*validator.SecretKey) {
 	}
 }
 
-// signDepositData signs by each key's record, which must have the pool's credentials. The client verifies the signatures.
+// signDepositData signs deposit data with the amount and the withdrawal credentials in each key's record. The credentials
+// must still be those of the pool. The signatures are not verified here, because the client does that.
 func (s *Service) signDepositData(
 	c *httpserver.Call, view *fsm.View, secrets []*validator.SecretKey, pubkeys [][]byte,
 ) (wire.DepositDataPage, error) {
@@ -196,7 +199,7 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if view.RestoreOpen() { // keys may have deposits that the state has not found again
+	if view.RestoreOpen() { // After a restore, keys may have deposits that the cluster has not found again yet.
 		return httpserver.Answer{}, errRestoreOpen()
 	}
 	var list []*fsmpb.Key
@@ -259,7 +262,8 @@ func (s *Service) registerOffers(c *httpserver.Call, body wire.Registration) (ht
 	return httpserver.OK(answer), err
 }
 
-// readRegistration returns the keys that need a record, with their indexes if the state has them.
+// readRegistration verifies the deposit data, and returns the keys that must be registered. A key's index is set if the
+// state knows it.
 func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (wanted []*fsmpb.FoundKey, err error) {
 	switch n := len(body.Deposits); {
 	case n > maxRegistration || body.Complete == (n > 0):
@@ -293,7 +297,8 @@ func hexInto(to []byte, text string) error {
 	return nil
 }
 
-// findIndexes sets the indexes that it finds. It returns where the search continues, 0 if it has ended.
+// findIndexes derives keys to find the indexes of the wanted keys, and sets those that it finds. It returns the index at
+// which the next request continues the search, or 0 if the search has ended.
 func (s *Service) findIndexes(ctx context.Context, view *fsm.View, wanted []*fsmpb.FoundKey) (next int64, err error) {
 	o := &s.offered
 	if seed := view.Secret(fsm.SecretSeed).GetFingerprint(); o.seed != seed || o.indexes == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// cursor is the public key at which a page starts.
+// cursor returns the position at which a page starts, which is just after the public key in the parameter cursor.
 func cursor(c *httpserver.Call) ([]byte, error) {
 	if !c.Query.Has("cursor") {
 		return nil, nil
@@ -23,7 +23,7 @@ func cursor(c *httpserver.Call) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(after, 0), nil // the next possible key
+	return append(after, 0), nil // With a zero byte appended, it sorts directly after the key.
 }
 
 func queryFence(c *httpserver.Call) (uint64, error) {
@@ -34,7 +34,7 @@ func queryFence(c *httpserver.Call) (uint64, error) {
 	return n, nil
 }
 
-// queryPodUID is the UID in the query, empty for any.
+// queryPodUID returns the parameter podUid, or "" if the request is about any UID.
 func queryPodUID(c *httpserver.Call) (string, error) {
 	uid := c.Query.Get("podUid")
 	if c.Query.Has("podUid") && !naming.IsPodUID(uid) {
@@ -79,7 +79,7 @@ func podOfPath(c *httpserver.Call) (access.Object, error) {
 		return access.Object{}, err
 	}
 	if own := c.Caller.Pod; own != nil && uid == "" && c.Caller.Sees(namespace, name) {
-		uid = own.UID // a pod cannot act for another UID
+		uid = own.UID // A pod cannot act for another UID.
 	}
 	return access.Object{Namespace: namespace, Pod: name, UID: uid, ConfirmsStop: confirmsStop}, nil
 }
@@ -88,7 +88,7 @@ func poolOfPath(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Pool: c.Param("pool")}, nil
 }
 
-// anyPool admits the callers that have a whole pool.
+// anyPool is the object of routes that every caller with at least one whole pool may use.
 func anyPool(c *httpserver.Call) (o access.Object, err error) {
 	if len(c.Caller.Pools) > 0 {
 		o.Pool = c.Caller.Pools[0]
@@ -107,7 +107,8 @@ func poolOfImport(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Pool: cmp.Or(body.Pool, fsm.DefaultPool)}, nil
 }
 
-// poolOfKey treats the keys of other pools like those that do not exist.
+// poolOfKey returns an Access.Object for routes about one key: the object is the key's pool. A caller that is limited to
+// other pools gets the same answer as for a key that does not exist.
 func poolOfKey(key func(*httpserver.Call) (string, error)) func(*httpserver.Call) (access.Object, error) {
 	return func(c *httpserver.Call) (access.Object, error) {
 		if len(c.Caller.Pools) == 0 {

@@ -26,7 +26,7 @@ func pauseOf(p *fsmpb.Pause) wire.Pause {
 	}
 }
 
-// pauses are those that can stop keys of the caller.
+// pauses lists the pauses that can stop keys of the caller.
 func pauses(c *httpserver.Call, view *fsm.View) wire.Pauses {
 	list := wire.Pauses{Pauses: []wire.Pause{}}
 	for p := range view.Pauses() {
@@ -54,7 +54,8 @@ func listPauses(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(pauses(c, c.View)), nil
 }
 
-// MayPause denies keys to callers that are limited to namespaces: the pause would follow a key to its next holder.
+// MayPause reports whether the caller may pause a target. A caller that is limited to namespaces may not pause single keys,
+// because the pause would stay with a key when it moves to its next holder.
 func MayPause(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 	switch t.GetScope() {
 	case fsmpb.PauseTarget_SCOPE_POD:
@@ -105,13 +106,14 @@ func denyPause(c *httpserver.Call, t *fsmpb.PauseTarget) error {
 	return c.DenyAccess("the pause of " + problem.Quote(fsm.TargetName(t)))
 }
 
-// limitsPodPauses reports whether the caller's pauses of pods apply to its own pools only. The pause of a pod covers every
-// later UID of its name, which may be a pod of another owner.
+// limitsPodPauses reports whether the caller's pauses of pods apply only to keys of the caller's own pools. That is needed
+// because the pause of a pod covers every later pod with the same name, which may belong to another owner.
 func limitsPodPauses(c access.Caller, view *fsm.View) bool {
 	return len(c.Pools) > 0 && view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel
 }
 
-// targetsToPause checks the caller's access to the named targets, and narrows those of pods to its pools.
+// targetsToPause checks the caller's access to the named targets. For a caller that is limited to pools, it replaces each
+// pod by one target for each pool of that pod.
 func targetsToPause(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*fsmpb.PauseTarget, err error) {
 	view := c.Node().View()
 	for _, t := range named {
@@ -136,7 +138,8 @@ func MayResume(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 	return MayPause(c, view, t) && (!inEveryPool || !limitsPodPauses(c, view))
 }
 
-// targetsToResume checks the caller's access to the named targets. A pod stands for all of its pauses that the caller can end.
+// targetsToResume checks the caller's access to the named targets. Naming a pod selects all pauses of that pod that the
+// caller can end.
 func targetsToResume(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*fsmpb.PauseTarget, err error) {
 	view := c.Node().View()
 	inPools := make(map[string][]*fsmpb.PauseTarget)
@@ -180,7 +183,8 @@ func pauseSigning(c *httpserver.Call, body wire.PauseRequest) (httpserver.Answer
 	return httpserver.OK(answer), nil
 }
 
-// Unstoppable counts the keys of the targets whose keystores a pod may still use, and names some of these pods.
+// Unstoppable counts the targets' keys that a pause cannot stop, because a pod may still have their keystores. It also names
+// some of these pods.
 func Unstoppable(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods []string) {
 	const maxNamed = 20
 	named := make(map[string]bool, len(targets))

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// Reasons for pending requests, besides the codes of [fsmpb.DepositStatus].
+// These are the reasons why a request is pending, besides the codes of [fsmpb.DepositStatus].
 const (
 	reasonOtherUID    = "other-uid"
 	reasonSeedMissing = "seed-missing"
@@ -38,7 +38,8 @@ func pending(view *fsm.View, body allocationBody) wire.PendingAllocation {
 	return p
 }
 
-// awaitsConfirmation reports whether keys from outside could be used, if an operator confirmed that they are stopped.
+// awaitsConfirmation reports whether there are imported or adopted keys that wait for an operator to confirm that no other
+// validator uses them.
 func awaitsConfirmation(view *fsm.View) bool {
 	for k := range view.QuarantinedWithoutPod() {
 		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
@@ -75,8 +76,8 @@ func PendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
 	return p
 }
 
-// superseded is for a request that was withdrawn, or taken over by another UID of the pod, between
-// command and answer.
+// superseded describes a request that was withdrawn, or replaced by that of another UID of the pod, between the command and
+// the answer.
 func superseded(view *fsm.View, body allocationBody, r *fsmpb.Request) wire.PendingAllocation {
 	p := wire.PendingAllocation{
 		ClusterID: view.Meta().GetClusterId(),
@@ -93,8 +94,8 @@ func superseded(view *fsm.View, body allocationBody, r *fsmpb.Request) wire.Pend
 	return p
 }
 
-// reasonCode returns the reason that needs action first. Its cost does not depend on the number of
-// keys.
+// reasonCode returns why a request is pending. Of several reasons, it returns the one that must be resolved first. Its cost
+// does not depend on the number of keys.
 func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 	lacks := len(r.GetReserved()) < int(r.GetWant())
 	status := view.DepositStatus().GetCode()
@@ -109,7 +110,8 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 		return reasonQuarantine
 	case lacks && view.Secret(fsm.SecretSeed) == nil:
 		return reasonSeedMissing
-	case status != "" && status != reasonSeedMissing: // the state machine decides that one
+	// Whether the seed is missing was decided above, from the state itself.
+	case status != "" && status != reasonSeedMissing:
 		return status
 	case lacks:
 		return reasonGenerating
@@ -175,7 +177,8 @@ func otherUID(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 		a.GetPod().GetUid(), format.Plural(len(a.GetKeys()), "key"))
 }
 
-// retryAfter is longer if only a person or the chain can help.
+// retryAfter returns how long the client should wait before it asks again. The wait is longer for reasons that take a person
+// or a long time to end.
 func retryAfter(p wire.PendingAllocation) time.Duration {
 	switch p.Reason.Code {
 	case reasonGenerating, reasonDepositing, reasonOtherUID:

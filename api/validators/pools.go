@@ -19,10 +19,11 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// maxMove is the most keys of one move.
+// maxMove is the maximum number of keys that one request can move.
 const maxMove = 1000
 
-// namedPool is empty for the pool default, as in commands and answers.
+// namedPool returns "" for the default pool, which is how commands and answers refer to it. It returns other names
+// unchanged.
 func namedPool(name string) string {
 	if name == fsm.DefaultPool {
 		return ""
@@ -51,7 +52,8 @@ func (s *Service) listPools(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.PoolList{Pools: s.Pools(c.View, c.Caller, c.Shares(), c.Shares().Coverage())}), nil
 }
 
-// Pools returns the pools that the caller has, by name after the pool default. Coverage is what the leader has reported.
+// Pools returns the pools that the caller has: first the default pool, then the others by name. coverage is the leader's
+// report on how well pods serve the shared pools.
 func (s *Service) Pools(view *fsm.View, caller access.Caller, all *shares.Shares, coverage []shares.Coverage) []wire.Pool {
 	list := []wire.Pool{}
 	counts := s.poolCounts.of(view)
@@ -76,7 +78,7 @@ func (s *Service) answerPool(c *httpserver.Call, view *fsm.View, warnings []stri
 	return httpserver.OK(pool), nil
 }
 
-// poolOf gets nil for the pool default.
+// poolOf converts a pool to its form in the API. A nil pool means the default pool.
 func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, all *shares.Shares, coverage []shares.Coverage) wire.Pool {
 	w := wire.Pool{Name: pool.GetName(), Keys: map[string]int64{}, CountedKeys: httpserver.Int(pool.GetCounted())}
 	w.ExitsToday = view.ExitsToday(pool.GetId())
@@ -117,17 +119,18 @@ func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, al
 	return w
 }
 
-// keysByPool has the numbers of keys by state.
+// keysByPool maps a pool's ID to the number of its keys in each state.
 type keysByPool map[uint32]map[string]int64
 
-// poolCounts needs a scan of all keys. That of a large cluster is reused like a census.
+// poolCounts counts the keys of each pool, which needs a scan of all keys. In a large cluster the result is reused for a
+// while: see censusReuse.
 type poolCounts struct {
 	mu     sync.Mutex
 	counts keysByPool
 	until  time.Time
 }
 
-// of returns nil if there are no named pools. Callers must not change the result.
+// of returns the counts, or nil if there are no named pools. Callers must not modify the result.
 func (p *poolCounts) of(view *fsm.View) keysByPool {
 	const fewKeys = 5000
 	p.mu.Lock()
@@ -197,7 +200,9 @@ func checkPoolName(name string) error {
 	return nil
 }
 
-// checkPayer tells an admin at once what the leader checks before each deposit. A pool keeps its address when the flags change.
+// checkPayer rejects a pool whose deposits the cluster would refuse to pay. The leader checks the same before each deposit,
+// but this way the admin learns of it at once. An unchanged withdrawal address is accepted, even if the servers' flags no
+// longer allow it.
 func (s *Service) checkPayer(settings, old *fsmpb.PoolSettings) error {
 	switch address := settings.GetWithdrawalAddress(); {
 	case settings.GetExternal(), !old.GetExternal() && bytes.Equal(old.GetWithdrawalAddress(), address):
@@ -240,12 +245,12 @@ func moveKeys(c *httpserver.Call, body wire.KeyMove) (httpserver.Answer, error) 
 		return httpserver.Answer{}, err
 	}
 	if dryRun {
-		return foreseeMove(c, move)
+		return previewMove(c, move)
 	}
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_MoveKeys{MoveKeys: move}})
 }
 
-func foreseeMove(c *httpserver.Call, move *fsmpb.MoveKeys) (httpserver.Answer, error) {
+func previewMove(c *httpserver.Call, move *fsmpb.MoveKeys) (httpserver.Answer, error) {
 	if err := c.Barrier(); err != nil {
 		return httpserver.Answer{}, err
 	}

@@ -37,7 +37,7 @@ func specOf(s *fsmpb.PoolSettings) wire.PoolSpec {
 	return spec
 }
 
-// settingsOf returns the first invalid field as an error.
+// settingsOf converts a pool's spec to its settings. Its error names the first invalid field.
 func settingsOf(spec wire.PoolSpec) (*fsmpb.PoolSettings, error) {
 	if err := cmp.Or(checkNamespaces(spec.Namespaces), checkNumbers(spec)); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (s *Service) checkRecipients(settings *fsmpb.PoolSettings) error {
 	return nil
 }
 
-// addressError does not repeat a value that is long enough to be a secret key.
+// addressError describes an invalid address. It does not repeat a value that is long enough to be a secret key.
 func addressError(text string, err error) string {
 	if len(text) > 50 {
 		return "expected 0x and 40 hexadecimal digits"

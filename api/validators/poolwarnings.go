@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// amountWarnings warns of deposits that activate no validator. A first deposit of 1 ETH is usual if another party pays and
-// the credentials are compounding: Lido's stVaults add the rest as a top-up.
+// amountWarnings warns if a deposit is too small to activate a validator. It does not warn about 1 ETH if another party pays
+// and the credentials are compounding, because Lido's stVaults start that way and add the rest as a top-up.
 func amountWarnings(s *fsmpb.PoolSettings) []string {
 	predeposit := s.GetExternal() && s.GetCompounding() && s.GetAmountGwei() == validator.MinDepositGwei
 	if s.GetAmountGwei() >= validator.ActivationGwei || predeposit {
@@ -24,7 +24,7 @@ func amountWarnings(s *fsmpb.PoolSettings) []string {
 		float64(s.GetAmountGwei())/float64(validator.GweiPerETH))}
 }
 
-// changeWarnings names the effects of new settings on what a pool has already. The pool is nil if it is new.
+// changeWarnings describes how new settings affect the existing keys and pods of a pool. The pool is nil if it is new.
 func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
 	if pool == nil {
 		return nil

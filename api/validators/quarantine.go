@@ -21,12 +21,12 @@ func restOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Rest {
 
 func restCode(a *fsmpb.Allocation) string {
 	if a.GetCode() == "" {
-		return released // older versions did not store it
+		return released // Older versions did not store the code.
 	}
 	return a.GetCode()
 }
 
-// deletionOf returns why a pod that is being deleted still holds its keys, else zero.
+// deletionOf returns why a pod that is being deleted still holds its keys. For other pods it returns the zero value.
 func deletionOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Rest {
 	if a.GetCode() == "" {
 		return wire.Rest{}
@@ -34,7 +34,7 @@ func deletionOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Rest {
 	return wire.Rest{Code: a.GetCode(), Detail: a.GetDetail(), EndedBy: endings(m, a)}
 }
 
-// RestsUntil describes what ends the quarantine of an allocation, to follow "until".
+// RestsUntil describes what ends the quarantine of an allocation, in words that can follow "until".
 func RestsUntil(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	if a.GetProof() == nil && a.GetCode() == podproof.CodeRestored {
 		return strings.Join(endings(m, a), ", or ")
@@ -45,8 +45,7 @@ func RestsUntil(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	return endings(m, a)[0] + " have passed; proof by " + a.GetProof().GetBy()
 }
 
-// endings are what would end a quarantine, the most likely first. Events and the log use the same
-// texts.
+// endings lists the events that would end a quarantine, the most likely first. Events and the log use the same texts.
 func endings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 	left := func(at uint64) time.Duration {
 		return (time.Duration(httpserver.Int(at-min(at, m.GetClusterTimeMs()))) * time.Millisecond).Round(time.Second)
@@ -65,7 +64,7 @@ func endings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 	return podproof.EndedBy(restCode(a), h)
 }
 
-// proofOf is zero, and omitted, without a proof.
+// proofOf converts a proof to its form in the API. For nil it returns the zero value, which JSON omits.
 func proofOf(p *fsmpb.Proof) wire.Proof {
 	if p == nil {
 		return wire.Proof{}

@@ -13,17 +13,18 @@ import (
 type reading struct{ *httpserver.Call }
 
 // filter returns the matching rows.
-func filter[T any](all iter.Seq[T], fits func(T) bool) iter.Seq[T] {
+func filter[T any](all iter.Seq[T], matches func(T) bool) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for row := range all {
-			if fits(row) && !yield(row) {
+			if matches(row) && !yield(row) {
 				return
 			}
 		}
 	}
 }
 
-// ofKnownPool rejects a filter for a pool that does not exist, whose empty answer would mislead.
+// ofKnownPool wraps a handler, and rejects the parameter pool if the caller may not use that pool or if it does not exist.
+// An empty answer would be misleading.
 func ofKnownPool(handle func(*httpserver.Call) (httpserver.Answer, error)) func(*httpserver.Call) (httpserver.Answer, error) {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
 		if pool := c.Query.Get("pool"); pool != "" && !c.Caller.InPool(pool) {
@@ -43,7 +44,7 @@ func (r reading) inPool(id uint32) bool {
 	return pool == "" || pool == r.View.PoolName(id)
 }
 
-// allocations includes the shares of shared pools.
+// allocations iterates over the allocations that the caller can read, including the pods' shares of shared pools.
 func (r reading) allocations() iter.Seq[*fsmpb.Allocation] {
 	return filter(r.Shares().Holdings(r.View), func(a *fsmpb.Allocation) bool {
 		return r.inPool(a.GetPool()) && r.Caller.Sees(a.GetPod().GetNamespace(), a.GetPod().GetName())
@@ -54,7 +55,7 @@ func (r reading) keys(from []byte) iter.Seq[*fsmpb.Key] { return filter(r.View.K
 
 func (r reading) shows(k *fsmpb.Key) bool { return r.inPool(fsm.PoolID(k)) && r.Caller.SeesKey(k) }
 
-// key is nil if the caller cannot read it.
+// key returns a key, or nil if it does not exist or the caller cannot read it.
 func (r reading) key(pubkey []byte) *fsmpb.Key {
 	if k := r.View.Key(pubkey); k != nil && r.shows(k) {
 		return k
@@ -66,7 +67,7 @@ func (r reading) deposits(from []byte) iter.Seq[*fsmpb.Deposit] {
 	return filter(r.View.Deposits(from), func(d *fsmpb.Deposit) bool { return r.key(d.GetPubkey()) != nil })
 }
 
-// deposit is nil if the caller cannot read it.
+// deposit returns a key's deposit, or nil if there is none or the caller cannot read it.
 func (r reading) deposit(pubkey []byte) *fsmpb.Deposit {
 	if r.key(pubkey) == nil {
 		return nil
@@ -74,7 +75,8 @@ func (r reading) deposit(pubkey []byte) *fsmpb.Deposit {
 	return r.View.Deposit(pubkey)
 }
 
-// keyCounts uses the stored counts for the whole cluster, and counts for limited callers.
+// keyCounts returns the number of keys in each state. For the whole cluster it uses the stored counts. Otherwise it scans
+// the keys.
 func (r reading) keyCounts() map[string]int64 {
 	counts := keyCounts(r.View.Meta())
 	if r.seesAll() {

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
-// Conversions from the state to answers. They contain no secrets.
+// This file converts records of the state to answers. None of these answers contains a secret.
 
 func allocationOf(view *fsm.View, a *fsmpb.Allocation) wire.Allocation {
 	m := view.Meta()
@@ -78,7 +78,7 @@ func depositState(s fsmpb.DepositState) string {
 	return strings.ToLower(strings.TrimPrefix(s.String(), "DEPOSIT_STATE_"))
 }
 
-// keyCounts names the counts of the state; index 0 is unused.
+// keyCounts returns the stored key counts by the name of their state. Index 0 of the stored counts is unused.
 func keyCounts(m *fsmpb.Meta) map[string]int64 {
 	counts := make(map[string]int64)
 	for state, n := range m.GetKeyCounts() {
@@ -151,7 +151,7 @@ func accountsOf(accounts iter.Seq[*fsmpb.Account]) []wire.FundingAccount {
 	return all
 }
 
-// waitingOf is why deposits wait, else zero.
+// waitingOf returns why deposits wait, or the zero value if they do not.
 func waitingOf(s *fsmpb.DepositStatus) wire.Reason {
 	if s.GetCode() == "" {
 		return wire.Reason{}

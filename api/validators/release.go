@@ -7,7 +7,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// release releases a pod's keys. Only this file decides what counts as proof of termination.
+// release releases a pod's keys. [Service.proof] decides whether the release counts as proof of termination.
 func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	body, confirmed, err := releaseBody(c)
 	if err != nil {
@@ -20,8 +20,8 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: body}})
 }
 
-// releaseBody requires the UID for a confirmation. Otherwise a repeated request with a new fence
-// would confirm the stop of the next pod with this name.
+// releaseBody builds the command from the request. A confirmation that the pod is stopped must name the pod's UID. Otherwise
+// a client that repeats the request with a newer fencing token would confirm the stop of the next pod with this name.
 func releaseBody(c *httpserver.Call) (body *fsmpb.Release, confirmed bool, err error) {
 	body = &fsmpb.Release{}
 	body.Namespace = c.Object.Namespace
@@ -38,7 +38,7 @@ func releaseBody(c *httpserver.Call) (body *fsmpb.Release, confirmed bool, err e
 	return body, confirmed, nil
 }
 
-// proof is nil without evidence.
+// proof returns the proof of termination that a release provides, or nil if it provides none.
 func (s *Service) proof(by access.Caller, confirmed bool) *fsmpb.Proof {
 	switch {
 	case confirmed:

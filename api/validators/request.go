@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Limits how often a pod can get the same keys: each disclosure is an audit record. Each new fence
-// has its own limit.
+// These constants limit how often a pod can get the same keys, because each disclosure adds an audit record. The limit
+// starts afresh with each new fencing token.
 const (
 	repeatsPerSecond = 0.2
 	repeatsBurst     = 60
@@ -30,7 +30,8 @@ func (b *allocationBody) pod() *fsmpb.Pod {
 	return &fsmpb.Pod{Namespace: b.Namespace, Name: b.Pod, Uid: b.PodUID}
 }
 
-// podOfBody is the pod of the request. A pod can omit its own name.
+// podOfBody returns the pod that the request body names. If the caller is a pod, its own namespace, name and UID fill in
+// those that the body omits.
 func podOfBody(c *httpserver.Call) (access.Object, error) {
 	body, err := httpserver.Body[allocationBody](c)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 // maxReason limits the reason in bytes.
 const maxReason = 256
 
-// retireKey retires a key permanently. The state machine checks whether it is in use, so no pod can
-// get it in between.
+// retireKey retires a key permanently. The state machine checks whether the key is in use, so no pod can get the key between
+// that check and the retirement.
 func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, error) {
 	pubkey, err := pathPubkey(c)
 	if err != nil {
@@ -36,9 +36,9 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 	return httpserver.OK(keyOf(c.Node().View(), c.Node().View().Key(pubkey))), nil
 }
 
-// checkCopies refuses to retire a key whose secret the mnemonic cannot restore. Such a key is
-// imported from its first log entry on, so the result of this check stays valid until the command is
-// applied. The state machine does not check it, because older members would decide differently.
+// checkCopies refuses to retire an imported key, because the mnemonic cannot restore its secret. Such a key is marked as
+// imported from its first log entry on, so the result stays valid until the command is applied. The state machine cannot
+// make this check, because members with an older version would decide differently.
 func checkCopies(c *httpserver.Call, pubkey []byte) error {
 	if err := c.Barrier(); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 )
 
-// Access by pod.
+// These are the access rules of the routes about pods, and of those whose handlers check the caller's limits themselves.
 var (
 	allocators = httpserver.Access{
 		Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RolePod}}, Object: podOfBody,
@@ -38,7 +38,7 @@ func (s *Service) Routes() []httpserver.Route {
 	)
 	admins := httpserver.Access{Rule: access.Admins}
 	changers := httpserver.Access{Rule: access.Changers}
-	// Callers that are limited to pools can do these for their keys.
+	// A caller that is limited to pools can use the routes with these rules for the keys of its pools.
 	keyChangers := httpserver.Access{Rule: access.Changers, Object: poolOfKey(func(c *httpserver.Call) (string, error) {
 		return c.Param("pubkey"), nil
 	})}

@@ -22,7 +22,7 @@ var stakeKinds = map[wire.StakeOperationKind]fsmpb.StakeOperation_Kind{
 	wire.StakeOperationKindConsolidation: fsmpb.StakeOperation_KIND_CONSOLIDATION,
 }
 
-// previewStake answers with what an operation means, and its transaction for a wallet.
+// previewStake answers with the consequences of a stake operation, and with the transaction that a wallet would send for it.
 func (s *Service) previewStake(c *httpserver.Call, body wire.StakeOperation) (httpserver.Answer, error) {
 	op, err := parseOperation(body)
 	if err != nil {
@@ -74,7 +74,7 @@ func parseOperation(body wire.StakeOperation) (op *fsmpb.StakeOperation, err err
 	return op, err
 }
 
-// checkStake returns the validator of an operation that is possible.
+// checkStake checks that an operation is possible, and returns its validator and any warnings.
 func (s *Service) checkStake(c *httpserver.Call, op *fsmpb.StakeOperation) (v stake.Validator, warnings []string, err error) {
 	if s.cfg.Stakes == nil {
 		return v, nil, problem.New(problem.WrongState, "the servers have no execution client: start them with --execution-rpc")
@@ -119,7 +119,8 @@ func (s *Service) checkQueues(c *httpserver.Call, op *fsmpb.StakeOperation) erro
 	return nil
 }
 
-// stakeOf returns the validator of a key by the beacon chain, else by the cluster's records.
+// stakeOf returns the validator of a key as the beacon chain has it. If there is no beacon node, or the chain does not know
+// the key yet, it uses the cluster's records.
 func (s *Service) stakeOf(c *httpserver.Call, key []byte) (stake.Validator, error) {
 	view := c.Node().View()
 	pubkey := validator.PublicKey(key)

@@ -21,14 +21,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Sources of proof of termination, besides operators.
+// These are the values of Config.Witness, which names the source of proof of termination. An operator's confirmation counts
+// as proof with each of them.
 const (
-	// WitnessNone: no source, so a release by the caller is the proof.
+	// WitnessNone means that there is no source, so the caller's release itself counts as proof.
 	WitnessNone = "none"
-	// WitnessOperator: released keys are quarantined until an operator confirms the stop.
+	// WitnessOperator keeps released keys in quarantine until an operator confirms the stop.
 	WitnessOperator = "operator"
-	// WitnessKubernetes: released keys are quarantined until Kubernetes shows the termination, or
-	// an operator confirms it.
+	// WitnessKubernetes keeps released keys in quarantine until Kubernetes shows the termination, or an operator confirms it.
 	WitnessKubernetes = "kubernetes"
 )
 
@@ -66,7 +66,7 @@ type Config struct {
 	Sealer Sealer
 	// MaxKeysPerPod limits the keys of one pod; 0 is [DefaultMaxKeysPerPod].
 	MaxKeysPerPod int
-	// PoolOnly rejects requests that the pool cannot fill, because no new deposits are made.
+	// PoolOnly rejects requests for which there are not enough free keys. It is set if the cluster makes no new deposits.
 	PoolOnly bool
 	// Witness is [WitnessNone], [WitnessOperator] or [WitnessKubernetes].
 	Witness string
@@ -74,28 +74,28 @@ type Config struct {
 	RestAfterProof time.Duration
 	// LeaseDuration is in cluster time; 0 disables leases.
 	LeaseDuration time.Duration
-	// Chain is the beacon chain; nil disables slashing protection data.
+	// Chain has the parameters of the beacon chain. If it is nil, slashing protection data and exits are unavailable.
 	Chain *Chain
-	// Beacon submits voluntary exits; nil without a beacon node.
+	// Beacon looks validators up and submits voluntary exits. It is nil without a beacon node.
 	Beacon BeaconNode
 	// MaxExitsPerDay limits the validators of each pool whose exit is signed or requested within 24 hours; 0 is no limit.
 	MaxExitsPerDay uint32
 	// RefusedExits collects what the ejector's webhook refuses. It can be nil.
 	RefusedExits *RefusedExits
-	// KeyDuties returns what the chain saw of a validator. It is nil without a beacon node; else confirmed keys stay in
-	// quarantine until the chain shows no activity.
+	// KeyDuties returns a validator's duties as the chain recorded them. It is nil without a beacon node. If it is set, a key
+	// whose stop an operator has confirmed stays in quarantine until the chain shows no activity for it.
 	KeyDuties func(index uint64) (beacon.KeyDuties, bool)
-	// QueueObstacle returns why the beacon chain now ignores all requests of this kind, or "". It is
-	// nil without a beacon node.
+	// QueueObstacle returns why the beacon chain would now ignore every request of the operation's kind, or "" if it would not.
+	// It is nil without a beacon node.
 	QueueObstacle func(context.Context, *fsmpb.StakeOperation) (string, error)
-	// JustifiedEpoch returns the source of attestations in the epoch that begins with a slot. It is
-	// nil without a beacon node.
+	// JustifiedEpoch returns the source epoch of attestations in the epoch that begins with firstSlot. It is nil without a
+	// beacon node.
 	JustifiedEpoch func(ctx context.Context, firstSlot uint64) (uint64, error)
-	// MissingDeposits returns the keys without a deposit; nil without an execution client.
+	// MissingDeposits returns those of the keys that have no deposit. It is nil without an execution client.
 	MissingDeposits func(context.Context, []validator.PublicKey) ([]validator.PublicKey, error)
-	// Stakes checks top-ups, withdrawals and consolidations; nil without an execution client.
+	// Stakes checks top-ups, withdrawals and consolidations. It is nil without an execution client.
 	Stakes *stake.Planner
-	// DefaultPool shows the servers' flags.
+	// DefaultPool has the settings of the default pool, which come from the servers' flags. They are only displayed.
 	DefaultPool wire.PoolSpec
 	// AssignmentsPublic allows requests to /assignments without authentication.
 	AssignmentsPublic bool
@@ -129,7 +129,7 @@ type Service struct {
 	offered       offeredKeys
 }
 
-// New also registers the metrics of validator keys.
+// New creates the service and registers the metrics of validator keys.
 func New(cfg Config, server httpserver.Config) (*Service, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err

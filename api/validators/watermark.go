@@ -15,14 +15,14 @@ import (
 type Chain struct {
 	GenesisTime           time.Time
 	GenesisValidatorsRoot [32]byte
-	// CapellaForkVersion is for exits; zero if unknown.
+	// CapellaForkVersion is the fork version with which exits are signed. It is zero if it is unknown.
 	CapellaForkVersion [4]byte
 	SecondsPerSlot     int64
 	SlotsPerEpoch      int64
 }
 
-// watermarkMargin is the number of slots by which the clock that timed the proof of termination can
-// be behind the clock of the old holder.
+// watermarkMargin is added to the slot of a proof of termination, in slots. It allows for the clock that timed the proof
+// being behind the clock of the previous holder.
 const watermarkMargin = 2
 
 // slotAt is the slot at a time, 0 before the genesis.
@@ -30,8 +30,9 @@ func (c Chain) slotAt(t time.Time) int64 {
 	return max(0, int64(t.Sub(c.GenesisTime)/time.Second)/c.SecondsPerSlot)
 }
 
-// signedUntil is a slot whose low watermark covers everything in the history: the block, the target
-// epoch, and the source epoch, for which the watermark has the epoch before the slot's.
+// signedUntil returns a slot whose low watermark covers the block, the target epoch and the source epoch in a history. The
+// watermark of a slot has the previous epoch as its source, so the slot must be at least one epoch after the history's
+// source.
 func (c Chain) signedUntil(h *fsmpb.SigningHistory) int64 {
 	last := h.GetAttestation()
 	epoch := last.GetTarget()
@@ -41,8 +42,8 @@ func (c Chain) signedUntil(h *fsmpb.SigningHistory) int64 {
 	return max(httpserver.Int(h.GetBlock().GetSlot()), httpserver.Int(epoch)*c.SlotsPerEpoch)
 }
 
-// signedRecently reports whether the remote signer used keys of the allocation in this epoch or the
-// one before. A validator client that imports no low watermarks must not have them yet.
+// signedRecently reports whether the keystores must be withheld because the remote signer used one of the keys in this epoch
+// or the one before. That applies only to a validator client that imports no low watermarks.
 func (s *Service) signedRecently(view *fsm.View, body allocationBody, a *fsmpb.Allocation) bool {
 	if body.Recipient == nil || body.SlashingProtection || s.cfg.Chain == nil || a.GetRemote() {
 		return false
@@ -75,9 +76,10 @@ func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Alloc
 // justifiedTimeout limits how long a beacon node delays an allocation.
 const justifiedTimeout = 2 * time.Second
 
-// sourceEpoch returns the highest source that earlier holders signed up to a slot: the justified epoch,
-// or one in the keys' histories. It is nil if that is unknown; the holder then assumes the highest
-// possible one, which is safe, but stops its attestations while the chain justifies no epoch.
+// sourceEpoch returns the highest source epoch that earlier holders can have signed up to a slot. That is the justified
+// epoch, or a higher source in the keys' histories. It returns nil if the justified epoch is unknown. The holder then
+// assumes the highest possible source, which is safe, but stops its attestations for as long as the chain justifies no
+// epoch.
 func (s *Service) sourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.Allocation, slot int64) *int64 {
 	if s.cfg.JustifiedEpoch == nil {
 		return nil
@@ -86,7 +88,7 @@ func (s *Service) sourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.Allo
 	defer cancel()
 	source, err := s.cfg.JustifiedEpoch(ctx, uint64(slot-slot%s.cfg.Chain.SlotsPerEpoch)) //nolint:gosec // not negative
 	if err != nil {
-		return nil // the controller for exits logs and measures failures of the beacon node
+		return nil // The controller for exits logs and measures failures of the beacon node.
 	}
 	for _, pubkey := range a.GetKeys() {
 		source = max(source, view.SigningHistory(pubkey).GetAttestation().GetSource())

@@ -15,8 +15,8 @@ var recentlySigned = wire.Reason{
 	Detail: "the remote signer used these keys in this epoch or the one before: wait, or request slashing protection",
 }
 
-// withheldKeystores returns why a request for keystores cannot succeed now. It is checked before a command is proposed,
-// so that a pod which waits for the end of a pause takes no keys, causes no deposit, and fills no log.
+// withheldKeystores returns why a request for keystores cannot succeed now, or nil if it can. It is called before a command
+// is proposed, so that a pod which waits for the end of a pause takes no keys, causes no deposit and adds no log entries.
 func withheldKeystores(view *fsm.View, body allocationBody) *fsm.Refusal {
 	if body.Recipient == nil {
 		return nil
@@ -30,7 +30,8 @@ func withheldKeystores(view *fsm.View, body allocationBody) *fsm.Refusal {
 	return nil
 }
 
-// answerWithheld lets the pod wait if the reason can end without a change of the pod.
+// answerWithheld answers a request whose keystores are withheld. It tells the pod to wait if the reason is a pause or a
+// quarantine, which can end without any action by the pod. Other refusals are errors.
 func answerWithheld(view *fsm.View, body allocationBody, refusal *fsm.Refusal) (httpserver.Answer, error) {
 	reason := wire.Reason{Detail: refusaltext.Of(refusal.Detail)}
 	switch refusal.Code { //nolint:exhaustive // The other codes are errors.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// KEMs (RFC 9180 and the IANA HPKE registry) of recipients.
+// These are the key encapsulation mechanisms that a recipient can use (RFC 9180 and the IANA HPKE registry).
 const (
 	KEMX25519         RecipientKem = 0x0020
 	KEMMLKEM768X25519 RecipientKem = 0x647a
@@ -33,9 +33,8 @@ func NewRecipient(kem RecipientKem) (hpke.PrivateKey, Recipient, error) {
 	return private, Recipient{Kem: kem, Key: private.PublicKey().Bytes()}, nil
 }
 
-// Check reports whether messages can be encrypted for the recipient; its error wraps
-// [ErrRecipient]. It encrypts an empty message, because some keys are valid but unusable, such as
-// points of X25519 of low order (RFC 7748, section 6.1).
+// Check returns an error that wraps [ErrRecipient] if no message can be encrypted for the recipient. It tries to encrypt an
+// empty message, because some well-formed keys are unusable, such as X25519 points of low order (RFC 7748, section 6.1).
 func (r Recipient) Check() error {
 	if _, err := r.Seal(nil, nil); err != nil {
 		if errors.Is(err, ErrRecipient) {

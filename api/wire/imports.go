@@ -9,12 +9,12 @@ import (
 // MaxImport is the maximum number of keys in one import.
 const MaxImport = 1000
 
-// Lengths in bytes of a key in the plaintext of [SealedKeys].Sealed: the compressed BLS public key,
-// then the secret key, big endian.
+// In the plaintext of [SealedKeys].Sealed, each key consists of the compressed BLS public key, followed by the secret key in
+// big-endian order. These are their lengths in bytes.
 const (
 	importPubkey = 48
 	importSecret = 32
-	// ImportRecord is the sum of both.
+	// ImportRecord is the length of one key in the plaintext.
 	ImportRecord = importPubkey + importSecret
 )
 
@@ -26,8 +26,8 @@ func ImportInfo(clusterID string) []byte {
 	return lengthPrefixed("keysteward/v1/import-keys", clusterID)
 }
 
-// AppendImport appends a key to a plaintext, which the caller clears. With [ImportRecord] bytes of
-// spare capacity, no copy of the secret remains in memory.
+// AppendImport appends a key to a plaintext, which the caller must clear afterward. The plaintext should have [ImportRecord]
+// bytes of spare capacity. Otherwise it is reallocated, and copies of secrets remain in memory.
 func AppendImport(plaintext []byte, pubkey [importPubkey]byte, secret []byte) ([]byte, error) {
 	if len(secret) != importSecret {
 		return plaintext, fmt.Errorf("%w: a secret of %d bytes", ErrImport, len(secret))

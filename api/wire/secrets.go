@@ -8,9 +8,9 @@ import (
 
 // AllocationSecrets is the plaintext of [Allocation].Secrets.
 type AllocationSecrets struct {
-	// Fence of the allocation; clients reject a lower one than they have seen.
+	// Fence is the allocation's fencing token. Clients reject one that is lower than one they have seen.
 	Fence int64 `json:"fence"`
-	// Keys in the order of the allocation.
+	// Keys has the keys in the same order as the allocation.
 	Keys []KeySecret `json:"keys"`
 }
 
@@ -59,7 +59,7 @@ func (s AllocationSecrets) MarshalJSON() ([]byte, error) { return json.Marshal(s
 
 // Encode returns the plaintext to encrypt. The caller clears it.
 func (s AllocationSecrets) Encode() ([]byte, error) {
-	type bareKey KeySecret // without the methods that redact
+	type bareKey KeySecret // bareKey lacks the methods that redact the secret.
 	bare := struct {
 		Fence int64     `json:"fence"`
 		Keys  []bareKey `json:"keys"`

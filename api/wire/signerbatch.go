@@ -1,17 +1,17 @@
 package wire
 
-// Between signer-proxy and the signer's port: several signing requests in one POST, as a JSON list of [BatchedRequest].
-// The answer lists a [BatchedAnswer] for each, in the same order.
+// A batch lets signer-proxy send several signing requests to the signer's port in one POST, as a JSON list of
+// [BatchedRequest]. The answer has one [BatchedAnswer] for each request, in the same order.
 const (
 	SignerBatchPath = "/keysteward/v1/sign"
-	// SignerBatchHeader is in the answers of nodes that have that path.
+	// SignerBatchHeader is set in the answers of nodes that accept batches.
 	SignerBatchHeader = "Keysteward-Batches"
-	// MaxSignerBatch is the largest number of requests.
+	// MaxSignerBatch is the maximum number of requests in a batch.
 	MaxSignerBatch = 64
 )
 
-// SignerGreeting is a query of /upcheck at the signer's port. The node then verifies the caller's token ahead of its signing
-// requests, and does not tell the result.
+// SignerGreeting is a query string for /upcheck on the signer's port. It makes the node verify the caller's token ahead of
+// the caller's signing requests. The answer does not reveal the result.
 const SignerGreeting = "verify-token"
 
 // BatchedRequest stands for a POST to /api/v1/eth2/sign/KEY.
@@ -22,7 +22,7 @@ type BatchedRequest struct {
 	Body []byte `json:"body,omitempty"`
 }
 
-// BatchedAnswer is what that request would have been answered.
+// BatchedAnswer is the answer that a [BatchedRequest] would have got as a separate request.
 type BatchedAnswer struct {
 	Status      int    `json:"status"`
 	ContentType string `json:"contentType"`
