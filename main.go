@@ -13,15 +13,15 @@ import (
 	"github.com/keysteward/keysteward/node/harden"
 )
 
-// version is set by the linker: -ldflags "-X main.version=…". Without it the program tells the
-// version that Go recorded.
+// version is set by the linker: -ldflags "-X main.version=…". If it is empty, the program reports the version that Go
+// recorded.
 var version string
 
 func main() {
 	if err := harden.Process(); err != nil {
 		fmt.Fprintln(os.Stderr, "keysteward: warning:", err)
 	}
-	// client-go would log to standard error. This is not safe once other goroutines use it.
+	// This silences client-go, which would log to standard error. The logger must be set before other goroutines use it.
 	klog.SetLogger(klog.Logger{})
 	version := cli.ProgramVersion(version)
 	root := cli.New(version)

@@ -48,7 +48,8 @@ func New(cfg Config) (*httpserver.Server, error) {
 	return s, err
 }
 
-// NewWithHolders is [New] for a node with a remote signer, which has the same callers.
+// NewWithHolders is like [New], and also returns the authenticator for the remote signer, which accepts the same credentials
+// as the API.
 func NewWithHolders(cfg Config) (*httpserver.Server, *access.Holders, error) {
 	s, gate, err := newAPI(cfg)
 	if err != nil {

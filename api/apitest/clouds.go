@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/apiresources"
 )
 
-// Mask replaces encryption; applied twice, it returns the secret.
+// Mask stands in for encryption. Applying it twice returns the original bytes.
 func Mask(b []byte) []byte {
 	masked := make([]byte, len(b))
 	for i := range b {
@@ -20,7 +20,7 @@ func Mask(b []byte) []byte {
 
 // CloudSecrets stores the secrets of logical clouds with [Mask].
 type CloudSecrets struct {
-	// Propose of the node.
+	// Propose is the node's Propose method.
 	Propose func(context.Context, *fsmpb.Command) (any, error)
 }
 
@@ -44,7 +44,7 @@ func (s CloudSecrets) PutProvider(
 	return o, err
 }
 
-// NextKey leaves this to [State.InstallCloudKey].
+// NextKey returns nil. Tests install keys with [State.InstallCloudKey] instead.
 func (CloudSecrets) NextKey(string, string, fsmpb.ActOnCloud_Action) *fsmpb.InstallCloudKey {
 	return nil
 }
@@ -95,7 +95,7 @@ func (s *State) ObserveCertificate(
 	}}})
 }
 
-// NoClusters replaces the leader's connections: no Kubernetes cluster is reachable.
+// NoClusters stands in for the leader's connections to Kubernetes clusters. No cluster is reachable through it.
 type NoClusters struct{}
 
 var errUnreachable = &controller.Problem{Code: controller.CodeUnreachable, Detail: "connection refused"}
@@ -105,10 +105,10 @@ func (NoClusters) Check(context.Context, string, string) controller.Report {
 	return controller.Report{Problems: []*controller.Problem{errUnreachable}}
 }
 
-// Catalog is unknown.
+// Catalog returns nil, which means that the cluster's resources are unknown.
 func (NoClusters) Catalog(context.Context, string, string, bool) *apiresources.Catalog { return nil }
 
-// Token fails.
+// Token always fails, because the cluster is unreachable.
 func (NoClusters) Token(context.Context, *fsmpb.Certificate) (string, error) {
 	return "", errUnreachable
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// ChainID is that of the chain on which the deposits are.
+// ChainID is the ID of the chain on which the test deposits are made.
 const ChainID = 1337
 
-// Account is the funding account, to which stakes are withdrawn, too.
+// Account is the funding account. It is also the withdrawal address.
 var Account = common.HexToAddress("0xA3F44F18aEf570D8270a92c6aC6352973201486e")
 
 // ForkVersion is the genesis fork version for which deposits are signed.
@@ -24,7 +24,7 @@ func BlockHash(number uint64) common.Hash {
 	return sha256.Sum256(binary.BigEndian.AppendUint64([]byte("block"), number))
 }
 
-// GenerateKeys derives the keys that requests lack.
+// GenerateKeys derives as many new keys as the pending requests still need.
 func (s *State) GenerateKeys(seed *validator.Seed) {
 	view := s.View()
 	c := &fsmpb.GenerateKeys{FirstIndex: view.Meta().GetNextIndex()}
@@ -67,7 +67,7 @@ func (s *State) SignDeposits(seed *validator.Seed) {
 	s.Must(&fsmpb.Command{Body: &fsmpb.Command_SignDeposits{SignDeposits: c}})
 }
 
-// ObserveDeposits reports the same about deposits. Each has its own block.
+// ObserveDeposits reports the same kind of observation for all given deposits. Each deposit is in a block of its own.
 func (s *State) ObserveDeposits(kind fsmpb.Observation_Kind, deposits ...*fsmpb.Deposit) {
 	c := &fsmpb.ObserveDeposits{}
 	for _, d := range deposits {
@@ -79,8 +79,7 @@ func (s *State) ObserveDeposits(kind fsmpb.Observation_Kind, deposits ...*fsmpb.
 	s.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveDeposits{ObserveDeposits: c}})
 }
 
-// AdoptKey reports that a deposit for a key of the seed was found, which was made before the
-// cluster had the seed.
+// AdoptKey reports that the chain has a deposit for a key of the seed, made before the cluster got the seed.
 func (s *State) AdoptKey(seed *validator.Seed, index uint64) {
 	public := signingKey(seed, index).PublicKey()
 	s.Must(&fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: &fsmpb.AdoptKeys{

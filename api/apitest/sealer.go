@@ -8,9 +8,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Sealer has the seed unencrypted and keeps imported keys with [Mask].
+// Sealer is a fake that keeps the seed unencrypted, and stores imported keys with [Mask].
 type Sealer struct {
-	// Propose is that of the node.
+	// Propose is the node's Propose method.
 	Propose func(context.Context, *fsmpb.Command) (any, error)
 	Seed    *validator.Seed
 }
@@ -18,7 +18,7 @@ type Sealer struct {
 // Sealed reports that the node is not sealed.
 func (Sealer) Sealed() (reason string, sealed bool) { return "", false }
 
-// Secrets returns the secret keys of keys of the state.
+// Secrets returns the secret key for each of the given key records.
 func (s Sealer) Secrets(_ context.Context, keys []*fsmpb.Key) (secrets []*validator.SecretKey, err error) {
 	secrets = make([]*validator.SecretKey, len(keys))
 	for i, k := range keys {
@@ -48,7 +48,7 @@ func (s Sealer) ImportKeys(
 	return added, err
 }
 
-// InstallSeed proposes the fingerprint of a seed. Keys are derived from s.Seed all the same.
+// InstallSeed proposes the fingerprint of a seed. Keys are still derived from s.Seed, not from the given seed.
 func (s Sealer) InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error {
 	_, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_InstallSeed{
 		InstallSeed: &fsmpb.InstallSeed{Sealed: []byte("ciphertext"), Fingerprint: seed.Fingerprint()},

@@ -1,7 +1,7 @@
 // Package events shows audit records to all roles, as a list and as server-sent events.
 //
-// Records are replicated, so every node has the same events with the same IDs. A stream is a position
-// in them and has no queue.
+// Audit records are replicated, so every node has the same events with the same IDs. A stream only remembers its position in
+// the records, and needs no queue.
 package events
 
 import (
@@ -18,20 +18,21 @@ import (
 	"github.com/keysteward/keysteward/fsm/refusaltext"
 )
 
-// audience is who sees an event, besides admins of the whole cluster.
+// audience says which callers see an event. Admins without limits see all events. Every audience except admins includes all
+// callers without limits.
 type audience int
 
 const (
-	admins    audience = iota // also of actions that this version does not know
-	unlimited                 // callers with access to the whole cluster
-	ofPod                     // and those who see the pod that is the object
-	ofKey                     // and those who see the pod that holds or requests the key now
-	ofPool                    // and those who have the pool that is the object
-	ofProject                 // and those who see the project with which the object begins
+	admins    audience = iota // Only admins see it. This is the default for unknown actions.
+	unlimited                 // No limited caller sees it.
+	ofPod                     // The object is a pod. Callers that see the pod see the event.
+	ofKey                     // The object is a key. Callers that see the key now see the event.
+	ofPool                    // The object is a pool. Callers that have the pool see the event.
+	ofProject                 // The object is in a project. Callers that see the project see the event.
 	everybody
 )
 
-// topics are by the part of an action before the dot.
+// topics maps the part of an action before the dot to the area and audience of its events.
 var topics = map[string]struct {
 	area wire.Area
 	audience
@@ -83,8 +84,8 @@ func sees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
 	}
 }
 
-// hidesDetail reports whether caller and detail of a record can name what is outside the caller's
-// limits, such as an earlier holder of a key.
+// hidesDetail reports whether the record's author and detail must be hidden from the caller. They can name something outside
+// the caller's limits, such as an earlier holder of a key.
 func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
 	if !c.Limited() {
 		return false

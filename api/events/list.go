@@ -16,17 +16,17 @@ const defaultLimit = 100
 
 // Filter selects events; zero fields select all.
 type Filter struct {
-	// Before is the sequence number after the newest one to list.
+	// Before selects the events with a lower sequence number.
 	Before uint64
 	Area   wire.Area
-	// Search is a part of title, action, object, detail or caller, in any case.
+	// Search is a text that must occur in the title, action, object, detail or caller. Letter case is ignored.
 	Search string
 	// Limit is 100 by default.
 	Limit int
 }
 
-// List returns the events that the caller can see, newest first, and Before of the next page, 0 on
-// the last one.
+// List returns the events that the caller can see, newest first. nextBefore is the Filter.Before for the next page, or 0 on
+// the last page.
 func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, nextBefore uint64) {
 	head := headOf(view)
 	search := strings.ToLower(f.Search)
@@ -48,7 +48,7 @@ func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, ne
 	return list, 0
 }
 
-// newestFirst reads blocks of records, because the state iterates forward only.
+// newestFirst iterates backward over the records. It reads them in blocks, because the state can only iterate forward.
 func newestFirst(view *fsm.View, before uint64) iter.Seq[*fsmpb.Audit] {
 	const size = 256
 	return func(yield func(*fsmpb.Audit) bool) {
@@ -72,7 +72,7 @@ func newestFirst(view *fsm.View, before uint64) iter.Seq[*fsmpb.Audit] {
 
 func contains(lowerCase string, texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool {
-		if !strings.HasPrefix(text, "0x") || strings.Contains(text, " ") { // keys and hashes are in lower case
+		if !strings.HasPrefix(text, "0x") || strings.Contains(text, " ") { // Keys and hashes are already in lower case.
 			text = strings.ToLower(text)
 		}
 		return strings.Contains(text, lowerCase)

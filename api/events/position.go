@@ -13,8 +13,8 @@ import (
 
 // position is the place after a record. Its text is the ID of an event.
 type position struct {
-	// history differs between clusters and after each restore, which uses sequence numbers again. It
-	// is empty in a state without a cluster, and for a position in whatever history the node has.
+	// history identifies one numbering of records. It differs between clusters and changes with each restore, because a restore
+	// reuses sequence numbers. It is empty if the state has no cluster yet, or if the client gave only a sequence number.
 	history string
 	seq     uint64
 }
@@ -44,5 +44,5 @@ func headOf(view *fsm.View) position {
 	return position{hex.EncodeToString(sum[:4]), m.GetNextAudit()}
 }
 
-// LastID is where a stream continues for a caller that has read this state.
+// LastID returns the ID of the newest event. A client that has read this state continues its stream from there.
 func LastID(view *fsm.View) string { return headOf(view).String() }

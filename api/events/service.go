@@ -31,7 +31,7 @@ type encoded struct {
 	frame  []byte
 }
 
-// New also registers the metric of streams. attention is called for every heartbeat.
+// New creates the service and registers the metric of open streams. The function attention is called for every heartbeat.
 func New(server httpserver.Config, attention func(access.Caller) (leader string, items int)) (*Service, error) {
 	s := &Service{attention: attention, nodeID: sync.OnceValue(func() string { return server.Node.Status().NodeID })}
 	return s, server.Registry.Register(prometheus.NewGaugeFunc(
@@ -55,7 +55,7 @@ func (s *Service) open(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	// X-Accel-Buffering keeps nginx from collecting events.
+	// X-Accel keeps nginx from buffering the events.
 	answer := httpserver.Answer{Status: http.StatusOK, Header: http.Header{
 		"Content-Type": {"text/event-stream"}, "Cache-Control": {"no-store"}, "X-Accel-Buffering": {"no"},
 	}}
@@ -99,10 +99,10 @@ func (s *Service) change(history string, a *fsmpb.Audit, hideDetail bool) []byte
 	return f
 }
 
-// frame gives every event an ID, so that a client that got only heartbeats can resume too.
+// frame encodes one server-sent event. Every event has an ID, so that a client that got only heartbeats can resume too.
 func frame(name string, at position, data any) []byte {
 	line, err := json.Marshal(data)
-	if err != nil { // a time beyond the year 9999
+	if err != nil { // Encoding fails for a time beyond the year 9999.
 		name = "reset"
 		line = []byte("{}")
 	}

@@ -15,10 +15,10 @@ import (
 
 const (
 	heartbeatInterval = 2 * time.Second
-	// writeInterval collects the events of a busy cluster: each write costs a system call per stream.
+	// writeInterval is the interval at which new events are sent. Sending them in batches saves system calls in a busy cluster.
 	writeInterval = 300 * time.Millisecond
 	writeTimeout  = 10 * time.Second
-	// writeBytes ends a write, so that a long history is not encoded at once.
+	// writeBytes is the size at which pending events are written, so that a long history is not encoded all at once.
 	writeBytes = 32 << 10
 )
 
@@ -32,10 +32,12 @@ type stream struct {
 }
 
 func (s *stream) run(ctx context.Context, follow bool) {
-	s.pending = []byte("retry: 1000\n") // milliseconds until a browser reconnects
+	s.pending = []byte("retry: 1000\n") // A browser reconnects after this many milliseconds.
 	var heartbeat time.Time
 	for ctx.Err() == nil {
-		view := s.call.Node().View() // before the check, so that it has nothing from after a revocation
+		// The state is read before the caller is checked, so that it contains nothing from after a revocation of the caller's
+		// token.
+		view := s.call.Node().View()
 		if err := s.call.AdmitAgain(); err != nil {
 			s.end(err)
 			return
@@ -59,19 +61,19 @@ func wait(ctx context.Context, changes fsm.Changes, until time.Time) {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	now := time.Now()
-	select { // all streams wake together, which is cheaper than one by one
+	select { // All streams wake at the same multiples of writeInterval, which is cheaper than waking them one by one.
 	case <-time.After(now.Truncate(writeInterval).Add(writeInterval).Sub(now)):
 		changes.Wait(ctx.Done())
 	case <-ctx.Done():
 	}
 }
 
-// addChanges reports whether it reached the newest record. A position after the newest record came from
-// a node that is ahead of this one, and is left unchanged.
+// addChanges adds the events after the stream's position to the pending output, and reports whether it reached the newest
+// record. A position beyond the newest record came from a node that is ahead of this one, and is left unchanged.
 func (s *stream) addChanges(view *fsm.View) (complete bool) {
 	head := headOf(view)
 	oldest := view.AuditAnchor().Seq
-	if head.history == "" { // the node has just started
+	if head.history == "" { // The node has just started.
 		return true
 	}
 	if s.at.history == "" {

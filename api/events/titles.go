@@ -10,7 +10,7 @@ import (
 func titleOf(a *fsmpb.Audit) string {
 	action := a.GetAction()
 	switch {
-	case action == "key.sign": // only refusals are recorded
+	case action == "key.sign": // Only refused signatures are recorded.
 		return "Signature refused"
 	case refusalOf(a) != "":
 		return "Request rejected"

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// Media types of answers.
+// These are the media types of answers.
 const (
 	JSONType = "application/json"
 	TextType = "text/plain; charset=utf-8"
@@ -36,7 +36,7 @@ type Answer struct {
 // OK answers 200 with a JSON body.
 func OK(body any) Answer { return Answer{Status: http.StatusOK, Body: body} }
 
-// Stream answers 200 with what write writes.
+// Stream answers 200 with a body that the given function writes.
 func Stream(contentType string, write func(io.Writer) error) Answer {
 	return Answer{Status: http.StatusOK, ContentType: contentType, stream: write}
 }
@@ -61,7 +61,7 @@ func (a Answer) send(e echo.Context) error {
 		h.Set(echo.HeaderContentType, a.ContentType)
 		e.Response().WriteHeader(a.Status)
 		if e.Request().Method == http.MethodHead {
-			return nil // write can be expensive
+			return nil // Producing the body can be expensive, so it is skipped.
 		}
 		w := bufio.NewWriterSize(e.Response(), streamBuffer)
 		if err := a.stream(w); err != nil {

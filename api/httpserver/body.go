@@ -62,8 +62,8 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 func readAll(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
 	if err == nil {
-		// The read deadline of connections.watch would end a held request. After an error it stays,
-		// because net/http reads the rest of the body before it answers.
+		// The read deadline that connections.watch has set is removed, because it would end a held request. After an error it must
+		// stay, because net/http reads the rest of the body before it answers.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
@@ -88,9 +88,11 @@ func isJSON(contentType string) bool {
 // RawBody returns the JSON body for handlers with a decoder of their own.
 func RawBody(c *Call) ([]byte, error) { return readBody(c.Response(), c.Request()) }
 
-// JSONBody parses the body as one object, again in each call. With a bearer token it may have any
-// Content-Type, as in EMCO. A browser adds cookies and client certificates to the forms of other
-// sites, but no token.
+// JSONBody parses the body as one object. Each call returns a fresh copy.
+//
+// A request with a bearer token may have any Content-Type, as in EMCO. Other requests must declare JSON, which an HTML form
+// cannot do. That prevents forged requests: a browser adds cookies and client certificates to the forms of other sites, but
+// never a token.
 func JSONBody(c *Call) (*jsonbody.Object, error) {
 	data, read := c.body.([]byte)
 	if !read {

@@ -32,11 +32,11 @@ type Call struct {
 	admitted string
 	Caller   access.Caller
 	Query    url.Values
-	// Object is what the caller was permitted to access; zero for the whole cluster.
+	// Object is what the caller was permitted to access. The zero value means the whole cluster.
 	Object access.Object
-	// body is the result of [Body], nil before.
+	// body caches the request body once [Body] or [JSONBody] has read it.
 	body any
-	// View is the state to answer a read from, and AgeMs its maximum age; nil for other routes.
+	// View is the state from which a read is answered, and AgeMs is its maximum age. View is nil on routes that are not reads.
 	View  *fsm.View
 	AgeMs int64
 }
@@ -44,7 +44,8 @@ type Call struct {
 // Context ends when the client disconnects.
 func (c *Call) Context() context.Context { return c.echo.Request().Context() }
 
-// UntilShutdown is [Call.Context] for answers without an end: it also ends when the server stops.
+// UntilShutdown is like [Call.Context], but also ends when the server stops. It is meant for endless answers, such as event
+// streams.
 func (c *Call) UntilShutdown() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(c.Context())
 	forget := context.AfterFunc(c.server.holds.stopping, cancel)
@@ -54,10 +55,11 @@ func (c *Call) UntilShutdown() (context.Context, context.CancelFunc) {
 // Request is the HTTP request.
 func (c *Call) Request() *http.Request { return c.echo.Request() }
 
-// Response is for deadlines only; handlers return an [Answer].
+// Response returns the response writer. Use it only to set deadlines and limits: handlers return an [Answer] instead of
+// writing.
 func (c *Call) Response() http.ResponseWriter { return c.echo.Response().Writer }
 
-// RequestID is the client's, or a new one.
+// RequestID returns the request ID that the client sent, or a generated one.
 func (c *Call) RequestID() string { return c.id }
 
 // Param is a path parameter.
@@ -66,17 +68,17 @@ func (c *Call) Param(name string) string { return c.echo.Param(name) }
 // Node is the member that answers.
 func (c *Call) Node() Node { return c.server.cfg.Node }
 
-// Shares can be nil.
+// Shares returns the assignment of the keys of shared pools to pods. It is nil without the remote signer.
 func (c *Call) Shares() *shares.Shares { return c.server.cfg.Shares }
 
-// Log adds the request and its caller to messages.
+// Log returns a logger that adds the request and its caller to every message.
 func (c *Call) Log() *slog.Logger {
 	return c.server.cfg.Logger.With("caller", c.Caller.Name, "remote", c.Caller.Remote, "method", c.Request().Method,
 		"route", c.route.Path, "request_id", c.RequestID())
 }
 
-// permit is the only source of [Call].Object, so handlers cannot use an object that was not
-// checked.
+// permit determines the request's object and checks the caller's access to it. Nothing else sets [Call].Object, so a handler
+// cannot use an object that was not checked.
 func (c *Call) permit(a Access) (err error) {
 	var o access.Object
 	if a.Object != nil {
@@ -99,7 +101,7 @@ func (c *Call) AdmitAgain() (err error) {
 	return c.permit(a)
 }
 
-// Deny denies the request for a reason that is counted.
+// Deny denies the request. The reason is a label in the metric of denied requests.
 func (c *Call) Deny(reason string, p *problem.Problem) error {
 	return c.server.gate.Deny(c.Caller.Remote, reason, p)
 }
@@ -107,7 +109,7 @@ func (c *Call) Deny(reason string, p *problem.Problem) error {
 // DenyAccess denies a limited caller access to something outside its limits.
 func (c *Call) DenyAccess(what string) error { return c.server.gate.DenyAccess(c.Caller, what) }
 
-// DenyRepeat denies the same request within a short time.
+// DenyRepeat denies a request that was repeated too often, and tells the client how long to wait.
 func (c *Call) DenyRepeat(wait time.Duration, format string, args ...any) error {
 	p := problem.New(problem.TooManyRequests, format, args...)
 	p.Retry = wait
@@ -122,7 +124,7 @@ func (c *Call) RequireUnsealed() error {
 	return nil
 }
 
-// Propose proposes a command with the caller for its audit records.
+// Propose proposes a command. It adds the caller and the request ID, which the audit records need.
 func (c *Call) Propose(cmd *fsmpb.Command) (any, error) {
 	cmd.Caller = c.Caller.Proto()
 	cmd.RequestId = c.RequestID()
@@ -161,8 +163,9 @@ func (c *Call) Change(cmd *fsmpb.Command) (Answer, error) {
 	return Answer{Status: http.StatusNoContent}, err
 }
 
-// Guard serializes changes of limited callers whose limits depend on the state, so that no decision
-// uses state that another one is changing. It makes sure that the state is that of the leader.
+// Guard serializes the changes of limited callers. It is for changes whose permission check depends on the state, so that no
+// check reads state that another such change is about to modify. It also confirms that this node is the leader. For a caller
+// without limits it does nothing.
 func (c *Call) Guard() (release func(), err error) {
 	if !c.Caller.Limited() {
 		return func() {}, nil

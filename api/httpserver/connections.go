@@ -15,22 +15,22 @@ import (
 // DefaultMaxConnections limits the open connections of a server.
 const DefaultMaxConnections = 4096
 
-// connections limits the open connections. A connection is idle unless a complete request on it
-// waits for its answer: during the handshake, headers and body it can be closed for a new one. So
-// connections that only occupy a place are replaced by those that send requests.
+// connections limits the number of open connections. At the limit, an idle connection is closed to make room for a new one.
+// A connection is busy only while a completely received request waits for its answer. It counts as idle during the
+// handshake, the headers and the body, so clients that merely occupy a connection cannot lock out those that send requests.
 type connections struct {
 	limit  int
-	closed *prometheus.CounterVec // by reason
+	closed *prometheus.CounterVec // closed counts closed connections by reason.
 
 	mu   sync.Mutex
 	open int
-	idle *list.List // longest idle first
+	idle *list.List // idle lists the idle connections, longest idle first.
 }
 
-// Reasons for closed connections.
+// These are the reasons for closing a connection at the limit.
 const (
-	closedIdle = "idle"    // replaced by a new one
-	closedFull = "refused" // none was idle
+	closedIdle = "idle"    // An idle connection was replaced by a new one.
+	closedFull = "refused" // A new connection was refused because none was idle.
 )
 
 func newConnections(limit int) *connections {
@@ -49,8 +49,8 @@ func (c *connections) count() float64 {
 	return float64(c.open)
 }
 
-// LimitConnections returns a listener with which the server has at most so many connections. Another one replaces
-// the connection that has been idle longest.
+// LimitConnections returns a listener that keeps the server at no more than limit connections. At the limit, a new
+// connection replaces the one that has been idle longest.
 func LimitConnections(server *http.Server, ln net.Listener, limit int) net.Listener {
 	return newConnections(limit).limitOf(server, ln)
 }
@@ -79,7 +79,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// admit replaces an idle connection if the limit is reached. Without one it closes the new
+// admit counts a new connection. At the limit it closes an idle connection first. If none is idle, it closes the new
 // connection and returns nil.
 func (c *connections) admit(raw net.Conn) *conn {
 	c.mu.Lock()
@@ -112,9 +112,9 @@ type conn struct {
 	all *connections
 
 	// The fields below are guarded by all.mu.
-	gone  bool
-	busy  int           // complete requests without an answer
-	place *list.Element // in all.idle; nil while busy
+	closed bool
+	busy   int           // busy counts the complete requests without an answer.
+	place  *list.Element // place is the entry in all.idle, or nil while busy.
 }
 
 // Close implements net.Conn.
@@ -125,8 +125,8 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// CloseWrite is how net/http ends its answer to a request that it did not read completely. Without it the client gets
-// a reset instead of the answer.
+// CloseWrite passes a half-close on to the TCP connection. net/http uses it after it has answered a request that it did not
+// read completely. Without it, the client would get a reset instead of the answer.
 func (c *conn) CloseWrite() error {
 	if tcp, ok := c.Conn.(*net.TCPConn); ok {
 		return tcp.CloseWrite()
@@ -135,10 +135,10 @@ func (c *conn) CloseWrite() error {
 }
 
 func (c *conn) forget() {
-	if c.gone {
+	if c.closed {
 		return
 	}
-	c.gone = true
+	c.closed = true
 	c.all.open--
 	if c.place != nil {
 		c.all.idle.Remove(c.place)
@@ -146,13 +146,13 @@ func (c *conn) forget() {
 	}
 }
 
-// work counts complete requests (1) and answers (-1).
-func (c *conn) work(change int) {
+// addBusy adds 1 for a completely received request or -1 for an answered one, and updates the list of idle connections.
+func (c *conn) addBusy(change int) {
 	c.all.mu.Lock()
 	defer c.all.mu.Unlock()
 	c.busy += change
 	switch {
-	case c.gone:
+	case c.closed:
 	case c.busy > 0 && c.place != nil:
 		c.all.idle.Remove(c.place)
 		c.place = nil
@@ -166,7 +166,7 @@ type connKey struct{}
 
 // remember implements http.Server.ConnContext.
 func (c *connections) remember(ctx context.Context, nc net.Conn) context.Context {
-	if wrapped, ok := nc.(interface{ NetConn() net.Conn }); ok { // TLS
+	if wrapped, ok := nc.(interface{ NetConn() net.Conn }); ok { // Unwrap a TLS connection.
 		nc = wrapped.NetConn()
 	}
 	if counted, ok := nc.(*conn); ok {
@@ -175,9 +175,9 @@ func (c *connections) remember(ctx context.Context, nc net.Conn) context.Context
 	return ctx
 }
 
-// watch tracks pending requests and sets a read deadline for the body. Handlers that read the body
-// remove the deadline. For others, such as denied requests, it limits how long net/http reads the
-// rest of the body to reuse the connection.
+// watch tracks the requests that wait for an answer, and sets a read deadline for the body. A handler that reads the body
+// removes the deadline. If the body is not read, as in a denied request, the deadline limits how long net/http drains it to
+// reuse the connection.
 func (c *connections) watch(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		counted, _ := r.Context().Value(connKey{}).(*conn)
@@ -198,14 +198,14 @@ func (c *connections) watch(next http.Handler) http.Handler {
 	})
 }
 
-// arrival is a body that reports when it was read completely.
+// arrival wraps a request body, and marks the connection as busy once the body has been read completely.
 type arrival struct {
 	io.ReadCloser
 	conn *conn
 
-	mu    sync.Mutex // other goroutines than the handler's can read the body
-	whole bool
-	over  bool
+	mu       sync.Mutex // mu is needed because goroutines other than the handler's can read the body.
+	complete bool
+	done     bool
 }
 
 // Read implements io.Reader.
@@ -220,17 +220,17 @@ func (a *arrival) Read(p []byte) (int, error) {
 func (a *arrival) arrived() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.whole && !a.over {
-		a.whole = true
-		a.conn.work(1)
+	if !a.complete && !a.done {
+		a.complete = true
+		a.conn.addBusy(1)
 	}
 }
 
 func (a *arrival) answered() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.over = true
-	if a.whole {
-		a.conn.work(-1)
+	a.done = true
+	if a.complete {
+		a.conn.addBusy(-1)
 	}
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// problemOf converts an error for the caller. Details of unexpected errors are only logged.
+// problemOf converts an error to the problem that the caller gets. The details of an unexpected error are logged, but not
+// sent.
 func (s *Server) problemOf(err error, r *http.Request) *problem.Problem {
 	var p *problem.Problem
 	var refusal *fsm.Refusal
@@ -38,7 +39,7 @@ func (s *Server) problemOf(err error, r *http.Request) *problem.Problem {
 	return problem.New(problem.Internal, "internal error: search the server logs for the request ID")
 }
 
-// statusClientGone is for metrics only; the client has disconnected.
+// statusClientGone is the status that metrics and logs show if the client has disconnected.
 const statusClientGone = 499
 
 // confirmRetry is the Retry-After while a restore waits for its confirmation.

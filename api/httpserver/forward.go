@@ -18,18 +18,18 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// ForwardPath is where [Server.ServeForwarded] answers on the members' port.
+// ForwardPath is the path at which [Server.ServeForwarded] answers other members, on the Raft port.
 const ForwardPath = "/peer/v1/api"
 
-// Headers of a forwarded request, which is always a POST.
+// These headers carry the original method, URL and caller. The forwarded request itself is always a POST.
 const (
 	methodHeader = "Keysteward-Method"
 	targetHeader = "Keysteward-Target"
 	callerHeader = "Keysteward-Caller"
 )
 
-// forwards reports whether the leader's answer is fetched for the caller. A browser cannot follow a
-// redirect to the leader: that has another origin, and is often unreachable from outside.
+// forwards reports whether this node fetches the leader's answer instead of redirecting the caller. A browser cannot follow
+// a redirect to the leader, because the leader has another origin and is often unreachable from outside.
 func (c *Call) forwards() bool {
 	if c.server.cfg.Members == nil || access.IsDelegated(c.Request()) {
 		return false
@@ -97,7 +97,7 @@ func (c *Call) forwarded(ctx context.Context, address string) (*http.Request, er
 	return out, nil
 }
 
-// ServeForwarded answers a request that a follower has forwarded. It passes all checks again.
+// ServeForwarded answers a request that a follower has forwarded. The request goes through all checks again.
 func (s *Server) ServeForwarded(w http.ResponseWriter, r *http.Request) {
 	target, err := url.ParseRequestURI(r.Header.Get(targetHeader))
 	inner, valid := s.gate.Delegated(r, r.Header.Get(callerHeader))
@@ -106,7 +106,7 @@ func (s *Server) ServeForwarded(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	control := http.NewResponseController(w)
-	deadline := time.Now().Add(writeTimeout) // the port's own limits are seconds
+	deadline := time.Now().Add(writeTimeout) // The default timeouts of the Raft port are only seconds.
 	_ = control.SetReadDeadline(deadline)
 	_ = control.SetWriteDeadline(deadline)
 	inner.Method = r.Header.Get(methodHeader)

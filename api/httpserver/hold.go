@@ -10,11 +10,11 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// leadershipChecked is how often a node with held requests checks whether it still leads. One check
+// leadershipCheckInterval is how often a node with held requests checks whether it still leads. One check
 // serves all requests.
-const leadershipChecked = 250 * time.Millisecond
+const leadershipCheckInterval = 250 * time.Millisecond
 
-// holds are the requests that wait for a change of the state.
+// holds tracks the held requests, which are those that wait for a change of the state.
 type holds struct {
 	node  Node
 	limit int
@@ -24,7 +24,7 @@ type holds struct {
 
 	mu sync.Mutex
 	n  int
-	// leadership is shared by all held requests, nil without any.
+	// leadership is shared by all held requests. It is nil while there are none.
 	leadership *leadershipWatch
 }
 
@@ -41,8 +41,8 @@ type leadershipWatch struct {
 	done chan struct{}
 }
 
-// HoldSlot is the place of one held request. The request keeps it while it checks a change, so that
-// an irrelevant change does not cost it its place.
+// HoldSlot reserves a place for one request within the limit of held requests. The request keeps its slot while it examines
+// a change, so that it does not lose its place because of an irrelevant change.
 type HoldSlot struct {
 	holds *holds
 	lost  context.Context
@@ -56,7 +56,7 @@ func (s *HoldSlot) Stopping() bool { return s.holds.stopping.Err() != nil }
 
 // Hold waits for one of the changes and reports whether there was one. It returns early if the
 // client disconnects, the time has passed, the server stops or this node no longer leads.
-func (s *HoldSlot) Hold(ctx context.Context, changes fsm.Changes, most time.Duration) (bool, error) {
+func (s *HoldSlot) Hold(ctx context.Context, changes fsm.Changes, timeout time.Duration) (bool, error) {
 	if s.lost == nil {
 		lost, err := s.holds.enter()
 		if err != nil {
@@ -64,7 +64,7 @@ func (s *HoldSlot) Hold(ctx context.Context, changes fsm.Changes, most time.Dura
 		}
 		s.lost = lost
 	}
-	ctx, cancel := context.WithTimeout(ctx, most)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer context.AfterFunc(s.lost, cancel)() //nolint:contextcheck // lost belongs to the leadership, not to the request
 	defer context.AfterFunc(s.holds.stopping, cancel)()
@@ -98,20 +98,20 @@ func (h *holds) enter() (lost context.Context, err error) {
 	return h.leadership.lost, nil
 }
 
-// leave stops the leadership watch with the last request.
+// leave releases a slot. When the last held request leaves, it stops the leadership watch.
 func (h *holds) leave() {
 	h.mu.Lock()
 	h.n--
-	over := h.leadership
+	watch := h.leadership
 	if h.n > 0 {
-		over = nil
+		watch = nil
 	} else {
 		h.leadership = nil
 	}
 	h.mu.Unlock()
-	if over != nil {
-		over.stop()
-		<-over.done
+	if watch != nil {
+		watch.stop()
+		<-watch.done
 	}
 }
 
@@ -122,7 +122,7 @@ func watchLeadership(n Node) *leadershipWatch {
 	go func() {
 		defer close(w.done)
 		defer w.stop()
-		tick := time.NewTicker(leadershipChecked)
+		tick := time.NewTicker(leadershipCheckInterval)
 		defer tick.Stop()
 		for leads(n.Status(), began.Term) {
 			select {

@@ -16,7 +16,8 @@ import (
 // invokedKey is the context key of the caller that uses [Call.Invoke].
 type invokedKey struct{}
 
-// admit counts a request once for the rate limit, however many reads it invokes.
+// admit authenticates the caller. A read that [Call.Invoke] runs does not count toward the rate limit, because the outer
+// request has been counted.
 func (c *Call) admit(r *Route) (access.Caller, error) {
 	if outer, invoked := c.Context().Value(invokedKey{}).(access.Caller); invoked && r.Method == http.MethodGet && r.access.Open == nil {
 		return c.server.gate.AdmitAgain(c.Request(), r.access.Rule, outer)
@@ -71,13 +72,14 @@ func (a *bufferedAnswer) WriteHeader(status int) { a.status = status }
 
 func (a *bufferedAnswer) problem() *problem.Problem {
 	var w wire.Problem
-	_ = json.Unmarshal(a.Bytes(), &w) // an empty type is unknown
+	_ = json.Unmarshal(a.Bytes(), &w) // If this fails, the type is empty and treated as unknown.
 	i := slices.IndexFunc(problem.All, func(k problem.Kind) bool { return k.Name == w.Type })
 	if i < 0 {
 		return problem.New(problem.Internal, "status %d: %s", a.status, w.Detail)
 	}
 	kind := problem.All[i]
-	if kind == problem.NotLeader { // its address is not that of the caller's request
+	// A redirect is of no use, because it points to the invoked operation and not to what the caller requested.
+	if kind == problem.NotLeader {
 		kind = problem.NoLeader
 	}
 	p := problem.New(kind, "%s", w.Detail)

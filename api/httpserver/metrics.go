@@ -12,7 +12,8 @@ import (
 type metrics struct {
 	requests *prometheus.CounterVec
 	duration *prometheus.HistogramVec
-	series   sync.Map // seriesKey → series: saves checking and hashing the labels
+	// series maps a seriesKey to its series, so that the labels are not validated and hashed for every request.
+	series sync.Map
 }
 
 func newMetrics(s *Server) (*metrics, error) {

@@ -28,14 +28,15 @@ func (c *Call) observe(answer func(*Call) error) {
 	c.endSpan(span)
 }
 
-// logRequest writes the access log, without path and query: they can contain secrets by mistake.
+// logRequest writes the access log. It logs the route instead of the path and query, because those can contain secrets by
+// mistake.
 func (c *Call) logRequest(took time.Duration) {
 	request := c.Request()
 	s := c.server
 	r := c.route
 	level := s.cfg.RequestLevel
 	if r.servedBy == WithoutState {
-		level = min(level, slog.LevelDebug) // probes and scrapers are frequent
+		level = min(level, slog.LevelDebug) // Probes and scrapers send frequent requests.
 	}
 	if !s.cfg.Logger.Enabled(request.Context(), level) {
 		return
@@ -62,7 +63,7 @@ func (s *Server) beginSpan(e echo.Context) trace.Span {
 	return span
 }
 
-// endSpan follows the OpenTelemetry conventions for HTTP.
+// endSpan ends the span, with the name and attributes that the OpenTelemetry conventions for HTTP define.
 func (c *Call) endSpan(span trace.Span) {
 	if span == nil {
 		return

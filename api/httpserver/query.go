@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// Limits of parameters.
+// These are the limits of query parameters.
 const (
 	// MaxWait is the maximum of ?wait.
 	MaxWait      = time.Minute
@@ -35,7 +35,7 @@ func knownQuery(u *url.URL, known, lists []string) (url.Values, error) {
 	return query, nil
 }
 
-// Wait is how long the request may be held.
+// Wait returns the parameter wait, which is how long the request may be held.
 func (c *Call) Wait() (time.Duration, error) {
 	if !c.Query.Has("wait") {
 		return 0, nil
@@ -47,7 +47,7 @@ func (c *Call) Wait() (time.Duration, error) {
 	return d, nil
 }
 
-// Limit is the maximum number of items in a page.
+// Limit returns the parameter limit, which is the maximum number of items in a page.
 func (c *Call) Limit() (int, error) {
 	if !c.Query.Has("limit") {
 		return defaultLimit, nil
@@ -59,7 +59,7 @@ func (c *Call) Limit() (int, error) {
 	return n, nil
 }
 
-// Flag is a boolean parameter, false by default.
+// Flag returns a boolean query parameter. It is false if the parameter is absent.
 func (c *Call) Flag(name string) (bool, error) {
 	switch v := c.Query.Get(name); {
 	case !c.Query.Has(name), v == "false":

@@ -15,13 +15,14 @@ import (
 
 var saneRequestID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
-// Values of common headers, shared by all answers.
+// All answers share these header values.
 var (
 	noSniff     = []string{"nosniff"}
 	jsonContent = []string{JSONType}
 )
 
-// newCall sets the request ID, the client's own if it is valid, and the common headers.
+// newCall creates the call, and sets the request ID and the common headers. It uses the client's request ID if that is
+// valid.
 func (s *Server) newCall(e echo.Context, r *Route) *Call {
 	id := e.Request().Header.Get(echo.HeaderXRequestID)
 	if id == "" || !saneRequestID.MatchString(id) {
@@ -33,8 +34,8 @@ func (s *Server) newCall(e echo.Context, r *Route) *Call {
 	return &Call{server: s, echo: e, route: r, id: id}
 }
 
-// recovered turns a panic into an internal error. Of values other than errors and strings only the
-// type is logged, because they may contain secrets.
+// recovered turns a panic into an internal error. If the panic value is neither an error nor a string, only its type is
+// logged, because the value may contain secrets.
 func (c *Call) recovered(answer func(*Call) error) (err error) {
 	defer func() {
 		v := recover()

@@ -23,11 +23,11 @@ type Route struct {
 	lists    []string
 	handle   func(*Call) (Answer, error)
 	onError  func(*Call, *problem.Problem) (Answer, error)
-	// forwarded routes are never redirected.
+	// forwarded makes a follower fetch the leader's answer instead of redirecting the caller.
 	forwarded bool
 }
 
-// NewRoute adds the parameter `consistency` to reads.
+// NewRoute creates a route that accepts the given query parameters. Reads also accept the parameter `consistency`.
 func NewRoute(method, path string, who Access, by servedBy, handle func(*Call) (Answer, error), query ...string) Route {
 	if by == Reads || by == StaleReads {
 		query = append(query, consistencyParam)
@@ -48,8 +48,8 @@ func (r Route) Forwarded() Route {
 	return r
 }
 
-// OnError lets the route answer errors itself, such as with a page. The call may have neither caller
-// nor state. An error that answer returns is sent as a problem.
+// OnError lets the route answer errors itself, for example with an HTML page. The call that the function gets may have
+// neither a caller nor a state. If the function returns an error, that error is sent as a problem.
 func (r Route) OnError(answer func(*Call, *problem.Problem) (Answer, error)) Route {
 	r.onError = answer
 	return r
@@ -58,15 +58,15 @@ func (r Route) OnError(answer func(*Call, *problem.Problem) (Answer, error)) Rou
 // Access defines which callers may use a route; the zero value denies all requests.
 type Access struct {
 	access.Rule
-	// Object returns what the request is about, for limited callers. Without it, the request
-	// concerns the whole cluster and they are denied.
+	// Object returns what the request is about, so that it can be checked against the caller's limits. If it is nil, the
+	// request concerns the whole cluster, and limited callers are denied.
 	Object func(*Call) (access.Object, error)
 }
 
 // Public routes need no authentication.
 var Public = Access{Rule: access.Rule{Open: func(*http.Request) bool { return true }}}
 
-// OwnOnly is for answers that contain only what the caller can read.
+// OwnOnly is the Access.Object of routes whose handler limits the answer to what the caller can read.
 func OwnOnly(*Call) (access.Object, error) { return access.Object{Filtered: true}, nil }
 
 // echoPath is the path in echo's syntax: /v1/keys/:pubkey.
@@ -76,8 +76,8 @@ func (r Route) echoPath() string {
 
 func (s *Server) router(routes []Route) *echo.Echo {
 	e := echo.New()
-	// Only the router's own errors arrive here. Unknown paths and methods are counted together, because
-	// callers could fill the memory with them.
+	// Only the router's own errors arrive here. All unknown paths and methods share one metric label, because callers could
+	// otherwise fill the memory with new labels.
 	none := &Route{Method: "none", Path: "none"}
 	e.HTTPErrorHandler = func(err error, e echo.Context) {
 		s.newCall(e, none).observe(func(*Call) error { return err })
@@ -90,7 +90,7 @@ func (s *Server) router(routes []Route) *echo.Echo {
 	}
 	for _, r := range routes {
 		add(r)
-		if r.Method == http.MethodGet { // for probes of load balancers (RFC 9110, section 9.3.2)
+		if r.Method == http.MethodGet { // Load balancers probe with HEAD (RFC 9110, section 9.3.2).
 			r.Method = http.MethodHead
 			add(r)
 		}
@@ -100,14 +100,14 @@ func (s *Server) router(routes []Route) *echo.Echo {
 			if e.Request().Method != http.MethodOptions {
 				return next(e)
 			}
-			s.newCall(e, none).observe(func(*Call) error { return next(e) }) // the router answers it
+			s.newCall(e, none).observe(func(*Call) error { return next(e) }) // The router itself answers OPTIONS.
 			return nil
 		}
 	})
 	return e
 }
 
-// answer is serve with the route's own answers to errors.
+// answer calls serve, and passes an error to the route's own error handler if it has one.
 func (c *Call) answer() error {
 	err := c.serve()
 	if err == nil || c.route.onError == nil || c.echo.Response().Committed {
@@ -125,7 +125,7 @@ func (c *Call) answer() error {
 	return a.send(c.echo)
 }
 
-// serve handles every request.
+// serve runs the checks and then the handler. Every request to a route goes through it.
 func (c *Call) serve() error {
 	r := c.route
 	caller, err := c.admit(r)
@@ -137,7 +137,7 @@ func (c *Call) serve() error {
 	if err := c.checkSession(r); err != nil {
 		return err
 	}
-	if r.servedBy != WithoutState { // probes and scrapers may send any parameters
+	if r.servedBy != WithoutState { // Probes and scrapers may send any parameters.
 		c.Query, err = knownQuery(c.Request().URL, r.Query, r.lists)
 		if err != nil {
 			return err

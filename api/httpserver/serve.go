@@ -18,7 +18,7 @@ const (
 	headerTimeout = 10 * time.Second
 	// BodyTimeout limits the time to read a body.
 	BodyTimeout = 30 * time.Second
-	// writeTimeout allows a held request its wait, and a slow reader a minute.
+	// writeTimeout covers the longest wait of a held request, and another minute for a slow reader.
 	writeTimeout = MaxWait + time.Minute
 	idleTimeout  = 2 * time.Minute
 	drainTimeout = 10 * time.Second
@@ -26,16 +26,17 @@ const (
 	// MaxHeaderBytes limits the headers of a request.
 	MaxHeaderBytes = 32 << 10
 
-	// HTTP/2: concurrent requests per connection, and the ping interval of silent connections.
+	// These are the HTTP/2 settings: the concurrent requests per connection, and the timing of pings on silent connections.
 	maxStreams  = 100
 	pingAfter   = 30 * time.Second
 	pingTimeout = 15 * time.Second
 )
 
-// Serve answers requests until ctx ends. It then wakes held requests, waits up to 10 seconds for
-// open ones, closes the rest and returns nil. A nil tlsConfig is plain HTTP, which is rejected with
-// [ErrPlainHTTP] except on loopback; otherwise TLS 1.3 is required. Serve closes the listener.
-// MaxConnections of the [Config] limits the connections of all calls together.
+// Serve answers requests until ctx ends. It then wakes the held requests, waits up to 10 seconds for open requests, closes
+// the remaining connections and returns nil. It always closes the listener.
+//
+// With a tlsConfig, TLS 1.3 is required. Without one, Serve uses plain HTTP, and returns [ErrPlainHTTP] unless the address
+// is a loopback address. If Serve is called for several listeners, Config.MaxConnections applies to all of them together.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Config) error {
 	if tlsConfig == nil && !IsLoopback(ln.Addr().String()) {
 		_ = ln.Close()

@@ -16,19 +16,19 @@ import (
 type servedBy int
 
 const (
-	// OnLeader is for changes and for what only the leader knows.
+	// OnLeader routes run on the leader. They make changes, or read what only the leader knows.
 	OnLeader servedBy = iota + 1
 	// Reads are linearizable by default and stale on request.
 	Reads
 	// StaleReads are stale by default and linearizable on request.
 	StaleReads
-	// LocalState is for any node, from its own state.
+	// LocalState routes run on any node, and use that node's own state.
 	LocalState
-	// WithoutState is for any node, without its state.
+	// WithoutState routes run on any node, and get no state.
 	WithoutState
 )
 
-// Parameter and headers of reads.
+// These are the names of the query parameter and the response headers of reads.
 const (
 	consistencyParam   = "consistency"
 	appliedIndexHeader = "X-Keysteward-Applied-Index"
@@ -59,7 +59,8 @@ func (c *Call) prepareRead(by servedBy) error {
 	return errors.New("route without servedBy")
 }
 
-// leads holds a request during an election, so that its client need not come back after a pause.
+// leads reports whether this node is the leader. During an election it waits for the result, which is faster than making the
+// client retry.
 func (c *Call) leads() bool {
 	if c.Node().Leads() {
 		return true
@@ -94,7 +95,7 @@ func (c *Call) readStale() {
 	c.use(c.Node().View(), age)
 }
 
-// AgeMs is the time since the node's last contact with a leader, -1 if there was none.
+// AgeMs returns the milliseconds since the node's last contact with a leader, or -1 if there was none.
 func AgeMs(n Node) int64 {
 	if contact := n.LastContact(); contact >= 0 {
 		return contact.Milliseconds()

@@ -42,9 +42,9 @@ type Config struct {
 	Tracer trace.Tracer
 	// Registry receives the metrics of the API.
 	Registry *prometheus.Registry
-	// Shares are those of the shared pools; nil without the remote signer.
+	// Shares assigns the keys of shared pools to pods. It is nil without the remote signer.
 	Shares *shares.Shares
-	// Members reaches the ports of other members. Without it, browsers are redirected to the leader.
+	// Members sends requests to other members. If it is nil, browsers are redirected to the leader.
 	Members http.RoundTripper
 }
 
@@ -52,18 +52,18 @@ type Config struct {
 type Node interface {
 	// Status is what the node knows about itself and the leader.
 	Status() node.Status
-	// Leads is IsLeader of Status, but much faster.
+	// Leads returns the same as Status().IsLeader, but is much faster.
 	Leads() bool
 	// AwaitLeader waits for an election that has just begun.
 	AwaitLeader(ctx context.Context) (changed <-chan struct{})
-	// LastContact is that of Status, but much faster.
+	// LastContact returns the same as Status().LastContact, but is much faster.
 	LastContact() time.Duration
 	// View is the applied state of this node.
 	View() *fsm.View
-	// ReadBarrier returns after everything that was committed before the call is applied here;
-	// [node.ErrNotLeader] if this node does not lead.
+	// ReadBarrier returns once this node has applied everything that was committed before the call. It returns
+	// [node.ErrNotLeader] if this node is not the leader.
 	ReadBarrier(ctx context.Context) error
-	// Barrier also waits for entries that are not committed yet.
+	// Barrier is like ReadBarrier, but also waits for entries that are not committed yet.
 	Barrier(ctx context.Context) error
 	// Propose sets version, session and wall clock of the command and returns its value. Errors
 	// wrap [fsm.Refusal], or are [node.ErrNotLeader], [node.ErrUnknownOutcome] or
@@ -81,7 +81,7 @@ type Server struct {
 	echo    *echo.Echo
 	metrics *metrics
 	holds   *holds
-	// connections are limited over all listeners.
+	// connections applies one limit to all listeners together.
 	connections *connections
 	Routes      []Route
 	// guarded is the lock of [Call.Guard].

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// SignIn begins a browser session; see [access.Gate.SignIn]. The call then has its caller.
+// SignIn begins a browser session, and sets c.Caller. See [access.Gate.SignIn].
 func (c *Call) SignIn(token string) error {
 	return c.beginSession(c.server.gate.SignIn(c.Request(), token))
 }
@@ -51,8 +51,8 @@ func (c *Call) OffersOIDC() bool { return c.server.gate.OffersOIDC() }
 
 func (c *Call) inSession() bool { return !c.server.gate.SessionEnd(c.Request()).IsZero() }
 
-// notForSessions are operations that give lasting access to the cluster or its validator keys, or
-// move stakes. No page needs them, so a stolen cookie must not be enough.
+// notForSessions lists operations that a browser session may not use. They give lasting access to the cluster or its
+// validator keys, or move stakes. The web page needs none of them, so a stolen cookie must not be enough for them.
 var notForSessions = map[[2]string]bool{
 	{http.MethodPost, "/v1/tokens"}: true, {http.MethodPost, "/v1/allocations"}: true, {http.MethodPost, "/v1/keys/export"}: true,
 	{http.MethodGet, "/v1/snapshot"}: true, {http.MethodPut, "/v1/snapshot"}: true, {http.MethodPut, "/v1/seed"}: true,

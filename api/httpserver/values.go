@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// Conversions from the state to answers.
+// This file converts values of the state to values of answers.
 
-// Int limits a number to the range of the API.
+// Int converts a number to int64, which the API uses. Larger numbers become the maximum.
 func Int(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
 
-// Hex is empty without bytes.
+// Hex returns 0x and the bytes in hexadecimal, or "" if there are no bytes.
 func Hex(b []byte) string {
 	if len(b) == 0 {
 		return ""
 	}
-	var room [128]byte // a public key fits on the stack
-	return string(hex.AppendEncode(append(room[:0], "0x"...), b))
+	var buf [128]byte // The buffer is on the stack, and large enough for a public key.
+	return string(hex.AppendEncode(append(buf[:0], "0x"...), b))
 }
 
 // Time converts Unix milliseconds; 0 is the zero time, which JSON omits.

@@ -51,7 +51,8 @@ func wrongName(err error) error {
 	return problem.BadField(problem.QuoteName(field.FieldPath()), "unknown field")
 }
 
-// undecoded names a string of the data that is null in the body: the decoder does not say which base64 was invalid.
+// undecoded returns the path of the field that has invalid base64, because the decoder does not report it. That field is a
+// string in data, but null in the decoded body.
 func undecoded(data []byte, body any) string {
 	var given, got map[string]json.RawMessage
 	decoded, err := json.Marshal(body)
@@ -110,7 +111,8 @@ func wrongType(err error) error {
 	if !errors.As(err, &wrong) {
 		return problem.New(problem.MalformedBody, "unexpected body: %v", textfile.JSONError(err, nil))
 	}
-	// The decoder adds the Go names of embedded structs. They begin with a capital, the API's names do not.
+	// The decoder's path includes the Go names of embedded structs. They are recognized by their capital letter, which the
+	// API's names do not have.
 	path := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool {
 		return name != "" && name[0] >= 'A' && name[0] <= 'Z'
 	})
@@ -129,7 +131,7 @@ func wrongType(err error) error {
 		want = "an object"
 	}
 	kind := wrong.Value
-	if len(kind) > len("number -1234567.89") { // more digits could be a secret
+	if len(kind) > len("number -1234567.89") { // A longer number is not quoted, because it could be a secret.
 		kind = "number"
 	}
 	return problem.BadField(strings.Join(path, "."), "unexpected %s: expected %s", kind, want)

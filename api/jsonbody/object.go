@@ -1,5 +1,5 @@
-// Package jsonbody reads JSON bodies strictly: known names, each once, and no others. The standard
-// decoder alone would accept misspelled names, and the last of two values.
+// Package jsonbody reads JSON bodies strictly: it rejects unknown and duplicate names. The standard decoder would ignore a
+// misspelled name, and would use the last of two values.
 package jsonbody
 
 import (
@@ -14,11 +14,11 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// Object is an object of a body under /v2. Reading a member removes it; the remaining ones are
-// unknown. The first error is kept for [Object.Finish], so that readers need not check each member.
-// null counts as absent, because some clients send it so. Names match in any letter case, as in EMCO.
+// Object is a JSON object in a request body under /v2. Reading a member removes it, so the members that remain at the end
+// are the unknown ones. The first error is kept for [Object.Finish], so that readers need not check each member. A null
+// value counts as absent, because some clients send null for absent members. Names match in any letter case, as in EMCO.
 type Object struct {
-	path    string // prefix for members: "" or ending with a dot
+	path    string // path precedes member names in errors. It is empty or ends with a dot.
 	members map[string]json.RawMessage
 	wrong   *error
 }
@@ -51,7 +51,7 @@ func (o *Object) open(raw json.RawMessage) bool {
 		name, isName := token.(string)
 		var value json.RawMessage
 		if err != nil || !isName || d.Decode(&value) != nil {
-			return false // cannot happen: the text was valid JSON
+			return false // This cannot happen, because the text is valid JSON.
 		}
 		if _, twice := o.members[name]; twice {
 			o.Fail(problem.QuoteName(name), "duplicate")
@@ -68,7 +68,7 @@ func (o *Object) Fail(name, format string, args ...any) {
 	}
 }
 
-// Finish returns the first error; with strict also for members that were not read.
+// Finish returns the first error. If strict is set, a member that was not read is an error too.
 func (o *Object) Finish(strict bool) error {
 	if strict && len(o.members) > 0 {
 		o.Fail(problem.QuoteName(slices.Min(slices.Collect(maps.Keys(o.members)))), "unknown field")
@@ -94,7 +94,7 @@ func (o *Object) spellings(names ...string) []string {
 	return found
 }
 
-// Take removes the member with one of these names, which are synonyms.
+// Take removes and returns the member that has one of the given names, which are synonyms.
 func (o *Object) Take(names ...string) (name string, raw json.RawMessage) {
 	name = names[0]
 	for _, n := range o.spellings(names...) {
@@ -111,7 +111,7 @@ func (o *Object) Take(names ...string) (name string, raw json.RawMessage) {
 	return name, raw
 }
 
-// Text is a string, empty if absent.
+// Text reads a string member. It returns "" if the member is absent.
 func (o *Object) Text(names ...string) string {
 	name, raw := o.Take(names...)
 	var text string
@@ -121,7 +121,7 @@ func (o *Object) Text(names ...string) string {
 	return text
 }
 
-// Texts is an array of strings, nil if absent.
+// Texts reads an array of strings. It returns nil if the member is absent.
 func (o *Object) Texts(name string) []string {
 	_, raw := o.Take(name)
 	var values []*string
@@ -139,7 +139,7 @@ func (o *Object) Texts(name string) []string {
 	return texts
 }
 
-// Number is an integer, 0 if absent.
+// Number reads an integer member. It returns 0 if the member is absent.
 func (o *Object) Number(name string) int64 {
 	_, raw := o.Take(name)
 	var n int64
@@ -149,7 +149,7 @@ func (o *Object) Number(name string) int64 {
 	return n
 }
 
-// Object is an object, empty if absent.
+// Object reads a nested object. It returns an empty object if the member is absent.
 func (o *Object) Object(name string) *Object {
 	_, raw := o.Take(name)
 	inner := &Object{path: o.path + name + ".", wrong: o.wrong}
@@ -159,7 +159,7 @@ func (o *Object) Object(name string) *Object {
 	return inner
 }
 
-// List is an array of at most this many objects.
+// List reads an array of objects, and fails if the array is longer than the limit.
 func (o *Object) List(name string, most int) []*Object {
 	texts := o.Objects(name)
 	if len(texts) > most {
@@ -174,7 +174,7 @@ func (o *Object) List(name string, most int) []*Object {
 	return list
 }
 
-// Objects is an array of objects, each as compact JSON.
+// Objects reads an array of objects, and returns each as compact JSON.
 func (o *Object) Objects(name string) []string {
 	_, raw := o.Take(name)
 	var values []json.RawMessage

@@ -1,4 +1,4 @@
-// Package naming has the rules for names of Kubernetes and of /v2.
+// Package naming validates the names of Kubernetes objects and of the objects under /v2.
 package naming
 
 import (
@@ -19,11 +19,12 @@ const (
 	PodUIDWanted = "expected 1 to 128 of A-Z a-z 0-9 . _ -"
 )
 
-// IsLabel reports whether a name is an RFC 1123 label, such as a namespace. Most requests have such
-// names, which is why they are checked without regular expressions.
+// IsLabel reports whether a name is an RFC 1123 label, such as a namespace. It avoids regular expressions for speed, because
+// most requests contain such names.
 func IsLabel(name string) bool { return len(name) <= maxLabel && isPart(name) }
 
-// IsSubdomain reports whether a name is an RFC 1123 subdomain. Kubernetes does not limit its parts.
+// IsSubdomain reports whether a name is an RFC 1123 subdomain. Like Kubernetes, it does not limit the length of the single
+// parts.
 func IsSubdomain(name string) bool {
 	if len(name) > maxSubdomain {
 		return false
@@ -42,7 +43,7 @@ func isPart(s string) bool {
 
 func inLabels(r rune) bool { return 'a' <= r && r <= 'z' || '0' <= r && r <= '9' || r == '-' }
 
-// IsPodUID reports whether a text is as [PodUIDWanted] says.
+// IsPodUID reports whether a text is a valid pod UID. [PodUIDWanted] describes the rule.
 func IsPodUID(uid string) bool {
 	return uid != "" && len(uid) <= maxPodUID && !strings.ContainsFunc(uid, func(r rune) bool {
 		return !inLabels(r) && (r < 'A' || r > 'Z') && r != '.' && r != '_'

@@ -23,14 +23,14 @@ func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	fits, err := auditFilter(c)
+	matches, err := auditFilter(c)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	view := c.View
 	page := wire.AuditPage{Records: []wire.AuditRecord{}, Anchor: auditHead(view.AuditAnchor()), Head: auditHead(view.AuditHead())}
 	for a := range view.Audit(from) {
-		if !fits(a) {
+		if !matches(a) {
 			continue
 		}
 		if len(page.Records) == limit {
@@ -42,7 +42,7 @@ func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(page), nil
 }
 
-// fromSeq is the first sequence number.
+// fromSeq returns the parameter from, which is the sequence number of the first record to list.
 func fromSeq(c *httpserver.Call) (uint64, error) {
 	if !c.Query.Has("from") {
 		return 0, nil

@@ -21,17 +21,18 @@ import (
 )
 
 const (
-	// maxSnapshots limits concurrent backups: each keeps its state in memory.
+	// maxSnapshots limits concurrent backups, because each one keeps its version of the state in memory.
 	maxSnapshots = 2
-	// stallTimeout limits the time without progress of a backup or restore.
+	// stallTimeout is how long the transfer of a backup, in either direction, may make no progress.
 	stallTimeout = time.Minute
-	// listTimeout limits the time to read manifests, so that clients get a partial answer.
+	// listTimeout limits the time for reading the manifests of stored backups, so that the client gets a partial answer instead
+	// of none.
 	listTimeout = 20 * time.Second
 )
 
-// getSnapshot streams a backup. The audit record comes before the first byte. Secrets in a backup
-// are encrypted, so this is no disclosure. With a stale read any node can create one, even without
-// a leader; then only this node logs it.
+// getSnapshot streams a backup. The audit record is written before the first byte is sent. The secrets in a backup are
+// encrypted, so it does not count as a disclosure. With a stale read, any node can create a backup, even without a leader. A
+// node that is not the leader writes no audit record, only a message in its own log.
 func (s *Service) getSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
 	creator := create.Creator{KeySource: s.cfg.Seal, Node: c.Node().Status().NodeID, Program: s.cfg.Version}
 	b, err := creator.Prepare(c.View, time.Now())
@@ -105,7 +106,7 @@ func (s *Service) getBackups(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(w), nil
 }
 
-// BackupsOf describes the schedule of a node.
+// BackupsOf converts the status of a node's scheduled backups to its form in the API.
 func BackupsOf(nodeID string, st schedule.Status) wire.Backups {
 	w := wire.Backups{Node: nodeID}
 	w.Scheduled = true

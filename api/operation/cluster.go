@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// getCluster answers with what this node knows.
+// getCluster describes the cluster as this node sees it.
 func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 	st := c.Node().Status()
 	w := wire.Cluster{
@@ -42,7 +42,7 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(w), nil
 }
 
-// livez does not depend on a leader.
+// livez answers whenever the process runs, even without a leader.
 func livez(*httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.Stream(httpserver.TextType, func(w io.Writer) error {
 		_, err := io.WriteString(w, "ok\n")
@@ -68,7 +68,7 @@ func (s *Service) readyz(c *httpserver.Call) (httpserver.Answer, error) {
 			status = http.StatusServiceUnavailable
 		}
 	}
-	for _, note := range s.cfg.Notes() { // notes do not affect readiness
+	for _, note := range s.cfg.Notes() { // Notes do not affect readiness.
 		show(note)
 	}
 	return httpserver.Answer{Status: status, Body: w}, nil

@@ -48,7 +48,8 @@ func (s *Service) transfer(c *httpserver.Call, body wire.Transfer) (httpserver.A
 	})
 }
 
-// changeMembers logs all changes, also failed ones: audit records only contain those that began.
+// changeMembers runs a membership change and logs its outcome. Rejected changes are logged too, because the audit records
+// contain only changes that began.
 func (s *Service) changeMembers(
 	c *httpserver.Call, change func(context.Context, node.Requester) (httpserver.Answer, error),
 ) (httpserver.Answer, error) {
@@ -68,8 +69,7 @@ func (s *Service) changeMembers(
 	return a, nil
 }
 
-// membershipProblem converts the reason for an unchanged membership; it returns other errors as
-// they are.
+// membershipProblem converts a [node.MembershipError] to a problem. It returns other errors unchanged.
 func membershipProblem(err error) error {
 	var k *node.MembershipError
 	if !errors.As(err, &k) {

@@ -21,11 +21,11 @@ import (
 // Config configures the [Service].
 type Config struct {
 	Seal Seal
-	// Members changes the membership; nil rejects changes.
+	// Members changes the membership. If it is nil, such changes are rejected.
 	Members Members
 	// DepositEvents reports the progress of this node's deposit index; it can be nil.
 	DepositEvents func() wire.DepositEvents
-	// Restorer restores backups; nil rejects them.
+	// Restorer restores backups. If it is nil, restores are rejected.
 	Restorer *restore.Restorer
 	// Backups reports the status of scheduled backups; it can be nil.
 	Backups func() schedule.Status
@@ -34,12 +34,12 @@ type Config struct {
 	CheckRestored func(ctx context.Context, view *fsm.View) error
 	// Notes are lines of /readyz that do not affect readiness.
 	Notes func() []node.Check
-	// Version of the program, for metrics.
+	// Version is the program's version, for metrics and backups.
 	Version string
 }
 
-// Members changes the membership. Errors are [node.MembershipError], or as for [Node].Propose. It works
-// on the leader only.
+// Members changes the membership, and works on the leader only. Its errors are a [node.MembershipError], or those of
+// [httpserver.Node].Propose.
 type Members interface {
 	// Join adds the node at an address (host:port).
 	Join(ctx context.Context, by node.Requester, address string) (node.Member, error)
@@ -47,8 +47,8 @@ type Members interface {
 	Remove(ctx context.Context, by node.Requester, id string, force bool) error
 	// Promote makes a member a voter if it has caught up.
 	Promote(ctx context.Context, by node.Requester, id string) error
-	// Transfer transfers the leadership, to any member if to is empty. It returns the new leader if
-	// there is one yet.
+	// Transfer transfers the leadership to the member with the ID to, or to any member if that is empty. It returns the new
+	// leader if one is already known.
 	Transfer(ctx context.Context, by node.Requester, to string) (leader string, err error)
 }
 
@@ -60,9 +60,9 @@ type Seal interface {
 	Add(ctx context.Context, p seal.Proposer, by seal.Requester, id string, force bool) error
 	// Remove removes a key-encryption key.
 	Remove(ctx context.Context, p seal.Proposer, by seal.Requester, id string, force bool) error
-	// BackupKey authenticates a backup of this state.
+	// BackupKey returns the key that authenticates a backup of this state.
 	BackupKey(view *fsm.View, fileID string) (backup.Key, error)
-	// OpenBackup returns the key of a backup, with this node's key-encryption keys.
+	// OpenBackup recovers the key of a backup with this node's key-encryption keys.
 	OpenBackup(ctx context.Context, m *backup.Manifest) (backup.Key, error)
 	// Verify tests the key-encryption keys of this node.
 	Verify(ctx context.Context, view *fsm.View) ([]seal.Verified, error)
@@ -72,7 +72,7 @@ type Seal interface {
 type Service struct {
 	cfg    Config
 	server httpserver.Config
-	// restAfterProof is the quarantine in cluster time after the confirmation of a restore.
+	// restAfterProof is how long keys stay in quarantine after a restore is confirmed, in cluster time.
 	restAfterProof time.Duration
 	// snapshots limits concurrent backups.
 	snapshots chan struct{}
@@ -80,7 +80,7 @@ type Service struct {
 	profiling chan struct{}
 }
 
-// New also registers the metrics of the node.
+// New creates the service and registers the metrics of the node.
 func New(cfg Config, server httpserver.Config, restAfterProof time.Duration) (*Service, error) {
 	if cfg.Notes == nil {
 		cfg.Notes = func() []node.Check { return nil }
@@ -92,7 +92,8 @@ func New(cfg Config, server httpserver.Config, restAfterProof time.Duration) (*S
 	return s, server.Registry.Register(&nodeCollector{node: server.Node, sealed: server.Sealed, version: cfg.Version})
 }
 
-// metricsReaders includes all processes on this machine, except through a proxy.
+// metricsReaders admits every role that can read. It also admits requests from a loopback address without credentials,
+// unless their headers show that they came through a proxy.
 var metricsReaders = httpserver.Access{Rule: access.Rule{Roles: access.Readers.Roles, Open: func(r *http.Request) bool {
 	return httpserver.IsLoopback(r.RemoteAddr) && r.Header.Get("X-Forwarded-For") == "" && r.Header.Get("Forwarded") == ""
 }}}

@@ -11,11 +11,12 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// snapshotProfiles need no time. block and mutex are empty without --profile-contention. The
-// profile cmdline is left out, because flags are for the owner of the machine.
+// snapshotProfiles are the profiles that are returned at once, without a recording period. The profiles block and mutex are
+// empty without --profile-contention. The profile cmdline is left out, because only the owner of the machine should see the
+// flags.
 var snapshotProfiles = []string{"allocs", "block", "goroutine", "heap", "mutex", "threadcreate"}
 
-// maxProfileTime is less than the write timeout of the server.
+// maxProfileTime is the longest recording period. It is shorter than the write timeout of the server.
 const maxProfileTime = time.Minute
 
 // profiles lists the profiles as an HTML page.
@@ -23,8 +24,8 @@ func (s *Service) profiles(*httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.Answer{Handler: http.HandlerFunc(pprof.Index)}, nil
 }
 
-// profile returns a snapshot, or records for ?seconds. Profiles contain stacks and numbers, but no
-// content of the memory.
+// profile returns a snapshot profile, or records a profile for the time in the parameter seconds. Profiles contain stacks
+// and numbers, but no memory contents.
 func (s *Service) profile(c *httpserver.Call) (httpserver.Answer, error) {
 	name := c.Param("profile")
 	seconds := c.Request().URL.Query().Get("seconds")
@@ -46,7 +47,7 @@ func (s *Service) profile(c *httpserver.Call) (httpserver.Answer, error) {
 	})}, s.beginProfile()
 }
 
-// beginProfile allows one at a time, as the runtime does.
+// beginProfile fails if another CPU profile or trace is being recorded. The runtime also allows only one of each at a time.
 func (s *Service) beginProfile() error {
 	select {
 	case s.profiling <- struct{}{}:

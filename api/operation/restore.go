@@ -42,7 +42,8 @@ func (s *Service) putSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
 	defer func() { _ = file.Close() }()
 	_ = deadlines.SetReadDeadline(time.Time{})
 	_ = deadlines.SetWriteDeadline(time.Now().Add(restoreTimeout))
-	if err := c.Barrier(); err != nil { // what is discarded must be current
+	// The checks below decide whether the present state may be discarded, so that state must be up to date.
+	if err := c.Barrier(); err != nil {
 		return httpserver.Answer{}, err
 	}
 	before := c.Node().View().Meta()
@@ -70,7 +71,7 @@ func restoreProblem(err error) error {
 	for _, k := range []struct {
 		is   error
 		kind problem.Kind
-		out  string // hint what to do
+		hint string // hint tells the caller what to do.
 	}{
 		{backup.ErrNotABackup, problem.NotABackup, ""},
 		{backup.ErrNewer, problem.NewerBackup, ": restore it with the version that created it, or a newer one"},
@@ -91,7 +92,7 @@ func restoreProblem(err error) error {
 		{restore.ErrBusy, problem.RestoreUnderWay, ""},
 	} {
 		if errors.Is(err, k.is) {
-			return problem.New(k.kind, "%s%s", err, k.out)
+			return problem.New(k.kind, "%s%s", err, k.hint)
 		}
 	}
 	switch {

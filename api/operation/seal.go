@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// sealTimeout limits a change of the keyring, which can need remote key-encryption keys.
+// sealTimeout limits a change of the keyring, which can involve calls to a remote service that holds a key-encryption key.
 const sealTimeout = 30 * time.Second
 
 // getSeal returns the keyring in this node's state.
@@ -47,7 +47,7 @@ func (s *Service) getSeal(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(w), nil
 }
 
-// sealKeys are the keys that wrap the root key, and those that members are configured with.
+// sealKeys lists the key-encryption keys that wrap the root key, and those that members are configured with.
 func sealKeys(view *fsm.View) []wire.SealKey {
 	byID := make(map[string]*wire.SealKey)
 	get := func(id string) *wire.SealKey {
@@ -131,7 +131,8 @@ func (s *Service) changeSeal(c *httpserver.Call, change func(context.Context, se
 	return httpserver.Answer{Status: http.StatusNoContent}, nil
 }
 
-// sealProblem converts errors of the keyring, which name keys and members and contain no secrets.
+// sealProblem converts errors of the keyring to problems. Their texts can be passed on, because they name keys and members
+// but contain no secrets.
 func sealProblem(err error) error {
 	switch {
 	case errors.Is(err, seal.ErrUnknownKey):

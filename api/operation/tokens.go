@@ -27,7 +27,7 @@ func (s *Service) listTokens(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(list), nil
 }
 
-// createToken receives only the hash of the token.
+// createToken stores a new access token. The request contains only the token's hash, not the token.
 func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserver.Answer, error) {
 	hash, err := hex.DecodeString(body.Sha256)
 	if err != nil || len(hash) != sha256.Size {

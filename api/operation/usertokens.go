@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// userTokenRoutes are for operators too: these tokens get only kubeconfigs that they can get.
+// userTokenRoutes returns the routes for the access tokens of a logical cloud's users. Operators may use them too, because
+// such a token gives access only to kubeconfigs that the operator can already get.
 func (s *Service) userTokenRoutes() []httpserver.Route {
 	const path = "/v2/projects/{project}/logical-clouds/{cloud}/tokens"
 	who := httpserver.Access{Rule: access.Changers, Object: func(c *httpserver.Call) (access.Object, error) {
@@ -57,7 +58,7 @@ func (s *Service) createUserToken(c *httpserver.Call, body wire.NewToken) (https
 func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error) {
 	id, err := pathTokenID(c)
 	if err == nil {
-		err = c.Barrier() // a former leader may not know the token
+		err = c.Barrier() // A former leader may not know the token.
 	}
 	if err != nil {
 		return httpserver.Answer{}, err

@@ -12,7 +12,7 @@ import (
 type activityList struct {
 	Events []wire.Event
 	Next   uint64
-	// Records is the address of the complete audit records from the oldest event on, for admins.
+	// Records is the URL of the full audit records, starting at the oldest listed event. It is set for admins only.
 	Records string
 }
 

@@ -21,7 +21,7 @@ import (
 //go:embed templates
 var templateFiles embed.FS
 
-// Client commands are in the same program and need no templates.
+// The templates are parsed on first use, because the client commands are in the same program and do not need them.
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(formats).ParseFS(templateFiles, "templates/*.html"))
 })
@@ -42,7 +42,8 @@ func sendPage(c *httpserver.Call, status int, name string, data any) (httpserver
 	return send(c, status, static.NewFile(httpserver.HTMLType, body)), err
 }
 
-// send can compress because no page contains a secret that its length could reveal.
+// send answers with a file, compressed if the client accepts that. Compression is safe because no page contains a secret
+// that the compressed length could reveal.
 func send(c *httpserver.Call, status int, f static.File) httpserver.Answer {
 	body := f.Plain
 	header := http.Header{
@@ -66,7 +67,8 @@ func seeOther(address string) httpserver.Answer {
 	return httpserver.Answer{Status: http.StatusSeeOther, Header: http.Header{"Location": {address}, "Cache-Control": {"no-store"}}}
 }
 
-// showError answers browsers; other clients get the problem.
+// showError answers a browser with an error page, or redirects it to the sign-in form. Other clients get the problem as
+// JSON.
 func showError(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error) {
 	r := c.Request()
 	switch {
@@ -79,7 +81,7 @@ func showError(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error
 	}
 	query := url.Values{"next": {r.URL.RequestURI()}}
 	if access.HasSession(r) {
-		c.SignOut() // the cookie would also block a public /assignments
+		c.SignOut() // The invalid cookie is removed, because it would also block access to a public /assignments.
 		query.Set("error", "ended")
 	}
 	return seeOther("/sign-in?" + query.Encode()), nil
@@ -91,7 +93,7 @@ const maxForm = 32 << 10
 func readForm(c *httpserver.Call) (url.Values, error) {
 	r := c.Request()
 	r.Body = http.MaxBytesReader(c.Response(), r.Body, maxForm)
-	if r.ParseForm() != nil { // its error can quote a token
+	if r.ParseForm() != nil { // The error is not passed on, because it can quote a token.
 		return nil, problem.New(problem.MalformedBody, "expected a URL-encoded form of at most %d bytes", maxForm)
 	}
 	return r.PostForm, nil

@@ -13,9 +13,10 @@ import (
 
 const (
 	pageRows = 50
-	// pageKeys ends a page of pods early, because a row sums up all keys of its pod.
+	// pageKeys is the number of keys at which a page of pods ends early. It bounds the work, because each row sums up all keys
+	// of its pod.
 	pageKeys = 5000
-	// fewKeys is the number of keys up to which all pods are open at first.
+	// fewKeys is the number of keys on a page up to which all pods are expanded by default.
 	fewKeys = 12
 )
 
@@ -40,7 +41,7 @@ func (v *visit) assignments() (any, error) {
 	named := s.namedKeys()
 	list := &assignmentList{Namespaces: slices.Sorted(maps.Keys(groupsOf(visible)))}
 	if v.Param("by") != "key" {
-		// A key without a pod is found here, too.
+		// If the search matches keys but no pods, the keys are listed instead.
 		if pods := s.pods(visible, named); len(pods) > 0 || len(named) == 0 {
 			v.listPods(list, s, pods)
 			return list, nil
@@ -102,7 +103,7 @@ func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
 	}
 }
 
-// maxOpen keeps the parameter `open` below maxParameter.
+// maxOpen is the maximum number of expanded pods. It keeps the parameter `open` shorter than maxParameter.
 const maxOpen = 12
 
 func (v *visit) openPods(s *search, pods []pod, keys int) (open []string) {

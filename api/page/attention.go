@@ -8,25 +8,25 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// need is an attention item with its button: a link, a dialog, or a value to copy.
-type need struct {
+// attentionRow is an attention item with its button. The button is a link, opens a dialog, or copies a value.
+type attentionRow struct {
 	wire.AttentionItem
 
 	Label, Link, Dialog, Copy string
 }
 
-// needList has the worst items first; the rest is folded.
-type needList struct {
-	First, Rest []need
+// attentionRows has the most severe items in First. The page shows Rest collapsed.
+type attentionRows struct {
+	First, Rest []attentionRow
 	Omitted     int
 }
 
-// Needs are the attention items that concern the view.
-func (v *visit) Needs() needList {
-	var all []need
+// Needs returns the attention items that concern the view.
+func (v *visit) Needs() attentionRows {
+	var all []attentionRow
 	for _, item := range v.Attention.Items {
 		if v.View.Area == "" || item.Area == v.View.Area {
-			all = append(all, v.needOf(item))
+			all = append(all, v.attentionRowOf(item))
 		}
 	}
 	unfolded := 2
@@ -36,7 +36,7 @@ func (v *visit) Needs() needList {
 		omitted = v.Attention.Total - len(all)
 	}
 	unfolded = min(unfolded, len(all))
-	return needList{First: all[:unfolded], Rest: all[unfolded:], Omitted: omitted}
+	return attentionRows{First: all[:unfolded], Rest: all[unfolded:], Omitted: omitted}
 }
 
 var solvingDialogs = map[string]struct{ action, label string }{
@@ -44,8 +44,8 @@ var solvingDialogs = map[string]struct{ action, label string }{
 	"deposits-stopped":    {"resume", "Resume deposits…"},
 }
 
-func (v *visit) needOf(item wire.AttentionItem) need {
-	n := need{AttentionItem: item}
+func (v *visit) attentionRowOf(item wire.AttentionItem) attentionRow {
+	n := attentionRow{AttentionItem: item}
 	isPause := (item.Code == "signing-paused" || item.Code == "key-runs-elsewhere") && item.Object != ""
 	switch d := solvingDialogs[item.Code]; {
 	case isPause && v.May("unpause") && action.MayResume(v.call.Caller, v.state, item.Object):

@@ -7,7 +7,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// chartData is JSON for charts.js: Unix seconds, then the values of each series.
+// chartData returns the JSON for charts.js. The first column has the times in Unix seconds, and each further column has the
+// values of one series.
 func chartData(columns ...[]float64) (string, error) {
 	data, err := json.Marshal(columns)
 	return string(data), err
@@ -31,7 +32,7 @@ func (v *visit) ChainChart() (string, error) {
 	return chartData(times, missed)
 }
 
-// Share rounds down, so that 100 % means all.
+// Share returns the percentage of duties that were done. It rounds down, so that 100 % means that none was missed.
 func (*visit) Share(done, missed int64) string {
 	hundredths := done * 10_000 / max(1, done+missed)
 	return strconv.FormatFloat(float64(hundredths)/100, 'f', -1, 64) + " %"

@@ -101,14 +101,15 @@ func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 	}
 	row.State = string(s.State)
 	row.Changes = len(s.PendingChanges)
-	mayDownload := v.May("update") && !k.GetAdmin() // kubeconfigs need the roles of an update
+	mayDownload := v.May("update") && !k.GetAdmin() // Downloading a kubeconfig needs the same roles as an update.
 	ready := len(s.Clusters) > 0
 	failed := false
 	for _, c := range s.Clusters {
 		cell := cloudCell{c, cellStatus(c), mayDownload && c.Ready}
 		column := c.ClusterProvider + "/" + c.Cluster
 		row.Cells[column] = append(row.Cells[column], cell)
-		left := fsm.IsUp(k) && c.Step == wire.CloudStepRemoved // listed for its remarks
+		// A cluster that the cloud has left is listed only for its remarks, and need not be ready.
+		left := fsm.IsUp(k) && c.Step == wire.CloudStepRemoved
 		ready = ready && (c.Ready || left)
 		failed = failed || cell.Status.Shape == "bad"
 	}

@@ -29,7 +29,7 @@ func memberStatus(state wire.MemberState) status {
 	return cmp.Or(memberStatuses[state], status{"wait", "Unknown"})
 }
 
-// OtherNodes has the addresses of the other members by name, for when this one fails.
+// OtherNodes returns the addresses of the other members by name, so that the page can link to them if this node fails.
 func (v *visit) OtherNodes() map[string]string {
 	others := make(map[string]string)
 	for _, m := range v.Cluster.Members {
@@ -40,7 +40,8 @@ func (v *visit) OtherNodes() map[string]string {
 	return others
 }
 
-// Degraded reports a state that becomes an attention item if it lasts.
+// Degraded reports whether the cluster has no leader, or a sealed or unreachable member. That becomes an attention item if
+// it lasts.
 func (v *visit) Degraded() bool {
 	return v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, func(m wire.MemberFigures) bool {
 		return memberStatus(m.State).Shape == "bad"

@@ -17,11 +17,11 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {
 		w := csv.NewWriter(out)
 		found := v.search()
-		waiting := found.status == "waiting" // a state of pods, not of keys
+		waiting := found.status == "waiting" // Only pods have this state, keys do not.
 		if waiting {
 			found.status = ""
 		}
-		_ = w.Write([]string{ // Error reports a failure
+		_ = w.Write([]string{ // A failure is reported later by w.Error.
 			"pubkey", "state", "namespace", "pod", "node", "validator_index", "validator_status", "effective_balance_gwei", "last_signed_epoch",
 			"pool",
 		})
@@ -54,7 +54,7 @@ func (v *visit) csvRecord(k *fsmpb.Key, pod string) []string {
 		index, k.GetValidatorStatus(), balance, signed, v.state.PoolOf(k),
 	}
 	for i, field := range record {
-		if strings.IndexAny(field, "=+-@\t\r") == 0 { // a spreadsheet would run it as a formula
+		if strings.IndexAny(field, "=+-@\t\r") == 0 { // A spreadsheet would run such a field as a formula.
 			record[i] = "'" + field
 		}
 	}

@@ -29,7 +29,7 @@ type depositRow struct {
 	Replaced                                       time.Time
 }
 
-// step is a column of the timeline. Its time is zero if an older version made the step.
+// step is a column of a deposit's timeline. Its time is zero if the step was recorded by an older version.
 type step struct {
 	Name, Class string
 	Reached     bool

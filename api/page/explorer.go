@@ -1,6 +1,6 @@
 package page
 
-// explorers are by network.
+// explorers maps a network's name to its block explorers.
 var explorers = map[string]struct{ beacon, execution string }{
 	"mainnet": {"https://beaconcha.in", "https://etherscan.io"},
 	"hoodi":   {"https://hoodi.beaconcha.in", "https://hoodi.etherscan.io"},
@@ -8,7 +8,7 @@ var explorers = map[string]struct{ beacon, execution string }{
 	"sepolia": {"https://sepolia.beaconcha.in", "https://sepolia.etherscan.io"},
 }
 
-// Explorer links to a validator, tx or address; it is empty for a custom network.
+// Explorer returns the URL of a validator, transaction or address in a block explorer. It returns "" for a custom network.
 func (v *visit) Explorer(kind, value string) string {
 	sites, known := explorers[v.Network]
 	switch {

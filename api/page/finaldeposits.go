@@ -16,7 +16,8 @@ type finalPage struct {
 	keys []*fsmpb.Key
 }
 
-// finalQuery determines the page of a caller without limits: only a restore removes final deposits.
+// finalQuery is the cache key of a page of final deposits, for callers without limits. The count of final deposits and the
+// time of the last restore are enough to detect a change, because only a restore removes final deposits.
 type finalQuery struct {
 	before, finals uint64
 	restoredMs     int64
@@ -41,8 +42,8 @@ func (v *visit) listFinal(list *depositList, before uint64) {
 	}
 }
 
-// newestFinal returns one key more than a page has. It scans keys, because final deposits are stored
-// encoded and without an index.
+// newestFinal returns the keys of the newest final deposits. It returns one more than fits on a page, which shows whether
+// another page follows. It scans the keys, because final deposits are stored encoded and have no index.
 func (v *visit) newestFinal(before uint64) (newest []*fsmpb.Key) {
 	oldest := uint64(0)
 	before = cmp.Or(before, math.MaxUint64)

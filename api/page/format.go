@@ -29,7 +29,7 @@ var formats = template.FuncMap{
 	"member": memberStatus, "parts": parts,
 }
 
-// status is a word with a shape: "" (healthy), wait, lead, warn or bad.
+// status is a label with an icon. Shape is "" for healthy, or wait, lead, warn or bad.
 type status struct{ Shape, Word string }
 
 // number groups the digits of a natural number.
@@ -61,7 +61,7 @@ func decimal(amount string, places int, roundUp bool) string {
 	return number(whole) + "." + fraction
 }
 
-// billions shows gwei as ETH and wei as gwei; 0 is empty.
+// billions formats n divided by 10^9, which converts gwei to ETH and wei to gwei. It returns "" for 0.
 func billions(n uint64) string {
 	if n == 0 {
 		return ""
@@ -94,12 +94,12 @@ func capital(text string) string {
 
 var wordEnd = regexp.MustCompile(`([a-z])(?:-|([A-Z]))`)
 
-// words converts a code such as daily-limit or InstantiateFailed.
+// words turns a code such as daily-limit or InstantiateFailed into words: "Daily limit", "Instantiate failed".
 func words(code string) string {
 	return capital(strings.ToLower(wordEnd.ReplaceAllString(code, "$1 $2")))
 }
 
-// timeElement is in UTC; the browser converts it.
+// timeElement returns an HTML time element in UTC. The page's script converts it to local time.
 func timeElement(t time.Time, attribute string) template.HTML {
 	if t.IsZero() {
 		return ""
@@ -109,7 +109,7 @@ func timeElement(t time.Time, attribute string) template.HTML {
 	return template.HTML(`<time datetime="` + t.Format(time.RFC3339) + `"` + attribute + `>` + t.Format("2006-01-02 15:04 MST") + `</time>`)
 }
 
-// part is text, followed by a value to copy or by nothing.
+// part is a piece of text, optionally followed by a value that can be copied.
 type part struct{ Text, Value string }
 
 var longHex = regexp.MustCompile(`0x[0-9a-fA-F]{40,}`)

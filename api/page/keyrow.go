@@ -48,7 +48,8 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 	return row
 }
 
-// owners are the pod of a key, or those whose share has it. The list is never empty: without a pod it has "".
+// owners returns the names of the pods that use a key: its holder, or the pods whose share contains it. For a key without a
+// pod it returns one empty name.
 func (v *visit) owners(k *fsmpb.Key) (names []string) {
 	for _, p := range v.call.Shares().PodsOf(k) {
 		if k.GetHolder() == nil && v.call.Caller.Sees(p.GetNamespace(), p.GetName()) {
@@ -61,7 +62,7 @@ func (v *visit) owners(k *fsmpb.Key) (names []string) {
 	return names
 }
 
-// poolLabel is empty for the pool default.
+// poolLabel returns the name of a pool, or "" for the default pool.
 func (v *visit) poolLabel(id uint32) string {
 	if id == 0 {
 		return ""
@@ -74,8 +75,8 @@ func validatorStatus(name string) string {
 	return strings.ReplaceAll(strings.TrimSuffix(name, "_ongoing"), "_", " ")
 }
 
-// signedEpoch is that of the key's last block or attestation, -1 without one. Entries without a
-// signing root are low watermarks, not signatures.
+// signedEpoch returns the epoch of the key's last signed block or attestation, or -1 if there is none. It ignores entries
+// without a signing root, because those are low watermarks and not signatures.
 func (v *visit) signedEpoch(pubkey []byte) int64 {
 	h := v.state.SigningHistory(pubkey)
 	epoch := int64(-1)

@@ -2,8 +2,8 @@
 // and without JavaScript. With JavaScript, the browser follows /v1/events, fetches its view again after
 // a change, and merges it into the document.
 //
-// A view is a function here and a template of the same name. Views show only what the caller can read
-// in the API; changes are API operations (package action).
+// Each view consists of a function in this package and a template of the same name. Views show only what the caller can read
+// through the API. All changes are made through API operations (package action).
 package page
 
 import (
@@ -43,7 +43,7 @@ const maxParameter = 8192
 
 var viewParameters = []string{"q", "by", "ns", "pool", "state", "area", "open", "after", "done"}
 
-// Routes are those of the page, and /assignments in all its formats.
+// Routes returns the routes of the web page, and those of /assignments in all its formats.
 func (s *Service) Routes() []httpserver.Route {
 	const (
 		get  = http.MethodGet
@@ -109,7 +109,8 @@ func staticFile(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "no such file")
 	}
 	a := send(c, http.StatusOK, f)
-	// During an upgrade, a load balancer can pass the request to a node with other files.
+	// The file may be cached only if the browser asked for this node's version. During an upgrade, a load balancer can pass the
+	// request to a node with other files.
 	if c.Request().URL.RawQuery == static.Version() {
 		a.Header.Set("Cache-Control", "max-age=31536000, immutable")
 	}

@@ -109,7 +109,7 @@ func (v *visit) explain(row *podRow, p pod) {
 	if a.GetDetail() != "" {
 		row.Holding += " Reason: " + a.GetCode() + ", " + a.GetDetail()
 	}
-	// After a restore the pod probably still signs.
+	// The page offers no release of keys that a restore has quarantined, because their pod probably still signs.
 	row.MayRelease = a != nil && a.GetProof() == nil && a.GetCode() != fsm.CodeRestored && v.May("release")
 	if p.request != nil {
 		w := validators.PendingOf(v.state, p.request)

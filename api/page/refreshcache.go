@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// refreshLifetime limits the age of what changes without an event, such as signatures.
+	// refreshLifetime is how long a rendered view is reused. It limits the age of data that changes without an event, such as
+	// the last signatures.
 	refreshLifetime = 2 * time.Second
 	maxRefreshes    = 128
 )
@@ -54,5 +55,5 @@ func (c *refreshCache) get(key refreshKey, render func() ([]byte, error)) (stati
 	if f, err := once(); err == nil {
 		return f, nil
 	}
-	return own() // the error can concern another caller
+	return own() // The cached error can concern another caller, so the view is rendered again.
 }

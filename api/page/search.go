@@ -23,13 +23,14 @@ type search struct {
 	caller                        access.Caller
 	shares                        *shares.Shares
 	text, namespace, pool, status string
-	// digits is the start of a public key, empty if the text is none.
+	// digits is the search text as the hex digits at the start of a public key. It is empty if the text cannot be that.
 	digits []byte
-	// index is a validator index, -1 if the text is none.
+	// index is the search text as a validator index. It is -1 if the text cannot be that.
 	index int64
 }
 
-// Without 0x, short texts are more likely part of a name, and numbers an index.
+// keyStart matches the start of a public key. Without 0x it requires eight digits, because a shorter text is more likely
+// part of a name or a validator index.
 var keyStart = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:….*)?$`)
 
 func (v *visit) search() *search {
@@ -56,7 +57,7 @@ type pod struct {
 
 func podName(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }
 
-// compare puts web-2 before web-10.
+// compare orders pods by namespace and name. A trailing number is compared by value, so web-2 comes before web-10.
 func (p pod) compare(q pod) int {
 	if order := strings.Compare(p.GetNamespace(), q.GetNamespace()); order != 0 {
 		return order
@@ -87,7 +88,7 @@ func (p pod) is(state string) bool {
 	return state == ""
 }
 
-// visiblePods are sorted by namespace and name.
+// visiblePods returns the pods that the caller sees, sorted by namespace and name.
 func (s *search) visiblePods() []pod {
 	var all []pod
 	for a := range s.shares.Holdings(s.state) {
@@ -96,7 +97,7 @@ func (s *search) visiblePods() []pod {
 	slices.SortFunc(all, pod.compare)
 	holders := len(all)
 	for r := range s.state.Requests() {
-		if s.caller.Role == "" { // requests are not public
+		if s.caller.Role == "" { // Anonymous callers see no pending requests.
 			break
 		}
 		waiting := pod{Pod: r.GetPod(), request: r}
@@ -130,7 +131,8 @@ func (s *search) namesKey(k *fsmpb.Key) bool {
 	return s.index >= 0 && httpserver.Int(k.GetValidatorIndex()) == s.index && k.GetValidatorStatus() != "" || s.startsKey(k.GetPubkey())
 }
 
-// namedKeys are those whose public key or validator index matches. Only an index needs a scan.
+// namedKeys returns the keys whose public key or validator index matches the search. Only a search for an index scans all
+// keys.
 func (s *search) namedKeys() (named []*fsmpb.Key) {
 	var from []byte
 	if s.index < 0 {
@@ -154,7 +156,7 @@ func owner(k *fsmpb.Key) string {
 	return k.GetReservedBy()
 }
 
-// pods returns the matching ones of the visible pods.
+// pods returns those of the visible pods that match the search.
 func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
 	owners := make(map[string]bool)
 	for _, k := range named {
@@ -168,7 +170,7 @@ func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
 	})
 }
 
-// keys returns the matching keys by public key, from one on.
+// keys iterates over the matching keys in the order of their public keys, starting at from.
 func (s *search) keys(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
 	candidates := s.state.Keys(from)
 	if s.text != "" || s.namespace != "" {
@@ -183,14 +185,14 @@ func (s *search) keys(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*
 	}
 }
 
-// sees shows only the keys of pods to anonymous callers.
+// sees reports whether the caller sees a key. An anonymous caller sees only keys that have a holder.
 func (s *search) sees(k *fsmpb.Key) bool {
 	return s.caller.SeesKey(k) && (s.caller.Role != "" || k.GetHolder() != nil)
 }
 
-// keysOf returns the named keys and those of named pods.
+// keysOf iterates over the keys that match the search text, and over the keys of the pods that match it.
 func (s *search) keysOf(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
-	// Only the buckets that a page reaches are sorted.
+	// The keys are split into buckets by their first byte, so that only the buckets that a page reaches need sorting.
 	var buckets [256][][]byte
 	add := func(namespace string, pubkeys ...[]byte) {
 		for _, pubkey := range pubkeys {

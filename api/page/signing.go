@@ -30,11 +30,12 @@ func (v *visit) showSigning(row *podRow, p pod) {
 			break
 		}
 	}
-	if !p.allocation.GetRemote() || len(p.allocation.GetKeys()) == 0 { // a share can be empty
+	if !p.allocation.GetRemote() || len(p.allocation.GetKeys()) == 0 { // A pod's share of a shared pool can be empty.
 		return
 	}
 	row.MayPause = v.May("pause")
-	for _, t := range v.state.TargetsOf(p.Pod, v.state.Key(p.allocation.GetKeys()[0]))[1:] { // all but that of the key
+	// The first target is the key itself, which says nothing about the pod.
+	for _, t := range v.state.TargetsOf(p.Pod, v.state.Key(p.allocation.GetKeys()[0]))[1:] {
 		if v.state.Pause(t) != nil {
 			row.Status = status{"warn", "Paused"}
 			row.MayPause = false

@@ -21,7 +21,7 @@ import (
 
 type view struct {
 	Name, Title, Path string
-	// Area selects the attention items; empty for none.
+	// Area selects the attention items that the view shows. If it is empty, no items are filtered out.
 	Area wire.Area
 	// Follows lists the areas whose events change the view.
 	Follows string
@@ -51,7 +51,7 @@ type visit struct {
 	state *fsm.View
 }
 
-// document is a view with what surrounds it.
+// document is the data of a whole HTML page: a view with the navigation around it.
 type document struct {
 	Visit   *visit
 	Views   []view
@@ -60,7 +60,7 @@ type document struct {
 	Main    template.HTML
 }
 
-// refreshHeader asks for the view alone.
+// refreshHeader asks for only the view, without the rest of the document.
 const refreshHeader = "X-Keysteward-Refresh"
 
 func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, error) {
@@ -90,7 +90,7 @@ func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, erro
 
 func (s *Service) newVisit(c *httpserver.Call) *visit {
 	v := &visit{Overview: s.cfg.Overview.Overview(c.Caller), Service: s, call: c, state: c.View}
-	if !v.SignedIn() { // --assignments-public does not cover the rest
+	if !v.SignedIn() { // --assignments-public makes only the assignments public, not the other figures.
 		held := wire.KeyFigures{Pods: v.Keys.Pods, Counts: map[string]int64{"held": v.Keys.Counts["held"]}}
 		v.Overview = wire.Overview{At: v.At, Network: v.Network, Keys: held, Cluster: wire.ClusterFigures{Leader: v.Cluster.Leader}}
 	}
@@ -130,7 +130,8 @@ const staleAfter = 5 * time.Second
 // Stale reports whether the node has lost contact with the leader.
 func (v *visit) Stale() bool { return v.AgeMs < 0 || v.AgeMs > staleAfter.Milliseconds() }
 
-// Link is the address of this view with some parameters replaced, given as names and values.
+// Link returns the address of this view with some query parameters replaced. The arguments alternate between names and
+// values.
 func (v *visit) Link(pairs ...string) string {
 	query := maps.Clone(v.call.Query)
 	query.Del("done")
@@ -151,7 +152,7 @@ func (v *visit) NodeName(id string) string {
 	return id
 }
 
-// position is the parameter `after` of lists that are ordered by a number; 0 on the first page.
+// position returns the parameter `after` for lists that are ordered by a number. It is 0 on the first page.
 func (v *visit) position() (uint64, error) {
 	n, err := strconv.ParseUint(cmp.Or(v.Param("after"), "0"), 10, 63)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 
 // Kind is a type of problem. Its name never changes.
 type Kind struct {
-	Name   string // the field `type`, a relative reference
+	Name   string // Name is the field `type` of the JSON, a relative URI reference.
 	Status int
 	title  string
 }
@@ -30,7 +30,7 @@ func newKind(name string, status int, title string) Kind {
 	return k
 }
 
-// Kinds of problems, by the name that callers see.
+// These are the kinds of problems. Callers see the first argument as the problem's type.
 var (
 	InvalidField          = newKind("invalid-field", http.StatusBadRequest, "Invalid field")
 	MalformedBody         = newKind("malformed-body", http.StatusBadRequest, "Malformed body")
@@ -115,7 +115,7 @@ type Problem struct {
 // Error implements error.
 func (p *Problem) Error() string { return p.Kind.Name + ": " + p.Detail }
 
-// New creates a problem; those with status 503 have a Retry-After of a second.
+// New creates a problem. One with status 503 gets a Retry-After of one second.
 func New(k Kind, format string, args ...any) *Problem {
 	p := &Problem{Kind: k, Detail: fmt.Sprintf(format, args...)}
 	if k.Status == http.StatusServiceUnavailable {
@@ -124,7 +124,7 @@ func New(k Kind, format string, args ...any) *Problem {
 	return p
 }
 
-// BadField names an invalid field, parameter or header.
+// BadField creates the problem for an invalid field, parameter or header.
 func BadField(field, format string, args ...any) *Problem {
 	p := New(InvalidField, field+": "+format, args...)
 	p.Field = field
@@ -161,7 +161,7 @@ func (p *Problem) Write(w http.ResponseWriter, requestID string) {
 	_, _ = w.Write(append(body, '\n'))
 }
 
-// RetryAfter rounds up to whole seconds.
+// RetryAfter formats a duration for the header Retry-After, rounded up to whole seconds.
 func RetryAfter(d time.Duration) string {
 	return strconv.FormatInt(int64((d+time.Second-1)/time.Second), 10)
 }

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// maxQuoted is longer than names and values of this API. A longer value may be a token or key in
-// the wrong place, and errors are copied into logs and tickets.
+// maxQuoted is the length in bytes up to which errors repeat a value. A longer value may be a token or key in the wrong
+// place, and errors are copied into logs and tickets.
 const maxQuoted = 48
 
-// Quote quotes a value in an error.
+// Quote quotes a value for an error message. For a long value it gives only the length.
 func Quote(value string) string {
 	if len(value) > maxQuoted {
 		return fmt.Sprintf("a value of %d bytes", len(value))
@@ -18,7 +18,7 @@ func Quote(value string) string {
 	return strconv.Quote(value)
 }
 
-// QuoteName quotes an unknown name in an error.
+// QuoteName returns an unknown name for an error message, without quotation marks. For a long name it gives only the length.
 func QuoteName(name string) string {
 	if len(name) > maxQuoted {
 		return fmt.Sprintf("a name of %d bytes", len(name))

@@ -1,4 +1,4 @@
-// Package ratelimit limits rates by name.
+// Package ratelimit keeps a separate rate limit for each name, such as a caller or an address.
 package ratelimit
 
 import (
@@ -8,7 +8,7 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// maxBuckets limits the memory.
+// maxBuckets limits the number of buckets, and with it the memory that they use.
 const maxBuckets = 20_000
 
 // Buckets are token buckets by name.
@@ -31,7 +31,7 @@ func (b *Buckets) Take(name string, now time.Time) (wait time.Duration) {
 	defer b.mu.Unlock()
 	l := b.each[name]
 	if l == nil {
-		b.makeRoom(now)
+		b.evictOne(now)
 		l = rate.NewLimiter(b.rate, b.burst)
 		b.each[name] = l
 	}
@@ -41,7 +41,7 @@ func (b *Buckets) Take(name string, now time.Time) (wait time.Duration) {
 	return refill(l, now)
 }
 
-// Empty returns how long to wait for a token, 0 if there is one.
+// Empty returns how long to wait for a token, or 0 if there is one. It does not take the token.
 func (b *Buckets) Empty(name string, now time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -59,19 +59,19 @@ func (b *Buckets) Used(name string, now time.Time) bool {
 	return l != nil && l.TokensAt(now) < float64(b.burst)
 }
 
-// makeRoom removes a full bucket, which makes no difference, else any. It checks only a few,
-// because it runs under load.
-func (b *Buckets) makeRoom(now time.Time) {
+// evictOne removes one bucket if the limit is reached. It prefers a full bucket, because a new one would behave the same. It
+// examines only a few buckets, because it runs when the node is under load.
+func (b *Buckets) evictOne(now time.Time) {
 	if len(b.each) < maxBuckets {
 		return
 	}
-	const looks = 16
+	const maxExamined = 16
 	n := 0
 	last := ""
-	for name, l := range b.each { // in random order
+	for name, l := range b.each { // The order is random.
 		n++
 		last = name
-		if n == looks || l.TokensAt(now) >= float64(b.burst) {
+		if n == maxExamined || l.TokensAt(now) >= float64(b.burst) {
 			break
 		}
 	}
@@ -87,9 +87,9 @@ func (b *Buckets) Len() int {
 
 // refill returns how long the limiter needs for one token, 0 if it has one.
 func refill(l *rate.Limiter, now time.Time) time.Duration {
-	lacks := 1 - l.TokensAt(now)
-	if lacks <= 0 {
+	missing := 1 - l.TokensAt(now)
+	if missing <= 0 {
 		return 0
 	}
-	return max(time.Millisecond, time.Duration(lacks/float64(l.Limit())*float64(time.Second)))
+	return max(time.Millisecond, time.Duration(missing/float64(l.Limit())*float64(time.Second)))
 }

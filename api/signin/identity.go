@@ -21,8 +21,8 @@ func (id *identity) hasEmail() bool {
 
 func (id *identity) hasGroups() bool { return id.claims[id.groupsClaim] != nil }
 
-// complete adds missing claims. An address and its verification come from the same source, so that one address is
-// never verified by a statement about another.
+// complete adds the claims from UserInfo that the ID token lacks. The email address and email_verified are always taken from
+// the same source, so that the verification of one address never applies to another.
 func (id *identity) complete(userInfo map[string]any) {
 	if !id.hasEmail() && userInfo["email"] != nil {
 		id.claims["email"] = userInfo["email"]
@@ -35,7 +35,8 @@ func (id *identity) complete(userInfo map[string]any) {
 
 func (id *identity) user() access.User {
 	u := access.User{Subject: id.subject}
-	if verified := id.claims["email_verified"]; verified == true || verified == "true" { // else users can choose it
+	// An unverified address is ignored, because users can choose it freely.
+	if verified := id.claims["email_verified"]; verified == true || verified == "true" {
 		u.Email, _ = id.claims["email"].(string)
 	}
 	groups, isList := id.claims[id.groupsClaim].([]any)
@@ -50,7 +51,7 @@ func (id *identity) user() access.User {
 	return u
 }
 
-// missing says which claims could not give the user a role.
+// missing explains which claims are missing or unusable, as a hint for why the user got no role.
 func (id *identity) missing() string {
 	var list []string
 	switch {
@@ -59,7 +60,8 @@ func (id *identity) missing() string {
 	case id.user().Email == "":
 		list = append(list, `the claim "email" does not count, because "email_verified" is not true`)
 	}
-	elsewhere, _ := id.claims["_claim_names"].(map[string]any) // OpenID Connect Core, section 5.6.2
+	// _claim_names lists claims that are stored elsewhere (OpenID Connect Core, section 5.6.2).
+	elsewhere, _ := id.claims["_claim_names"].(map[string]any)
 	switch {
 	case id.hasGroups():
 	case elsewhere[id.groupsClaim] != nil || id.claims["hasgroups"] != nil:

@@ -30,8 +30,8 @@ const (
 	attemptLife       = 10 * time.Minute
 )
 
-// attempt is one authorization code flow with PKCE. It is in a cookie, so that any node can finish it,
-// but only for the browser that began it.
+// attempt is the state of one authorization code flow with PKCE. It is kept in a cookie, so that any node can finish the
+// flow, but only for the browser that began it.
 type attempt struct {
 	State    string    `json:"state"`
 	Nonce    string    `json:"nonce"`
@@ -66,7 +66,7 @@ func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	cookie.SameSite = http.SameSiteLaxMode // the browser returns from another site
+	cookie.SameSite = http.SameSiteLaxMode // The browser must send the cookie when it returns from the provider's site.
 	c.SetCookie(cookie)
 	return seeOther(client.AuthCodeURL(a.State, oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier))), nil
 }
@@ -108,8 +108,8 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	return continueAt(a.Next), nil
 }
 
-// continueAt is a page, not a redirect: that would still count as coming from the provider's site, and
-// the browser would omit the session's cookie.
+// continueAt answers with a page that sends the browser on to path. An HTTP redirect would still count as coming from the
+// provider's site, so the browser would omit the session cookie.
 func continueAt(path string) httpserver.Answer {
 	answer := httpserver.Stream(httpserver.HTMLType, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, `<!doctype html><html lang="en"><meta name="color-scheme" content="light dark"><title>Signed in</title>`+
@@ -120,7 +120,8 @@ func continueAt(path string) httpserver.Answer {
 	return answer
 }
 
-// explain passes a text to the sign-in form. It is in a cookie, because in the URL any link could choose the form's words.
+// explain passes a text to the sign-in form. It uses a cookie, because a text in the URL would let any link choose what the
+// form says.
 func explain(c *httpserver.Call, text string) {
 	cookie := access.ExpiredCookie(c.Request(), explanationCookie) //nolint:gosec // it has the attributes
 	cookie.Value = url.QueryEscape(text)
@@ -129,7 +130,8 @@ func explain(c *httpserver.Call, text string) {
 	c.SetCookie(cookie)
 }
 
-// Explanation returns, once, why this browser's sign-in has just failed; empty if there are no details.
+// Explanation returns why this browser's sign-in has just failed, or "" if there are no details. It removes the cookie, so
+// the text is shown only once.
 func Explanation(c *httpserver.Call) string {
 	expired := access.ExpiredCookie(c.Request(), explanationCookie)
 	cookie, err := c.Request().Cookie(expired.Name)

@@ -17,16 +17,16 @@ import (
 
 const (
 	providerTimeout = 10 * time.Second
-	// discoveryLife is how long the provider's addresses are used; discoveryRetry limits the requests that
-	// anonymous callers cause while it fails.
+	// discoveryLife is how long the provider's discovered endpoints are cached. discoveryRetry is how long a failure is cached,
+	// which limits the requests that anonymous callers can cause.
 	discoveryLife  = time.Hour
 	discoveryRetry = time.Second
 )
 
-// OIDC describes an OpenID Connect provider and this cluster's client there.
+// OIDC describes an OpenID Connect provider, and the client that is registered there for this cluster.
 type OIDC struct {
 	Issuer, ClientID string
-	// ClientSecret returns the present one; nil for a public client.
+	// ClientSecret returns the current client secret. It is nil for a public client.
 	ClientSecret func() string
 	// RedirectURL is [CallbackPath] as browsers reach it.
 	RedirectURL string
@@ -37,7 +37,8 @@ type OIDC struct {
 	Transport http.RoundTripper
 }
 
-// provider is discovered at the first sign-in, so that a node starts without it.
+// provider caches the provider's endpoints. They are discovered at the first sign-in, so that a node can start while the
+// provider is unreachable.
 type provider struct {
 	OIDC
 
@@ -82,7 +83,8 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 		return nil, err
 	}
 	tokens, err := client.Exchange(p.withClient(ctx), code, oauth2.VerifierOption(a.Verifier))
-	if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text can repeat the client secret
+	// The error is not wrapped, because its text can repeat the client secret.
+	if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		return nil, fmt.Errorf("the provider rejected the code with status %d and error %s: check --oidc-client-id and --oidc-client-secret-file",
 			rejected.Response.StatusCode, providerError(rejected.ErrorCode, rejected.ErrorDescription, client.ClientSecret))
 	}
@@ -104,9 +106,9 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	var more map[string]any
 	info, err := discovered.UserInfo(p.withClient(ctx), oauth2.StaticTokenSource(tokens))
 	switch {
-	case err != nil: // the ID token may be enough for a role
+	case err != nil: // This is not fatal, because the ID token may be enough for a role.
 		id.userInfoFailure = providerText(err.Error(), tokens.AccessToken)
-	case info.Subject != token.Subject || info.Claims(&more) != nil: // section 5.3.2
+	case info.Subject != token.Subject || info.Claims(&more) != nil: // Section 5.3.2 requires this check.
 		return nil, errors.New("the provider's UserInfo is about another subject than its ID token")
 	}
 	id.complete(more)
@@ -121,7 +123,7 @@ func providerError(code, description, secret string) string {
 	return providerText(code, secret)
 }
 
-// providerText makes a provider's text one short line without a secret that was sent to it.
+// providerText turns a text from the provider into one short line, and redacts the given secret in it.
 func providerText(text, secret string) string {
 	const most = 400
 	if secret != "" {

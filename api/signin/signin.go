@@ -12,11 +12,11 @@ import (
 type service struct {
 	provider provider
 	cookies  *access.Cookies
-	// Anonymous callers must not flood the provider or the log.
+	// These limits keep anonymous callers from flooding the provider with code exchanges, or the log with messages.
 	exchanges, logLines *ratelimit.Buckets
 }
 
-// Routes are the operations on sessions. The zero OIDC is no provider.
+// Routes returns the operations on sessions. If cfg is the zero value, OIDC is disabled.
 func Routes(cfg OIDC, cookies *access.Cookies) []httpserver.Route {
 	s := &service{provider: provider{OIDC: cfg}, cookies: cookies, exchanges: ratelimit.New(2, 50), logLines: ratelimit.New(1, 10)}
 	op := httpserver.NewRoute
@@ -29,7 +29,8 @@ func Routes(cfg OIDC, cookies *access.Cookies) []httpserver.Route {
 		op(http.MethodPost, "/v1/session", readers, httpserver.LocalState, begin),
 		op(http.MethodDelete, "/v1/session", httpserver.Public, httpserver.LocalState, end),
 		op(http.MethodGet, startPath, httpserver.Public, httpserver.LocalState, s.startOIDC, "next"),
-		op(http.MethodGet, CallbackPath, httpserver.Public, httpserver.WithoutState, s.finishOIDC), // providers add parameters
+		// The callback uses WithoutState, which accepts unknown query parameters, because providers add their own.
+		op(http.MethodGet, CallbackPath, httpserver.Public, httpserver.WithoutState, s.finishOIDC),
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package action has the dialogs of the web page: what each says about its consequences, and the API
-// operation that it calls. The API authorizes that call and records it like any other.
+// Package action has the dialogs of the web page. Each dialog explains its consequences, and calls an API operation when it
+// is submitted. The API authorizes and records that call like any other.
 package action
 
 import (
@@ -17,10 +17,10 @@ import (
 type Request struct {
 	*httpserver.Call
 
-	// Object is a pod, key, account or logical cloud.
+	// Object names the pod, key, account or logical cloud that the dialog is about.
 	Object  string
 	Cluster wire.ClusterFigures
-	// ReleaseIsProof: released keys are assigned again without proof of termination.
+	// ReleaseIsProof means that released keys are assigned again without further proof of termination.
 	ReleaseIsProof bool
 }
 
@@ -33,8 +33,8 @@ type Dialog struct {
 	Reason bool
 	// Danger is nil if neither money nor slashing is at stake.
 	Danger *Danger
-	// Seen identifies the state that the dialog describes. The form returns it, so that a confirmation
-	// does not apply to anything else.
+	// Seen identifies the state that the dialog describes. The form sends it back, and is rejected if the state has changed, so
+	// that a person confirms only what they have read.
 	Seen string
 	// Back is the path of the view that shows the result.
 	Back string
@@ -51,7 +51,7 @@ type Choice struct {
 // Danger is a consequence that a person confirms by typing a name.
 type Danger struct {
 	Title, Text, Name, Button string
-	// Optional: it applies to the choice "confirmed" only.
+	// Optional means that the danger applies only if the person picks the choice "confirmed".
 	Optional bool
 }
 
@@ -59,7 +59,7 @@ const confirmed = "confirmed"
 
 var actions = map[string]struct {
 	open func(Request) (*Dialog, error)
-	// who and wholeCluster repeat the API's rules, to hide buttons that would fail.
+	// who and wholeCluster repeat the API's access rules, so that the page can hide buttons that would fail.
 	who          access.Rule
 	wholeCluster bool
 	back, done   string
@@ -81,10 +81,10 @@ func Offered(name string, c access.Caller) bool {
 	return slices.Contains(a.who.Roles, c.Role) && (!a.wholeCluster || !c.Limited())
 }
 
-// Done is the message after an action; empty for an unknown one.
+// Done returns the message that is shown after an action, or "" for an unknown action.
 func Done(name string) string { return actions[name].done }
 
-// Open describes an action in the present state.
+// Open returns the dialog for an action, based on the present state.
 func Open(name string, r Request) (*Dialog, error) {
 	a, known := actions[name]
 	switch {

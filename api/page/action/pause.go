@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// parseTarget reads an object that is named as by [fsm.TargetName].
+// parseTarget parses a pause target in the form that [fsm.TargetName] produces.
 func parseTarget(object string) (t *fsmpb.PauseTarget, named wire.PauseTargets) {
 	scope, name, _ := strings.Cut(object, " ")
 	t = &fsmpb.PauseTarget{Name: name}

@@ -34,7 +34,7 @@ func retire(r Request) (*Dialog, error) {
 	}, nil
 }
 
-// retirementRisks are those that the API accepts only with `force`.
+// retirementRisks describes the risks of retiring a key. If there are any, the API requires `force`.
 func retirementRisks(k *fsmpb.Key) string {
 	risks := map[fsmpb.KeyState]string{
 		fsmpb.KeyState_KEY_STATE_HELD: " Pod " + k.GetHolder().GetNamespace() + "/" + k.GetHolder().GetName() +

@@ -17,7 +17,7 @@ import (
 //go:embed files
 var files embed.FS
 
-// File is ready to be sent.
+// File is a response body in plain and in compressed form.
 type File struct {
 	ContentType    string
 	Plain, Gzipped []byte
@@ -31,7 +31,7 @@ var contentTypes = map[string]string{
 var load = sync.OnceValues(func() (map[string]File, string) {
 	all := make(map[string]File)
 	hash := sha256.New()
-	entries, _ := files.ReadDir("files") // embedded files are always readable
+	entries, _ := files.ReadDir("files") // Embedded files are always readable.
 	for _, e := range entries {
 		plain, _ := files.ReadFile("files/" + e.Name())
 		hash.Write(plain)
@@ -47,7 +47,7 @@ func Lookup(name string) (File, bool) {
 	return f, found
 }
 
-// Version changes with the content of any file.
+// Version returns a hash that changes whenever the content of any file does.
 func Version() string {
 	_, version := load()
 	return version
@@ -64,7 +64,7 @@ func NewFile(contentType string, plain []byte) File {
 	w := compressors.Get().(*gzip.Writer)
 	defer compressors.Put(w)
 	w.Reset(&out)
-	_, _ = w.Write(plain) // writes to a buffer cannot fail
+	_, _ = w.Write(plain) // Writes to a buffer cannot fail.
 	_ = w.Close()
 	return File{ContentType: contentType, Plain: plain, Gzipped: out.Bytes()}
 }
