@@ -17,10 +17,11 @@ type Key struct {
 	Secret *validator.SecretKey
 	Path   string
 
-	public validator.PublicKey // of Secret, if already computed
+	// public caches the public key of Secret. It is zero if it has not been computed.
+	public validator.PublicKey
 }
 
-// name returns the public key. Computing it is expensive.
+// name returns the public key. It prefers the cached value, because computing the key is expensive.
 func (k Key) name() validator.PublicKey {
 	if k.public == (validator.PublicKey{}) {
 		return k.Secret.PublicKey()
@@ -30,26 +31,27 @@ func (k Key) name() validator.PublicKey {
 
 // Options configure encryption and writing. The zero value is valid.
 type Options struct {
-	// KDF is PBKDF2 if empty.
+	// KDF defaults to PBKDF2.
 	KDF KDF
-	// Password is random if it is the zero value.
+	// Password defaults to a random password.
 	Password Password
-	// Workers is the number of keystores encrypted in parallel: GOMAXPROCS if zero, with
-	// scrypt at most 4, because each takes 256 MiB.
+	// Workers is the number of keystores that are encrypted in parallel. The default is GOMAXPROCS, but at most 4 with scrypt,
+	// which needs 256 MiB per keystore.
 	Workers int
 	// Progress is called after each key, never concurrently.
 	Progress func(done int)
-	// Ended are keys of exited validators, which may stay in the folder: validator clients
-	// list their keystores and fail if one is missing. Only Prysm's wallet loses them when it
-	// is rewritten.
+	// Ended are the keys of exited validators. They may stay in the folder, because validator clients keep a list of their
+	// keystores and fail if one is missing. Only Prysm's wallet loses these keys, when it is rewritten.
 	Ended []validator.PublicKey
 	// Revoked are keys that must not sign. They are removed from the folder.
 	Revoked []validator.PublicKey
-	// Rand is crypto/rand's Reader if nil.
+	// Rand defaults to crypto/rand.Reader.
 	Rand io.Reader
 
-	params *kdfParams // cheaper ones in tests
-	disk   disk       // a failing one in tests
+	// params lets tests use cheaper KDF parameters.
+	params *kdfParams
+	// disk lets tests inject file system errors.
+	disk disk
 }
 
 // maxScryptWorkers bounds the memory of parallel scrypt at 1 GiB.
@@ -106,7 +108,7 @@ func EncryptAll(ctx context.Context, keys []Key, options Options) ([]Keystore, e
 	if err != nil {
 		return nil, err
 	}
-	drawn := make([]drawing, len(keys))
+	drawn := make([]randomness, len(keys))
 	for i := range drawn {
 		drawn[i], err = draw(options.Rand)
 		if err != nil {

@@ -40,12 +40,12 @@ type cipherParams struct {
 	IV string `json:"iv"`
 }
 
-// conceal encrypts a plaintext of any length.
-func conceal(plaintext []byte, password Password, kdf kdfModule, iv [aes.BlockSize]byte) (Crypto, error) {
+// encryptBytes encrypts a plaintext of any length.
+func encryptBytes(plaintext []byte, password Password, kdf kdfModule, iv [aes.BlockSize]byte) (Crypto, error) {
 	if password.given() && password.empty() {
 		return Crypto{}, ErrEmptyPassword
 	}
-	text := password.normalised()
+	text := password.normalized()
 	defer clear(text)
 	key, err := kdf.derive(text)
 	if err != nil {
@@ -67,9 +67,9 @@ func conceal(plaintext []byte, password Password, kdf kdfModule, iv [aes.BlockSi
 	}, nil
 }
 
-// reveal is the reverse of conceal. It checks everything before the expensive key derivation.
-// The error is ErrPassword if the checksum differs.
-func (c Crypto) reveal(password Password) ([]byte, error) {
+// decryptBytes is the reverse of encryptBytes. It validates the fields before the expensive key derivation. The error is
+// ErrPassword if the checksum does not match.
+func (c Crypto) decryptBytes(password Password) ([]byte, error) {
 	if c.Checksum.Function != checksumFunction || c.Cipher.Function != cipherFunction {
 		return nil, fmt.Errorf("%w: unknown functions: expected %s and %s", ErrKeystore, checksumFunction, cipherFunction)
 	}
@@ -103,8 +103,8 @@ func (c Crypto) reveal(password Password) ([]byte, error) {
 	return nil, ErrPassword
 }
 
-// checksum is the SHA-256 hash of the ciphertext and the half of the key that does not encrypt.
-// It verifies the password.
+// checksum returns the SHA-256 hash of the second half of the derived key, followed by the ciphertext. A matching checksum
+// shows that the password is correct.
 func checksum(key, ciphertext []byte) []byte {
 	hash := sha256.New()
 	hash.Write(key[16:32])

@@ -13,7 +13,7 @@ const (
 	folderMode os.FileMode = 0o700
 )
 
-// disk contains every change of the file system, so that tests can make any step fail.
+// disk has a method for every kind of change to the file system, so that tests can make any step fail.
 type disk interface {
 	// makeFolder is [atomicfile.MakeFolder].
 	makeFolder(path string) (made []string, err error)

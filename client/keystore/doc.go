@@ -1,5 +1,5 @@
 // Package keystore writes validator keys as EIP-2335 keystores (version 4) in the folder
-// layout of a validator client, and reads them. Find and OpenAll read those of other programs.
+// layout of a validator client, and reads them. Find and OpenAll read the keystores of other programs.
 //
 // Write is made for init containers: it can be repeated, killed at any instruction, and run
 // out of disk space. It guarantees:
@@ -8,16 +8,17 @@
 //     the destination, then moved into place, passwords before keys. The manifest is moved
 //     last; only a folder with a manifest is complete. The destination itself is never
 //     replaced, because it may be a mount point.
-//   - The hidden folder is also the journal: it contains the next manifest until that is moved.
+//   - The hidden folder is also the journal: it contains the next manifest until the run moves it.
 //     The next run removes files that a killed run had moved, by name and SHA-256, and nothing
 //     else.
 //   - There is one run at a time: the destination is locked with flock, which ends with the
-//     process. So the owner of a remaining hidden folder has ended.
+//     process. So a remaining hidden folder always belongs to a run that has ended.
 //   - A folder with other keys, or without a manifest and with other files, does not change. In
 //     a folder with a manifest, other files of validator clients (databases, lock files) do not
 //     change.
 //   - Repeating a run with the same keys changes nothing if every file still has its hash and
 //     mode. Only missing and damaged keys are written; a requested key is never removed.
 //   - Keys of exited validators may stay in the folder, and revoked keys are removed, if the
-//     caller names them. Lighthouse's validator_definitions.yml loses the entries of removed keys.
+//     caller names them. The entries of removed keys are deleted from Lighthouse's
+//     validator_definitions.yml.
 package keystore

@@ -8,8 +8,7 @@ import (
 var (
 	// ErrPassword is returned for a wrong password.
 	ErrPassword = errors.New("wrong password for the keystore")
-	// ErrNoPassword is returned for a keystore without a password file at the place of a known
-	// layout.
+	// ErrNoPassword is returned for a keystore that has no password file in any of the places where known layouts keep one.
 	ErrNoPassword = errors.New("no password file beside the keystore")
 	// ErrKeystore is wrapped by errors about an invalid or unsupported keystore, including one
 	// whose key derivation is too expensive.

@@ -13,7 +13,7 @@ import (
 const (
 	// PodUIDFile is the file in the destination with the pod UID for `keysteward allocate`.
 	PodUIDFile = ".keysteward-pod-uid"
-	// ManifestFile marks a complete folder. Teku would load a name with .json as a key.
+	// ManifestFile marks a complete folder. Its name does not end with .json, because Teku would load such a file as a key.
 	ManifestFile = ".keysteward-manifest"
 
 	stagePrefix = ".keysteward-tmp-"
@@ -21,10 +21,11 @@ const (
 
 // folder is a destination, locked against other runs.
 type folder struct {
-	path   string
-	disk   disk
-	lock   *os.File
-	minted []string // folders that this run created, outermost first
+	path string
+	disk disk
+	lock *os.File
+	// created lists the folders that this run has created, outermost first.
+	created []string
 }
 
 // openFolder creates the destination if necessary, locks it, and removes incomplete changes of
@@ -35,7 +36,7 @@ func openFolder(path string, d disk) (*folder, error) {
 		return nil, fmt.Errorf("find folder: %w", err)
 	}
 	f := &folder{path: path, disk: d}
-	f.minted, err = d.makeFolder(path)
+	f.created, err = d.makeFolder(path)
 	if err != nil {
 		f.discard()
 		return nil, fmt.Errorf("create folder %s: %w", path, err)
@@ -81,16 +82,15 @@ func (f *folder) close() { _ = f.lock.Close() }
 
 // discard removes the empty folders that this run created.
 func (f *folder) discard() {
-	for _, path := range slices.Backward(f.minted) {
+	for _, path := range slices.Backward(f.created) {
 		_ = f.disk.remove(path)
 	}
 }
 
-// at returns the path of a name in the folder; names have slashes.
+// at returns the full path of a slash-separated name in the folder.
 func (f *folder) at(name string) string { return filepath.Join(f.path, filepath.FromSlash(name)) }
 
-// entries returns the names in the folder, without those of this package and the lost+found of
-// a file system.
+// entries returns the names in the folder. It omits this package's own files and the file system's lost+found folder.
 func (f *folder) entries() ([]string, error) {
 	found, err := os.ReadDir(f.path)
 	if err != nil {

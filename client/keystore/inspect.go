@@ -13,66 +13,73 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// wayOut ends messages about an occupied folder.
-const wayOut = "choose another folder, or move these files away"
+// occupiedAdvice ends the error messages about an occupied folder.
+const occupiedAdvice = "choose another folder, or move these files away"
 
-// held is the state of a folder with a manifest, or of an empty one.
-type held struct {
-	manifest *manifest                    // nil if the folder is empty
-	damaged  map[string]bool              // names of files that are missing or changed
-	modes    map[string]os.FileMode       // names of files and folders with a wrong mode, and the right one
-	keys     map[validator.PublicKey]bool // of the manifest
+// folderState describes a folder that has a manifest or is empty.
+type folderState struct {
+	// manifest is nil if the folder is empty.
+	manifest *manifest
+	// damaged contains the names of files that are missing or changed.
+	damaged map[string]bool
+	// modes maps each file and folder that has a wrong mode to its correct mode.
+	modes map[string]os.FileMode
+	// keys contains the public keys in the manifest.
+	keys map[validator.PublicKey]bool
 }
 
 // inspect returns ErrOccupied unless the folder is empty or has this package's files in this
 // layout.
-func (f *folder) inspect(layout Layout) (held, error) {
+func (f *folder) inspect(layout Layout) (folderState, error) {
 	m, err := readManifest(f.path)
 	if err != nil {
-		return held{}, fmt.Errorf("inspect folder %s: %w", f.path, err)
+		return folderState{}, fmt.Errorf("inspect folder %s: %w", f.path, err)
 	}
 	if m == nil {
-		return held{}, f.requireEmpty(layout)
+		return folderState{}, f.requireEmpty(layout)
 	}
 	if m.Layout != layout {
-		return held{}, fmt.Errorf("%w: %s contains keys in the layout of %s, not %s. Keys in two folders can be slashed: "+
+		return folderState{}, fmt.Errorf("%w: %s contains keys in the layout of %s, not %s. Keys in two folders can be slashed: "+
 			"use the existing layout, or stop the validator that uses this folder and move the folder away",
 			ErrOccupied, f.path, m.Layout, layout)
 	}
-	found := held{manifest: m, damaged: map[string]bool{}, modes: map[string]os.FileMode{}, keys: map[validator.PublicKey]bool{}}
+	found := folderState{manifest: m, damaged: map[string]bool{}, modes: map[string]os.FileMode{}, keys: map[validator.PublicKey]bool{}}
 	for _, key := range m.PublicKeys {
 		found.keys[key] = true
 	}
 	foreign, err := f.foreignKeys(found)
 	if err != nil {
-		return held{}, fmt.Errorf("inspect folder %s: %w", f.path, err)
+		return folderState{}, fmt.Errorf("inspect folder %s: %w", f.path, err)
 	}
 	if len(foreign) > 0 {
-		return held{}, fmt.Errorf("%w: %s contains keys of other programs: %s: %s", ErrOccupied, f.path, several(foreign), wayOut)
+		return folderState{}, fmt.Errorf("%w: %s contains keys of other programs: %s: %s",
+			ErrOccupied, f.path, shortList(foreign), occupiedAdvice)
 	}
 	f.findDamage(found)
 	return found, nil
 }
 
-// requireEmpty accepts a slashing protection file if the validator client reads keys in
-// subfolders only.
+// requireEmpty fails unless the folder is empty. If the validator client reads keys only from subfolders, it tolerates
+// slashing protection files. For Prysm it also tolerates the folder PrysmData.
 func (f *folder) requireEmpty(layout Layout) error {
 	names, err := f.entries()
 	if err != nil {
 		return fmt.Errorf("inspect folder %s: %w", f.path, err)
 	}
 	if layout.roots() != nil {
-		names = slices.DeleteFunc(names, func(name string) bool { return protects(f.at(name)) || layout == Prysm && name == PrysmData })
+		names = slices.DeleteFunc(names, func(name string) bool {
+			return isSlashingProtection(f.at(name)) || layout == Prysm && name == PrysmData
+		})
 	}
 	if len(names) > 0 {
-		return fmt.Errorf("%w: %s contains %s, but no manifest of keysteward: %s", ErrOccupied, f.path, several(names), wayOut)
+		return fmt.Errorf("%w: %s contains %s, but no manifest of keysteward: %s", ErrOccupied, f.path, shortList(names), occupiedAdvice)
 	}
 	return nil
 }
 
 // foreignKeys lists files that a validator client might load as keys, and that the manifest
 // does not contain.
-func (f *folder) foreignKeys(found held) ([]string, error) {
+func (f *folder) foreignKeys(found folderState) ([]string, error) {
 	var foreign []string
 	look := func(name string, isFile bool) {
 		_, recorded := found.manifest.Files[name]
@@ -94,7 +101,8 @@ func (f *folder) foreignKeys(found held) ([]string, error) {
 		err := filepath.WalkDir(f.at(root), func(full string, entry fs.DirEntry, err error) error {
 			if err != nil {
 				if os.IsNotExist(err) {
-					return nil // damage, not occupation
+					// A missing file counts as damage, which findDamage detects.
+					return nil
 				}
 				return err
 			}
@@ -110,7 +118,7 @@ func (f *folder) foreignKeys(found held) ([]string, error) {
 }
 
 // findDamage compares every file with the manifest.
-func (f *folder) findDamage(found held) {
+func (f *folder) findDamage(found folderState) {
 	for name, want := range found.manifest.Files {
 		if !intact(f.at(name), want) {
 			found.damaged[name] = true
@@ -123,15 +131,15 @@ func (f *folder) findDamage(found held) {
 	}
 }
 
-func (f *folder) checkMode(found held, name string, want os.FileMode) {
+func (f *folder) checkMode(found folderState, name string, want os.FileMode) {
 	if info, err := os.Lstat(f.at(name)); err == nil && info.Mode().Perm() != want {
 		found.modes[name] = want
 	}
 }
 
-// missing returns the wanted keys that are missing or damaged. The error is ErrOtherKeys if the
-// folder contains further ones, unless they are ended or revoked.
-func (h held) missing(layout Layout, wanted []Key, options Options, where string) ([]Key, error) {
+// missing returns the wanted keys that are missing or damaged. The error is ErrOtherKeys if the folder contains keys that
+// are not wanted, ended or revoked.
+func (h folderState) missing(layout Layout, wanted []Key, options Options, where string) ([]Key, error) {
 	if h.manifest == nil {
 		return wanted, nil
 	}
@@ -151,16 +159,17 @@ func (h held) missing(layout Layout, wanted []Key, options Options, where string
 		}
 	}
 	if len(others) > 0 {
-		return nil, fmt.Errorf("%w: %s contains %s", ErrOtherKeys, where, several(others))
+		return nil, fmt.Errorf("%w: %s contains %s", ErrOtherKeys, where, shortList(others))
 	}
 	if layout == Prysm && (len(need) > 0 || len(h.ofManifest(options.Revoked)) > 0) {
-		return wanted, nil // one file holds them all
+		// Prysm's wallet holds all keys in one file, so all are written again.
+		return wanted, nil
 	}
 	return need, nil
 }
 
 // broken reports whether a file of this key is damaged.
-func (h held) broken(layout Layout, key validator.PublicKey) bool {
+func (h folderState) broken(layout Layout, key validator.PublicKey) bool {
 	if layout == Prysm {
 		return len(h.damaged) > 0
 	}
@@ -171,8 +180,8 @@ func (h held) broken(layout Layout, key validator.PublicKey) bool {
 	})
 }
 
-// several shortens a list for a message.
-func several(names []string) string {
+// shortList joins names for a message, and abbreviates a long list.
+func shortList(names []string) string {
 	const shown = 3
 	slices.Sort(names)
 	if len(names) <= shown {
@@ -181,10 +190,11 @@ func several(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
-const maxProtection = 16 << 20 // bytes
+// maxProtection bounds the size of a slashing protection file in bytes.
+const maxProtection = 16 << 20
 
-// protects reports whether this is a slashing protection file (EIP-3076).
-func protects(path string) bool {
+// isSlashingProtection reports whether the file is a slashing protection file (EIP-3076).
+func isSlashingProtection(path string) bool {
 	info, err := os.Lstat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() > maxProtection {
 		return false
@@ -197,7 +207,7 @@ func protects(path string) bool {
 		Metadata struct {
 			Version string `json:"interchange_format_version"`
 		} `json:"metadata"`
-		Crypto json.RawMessage `json:"crypto"` // a keystore has it
+		Crypto json.RawMessage `json:"crypto"` // Only a keystore has this field.
 	}
 	return json.Unmarshal(raw, &file) == nil && file.Metadata.Version != "" && file.Crypto == nil
 }

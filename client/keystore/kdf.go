@@ -13,13 +13,13 @@ import (
 type KDF string
 
 const (
-	// PBKDF2 is PBKDF2-HMAC-SHA256 with 262,144 rounds: about 0.1 s per keystore.
+	// PBKDF2 is PBKDF2-HMAC-SHA256 with 262,144 rounds. It takes about 0.1 s per keystore.
 	PBKDF2 KDF = "pbkdf2"
-	// Scrypt is scrypt with n=262144, r=8, p=1: about 1.4 s and 256 MiB per keystore.
+	// Scrypt is scrypt with n=262144, r=8 and p=1. It takes about 1.4 s and 256 MiB per keystore.
 	Scrypt KDF = "scrypt"
 )
 
-// ParseKDF returns the key derivation function of this name; the error lists them.
+// ParseKDF returns the key derivation function with this name. The error lists the valid names.
 func ParseKDF(name string) (KDF, error) {
 	switch kdf := KDF(name); kdf {
 	case PBKDF2, Scrypt:
@@ -33,11 +33,11 @@ const (
 	derivedLength = 32
 	pseudorandom  = "hmac-sha256"
 
-	// Limits for files of others: at most some seconds and half a GiB for a malicious one.
+	// These limits apply to keystores of other programs. A malicious file can cost at most a few seconds and half a GiB.
 	maxRounds       = 1 << 22
-	maxScryptWork   = 1 << 24 // n·r·p
-	maxScryptMemory = 1 << 29 // 128·n·r bytes
-	maxScryptBlocks = 1 << 16 // r·p, of 128 bytes each
+	maxScryptWork   = 1 << 24 // This bounds n·r·p.
+	maxScryptMemory = 1 << 29 // This bounds 128·n·r, the memory in bytes.
+	maxScryptBlocks = 1 << 16 // This bounds r·p, the number of 128-byte blocks.
 	maxSaltLength   = 1024
 )
 
@@ -59,7 +59,7 @@ type kdfParams struct {
 	Salt  string `json:"salt"`
 }
 
-// standardParams are those of EIP-2335's examples, without salt.
+// standardParams returns the parameters of the examples in EIP-2335, without a salt.
 func standardParams(kdf KDF) (kdfParams, error) {
 	switch kdf {
 	case PBKDF2:
@@ -72,7 +72,7 @@ func standardParams(kdf KDF) (kdfParams, error) {
 	}
 }
 
-// derive checks the parameters before the expensive derivation.
+// derive derives the encryption key from a password. It checks the parameters first, because the derivation is expensive.
 func (m kdfModule) derive(password []byte) ([]byte, error) {
 	salt, err := m.check()
 	if err != nil {
@@ -124,7 +124,7 @@ func (p kdfParams) checkScrypt() error {
 	if !powerOfTwo || p.R < 1 || p.P < 1 {
 		return fmt.Errorf("%w: invalid scrypt parameters n=%d r=%d p=%d", ErrKeystore, p.N, p.R, p.P)
 	}
-	// Division instead of multiplication, so that nothing overflows.
+	// The limits are divided instead of multiplying the parameters, so that nothing overflows.
 	if p.N > maxScryptMemory/128/p.R || p.P > maxScryptBlocks/p.R || p.N > maxScryptWork/p.R/p.P {
 		return fmt.Errorf("%w: scrypt parameters n=%d r=%d p=%d are too expensive", ErrKeystore, p.N, p.R, p.P)
 	}

@@ -12,7 +12,7 @@ import (
 
 const (
 	version = 4
-	// maxKeystoreSize is in bytes; a keystore has about a kilobyte.
+	// maxKeystoreSize bounds a keystore in bytes. A keystore takes about a kilobyte.
 	maxKeystoreSize = 64 << 10
 	secretLength    = 32
 )
@@ -29,7 +29,7 @@ type Keystore struct {
 	Version int    `json:"version"`
 }
 
-// Encrypt returns a keystore. Random is for salt, initialization vector and UUID.
+// Encrypt encrypts a key into a keystore. It reads the salt, the initialization vector and the UUID from random.
 func Encrypt(secret *validator.SecretKey, password Password, kdf KDF, path string, random io.Reader) (Keystore, error) {
 	params, err := standardParams(kdf)
 	if err != nil {
@@ -43,12 +43,12 @@ func Encrypt(secret *validator.SecretKey, password Password, kdf KDF, path strin
 }
 
 // encrypt is Encrypt with given randomness and parameters.
-func encrypt(key Key, password Password, kdf KDF, params kdfParams, drawn drawing) (Keystore, error) {
+func encrypt(key Key, password Password, kdf KDF, params kdfParams, drawn randomness) (Keystore, error) {
 	public := key.name()
 	params.Salt = hex.EncodeToString(drawn.salt[:])
 	plaintext := key.Secret.Bytes()
 	defer clear(plaintext)
-	crypto, err := conceal(plaintext, password, kdfModule{Function: kdf, Params: params}, drawn.iv)
+	crypto, err := encryptBytes(plaintext, password, kdfModule{Function: kdf, Params: params}, drawn.iv)
 	if err != nil {
 		return Keystore{}, fmt.Errorf("encrypt key %s: %w", public, err)
 	}
@@ -67,7 +67,7 @@ func Decrypt(keystore Keystore, password Password) (*validator.SecretKey, error)
 	if len(keystore.Crypto.Cipher.Message) != 2*secretLength {
 		return nil, fmt.Errorf("%w: ciphertext: expected %d bytes", ErrKeystore, secretLength)
 	}
-	plaintext, err := keystore.Crypto.reveal(password)
+	plaintext, err := keystore.Crypto.decryptBytes(password)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,8 @@ func Decrypt(keystore Keystore, password Password) (*validator.SecretKey, error)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrKeystore, err)
 	}
-	if keystore.PublicKey == "" { // EIP-2335 leaves it out at will
+	if keystore.PublicKey == "" {
+		// The public key is optional in EIP-2335.
 		return secret, nil
 	}
 	named, err := validator.ParsePublicKey(keystore.PublicKey)
@@ -91,8 +92,8 @@ func Decrypt(keystore Keystore, password Password) (*validator.SecretKey, error)
 	return secret, nil
 }
 
-// Parse reads a keystore from JSON. Unknown fields are ignored, since clients add
-// some; what the format needs is checked by Decrypt.
+// Parse reads a keystore from JSON. It ignores unknown fields, because validator clients add their own. Decrypt checks the
+// required fields.
 func Parse(raw []byte) (Keystore, error) {
 	if len(raw) > maxKeystoreSize {
 		return Keystore{}, fmt.Errorf("%w: %d bytes, expected at most %d", ErrKeystore, len(raw), maxKeystoreSize)

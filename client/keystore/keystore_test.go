@@ -58,7 +58,7 @@ func TestVectors(t *testing.T) {
 			// The same salt and IV give the vector's checksum and ciphertext again.
 			params, err := standardParams(kdf)
 			require.NoError(t, err)
-			var drawn drawing
+			var drawn randomness
 			_, err = hex.Decode(drawn.salt[:], []byte(keystore.Crypto.KDF.Params.Salt))
 			require.NoError(t, err)
 			_, err = hex.Decode(drawn.iv[:], []byte(keystore.Crypto.Cipher.Params.IV))
@@ -124,7 +124,7 @@ func TestPublicKeyIsVerified(t *testing.T) {
 	t.Parallel()
 	params := cheap
 	password := testPassword(t, "password")
-	keystore, err := encrypt(Key{Secret: testSecret(t)}, password, PBKDF2, params, drawing{})
+	keystore, err := encrypt(Key{Secret: testSecret(t)}, password, PBKDF2, params, randomness{})
 	require.NoError(t, err)
 	other := testKeys(t, 1)[0].Secret.PublicKey()
 
@@ -196,7 +196,7 @@ func pbkdf2With(k *Keystore, rounds int, prf string) {
 func TestSecretOutOfRange(t *testing.T) {
 	t.Parallel()
 	password := testPassword(t, "password")
-	crypto, err := conceal(make([]byte, 32), password, kdfModule{Function: PBKDF2, Params: cheap}, [16]byte{})
+	crypto, err := encryptBytes(make([]byte, 32), password, kdfModule{Function: PBKDF2, Params: cheap}, [16]byte{})
 	require.NoError(t, err)
 	_, err = Decrypt(Keystore{Crypto: crypto, Version: 4}, password)
 	require.ErrorIs(t, err, ErrKeystore)

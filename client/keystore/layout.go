@@ -12,25 +12,25 @@ import (
 // Layout is the folder layout of a validator client.
 type Layout string
 
-// The layouts, with their files under the destination; PK is the public key with 0x.
+// These are the supported layouts. The paths are relative to the destination, and PK is the public key with the prefix 0x.
 const (
-	// Lighthouse: validators/PK/voting-keystore.json, secrets/PK.
+	// Lighthouse uses validators/PK/voting-keystore.json and secrets/PK.
 	Lighthouse Layout = "lighthouse"
-	// Lodestar: keystores/PK/voting-keystore.json, secrets/PK.
+	// Lodestar uses keystores/PK/voting-keystore.json and secrets/PK.
 	Lodestar Layout = "lodestar"
-	// Nimbus: validators/PK/keystore.json, secrets/PK.
+	// Nimbus uses validators/PK/keystore.json and secrets/PK.
 	Nimbus Layout = "nimbus"
-	// Teku, and Web3Signer: PK.json, PK.txt.
+	// Teku uses PK.json and PK.txt. Web3Signer reads the same layout.
 	Teku Layout = "teku"
-	// Prysm: wallet/direct/accounts/all-accounts.keystore.json with all keys,
-	// wallet/direct/keymanageropts.json, wallet-password.
+	// Prysm keeps all keys in wallet/direct/accounts/all-accounts.keystore.json. It also uses wallet/direct/keymanageropts.json
+	// and wallet-password.
 	Prysm Layout = "prysm"
 )
 
 // Layouts returns all layouts.
 func Layouts() []Layout { return []Layout{Lighthouse, Lodestar, Nimbus, Teku, Prysm} }
 
-// ParseLayout returns the layout of this name; the error lists them.
+// ParseLayout returns the layout with this name. The error lists the valid names.
 func ParseLayout(name string) (Layout, error) {
 	if layout := Layout(name); slices.Contains(Layouts(), layout) {
 		return layout, nil
@@ -42,10 +42,10 @@ func ParseLayout(name string) (Layout, error) {
 	return "", fmt.Errorf("unknown layout %q: choose one of %s", name, strings.Join(names, ", "))
 }
 
-// scheme contains the paths of a layout with one keystore per key, with slashes and relative to
-// the destination.
+// scheme describes the paths of a layout that has one keystore per key. The paths use slashes and are relative to the destination.
 type scheme struct {
-	folder, file    string // folder/PK/file, or folder/PK+file if flat
+	// A keystore's path is folder/PK/file. If flat is set, file is a suffix instead: folder/PK+file.
+	folder, file    string
 	secrets, suffix string
 	flat            bool
 }
@@ -68,8 +68,8 @@ func (s scheme) passwordPath(key validator.PublicKey) string {
 	return path.Join(s.secrets, key.String()+s.suffix)
 }
 
-// roots are the layout's names in the destination; nil if its files are in the destination
-// itself.
+// roots returns the top-level files and folders of the layout. It returns nil if the layout keeps its keystores directly in
+// the destination.
 func (l Layout) roots() []string {
 	if l == Prysm {
 		return []string{prysmPassword, prysmWallet}
@@ -80,8 +80,8 @@ func (l Layout) roots() []string {
 	return nil
 }
 
-// isPassword distinguishes password files from keystores. Passwords are moved into place first:
-// validator clients fail on a keystore without its password, but not the reverse.
+// isPassword distinguishes password files from keystores. Passwords are moved into place first, because validator clients
+// fail on a keystore without a password, but ignore a password without a keystore.
 func (l Layout) isPassword(name string) bool {
 	if l == Prysm {
 		return name == prysmPassword

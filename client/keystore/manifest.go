@@ -27,13 +27,13 @@ type file struct {
 type manifest struct {
 	Version    int                   `json:"version"`
 	Layout     Layout                `json:"layout"`
-	PublicKeys []validator.PublicKey `json:"publicKeys"` // sorted
-	Files      map[string]string     `json:"files"`      // SHA-256 in hexadecimal by name
-	// Revoked keys were removed. Other files of validator clients may still have their names.
+	PublicKeys []validator.PublicKey `json:"publicKeys"` // PublicKeys is sorted.
+	Files      map[string]string     `json:"files"`      // Files maps each name to its SHA-256 hash in hexadecimal.
+	// Revoked lists the keys that were removed. Other files of a validator client may still be named after these keys.
 	Revoked []validator.PublicKey `json:"revoked,omitempty"`
 }
 
-// readManifest returns nil without an error if there is none.
+// readManifest reads the manifest of a folder. It returns nil and no error if the folder has none.
 func readManifest(folder string) (*manifest, error) {
 	raw, err := os.ReadFile(filepath.Join(folder, ManifestFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -77,5 +77,5 @@ func intact(path, want string) bool {
 	return err == nil && digest(data) == want
 }
 
-// maxFileSize is in bytes; a wallet of 100,000 keys is much smaller.
+// maxFileSize bounds a file in bytes. Even a wallet of 100,000 keys is much smaller.
 const maxFileSize = 64 << 20

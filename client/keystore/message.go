@@ -5,8 +5,8 @@ import (
 	"io"
 )
 
-// EncryptMessage encrypts any bytes in the format of EIP-2335, as Lido's ejector reads signed exits: with PBKDF2,
-// and with an empty public key and path.
+// EncryptMessage encrypts arbitrary bytes in the format of EIP-2335, with PBKDF2 and with an empty public key and path.
+// Lido's ejector reads signed exits in this form.
 func EncryptMessage(message []byte, password Password, random io.Reader) (Keystore, error) {
 	params, err := standardParams(PBKDF2)
 	if err != nil {
@@ -17,11 +17,11 @@ func EncryptMessage(message []byte, password Password, random io.Reader) (Keysto
 		return Keystore{}, err
 	}
 	params.Salt = hex.EncodeToString(drawn.salt[:])
-	crypto, err := conceal(message, password, kdfModule{Function: PBKDF2, Params: params}, drawn.iv)
+	crypto, err := encryptBytes(message, password, kdfModule{Function: PBKDF2, Params: params}, drawn.iv)
 	return Keystore{Crypto: crypto, UUID: drawn.uuid.String(), Version: version}, err
 }
 
 // DecryptMessage is the reverse of EncryptMessage. Errors wrap ErrPassword or ErrKeystore.
 func DecryptMessage(keystore Keystore, password Password) ([]byte, error) {
-	return keystore.Crypto.reveal(password)
+	return keystore.Crypto.decryptBytes(password)
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Unlike reports whether some keystores of a complete folder have another key derivation
-// function than kdf, or another password. An empty kdf and a zero password are ignored. Nothing
-// is decrypted. Errors are those of Read.
+// Unlike reports whether any keystore of a complete folder differs from the given key derivation function or password. An
+// empty kdf and a zero password are not compared. It decrypts nothing, and returns the same errors as Read.
 func Unlike(dir string, kdf KDF, password Password) (otherKDF, otherPassword bool, err error) {
 	m, err := readManifest(dir)
 	if err != nil {
@@ -58,7 +57,8 @@ func kdfOf(name string) (KDF, error) {
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrIncomplete, err)
 	}
-	var file struct { // a keystore, or a wallet of Prysm's
+	// This struct fits both a keystore and a Prysm wallet.
+	var file struct {
 		Crypto Crypto `json:"crypto"`
 	}
 	if err := json.Unmarshal(raw, &file); err != nil {

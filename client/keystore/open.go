@@ -18,22 +18,23 @@ import (
 type Opened struct {
 	// File is the keystore's file.
 	File string
-	// Keys has one entry, or those of a wallet. Public keys are derived from the secrets. The
-	// caller zeroes the secrets.
+	// Keys has one entry for a keystore, and one entry per key for a wallet. The public keys are derived from the secrets. The
+	// caller must zero the secrets.
 	Keys []Entry
 	// Err is an error of Decrypt, ErrNoPassword, or one about the password file.
 	Err error
 }
 
-// OpenAll decrypts keystores in parallel, with their password files or, if common is not the
-// zero value, with that password and those that configurations and bundles assign to them. It
-// returns the results in the same order. It uses only
-// Workers and Progress of the options. The error is that of the context; errors of single
+// OpenAll decrypts keystores in parallel, and returns the results in the same order. If common is the zero value, it tries
+// the password files of each keystore. Otherwise it tries common, and then the passwords that a configuration or bundle
+// assigns to the keystore.
+//
+// Of the options, it uses only Workers and Progress. It returns an error only if the context ends. The errors of individual
 // keystores are in the results.
 func OpenAll(ctx context.Context, found []Found, common Password, options Options) ([]Opened, error) {
 	for _, one := range found {
 		if one.key != nil && one.key.Scrypt {
-			options.KDF = Scrypt // limits Workers
+			options.KDF = Scrypt // This limits the default number of workers.
 		}
 	}
 	options, err := options.complete()
@@ -73,7 +74,8 @@ func (f Found) open(common Password) ([]Entry, error) {
 	if f.key.Format == finder.Raw {
 		return f.decodeRaw(text)
 	}
-	var failure error // of the most likely password
+	// failure is the error of the first password that was tried, which is the most likely one.
+	var failure error
 	if common.given() {
 		keys, err := f.decrypt(text, common)
 		if !errors.Is(err, ErrPassword) {
@@ -98,7 +100,8 @@ func (f Found) passwords(common Password) []finder.Source {
 		return f.key.Configured
 	case f.PasswordFile == "":
 		return nil
-	case len(all) == 0 || all[0].Name != f.PasswordFile: // set by the caller
+	case len(all) == 0 || all[0].Name != f.PasswordFile:
+		// The caller has set another password file.
 		return []finder.Source{{Name: f.PasswordFile}}
 	}
 	return all

@@ -21,12 +21,12 @@ var ErrEmptyPassword = errors.New("the password is empty")
 type Password struct {
 	validator.Redacted
 	text validator.Hidden[[]byte]
-	// raw is the exact content of the password file: other programs, and
-	// earlier versions of this one, include a byte-order mark or a blank line.
+	// raw is the password file's content before decoding. It is tried too, because other programs and earlier versions of this
+	// one treat a byte-order mark or a blank line as part of the password.
 	raw validator.Hidden[[]byte]
 }
 
-// NewPassword copies a password in UTF-8, without line ends at its end.
+// NewPassword copies a password in UTF-8, and removes trailing line breaks.
 func NewPassword(text []byte) (Password, error) {
 	if !utf8.Valid(text) {
 		return Password{}, errors.New("the password is not UTF-8")
@@ -67,7 +67,8 @@ func decodePassword(raw []byte) (Password, error) {
 	text, err := textfile.Decode(raw)
 	switch {
 	case errors.Is(err, textfile.ErrEncoding) && utf8.Valid(raw):
-		text = bytes.Clone(bytes.TrimRight(raw, "\r\n")) // EIP-2335 drops control characters, so zeros do no harm
+		// The text contains zero bytes. They are harmless, because EIP-2335 removes control characters.
+		text = bytes.Clone(bytes.TrimRight(raw, "\r\n"))
 	case err != nil && !errors.Is(err, textfile.ErrEmpty):
 		return Password{}, err
 	}
@@ -109,12 +110,12 @@ func (p Password) Zero() {
 func (p Password) given() bool { return p.text.Reveal() != nil }
 
 func (p Password) empty() bool {
-	text := p.normalised()
+	text := p.normalized()
 	defer clear(text)
 	return len(text) == 0
 }
 
-func (p Password) normalised() []byte {
+func (p Password) normalized() []byte {
 	text := p.Reveal()
 	defer clear(text)
 	return normalize(text)

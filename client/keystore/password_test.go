@@ -30,7 +30,7 @@ func TestPasswordNormalization(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, check.want, string(testPassword(t, check.text).normalised()))
+			require.Equal(t, check.want, string(testPassword(t, check.text).normalized()))
 		})
 	}
 }
@@ -75,15 +75,15 @@ func TestPasswordFileEncodings(t *testing.T) {
 		password, err := ReadPassword(name)
 		require.NoError(t, err, "%q", file)
 		for _, text := range encrypted {
-			hidden, err := conceal([]byte("secret"), testPassword(t, text), kdfModule{Function: PBKDF2, Params: cheap}, [16]byte{})
+			hidden, err := encryptBytes([]byte("secret"), testPassword(t, text), kdfModule{Function: PBKDF2, Params: cheap}, [16]byte{})
 			require.NoError(t, err)
-			plain, err := hidden.reveal(password)
+			plain, err := hidden.decryptBytes(password)
 			require.NoError(t, err, "%q for %q", file, text)
 			require.Equal(t, "secret", string(plain))
 		}
-		other, err := conceal([]byte("secret"), testPassword(t, "other"), kdfModule{Function: PBKDF2, Params: cheap}, [16]byte{})
+		other, err := encryptBytes([]byte("secret"), testPassword(t, "other"), kdfModule{Function: PBKDF2, Params: cheap}, [16]byte{})
 		require.NoError(t, err)
-		_, err = other.reveal(password)
+		_, err = other.decryptBytes(password)
 		require.ErrorIs(t, err, ErrPassword)
 	}
 	name := filepath.Join(t.TempDir(), "password")
@@ -132,9 +132,9 @@ func TestNormalizationIsIdempotent(t *testing.T) {
 		if err != nil {
 			return
 		}
-		once := password.normalised()
+		once := password.normalized()
 		again, err := NewPassword(once)
 		require.NoError(rt, err)
-		require.Equal(rt, string(once), string(again.normalised()))
+		require.Equal(rt, string(once), string(again.normalized()))
 	})
 }

@@ -12,7 +12,7 @@ import (
 // Prysm encrypts all keys of a wallet in one file.
 const (
 	prysmWallet   = "wallet"
-	prysmPassword = "wallet-password" // a file name, not a password
+	prysmPassword = "wallet-password" // This is a file name, not a password.
 	prysmAccounts = "wallet/direct/accounts/all-accounts.keystore.json"
 	prysmOptions  = "wallet/direct/keymanageropts.json"
 
@@ -30,7 +30,7 @@ type prysmKeystore struct {
 	Name    string `json:"name"`
 }
 
-// prysmKeys is its plaintext; encoding/json writes []byte in base64.
+// prysmKeys is the plaintext of a prysmKeystore. Package encoding/json writes each key in base64.
 type prysmKeys struct {
 	PrivateKeys [][]byte `json:"private_keys"`
 	PublicKeys  [][]byte `json:"public_keys"`
@@ -62,7 +62,7 @@ func encryptPrysm(keys []Key, options Options) ([]byte, error) {
 	}
 	params := *options.params
 	params.Salt = hex.EncodeToString(drawn.salt[:])
-	crypto, err := conceal(plaintext, options.Password, kdfModule{Function: options.KDF, Params: params}, drawn.iv)
+	crypto, err := encryptBytes(plaintext, options.Password, kdfModule{Function: options.KDF, Params: params}, drawn.iv)
 	if err != nil {
 		return nil, fmt.Errorf("encrypt the wallet: %w", err)
 	}
@@ -76,7 +76,7 @@ func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error)
 	if err := json.Unmarshal(raw, &file); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrKeystore, textfile.JSONError(err, raw))
 	}
-	plaintext, err := file.Crypto.reveal(password)
+	plaintext, err := file.Crypto.decryptBytes(password)
 	if err != nil {
 		return nil, fmt.Errorf("decrypt the wallet: %w", err)
 	}
@@ -99,10 +99,11 @@ func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error)
 	return secrets, nil
 }
 
-// requireOwnWallet fails if Prysm added keys to the wallet, which would be lost when it is rewritten. A wallet that
-// cannot be decrypted is damaged, and is replaced.
-func (f *folder) requireOwnWallet(found held, wanted []Key) error {
-	ours := map[validator.PublicKey]bool{} // a killed run can have written them without its manifest
+// requireOwnWallet fails if Prysm has added keys to the wallet, because rewriting the wallet would lose them. A wallet that
+// cannot be decrypted counts as damaged, and may be replaced.
+func (f *folder) requireOwnWallet(found folderState, wanted []Key) error {
+	// The wanted keys count as ours, because a killed run may have written them without updating the manifest.
+	ours := map[validator.PublicKey]bool{}
 	for _, key := range wanted {
 		ours[key.name()] = true
 	}
@@ -121,7 +122,7 @@ func (f *folder) requireOwnWallet(found held, wanted []Key) error {
 	}
 	if len(foreign) > 0 {
 		return fmt.Errorf("%w: %s contains keys of other programs: %s: move them to another wallet",
-			ErrOccupied, f.at(prysmAccounts), several(foreign))
+			ErrOccupied, f.at(prysmAccounts), shortList(foreign))
 	}
 	return nil
 }

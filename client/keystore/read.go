@@ -14,16 +14,16 @@ import (
 type Entry struct {
 	// PublicKey is derived from Secret.
 	PublicKey validator.PublicKey
-	// Secret is zeroed by the caller.
+	// Secret must be zeroed by the caller.
 	Secret *validator.SecretKey
-	// Path is the EIP-2334 path in the keystore; Prysm stores none.
+	// Path is the EIP-2334 path in the keystore. It is empty for Prysm, which stores none.
 	Path string
 	// File is the keystore's file.
 	File string
 }
 
-// Read decrypts every key of a folder written by Write, sorted by public key. Errors wrap
-// ErrIncomplete if the manifest or its keys are missing, or those of Decrypt.
+// Read decrypts all keys in a folder that Write has written, and returns them sorted by public key. The error wraps
+// ErrIncomplete if the manifest or its keys are missing. It can also wrap the errors of Decrypt.
 func Read(ctx context.Context, dir string) ([]Entry, error) {
 	m, err := readManifest(dir)
 	if err != nil {
@@ -38,7 +38,8 @@ func Read(ctx context.Context, dir string) ([]Entry, error) {
 	if m.Layout == Prysm {
 		return readPrysm(dir, m)
 	}
-	options, err := Options{KDF: Scrypt}.complete() // limits Workers
+	// Scrypt is assumed, because that limits the number of workers.
+	options, err := Options{KDF: Scrypt}.complete()
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // ofManifest returns the keys that are in the manifest.
-func (h held) ofManifest(keys []validator.PublicKey) []validator.PublicKey {
+func (h folderState) ofManifest(keys []validator.PublicKey) []validator.PublicKey {
 	var listed []validator.PublicKey
 	for _, key := range keys {
 		if h.keys[key] && !slices.Contains(listed, key) {
@@ -25,18 +25,19 @@ func (h held) ofManifest(keys []validator.PublicKey) []validator.PublicKey {
 	return listed
 }
 
-// staying returns the ended keys that remain in the folder.
-func (h held) staying(layout Layout, ended []validator.PublicKey, written bool) []validator.PublicKey {
+// staying returns the ended keys that remain in the folder. Prysm's wallet loses its ended keys if it is written again.
+func (h folderState) staying(layout Layout, ended []validator.PublicKey, written bool) []validator.PublicKey {
 	if layout == Prysm && written {
 		return nil
 	}
 	return h.ofManifest(ended)
 }
 
-// takeOut removes the files of revoked keys, then updates the manifest. If a run is killed in
-// between, the manifest lists them as damaged, and the next run removes them again. It is not
-// for Prysm, whose wallet is rewritten.
-func (f *folder) takeOut(ctx context.Context, layout Layout, revoked []validator.PublicKey, found held, random io.Reader) error {
+// removeRevoked removes the files of revoked keys, then updates the manifest. If a run is killed in between, the next run
+// finds the files missing and repeats the removal. It is not used for Prysm, whose wallet is rewritten instead.
+func (f *folder) removeRevoked(
+	ctx context.Context, layout Layout, revoked []validator.PublicKey, found folderState, random io.Reader,
+) error {
 	next := *found.manifest
 	next.Files = map[string]string{}
 	for name, sum := range found.manifest.Files {
@@ -56,12 +57,13 @@ func (f *folder) takeOut(ctx context.Context, layout Layout, revoked []validator
 	if err != nil {
 		return err
 	}
-	return f.exchange(ctx, layout, nil, encoded, random)
+	return f.commit(ctx, layout, nil, encoded, random)
 }
 
-// pruneDefinitions removes keys that have lost their keystores from Lighthouse's list of validators: it never does so
-// itself, and does not start with them. Every run does this, because an earlier one can have been killed before.
-func (f *folder) pruneDefinitions(found held, wanted []Key, ended []validator.PublicKey) error {
+// pruneDefinitions removes the keys that have lost their keystores from Lighthouse's list of validators. Lighthouse never
+// removes such entries itself, and does not start while they exist. Every run calls this, because an earlier run may have
+// been killed before this step.
+func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []validator.PublicKey) error {
 	if found.manifest == nil {
 		return nil
 	}
@@ -71,7 +73,8 @@ func (f *folder) pruneDefinitions(found held, wanted []Key, ended []validator.Pu
 			gone[key] = true
 		}
 	}
-	for _, key := range wanted { // a retired key can return
+	// A key that was retired can be wanted again, and then keeps its entry.
+	for _, key := range wanted {
 		delete(gone, key.name())
 	}
 	if len(gone) == 0 {
@@ -100,21 +103,22 @@ func (f *folder) pruneDefinitions(found held, wanted []Key, ended []validator.Pu
 	return nil
 }
 
-// removeFile removes a file, and its folder if that is for one key and empty, and syncs.
+// removeFile removes a file and syncs the change. It also removes the file's folder if that is named after a key and is now empty.
 func (f *folder) removeFile(name string) error {
 	if err := f.disk.remove(f.at(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	above := path.Dir(name)
 	if _, named := keyIn(above); !named {
-		return f.syncIfThere(above)
+		return f.syncIfExists(above)
 	}
-	if err := f.syncIfThere(above); err != nil {
+	if err := f.syncIfExists(above); err != nil {
 		return err
 	}
 	entries, err := os.ReadDir(f.at(above))
 	if errors.Is(err, os.ErrNotExist) || err == nil && len(entries) > 0 {
-		return nil // already removed, or with other files of a validator client
+		// The folder was already removed, or contains other files of a validator client.
+		return nil
 	}
 	if err == nil {
 		err = f.disk.remove(f.at(above))
@@ -122,10 +126,10 @@ func (f *folder) removeFile(name string) error {
 	if err != nil {
 		return err
 	}
-	return f.syncIfThere(path.Dir(above))
+	return f.syncIfExists(path.Dir(above))
 }
 
-func (f *folder) syncIfThere(name string) error {
+func (f *folder) syncIfExists(name string) error {
 	if err := f.disk.syncFolder(f.at(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

@@ -7,26 +7,26 @@ import (
 	"slices"
 )
 
-// rollBack removes a hidden folder and, if that is still a journal, the files that were moved
-// out of it. Files of the current manifest stay, even replaced ones: those were damaged before,
-// and the next run checks them.
+// rollBack removes a hidden staging folder. If that folder still contains its manifest, the run did not finish, and rollBack
+// also removes the files that were already moved into place. Files that the current manifest lists stay, even if the run
+// replaced them: they were damaged before, and the next run checks them.
 func (f *folder) rollBack(stage string) error {
 	present, err := readManifest(f.path)
 	if err != nil {
 		return err
 	}
-	// With an invalid journal, nothing was moved yet.
+	// If the journal is invalid, the run ended before it had moved any file.
 	if journal, err := readManifest(f.at(stage)); err == nil && journal != nil {
-		if err := f.takeBack(journal, present); err != nil {
+		if err := f.removeMoved(journal, present); err != nil {
 			return err
 		}
 	}
 	return f.removeTree(f.at(stage))
 }
 
-// takeBack removes the files of a journal that are not in the current manifest, and empty
-// folders.
-func (f *folder) takeBack(journal, present *manifest) error {
+// removeMoved removes the files that the journal lists and the current manifest does not. It then removes their folders if
+// these are empty.
+func (f *folder) removeMoved(journal, present *manifest) error {
 	folders := map[string]bool{}
 	for name, sum := range journal.Files {
 		if present != nil && present.Files[name] != "" {
@@ -48,7 +48,8 @@ func (f *folder) takeBack(journal, present *manifest) error {
 	slices.SortFunc(deepest, func(a, b string) int { return len(b) - len(a) })
 	for _, name := range deepest {
 		if entries, err := os.ReadDir(f.at(name)); err != nil || len(entries) > 0 {
-			continue // already removed, or not empty
+			// The folder was already removed, or is not empty.
+			continue
 		}
 		if err := f.disk.remove(f.at(name)); err != nil {
 			return err
@@ -57,7 +58,7 @@ func (f *folder) takeBack(journal, present *manifest) error {
 	return f.disk.syncFolder(f.path)
 }
 
-// removeTree removes a folder with its content, through disk, so that tests can make it fail.
+// removeTree removes a folder with its content. It uses f.disk instead of os.RemoveAll, so that tests can make it fail.
 func (f *folder) removeTree(root string) error {
 	entries, err := os.ReadDir(root)
 	if os.IsNotExist(err) {

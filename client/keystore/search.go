@@ -13,14 +13,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Found is a keystore, a wallet of Prysm or an unencrypted key of Web3Signer.
+// Found is a keystore, a Prysm wallet or an unencrypted Web3Signer key.
 type Found struct {
-	// File is the keystore's file. An archive counts as a folder, and FILE#2 is the second entry
-	// of a file.
+	// File is the keystore's path. An archive appears in the path as a folder, and FILE#2 means the second entry of FILE.
 	File string
-	// PasswordFile is the first file whose password is tried; empty if there is none.
+	// PasswordFile is the first file whose password is tried. It is empty if there is none.
 	PasswordFile string
-	// PublicKey is the one that the keystore names, or zero. Only OpenAll verifies it.
+	// PublicKey is the public key that the keystore states, or zero if it states none. It is not verified until OpenAll.
 	PublicKey validator.PublicKey
 	// Share means that this is a part of a distributed validator's key, and cannot validate alone.
 	Share bool
@@ -36,16 +35,16 @@ type Skipped struct {
 	Reason string
 	// Damaged means that the file may be a damaged keystore.
 	Damaged bool
-	// Unavailable means that the file names or may contain keys that cannot be read: in a remote
-	// signer, a vault, a missing file or an encrypted archive.
+	// Unavailable means that the file names or may contain keys that cannot be read, because they are in a remote signer, a
+	// vault, a missing file or an encrypted archive.
 	Unavailable bool
 	// PublicKey is the key that the entry names, or zero.
 	PublicKey validator.PublicKey
 }
 
-// History is meant to be slashing protection (EIP-3076). It can still be invalid.
+// History is a file, or an entry of one, that looks like slashing protection (EIP-3076). It has not been validated.
 type History struct {
-	// File is named like that of Found.
+	// File is a path in the same form as Found.File.
 	File string
 
 	source finder.Source
@@ -56,15 +55,17 @@ func (h History) Open() (io.ReadCloser, error) { return h.source.Open() }
 
 // Inventory accounts for every file that [Find] saw.
 type Inventory struct {
-	Found     []Found   // sorted by name
-	Skipped   []Skipped // sorted by name
+	Found     []Found   // Found is sorted by file name.
+	Skipped   []Skipped // Skipped is sorted by file name.
 	Histories []History
 }
 
-// Find recognizes keys by their content, and locates their passwords. Path is a folder, a file,
-// an archive or a pipe. It follows links, and the configurations of Lighthouse and Web3Signer.
-// Keystores on disk are not kept in memory: OpenAll reads them again. Progress gets the number of
-// files that were read, and may be nil. Layouts and limits are in docs/moving-validators.md.
+// Find recognizes keys by their content, and locates their passwords. The path can be a folder, a file, an archive or a
+// pipe. Find follows symbolic links, and the paths in the configurations of Lighthouse and Web3Signer. It does not keep
+// keystores from disk in memory: OpenAll reads them again.
+//
+// The function progress receives the number of files that were read, and may be nil. The supported layouts and the limits
+// are in docs/moving-validators.md.
 func Find(ctx context.Context, path string, progress func(done, total int)) (Inventory, error) {
 	if progress == nil {
 		progress = func(int, int) {}
@@ -92,8 +93,7 @@ func Find(ctx context.Context, path string, progress func(done, total int)) (Inv
 	return all, nil
 }
 
-// Search is [Find] for a folder. Of the files that have nothing to do with a key, it lists only
-// those named *.json.
+// Search is like [Find], but accepts only a folder. It lists a file that is unrelated to any key only if its name ends with .json.
 func Search(dir string) ([]Found, []Skipped, error) {
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, nil, fmt.Errorf("search for keystores: %s is not a folder", dir)

@@ -147,7 +147,7 @@ func zeroSecret(t *testing.T, k *Keystore) {
 	t.Helper()
 	drawn, err := draw(strings.NewReader(strings.Repeat("r", 100)))
 	require.NoError(t, err)
-	k.Crypto, err = conceal(make([]byte, secretLength), testPassword(t, "p"), k.Crypto.KDF, drawn.iv)
+	k.Crypto, err = encryptBytes(make([]byte, secretLength), testPassword(t, "p"), k.Crypto.KDF, drawn.iv)
 	require.NoError(t, err)
 }
 

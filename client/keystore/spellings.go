@@ -8,14 +8,14 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// maxPasswordLines is the number of lines of a password file that are also tried one by one.
+// maxPasswordLines bounds how many lines of a password file are tried as separate passwords.
 const maxPasswordLines = 8
 
-// spellings returns the distinct bytes from which programs derive a key for this password, that of
-// EIP-2335 first. A keystore does not show which was used. A plain ASCII password has only one.
-// The caller clears them.
+// spellings returns the distinct byte strings that different programs pass to the key derivation for this password. The form
+// that EIP-2335 specifies comes first. All have to be tried, because a keystore does not record which form was used. A plain
+// ASCII password has only one spelling. The caller must clear the result.
 func (p Password) spellings() [][]byte {
-	all := [][]byte{p.normalised()}
+	all := [][]byte{p.normalized()}
 	add := func(spelling []byte) {
 		if slices.ContainsFunc(all, func(known []byte) bool { return bytes.Equal(known, spelling) }) {
 			clear(spelling)
@@ -34,7 +34,8 @@ func (p Password) spellings() [][]byte {
 			add(normalize(text))
 			add(withoutMarks(text))
 			add(bytes.Clone(text))
-			add(norm.NFC.Append(nil, text...)) // as typed, if an editor changed the file's form
+			// An editor may have changed the Unicode normalization form of what the user typed, so NFC and NFD are both tried.
+			add(norm.NFC.Append(nil, text...))
 			add(norm.NFD.Append(nil, text...))
 		}
 	}

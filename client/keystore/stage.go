@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// stage writes and syncs files in a new hidden folder, then the next manifest, which makes it a
-// journal. It returns the name of the hidden folder also with an error.
+// stage writes and syncs the files in a new hidden folder. It then adds the next manifest, which turns the folder into a
+// journal. It returns the name of the hidden folder even with an error, so that the caller can remove the folder.
 func (f *folder) stage(files []file, next []byte, random io.Reader) (string, error) {
 	var suffix [8]byte
 	if _, err := io.ReadFull(random, suffix[:]); err != nil {
@@ -46,7 +46,7 @@ func (f *folder) stage(files []file, next []byte, random io.Reader) (string, err
 	return stage, f.disk.syncFolder(f.path)
 }
 
-// stageFolders creates a folder and its parents, once.
+// stageFolders creates a folder and its parents, except those that are already in made.
 func (f *folder) stageFolders(name string, made map[string]bool) error {
 	if made[name] {
 		return nil
@@ -58,8 +58,8 @@ func (f *folder) stageFolders(name string, made map[string]bool) error {
 	return f.disk.mkdir(f.at(name))
 }
 
-// publish moves staged files into place: passwords, keystores and, after syncing these, the
-// manifest, which makes the folder complete.
+// publish moves the staged files into place: first the passwords, then the keystores. After syncing these, it moves the
+// manifest, which marks the folder as complete.
 func (f *folder) publish(stage string, layout Layout) error {
 	entries, err := os.ReadDir(f.at(stage))
 	if err != nil {
@@ -96,7 +96,7 @@ func rank(layout Layout, name string) int {
 	return 1
 }
 
-// merge moves a file or folder, in as few steps as possible. It adds folders to sync to changed.
+// merge moves a file or folder with as few renames as possible. It records the folders that need a sync in changed.
 func (f *folder) merge(from, to string, changed map[string]bool) error {
 	source, err := os.Lstat(from)
 	if err != nil {
@@ -125,7 +125,7 @@ func (f *folder) merge(from, to string, changed map[string]bool) error {
 	return f.disk.remove(from)
 }
 
-// recover removes incomplete changes of killed runs. The lock excludes running ones.
+// recover removes the incomplete changes of killed runs. The lock guarantees that no other run is in progress.
 func (f *folder) recover() error {
 	entries, err := os.ReadDir(f.path)
 	if err != nil {

@@ -15,18 +15,17 @@ import (
 
 // Result counts the keys that Write handled.
 type Result struct {
-	// Written includes replaced damaged ones.
+	// Written counts the keys that were written, including those that replaced damaged files.
 	Written int
-	// Kept were already in the folder.
+	// Kept counts the keys that were already in the folder.
 	Kept int
-	// Ended are Options.Ended that stay in the folder, Revoked are those that were removed.
+	// Ended counts the keys of Options.Ended that stay in the folder. Revoked counts the keys that were removed.
 	Ended, Revoked int
 }
 
-// Write writes keys to a folder in the layout of a validator client, all of them or none; see
-// the package comment. Existing keystores, and Prysm's wallet, keep their password, whatever
-// the options say. The error wraps ErrOccupied if the folder has other content, and ErrBusy
-// during another run.
+// Write writes keys to a folder in the layout of a validator client. It writes either all of them or none, as the package
+// comment describes. Existing keystores and Prysm's wallet keep their password, regardless of the options. The error wraps
+// ErrOccupied if the folder has other content, and ErrBusy if another run is in progress.
 func Write(ctx context.Context, dir string, layout Layout, keys []Key, options Options) (Result, error) {
 	if _, err := ParseLayout(string(layout)); err != nil {
 		return Result{}, err
@@ -51,8 +50,8 @@ func Write(ctx context.Context, dir string, layout Layout, keys []Key, options O
 	return result, err
 }
 
-// Check returns an error if Write could not use a folder, otherwise the public keys of its
-// keystores. It removes incomplete changes of a killed run. Errors are those of Write.
+// Check returns the public keys of a folder's keystores, or the error with which Write would reject the folder. It also
+// removes the incomplete changes of a killed run.
 func Check(dir string, layout Layout) ([]validator.PublicKey, error) {
 	if _, err := ParseLayout(string(layout)); err != nil {
 		return nil, err
@@ -72,7 +71,7 @@ func Check(dir string, layout Layout) ([]validator.PublicKey, error) {
 	return found.manifest.PublicKeys, nil
 }
 
-// sorted sorts keys by public key. No keys, and duplicates, are errors.
+// sorted returns a copy of keys that is sorted by public key. An empty list and duplicate keys are errors.
 func sorted(keys []Key) ([]Key, error) {
 	if len(keys) == 0 {
 		return nil, errors.New("no keys to write")
@@ -107,7 +106,7 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 	}
 	revoked := found.ofManifest(options.Revoked)
 	if len(revoked) > 0 && layout != Prysm {
-		if err := f.takeOut(ctx, layout, revoked, found, options.Rand); err != nil {
+		if err := f.removeRevoked(ctx, layout, revoked, found, options.Rand); err != nil {
 			return Result{}, fmt.Errorf("remove retired keys from %s: %w", f.path, err)
 		}
 		found, err = f.inspect(layout)
@@ -135,7 +134,7 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 }
 
 // add encrypts and writes the needed keys, or changes nothing.
-func (f *folder) add(ctx context.Context, layout Layout, keys, need []Key, found held, options Options) error {
+func (f *folder) add(ctx context.Context, layout Layout, keys, need []Key, found folderState, options Options) error {
 	files, err := f.render(ctx, layout, need, found, options)
 	if err != nil {
 		return err
@@ -144,14 +143,14 @@ func (f *folder) add(ctx context.Context, layout Layout, keys, need []Key, found
 	if err != nil {
 		return err
 	}
-	if err := f.exchange(ctx, layout, files, next, options.Rand); err != nil {
+	if err := f.commit(ctx, layout, files, next, options.Rand); err != nil {
 		return fmt.Errorf("write keystores to %s: %w", f.path, err)
 	}
 	return nil
 }
 
-// exchange writes files and a manifest, or changes nothing.
-func (f *folder) exchange(ctx context.Context, layout Layout, files []file, next []byte, random io.Reader) error {
+// commit writes files and the next manifest. If it fails, it rolls the change back.
+func (f *folder) commit(ctx context.Context, layout Layout, files []file, next []byte, random io.Reader) error {
 	stage, err := f.stage(files, next, random)
 	if err == nil {
 		err = ctx.Err()
@@ -159,7 +158,7 @@ func (f *folder) exchange(ctx context.Context, layout Layout, files []file, next
 	if err == nil {
 		err = f.publish(stage, layout)
 	}
-	// After success this removes only the empty hidden folder.
+	// After a success, the rollback removes only the empty hidden folder.
 	undo := f.rollBack(stage)
 	if err != nil {
 		return errors.Join(err, undo)
@@ -167,7 +166,7 @@ func (f *folder) exchange(ctx context.Context, layout Layout, files []file, next
 	return nil
 }
 
-func nextManifest(layout Layout, keys []Key, files []file, found held, options Options) ([]byte, error) {
+func nextManifest(layout Layout, keys []Key, files []file, found folderState, options Options) ([]byte, error) {
 	next := &manifest{Version: manifestVersion, Layout: layout, Files: map[string]string{}}
 	if found.manifest != nil {
 		for name, sum := range found.manifest.Files {
@@ -185,7 +184,7 @@ func nextManifest(layout Layout, keys []Key, files []file, found held, options O
 	return next.encode()
 }
 
-func (f *folder) render(ctx context.Context, layout Layout, need []Key, found held, options Options) ([]file, error) {
+func (f *folder) render(ctx context.Context, layout Layout, need []Key, found folderState, options Options) ([]file, error) {
 	if layout == Prysm {
 		return f.renderPrysm(ctx, need, found, options)
 	}
@@ -211,9 +210,9 @@ func (f *folder) render(ctx context.Context, layout Layout, need []Key, found he
 	return files, nil
 }
 
-// renderPrysm returns the whole wallet. An intact password stays, because password and wallet
-// are two files, which cannot be replaced atomically.
-func (f *folder) renderPrysm(ctx context.Context, keys []Key, found held, options Options) ([]file, error) {
+// renderPrysm returns the files of the whole wallet. It keeps an intact password, because the password and the wallet are
+// two files, which cannot be replaced together atomically.
+func (f *folder) renderPrysm(ctx context.Context, keys []Key, found folderState, options Options) ([]file, error) {
 	var files []file
 	var err error
 	if found.manifest != nil && !found.damaged[prysmPassword] {

@@ -21,21 +21,21 @@ import (
 // maxNesting allows an archive in an archive.
 const maxNesting = 2
 
-// archiveError is a reason without content of the archive, unlike errors of libraries.
+// archiveError is an error whose text is safe to show. Errors of the archive libraries can quote the archive's content.
 type archiveError string
 
 func (e archiveError) Error() string { return string(e) }
 
 var (
-	// closedStarts begin 7-Zip, RAR, xz, Zstandard, age, OpenPGP, OpenSSL and Ansible Vault files.
-	closedStarts = []string{
+	// unsupportedSignatures are the first bytes of 7-Zip, RAR, xz, Zstandard, age, OpenPGP, OpenSSL and Ansible Vault files.
+	unsupportedSignatures = []string{
 		"7z\xbc\xaf", "Rar!\x1a", "\xfd7zXZ", "\x28\xb5\x2f\xfd", "age-encryption.org/", "-----BEGIN AGE ",
 		"-----BEGIN PGP MESSAGE", "Salted__", "$ANSIBLE_VAULT;",
 	}
 	archiveName = regexp.MustCompile(`(?i)\.(zip|tar|tgz|gz|bz2|xz|zst|lz4|7z|rar|gpg|pgp|age|enc)$`)
 )
 
-// unpacked has the files of all archives. They stay in memory: no secret is written to disk.
+// unpacked holds the files of all archives. They stay in memory, so that no secret is written to disk.
 type unpacked struct {
 	files   map[string]Source
 	folders map[string][]string
@@ -51,7 +51,8 @@ type archive struct {
 	*finder
 	name    string
 	nesting int
-	links   [][2]string // name and target
+	// Each link is a pair of a name and a target.
+	links [][2]string
 }
 
 func startsWith(head []byte, starts ...string) bool {
@@ -75,8 +76,8 @@ func (f *finder) examineArchive(one file, r Reader, head []byte) bool {
 		a.unpack(func() error { return a.gzip(all) })
 	case startsWith(head, "BZh") && len(head) > 4 && startsWith(head[4:], "1AY&SY"):
 		a.unpack(func() error { return a.stream(bzip2.NewReader(all)) })
-	case startsWith(head, closedStarts...), archiveName.MatchString(one.Name) && !keyRemains.Match(sketch(head)):
-		f.leave(one.Name, Unavailable, "encrypted file or unsupported archive, which may contain keys: unpack it, or move it away")
+	case startsWith(head, unsupportedSignatures...), archiveName.MatchString(one.Name) && !keyFragments.Match(foldASCII(head)):
+		f.addOther(one.Name, Unavailable, "encrypted file or unsupported archive, which may contain keys: unpack it, or move it away")
 	default:
 		return false
 	}
@@ -89,25 +90,26 @@ func (a *archive) unpack(read func() error) {
 		err = read()
 	}
 	if err == nil {
-		a.leave(a.name, Harmless, "archive: its files are listed separately")
+		a.addOther(a.name, Harmless, "archive: its files are listed separately")
 	} else if reason, ours := errors.AsType[archiveError](err); ours {
-		a.leave(a.name, Unavailable, string(reason)+": unpack it first")
+		a.addOther(a.name, Unavailable, string(reason)+": unpack it first")
 	} else {
-		a.leave(a.name, Unavailable, "damaged, incomplete or unsupported archive: copy it again, or unpack it first")
+		a.addOther(a.name, Unavailable, "damaged, incomplete or unsupported archive: copy it again, or unpack it first")
 	}
 	for _, link := range a.links {
 		name := a.path(link[0])
 		target := link[1]
 		if filepath.IsLocal(target) &&
 			(a.unpacked.has(a.path(target)) || strings.Contains(target, mountLink)) {
-			a.leave(name, Harmless, "link inside the archive")
+			a.addOther(name, Harmless, "link inside the archive")
 		} else {
-			a.leave(name, unreadable(name), "link whose target is not in the archive")
+			a.addOther(name, unreadable(name), "link whose target is not in the archive")
 		}
 	}
 }
 
-// path is always below the archive's name.
+// path returns the path of an archive member. The result never leaves the archive's own path, even if the member's name
+// contains "..".
 func (a *archive) path(member string) string {
 	return filepath.Join(a.name, path.Clean("/"+strings.ReplaceAll(member, `\`, "/")))
 }
@@ -137,7 +139,7 @@ func (a *archive) add(member string, content io.Reader) error {
 		return err
 	}
 	if slices.ContainsFunc(parts[:len(parts)-1], ignoredFolder.MatchString) {
-		a.leave(name, Harmless, reasonIgnored)
+		a.addOther(name, Harmless, reasonIgnored)
 		return nil
 	}
 	for entry, isNew := name, !a.unpacked.has(name); isNew && entry != a.name; entry = filepath.Dir(entry) {
@@ -211,7 +213,7 @@ func (a *archive) gzip(r io.Reader) error {
 	return a.stream(content)
 }
 
-// stream reads what was compressed: a tar archive or one file.
+// stream reads decompressed data, which is either a tar archive or a single file.
 func (a *archive) stream(r io.Reader) error {
 	content := bufio.NewReader(r)
 	if head, _ := content.Peek(512); isTar(head) {
@@ -222,12 +224,14 @@ func (a *archive) stream(r io.Reader) error {
 
 func (a *archive) tar(r io.Reader) error {
 	const block = 512
-	counted := &io.LimitedReader{R: r, N: 4 * a.limits.unpacked} // bounds headers too
+	// This limit also bounds the tar headers, which the limit on file content does not count.
+	counted := &io.LimitedReader{R: r, N: 4 * a.limits.unpacked}
 	members := tar.NewReader(counted)
 	for {
 		before := counted.N
 		header, err := members.Next()
-		if errors.Is(err, io.EOF) && before-counted.N >= block { // without its end mark, files can be missing
+		if errors.Is(err, io.EOF) && before-counted.N >= block {
+			// The end-of-archive marker was read. An archive without that marker may be truncated, and is an error.
 			return nil
 		}
 		if err == nil {

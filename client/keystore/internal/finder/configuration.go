@@ -8,11 +8,11 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Files that describe keystores in other folders.
+// These files describe keystores in other folders.
 const (
-	definitionsFile     = "validator_definitions.yml" // Lighthouse
-	customPasswordsFile = "custom-key-passwords"      // Rocket Pool
-	clusterLockFile     = "cluster-lock.json"         // Obol
+	definitionsFile     = "validator_definitions.yml" // Lighthouse writes this file.
+	customPasswordsFile = "custom-key-passwords"      // Rocket Pool uses this file.
+	clusterLockFile     = "cluster-lock.json"         // Obol writes this file.
 )
 
 var noKey validator.PublicKey
@@ -20,14 +20,15 @@ var noKey validator.PublicKey
 // vaults are Web3Signer's types of keys that are not in files.
 var vaults = []string{"hashicorp", "azure-secret", "azure-key", "aws-secret", "aws-kms", "yubihsm", "yubihsm2", "interlock"}
 
-// configuration is recognize for objects that say where a key is.
+// configuration is the part of recognize that handles objects which say where a key is, instead of containing a keystore.
 func (d *document) configuration(o object) bool {
 	switch {
 	case o.has("voting_public_key", "voting_keystore_path") && !o.has("voting_keystore"):
 		d.lighthouse(o)
 	case isWeb3Signer(o):
 		d.web3signer(o)
-	case o.has("remote", "remotes", "url") && publicKey(o.text("pubkey")) != noKey: // Nimbus, Lodestar, Teku
+	case o.has("remote", "remotes", "url") && publicKey(o.text("pubkey")) != noKey:
+		// Nimbus, Lodestar and Teku describe a remote key in this way.
 		d.remote(publicKey(o.text("pubkey")))
 	case o.has("distributed_validators"):
 		d.clusterLock(o)
@@ -35,7 +36,7 @@ func (d *document) configuration(o object) bool {
 		for key, password := range o {
 			d.passwords[publicKey(key)] = d.inline(password)
 		}
-		d.leave(d.entry(), Harmless, reasonPassword)
+		d.addOther(d.entry(), Harmless, reasonPassword)
 	default:
 		return false
 	}
@@ -62,7 +63,7 @@ func (d *document) lighthouse(o object) {
 	})
 }
 
-// isWeb3Signer also accepts mistyped and future types.
+// isWeb3Signer reports whether the object is a key configuration of Web3Signer. It also accepts mistyped and future types.
 func isWeb3Signer(o object) bool {
 	kind := o.text("type")
 	return kind == "file-raw" || kind == "file-keystore" || slices.Contains(vaults, kind) ||
@@ -74,7 +75,7 @@ func (d *document) web3signer(o object) {
 	kind := o.text("type")
 	switch {
 	case strings.EqualFold(o.text("keyType"), "SECP256K1"):
-		d.leave(name, Harmless, "SECP256K1: an Ethereum account, not a validator key")
+		d.addOther(name, Harmless, "SECP256K1: an Ethereum account, not a validator key")
 	case kind == "file-raw":
 		d.Keys = append(d.Keys, &Key{Source: inMemory(name, []byte(o.text("privateKey"))), Format: Raw})
 	case kind == "file-keystore":
@@ -82,9 +83,9 @@ func (d *document) web3signer(o object) {
 			name: name, file: d.file.Name, keystore: o.text("keystoreFile"), passwordFile: o.text("keystorePasswordFile"),
 		})
 	case slices.Contains(vaults, kind):
-		d.leave(name, Unavailable, "the key is in a vault or HSM ("+kind+"): export it as a keystore")
+		d.addOther(name, Unavailable, "the key is in a vault or HSM ("+kind+"): export it as a keystore")
 	default:
-		d.leave(name, Unavailable, "unknown type of Web3Signer key: expected file-keystore or file-raw")
+		d.addOther(name, Unavailable, "unknown type of Web3Signer key: expected file-keystore or file-raw")
 	}
 }
 
@@ -95,10 +96,11 @@ func (d *document) clusterLock(o object) {
 			d.shares[publicKey(textOf(share))] = true
 		}
 	}
-	d.leave(d.entry(), Harmless, "list of distributed validators")
+	d.addOther(d.entry(), Harmless, "list of distributed validators")
 }
 
-// readNeighbors reads configuration just outside the argument. That describes keys, but adds none.
+// readNeighbors reads configuration files that are next to the searched path but not part of it. They can describe the keys
+// that were found, but never add keys.
 func (f *finder) readNeighbors() {
 	outside := newFinder(f.limits)
 	outside.shares = f.shares

@@ -15,8 +15,9 @@ import (
 // document collects the entries of a JSON or YAML file, wherever they are in it.
 type document struct {
 	*finder
-	file    file
-	single  bool // the file is one object, which is being visited
+	file file
+	// single is true while the visited object is the whole content of the file.
+	single  bool
 	isJSON  bool
 	entries int
 }
@@ -46,7 +47,7 @@ func (d *document) entry() string {
 	return fmt.Sprintf("%s#%d", d.file.Name, d.entries)
 }
 
-// source makes the next entry of an object.
+// source returns the object as the next entry of the file.
 func (d *document) source(o object) Source {
 	name := d.entry()
 	if d.single && d.isJSON {
@@ -56,7 +57,7 @@ func (d *document) source(o object) Source {
 	return inMemory(name, data)
 }
 
-// inline returns a password that is written in the file, if it is not nil.
+// inline returns a source for a password that is written in the file itself. It returns nil if password is nil.
 func (d *document) inline(password any) []Source {
 	if password == nil {
 		return nil
@@ -64,7 +65,7 @@ func (d *document) inline(password any) []Source {
 	return []Source{inMemory(d.file.Name, []byte(textOf(password)))}
 }
 
-// visit searches a value. Password belongs to the keystores in it, and may be nil.
+// visit searches a value for keys. The argument password applies to the keystores in the value, and may be nil.
 func (d *document) visit(value, password any) {
 	if d.count > d.limits.files {
 		return
@@ -95,8 +96,8 @@ func (d *document) visitEmbedded(text []byte, password any) {
 	}
 	values, err := parseJSON(text)
 	d.visit(values, password)
-	if err != nil && keyRemains.Match(text) {
-		d.leave(d.entry(), Damaged, err.Error())
+	if err != nil && keyFragments.Match(text) {
+		d.addOther(d.entry(), Damaged, err.Error())
 	}
 }
 
@@ -127,7 +128,7 @@ func (d *document) expectKeystore(value, password any) {
 	before := d.entries
 	d.visit(value, password)
 	if d.entries == before {
-		d.leave(d.entry(), Damaged, "the entry is not a keystore")
+		d.addOther(d.entry(), Damaged, "the entry is not a keystore")
 	}
 }
 

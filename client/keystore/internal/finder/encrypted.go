@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Lengths in hexadecimal digits.
+// These are the lengths of a secret key and a public key in hexadecimal digits.
 const (
 	secretDigits = 64
 	publicDigits = 96
 )
 
-// isEncrypted also accepts a keystore that lost some of its fields.
+// isEncrypted reports whether the object looks like a keystore, even if it has lost some of its fields.
 func isEncrypted(o object) bool {
 	return o.object("crypto").has("kdf", "cipher", "checksum") ||
 		o.has("crypto") && (o.text("version") == "4" || o.has("uuid", "pubkey", "address")) ||
@@ -22,21 +22,21 @@ func ciphertext(o object) string { return o.object("crypto").object("cipher").te
 
 func (d *document) encrypted(o object, password any) {
 	if reason := otherSecret(o, strings.ToLower(filepath.Base(d.file.Name))); reason != "" {
-		d.leave(d.entry(), Harmless, reason)
+		d.addOther(d.entry(), Harmless, reason)
 		return
 	}
 	if o.text("version") != "4" {
-		d.leave(d.entry(), Damaged, "unsupported keystore: expected version 4 (EIP-2335)")
+		d.addOther(d.entry(), Damaged, "unsupported keystore: expected version 4 (EIP-2335)")
 		return
 	}
 	if ciphertext(o) == "" {
-		d.leave(d.entry(), Damaged, "invalid keystore: crypto.cipher.message is missing")
+		d.addOther(d.entry(), Damaged, "invalid keystore: crypto.cipher.message is missing")
 		return
 	}
 	key := &Key{
 		Source: d.source(o), Configured: d.inline(password), PublicKey: publicKey(o.text("pubkey")),
 		Scrypt: o.object("crypto").object("kdf").text("function") == "scrypt",
-		Share:  o.has("signing_threshold", "verificationvector"), // Dirk
+		Share:  o.has("signing_threshold", "verificationvector"), // Dirk writes these fields.
 	}
 	if key.PublicKey == noKey && len(ciphertext(o)) > secretDigits {
 		key.Format = Wallet
@@ -44,7 +44,8 @@ func (d *document) encrypted(o object, password any) {
 	d.Keys = append(d.Keys, key)
 }
 
-// otherSecret describes what is encrypted like a validator's keystore and is none, or returns "".
+// otherSecret describes an object that is encrypted like a validator's keystore, but holds something else. It returns "" for
+// any other object.
 func otherSecret(o object, name string) string {
 	switch {
 	case o.has("nextaccount", "next_account"):
@@ -53,7 +54,8 @@ func otherSecret(o object, name string) string {
 		return "cache of keys that are in keystores of their own"
 	case o.text("version") == "3" && !o.has("pubkey", "publickey") && ciphertext(o) == "":
 		return "keystore version 3: an Ethereum account, not a validator key"
-	case strings.HasPrefix(o.text("pubkey"), "08021221"): // secp256k1 in libp2p's encoding
+	case strings.HasPrefix(o.text("pubkey"), "08021221"):
+		// This prefix marks a secp256k1 key in libp2p's encoding.
 		return "network key of Nimbus, not a validator key"
 	case name == "withdrawal-keystore.json" && strings.Count(o.text("path"), "/") != 5:
 		return "withdrawal key: keep it offline, validators do not need it"
@@ -61,8 +63,8 @@ func otherSecret(o object, name string) string {
 	return ""
 }
 
-// isCache recognizes the files of Lighthouse, ethdo and Lodestar. Lodestar's cache of one key
-// differs from a keystore only by its name.
+// isCache recognizes the key caches of Lighthouse, ethdo and Lodestar. If Lodestar's cache has only one key, it differs from
+// a keystore only by its name.
 func isCache(o object, name string) bool {
 	keys := len(ciphertext(o)) / secretDigits
 	return o.has("uuids", "entries") || keys > 1 && len(o.text("pubkey")) == keys*publicDigits ||

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// headSize is how much of every file is read. Data folders contain large databases and logs.
+	// headSize is the number of bytes that are read from every file. Files are not read in full, because data folders contain
+	// large databases and logs.
 	headSize = 64 << 10
 
 	reasonNoKey = "not a keystore"
@@ -23,7 +24,7 @@ const (
 
 var (
 	keystoreName = regexp.MustCompile(`(?i)^((voting-|all-accounts\.)?keystore(-m_.*|-\d+)?|(0x)?[0-9a-f]{96})\.json(\.txt|\.bak)?$`)
-	// jsonName includes the UUIDs of ethdo and Dirk.
+	// jsonName matches the names of JSON files. These include UUIDs, which ethdo and Dirk use as file names.
 	jsonName     = regexp.MustCompile(`(?i)\.json$|^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 	yamlName     = regexp.MustCompile(`(?i)\.ya?ml$`)
 	runtimeName  = regexp.MustCompile(`(?i)(^|\.)(lock|log|pid|sock|ipc|jar)($|[.-]\d|\.(gz|xz|zst|bz2)$)`)
@@ -31,23 +32,25 @@ var (
 
 	historyStart = regexp.MustCompile(
 		`^\{\s*"(metadata"\s*:\s*\{\s*"(interchange_format|genesis_validators_root)|data"\s*:\s*\[\s*\{\s*"(pubkey|signed_))`)
-	// answerStart begins the answer of the keymanager API to DELETE, which has a history and no keystores.
+	// answerStart matches the start of the keymanager API's answer to DELETE, which contains slashing protection but no keystores.
 	answerStart = regexp.MustCompile(`^\{\s*"data"\s*:\s*\[\s*\{\s*"(status|message)"`)
-	// keyRemains matches what is left of keys in a file that cannot be parsed.
-	keyRemains = regexp.MustCompile(`^[\[{\s]+"(cry|keystores"|voting_keystore)|"crypto"\s*:\s*\{\s*($|"(k|c))|"kdf\\?"\s*:|` +
+	// keyFragments matches the fragments of keys in a file that cannot be parsed.
+	keyFragments = regexp.MustCompile(`^[\[{\s]+"(cry|keystores"|voting_keystore)|"crypto"\s*:\s*\{\s*($|"(k|c))|"kdf\\?"\s*:|` +
 		`"interchange_format_version\\?"\s*:|` +
 		`(?s:checksum.*aes-128-ctr|aes-128-ctr.*checksum)|(?m:^[\s-]*(voting_public_key|voting_keystore_path|keystorefile|` +
 		`privatekey):|^\s*type:\W*file-)`)
 )
 
-// markers are in every file that visit gets something from; other files are not parsed.
+// Every file in which visit can find something contains one of these markers. A file without a marker is parsed only if its
+// name suggests keys or JSON.
 var markers = []string{
 	`"cry`, "crypto:", "kdf", "aes-128-ctr", `"keystores"`, `"uuid"`, "voting_", "interchange_format", "public_shares",
 	"type:", `"type"`, "privatekey", "keystorefile", `"remote`, `"url"`, "kind:", `"kind"`,
 }
 
-// sketch makes ASCII words searchable in any Unicode encoding, also in a damaged file.
-func sketch(raw []byte) []byte {
+// foldASCII returns the ASCII characters of a text in lower case, without zero bytes. This makes ASCII words searchable in
+// any Unicode encoding, even in a damaged file.
+func foldASCII(raw []byte) []byte {
 	text := make([]byte, 0, len(raw))
 	for _, b := range raw {
 		if 'A' <= b && b <= 'Z' {
@@ -60,20 +63,22 @@ func sketch(raw []byte) []byte {
 	return bytes.TrimSpace(text)
 }
 
-func hasMarker(sketched []byte) bool {
-	if bytes.Count(sketched, []byte{1}) > 16 { // binary data contains short markers by chance
-		return bytes.Contains(sketched, []byte("aes-128-ctr"))
+func hasMarker(folded []byte) bool {
+	if bytes.Count(folded, []byte{1}) > 16 {
+		// The file is binary, and binary data contains short markers by chance.
+		return bytes.Contains(folded, []byte("aes-128-ctr"))
 	}
-	return slices.ContainsFunc(markers, func(m string) bool { return bytes.Contains(sketched, []byte(m)) })
+	return slices.ContainsFunc(markers, func(m string) bool { return bytes.Contains(folded, []byte(m)) })
 }
 
-// isHistory needs only the start of a file: complete histories have gigabytes.
-func isHistory(sketched []byte) bool {
-	if answerStart.Match(sketched) {
-		return bytes.Contains(sketched, []byte(`"slashing_protection"`))
+// isHistory reports whether a text is slashing protection. It needs only the start of the file, because a complete history
+// can take gigabytes.
+func isHistory(folded []byte) bool {
+	if answerStart.Match(folded) {
+		return bytes.Contains(folded, []byte(`"slashing_protection"`))
 	}
-	return historyStart.Match(sketched) &&
-		(bytes.Contains(sketched, []byte(`"interchange_format`)) || bytes.Contains(sketched, []byte(`"signed_`)))
+	return historyStart.Match(folded) &&
+		(bytes.Contains(folded, []byte(`"interchange_format`)) || bytes.Contains(folded, []byte(`"signed_`)))
 }
 
 func startsLikeJSON(text []byte) bool {
@@ -88,7 +93,7 @@ func damagedIf(likeKey bool) Kind {
 	return Harmless
 }
 
-// unreadable is the kind of a file of which only the name is known.
+// unreadable classifies a file that cannot be read, by its name alone.
 func unreadable(name string) Kind {
 	switch base := filepath.Base(name); {
 	case jsonName.MatchString(base):
@@ -110,16 +115,16 @@ func (f *finder) examine(one file) {
 	defer clear(head)
 	switch base := filepath.Base(one.Name); {
 	case errors.Is(err, fs.ErrNotExist) && !jsonName.MatchString(base):
-		f.leave(one.Name, Harmless, "deleted during the search")
+		f.addOther(one.Name, Harmless, "deleted during the search")
 	case err != nil:
-		f.leave(one.Name, unreadable(one.Name), "cannot read the file: "+cause(err))
-	case bytes.HasPrefix(head, []byte(appleDouble)), strings.HasPrefix(base, "._") && !hasMarker(sketch(head)):
-		f.leave(one.Name, Harmless, "file attributes of macOS")
+		f.addOther(one.Name, unreadable(one.Name), "cannot read the file: "+cause(err))
+	case bytes.HasPrefix(head, []byte(appleDouble)), strings.HasPrefix(base, "._") && !hasMarker(foldASCII(head)):
+		f.addOther(one.Name, Harmless, "file attributes of macOS")
 	case databaseName.MatchString(base):
-		f.leave(one.Name, Harmless, "slashing protection database: export it with the validator client (EIP-3076)")
+		f.addOther(one.Name, Harmless, "slashing protection database: export it with the validator client (EIP-3076)")
 	case base == ".disable":
 		f.disabled[filepath.Dir(one.Name)] = true
-		f.leave(one.Name, Harmless, "marks a disabled key of Nimbus")
+		f.addOther(one.Name, Harmless, "marks a disabled key of Nimbus")
 	case f.examineArchive(one, r, head):
 	default:
 		f.examineText(one, r, head)
@@ -127,22 +132,22 @@ func (f *finder) examine(one file) {
 }
 
 func (f *finder) examineText(one file, rest io.Reader, head []byte) {
-	sketched := sketch(head)
+	folded := foldASCII(head)
 	base := filepath.Base(one.Name)
-	defer clear(sketched)
-	if isHistory(sketched) {
+	defer clear(folded)
+	if isHistory(folded) {
 		f.Histories = append(f.Histories, one.Source)
 		return
 	}
-	// Large JSON without markers, such as deposit data, is not worth its memory.
-	largeJSON := len(head) == headSize && startsLikeJSON(sketched)
+	// A large JSON file without markers, such as deposit data, is not parsed, to save memory.
+	largeJSON := len(head) == headSize && startsLikeJSON(folded)
 	named := keystoreName.MatchString(base) || base == definitionsFile || base == customPasswordsFile ||
 		jsonName.MatchString(base) && !largeJSON
-	if named || hasMarker(sketched) || largeJSON && hasLaterMarker(rest) {
-		f.examineDocument(one, named, sketched)
+	if named || hasMarker(folded) || largeJSON && hasLaterMarker(rest) {
+		f.examineDocument(one, named, folded)
 		return
 	}
-	f.leave(one.Name, Harmless, reasonNoKey)
+	f.addOther(one.Name, Harmless, reasonNoKey)
 }
 
 func hasLaterMarker(rest io.Reader) bool {
@@ -150,7 +155,7 @@ func hasLaterMarker(rest io.Reader) bool {
 	window := make([]byte, overlap+headSize)
 	for range textfile.MaxDocument / headSize {
 		n, err := io.ReadFull(rest, window[overlap:])
-		if found := hasMarker(sketch(window[:overlap+n])); found || err != nil {
+		if found := hasMarker(foldASCII(window[:overlap+n])); found || err != nil {
 			return found
 		}
 		copy(window, window[headSize:])
@@ -158,8 +163,8 @@ func hasLaterMarker(rest io.Reader) bool {
 	return false
 }
 
-// examineDocument parses a file. Named says that its name promises valid JSON or YAML.
-func (f *finder) examineDocument(one file, named bool, sketched []byte) {
+// examineDocument parses a file. The argument named is true if the file's name implies valid JSON or YAML.
+func (f *finder) examineDocument(one file, named bool, folded []byte) {
 	base := filepath.Base(one.Name)
 	text, err := one.Text()
 	defer clear(text)
@@ -168,23 +173,24 @@ func (f *finder) examineDocument(one file, named bool, sketched []byte) {
 		err = d.read(text)
 	}
 	switch {
-	case err != nil && (named || d.entries > 0 || keyRemains.Match(sketched)):
-		f.invalid(one, sketched, err)
+	case err != nil && (named || d.entries > 0 || keyFragments.Match(folded)):
+		f.invalid(one, folded, err)
 	case d.entries > 0:
-	case keystoreName.MatchString(base) || keyRemains.Match(sketched):
-		f.leave(one.Name, Damaged, "looks like a key, but is incomplete or in an unknown format")
+	case keystoreName.MatchString(base) || keyFragments.Match(folded):
+		f.addOther(one.Name, Damaged, "looks like a key, but is incomplete or in an unknown format")
 	default:
-		f.leave(one.Name, Harmless, reasonNoKey)
+		f.addOther(one.Name, Harmless, reasonNoKey)
 	}
 }
 
-func (f *finder) invalid(one file, sketched []byte, err error) {
+func (f *finder) invalid(one file, folded []byte, err error) {
 	switch {
-	case bytes.Contains(sketched, []byte(`"interchange_format_version`)) && !bytes.Contains(sketched, []byte("crypto")):
-		f.Histories = append(f.Histories, one.Source) // its keys must not be imported without it
+	case bytes.Contains(folded, []byte(`"interchange_format_version`)) && !bytes.Contains(folded, []byte("crypto")):
+		// Damaged slashing protection is still listed as a history, so that its keys are not imported without it.
+		f.Histories = append(f.Histories, one.Source)
 	case filepath.Base(one.Name) == definitionsFile:
-		f.leave(one.Name, Unavailable, cause(err))
+		f.addOther(one.Name, Unavailable, cause(err))
 	default:
-		f.leave(one.Name, Damaged, cause(err))
+		f.addOther(one.Name, Damaged, cause(err))
 	}
 }

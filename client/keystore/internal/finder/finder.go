@@ -1,9 +1,8 @@
-// Package finder lists the validator keys, passwords and slashing protection in the files of
-// validator clients and signers. It decrypts nothing.
+// Package finder lists the validator keys, passwords and slashing protection in the files of validator clients and signers.
+// It decrypts nothing.
 //
-// Content decides what a file is. Names only locate passwords, and decide whether a file that
-// cannot be read may have been a key. Every file is part of the result, and no reason quotes a
-// file's content.
+// A file is recognized by its content. Its name is used to locate passwords, and to decide whether a file that cannot be
+// read may have been a key. Every file appears in the result, and the reason for skipping a file never quotes its content.
 package finder
 
 import (
@@ -16,11 +15,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// limits are variables for tests; docs/moving-validators.md states the values.
+// limits bounds a search. Tests use smaller values than the standard ones, which docs/moving-validators.md states.
 type limits struct {
-	files    int   // and folders, also in archives
-	depth    int   // of folders
-	unpacked int64 // bytes of all archives
+	// files bounds the number of files and folders, including those in archives.
+	files int
+	// depth bounds the nesting of folders.
+	depth int
+	// unpacked bounds the total unpacked size of all archives in bytes.
+	unpacked int64
 }
 
 var standardLimits = limits{files: 200_000, depth: 32, unpacked: 128 << 20}
@@ -31,14 +33,17 @@ var ErrLimit = errors.New("give a folder that is closer to the keys")
 // Format is the way a Key is stored.
 type Format uint8
 
-// The formats.
+// These are the formats of keys.
 const (
-	Keystore Format = iota // EIP-2335
-	Wallet                 // all keys of Prysm in one keystore
-	Raw                    // hexadecimal, not encrypted
+	// Keystore is an EIP-2335 keystore with one key.
+	Keystore Format = iota
+	// Wallet is Prysm's single keystore with all its keys.
+	Wallet
+	// Raw is an unencrypted key in hexadecimal.
+	Raw
 )
 
-// Key is a source of one secret key, or of those of a wallet.
+// Key is the source of one secret key, or of all keys of a wallet.
 type Key struct {
 	Source
 	// Configured are passwords that a configuration or bundle assigns to the key.
@@ -51,18 +56,20 @@ type Key struct {
 	Scrypt    bool
 	// Share marks a part of a distributed validator's key.
 	Share bool
-	// Disabled keys were not in use by their validator client.
+	// Disabled means that the validator client was configured not to use the key.
 	Disabled bool
 }
 
-// Kind says whether a key is lost when a file is left out.
+// Kind says whether skipping a file may leave a key behind.
 type Kind uint8
 
-// The kinds.
+// These are the kinds of skipped files.
 const (
-	Harmless    Kind = iota
-	Damaged          // may be a keystore
-	Unavailable      // names or may contain keys that cannot be read from here
+	Harmless Kind = iota
+	// Damaged means that the file may be a damaged keystore.
+	Damaged
+	// Unavailable means that the file names or may contain keys that cannot be read from here.
+	Unavailable
 )
 
 // Other is a file, or an entry of one, without a usable key.
@@ -83,19 +90,23 @@ type Result struct {
 type finder struct {
 	Result
 	limits limits
-	root   string // the argument, or its folder
-	count  int    // of files and folders
+	// root is the searched folder, or the folder of the searched file.
+	root string
+	// count is the number of files and folders seen so far.
+	count int
 
-	pending  []file
-	visited  map[string]bool // real paths of folders
+	pending []file
+	// visited contains the real paths of the searched folders.
+	visited  map[string]bool
 	hasLinks bool
 	unpacked unpacked
 
 	references []reference
 	passwords  map[validator.PublicKey][]Source
 	shares     map[validator.PublicKey]bool
-	disabled   map[string]bool // folders
-	indexes    map[string]*passwordIndex
+	// disabled contains the folders that Nimbus has marked as disabled.
+	disabled map[string]bool
+	indexes  map[string]*passwordIndex
 }
 
 func newFinder(l limits) *finder {
@@ -106,7 +117,7 @@ func newFinder(l limits) *finder {
 	}
 }
 
-// Find searches a folder, file or pipe. Progress gets the number of files that were read.
+// Find searches a folder, a file or a pipe. The function progress receives the number of files that were read.
 func Find(ctx context.Context, path string, progress func(done, total int)) (Result, error) {
 	return newFinder(standardLimits).find(ctx, path, progress)
 }
@@ -138,6 +149,6 @@ func (f *finder) check(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (f *finder) leave(name string, kind Kind, reason string) {
+func (f *finder) addOther(name string, kind Kind, reason string) {
 	f.Others = append(f.Others, Other{Name: name, Kind: kind, Reason: reason})
 }

@@ -16,7 +16,7 @@ import (
 // object is a JSON object or a YAML mapping.
 type object map[string]any
 
-// get ignores case, as package json does for a keystore.
+// get returns the value of a field. It ignores the case of the name, as encoding/json does when it decodes a keystore.
 func (o object) get(name string) any {
 	if value, ok := o[name]; ok {
 		return value
@@ -58,13 +58,13 @@ func textOf(value any) string {
 	return text
 }
 
-// publicKey returns zero for an invalid text.
+// publicKey parses a public key. It returns the zero key if the text is invalid.
 func publicKey(text string) validator.PublicKey {
 	key, _ := validator.ParsePublicKey(text)
 	return key
 }
 
-// parseJSON returns all values of a text; with an error, those before it.
+// parseJSON returns all JSON values in a text. After an error, it also returns the values that precede the error.
 func parseJSON(text []byte) ([]any, error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
@@ -80,7 +80,7 @@ func parseJSON(text []byte) ([]any, error) {
 	}
 }
 
-// parseYAML is like parseJSON. Scalars stay as they are written: 007 can be a password.
+// parseYAML is like parseJSON. It keeps scalars as strings, because a value such as 007 can be a password.
 func parseYAML(text []byte) ([]any, error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	var values []any
@@ -102,7 +102,8 @@ func parseYAML(text []byte) ([]any, error) {
 	}
 }
 
-// scalarsToStrings fails for a huge mapping: the library compares each name with all others.
+// scalarsToStrings tags all scalars as strings. It returns false for a huge mapping, which would take too long to decode,
+// because the YAML library compares each name with all others.
 func scalarsToStrings(node *yaml.Node) bool {
 	if node.Kind == yaml.ScalarNode && node.Tag != "!!null" && node.Tag != "!!merge" {
 		node.Tag = "!!str"

@@ -8,26 +8,26 @@ import (
 )
 
 const (
-	// maxPasswords is per key: each attempt takes up to seconds.
+	// maxPasswords bounds the passwords that are tried for one key, because each attempt can take seconds.
 	maxPasswords   = 8
 	reasonPassword = "password file"
 )
 
 var (
 	passwordEndings = []string{".txt", ".password", ".pass", ".passwd", ".passphrase", ".pwd", ".pw", ".secret"}
-	// passwordName matches the stems of files for all keys near them, and of password folders.
+	// passwordName matches the stem of a password folder, or of a file whose password may apply to all nearby keys.
 	passwordName   = regexp.MustCompile(`(pass(word|phrase|wd)s?[^.]*|(^|[-_.]|wallet|keystore)(pass|pwd?|secrets)|^secret)$`)
 	passwordFolder = regexp.MustCompile(`(^|[-_.])(pass(word|phrase|wd)?s?|pwd?|secrets?)$`)
 )
 
-// passwordIndex lists what can be a password in one folder.
+// passwordIndex lists the entries of one folder that may hold passwords.
 type passwordIndex struct {
 	byStem  map[string][]string
 	common  []string
 	folders []string
 }
 
-// stem is the part of a name that a keystore and its password file have in common.
+// stem returns the part of a name that a keystore and its password file have in common.
 func stem(name string) string {
 	name = strings.ToLower(name)
 	for {
@@ -61,7 +61,8 @@ func (f *finder) completeKeys() {
 		}
 	}
 	for i, other := range f.Others {
-		// KEYSTORE.json.txt beside KEYSTORE.json is not a damaged keystore.
+		// A file that is used as a password is reported as one. This includes KEYSTORE.json.txt beside KEYSTORE.json, although its
+		// name looks like that of a damaged keystore.
 		if used[other.Name] && (other.Reason == reasonNoKey || isKey[strings.TrimSuffix(other.Name, ".txt")]) {
 			f.Others[i] = Other{Name: other.Name, Reason: reasonPassword}
 		}
@@ -77,7 +78,7 @@ func addPasswords(list []Source, more ...Source) []Source {
 	return list
 }
 
-// passwordFiles returns possible names: first those for this key, then those for all keys.
+// passwordFiles returns the paths at which the key's password may be. Files for this key come before files that apply to all keys.
 func (f *finder) passwordFiles(key *Key, loose map[string][]string) []string {
 	if key.Format == Raw {
 		return nil
@@ -92,14 +93,15 @@ func (f *finder) passwordFiles(key *Key, loose map[string][]string) []string {
 		common = append(common, f.commonPasswords(name, key)...)
 	}
 	for _, s := range []string{stem(filepath.Base(key.Name)), stem(key.PublicKey.String())} {
-		if len(loose[s]) == 1 { // in a folder of any name
+		if len(loose[s]) == 1 {
+			// Exactly one file has this stem, so it is tried wherever it is.
 			own = append(own, loose[s]...)
 		}
 	}
 	return slices.Compact(append(own, common...))
 }
 
-// looseFiles returns the files of the argument that can be passwords, by their stems.
+// looseFiles returns the searched files that may hold passwords, indexed by stem.
 func (f *finder) looseFiles() map[string][]string {
 	loose := map[string][]string{}
 	for _, other := range f.Others {
@@ -111,8 +113,8 @@ func (f *finder) looseFiles() map[string][]string {
 	return loose
 }
 
-// standardPasswords are those of the layouts that Keysteward writes, and Teku's keys:passwords.
-// They come first, and need no permission to list a folder.
+// standardPasswords returns the password paths of the layouts that Keysteward writes, and of Teku's pair of folders "keys"
+// and "passwords". These paths are tried first, and finding them needs no permission to list a folder.
 func standardPasswords(name string) []string {
 	folder := filepath.Dir(name)
 	text := strings.TrimSuffix(filepath.Base(name), filepath.Ext(name)) + ".txt"
@@ -127,8 +129,8 @@ func standardPasswords(name string) []string {
 	return names
 }
 
-// ownPasswords are named like the keystore, its public key or its folder. They are beside it, or
-// in a password folder.
+// ownPasswords returns the files that are named like the keystore, its public key or its folder. It searches the keystore's
+// folder and nearby password folders.
 func (f *finder) ownPasswords(name string, key *Key) []string {
 	folder := filepath.Dir(name)
 	own := stem(filepath.Base(name))
@@ -146,7 +148,8 @@ func (f *finder) ownPasswords(name string, key *Key) []string {
 	for i, above := range upward {
 		for _, passwords := range f.index(above).folders {
 			look(passwords)
-			if i > 1 { // Teku repeats the subfolders of the keys
+			if i > 1 {
+				// Teku's password folder has the same subfolders as its key folder.
 				below, _ := filepath.Rel(upward[i-1], folder)
 				found = append(found, filepath.Join(passwords, below, strings.TrimSuffix(filepath.Base(name), ".json")+".txt"))
 			}
@@ -158,7 +161,8 @@ func (f *finder) ownPasswords(name string, key *Key) []string {
 func (f *finder) commonPasswords(name string, key *Key) []string {
 	levels := 1
 	if key.Format == Wallet {
-		levels = 3 // WALLET/direct/accounts
+		// Prysm keeps its keys in WALLET/direct/accounts, and the password can be beside WALLET.
+		levels = 3
 	}
 	var found []string
 	for _, above := range f.upward(filepath.Dir(name), levels) {

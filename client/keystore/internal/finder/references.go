@@ -10,20 +10,25 @@ import (
 
 // reference is an entry of a configuration that names a keystore.
 type reference struct {
-	name, file             string // of the entry and its configuration
-	keystore, passwordFile string // paths on the machine where the tool ran
+	// name is the name of the entry, and file is the configuration file that contains it.
+	name, file string
+	// keystore and passwordFile are paths on the machine that used the configuration.
+	keystore, passwordFile string
 	passwords              []Source
 	publicKey              validator.PublicKey
 	disabled               bool
-	outside                bool // of the argument
+	// outside is true if the configuration file is outside the searched path.
+	outside bool
 }
 
 type resolver struct {
 	*finder
 	byPublicKey map[validator.PublicKey][]*Key
-	byPath      map[string][]*Key // has an entry for every real path that was examined
-	byBase      map[string][]Source
-	guessed     map[string]string // the configured path for which a file was taken
+	// byPath holds the keys in each file that is known to be examined, by real path.
+	byPath map[string][]*Key
+	byBase map[string][]Source
+	// guessed maps a file that was located by guessing to the configured path that it stands for.
+	guessed map[string]string
 }
 
 // followReferences gives keys their configured passwords, and adds keystores in other folders.
@@ -51,7 +56,7 @@ func (f *finder) followReferences() {
 			})
 		case !reported[ref.file]:
 			reported[ref.file] = true
-			f.leave(ref.file, Harmless, "configuration: its keystores are listed separately")
+			f.addOther(ref.file, Harmless, "configuration: its keystores are listed separately")
 		}
 	}
 }
@@ -76,12 +81,12 @@ func newResolver(f *finder) *resolver {
 	return r
 }
 
-// keys returns the keystores that an entry means.
+// keys returns the keystores to which an entry refers.
 func (r *resolver) keys(ref reference) []*Key {
 	if keys := r.byPublicKey[ref.publicKey]; len(keys) > 0 || ref.outside {
 		return keys
 	}
-	// Outside the argument, a file's name alone is too little evidence to import it.
+	// Outside the searched path, a matching file name alone is too little evidence to import a file. Its folder must match too.
 	s, ok := r.locate(ref.file, ref.keystore, 2)
 	if !ok {
 		return nil
@@ -110,9 +115,9 @@ func exactPath(configuration, path string) string {
 	return filepath.Join(filepath.Dir(configuration), path)
 }
 
-// locate finds a configured file, also after its folder was moved: by the longest end of the path
-// that exists near the configuration, else by a unique name. Outside the argument, at least
-// minParts of the path must match.
+// locate finds a configured file, even if its folder was moved. It tries the exact path, then the longest suffix of the path
+// that exists near the configuration, and then a unique file with the same name. Outside the searched path, a suffix must
+// have at least minParts elements.
 func (r *resolver) locate(configuration, path string, minParts int) (Source, bool) {
 	parts := strings.FieldsFunc(path, func(c rune) bool { return c == '/' || c == '\\' })
 	if len(parts) == 0 {

@@ -12,9 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Source is a file on disk, which is read again when needed, or a part of a file in memory.
+// Source is either a file on disk, which is read again when it is needed, or a part of a file that is kept in memory.
 type Source struct {
-	// Name is a path. An archive counts as a folder, and FILE#2 is the second entry of a file.
+	// Name is a path. An archive appears in the path as a folder, and FILE#2 means the second entry of FILE.
 	Name string
 	data validator.Hidden[[]byte]
 }
@@ -33,7 +33,7 @@ type memoryReader struct{ *bytes.Reader }
 
 func (memoryReader) Close() error { return nil }
 
-// Open does not wait for a pipe to get a writer.
+// Open opens the source. If it is a named pipe, Open does not wait for a writer.
 func (s Source) Open() (Reader, error) {
 	if data := s.data.Reveal(); data != nil {
 		return memoryReader{bytes.NewReader(*data)}, nil
@@ -58,7 +58,8 @@ func (s Source) Text() ([]byte, error) {
 		return nil, err
 	}
 	text, err := textfile.Document(raw)
-	if err != nil && json.Valid(raw) { // a description in an old code page does no harm
+	if err != nil && json.Valid(raw) {
+		// Valid JSON is accepted despite an encoding error, because a description in a legacy code page is harmless.
 		return raw, nil
 	}
 	clear(raw)
@@ -74,7 +75,7 @@ func (f *finder) lookUp(name string) (Source, bool) {
 	return Source{Name: name}, err == nil && info.Mode().IsRegular()
 }
 
-// realPath identifies a file that has several names.
+// realPath returns the absolute path without symbolic links, which identifies a file that has several names.
 func realPath(name string) string {
 	if absolute, err := filepath.Abs(name); err == nil {
 		name = absolute
@@ -85,7 +86,7 @@ func realPath(name string) string {
 	return name
 }
 
-// parent also works for "." and "..", unlike filepath.Dir.
+// parent returns the parent of a folder. Unlike filepath.Dir, it also works for "." and "..".
 func parent(folder string) string { return filepath.Join(folder, "..") }
 
 // contains reports whether name is the folder or below it.
@@ -94,8 +95,8 @@ func contains(folder, name string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// upward returns the folder and those above it, up to the parent of the root, or for the given
-// number of levels if that is further.
+// upward returns the folder and its ancestors, nearest first. It goes up to the parent of f.root, and at least the given
+// number of levels.
 func (f *finder) upward(folder string, levels int) []string {
 	all := []string{folder}
 	for (len(all) <= levels || contains(f.root, folder)) && parent(folder) != folder {

@@ -13,10 +13,11 @@ import (
 	"strings"
 )
 
-// file waits to be examined.
+// file is a file that is queued for examination.
 type file struct {
 	Source
-	nesting int // archives around it
+	// nesting is the number of archives that enclose the file.
+	nesting int
 }
 
 // ignoredFolder matches folders with deleted, old or unfinished files. Their keys may be in use
@@ -25,7 +26,7 @@ var ignoredFolder = regexp.MustCompile(`^(\.git|\.Trash.*|\$RECYCLE\.BIN|\.snaps
 
 const reasonIgnored = "folder with old, deleted or temporary files: not searched"
 
-// start lists all files before any is read, so that limits are reported at once.
+// start lists all files before any is read, so that an exceeded limit is reported at once.
 func (f *finder) start(ctx context.Context, path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -57,7 +58,7 @@ func (f *finder) start(ctx context.Context, path string) error {
 
 func (f *finder) walk(ctx context.Context, folder, resolved string, depth int) error {
 	if f.visited[resolved] {
-		f.leave(folder, Harmless, "folder was searched under another name")
+		f.addOther(folder, Harmless, "folder was searched under another name")
 		return nil
 	}
 	if depth > f.limits.depth {
@@ -66,7 +67,7 @@ func (f *finder) walk(ctx context.Context, folder, resolved string, depth int) e
 	f.visited[resolved] = true
 	entries, err := f.readFolder(folder)
 	if err != nil {
-		f.leave(folder, Damaged, "cannot read the folder: "+cause(err))
+		f.addOther(folder, Damaged, "cannot read the folder: "+cause(err))
 	}
 	f.count += len(entries)
 	if err := f.check(ctx); err != nil {
@@ -83,13 +84,13 @@ func (f *finder) walk(ctx context.Context, folder, resolved string, depth int) e
 	return nil
 }
 
-// list records an entry of a folder. For a folder to search it returns the real path.
+// list records an entry of a folder. If the entry is a folder that must be searched, list returns its real path.
 func (f *finder) list(name, realFolder string, mode fs.FileMode) string {
 	resolved := filepath.Join(realFolder, filepath.Base(name))
 	if mode&fs.ModeSymlink != 0 {
 		info, err := os.Stat(name)
 		if err != nil {
-			f.leave(name, unreadable(name), "cannot follow the link: "+cause(err))
+			f.addOther(name, unreadable(name), "cannot follow the link: "+cause(err))
 			return ""
 		}
 		mode = info.Mode()
@@ -100,20 +101,21 @@ func (f *finder) list(name, realFolder string, mode fs.FileMode) string {
 	case mode.IsRegular():
 		f.pending = append(f.pending, file{Source: Source{Name: name}})
 	case !mode.IsDir():
-		f.leave(name, damagedIf(keystoreName.MatchString(filepath.Base(name))), "not a regular file")
+		f.addOther(name, damagedIf(keystoreName.MatchString(filepath.Base(name))), "not a regular file")
 	case ignoredFolder.MatchString(filepath.Base(name)):
-		f.leave(name, Harmless, reasonIgnored)
+		f.addOther(name, Harmless, reasonIgnored)
 	case contains(resolved, realFolder):
-		f.leave(name, Harmless, "link to a folder above it: not followed")
+		f.addOther(name, Harmless, "link to a folder above it: not followed")
 	default:
 		return resolved
 	}
 	return ""
 }
 
-// readFolder returns sorted entries, and stops after more than the limit of files.
+// readFolder returns the sorted entries of a folder. It stops reading once it has more entries than the file limit.
 func (f *finder) readFolder(folder string) ([]fs.DirEntry, error) {
-	dir, err := os.Open(folder + string(filepath.Separator)) // fails for a pipe instead of waiting
+	// The trailing separator makes Open fail for a named pipe instead of blocking.
+	dir, err := os.Open(folder + string(filepath.Separator))
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +132,7 @@ func (f *finder) readFolder(folder string) ([]fs.DirEntry, error) {
 	return all, err
 }
 
-// mountLink points to the present version of a Kubernetes volume, whose files are links through it.
+// mountLink is the symbolic link to the current version of a Kubernetes volume. The volume's files are links that go through it.
 const mountLink = "..data"
 
 func withoutMountVersions(entries []fs.DirEntry) []fs.DirEntry {
