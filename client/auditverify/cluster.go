@@ -14,23 +14,24 @@ import (
 
 // Source is implemented by [client.Client].
 type Source interface {
-	// AuditPage returns matching records from a sequence number on.
+	// AuditPage returns a page of matching records, beginning at the sequence number from.
 	AuditPage(ctx context.Context, f client.AuditFilter, from int64) (wire.AuditPage, error)
 }
 
 type walk struct {
 	*Report
-	chain   *audit.Chain
-	firsts  map[uint64]audit.Record // of the runs of files
+	chain *audit.Chain
+	// firsts holds the first record of each run in the files, by sequence number.
+	firsts  map[uint64]audit.Record
 	lasts   []audit.Head
 	fileEnd uint64
-	next    audit.Record // the cluster's record after fileEnd
+	// next is the cluster's first record after fileEnd.
+	next audit.Record
 }
 
-// Cluster verifies all records that a cluster keeps, and compares them with files and with
-// the heads that the files did not contain. The error is an [audit.BrokenError], wraps
-// [ErrDifferent] or [ErrIncomplete], or is that of a request. If all records were read, the
-// report is returned with the error.
+// Cluster verifies all records that a cluster keeps. It compares them with the files, and with the saved heads that the
+// files did not contain. The error is an [audit.BrokenError], wraps [ErrDifferent] or [ErrIncomplete], or comes from a
+// failed request. If all records were read, the report is returned even with an error.
 func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report, error) {
 	w := &walk{Report: &Report{}, firsts: make(map[uint64]audit.Record), fileEnd: s.end()}
 	s.fill(w.Report)
@@ -46,7 +47,7 @@ func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report,
 	return report, err
 }
 
-// unmatched returns the heads, saved or of files, that caused an error.
+// unmatched returns the heads that caused the error. These are saved heads or the last records of runs in the files.
 func (w *walk) unmatched(err error) []audit.Head {
 	if broken, ok := errors.AsType[*audit.BrokenError](err); ok {
 		return slices.DeleteFunc(w.chain.Unseen(), func(h audit.Head) bool { return h.Seq != broken.Seq })
@@ -73,8 +74,7 @@ func (w *walk) verify(ctx context.Context, source Source, s *Shipped, b Bounds) 
 	return w.Report, errors.Join(w.conclude(s), s.lag(w.Report, w.next, b), w.incomplete(b))
 }
 
-// page verifies one page. It must continue the one before, unless the cluster deleted
-// records meanwhile.
+// page verifies one page. The page must continue the previous one, unless the cluster has deleted records in the meantime.
 func (w *walk) page(page wire.AuditPage, noted []audit.Head) error {
 	anchor, err := client.AuditHead(page.Anchor)
 	if err != nil {

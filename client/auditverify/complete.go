@@ -11,24 +11,23 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 
-// ErrIncomplete is wrapped if records are missing in files. The others are unchanged.
+// ErrIncomplete is wrapped if records are missing from the files, but the records that are present are unchanged.
 var ErrIncomplete = errors.New("the audit files are incomplete")
 
-// fresh is the age up to which records may be missing at the end of files. Nodes write them
-// within a second; the rest is for different clocks.
+// fresh is the age up to which records may be missing at the end of the files. Nodes write a record within a second, and the
+// remaining time allows for clock skew.
 const fresh = 5 * time.Second
 
 // Bounds say which records may be missing in files.
 type Bounds struct {
-	// Newest is the cluster's newest record before the files were read, see [Newest].
-	// With the zero head, the end of the files is not checked.
+	// Newest is the cluster's newest record before the files were read, as returned by [Newest]. If it is the zero value, the
+	// end of the files is not checked.
 	Newest audit.Head
-	// Asked is the time of the request for Newest. Records up to Newest may be missing if
-	// they were not older than 5 s then.
+	// Asked is the time at which Newest was requested. Records that were at most 5 s old at that time may be missing.
 	Asked time.Time
 	// MaxLag is the number of records up to Newest that may be missing, whatever their age.
 	MaxLag uint64
-	// AllowGaps accepts missing records before and between others.
+	// AllowGaps accepts missing records before the first record of the files and between their records.
 	AllowGaps bool
 }
 
@@ -64,8 +63,8 @@ func (r *Report) incomplete(b Bounds) error {
 	return err
 }
 
-// lag returns an error if the files end too early. Next is the cluster's record after their
-// end, the zero record if there is none.
+// lag returns an error if the files end too early. The argument next is the cluster's first record after the end of the
+// files, or the zero record if there is none.
 func (s *Shipped) lag(r *Report, next audit.Record, b Bounds) error {
 	end := s.end()
 	if !s.given() || end >= b.Newest.Seq {

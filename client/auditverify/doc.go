@@ -1,10 +1,10 @@
-// Package auditverify verifies the hash chain of a cluster's audit records, from its API
-// and from audit files (JSON lines), and compares both with each other and with heads that
-// were saved earlier.
+// Package auditverify verifies the hash chain of a cluster's audit records. It reads them from the API and from audit files
+// (JSON lines), and compares these sources with each other and with heads that were saved earlier. A head is the sequence
+// number and hash of a record.
 //
-// A chain alone does not detect that all of it was rewritten, or that its end was
-// truncated. A head or a file outside the cluster detects the first. For the second, files
-// are compared with the cluster's newest record.
+// A hash chain alone cannot reveal that the whole log was rewritten, or that its end was truncated. A saved head, or a file
+// that is kept outside the cluster, reveals a rewrite. To reveal truncated files, they are compared with the cluster's
+// newest record.
 package auditverify
 
 import (
@@ -19,19 +19,19 @@ var ErrDifferent = errors.New("the audit log was changed")
 
 // Report is the result of a verification.
 type Report struct {
-	// Records is the number of verified records of the cluster; -1 without a cluster.
+	// Records is the number of the cluster's records that were verified. It is -1 if only files were verified.
 	Records int `json:"records"`
 	// Anchor is the head before the oldest record of the cluster.
 	Anchor audit.Head `json:"anchor"`
-	// Head is the newest record of the cluster, or else of the files. Save it.
+	// Head is the cluster's newest record, or the files' newest record if only files were verified. Save it for later verifications.
 	Head audit.Head `json:"head"`
 	// FileRecords is the number of records in all files.
 	FileRecords int `json:"fileRecords"`
-	// FileFirst and FileLast are the first and last one of them, after a restore those of the
-	// present history; 0 if there are none.
+	// FileFirst and FileLast are the sequence numbers of the first and the last record in the files, or 0 if there are no
+	// records. After a restore, they refer to the current history only.
 	FileFirst uint64 `json:"fileFirst"`
 	FileLast  uint64 `json:"fileLast"`
-	// Gaps of the files: between records, and before the first one.
+	// Gaps are the records that the files lack, between their records and before the first one.
 	Gaps []audit.Gap `json:"gaps"`
 	// Notes describe restores, and what could not be verified.
 	Notes []string `json:"notes"`

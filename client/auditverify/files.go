@@ -18,7 +18,8 @@ type File struct {
 	io.Reader
 }
 
-// text converts only files with a byte-order mark: one that a node wrote can end within a character.
+// text returns the file's content in UTF-8. It decodes only files with a byte-order mark, because a file that a node wrote
+// can end in the middle of a character.
 func (f File) text() io.Reader {
 	r := bufio.NewReader(f)
 	if start, _ := r.Peek(4); textfile.HasMark(start) {
@@ -29,29 +30,36 @@ func (f File) text() io.Reader {
 
 // Shipped is the verified content of audit files.
 type Shipped struct {
-	history  // the last one
+	// The embedded history is the last one in the files.
+	history
 	replaced []replacedHistory
 	files    int
 	records  int
 	gaps     []audit.Gap
 	notes    []string
-	unseen   []audit.Head // saved heads that the files do not contain
+	// unseen are the saved heads that the files do not contain.
+	unseen []audit.Head
 }
 
 type reader struct {
 	*Shipped
-	name  string // of the present file
+	// name is the name of the file that is being read.
+	name  string
 	chain *audit.Chain
-	begun bool // a record was read
-	fresh bool // the next record begins a run
+	// begun is true once a record of the current history has been read.
+	begun bool
+	// fresh is true if the next record begins a new run.
+	fresh bool
 	noted []audit.Head
 }
 
-// ReadFiles verifies audit files, the oldest first, and saved heads that they contain.
-// Between two files records may be missing, which is a gap; within a file a line must
-// record the gap. Numbers may start again only for a restore whose record follows.
-// An empty file is an error. The error is an [audit.BrokenError] or wraps
-// [ErrDifferent], [ErrIncomplete], [audit.ErrLine] or that of reading.
+// ReadFiles verifies audit files, which must be ordered from oldest to newest, and those of the saved heads in noted that
+// the files contain.
+//
+// Records that are missing between two files are reported as a gap. Within a file, a gap is accepted only if a line records
+// it. Sequence numbers may start over only if the record of a restore follows. An empty file is an error.
+//
+// The error is an [audit.BrokenError], or wraps [ErrDifferent], [ErrIncomplete], [audit.ErrLine] or a read error.
 func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
 	r := &reader{Shipped: &Shipped{files: len(files)}, chain: audit.NewChain(audit.Head{}), fresh: true, noted: slices.Clone(noted)}
 	for _, f := range files {
@@ -130,9 +138,11 @@ func (r *reader) gap(g audit.Gap, begin bool) error {
 func (r *reader) record(rec audit.Record, begin bool) error {
 	want := r.chain.Head().Seq + 1
 	switch {
-	case !r.begun && r.fresh && rec.Seq > 1 && r.chain.Head().Seq == 0: // the files begin later than the cluster
+	case !r.begun && r.fresh && rec.Seq > 1 && r.chain.Head().Seq == 0:
+		// The files begin after the cluster's first record.
 		r.begin(audit.Head{Seq: rec.Seq - 1})
-	case begin && r.begun && rec.Seq == 1: // the file of a new node
+	case begin && r.begun && rec.Seq == 1:
+		// A new node wrote this file.
 		r.replace(&audit.BrokenError{Seq: want, Why: "found record 1 instead"}, false)
 	case begin && rec.Seq > want:
 		r.gaps = append(r.gaps, audit.Gap{First: want, Last: rec.Seq - 1, Reason: "no file has these records"})
@@ -159,7 +169,7 @@ func (r *reader) replace(unexplained error, announced bool) {
 	r.begin(audit.Head{})
 }
 
-// starts sets the beginning of the history.
+// starts sets the first sequence number of the history, unless it is already set.
 func (r *reader) starts(seq uint64) {
 	if r.start == 0 {
 		r.start = seq
@@ -172,8 +182,8 @@ func (r *reader) begin(anchor audit.Head) {
 	r.fresh = true
 }
 
-// Report returns the result for files alone, also with errors that wrap [ErrDifferent] or
-// [ErrIncomplete].
+// Report returns the result of verifying the files without a cluster. The report is valid even if the error is not nil.
+// Errors wrap [ErrDifferent] or [ErrIncomplete].
 func (s *Shipped) Report(b Bounds) (*Report, error) {
 	r := &Report{Records: -1}
 	s.fill(r)

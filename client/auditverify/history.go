@@ -6,21 +6,23 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 
-// history is a part of the files in which numbers of records only grow. A restore begins another one.
+// history is a part of the files in which sequence numbers only increase. A restore begins a new history.
 type history struct {
-	start    uint64 // first record, or first one of a recorded gap
+	// start is the sequence number of the first record, or of the first missing record if the history begins with a recorded gap.
+	start    uint64
 	runs     []run
 	restores []restore
 }
 
 // run is a sequence of records without a gap.
 type run struct {
-	first  audit.Record
-	last   audit.Head
-	hashes []shortHash // from first to last
+	first audit.Record
+	last  audit.Head
+	// hashes has one entry for each record from first to last.
+	hashes []shortHash
 }
 
-// shortHash is half of a hash: one is kept for each of millions of records.
+// shortHash is the first half of a hash. It saves memory, because one is kept for each of millions of records.
 type shortHash [16]byte
 
 func shorten(h audit.Hash) (s shortHash) {
@@ -53,13 +55,13 @@ func (h *history) has(head audit.Head) bool {
 	return found && hash == shorten(head.Hash)
 }
 
-// contradicts reports whether another record has the head's number.
+// contradicts reports whether the history has a record with the head's sequence number, but with another hash.
 func (h *history) contradicts(head audit.Head) bool {
 	hash, found := h.hashOf(head.Seq)
 	return found && hash != shorten(head.Hash)
 }
 
-// end returns the last record, 0 if there is none.
+// end returns the sequence number of the last record, or 0 if there is none.
 func (h *history) end() uint64 {
 	if len(h.runs) == 0 {
 		return 0

@@ -12,17 +12,17 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 
-// restoreAction is that of the record by which a restore continues the backup's chain.
+// restoreAction is the action of the record with which a restore continues the backup's hash chain.
 const restoreAction = "restore.finish"
 
-// restoreDetail matches its detail, which is hashed and so never changes.
+// restoreDetail matches the detail of that record. The detail is part of the hash, so its format never changes.
 var restoreDetail = regexp.MustCompile(`^restore (\d+) of .*; cluster (\S*) is given up at index \d+, its audit log ended at (\S+)$`)
 
 // restore is the record of a restore.
 type restore struct {
 	audit.Record
 	number uint64
-	// replaced is the last record of the state that it replaced.
+	// replaced is the last record of the audit log that the restore replaced.
 	replaced    audit.Head
 	sameCluster bool
 }
@@ -32,7 +32,8 @@ func restoreOf(r audit.Record) (_ restore, ok bool) {
 		return restore{}, false
 	}
 	m := restoreDetail.FindStringSubmatch(r.Detail)
-	if m == nil { // a refusal
+	if m == nil {
+		// The record is of a restore that was refused.
 		return restore{}, false
 	}
 	number, err := strconv.ParseUint(m[1], 10, 64)
@@ -47,20 +48,21 @@ func (r restore) String() string {
 		r.number, r.Caller[audit.CallerName], time.UnixMilli(r.WallMs).UTC().Format(time.RFC3339), r.Seq-1)
 }
 
-// replacedHistory is one that another follows in the files.
+// replacedHistory is a history that is followed by another history in the files.
 type replacedHistory struct {
 	history
-	// unexplained is the error if no restore replaced it.
+	// unexplained is the error to report if no restore record explains why the history was replaced.
 	unexplained error
-	// announced is true if a node wrote that another history follows.
+	// announced is true if a node wrote a line that announces the next history.
 	announced bool
 }
 
-// checkReplaced requires a restore for each history but the last. It can be in any later one: that of an
-// empty cluster may lie between.
+// checkReplaced requires that a restore explains the end of each history except the last. The restore's record can be in any
+// later history, because the history of an empty cluster may lie in between.
 func (s *Shipped) checkReplaced() error {
 	next := &s.history
-	restored := &s.history // the nearest later one with a restore
+	// restored is the nearest later history that contains a restore. It starts as the last history.
+	restored := &s.history
 	for i := range slices.Backward(s.replaced) {
 		old := &s.replaced[i]
 		if err := old.check(restored, next == restored); err != nil {
@@ -78,7 +80,8 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 	i := slices.IndexFunc(later.restores, func(r restore) bool { return !old.has(r.head()) })
 	if i < 0 {
 		if old.announced && len(later.restores) > 0 && later.has(old.runs[len(old.runs)-1].last) {
-			return nil // a node with a new disk writes a restored history again
+			// A node with a new disk writes the restored history a second time.
+			return nil
 		}
 		return old.unexplained
 	}
@@ -94,8 +97,8 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 	return nil
 }
 
-// explainByRestore adds the cluster's last restore to an error if it may have discarded one of the heads.
-// It stays an error: otherwise a restore could remove records unnoticed.
+// explainByRestore extends an error with the cluster's most recent restore that may have discarded one of the heads. The
+// result is still an error, because otherwise a restore could remove records unnoticed.
 func explainByRestore(ctx context.Context, source Source, heads []audit.Head, cause error) error {
 	page, err := source.AuditPage(ctx, client.AuditFilter{Action: restoreAction}, 0)
 	if err != nil {

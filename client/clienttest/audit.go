@@ -14,18 +14,18 @@ import (
 type AuditLog struct {
 	Anchor  audit.Head
 	Records []audit.Record
-	// PageSize is how many records a page has; 0 is 1000.
+	// PageSize is the number of records per page. Zero means 1000.
 	PageSize int
 }
 
-// NewAuditLog makes n records that follow from each other.
+// NewAuditLog returns a log with a valid chain of n records.
 func NewAuditLog(n int) *AuditLog {
 	l := &AuditLog{}
 	l.Add(n)
 	return l
 }
 
-// Add makes n more records.
+// Add appends n records.
 func (l *AuditLog) Add(n int) {
 	for range n {
 		seq := l.Head().Seq + 1
@@ -55,14 +55,14 @@ func (l *AuditLog) Chain(from int) {
 	}
 }
 
-// Drop forgets the oldest n records.
+// Drop deletes the oldest n records.
 func (l *AuditLog) Drop(n int) {
 	r := l.Records[n-1]
 	l.Records = slices.Clone(l.Records[n:])
 	l.Anchor = audit.Head{Seq: r.Seq, Hash: r.Hash}
 }
 
-// Head is the newest record.
+// Head returns the head of the newest record.
 func (l *AuditLog) Head() audit.Head {
 	if n := len(l.Records); n > 0 {
 		return audit.Head{Seq: l.Records[n-1].Seq, Hash: l.Records[n-1].Hash}
@@ -70,7 +70,7 @@ func (l *AuditLog) Head() audit.Head {
 	return l.Anchor
 }
 
-// Page answers as the API does; an empty filter fits all.
+// Page returns a page of records as the API does. An empty filter matches all records.
 func (l *AuditLog) Page(action, caller, object string, from int64) wire.AuditPage {
 	head := func(h audit.Head) wire.AuditHead {
 		return wire.AuditHead{Seq: int64(h.Seq), Hash: h.Hash.String()} //nolint:gosec // small
@@ -99,7 +99,7 @@ func (l *AuditLog) Page(action, caller, object string, from int64) wire.AuditPag
 	return page
 }
 
-// Serve answers GET /v1/audit and reports whether the request was one.
+// Serve answers the request if it is GET /v1/audit, and reports whether it did.
 func (l *AuditLog) Serve(_ int, w http.ResponseWriter, r *http.Request) bool {
 	if r.Method != http.MethodGet || r.URL.Path != "/v1/audit" {
 		return false
@@ -110,7 +110,7 @@ func (l *AuditLog) Serve(_ int, w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// Lines are the records as a node ships them.
+// Lines returns the records as a node writes them to its audit file.
 func (l *AuditLog) Lines() []byte {
 	var all []byte
 	for _, r := range l.Records {

@@ -34,7 +34,7 @@ func (b *BeaconNode) Submitted() (exits []string) {
 	return exits
 }
 
-// Validator implements [validators.BeaconNode]. It exits once an exit was submitted.
+// Validator implements [validators.BeaconNode]. Once any exit has been submitted, every validator is reported as exiting.
 func (b *BeaconNode) Validator(_ context.Context, key validator.PublicKey) (*beacon.Validator, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -23,14 +23,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// What the fake cluster's deposits are for.
+// These constants describe the network on which the fake cluster makes deposits.
 const (
 	ChainID     = apitest.ChainID
 	Contract    = "0x00000000219ab540356cBB839Cbe05303d7705Fa"
 	ForkVersion = "0x10000038"
 )
 
-// Payment is a deposit that stands on a fake chain.
+// Payment is a deposit on a fake chain.
 type Payment struct {
 	validator.DepositData
 
@@ -40,21 +40,20 @@ type Payment struct {
 	Nonce uint64
 }
 
-// Chain is an execution client with a deposit contract, as far as reading goes.
-// Its fields are changed under Lock.
+// Chain is a fake execution client with a deposit contract. It supports only reading. Hold its lock to change its fields.
 type Chain struct {
 	sync.Mutex
 
 	ID       uint64
 	Head     uint64
 	Final    uint64
-	Payments []Payment // in the order of blocks
+	Payments []Payment // Payments are sorted by block.
 	Nonces   map[common.Address]uint64
-	// Hidden is how many of the first payments no log is shown of.
+	// Hidden is the number of payments, counted from the first, whose logs the chain omits.
 	Hidden int
-	// MostBlocks refuses to search more at once; 0 means any number.
+	// MostBlocks is the maximum number of blocks in one search for logs. Zero means no limit.
 	MostBlocks uint64
-	// Pruned refuses the state of blocks before this one.
+	// Pruned is the first block whose state is available. Requests for the state of earlier blocks fail.
 	Pruned uint64
 	// Asked counts the requests by method.
 	Asked map[string]int
@@ -72,10 +71,10 @@ func StartChain(tb testing.TB) *Chain {
 	return c
 }
 
-// URL is where the chain answers.
+// URL returns the URL of the chain's JSON-RPC endpoint.
 func (c *Chain) URL() string { return c.url }
 
-// Pay puts a cluster's deposits on the chain, the way that the cluster recorded them.
+// Pay puts a cluster's deposits on the chain, exactly as the cluster recorded them.
 func (c *Chain) Pay(cluster *Cluster) {
 	c.Lock()
 	defer c.Unlock()

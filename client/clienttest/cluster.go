@@ -1,9 +1,8 @@
-// Package clienttest has clusters for tests of clients: HTTP servers on loopback, whose answers
-// tests can change.
+// Package clienttest provides fake clusters for tests of clients. A fake cluster is a set of HTTP servers on loopback
+// addresses, whose answers a test can change.
 //
-// The API's own server answers, with the real state machine (server.go). The work of the leader's
-// controllers is fake (validators.go, kubernetes.go), and so are the chain and the audit log. Keys
-// come from a fixed seed.
+// The real API server answers the requests, with the real state machine (server.go). The leader's controllers
+// (validators.go, kubernetes.go), the chain and the audit log are fakes. Keys come from a fixed seed.
 package clienttest
 
 import (
@@ -51,8 +50,7 @@ type Cluster struct {
 	Tamper func(outer *wire.Allocation, inner *wire.AllocationSecrets)
 	// Info replaces the HPKE info of secrets.
 	Info func(wire.AllocationRequest) []byte
-	// PendingFor is how often an allocation is answered 202 before it is granted; negative means
-	// always.
+	// PendingFor is how often an allocation is answered with 202 before it is granted. A negative number means forever.
 	PendingFor int
 	// Members replaces the API URLs of GET /v1/cluster.
 	Members []string
@@ -66,12 +64,12 @@ type Cluster struct {
 	LeaseDuration time.Duration
 	// RestOnRelease quarantines released keys.
 	RestOnRelease bool
-	// PageSize limits pages; 0 is the server's default.
+	// PageSize limits the number of items per page. Zero means the server's default.
 	PageSize int
-	// Beacon is the beacon node of all servers, nil for none.
+	// Beacon is the beacon node of all servers. It may be nil.
 	Beacon *BeaconNode
-	// Validity returns start and lifetime of a new client certificate; nil is one hour from a
-	// minute ago.
+	// Validity returns the start and the lifetime of a new client certificate. If it is nil, a certificate is valid for one
+	// hour, starting a minute ago.
 	Validity func() (from time.Time, life time.Duration)
 
 	tb      testing.TB
@@ -84,11 +82,13 @@ type Cluster struct {
 	starting sync.Mutex
 	apis     []server
 
-	mu         sync.Mutex
-	leader     int
-	requests   []Request
-	waited     map[string]int // number of requests for keys, by UID of a pending pod
-	recipients int            // number of calls of ChangeRecipient
+	mu       sync.Mutex
+	leader   int
+	requests []Request
+	// waited counts the requests for keys of each pending pod, by UID.
+	waited map[string]int
+	// recipients counts the calls of ChangeRecipient.
+	recipients int
 	kubernetes *kubernetes
 }
 
@@ -98,7 +98,7 @@ func Start(tb testing.TB, n int) *Cluster {
 	return start(tb, n, httptest.NewServer)
 }
 
-// StartTLS is Start with https; CAFile returns the CA.
+// StartTLS is like Start, but the nodes use https. CAFile returns their CA.
 func StartTLS(tb testing.TB, n int) *Cluster {
 	tb.Helper()
 	return start(tb, n, httptest.NewTLSServer)

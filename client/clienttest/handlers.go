@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// node records requests before it answers them.
+// node returns the handler of node i, which records each request before it answers.
 func (c *Cluster) node(i int) http.Handler {
 	routes := member{c, i}.routes()
 	c.routes = append(c.routes, routes)
@@ -28,7 +28,7 @@ func (c *Cluster) node(i int) http.Handler {
 	})
 }
 
-// routes are those of the API's server, in part with changed requests or answers.
+// routes returns the routes of the real API server. Some of them change the request or the answer.
 func (m member) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", m.serve)
@@ -36,21 +36,21 @@ func (m member) routes() http.Handler {
 	mux.HandleFunc("GET /v1/keys", m.page)
 	mux.HandleFunc("GET /v1/deposits", m.listDeposits)
 	const cloud = "/v2/projects/{project}/logical-clouds/{cloud}/"
-	mux.HandleFunc("GET "+cloud+"status", m.onLook)
-	mux.HandleFunc("GET "+cloud+"kubeconfig", m.onLook)
-	mux.HandleFunc("GET "+cloud+"cluster-references/{reference}/kubeconfig", m.onLook)
+	mux.HandleFunc("GET "+cloud+"status", m.reconcileAndServe)
+	mux.HandleFunc("GET "+cloud+"kubeconfig", m.reconcileAndServe)
+	mux.HandleFunc("GET "+cloud+"cluster-references/{reference}/kubeconfig", m.reconcileAndServe)
 	return mux
 }
 
-// atOnce does not hold the request, because nothing would change meanwhile. Clients repeat it after
-// a second.
+// atOnce answers without holding the request, because the fake cluster would not change while the request waits. It asks
+// clients to repeat a pending request after a second.
 func (m member) atOnce(w http.ResponseWriter, r *http.Request) {
-	m.serve(soon{w}, withQuery(r, func(q url.Values) { q.Del("wait") }))
+	m.serve(retrySoonWriter{w}, withQuery(r, func(q url.Values) { q.Del("wait") }))
 }
 
-type soon struct{ http.ResponseWriter }
+type retrySoonWriter struct{ http.ResponseWriter }
 
-func (s soon) WriteHeader(status int) {
+func (s retrySoonWriter) WriteHeader(status int) {
 	if status == http.StatusAccepted {
 		s.Header().Set("Retry-After", "1")
 	}
@@ -87,7 +87,8 @@ func (m member) listDeposits(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// forward decodes the answer of a handler into value, or passes it on if it is not 200.
+// forward calls a handler and decodes its answer into value. If the status is not 200, it copies the answer to w and returns
+// false.
 func forward(handler http.HandlerFunc, w http.ResponseWriter, r *http.Request, value any) bool {
 	answer := httptest.NewRecorder()
 	handler(answer, r)
@@ -168,13 +169,13 @@ func (m member) tamper(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// Answer answers with a value.
+// Answer writes a value as JSON with status 200.
 func Answer(w http.ResponseWriter, value any) { answer(w, "application/json", http.StatusOK, value) }
 
 func answer(w http.ResponseWriter, contentType string, status int, value any) {
 	w.Header().Set("Content-Type", contentType)
 	w.WriteHeader(status)
 	if err := json.NewEncoder(w).Encode(value); err != nil {
-		panic(http.ErrAbortHandler) // the client has disconnected
+		panic(http.ErrAbortHandler) // The client has disconnected.
 	}
 }

@@ -20,15 +20,17 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// kubernetes replaces all Kubernetes clusters and the leader's controller of logical clouds, which
-// works whenever a client reads the status or kubeconfig of a cloud.
+// kubernetes is a fake of all Kubernetes clusters and of the leader's controller of logical clouds. The fake controller runs
+// whenever a client reads the status or the kubeconfig of a cloud.
 type kubernetes struct {
 	key       *ecdsa.PrivateKey
 	authority *x509.Certificate
 	serial    int64
-	waits     int // reads before something is ready
-	reason    wire.WaitReason
-	looks     map[uint64]int // by revision of a cloud's plan
+	// waits is the number of reads for which a cloud stays pending. A negative number means forever.
+	waits  int
+	reason wire.WaitReason
+	// looks counts the reads for each revision of a cloud's plan.
+	looks map[uint64]int
 }
 
 func newKubernetes() (*kubernetes, error) {
@@ -52,7 +54,8 @@ func newKubernetes() (*kubernetes, error) {
 func (c *Cluster) Registered(provider, cluster string) kubeconfig.Cluster {
 	registered, err := kubeconfig.Parse(apitest.Mask(c.state.View().KubernetesCluster(provider, cluster).GetSealed()))
 	if err != nil {
-		return kubeconfig.Cluster{} // not registered
+		// The cluster is not registered.
+		return kubeconfig.Cluster{}
 	}
 	return registered
 }
@@ -60,7 +63,7 @@ func (c *Cluster) Registered(provider, cluster string) kubeconfig.Cluster {
 // ClientAuthority returns the CA of client certificates.
 func (c *Cluster) ClientAuthority() *x509.Certificate { return c.kubernetes.authority }
 
-// Await makes logical clouds wait for a reason during so many reads; negative means always.
+// Await keeps logical clouds pending, with this reason, for the given number of reads. A negative number means forever.
 func (c *Cluster) Await(looks int, reason wire.WaitReason) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,20 +71,20 @@ func (c *Cluster) Await(looks int, reason wire.WaitReason) {
 	c.kubernetes.reason = reason
 }
 
-// Turns returns the generation of a logical cloud, 0 before the first.
+// Turns returns the generation of a logical cloud. It is 0 before the cloud is first instantiated.
 func (c *Cluster) Turns(project, cloud string) int64 {
 	return int64(c.state.View().Cloud(project, cloud).GetGeneration()) //nolint:gosec // small
 }
 
-// onLook runs the controller before the leader answers.
-func (m member) onLook(w http.ResponseWriter, r *http.Request) {
+// reconcileAndServe runs the fake controller if this node is the leader, and then answers the request.
+func (m member) reconcileAndServe(w http.ResponseWriter, r *http.Request) {
 	if m.Leads() {
-		m.c.look(r.PathValue("project"), r.PathValue("cloud"))
+		m.c.reconcile(r.PathValue("project"), r.PathValue("cloud"))
 	}
 	m.atOnce(w, r)
 }
 
-func (c *Cluster) look(project, name string) {
+func (c *Cluster) reconcile(project, name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cloud := c.state.View().Cloud(project, name)
@@ -108,7 +111,7 @@ func (c *Cluster) makeKey(cloud *fsmpb.LogicalCloud) {
 	c.state.InstallCloudKey(cloud, key.PKCS8(), name)
 }
 
-// advance continues a logical cloud in one Kubernetes cluster until it is ready or waits.
+// advance takes a logical cloud through its steps in one Kubernetes cluster, until it is ready or has to wait.
 func (c *Cluster) advance(row *fsmpb.Certificate, waits bool) {
 	observe := func(kind fsmpb.CertificateObservation_Kind, change ...func(*fsmpb.CertificateObservation)) {
 		c.state.ObserveCertificate(row.GetProject(), row.GetCloud(), row.GetReference(), kind, change...)

@@ -40,7 +40,7 @@ type server struct {
 	handler  http.Handler
 }
 
-// serve uses the API's server, and creates a new one if the settings have changed.
+// serve passes a request to the real API server. It creates a new server if the settings have changed.
 func (m member) serve(w http.ResponseWriter, r *http.Request) {
 	c := m.c
 	c.mu.Lock()
@@ -102,7 +102,8 @@ func (m member) Status() node.Status {
 	if leader >= 0 {
 		s.LeaderID = nodeName(leader)
 	}
-	if leader >= 0 && leader < len(m.c.servers) { // else it is one of Members only
+	if leader >= 0 && leader < len(m.c.servers) {
+		// A leader with a higher number exists only in Members, and has no server.
 		s.LeaderAPI = m.c.servers[leader].URL
 	}
 	urls := m.c.Members
@@ -112,7 +113,8 @@ func (m member) Status() node.Status {
 	for i, url := range urls {
 		p := node.Peer{ID: nodeName(i), API: url, Raft: "127.0.0.1:" + strconv.Itoa(7000+i), Voter: true, DepositSettings: m.c.Terms[i]}
 		if !s.IsLeader && i != m.self {
-			p.Lag = -1 // only the leader knows
+			// Only the leader knows the lag of other members.
+			p.Lag = -1
 		}
 		s.Peers = append(s.Peers, p)
 	}

@@ -25,10 +25,10 @@ func (c *Cluster) Key(n uint64) *validator.SecretKey {
 	return key
 }
 
-// RaiseFeatureLevel allows all commands, as a cluster does whose members run this version.
+// RaiseFeatureLevel enables all commands, as in a cluster whose members all run this version.
 func (c *Cluster) RaiseFeatureLevel() { c.state.RaiseFeatureLevel() }
 
-// SeedFingerprint is empty without a seed.
+// SeedFingerprint returns the fingerprint of the cluster's seed. It is empty if there is no seed.
 func (c *Cluster) SeedFingerprint() string {
 	return c.state.View().Secret(fsm.SecretSeed).GetFingerprint()
 }
@@ -41,8 +41,8 @@ func (c *Cluster) ChangeRecipient() {
 	c.recipients++
 }
 
-// deposit does the work of the leader's controllers. Each call makes one more key of a pending
-// request ready, and all after PendingFor calls.
+// deposit does the work of the leader's controllers. Each call makes one more key of a pending request ready. After
+// PendingFor calls, it makes all keys ready.
 func (c *Cluster) deposit() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -65,7 +65,8 @@ func (c *Cluster) deposit() {
 		}
 		c.waited[pod.GetUid()]++
 		for _, pubkey := range keys[:min(free, len(keys))] {
-			if d := c.state.View().Deposit(pubkey); d != nil { // imported keys have none
+			if d := c.state.View().Deposit(pubkey); d != nil {
+				// Imported keys have no deposit.
 				paid = append(paid, d)
 			}
 		}
@@ -86,8 +87,8 @@ func (c *Cluster) PayOffers() {
 	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: paid}})
 }
 
-// AllowOffers sets the fixed seed, and ends the leader's searches for its deposits. The seed counts as used after
-// [Cluster.Adopt].
+// AllowOffers sets the fixed seed and marks the leader's searches for its deposits as finished. If [Cluster.Adopt] was
+// called, the seed counts as used.
 func (c *Cluster) AllowOffers() {
 	c.needSeed()
 	if !c.state.View().Meta().GetSeedSearch().GetDone() {
@@ -110,7 +111,7 @@ func (c *Cluster) needSeed() {
 	}
 }
 
-// Allocation returns the allocation of a pod, nil without one.
+// Allocation returns the allocation of a pod, or nil if it has none.
 func (c *Cluster) Allocation(namespace, pod string) *wire.Allocation {
 	var status wire.PodStatus
 	if !c.read("/v1/allocations/"+namespace+"/"+pod, &status) || status.Allocation.PodUID == "" {
@@ -143,8 +144,8 @@ func (c *Cluster) ImportKeys(secrets ...*validator.SecretKey) {
 	}
 }
 
-// Import imports a key without its secret: a pod that gets it is answered 500. Of the fields it uses
-// Pubkey and State: the key is free or, by default, quarantined.
+// Import imports a key without its secret, so the request of a pod that gets the key fails with status 500. It uses only the
+// fields Pubkey and State. The key is quarantined unless State is free.
 //
 // Deprecated: use [Cluster.ImportKeys].
 func (c *Cluster) Import(key wire.Key) {
@@ -160,13 +161,13 @@ func (c *Cluster) Import(key wire.Key) {
 	}
 }
 
-// Adopt has the cluster find a deposit for the key with index n.
+// Adopt makes the cluster find a deposit for the key with index n.
 func (c *Cluster) Adopt(n uint64) {
 	c.needSeed()
 	c.state.AdoptKey(c.sealer.Seed, n)
 }
 
-// Retire retires a key, also one that a pod holds.
+// Retire retires a key, even if a pod holds it.
 func (c *Cluster) Retire(pubkey, reason, detail string) {
 	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{
 		Pubkeys: [][]byte{hexutil.MustDecode(pubkey)}, Reason: reason, Detail: detail, Force: true,

@@ -1,5 +1,5 @@
-// Package contexts reads and writes the file in which the command line keeps named clusters with
-// their credentials. The file has paths of secrets, not secrets.
+// Package contexts reads and writes the file in which the command line keeps named clusters with their credentials. The file
+// contains only the paths of secrets, never the secrets themselves.
 package contexts
 
 import (
@@ -18,7 +18,7 @@ import (
 // Variable is the environment variable with the path of the file.
 const Variable = "KEYSTEWARD_CONFIG"
 
-// Context is a cluster and the credentials for it. Relative paths begin at the file's folder.
+// Context is a cluster and the credentials for it. Relative paths are resolved against the folder of the contexts file.
 type Context struct {
 	Name       string   `json:"name"                 yaml:"name"`
 	Servers    []string `json:"servers"              yaml:"servers"`
@@ -26,7 +26,7 @@ type Context struct {
 	TokenFile  string   `json:"tokenFile,omitempty"  yaml:"token-file,omitempty"`
 	ClientCert string   `json:"clientCert,omitempty" yaml:"client-cert,omitempty"`
 	ClientKey  string   `json:"clientKey,omitempty"  yaml:"client-key,omitempty"`
-	// LocalDir is the folder of a development cluster. keysteward-local replaces only such contexts.
+	// LocalDir is the folder of a development cluster. keysteward-local replaces a context only if this field is set.
 	LocalDir string `json:"localDir,omitempty" yaml:"local-dir,omitempty"`
 	// Unknown keeps the fields of newer versions.
 	Unknown map[string]any `json:"-" yaml:",inline"`
@@ -34,7 +34,7 @@ type Context struct {
 
 // File is the content of the file.
 type File struct {
-	// Current names the context of commands that name none; it may be empty.
+	// Current names the context that a command uses by default. It may be empty.
 	Current  string    `json:"currentContext" yaml:"current-context"`
 	Contexts []Context `json:"contexts"       yaml:"contexts"`
 	// Unknown keeps the fields of newer versions.
@@ -43,7 +43,7 @@ type File struct {
 	path string
 }
 
-// Path returns $KEYSTEWARD_CONFIG, else ~/.keysteward/config. It is empty without a home folder.
+// Path returns $KEYSTEWARD_CONFIG, or else ~/.keysteward/config. It returns "" if neither that variable nor HOME is set.
 func Path(lookupEnv func(string) (string, bool)) string {
 	if path, _ := lookupEnv(Variable); path != "" {
 		return path
@@ -56,7 +56,7 @@ func Path(lookupEnv func(string) (string, bool)) string {
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,99}$`)
 
-// CheckName returns why a context cannot have this name.
+// CheckName returns an error if the name is not valid for a context.
 func CheckName(name string) error {
 	if !validName.MatchString(name) {
 		return fmt.Errorf("context name %s: expected at most 100 letters, digits and ._@-, beginning with a letter or digit",
@@ -65,7 +65,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// Read reads a file. A missing one, or an empty path, has no contexts.
+// Read reads a contexts file. If the file is missing or the path is empty, the result has no contexts.
 func Read(path string) (*File, error) {
 	f := &File{Contexts: []Context{}}
 	if path == "" {

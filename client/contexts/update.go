@@ -23,8 +23,8 @@ const (
 	lockPause   = 20 * time.Millisecond
 )
 
-// Update changes a file atomically, or creates it with mode 0600. Concurrent calls wait for each other.
-// Tokens of [File.StoreToken] that no context uses any more are deleted.
+// Update changes a contexts file atomically, or creates it with mode 0600. Concurrent calls wait for each other. Update also
+// deletes the token files of [File.StoreToken] that no context uses any more.
 func Update(ctx context.Context, path string, change func(*File) error) error {
 	if path == "" {
 		return fmt.Errorf("no file for contexts: set HOME or %s", Variable)
@@ -37,7 +37,8 @@ func Update(ctx context.Context, path string, change func(*File) error) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
-	lock := flock.New(path + ".flock") // kubectl would take a file NAME.lock for its own
+	// The suffix is not ".lock", because kubectl would mistake NAME.lock for its own lock file.
+	lock := flock.New(path + ".flock")
 	if _, err := lock.TryLockContext(ctx, lockPause); err != nil {
 		return fmt.Errorf("lock %s: %w", path, err)
 	}
@@ -84,7 +85,8 @@ func (f *File) StoreToken(c *Context, token string) error {
 	if _, err := atomicfile.MakeFolder(f.tokenFolder()); err != nil {
 		return fmt.Errorf("store token: %w", err)
 	}
-	// Kubeconfigs name this file together with the servers, so it must never get the token of other ones.
+	// The file's name depends on the servers. A kubeconfig names the file together with the servers, so the file must never
+	// receive a token for other servers.
 	servers := sha256.Sum256([]byte(strings.Join(c.Servers, ",")))
 	c.TokenFile = filepath.Join(f.tokenFolder(), fmt.Sprintf("%s-%x", c.Name, servers[:8]))
 	if err := atomicfile.Write(c.TokenFile, []byte(token+"\n")); err != nil {

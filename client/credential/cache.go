@@ -30,8 +30,8 @@ type Cache struct {
 	path, subject string
 }
 
-// OpenCache creates the folder if necessary. The subject identifies the credential: its user,
-// and how it was requested. Errors wrap [ErrCache].
+// OpenCache opens a cache, and creates its folder if necessary. The subject identifies the credential by its user and by how
+// it was requested. Errors wrap [ErrCache].
 func OpenCache(folder, subject string) (*Cache, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCache, err)
@@ -58,8 +58,8 @@ func isOurs(info os.FileInfo) bool {
 type record struct {
 	Format  int    `json:"format"`
 	Subject string `json:"subject"`
-	// Fetched is when the cluster last returned or confirmed the credential, Failed when the
-	// cluster was last unreachable.
+	// Fetched is the last time at which the cluster returned or confirmed the credential. Failed is the last time at which the
+	// cluster was unreachable.
 	Fetched     time.Time `json:"fetched"`
 	Failed      time.Time `json:"failed,omitzero"`
 	Certificate []byte    `json:"certificate"`
@@ -103,7 +103,7 @@ func (c *Cache) save(r record) error {
 		return fmt.Errorf("%w: %w", ErrCache, err)
 	}
 	defer clear(text)
-	f, err := os.CreateTemp(filepath.Dir(c.path), "new-*") // of mode 0600
+	f, err := os.CreateTemp(filepath.Dir(c.path), "new-*") // CreateTemp uses mode 0600.
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrCache, err)
 	}
@@ -116,12 +116,12 @@ func (c *Cache) save(r record) error {
 		_ = os.Remove(f.Name())
 		return fmt.Errorf("%w: %w", ErrCache, err)
 	}
-	c.sweep()
+	c.deleteUnused()
 	return nil
 }
 
-// sweep deletes credentials that have not been used for forgetAfter.
-func (c *Cache) sweep() {
+// deleteUnused deletes the cached credentials that have not been saved for the duration forgetAfter.
+func (c *Cache) deleteUnused() {
 	own, err := os.Stat(c.path)
 	if err != nil {
 		return
@@ -141,8 +141,8 @@ func (c *Cache) sweep() {
 
 func (c *Cache) remove() { _ = os.Remove(c.path) }
 
-// lock excludes other processes until unlock, so that many kubectls that start together send
-// one request to the cluster.
+// lock locks the cache against other processes until unlock is called. So if many kubectl processes start together, only one
+// of them sends a request to the cluster.
 func (c *Cache) lock(ctx context.Context) (unlock func(), err error) {
 	f, err := os.OpenFile(strings.TrimSuffix(c.path, ".json")+".lock", os.O_RDWR|os.O_CREATE|syscall.O_NOFOLLOW, 0o600)
 	if err != nil {

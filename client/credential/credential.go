@@ -17,13 +17,12 @@ import (
 // ErrKubeconfig is wrapped if a kubeconfig has no valid certificate with its key.
 var ErrKubeconfig = errors.New("no usable certificate in the kubeconfig")
 
-// Credential is a certificate, with intermediate ones, and its private key, both PEM. It
-// prints as "[redacted]".
+// Credential is a certificate with its intermediate certificates, and its private key, both in PEM. It prints as "[redacted]".
 type Credential struct {
 	Certificate, Key []byte
-	// Token is a service-account token, which replaces both in a cluster without a signer.
+	// Token is a service-account token. It replaces Certificate and Key if the Kubernetes cluster has no certificate signer.
 	Token string
-	// NotBefore and NotAfter bound its validity.
+	// NotBefore and NotAfter bound the credential's validity.
 	NotBefore, NotAfter time.Time
 	// Serial is the certificate's serial number in hexadecimal digits.
 	Serial string
@@ -79,8 +78,8 @@ func (c Credential) renewAt() time.Time {
 	return c.NotBefore.Add(c.NotAfter.Sub(c.NotBefore) / 3 * 2)
 }
 
-// margin is the least remaining lifetime of a returned certificate, for different clocks and
-// running requests.
-const margin = 10 * time.Second
+// expiryMargin is the shortest remaining lifetime with which a cached credential is used. It allows for clock skew and for
+// requests in progress.
+const expiryMargin = 10 * time.Second
 
-func (c Credential) valid(now time.Time) bool { return now.Add(margin).Before(c.NotAfter) }
+func (c Credential) valid(now time.Time) bool { return now.Add(expiryMargin).Before(c.NotAfter) }

@@ -19,8 +19,8 @@ const ExecInfo = "KUBERNETES_EXEC_INFO"
 
 const execKind = "ExecCredential"
 
-// CheckExecInfo accepts version client.authentication.k8s.io/v1, and an empty variable, as
-// when the plugin is started manually.
+// CheckExecInfo checks that client-go uses version client.authentication.k8s.io/v1. It also accepts an empty text, because
+// the variable is not set when the plugin is started manually.
 func CheckExecInfo(text string) error {
 	if text == "" {
 		return nil
@@ -36,7 +36,7 @@ func CheckExecInfo(text string) error {
 	return nil
 }
 
-// Write writes the answer for client-go, which uses the credential until then.
+// Write writes the answer for client-go. The argument until is the expiration time that client-go gets.
 func Write(w io.Writer, c Credential, until time.Time) error {
 	text, err := json.Marshal(clientauthentication.ExecCredential{
 		TypeMeta: metav1.TypeMeta{APIVersion: clientauthentication.SchemeGroupVersion.String(), Kind: execKind},

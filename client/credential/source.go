@@ -6,21 +6,21 @@ import (
 )
 
 const (
-	// patience bounds requests while there is a valid cached credential.
-	patience = 5 * time.Second
+	// refreshTimeout bounds the requests to the cluster while a valid credential is cached.
+	refreshTimeout = 5 * time.Second
 	// retryPause is the pause after the cluster was unreachable.
 	retryPause = 30 * time.Second
 	// renewalPause is the pause between requests while a renewal is due.
 	renewalPause = time.Minute
-	// shortest is the least time for which client-go uses a credential.
-	shortest = 10 * time.Second
+	// minUse is the shortest time for which client-go is told to use a credential, unless the credential expires earlier.
+	minUse = 10 * time.Second
 )
 
 // Meaning is what an error of Fetch means for a cached credential.
 type Meaning int
 
 const (
-	// Failed is a local error. It means nothing for the credential.
+	// Failed means that a local error occurred. It says nothing about the cached credential.
 	Failed Meaning = iota
 	// Away means that the cluster is unreachable. The cached credential may be used.
 	Away
@@ -30,13 +30,13 @@ const (
 	Gone
 )
 
-// Source gets credentials from a cache, else from the cluster.
+// Source gets credentials from a cache if possible, and otherwise from the cluster.
 type Source struct {
 	// Cache may be nil.
 	Cache *Cache
 	// For is how long a cached credential is used without a request.
 	For time.Duration
-	// Fetch gets a credential from the cluster. With wait it waits until one is issued.
+	// Fetch gets a credential from the cluster. If wait is true, it waits until a credential is issued.
 	Fetch func(ctx context.Context, wait bool) (Credential, error)
 	// Current reports whether a credential is still the newest one. Unlike Fetch it creates no
 	// audit record.
@@ -45,11 +45,11 @@ type Source struct {
 	Means func(error) Meaning
 	// Warn receives errors that do not prevent an answer.
 	Warn func(error)
-	// Now is time.Now if nil.
+	// Now defaults to time.Now.
 	Now func() time.Time
 }
 
-// Get returns a credential, and until when client-go may use it.
+// Get returns a credential and the time until which client-go may use it.
 func (s *Source) Get(ctx context.Context) (Credential, time.Time, error) {
 	if s.Now == nil {
 		s.Now = time.Now
@@ -67,7 +67,8 @@ func (s *Source) Get(ctx context.Context) (Credential, time.Time, error) {
 	} else {
 		defer unlock()
 	}
-	r, cached := s.Cache.load() // again: another process may have saved one
+	// The cache is read again, because another process may have saved a credential in the meantime.
+	r, cached := s.Cache.load()
 	if cached && s.fresh(r) {
 		return s.answer(r, nil)
 	}
@@ -83,7 +84,7 @@ func (s *Source) fresh(r record) bool {
 	return r.credential.valid(now) && !now.Before(r.Fetched) && now.Before(s.until(r))
 }
 
-// until is the time of the next request to the cluster.
+// until returns the time at which the cluster must be asked again.
 func (s *Source) until(r record) time.Time {
 	until := r.Fetched.Add(s.For)
 	if renewal := later(r.credential.renewAt(), r.Fetched.Add(renewalPause)); renewal.Before(until) {
@@ -99,13 +100,13 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// answer adds until when client-go may use a record.
+// answer returns the record's credential and the time until which client-go may use it. It passes an error through.
 func (s *Source) answer(r record, err error) (Credential, time.Time, error) {
 	if err != nil {
 		return Credential{}, time.Time{}, err
 	}
-	until := later(s.until(r), s.Now().Add(shortest))
-	if end := r.credential.NotAfter.Add(-margin); end.Before(until) {
+	until := later(s.until(r), s.Now().Add(minUse))
+	if end := r.credential.NotAfter.Add(-expiryMargin); end.Before(until) {
 		until = end
 	}
 	return r.credential, until, nil
@@ -131,7 +132,7 @@ func (s *Source) keep(r record) (Credential, time.Time, error) {
 
 // refresh looks for a newer credential while the cached one is valid.
 func (s *Source) refresh(ctx context.Context, r record) (Credential, time.Time, error) {
-	short, cancel := context.WithTimeout(ctx, patience)
+	short, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	next := record{credential: r.credential, Fetched: s.Now()}
 	current, err := s.Current(short, r.credential)
@@ -147,7 +148,8 @@ func (s *Source) refresh(ctx context.Context, r record) (Credential, time.Time, 
 		s.Warn(err)
 		r.Failed = s.Now()
 		return s.keep(r)
-	case Pending: // the cached one is from an earlier generation of the cloud
+	case Pending:
+		// The cached credential is from an earlier generation of the cloud.
 		s.Cache.remove()
 		return s.fetch(ctx)
 	case Gone:

@@ -108,7 +108,7 @@ func TestCachedCredentialIsUsed(t *testing.T) {
 	first, until := b.get(t)
 	require.Equal(t, start.Add(5*time.Minute), until)
 	b.gives = issue(t, start, time.Hour)
-	b.now = start.Add(5*time.Minute - shortest)
+	b.now = start.Add(5*time.Minute - minUse)
 	again, until := b.get(t)
 	require.Equal(t, first, again)
 	require.Equal(t, start.Add(5*time.Minute), until, "of the first")
@@ -149,7 +149,7 @@ func TestRequestsWhenRenewalIsDue(t *testing.T) {
 	require.Equal(t, b.now.Add(time.Minute), until, "it is not renewed yet")
 	b.now = start.Add(29*time.Minute + 40*time.Second)
 	_, until = b.get(t)
-	require.Equal(t, start.Add(30*time.Minute-margin), until)
+	require.Equal(t, start.Add(30*time.Minute-expiryMargin), until)
 }
 
 func TestCacheIsUsedWhileClusterIsUnreachable(t *testing.T) {
@@ -227,7 +227,7 @@ func TestWithoutACache(t *testing.T) {
 	for range 2 {
 		_, until, err := b.Get(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, start.Add(shortest), until)
+		require.Equal(t, start.Add(minUse), until)
 	}
 	require.Equal(t, []bool{true, true}, b.asked)
 }

@@ -1,5 +1,5 @@
 // Package kubefile reads and changes a user's kubeconfig files.
 //
-// They contain private keys, so files are written with mode 0600, and atomically, by a
-// rename. [Merge] keeps entries of others. Kubectl's own lock prevents concurrent writes.
+// The files contain private keys, so they are written with mode 0600. Each is replaced atomically by a rename. [Merge] keeps
+// the entries of other programs, and takes kubectl's own lock to prevent concurrent writes.
 package kubefile

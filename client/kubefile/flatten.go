@@ -44,7 +44,8 @@ func Flatten(path, context string) ([]byte, error) {
 	return flat, nil
 }
 
-// readWrapped also reads forms that kubectl does not, so it is not for files that are written back.
+// readWrapped reads a kubeconfig, including wrapped forms that kubectl cannot read. It must not be used for files that are
+// written back.
 func readWrapped(path string) (*clientcmdapi.Config, error) {
 	raw, err := textfile.ReadUpTo(path, textfile.MaxDocument)
 	if err != nil {
@@ -88,7 +89,7 @@ func embedFiles(config *clientcmdapi.Config, folder string) error {
 	return nil
 }
 
-// embedToken does what client-go's FlattenConfig omits. As in client-go, the file overrides
+// embedToken embeds the user's token file, which client-go's FlattenConfig does not do. As in client-go, the file overrides
 // a token in the kubeconfig.
 func embedToken(user *clientcmdapi.AuthInfo, folder string) error {
 	if user.TokenFile == "" {

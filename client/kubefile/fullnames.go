@@ -7,10 +7,9 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// WithFullNames names the contexts, clusters and users of a received kubeconfig
-// USER@REFERENCE/PROJECT/CLOUD. Among the files of KUBECONFIG kubectl uses the first entry of each
-// name, so equal names would hide a cloud, or send its credential to another cluster. The context
-// USER@REFERENCE remains as a short name.
+// WithFullNames renames the contexts, clusters and users of a received kubeconfig to USER@REFERENCE/PROJECT/CLOUD. If
+// KUBECONFIG lists several files, kubectl uses the first entry with each name. Equal names would therefore hide a cloud, or
+// send its credential to another cluster. The context also stays available under its short name, USER@REFERENCE.
 func WithFullNames(text []byte, origin Origin) ([]byte, error) {
 	list, err := entries(text, Options{Origin: origin})
 	if err != nil {

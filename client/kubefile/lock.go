@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// lockPatience is how long another program may keep the lock: kubectl needs milliseconds.
-	lockPatience = 5 * time.Second
-	lockPause    = 20 * time.Millisecond
+	// lockTimeout is how long another program may keep the lock. kubectl needs it for only milliseconds.
+	lockTimeout = 5 * time.Second
+	lockPause   = 20 * time.Millisecond
 )
 
-// lock creates kubectl's lock files, NAME.lock, in kubectl's order, and their folders.
+// lock creates the lock file NAME.lock for each path, as kubectl does and in the same order. It also creates missing folders.
 func lock(ctx context.Context, paths []string) (unlock func(), err error) {
 	var taken []string
 	unlock = func() {
@@ -39,7 +39,7 @@ func lock(ctx context.Context, paths []string) (unlock func(), err error) {
 	return unlock, nil
 }
 
-// lockOne waits for the lock. It fails if the same lock exists for lockPatience.
+// lockOne waits for the lock and takes it. It fails if the same lock file exists for longer than lockTimeout.
 func lockOne(ctx context.Context, name string) error {
 	ticks := time.NewTicker(lockPause)
 	defer ticks.Stop()
@@ -58,7 +58,7 @@ func lockOne(ctx context.Context, name string) error {
 			held = now
 			since = time.Now()
 		}
-		if held != nil && time.Since(since) > lockPatience {
+		if held != nil && time.Since(since) > lockTimeout {
 			return errLocked(name, context.DeadlineExceeded)
 		}
 		select {

@@ -31,8 +31,8 @@ type Options struct {
 	SetCurrent bool
 	// Force replaces entries with another origin and the same name.
 	Force bool
-	// FullNames adds each context as USER@REFERENCE/PROJECT/CLOUD, and under its short name only if
-	// that is not taken. Context overrides it.
+	// FullNames adds each context under the name USER@REFERENCE/PROJECT/CLOUD, and also under its short name unless that is
+	// taken. It is ignored if Context is set.
 	FullNames bool
 }
 
@@ -42,7 +42,7 @@ type Merged struct {
 	Contexts []string
 	// Files are the changed files.
 	Files []string
-	// Taken are the short names that belong to others. Contexts has the full names instead.
+	// Taken lists the short names that entries of another origin already use. For these, Contexts has the full names.
 	Taken []string
 }
 
@@ -152,10 +152,12 @@ func entries(text []byte, o Options) ([]entry, error) {
 }
 
 type file struct {
-	path   string
-	info   os.FileInfo // nil if the file does not exist
+	path string
+	// info is nil if the file does not exist.
+	info   os.FileInfo
 	config *clientcmdapi.Config
-	before []byte // encoded config before changes
+	// before is the encoded config before any change.
+	before []byte
 }
 
 type fileSet []*file
@@ -200,7 +202,7 @@ func openFile(path string) (*file, error) {
 	return f, err
 }
 
-// put adds an entry, or returns the existing ones that prevent this.
+// put adds an entry. If existing entries of another origin have the same name, it adds nothing and describes them instead.
 func (s fileSet) put(e entry, force bool) (taken []string) {
 	var changes []func()
 	try := func(kind string, has func(*clientcmdapi.Config) (map[string]runtime.Object, bool), set func(*clientcmdapi.Config)) {
@@ -240,7 +242,7 @@ func (s fileSet) put(e entry, force bool) (taken []string) {
 	return nil
 }
 
-// extensionsOf returns nil for a null entry.
+// extensionsOf returns the extensions of an entry, or nil if the entry is nil.
 func extensionsOf[T any](entry *T, of func(*T) map[string]runtime.Object) map[string]runtime.Object {
 	if entry == nil {
 		return nil
@@ -248,7 +250,7 @@ func extensionsOf[T any](entry *T, of func(*T) map[string]runtime.Object) map[st
 	return of(entry)
 }
 
-// fallback is the file to which kubectl adds new entries.
+// fallback returns the file to which kubectl adds new entries.
 func (s fileSet) fallback() *file {
 	for _, f := range s {
 		if f.info != nil {
@@ -258,7 +260,7 @@ func (s fileSet) fallback() *file {
 	return s[len(s)-1]
 }
 
-// setCurrent changes the first file that has a current context, which kubectl uses.
+// setCurrent sets the current context in the first file that has one, because kubectl uses that file's setting.
 func (s fileSet) setCurrent(name string) {
 	for _, f := range s {
 		if f.config.CurrentContext != "" {

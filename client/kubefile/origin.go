@@ -24,7 +24,7 @@ type Origin struct {
 func (o Origin) mark() map[string]runtime.Object {
 	text, err := json.Marshal(o)
 	if err != nil {
-		panic(err) // strings can be encoded
+		panic(err) // Encoding a struct of strings cannot fail.
 	}
 	return map[string]runtime.Object{extension: &runtime.Unknown{Raw: text, ContentType: runtime.ContentTypeJSON}}
 }
@@ -35,7 +35,7 @@ func (o Origin) made(extensions map[string]runtime.Object) bool {
 	return ok && found == o
 }
 
-// originOf returns false for an entry of another program.
+// originOf returns the origin in an entry's extensions. It returns false for an entry that another program has written.
 func originOf(extensions map[string]runtime.Object) (Origin, bool) {
 	var found Origin
 	unknown, ok := extensions[extension].(*runtime.Unknown)
@@ -43,6 +43,6 @@ func originOf(extensions map[string]runtime.Object) (Origin, bool) {
 	return found, ok
 }
 
-// suffix turns USER@REFERENCE into a full name. Names of references, projects and clouds contain
-// neither "@" nor "/", so full names differ if any part does.
+// suffix returns the text that turns USER@REFERENCE into a full name. The names of references, projects and clouds contain
+// neither "@" nor "/", so two full names differ if any of their parts differ.
 func (o Origin) suffix() string { return "/" + o.Project + "/" + o.Cloud }

@@ -12,8 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// readConfig replaces clientcmd.LoadFromFile, whose errors can contain private keys and
-// tokens.
+// readConfig reads a kubeconfig. It is used instead of clientcmd.LoadFromFile, whose errors can contain private keys and tokens.
 func readConfig(path string) (*clientcmdapi.Config, error) {
 	text, err := textfile.ReadUpTo(path, textfile.MaxDocument)
 	if err != nil {
@@ -36,15 +35,15 @@ func readConfig(path string) (*clientcmdapi.Config, error) {
 	return config, nil
 }
 
-// maxShownPath bounds a path in an error: a longer one is probably a certificate or key in
+// maxShownPath bounds the length of a path in an error. A longer value is probably a certificate or key that was entered in
 // place of a file name.
 const maxShownPath = 255
 
-// unreadable returns an error for a field with the name of a file. For secrets it omits the
-// path, because users put the secret itself there by mistake.
+// unreadable returns the error for a field that names a file that cannot be read. If the file holds a secret, the error
+// omits the path, because users sometimes enter the secret itself in that field.
 func unreadable(field, path string, secret bool, err error) error {
 	if failed := (*fs.PathError)(nil); errors.As(err, &failed) {
-		err = failed.Err // without the path
+		err = failed.Err // This removes the path from the error.
 	}
 	if secret || len(path) > maxShownPath || strings.ContainsAny(path, "\r\n") {
 		return fmt.Errorf("%s: cannot read this file: %w", field, err)

@@ -11,7 +11,7 @@ import (
 
 // Removed is the result of [Remove].
 type Removed struct {
-	// Contexts are the names of the removed contexts, Files the changed files.
+	// Contexts are the names of the removed contexts, and Files are the changed files.
 	Contexts, Files []string
 	// Current reports that the current context was removed. No other one is selected.
 	Current bool
@@ -77,7 +77,7 @@ func (s fileSet) selection(selects func(string, Origin) bool) map[contextID]bool
 	return selected
 }
 
-// dropUnused deletes those of the clusters and users that have an origin and no context.
+// dropUnused deletes the given clusters and users, unless a context still uses them or they have no origin.
 func (s fileSet) dropUnused(clusters, users map[string]bool) {
 	for _, f := range s {
 		for _, c := range f.config.Contexts {

@@ -20,14 +20,14 @@ var ErrUnsafe = errors.New("the received kubeconfig is unsafe")
 type Plugin struct {
 	// Command is a name on the PATH, or a path.
 	Command string
-	// Args are its arguments for a cluster reference.
+	// Args returns the command's arguments for a cluster reference.
 	Args func(reference string) []string
-	// Env is added to its environment.
+	// Env is added to the command's environment.
 	Env map[string]string
 }
 
-// Check returns a kubeconfig from a server if it contains only embedded credentials;
-// otherwise the error wraps [ErrUnsafe]. With a plugin, users are replaced by that plugin.
+// Check checks a kubeconfig that was received from a server, and returns it. The error wraps [ErrUnsafe] unless all
+// credentials are embedded in the kubeconfig. If plugin is not nil, every user is replaced by one that runs the plugin.
 func Check(text []byte, plugin *Plugin) ([]byte, error) {
 	config, err := kubeconfig.Load(text)
 	if err == nil {
@@ -66,7 +66,7 @@ func Check(text []byte, plugin *Plugin) ([]byte, error) {
 	return written, nil
 }
 
-// checkUsers accepts users with an embedded token, or certificate and key, only.
+// checkUsers accepts only users that have an embedded token, or an embedded certificate and key.
 func checkUsers(config *clientcmdapi.Config) error {
 	for name, u := range config.AuthInfos {
 		asks := u.Exec != nil || u.AuthProvider != nil || u.ClientCertificate+u.ClientKey+u.TokenFile != ""

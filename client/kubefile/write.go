@@ -61,7 +61,7 @@ func mayReplace(path string, text []byte) error {
 
 // replace replaces a file atomically, with mode 0600 and the same owner.
 func replace(path string, text []byte, before os.FileInfo) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".tmp-*") // of mode 0600
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".tmp-*") // CreateTemp uses mode 0600.
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func replace(path string, text []byte, before os.FileInfo) (err error) {
 	return atomicfile.Replace(f, path)
 }
 
-// keepOwner copies the owner of the replaced file, for root in a user's home folder.
+// keepOwner gives the new file the owner of the replaced file. This matters when root writes to a user's home folder.
 func keepOwner(f *os.File, before os.FileInfo) error {
 	old, ok := before.Sys().(*syscall.Stat_t)
 	if !ok || int(old.Uid) == os.Geteuid() {

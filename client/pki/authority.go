@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// backdated is the difference between creation and beginning of validity, for slow clocks.
+// backdated is how long before its creation a certificate becomes valid. It allows for clocks that are behind.
 const backdated = time.Hour
 
 // ErrAuthority is wrapped by errors about an unusable CA.
@@ -28,7 +28,7 @@ type Authority struct {
 	key         crypto.Signer
 }
 
-// Pair is a certificate and its private key, PEM.
+// Pair is a certificate and its private key, both in PEM.
 type Pair struct {
 	Certificate []byte
 	Key         Key
@@ -42,12 +42,12 @@ type Request struct {
 	Hosts []string
 	// Server and Client are the allowed uses.
 	Server, Client bool
-	// Lifetime is limited by that of the CA.
+	// Lifetime is shortened if the CA expires earlier.
 	Lifetime time.Duration
 }
 
-// NewAuthority creates a CA. Domains restrict it to names in them, and to loopback addresses
-// (RFC 5280, 4.2.1.10).
+// NewAuthority creates a CA. If domains is not empty, name constraints (RFC 5280, 4.2.1.10) restrict the CA to these
+// domains, localhost and loopback addresses.
 func NewAuthority(name string, domains []string, now time.Time, lifetime time.Duration) (*Authority, Pair, error) {
 	template := &x509.Certificate{
 		Subject:   pkix.Name{Organization: []string{"Keysteward"}, CommonName: name},
@@ -87,8 +87,8 @@ func ParseAuthority(p Pair) (*Authority, error) {
 	return &Authority{Certificate: c, key: key}, nil
 }
 
-// Issue creates a certificate and its key. Errors about hosts wrap [ErrName], those about an
-// expired CA [ErrAuthority].
+// Issue creates a certificate and its key. The error wraps [ErrName] for an invalid host, and [ErrAuthority] if the CA has
+// expired.
 func (a *Authority) Issue(r Request, now time.Time) (Pair, error) {
 	for _, host := range r.Hosts {
 		if err := checkHost(host); err != nil {

@@ -1,8 +1,6 @@
-// Package pki creates certificates for users without a CA of their own: one CA for the API
-// and its clients, one for connections between members, and their certificates. Keys are
-// ECDSA P-256.
+// Package pki creates certificates for users who have no CA of their own. It creates one CA for the API and its clients, and
+// one for the connections between members. Keys are ECDSA P-256.
 //
-// Everything is in one folder, mode 0700, in files of mode 0600. CAs are created once and
-// never overwritten; certificates of nodes and clients are replaced, with new keys, on each
-// request.
+// All files are in one folder with mode 0700, and have mode 0600. The CAs are created once and never overwritten. The
+// certificates of nodes and clients are replaced, with new keys, each time they are requested.
 package pki

@@ -12,13 +12,13 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Default lifetimes.
+// These are the default lifetimes of CAs and of the certificates that they issue.
 const (
 	AuthorityLifetime = 10 * 365 * 24 * time.Hour
 	Lifetime          = 365 * 24 * time.Hour
 )
 
-// Names of the CAs.
+// These are the common names of the CAs.
 const (
 	APIAuthority  = "Keysteward API CA"
 	RaftAuthority = "Keysteward Raft CA"
@@ -29,15 +29,15 @@ const secretMode = 0o600
 // Folder contains CAs and certificates:
 //
 //	ca/api.crt ca/api.key ca/raft.crt ca/raft.key         the CAs
-//	nodes/NAME/api.crt api.key raft.crt raft.key          of a node
-//	nodes/NAME/api-ca.crt raft-ca.crt                     copies for it
-//	clients/NAME.crt NAME.key api-ca.crt                  of clients
+//	nodes/NAME/api.crt api.key raft.crt raft.key          a node's certificates and keys
+//	nodes/NAME/api-ca.crt raft-ca.crt                     copies of the CA certificates for the node
+//	clients/NAME.crt NAME.key api-ca.crt                  the clients' certificates and keys
 type Folder struct {
 	Path      string
 	API, Raft *Authority
 	// Fresh is true if InitFolder created the CAs.
 	Fresh bool
-	// Now is the beginning of validity of new certificates.
+	// Now is the time at which new certificates are issued.
 	Now time.Time
 }
 
@@ -118,9 +118,8 @@ func (f *Folder) makeAuthority(name, called string, domains []string, lifetime t
 	return a, f.write(pair, f.authorityFile(name, "crt"), f.authorityFile(name, "key"))
 }
 
-// IssueNode creates or replaces the certificates of a node: one for the API, with its hosts
-// and apiNames, and one for other members, with its hosts only. It returns the folder with
-// the node's files.
+// IssueNode creates or replaces the two certificates of a node. The API certificate is valid for the node's hosts and
+// apiNames. The Raft certificate is valid for the hosts only. IssueNode returns the folder with the node's files.
 func (f *Folder) IssueNode(n Node, apiNames []string, lifetime time.Duration) (string, error) {
 	for _, name := range apiNames {
 		if err := checkHost(name); err != nil {
@@ -164,7 +163,7 @@ func (f *Folder) issue(by *Authority, r Request, path string) error {
 	return f.write(pair, path+".crt", path+".key")
 }
 
-// write replaces the key first: a node that reloads in between finds no valid pair and keeps
+// write replaces the key and then the certificate. A node that reloads between the two writes finds no valid pair, and keeps
 // its old one.
 func (*Folder) write(p Pair, certificate, key string) error {
 	if err := writeFile(key, p.Key); err != nil {

@@ -20,9 +20,9 @@ type Found struct {
 	Issuer   string    `json:"issuer"`
 	Serial   string    `json:"serial"`
 	Hosts    []string  `json:"hosts"`
-	Uses     []string  `json:"uses"` // server, client, authority
+	Uses     []string  `json:"uses"` // Each use is "server", "client" or "authority".
 	NotAfter time.Time `json:"notAfter"`
-	State    string    `json:"state"` // valid, expired, not valid yet
+	State    string    `json:"state"` // State is "valid", "expired" or "not valid yet".
 }
 
 // Inspect reads the certificates in a PEM file, or in the files *.crt and *.pem of a folder
@@ -55,7 +55,7 @@ func inspectFile(path string, now time.Time) ([]Found, error) {
 	if err != nil {
 		return nil, fmt.Errorf("inspect certificates: %w", err)
 	}
-	defer clear(text) // it may contain a key
+	defer clear(text) // The file may also contain a private key.
 	var list []Found
 	for rest := text; ; {
 		var block *pem.Block

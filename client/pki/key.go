@@ -6,7 +6,7 @@ import (
 	"log/slog"
 )
 
-// Key is a private key, PEM (PKCS #8). It prints as "[redacted]".
+// Key is a PKCS #8 private key in PEM. It prints as "[redacted]".
 type Key []byte
 
 const redaction = "[redacted]"

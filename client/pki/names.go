@@ -29,7 +29,8 @@ var (
 // Roles returns the roles of client certificates.
 func Roles() []string { return []string{"admin", "operator", "viewer"} }
 
-// ParseNodes parses NAME=HOST, each followed by further hosts of the same node.
+// ParseNodes parses a list of nodes. An entry NAME=HOST begins a node, and each following entry without "=" is another host
+// of that node.
 func ParseNodes(list []string) ([]Node, error) {
 	var nodes []Node
 	for _, text := range list {

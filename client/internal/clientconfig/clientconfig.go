@@ -1,5 +1,5 @@
-// Package clientconfig edits YAML files that belong to a validator client and its operator. Settings, their order
-// and comments stay, except for what the caller changes.
+// Package clientconfig edits YAML files that belong to a validator client and its operator. It preserves the settings, their
+// order and the comments, except for what the caller changes.
 package clientconfig
 
 import (
@@ -21,14 +21,14 @@ var DefinitionsFile = filepath.Join("validators", "validator_definitions.yml")
 
 // File is a YAML file.
 type File struct {
-	// Root is its list or mapping.
+	// Root is the file's top-level list or mapping.
 	Root *yaml.Node
 
 	path     string
 	document yaml.Node
 }
 
-// Read returns a file whose root has this kind. A missing file is empty.
+// Read reads a YAML file whose root must have this kind. A missing file is treated as empty.
 func Read(path string, kind yaml.Kind) (*File, error) {
 	text, err := textfile.ReadDocument(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -49,7 +49,8 @@ func Read(path string, kind yaml.Kind) (*File, error) {
 		}[kind]))
 	}
 	if len(f.Root.Content) == 0 {
-		f.Root.Style = 0 // what is added to [] gets lines of its own
+		// An empty [] or {} has flow style. Block style puts each added entry on its own line.
+		f.Root.Style = 0
 	}
 	return f, nil
 }
@@ -112,7 +113,7 @@ func ReadDefinitions(dir string) (*File, []Definition, error) {
 	return f, all, nil
 }
 
-// Text is a string. One that begins with 0x gets quotes, because some parsers read it as a number.
+// Text returns a node for a string. A string that begins with 0x gets quotes, because some parsers would read it as a number.
 func Text(value string) *yaml.Node {
 	node := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
 	if len(value) > 2 && value[:2] == "0x" {

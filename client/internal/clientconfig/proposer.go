@@ -13,13 +13,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Files with the options of Teku, Prysm and Lodestar, which read only one.
+// These files hold the options for Teku, Prysm and Lodestar. Each of these clients reads only one options file.
 const (
 	RemoteSignerFile = "remote-signer.yaml"
-	ProposerFile     = "proposer.yaml" // beside keystores
+	ProposerFile     = "proposer.yaml" // This file is used in a folder with keystores.
 )
 
-// Proposer has a pool's settings for blocks. An empty field leaves the operator's setting as it is.
+// Proposer holds a pool's settings for block proposals. An empty field leaves the operator's setting unchanged.
 type Proposer struct {
 	FeeRecipient string
 	GasLimit     int64
@@ -37,8 +37,9 @@ var proposerOptions = map[string]proposerNames{
 	"lodestar": {"suggestedFeeRecipient", "defaultGasLimit", false},
 }
 
-// Write adds the settings to a folder that has these keys in a layout, as keystores or for the remote signer. It
-// returns the path of the file with options, which the client must be given; empty if the client finds them itself.
+// Write adds the settings to a folder that has these keys in the given layout. If remote is true, the folder is set up for
+// the remote signer instead of keystores. Write returns the path of the options file that must be passed to the validator
+// client. The path is empty if the client needs no such file.
 func (p Proposer) Write(dir, layout string, remote bool, keys []validator.PublicKey) (options string, err error) {
 	switch {
 	case p == Proposer{}:
@@ -78,7 +79,8 @@ func (p Proposer) options(path, layout string) error {
 		return err
 	}
 	for other, names := range proposerOptions {
-		if other != layout { // the folder was for another client
+		if other != layout {
+			// Options of another validator client are left from an earlier use of the folder.
 			Delete(file.Root, names.feeRecipient)
 			Delete(file.Root, names.gasLimit)
 		}
@@ -87,7 +89,9 @@ func (p Proposer) options(path, layout string) error {
 	return file.write()
 }
 
-// lighthouse adds the entries that Lighthouse would for keystores. It reads relative paths from its working directory.
+// lighthouse adds the settings to Lighthouse's list of validators. For a keystore that is not listed yet, it adds the entry
+// that Lighthouse would add. The entry has absolute paths, because Lighthouse resolves relative paths against its working
+// directory.
 func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) error {
 	file, all, err := ReadDefinitions(dir)
 	if err != nil {
@@ -142,7 +146,7 @@ func (f *File) write() error {
 	return writeChanged(f.path, data)
 }
 
-// writeChanged saves two syncs per file at each restart of a pod.
+// writeChanged writes a file only if its content differs. This saves two syncs per file at each restart of a pod.
 func writeChanged(path string, data []byte) error {
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// Apply sends the changes and starts the action. A rejected change does not stop the others, and a
-// live cloud is updated all the same, so that rights are taken away in any case.
+// Apply sends the changes and starts the action. In a live cloud, a rejected change stops neither the other changes nor the
+// update, so that permissions are revoked in any case.
 func (p *Plan) Apply(ctx context.Context) error {
 	if p.state == wire.CloudStateTerminating {
 		if _, err := p.awaitTermination(ctx); err != nil {
@@ -32,7 +32,8 @@ func (p *Plan) Apply(ctx context.Context) error {
 		}
 	}
 	if len(failures) > 0 && len(Differences(p.old.object(), p.wanted.object())) > 0 {
-		// A new user must not get a permission whose restriction was rejected.
+		// A rejected change may have restricted a permission, which a new user would now get in full. So the cloud is stored again
+		// with only its removals.
 		_, err := p.client.LogicalClouds(p.Project).Put(ctx, onlyRemovals(p.old.object(), p.wanted.Spec.LogicalCloudSpec))
 		failures = append(failures, err)
 	}
@@ -46,12 +47,13 @@ func (p *Plan) Apply(ctx context.Context) error {
 	return errors.Join(failures...)
 }
 
-// onlyRemovals returns a cloud without the users, groups and ClusterRoles that are not wanted.
+// onlyRemovals returns the cloud without the users, groups and ClusterRoles that wanted does not list.
 func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.LogicalCloud {
 	s := &cloud.Spec
 	old := cloud.Spec
 	users := common(Users(old), Users(wanted))
-	if len(users) == 0 { // a cloud needs one
+	if len(users) == 0 {
+		// A cloud needs at least one user.
 		users = Users(wanted)[:1]
 	}
 	SetUsers(s, users)
@@ -92,7 +94,7 @@ func (p *Plan) awaitTermination(ctx context.Context) (wire.LogicalCloudStatus, e
 	return p.client.AwaitCloud(ctx, p.Project, p.Cloud, ended, func(wire.LogicalCloudStatus) {})
 }
 
-// PlanOthers returns plans that terminate the other clouds in the projects of these documents.
+// PlanOthers returns plans that remove the clouds that are in the projects of these documents, but have no document themselves.
 func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud) ([]*Plan, error) {
 	var plans []*Plan
 	stays := map[string]bool{}
@@ -124,8 +126,8 @@ func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud) ([]*Plan
 	return plans, nil
 }
 
-// Delete follows Apply for a plan of [PlanOthers], and returns the cloud's last status. A cloud that
-// is left in a cluster stays listed.
+// Delete waits until the cloud is terminated, deletes it, and returns its last status. Call it after Apply, on a plan from
+// [PlanOthers]. If the termination failed in a Kubernetes cluster, the cloud is not deleted.
 func (p *Plan) Delete(ctx context.Context) (wire.LogicalCloudStatus, error) {
 	status, err := p.awaitTermination(ctx)
 	if err != nil {

@@ -1,6 +1,6 @@
-// Package cloudfile reads and writes a logical cloud or a pool as one YAML document, and makes a cluster match
-// it (docs/logical-clouds.md, docs/pools.md). A cloud has all fields of [wire.LogicalCloud] under the same names,
-// because "clouds get -o yaml" printed these first.
+// Package cloudfile reads and writes a logical cloud or a pool as one YAML document, and makes a cluster match such a
+// document (docs/logical-clouds.md, docs/pools.md). A cloud's document has all fields of [wire.LogicalCloud] under the same
+// names, for compatibility with the output of "clouds get -o yaml" in earlier versions.
 package cloudfile
 
 import (
@@ -14,7 +14,7 @@ const (
 	kindCloud  = "LogicalCloud"
 )
 
-// Cloud is a document.
+// Cloud is the document of a logical cloud.
 type Cloud struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
@@ -23,7 +23,7 @@ type Cloud struct {
 		wire.ObjectMetadata
 	} `json:"metadata"`
 	Spec   spec `json:"spec"`
-	Status any  `json:"status,omitempty"` // ignored when read
+	Status any  `json:"status,omitempty"` // Status is ignored when a file is read.
 }
 
 // Path returns PROJECT/CLOUD.
@@ -32,7 +32,7 @@ func (c *Cloud) Path() string { return c.Metadata.Project + "/" + c.Metadata.Nam
 type spec struct {
 	wire.LogicalCloudSpec
 
-	// Expiration and PodSecurity are short for expirationSeconds and labels.
+	// Expiration is a short form of expirationSeconds, and PodSecurity is a short form of the Pod Security labels.
 	Expiration  string       `json:"expiration,omitempty"`
 	PodSecurity string       `json:"podSecurity,omitempty"`
 	Clusters    []cluster    `json:"clusters,omitempty"`
@@ -41,7 +41,7 @@ type spec struct {
 	KeyValues   []keyValues  `json:"keyValues,omitempty"`
 }
 
-// part is an entry of a list in the spec, which is an object W of its own in the API.
+// part is an entry of one of the lists in a cloud's spec. In the API, each entry is a separate object of type W.
 type part[W any] interface {
 	name() string
 	object(namespace string) W
@@ -65,8 +65,8 @@ func (c cluster) object(string) wire.ClusterReference {
 	}}
 }
 
-// permission is in the cloud's namespace unless it says otherwise. In the API, one without a
-// namespace is cluster-wide.
+// permission applies to the cloud's namespace unless it sets Namespace or ClusterWide. This differs from the API, where a
+// permission without a namespace is cluster-wide.
 type permission struct {
 	named
 

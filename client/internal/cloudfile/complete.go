@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// complete fills in defaults and checks what needs no server.
+// complete fills in the defaults and runs the checks that need no server.
 func (c *Cloud) complete() error {
 	s := &c.Spec
 	SetUsers(&s.LogicalCloudSpec, Users(s.LogicalCloudSpec))
@@ -101,7 +101,8 @@ func (p *permission) complete() error {
 	return checkSubjects(p.Users, p.Groups)
 }
 
-// checkSubjects keeps the removal of the last name from granting something to everybody.
+// checkSubjects rejects users and groups that are present but empty. Otherwise, removing the last name from a list would
+// grant the right to every user of the cloud.
 func checkSubjects(users, groups []string) error {
 	if (users != nil || groups != nil) && len(users)+len(groups) == 0 {
 		return errors.New("empty users and groups would mean everybody in the cloud: remove the entry, or these fields")

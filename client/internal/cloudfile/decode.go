@@ -15,14 +15,14 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// maxValues limits a file after its aliases are expanded.
+// maxValues limits the number of values in a file after its YAML aliases are expanded.
 const maxValues = 1_000_000
 
-// decoder fills types by their JSON names. A conversion to JSON would lose the line numbers, and
-// change texts such as "no" and "1.10".
+// decoder fills Go values from YAML nodes, using the names in the fields' JSON tags. Converting the YAML to JSON instead
+// would lose the line numbers, and would change texts such as "no" and "1.10".
 type decoder struct {
 	values int
-	// inPool is set while a pool is read, whose numbers and booleans have spellings of their own.
+	// inPool is set while a pool is decoded, because pools accept other spellings of numbers and booleans than clouds do.
 	inPool bool
 }
 
@@ -70,7 +70,7 @@ func shortForm(text string, target any) (ok bool) {
 	return true
 }
 
-// list never leaves nil, so that an empty list differs from a missing one.
+// list decodes a list. The result is never nil, so that an empty list can be distinguished from a missing one.
 func (d *decoder) list(node *yaml.Node, to reflect.Value, field string) error {
 	if node.Kind == yaml.ScalarNode && strings.ContainsAny(node.Value, ", ") {
 		return fmt.Errorf("line %d: %s: expected a list, such as [a, b]", node.Line, field)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Differences returns a line for each field in which two objects of the API differ, without status
-// and the constants that servers add. If old is nil, it lists the fields of the new object.
+// Differences returns one line for each field in which two API objects differ. It ignores the status and the constant fields
+// that servers add. If old is nil, it lists the fields of wanted.
 func Differences(old, wanted any) []string {
 	was := fieldsOf(old)
 	is := fieldsOf(wanted)
@@ -31,7 +31,7 @@ func fieldsOf(object any) map[string]string {
 	var sections struct{ Metadata, Spec map[string]any }
 	decoder := json.NewDecoder(strings.NewReader(jsonText(object)))
 	decoder.UseNumber()
-	_ = decoder.Decode(&sections) // it was just encoded
+	_ = decoder.Decode(&sections) // The text was just encoded, so it is valid.
 	delete(sections.Metadata, "name")
 	maps.DeleteFunc(sections.Metadata, func(_ string, value any) bool { return value == "" })
 	fields := map[string]string{}

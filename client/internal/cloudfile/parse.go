@@ -18,8 +18,8 @@ type Documents struct {
 	Pools  []*Pool
 }
 
-// Parse reads YAML or JSON documents, each a cloud, a pool or a list of them, and fills in the defaults of clouds.
-// An empty file is an error. Errors name the line.
+// Parse reads YAML or JSON documents and fills in the defaults of clouds. Each document is a cloud, a pool or a list of
+// them. An empty file is an error. Errors name the line.
 func Parse(raw []byte) (*Documents, error) {
 	text, err := textfile.Document(raw)
 	if err != nil {

@@ -9,12 +9,12 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// What happens to an object.
+// These are the values of Change.Operation.
 const (
 	Add    = "add"
 	Modify = "change"
 	Remove = "remove"
-	// Keep is a difference that needs pruning.
+	// Keep marks a difference that is applied only if pruning is requested.
 	Keep = "keep"
 )
 
@@ -25,10 +25,11 @@ type Change struct {
 	Name      string   `json:"name"`
 	Details   []string `json:"details,omitempty"`
 
-	send func(context.Context) error // nil if there is nothing to send
+	// send applies the change. It is nil if there is nothing to send.
+	send func(context.Context) error
 }
 
-// Plan is what makes one cloud, or one pool, match its document.
+// Plan lists the changes that make one cloud or one pool match its document.
 type Plan struct {
 	Project string   `json:"project,omitempty"`
 	Cloud   string   `json:"cloud,omitempty"`
@@ -36,15 +37,16 @@ type Plan struct {
 	Changes []Change `json:"changes"`
 	// Warnings are about settings that are valid, but can be mistakes.
 	Warnings []string `json:"warnings,omitempty"`
-	// Action follows the changes; it is empty if the Kubernetes clusters need none.
+	// Action is started after the changes are sent. It is empty if nothing has to change in the Kubernetes clusters.
 	Action client.CloudAction `json:"action,omitempty"`
 
 	client      *client.Client
 	old, wanted *Cloud
-	state       wire.CloudState // empty if the cloud does not exist
+	// state is empty if the cloud does not exist.
+	state wire.CloudState
 }
 
-// Name is PROJECT/CLOUD, or that of the pool.
+// Name returns "PROJECT/CLOUD" for a cloud, and "pool NAME" for a pool.
 func (p *Plan) Name() string {
 	if p.Pool != "" {
 		return "pool " + p.Pool
@@ -57,7 +59,8 @@ func (p *Plan) Name() string {
 func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, prune bool) (*Plan, error) {
 	p := &Plan{Project: wanted.Metadata.Project, Cloud: wanted.Metadata.Name, Changes: []Change{}, client: c, old: &Cloud{}, wanted: wanted}
 	pending, err := p.read(ctx)
-	if err == nil && (prune || !IsLive(p.state)) { // a typing error must not delete a namespace
+	if err == nil && (prune || !IsLive(p.state)) {
+		// A mistyped cluster name must not cause the deletion of a namespace.
 		err = p.checkRegistered(ctx)
 	}
 	if err != nil {
@@ -121,7 +124,7 @@ func (p *Plan) checkRegistered(ctx context.Context) error {
 	return nil
 }
 
-// addPending shows what other commands stored, since the update applies that too.
+// addPending adds the changes that other commands have stored but not applied, because the update applies those too.
 func (p *Plan) addPending(pending []wire.CloudChange) {
 	var details []string
 	for _, c := range pending {

@@ -29,7 +29,7 @@ type Pool struct {
 		Name string `json:"name"`
 	} `json:"metadata"`
 	Spec   wire.PoolSpec `json:"spec"`
-	Status any           `json:"status,omitempty"` // ignored when read
+	Status any           `json:"status,omitempty"` // Status is ignored when a file is read.
 
 	// Warnings are about fields of the file that have no effect.
 	Warnings []string `json:"-"`
@@ -40,7 +40,7 @@ func ExportPool(from wire.Pool) *Pool {
 	p := &Pool{APIVersion: apiVersion, Kind: kindPool, Spec: from.Spec, Status: struct {
 		wire.Pool
 
-		// These hide the pool's fields, so that the status has all others.
+		// Name and Spec hide the embedded pool's fields of the same names, so the status shows only its other fields.
 		Name string `json:"name,omitempty"`
 		Spec any    `json:"spec,omitempty"`
 	}{Pool: from}}
@@ -48,7 +48,7 @@ func ExportPool(from wire.Pool) *Pool {
 	return p
 }
 
-// poolFile is a [Pool] as files have it.
+// poolFile is the form in which a [Pool] is read from a file.
 type poolFile struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
@@ -58,7 +58,7 @@ type poolFile struct {
 	Spec struct {
 		wire.PoolSpec
 
-		// OtherAmountGwei is written in ETH.
+		// OtherAmountGwei holds the field amountEth. The file states it in ETH, and the decoder converts it to gwei.
 		OtherAmountGwei int64 `json:"amountEth"`
 	} `json:"spec"`
 	Status any `json:"status"`
@@ -80,8 +80,8 @@ func (d *decoder) pool(node *yaml.Node) (*Pool, error) {
 	return p, p.checkEmptyFields(node)
 }
 
-// checkEmptyFields finds the fields that are there, but have the same effect as absent ones. That is usually a variable
-// of a template that was not set. Such a field gets a warning if earlier versions accepted it.
+// checkEmptyFields finds fields that are present, but have the same effect as absent ones. The usual cause is a template
+// variable that was not set. If earlier versions accepted such a field, it gets a warning. Otherwise it is an error.
 func (p *Pool) checkEmptyFields(node *yaml.Node) error {
 	spec := fieldsIn(fieldsIn(node)["spec"])
 	shared := fieldsIn(spec["shared"])
@@ -132,7 +132,7 @@ func fieldsIn(node *yaml.Node) map[string]*yaml.Node {
 	return fields
 }
 
-// NewPoolPlan lets the servers check a document, compares it with their pool, and changes nothing.
+// NewPoolPlan has the servers validate a document, and compares it with the existing pool. It changes nothing.
 func NewPoolPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, error) {
 	name := wanted.Metadata.Name
 	pool := c.Pool(name)
@@ -142,14 +142,16 @@ func NewPoolPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, er
 	if !exists && !client.IsType(err, client.TypeNotFound) {
 		return nil, err
 	}
-	if exists && len(Differences(ExportPool(old), wanted)) == 0 { // the default pool passes no check
+	if exists && len(Differences(ExportPool(old), wanted)) == 0 {
+		// An unchanged pool is not sent for validation, because the servers would always reject the default pool.
 		plan.Warnings = slices.Concat(wanted.Warnings, old.Warnings)
 		return plan, nil
 	}
 	if name == client.DefaultPool {
 		return nil, errors.New("pool default: its settings are the servers' flags: change those, and remove it from the file")
 	}
-	checked, err := pool.Check(ctx, wanted.Spec) // with defaults, and addresses as the servers write them
+	// The servers' answer has the defaults filled in and the addresses normalized, so it can be compared with the existing pool.
+	checked, err := pool.Check(ctx, wanted.Spec)
 	if err != nil {
 		return nil, err
 	}

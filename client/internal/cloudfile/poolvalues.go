@@ -11,11 +11,12 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// YAML would read 60.000 as 60, and 0100 as 64. These patterns accept every usual spelling that has one meaning only.
+// YAML would read 60.000 as 60, and 0100 as 64. These patterns are used instead, to accept every common spelling of a number
+// that is unambiguous.
 var (
-	// groupedNumber has groups of three digits. Dots are separators only if there are at least two of them.
+	// groupedNumber matches a number with groups of three digits. Dots count as separators only if there are at least two of them.
 	groupedNumber = regexp.MustCompile(`^[1-9][0-9]{0,2}((,[0-9]{3})+|(\.[0-9]{3}){2,}|(['’ \x{a0}\x{202f}][0-9]{3})+)$`)
-	// decimalNumber includes 3.2e+10, as Helm prints large numbers.
+	// decimalNumber also matches 3.2e+10, because Helm prints large numbers in that way.
 	decimalNumber  = regexp.MustCompile(`^[+-]?(0|[1-9][0-9_]*)(\.[0-9]+)?([eE][+-]?[0-9]{1,2})?$`)
 	hexNumber      = regexp.MustCompile(`^0[xX][0-9a-fA-F]{1,16}$`)
 	dotOrSeparator = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3}$`)
@@ -51,7 +52,7 @@ func parseBool(text string) (bool, error) {
 	return false, errors.New("expected true or false")
 }
 
-// parseNumber returns an amount in gwei, and any other number as it is.
+// parseNumber parses the value of a numeric field. Amounts of money are converted to gwei.
 func parseNumber(text, field string) (int64, error) {
 	digits := text
 	unit := ""
@@ -92,8 +93,8 @@ func factorOf(field, unit string) (factor int64, known bool) {
 	return 1, true
 }
 
-// readNumber returns nil for a text that is no number, or that people read in two ways. In an amount of ETH a dot is the
-// decimal point, and a comma can be one too.
+// readNumber returns nil if the text is not a number or is ambiguous. In an amount of ETH, a single dot is the decimal
+// point. A comma is rejected there, because it could be a decimal point or a separator.
 func readNumber(text string, inETH bool) *big.Rat {
 	switch {
 	case len(text) > maxNumberLength, inETH && strings.Contains(text, ","), !inETH && dotOrSeparator.MatchString(text):

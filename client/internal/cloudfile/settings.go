@@ -13,7 +13,7 @@ import (
 // KeyAlgorithms are the algorithms of users' keys, the default first.
 var KeyAlgorithms = []string{string(wire.KeyAlgorithmECDSAP256), string(wire.KeyAlgorithmRSA4096), string(wire.KeyAlgorithmEd25519)}
 
-// KeyAlgorithm reads the name of an algorithm in any case.
+// KeyAlgorithm parses the name of an algorithm, ignoring case.
 func KeyAlgorithm(text string) (wire.KeyAlgorithm, error) {
 	at := slices.IndexFunc(KeyAlgorithms, func(name string) bool { return strings.EqualFold(name, text) })
 	if at < 0 {
@@ -22,7 +22,8 @@ func KeyAlgorithm(text string) (wire.KeyAlgorithm, error) {
 	return wire.KeyAlgorithm(KeyAlgorithms[at]), nil
 }
 
-// Expiration reads the lifetime of certificates, a Go duration or days, and returns seconds.
+// Expiration parses the lifetime of certificates and returns it in seconds. The text is a Go duration or a number of days,
+// such as 90d.
 func Expiration(text string) (int64, error) {
 	const (
 		least = 10 * time.Minute
@@ -31,7 +32,8 @@ func Expiration(text string) (int64, error) {
 	life, err := time.ParseDuration(text)
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		life, err = time.ParseDuration(days + "h")
-		life = 24 * max(-most, min(life, most)) // without overflow
+		// The value is clamped first, so that the multiplication cannot overflow.
+		life = 24 * max(-most, min(life, most))
 	}
 	if err != nil || life != 0 && (life < least || life > most) || life%time.Second != 0 {
 		return 0, fmt.Errorf("%.32q: expected whole seconds from 10m to 3650d, such as 8760h or 90d, or 0 for the signer's default", text)
@@ -39,14 +41,14 @@ func Expiration(text string) (int64, error) {
 	return int64(life / time.Second), nil
 }
 
-// PodSecurityPrefix begins the labels of Pod Security Admission.
+// PodSecurityPrefix is the prefix of the labels of Pod Security Admission.
 const PodSecurityPrefix = "pod-security.kubernetes.io/"
 
 // PodSecurityLevels are the Pod Security Standards, and "none" for no labels.
 var PodSecurityLevels = []string{"restricted", "baseline", "privileged", "none"}
 
-// WithPodSecurity returns a copy of labels that enforces a level. It also warns: enforcement alone
-// accepts a Deployment and then rejects its pods.
+// WithPodSecurity returns a copy of labels that enforces a Pod Security level. It also sets the label "warn", because with
+// "enforce" alone Kubernetes silently accepts a Deployment and then rejects its pods.
 func WithPodSecurity(labels map[string]string, level string) (map[string]string, error) {
 	if !slices.Contains(PodSecurityLevels, level) {
 		return nil, fmt.Errorf("%.32q: choose one of %s", level, strings.Join(PodSecurityLevels, ", "))
@@ -75,8 +77,8 @@ func SetUsers(s *wire.LogicalCloudSpec, users []string) {
 	}
 }
 
-// TrimGrants takes former users and groups out of a cloud's ClusterRoles. It drops one that is left
-// without any, which would otherwise apply to everybody.
+// TrimGrants removes former users and groups from a cloud's ClusterRoles. It drops a role that loses all its users and
+// groups, because that role would otherwise apply to every user of the cloud.
 func TrimGrants(s *wire.LogicalCloudSpec) {
 	var kept []wire.CloudClusterRole
 	for _, role := range s.ClusterRoles {

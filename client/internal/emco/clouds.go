@@ -19,7 +19,8 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 	}
 	in := parent{prefix: e.Name + "/"}
 	switch {
-	case had.Status.Generation != 0: // a permission that was removed here must not return
+	case had.Status.Generation != 0:
+		// The import must not restore a permission that was removed in Keysteward.
 		in.closed = "the cloud was instantiated here"
 	case had.Spec.Level != "" && (had.Spec.Namespace != wanted.Spec.Namespace || had.Spec.User != wanted.Spec.User):
 		in.closed = "the cloud has another namespace or user here"
@@ -39,7 +40,7 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 	im.keyValues(ctx, im.to.KeyValues(project, name), in, address)
 }
 
-// references omits the certificates in them: the user gets new ones.
+// references imports the cluster references of a cloud. It omits the certificates in them, because the user gets new ones.
 func (im *importer) references(ctx context.Context, to store[wire.ClusterReference], in parent, address string) {
 	for r := range each[wire.ClusterReference](ctx, im, address+"/cluster-references") {
 		if at := r.Spec.ClusterProvider + "/" + r.Spec.Cluster; !im.usable[at] {

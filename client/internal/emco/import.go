@@ -14,18 +14,18 @@ import (
 	"github.com/keysteward/keysteward/client/internal/cloudfile"
 )
 
-// Results of an [Entry].
+// These are the values of Entry.Result.
 const (
 	Created = "created"
-	// New is Created in a dry run.
+	// New replaces Created in a dry run.
 	New       = "new"
 	Unchanged = "unchanged"
-	// Differs means that Keysteward's version was kept.
+	// Differs means that the two sides differ, and that Keysteward's version was kept.
 	Differs = "differs"
 	Failed  = "failed"
 )
 
-// Entry is what became of one object of EMCO.
+// Entry is the result of importing one EMCO object.
 type Entry struct {
 	Kind   string   `json:"kind"`
 	Name   string   `json:"name"`
@@ -40,13 +40,14 @@ type importer struct {
 	dryRun bool
 
 	entries []*Entry
-	// usable are the clusters, as provider/cluster, whose name means the same on both sides.
+	// usable contains the clusters, as provider/cluster, to which imported clouds may refer.
 	usable map[string]bool
-	// err ends the import.
+	// err is the error that ends the import.
 	err error
 }
 
-// Import continues after objects that Keysteward refuses. With an error it returns the entries so far.
+// Import copies the objects from EMCO. It continues after an object that Keysteward refuses. After an error, the entries so
+// far are returned too.
 func Import(ctx context.Context, from Source, to *client.Client, dryRun bool) ([]*Entry, error) {
 	im := &importer{from: from, http: from.httpClient(), to: to, dryRun: dryRun, entries: []*Entry{}, usable: map[string]bool{}}
 	defer im.http.CloseIdleConnections()
@@ -74,16 +75,16 @@ type store[T any] interface {
 	Create(ctx context.Context, object T) (T, error)
 }
 
-// parent is the object above the copied one.
+// parent describes the object that contains the copied object.
 type parent struct {
 	// prefix is empty or ends with a slash.
 	prefix string
-	// closed is why nothing may be added to it, if so.
+	// closed is the reason why nothing may be added to the parent. It is empty if objects may be added.
 	closed string
 }
 
-// copyObject also returns the object that Keysteward had before, if any. Unless it fails, the name is
-// safe in a path.
+// copyObject creates an object unless it exists. It returns the entry and the object that Keysteward already had, if any.
+// Unless the entry's result is Failed, the name has been checked and is safe to use in a URL path.
 func copyObject[T any](ctx context.Context, im *importer, to store[T], kind string, in parent, name string, wanted T) (e *Entry, had T) {
 	e = im.add(kind, in.prefix+name)
 	if err := client.CheckObject(kind, name); err != nil {
@@ -130,7 +131,8 @@ func (e *Entry) end(result string, notes ...string) *Entry {
 func (e *Entry) compare(inEMCO, here any) *Entry {
 	e.Result = Unchanged
 	for _, line := range cloudfile.Differences(inEMCO, here) {
-		if strings.HasPrefix(line, "kv: ") { // users keep passwords there
+		if strings.HasPrefix(line, "kv: ") {
+			// The values are not shown, because users keep passwords in key-values.
 			line = "kv: other pairs"
 		}
 		e.end(Differs, line)

@@ -23,16 +23,16 @@ const (
 	requestTimeout = time.Minute
 )
 
-// Source is an installation of EMCO. It gets only GET requests.
+// Source is an installation of EMCO. The import sends only GET requests to it.
 type Source struct {
-	// URLs of the services for projects, clusters and logical clouds, from [ParseURL].
+	// Orchestrator, CLM and DCM are the URLs of EMCO's services for projects, clusters and logical clouds, as returned by [ParseURL].
 	Orchestrator, CLM, DCM string
 	Token                  client.Token
-	// Authorities are the system's if nil.
+	// Authorities are the trusted CAs. If it is nil, the system's CAs are used.
 	Authorities *x509.CertPool
 }
 
-// ParseURL returns the URL of a service's /v2. The text may end with it.
+// ParseURL returns the URL of a service with the suffix /v2. The text may already have that suffix.
 func ParseURL(text string) (string, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(text, "?#") {
@@ -47,7 +47,7 @@ func (s Source) httpClient() *http.Client {
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: s.Authorities, MinVersion: tls.VersionTLS12},
 		},
-		// EMCO sends no redirects; one would lead to a login page.
+		// EMCO itself sends no redirects, so a redirect would only lead to a login page.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
@@ -62,7 +62,7 @@ func (e *statusError) Error() string {
 	return fmt.Sprintf("EMCO answered GET %s with %d %s", e.url, e.code, http.StatusText(e.code))
 }
 
-// StatusOf returns the HTTP status with which EMCO caused an error, else 0.
+// StatusOf returns the HTTP status of the EMCO answer that caused an error, or 0 if the error has another cause.
 func StatusOf(err error) int {
 	if e, is := errors.AsType[*statusError](err); is {
 		return e.code
@@ -116,7 +116,8 @@ func each[T any](ctx context.Context, im *importer, address string) iter.Seq[T] 
 		}
 		list, err := read[[]T](ctx, im, address)
 		if StatusOf(err) == http.StatusBadRequest && strings.HasSuffix(address, "/cluster-references") {
-			return // DCM's answer if there are none
+			// DCM answers 400 if a cloud has no cluster references.
+			return
 		}
 		im.err = err
 		for _, object := range list {

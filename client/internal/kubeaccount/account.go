@@ -1,5 +1,5 @@
-// Package kubeaccount creates the service account with which Keysteward works in a Kubernetes
-// cluster. It runs on the administrator's machine, so that their credential stays there.
+// Package kubeaccount creates the service account with which Keysteward works in a Kubernetes cluster. It runs on the
+// administrator's machine, so that the administrator's credential never leaves that machine.
 package kubeaccount
 
 import (
@@ -24,14 +24,14 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// Name is that of the service account in kube-system, its Secret, ClusterRole and binding.
+// Name is the name of the service account in kube-system, and of its Secret, ClusterRole and ClusterRoleBinding.
 const Name = "keysteward-registered"
 
 //go:embed account.yaml
 var manifests string
 
-// Create applies the account with an administrator's flattened kubeconfig, which may run an exec
-// plugin, and returns the cluster with the account's token. Repeating it returns the same token.
+// Create applies the account's manifests and returns the cluster with the account's token. The argument admin is an
+// administrator's flattened kubeconfig, which may run an exec plugin. A repeated call returns the same token.
 func Create(ctx context.Context, admin []byte) (kubeconfig.Cluster, error) {
 	config, err := kubeconfig.Load(admin)
 	if err != nil {
@@ -55,7 +55,7 @@ func Create(ctx context.Context, admin []byte) (kubeconfig.Cluster, error) {
 	return WithToken(admin, token)
 }
 
-// WithToken returns the cluster of a flattened kubeconfig with another credential.
+// WithToken returns the cluster of a flattened kubeconfig, with the token in place of its credential.
 func WithToken(flat []byte, token string) (kubeconfig.Cluster, error) {
 	config, err := kubeconfig.Load(flat)
 	if err != nil {
@@ -78,7 +78,8 @@ func connect(from *clientcmdapi.Config) (*rest.RESTClient, error) {
 		return nil, err
 	}
 	scheme := runtime.NewScheme()
-	metav1.AddToGroupVersion(scheme, core.SchemeGroupVersion) // for errors
+	// The client needs these types to decode error answers.
+	metav1.AddToGroupVersion(scheme, core.SchemeGroupVersion)
 	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
 	config.WarningHandler = rest.NoWarnings{}
 	config.UserAgent = "keysteward"
@@ -86,15 +87,15 @@ func connect(from *clientcmdapi.Config) (*rest.RESTClient, error) {
 	return rest.UnversionedRESTClientFor(config)
 }
 
-// applyAll returns the token once Kubernetes has put it into the Secret.
+// applyAll applies the manifests, waits until Kubernetes has put the token into the Secret, and returns the token.
 func applyAll(ctx context.Context, api *rest.RESTClient) (string, error) {
 	const (
 		system = "/api/v1/namespaces/kube-system"
 		rbac   = "/apis/rbac.authorization.k8s.io/v1"
 	)
 	const (
-		pause    = 100 * time.Millisecond
-		patience = 30 * time.Second
+		pause   = 100 * time.Millisecond
+		timeout = 30 * time.Second
 	)
 	documents := strings.Split(manifests, "---\n")
 	var account, other metav1.PartialObjectMetadata
@@ -108,8 +109,8 @@ func applyAll(ctx context.Context, api *rest.RESTClient) (string, error) {
 		return "", err
 	}
 	var token string
-	// Kubernetes deletes the Secret of an earlier account of this name, so it is applied each time.
-	err := wait.PollUntilContextTimeout(ctx, pause, patience, true, func(ctx context.Context) (bool, error) {
+	// Kubernetes deletes a Secret that belongs to an earlier account of this name, so each poll applies the Secret again.
+	err := wait.PollUntilContextTimeout(ctx, pause, timeout, true, func(ctx context.Context) (bool, error) {
 		var secret core.Secret
 		err := apply(ctx, api, system, "secrets", documents[3], &secret)
 		token = string(secret.Data[core.ServiceAccountTokenKey])
