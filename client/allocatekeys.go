@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	holdFor = 20 * time.Second
-	// pollPause is the least pause after a server answers before the hold time ends.
+	defaultHold = 20 * time.Second
+	// pollPause is the shortest pause before the next request if a server answers before the hold time has ended.
 	pollPause    = 250 * time.Millisecond
 	maxPollPause = 10 * time.Second
 )
@@ -23,26 +23,26 @@ type AllocateOptions struct {
 	Namespace, Pod, PodUID string
 	// Keys is the total number of keys for the pod.
 	Keys int64
-	// Pool has the keys; [DefaultPool] if empty.
+	// Pool names the pool from which the keys come. An empty name means [DefaultPool].
 	Pool string
-	// Shrink, for AllocateToSigner, lets a pod that holds more than Keys give back the last ones.
+	// Shrink lets a pod that holds more than Keys keys release its last ones. Only AllocateToSigner uses it.
 	Shrink bool
-	// KEM is the HPKE suite: ML-KEM-768 with X25519 if zero.
+	// KEM is the HPKE key encapsulation mechanism. The default is ML-KEM-768 with X25519.
 	KEM wire.RecipientKem
-	// ClusterID, if set, rejects answers of other clusters.
+	// ClusterID is the ID of the expected cluster. If it is set, answers of other clusters are rejected.
 	ClusterID string
-	// MinFence is the highest fencing token of this allocation that the caller has seen,
-	// 0 if none. Lower ones are rejected.
+	// MinFence is the highest fencing token that the caller has seen for this allocation, or 0. Answers with a lower token are
+	// rejected.
 	MinFence int64
-	// Has are keys that the caller already has for this pod. If the pod lost any of them,
-	// ErrKeysLost is returned before new keys are requested, and paid for. Retired ones
-	// are returned in KeySet.Retired instead.
+	// Has lists the keys that the caller already has for this pod. If the pod has lost any of them, AllocateKeys returns
+	// ErrKeysLost before it requests new keys, which could cost deposits. Retired keys are not an error: they are returned in
+	// KeySet.Retired.
 	Has []validator.PublicKey
 	// SlashingProtection promises that the caller imports the low watermarks of the
 	// answer before it signs.
 	SlashingProtection bool
-	// Hold is how long the server may hold each request while keys are pending, at most a
-	// minute: 20 s if zero. Progress is reported once per Hold.
+	// Hold is how long the server may hold each request while keys are pending. The maximum is a minute, and the default is
+	// 20 s. Progress is reported once per Hold.
 	Hold time.Duration
 }
 
@@ -54,8 +54,8 @@ type Progress struct {
 	Trouble error
 }
 
-// PendingError means that ctx ended while keys were pending. It wraps the context's error.
-// Repeating the call continues.
+// PendingError means that ctx ended while keys were pending. It wraps the context's error. A repeated call continues to wait
+// for the same keys.
 type PendingError struct {
 	Pending wire.PendingAllocation
 	Cause   error
@@ -70,10 +70,10 @@ func (e *PendingError) Error() string {
 // Unwrap returns the context's error.
 func (e *PendingError) Unwrap() error { return e.Cause }
 
-// AllocateKeys repeats a request until the pod has its keys or ctx ends, and decrypts
-// their secrets. Secrets are checked against the public keys, and the answer against the
-// request: see ErrAnswer. The error is a PendingError if keys were pending when ctx ended,
-// and wraps ErrRefused if nothing was requested. The caller zeroes the keys.
+// AllocateKeys repeats a request until the pod has its keys or ctx ends, and decrypts their secrets. It checks the secrets
+// against the public keys and the answer against the request, and reports a mismatch as ErrAnswer. The error is a
+// PendingError if keys were pending when ctx ended, and wraps ErrRefused if nothing was requested. The caller must zero the
+// keys.
 func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, progress func(Progress)) (*KeySet, error) {
 	if options.KEM == 0 {
 		options.KEM = wire.KEMMLKEM768X25519
@@ -88,14 +88,14 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 		return nil, fmt.Errorf("%w: %w", ErrRequest, err)
 	}
 	request.Recipient = recipient
-	ctx, retryOptions, progress := patiently(ctx, progress)
+	ctx, retryOptions, progress := retryUntilDone(ctx, progress)
 	clusterID, err := c.sameCluster(ctx, options, retryOptions)
 	var retired Retired
 	if err == nil {
 		retired, err = c.checkStillHeld(ctx, request, options.Has, retryOptions)
 	}
 	if err != nil {
-		return nil, ifRefused(err, false)
+		return nil, markRefused(err, false)
 	}
 	allocation, err := c.awaitAllocation(ctx, request, options.Hold, retryOptions, progress)
 	if err != nil {
@@ -121,10 +121,10 @@ func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, 
 	if err := checkRequest(request); err != nil {
 		return nil, refused{err}
 	}
-	ctx, retryOptions, progress := patiently(ctx, progress)
+	ctx, retryOptions, progress := retryUntilDone(ctx, progress)
 	clusterID, err := c.sameCluster(ctx, options, retryOptions)
 	if err != nil {
-		return nil, ifRefused(err, false)
+		return nil, markRefused(err, false)
 	}
 	allocation, err := c.awaitAllocation(ctx, request, options.Hold, retryOptions, progress)
 	if err != nil {
@@ -144,15 +144,16 @@ func (o AllocateOptions) request() wire.AllocationRequest {
 	return wire.AllocationRequest{Namespace: o.Namespace, Pod: o.Pod, PodUID: o.PodUID, Keys: o.Keys, Pool: poolField(o.Pool)}
 }
 
-// patiently prepares requests that are repeated until ctx ends, with one request ID for all.
-func patiently(ctx context.Context, progress func(Progress)) (context.Context, call, func(Progress)) {
+// retryUntilDone returns the context and the options for requests that are repeated until ctx ends. The requests share one
+// request ID. The returned progress function is never nil.
+func retryUntilDone(ctx context.Context, progress func(Progress)) (context.Context, call, func(Progress)) {
 	if progress == nil {
 		progress = func(Progress) {}
 	}
-	return ensureRequestID(ctx), call{patient: true, trouble: func(err error) { progress(Progress{Trouble: err}) }}, progress
+	return ensureRequestID(ctx), call{retryForever: true, trouble: func(err error) { progress(Progress{Trouble: err}) }}, progress
 }
 
-// sameCluster returns the cluster's ID if it is the one that answered the caller before.
+// sameCluster returns the cluster's ID. It fails if options.ClusterID names another cluster.
 func (c *Client) sameCluster(ctx context.Context, options AllocateOptions, retryOptions call) (string, error) {
 	id, err := c.clusterID(ctx, retryOptions)
 	if err == nil && options.ClusterID != "" && id != options.ClusterID {
@@ -167,14 +168,14 @@ func (c *Client) awaitAllocation(
 	ctx context.Context, request wire.AllocationRequest, hold time.Duration, retryOptions call, progress func(Progress),
 ) (*wire.Allocation, error) {
 	if hold <= 0 || hold > maxWait {
-		hold = holdFor
+		hold = defaultHold
 	}
 	var pending *wire.PendingAllocation
 	for wait := time.Duration(0); ; wait = hold {
 		began := c.config.Clock.Now()
 		answer, err := c.allocate(ctx, request, wait, retryOptions)
 		if err != nil {
-			return nil, stillPending(ctx, pending, ifRefused(err, answer.uncertain || pending != nil))
+			return nil, stillPending(ctx, pending, markRefused(err, answer.uncertain || pending != nil))
 		}
 		if answer.allocation != nil {
 			return answer.allocation, nil
@@ -183,7 +184,8 @@ func (c *Client) awaitAllocation(
 		progress(Progress{Pending: pending})
 		pause := min(max(answer.retryAfter, pollPause), maxPollPause)
 		if c.config.Clock.Now().Sub(began) >= wait {
-			pause = 0 // the server held the request
+			// The server has already held the request for the whole wait.
+			pause = 0
 		}
 		if err := c.config.Clock.Sleep(ctx, pause); err != nil {
 			return nil, stillPending(ctx, pending, err)
@@ -201,11 +203,11 @@ func stillPending(ctx context.Context, pending *wire.PendingAllocation, err erro
 
 var errNotBootstrapped = errors.New("the cluster is not bootstrapped yet")
 
-// clusterID waits until the cluster is bootstrapped. Secrets are bound to its ID, so
-// answers with another ID are rejected from then on.
+// clusterID waits until the cluster is bootstrapped and returns its ID. Secrets are bound to this ID, so the client rejects
+// answers with another ID from then on.
 func (c *Client) clusterID(ctx context.Context, retryOptions call) (string, error) {
 	for {
-		cluster, _, err := c.clusterBy(ctx, retryOptions)
+		cluster, _, err := c.clusterAndServer(ctx, retryOptions)
 		if err != nil {
 			return "", err
 		}
@@ -248,7 +250,7 @@ func (c *Client) open(
 	return set, nil
 }
 
-// minFence is the lowest fencing token that an answer may have.
+// minFence returns the lowest fencing token that an answer may have.
 func (c *Client) minFence(asked wire.AllocationRequest, given int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,10 +20,9 @@ const (
 	maxWait = time.Minute
 )
 
-// Allocate requests keys for a pod once. The server may hold the request for wait, at most
-// a minute, while keys are pending. Exactly one of allocation, pending and error is not
-// nil; repeat the call while the allocation is pending. Secrets stay encrypted: use
-// AllocateKeys to decrypt them.
+// Allocate requests keys for a pod once. While keys are pending, the server may hold the request for the duration wait, up
+// to a minute. Exactly one of the three results is not nil. Repeat the call while the allocation is pending. The secrets
+// stay encrypted: use AllocateKeys to decrypt them.
 func (c *Client) Allocate(
 	ctx context.Context, request wire.AllocationRequest, wait time.Duration,
 ) (*wire.Allocation, *wire.PendingAllocation, error) {
@@ -31,17 +30,18 @@ func (c *Client) Allocate(
 	return answer.allocation, answer.pending, err
 }
 
-// granted is the answer to one POST of an allocation.
-type granted struct {
+// allocationAnswer is the answer to one POST of an allocation.
+type allocationAnswer struct {
 	allocation *wire.Allocation
 	pending    *wire.PendingAllocation
 	retryAfter time.Duration
-	uncertain  bool // see reply; also set with an error
+	// uncertain means that an earlier attempt may have succeeded. It is also set if allocate returns an error.
+	uncertain bool
 }
 
 // allocate is Allocate with the retry options of q.
-func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, wait time.Duration, q call) (granted, error) {
-	var answer granted
+func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, wait time.Duration, q call) (allocationAnswer, error) {
+	var answer allocationAnswer
 	if err := checkRequest(request); err != nil {
 		return answer, err
 	}
@@ -80,9 +80,9 @@ func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, w
 // ReleaseOptions describe what to release.
 type ReleaseOptions struct {
 	Namespace, Pod string
-	// PodUID protects other pods with the same name. It is required with ConfirmStopped.
+	// PodUID prevents the release of another pod that has the same name. It is required with ConfirmStopped.
 	PodUID string
-	// Fence is the fencing token of the allocation; 0 withdraws a waiting request.
+	// Fence is the fencing token of the allocation. The value 0 withdraws a waiting request.
 	Fence int64
 	// ConfirmStopped confirms that the holder is stopped permanently.
 	ConfirmStopped bool
@@ -92,14 +92,15 @@ func (o ReleaseOptions) check() error {
 	if o.PodUID != "" {
 		return CheckPodUID(o.PodUID)
 	}
-	if o.ConfirmStopped { // another pod may have the name by now
+	if o.ConfirmStopped {
+		// Without the UID, the confirmation could apply to a newer pod with the same name.
 		return fmt.Errorf("%w: confirming that pod %s/%s is stopped needs its UID", ErrRequest, o.Namespace, o.Pod)
 	}
 	return nil
 }
 
-// Release releases a pod's keys. A Problem of type stale-fence means that the allocation
-// has changed, not-found that the pod, or this UID, has none.
+// Release releases a pod's keys. A Problem of type stale-fence means that the allocation has changed. One of type not-found
+// means that the pod has no allocation, or none with this UID.
 func (c *Client) Release(ctx context.Context, o ReleaseOptions) error {
 	q, err := podCall(http.MethodDelete, o.Namespace, o.Pod)
 	if err != nil {
@@ -125,8 +126,8 @@ func (c *Client) Release(ctx context.Context, o ReleaseOptions) error {
 	return nil
 }
 
-// wasReleased returns nil if an earlier attempt, whose answer was lost, released the keys,
-// so that the next one was rejected.
+// wasReleased handles a rejection that follows an attempt whose answer was lost. It returns nil if the lost attempt has
+// released the keys, and otherwise the rejection.
 func (c *Client) wasReleased(ctx context.Context, o ReleaseOptions, refusal error) error {
 	switch {
 	case IsType(refusal, TypeNotFound):
@@ -141,26 +142,26 @@ func (c *Client) wasReleased(ctx context.Context, o ReleaseOptions, refusal erro
 	if err != nil {
 		return errors.Join(refusal, err)
 	}
-	// After a confirmation nothing would be in quarantine.
+	// A release can leave the keys in quarantine, but a release with ConfirmStopped does not.
 	if status.Allocation.State == wire.AllocationStateResting && !o.ConfirmStopped {
 		return nil
 	}
 	return refusal
 }
 
-// Allocation returns a pod's allocation and its waiting request. The one that does not
-// exist has an empty cluster ID. A Problem of type not-found means that neither exists.
+// Allocation returns a pod's allocation and its waiting request. If only one of them exists, the other has an empty cluster
+// ID. A Problem of type not-found means that neither exists.
 func (c *Client) Allocation(ctx context.Context, namespace, pod string) (wire.PodStatus, error) {
 	return c.podStatus(ctx, namespace, pod, call{})
 }
 
-// podStatus is Allocation with the retry options of retryOptions.
+// podStatus is like Allocation, but takes retry options.
 func (c *Client) podStatus(ctx context.Context, namespace, pod string, retryOptions call) (wire.PodStatus, error) {
 	q, err := podCall(http.MethodGet, namespace, pod)
 	if err != nil {
 		return wire.PodStatus{}, err
 	}
-	q.patient = retryOptions.patient
+	q.retryForever = retryOptions.retryForever
 	q.trouble = retryOptions.trouble
 	status, err := get[wire.PodStatus](ctx, c, q)
 	if err != nil {
@@ -169,8 +170,8 @@ func (c *Client) podStatus(ctx context.Context, namespace, pod string, retryOpti
 	return status, nil
 }
 
-// Assignments returns the keys of each pod, sorted by namespace and pod. Stale answers
-// come from any node and include their age.
+// Assignments returns the keys of each pod, sorted by namespace and pod. With stale consistency, any node may answer, and
+// the answer includes its age.
 func (c *Client) Assignments(ctx context.Context, consistency wire.Consistency) (wire.Assignments, error) {
 	return c.Pool("").Assignments(ctx, consistency)
 }
@@ -186,7 +187,7 @@ func (p Pool) Assignments(ctx context.Context, consistency wire.Consistency) (wi
 	return assignments, nil
 }
 
-// podCall is a call about the allocation of one pod.
+// podCall returns a call about the allocation of one pod.
 func podCall(method, namespace, pod string) (call, error) {
 	if err := CheckPod(namespace, pod); err != nil {
 		return call{}, err

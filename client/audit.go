@@ -13,17 +13,17 @@ import (
 
 const pathAudit = "/v1/audit"
 
-// AuditFilter selects audit records; empty fields match all.
+// AuditFilter selects audit records. An empty field matches all records.
 type AuditFilter struct {
-	// Action is an action or, with a final dot, a prefix.
+	// Action is the name of an action. If it ends with a dot, it matches all actions with that prefix.
 	Action string
 	// Caller is a caller's name.
 	Caller string
-	// Object such as default/validator-0, or a public key.
+	// Object is the object of the action, such as default/validator-0 or a public key.
 	Object string
 }
 
-// AuditPage returns matching audit records from a sequence number on.
+// AuditPage returns a page of matching audit records, beginning at the sequence number from.
 func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire.AuditPage, error) {
 	query := url.Values{}
 	for name, value := range map[string]string{"action": f.Action, "caller": f.Caller, "object": f.Object} {

@@ -19,13 +19,14 @@ const (
 	pathBackups  = "/v1/backups"
 )
 
-// Backup downloads a backup from the leader, with every change acknowledged before the
-// call, or, with stale, from any member. Begin receives the file name and returns the
-// destination; it is called again if a download is interrupted and starts over, and its
-// error ends the call. Check the result with [backup.Verify].
+// Backup downloads a backup from the leader. The backup contains every change that was acknowledged before the call. With
+// stale, any member may answer, and recent changes may be missing.
+//
+// The function begin receives the file name and returns the destination. It is called again if a download is interrupted and
+// starts over. An error from begin ends the call. Check the result with [backup.Verify].
 func (c *Client) Backup(ctx context.Context, stale bool, begin func(name string) (io.Writer, error)) error {
 	q := call{method: http.MethodGet, path: pathSnapshot, accept: backup.MediaType, stream: &stream{
-		take: func(header http.Header, body io.Reader) error {
+		readAnswer: func(header http.Header, body io.Reader) error {
 			_, params, _ := mime.ParseMediaType(header.Get("Content-Disposition"))
 			if got := header.Get("Content-Type"); got != backup.MediaType {
 				return fmt.Errorf("%w: expected a backup, got %q", ErrAnswer, got)
@@ -34,7 +35,7 @@ func (c *Client) Backup(ctx context.Context, stale bool, begin func(name string)
 			if err != nil {
 				return fatal{err}
 			}
-			_, err = io.Copy(local{out}, body)
+			_, err = io.Copy(localWriter{out}, body)
 			return err
 		},
 	}}
@@ -47,11 +48,11 @@ func (c *Client) Backup(ctx context.Context, stale bool, begin func(name string)
 	return nil
 }
 
-// local marks write errors as fatal: another server does not help.
-type local struct{ out io.Writer }
+// localWriter marks write errors as fatal, because a retry on another server would not fix them.
+type localWriter struct{ out io.Writer }
 
 // Write implements io.Writer.
-func (l local) Write(p []byte) (int, error) {
+func (l localWriter) Write(p []byte) (int, error) {
 	n, err := l.out.Write(p)
 	if err != nil {
 		return n, fatal{err}
@@ -64,9 +65,9 @@ const restoreWait = time.Hour
 
 // RestoreOptions confirm what a restore discards.
 type RestoreOptions struct {
-	// ReplaceCluster is the ID of the current cluster, if the backup is from another one.
+	// ReplaceCluster must be the ID of the current cluster if the backup is from another cluster.
 	ReplaceCluster string
-	// ForceOlder discards what the same cluster did after the backup.
+	// ForceOlder allows the restore to discard the changes that the same cluster made after the backup.
 	ForceOlder bool
 }
 
@@ -75,15 +76,14 @@ type RestoreOptions struct {
 // Deprecated: use [RestoreOptions].
 type RestoreWish = RestoreOptions
 
-// RestoreBackup replaces the cluster's state with a backup. Open is called for each
-// attempt. If the error wraps [ErrOutcomeUnknown], the backup may have been restored:
-// [Client.Restore] tells.
+// RestoreBackup replaces the cluster's state with a backup. It calls open for each attempt. If the error wraps
+// [ErrOutcomeUnknown], the backup may have been restored: call [Client.Restore] to find out.
 func (c *Client) RestoreBackup(
 	ctx context.Context, w RestoreOptions, open func() (content io.ReadCloser, size int64, err error),
 ) (wire.RestoredBackup, error) {
 	q := call{
 		method: http.MethodPut, path: pathSnapshot, query: url.Values{}, contentType: backup.MediaType, wait: restoreWait,
-		once: true, stream: &stream{give: open},
+		once: true, stream: &stream{openBody: open},
 	}
 	if w.ReplaceCluster != "" {
 		q.query.Set("replaceCluster", w.ReplaceCluster)
@@ -109,7 +109,7 @@ func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 
 // BackupsWithFiles is Backups with the list of files and their key-encryption keys.
 func (c *Client) BackupsWithFiles(ctx context.Context) (wire.Backups, error) {
-	const readTime = 20 * time.Second // the server's limit
+	const readTime = 20 * time.Second // This is the server's own time limit.
 	b, err := get[wire.Backups](ctx, c, call{method: http.MethodGet, path: pathBackups, query: url.Values{"files": {"true"}}, wait: readTime})
 	if err != nil {
 		return b, fmt.Errorf("list backups: %w", err)

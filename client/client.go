@@ -16,17 +16,23 @@ import (
 
 // Client calls the API of one cluster. It is safe for concurrent use. Close it.
 type Client struct {
-	config  Config
-	servers []*url.URL // configured ones
+	config Config
+	// servers are the base URLs from the configuration.
+	servers []*url.URL
 	// transport, unlike an http.Client, follows no redirects and keeps no cookies.
-	transport   Transport
-	silentAfter time.Duration // silentAfter, except in tests
+	transport Transport
+	// silentAfter has the value of the constant silentAfter, except in tests.
+	silentAfter time.Duration
 
-	mu      sync.Mutex
-	members []*url.URL      // from an answer of a configured server
-	leader  *url.URL        // that answered last; nil after a failure
-	cluster string          // its ID, once known
-	fences  map[podID]int64 // highest fencing token seen
+	mu sync.Mutex
+	// members are the base URLs of the members that a configured server has listed.
+	members []*url.URL
+	// leader is the server that gave the last successful answer. It is nil after a failure.
+	leader *url.URL
+	// cluster is the cluster's ID, once it is known.
+	cluster string
+	// fences holds the highest fencing token that the client has seen for each pod.
+	fences map[podID]int64
 }
 
 type podID struct{ namespace, pod, uid string }
@@ -46,12 +52,13 @@ func New(config Config) (*Client, error) {
 // Transport sends requests to the servers. It adds no token.
 type Transport interface {
 	http.RoundTripper
-	// CloseIdleConnections is that of [http.Transport].
+	// CloseIdleConnections works like the method of [http.Transport].
 	CloseIdleConnections()
 }
 
-// Open checks a configuration and returns its servers with a transport, for requests that [Client] does not know. It
-// sends nothing. When CAFile, CertFile or KeyFile change, the transport makes new connections with them.
+// Open checks a configuration and returns its servers and a transport, for requests for which [Client] has no method. It
+// sends nothing. When the files CAFile, CertFile or KeyFile change, the transport makes new connections with their new
+// content.
 func (c Config) Open() (servers []*url.URL, _ Transport, err error) {
 	transport, err := reload.NewTransport("CA and client certificate", c.Logger, func(files *reload.Files) (reload.Transport, error) {
 		files.Add(c.CAFile, c.CertFile, c.KeyFile)
@@ -78,7 +85,8 @@ func (c Config) parseServers() (servers []*url.URL, err error) {
 	return servers, nil
 }
 
-// Connect is [Config.Open] for a short use: the transport keeps the CAs and connections that it has.
+// Connect is like [Config.Open], but for short-lived use: the transport does not reload its CAs or replace its connections
+// when files change.
 func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
 	c = c.complete()
 	servers, err := c.parseServers()
@@ -101,7 +109,7 @@ func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
 // Close closes idle connections. Running calls continue.
 func (c *Client) Close() { c.transport.CloseIdleConnections() }
 
-// newTransport uses no proxy, which would learn where keys come from.
+// newTransport returns a transport that uses no proxy, because a proxy would learn where the keys come from.
 func newTransport(config Config) (*http.Transport, error) {
 	roots, err := readRoots(config.CAFile, config.CA)
 	if err != nil {
@@ -120,7 +128,7 @@ func newTransport(config Config) (*http.Transport, error) {
 		TLSClientConfig:     secure,
 		TLSHandshakeTimeout: config.DialTimeout,
 		ForceAttemptHTTP2:   true,
-		// Detects a dead server while it holds a request.
+		// HTTP/2 pings detect a server that fails while it holds a request.
 		HTTP2:                  &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 5 * time.Second},
 		MaxIdleConnsPerHost:    64,
 		ExpectContinueTimeout:  5 * time.Second,
@@ -129,7 +137,7 @@ func newTransport(config Config) (*http.Transport, error) {
 	}, nil
 }
 
-// readRoots returns nil, which means the system's roots, without a file or text.
+// readRoots returns the CAs in text, or else those in file. If both are empty, it returns nil, which selects the system's roots.
 func readRoots(file string, text []byte) (*x509.CertPool, error) {
 	if len(text) > 0 {
 		roots := x509.NewCertPool()

@@ -13,7 +13,7 @@ import (
 // CloudAction is an operation on a logical cloud.
 type CloudAction string
 
-// The actions.
+// These are the actions on a logical cloud.
 const (
 	// Instantiate applies a cloud to its clusters, with a new key.
 	Instantiate CloudAction = "instantiate"
@@ -41,13 +41,13 @@ func (c *Client) cloudStatus(ctx context.Context, project, cloud string) (wire.L
 	return get[wire.LogicalCloudStatus](ctx, c, call{method: http.MethodGet, path: cloudPath(project, cloud) + "/status"})
 }
 
-// Act starts an action and returns the status; AwaitCloud waits for the end. A Problem of
-// type wrong-state means that the action is not possible in the cloud's state, incomplete
-// that the cloud lacks something.
+// Act starts an action and returns the cloud's status. Use AwaitCloud to wait for the action to finish. A Problem of type
+// wrong-state means that the action is not possible in the cloud's state. One of type incomplete means that the cloud lacks
+// a required part.
 //
-// Actions are not idempotent: rotate-key twice makes two new keys. So the status is read
-// before, and after a lost answer it shows whether the action started. The same action of
-// another caller counts too.
+// Actions are not idempotent: two rotate-key actions create two new keys. So Act reads the status before it sends the
+// action. If the answer is lost, it reads the status again to see whether the action has started. It cannot distinguish its
+// own action from the same action of another caller.
 func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAction) (wire.LogicalCloudStatus, error) {
 	since := c.config.Clock.Now()
 	before, err := c.cloudStatus(ctx, project, cloud)
@@ -67,14 +67,14 @@ func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAct
 	return before, fmt.Errorf("%s logical cloud %s/%s: %w", action, project, cloud, err)
 }
 
-// errNotStarted means that an answer was lost, and that the action can be repeated.
+// errNotStarted means that an answer was lost and the status shows no new action, so the action can be sent again.
 var errNotStarted = errors.New("the status shows that it did not start")
 
 // actOnce sends an action once. After a lost answer it reads the status.
 func (c *Client) actOnce(ctx context.Context, project, cloud string, action CloudAction, after int64) (wire.LogicalCloudStatus, error) {
 	now, lost := get[wire.LogicalCloudStatus](ctx, c,
 		call{method: http.MethodPost, path: cloudPath(project, cloud) + "/" + string(action), once: true})
-	// Servers accept some actions without an effect, for EMCO's scripts.
+	// For compatibility with EMCO's scripts, servers accept some actions that have no effect. The client reports these as errors.
 	if lost == nil && (now.State == wire.CloudStateCreated || action == Update && now.State == wire.CloudStateTerminated) {
 		return now, &Problem{Status: http.StatusConflict, Type: TypeWrongState, Detail: fmt.Sprintf("it is %s: instantiate it first", now.State)}
 	}
@@ -91,7 +91,7 @@ func (c *Client) actOnce(ctx context.Context, project, cloud string, action Clou
 	return now, nil
 }
 
-// started reports whether an action started after a revision.
+// started reports whether the status lists the action with a revision later than after.
 func started(s wire.LogicalCloudStatus, action CloudAction, after int64) bool {
 	for _, a := range s.Actions {
 		if a.Action == string(action) && a.Revision > after {
@@ -101,7 +101,7 @@ func started(s wire.LogicalCloudStatus, action CloudAction, after int64) bool {
 	return false
 }
 
-// Pauses between two requests for a status; they grow from the first to the second.
+// The pause between two status requests doubles from firstStatusPause up to statusPause.
 const (
 	firstStatusPause = 50 * time.Millisecond
 	statusPause      = time.Second
@@ -132,10 +132,10 @@ func (c *Client) AwaitCloud(
 	}
 }
 
-// CloudPendingError means that ctx ended while a logical cloud was pending. It wraps the
-// context's error. Repeating the call continues.
+// CloudPendingError means that ctx ended while a logical cloud was pending. It wraps the context's error. A repeated call
+// continues to wait.
 type CloudPendingError struct {
-	// Status is the last one received.
+	// Status is the last status that the client received.
 	Status wire.LogicalCloudStatus
 	// Cause is the context's error.
 	Cause error
@@ -143,11 +143,12 @@ type CloudPendingError struct {
 
 // Error names the first cluster that is not ready, and why.
 func (e *CloudPendingError) Error() string {
-	return fmt.Sprintf("logical cloud %s/%s is still %s%s: %v", e.Status.Project, e.Status.Cloud, e.Status.State, waits(e.Status), e.Cause)
+	return fmt.Sprintf("logical cloud %s/%s is still %s%s: %v",
+		e.Status.Project, e.Status.Cloud, e.Status.State, describeWait(e.Status), e.Cause)
 }
 
-// waits describes what the first cluster that is not ready waits for.
-func waits(s wire.LogicalCloudStatus) string {
+// describeWait describes the first Kubernetes cluster that is not ready, and what it waits for.
+func describeWait(s wire.LogicalCloudStatus) string {
 	for _, c := range s.Clusters {
 		switch {
 		case c.Ready || c.Step == wire.CloudStepRemoved:

@@ -17,21 +17,21 @@ const (
 	pathReady   = "/readyz"
 )
 
-// leaderPatience bounds requests for details that are optional.
-const leaderPatience = 2 * time.Second
+// optionalTimeout bounds a request for optional details, without which the call still succeeds.
+const optionalTimeout = 2 * time.Second
 
-// Cluster returns members and leader as known to any node. Members in an answer of a
-// configured server are trusted from then on.
+// Cluster returns the members and the leader, as known to whichever node answers. If that node is a configured server, the
+// client trusts the listed members from then on.
 func (c *Client) Cluster(ctx context.Context) (wire.Cluster, error) {
-	cluster, _, err := c.clusterBy(ctx, call{})
+	cluster, _, err := c.clusterAndServer(ctx, call{})
 	return cluster, err
 }
 
-// ClusterOfLeader is Cluster as known to the leader: only it knows the lag of others.
-// Without a leader it is the answer of another node; that of a node without a cluster,
-// which may have lost its disk, is used only if no other server has one.
+// ClusterOfLeader is like Cluster, but prefers the leader's answer, because only the leader knows how far the other members
+// lag. If the leader is not available, it returns another node's answer. A node that belongs to no cluster may have lost its
+// disk, so its answer is used only if no other server reports a cluster.
 func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
-	cluster, from, err := c.clusterBy(ctx, call{})
+	cluster, from, err := c.clusterAndServer(ctx, call{})
 	if err == nil && cluster.ClusterID == "" {
 		cluster, from = c.clusterOfOthers(ctx, cluster, from)
 	}
@@ -42,7 +42,7 @@ func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 	if leader == nil || origin(leader) == origin(from) || from.Scheme == schemeHTTPS && leader.Scheme != schemeHTTPS {
 		return cluster, nil
 	}
-	limited, cancel := context.WithTimeout(ctx, leaderPatience)
+	limited, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
 	q := call{method: http.MethodGet, path: pathCluster}
 	r, err := c.send(limited, requestURL(leader, q), q)
@@ -62,7 +62,7 @@ func (c *Client) clusterOfOthers(ctx context.Context, empty wire.Cluster, asked 
 		if origin(server) == origin(asked) {
 			continue
 		}
-		limited, cancel := context.WithTimeout(ctx, leaderPatience)
+		limited, cancel := context.WithTimeout(ctx, optionalTimeout)
 		q := call{method: http.MethodGet, path: pathCluster}
 		r, err := c.send(limited, requestURL(server, q), q)
 		cancel()
@@ -77,7 +77,7 @@ func (c *Client) clusterOfOthers(ctx context.Context, empty wire.Cluster, asked 
 	return empty, asked
 }
 
-// leaderIn returns the base URL of the leader, nil if it is not trusted.
+// leaderIn returns the base URL of the leader, or nil if the leader is not a trusted server.
 func (c *Client) leaderIn(cluster wire.Cluster) *url.URL {
 	for _, node := range cluster.Nodes {
 		if node.ID == cluster.Leader {
@@ -87,8 +87,8 @@ func (c *Client) leaderIn(cluster wire.Cluster) *url.URL {
 	return nil
 }
 
-// clusterBy also returns the base URL of the server that answered.
-func (c *Client) clusterBy(ctx context.Context, q call) (wire.Cluster, *url.URL, error) {
+// clusterAndServer is like Cluster, but also returns the base URL of the server that answered.
+func (c *Client) clusterAndServer(ctx context.Context, q call) (wire.Cluster, *url.URL, error) {
 	q.method = http.MethodGet
 	q.path = pathCluster
 	r, err := c.do(ctx, q)
@@ -105,8 +105,7 @@ func (c *Client) clusterBy(ctx context.Context, q call) (wire.Cluster, *url.URL,
 	return cluster, r.from, nil
 }
 
-// Ready returns the readiness of the first server that is ready, else of the last one that
-// answered. A server that is not ready is not an error.
+// Ready returns the readiness of the first server that is ready. If no server is ready, it returns the last answer, and no error.
 func (c *Client) Ready(ctx context.Context) (wire.Readiness, error) {
 	q := call{method: http.MethodGet, path: pathReady}
 	var answer wire.Readiness
@@ -146,9 +145,8 @@ func (c *Client) Seed(ctx context.Context) (wire.SeedStatus, error) {
 	return status, nil
 }
 
-// PutSeed sets the cluster's seed, encrypted for the recipient from Seed. A Problem of
-// type seed-exists means that the cluster has a different one, stale-recipient that the
-// leader has changed.
+// PutSeed sets the cluster's seed, which must be encrypted for the recipient that Seed returned. A Problem of type
+// seed-exists means that the cluster has a different seed. One of type stale-recipient means that the leader has changed.
 func (c *Client) PutSeed(ctx context.Context, seed wire.SealedSeed) error {
 	if _, err := c.do(ctx, call{method: http.MethodPut, path: pathSeed, json: seed}); err != nil {
 		return fmt.Errorf("set the cluster's seed: %w", err)

@@ -8,48 +8,47 @@ import (
 
 // Config configures a [Client]. Only Servers is required.
 type Config struct {
-	// Servers are base URLs of some members, such as https://node-1:8443; the client
-	// learns the others from them. http is accepted for loopback only.
+	// Servers are the base URLs of some members, such as https://node-1:8443. The client learns the other members from them.
+	// Plain http is accepted for loopback addresses only.
 	Servers []string
 	// Token is the bearer token. At most one of Token and TokenFile is set.
 	Token Token
 	// TokenFile contains the bearer token. It is read for every request, because
 	// projected tokens are replaced while the process runs.
 	TokenFile string
-	// CAFile contains the PEM certificates of the members' CAs; the system's if empty. It is
-	// read again when it changes.
+	// CAFile contains the PEM certificates of the members' CAs. It is read again when it changes. By default, the system's CAs
+	// are used.
 	CAFile string
-	// CA has these certificates themselves, and overrides CAFile.
+	// CA contains the PEM certificates of the members' CAs directly. It overrides CAFile.
 	CA []byte
-	// CertFile and KeyFile contain a client certificate, with intermediate ones, and its
-	// private key, PEM. Connections are replaced when they change, because short-lived ones
-	// expire. They need https Servers.
+	// CertFile contains a client certificate with its intermediate certificates, and KeyFile its private key, both in PEM. The
+	// client replaces its connections when the files change, because short-lived certificates expire. A client certificate
+	// requires that all Servers use https.
 	CertFile, KeyFile string
-	// DialTimeout bounds connecting, and the TLS handshake: 3 s each if zero.
+	// DialTimeout bounds the TCP connection and the TLS handshake separately. The default is 3 s.
 	DialTimeout time.Duration
-	// RequestTimeout bounds one request to one server, in addition to the time for which
-	// the server may hold it: 10 s if zero. If a server does not answer for 2 s, the call
-	// asks the others first, unless the request must not be repeated.
+	// RequestTimeout bounds one request to one server. The time for which the server may hold the request is added to it. The
+	// default is 10 s. If a server does not answer for 2 s, the call asks the other servers first, unless the request must not
+	// be repeated.
 	RequestTimeout time.Duration
-	// RetryFor bounds a call with all its attempts: 30 s if zero; if negative, only the
-	// context does.
+	// RetryFor bounds a call with all its attempts. The default is 30 s. If it is negative, only the context ends the call.
 	RetryFor time.Duration
-	// BackoffMin and BackoffMax bound the pause after all servers failed, which doubles
-	// each time: 100 ms and 5 s if zero.
+	// BackoffMin and BackoffMax bound the pause after all servers have failed. The pause doubles each time. The defaults are
+	// 100 ms and 5 s.
 	BackoffMin, BackoffMax time.Duration
 	// Logger logs retries and redirects; it may be nil.
 	Logger *slog.Logger
-	// Trouble receives the reason why a call takes longer: a server that does not answer
-	// for 2 s, and, each time all servers failed, the error of each. Concurrent calls call
-	// it concurrently. It may be nil.
+	// Trouble receives the reasons why a call is delayed. It is called when a server does not answer for 2 s, and with the
+	// errors of all servers after each round in which all of them failed. It must be safe for concurrent use if calls run
+	// concurrently. It may be nil.
 	Trouble func(error)
-	// Clock is the system's if nil.
+	// Clock defaults to the system clock.
 	Clock Clock
-	// UserAgent is "keysteward" if empty.
+	// UserAgent defaults to "keysteward".
 	UserAgent string
 }
 
-// Clock is replaced in tests.
+// Clock is the client's source of time, which tests can replace.
 type Clock interface {
 	// Now returns the time.
 	Now() time.Time

@@ -1,25 +1,22 @@
-// Package client calls the API of a Keysteward cluster: it finds the leader, repeats
-// requests, and decrypts secrets.
+// Package client calls the API of a Keysteward cluster: it finds the leader, repeats requests, and decrypts secrets.
 //
 // # Trust
 //
-// Requests go only to members: the servers in Config.Servers, and those that one of these
-// lists in GET /v1/cluster. A redirect to any other origin, or from https to http, is
-// rejected with ErrRedirect before anything is sent there. Connections use TLS 1.3 with the
-// CAs of Config.CAFile, or the system's; plain http is for loopback only. Proxy settings of
-// the environment are ignored.
+// Requests go only to members: the servers in Config.Servers, and those that one of these servers lists in GET /v1/cluster.
+// A redirect to any other origin, or from https to http, is rejected with ErrRedirect before anything is sent there.
+// Connections use TLS 1.3 with the CAs of Config.CAFile, or else with the system's CAs. Plain http is accepted for loopback
+// addresses only. The proxy settings of the environment are ignored.
 //
 // # Retries
 //
-// Requests are idempotent: a POST of an allocation joins the waiting request, a DELETE names
-// the fencing token of what it releases, a PUT of the same seed changes nothing. So the
-// client repeats them after a lost connection, a 503 or an unknown outcome, until the
-// call times out. If the outcome is still unknown then, the error wraps
-// ErrOutcomeUnknown.
+// Most requests are idempotent. For example, a POST of an allocation joins the waiting request, a DELETE names the fencing
+// token of the allocation that it releases, and a PUT of the same seed changes nothing. So the client repeats them after a
+// lost connection, a 503 or an unknown outcome, until the call times out. If the outcome is still unknown then, the error
+// wraps ErrOutcomeUnknown. The few methods that are not idempotent say how they handle a lost answer.
 //
 // # Checks
 //
-// Secrets are encrypted (HPKE) to a key that AllocateKeys generates for one call, and bound
-// to the requested cluster, pod and UID, so another answer cannot be decrypted. If keys,
-// order or fencing token differ from the rest of the answer, the error wraps ErrAnswer.
+// Secrets are encrypted with HPKE to a key that AllocateKeys generates for one call. They are bound to the requested
+// cluster, pod and UID, so the answer to another request cannot be decrypted. If the decrypted keys, their order or their
+// fencing token differ from the public part of the answer, the error wraps ErrAnswer.
 package client

@@ -10,28 +10,28 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// ClusterOfAll is ClusterOfLeader with the deposit index of each member, which only that
-// member knows. It is empty for unreachable members, and for all if the first one that is
-// asked has no index.
+// ClusterOfAll is like ClusterOfLeader, but also asks each member for the progress of its deposit index, which only that
+// member knows. The progress is empty for unreachable members. If the first answer shows no deposit index, no other member
+// is asked.
 func (c *Client) ClusterOfAll(ctx context.Context) (wire.Cluster, error) {
 	cluster, err := c.ClusterOfLeader(ctx)
-	if err != nil || !slices.ContainsFunc(cluster.Nodes, indexes) {
+	if err != nil || !slices.ContainsFunc(cluster.Nodes, hasDepositIndex) {
 		return cluster, err
 	}
 	var wait sync.WaitGroup
 	for i, node := range cluster.Nodes {
-		if !indexes(node) {
-			wait.Go(func() { cluster.Nodes[i].DepositEvents = c.eventsOf(ctx, cluster.ClusterID, node) })
+		if !hasDepositIndex(node) {
+			wait.Go(func() { cluster.Nodes[i].DepositEvents = c.depositIndexOf(ctx, cluster.ClusterID, node) })
 		}
 	}
 	wait.Wait()
 	return cluster, nil
 }
 
-func indexes(n wire.Node) bool { return n.DepositEvents != wire.DepositEvents{} }
+func hasDepositIndex(n wire.Node) bool { return n.DepositEvents != wire.DepositEvents{} }
 
-// eventsOf asks a member for its deposit index; the zero value if it is unreachable.
-func (c *Client) eventsOf(ctx context.Context, clusterID string, node wire.Node) (none wire.DepositEvents) {
+// depositIndexOf asks a member for the progress of its deposit index. It returns the zero value if the member is unreachable.
+func (c *Client) depositIndexOf(ctx context.Context, clusterID string, node wire.Node) (none wire.DepositEvents) {
 	r, ok := c.askMember(ctx, node, pathCluster)
 	if !ok || r.status != http.StatusOK {
 		return none
@@ -82,7 +82,7 @@ func (c *Client) askMember(ctx context.Context, node wire.Node, path string) (_ 
 		slices.ContainsFunc(c.servers, func(u *url.URL) bool { return u.Scheme == schemeHTTPS }) {
 		return reply{}, false
 	}
-	limited, cancel := context.WithTimeout(ctx, leaderPatience)
+	limited, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
 	q := call{method: http.MethodGet, path: path}
 	r, err := c.send(limited, requestURL(target, q), q)

@@ -10,16 +10,16 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// TypeNoBeaconNode is the type of a [Problem]: the servers cannot look up validators or submit exits.
+// TypeNoBeaconNode is the type of a [Problem] that means that the servers cannot look up validators or submit exits.
 const TypeNoBeaconNode = "no-beacon-node"
 
-// TypeBeaconUnavailable is the type of a [Problem]: the servers answer, but cannot use their beacon node.
+// TypeBeaconUnavailable is the type of a [Problem] that means that the servers answer, but cannot use their beacon node.
 const TypeBeaconUnavailable = "beacon-unavailable"
 
-// TypeExitLimit is the type of a [Problem]: the pool has reached the servers' daily limit of exits.
+// TypeExitLimit is the type of a [Problem] that means that the pool has reached the servers' daily limit of exits.
 const TypeExitLimit = "exit-limit"
 
-// PreviewExit returns what a voluntary exit of the key's validator means.
+// PreviewExit describes the effects that a voluntary exit of the key's validator would have.
 func (c *Client) PreviewExit(ctx context.Context, pubkey validator.PublicKey) (wire.ExitPreview, error) {
 	preview, err := get[wire.ExitPreview](ctx, c, call{method: http.MethodGet, path: exitPath(pubkey)})
 	if err != nil {
@@ -37,7 +37,8 @@ func (c *Client) ExitValidator(ctx context.Context, pubkey validator.PublicKey, 
 	return exit, nil
 }
 
-// RequestExit is the webhook of Lido's ejector: it submits an exit unless the validator already exits.
+// RequestExit calls the webhook that the servers offer to Lido's ejector. The servers submit an exit unless the validator is
+// already exiting.
 func (c *Client) RequestExit(ctx context.Context, pubkey validator.PublicKey, index int64) error {
 	request := wire.EjectorRequest{ValidatorIndex: strconv.FormatInt(index, 10), ValidatorPubkey: pubkey.String()}
 	if _, err := c.do(ctx, call{method: http.MethodPost, path: "/v1/exit-requests", json: request}); err != nil {

@@ -14,7 +14,7 @@ const MaxExportedKeys = 1000
 
 // ExportOptions are the options of ExportKeys.
 type ExportOptions struct {
-	// ID is a new UUID. Store it first: after an error, the export can be repeated only with it.
+	// ID is a new UUID. Store it before the call, because a failed export can be repeated only with the same ID.
 	ID string
 	// Force takes keys from pods that use the remote signer.
 	Force bool
@@ -22,9 +22,9 @@ type ExportOptions struct {
 	Again bool
 }
 
-// ExportKeys retires distinct keys, all or none, and returns their secrets in the same order, in
-// a KeySet without an allocation, which the caller zeroes. Call HistoryOfExport afterwards for their
-// slashing protection. A Problem of type key-in-use means that a key may still sign.
+// ExportKeys retires either all of the keys or none, and returns their secrets in the same order. The keys must be distinct.
+// The KeySet has no allocation, and the caller must zero it. Call HistoryOfExport afterwards to get the keys' slashing
+// protection. A Problem of type key-in-use means that a key may still sign.
 func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, options ExportOptions) (*KeySet, error) {
 	clusterID, err := c.sameCluster(ctx, AllocateOptions{}, call{})
 	if err != nil {

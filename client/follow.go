@@ -16,14 +16,16 @@ import (
 // maxEventLine bounds a line of the event stream in bytes.
 const maxEventLine = 1 << 20
 
-// Follow calls changed for each change from now on, until the context ends or a server rejects the
-// request. If its server fails, it continues on another one after the last event that it received.
-// An event without an ID means that changes may have been missed; the first call is such a one.
+// Follow calls changed for each change from now on, until the context ends or a server rejects the request. If its server
+// fails, it continues on another server, after the last event that it received. An event without an ID means that changes
+// may have been missed. The first event is always of this kind.
 func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
-	// The other members are needed once the configured servers have failed. A rejection is reported below.
-	_, _, _ = c.clusterBy(ctx, call{trouble: func(error) {}})
-	query := url.Values{} // each attempt reads it again
-	take := func(_ http.Header, body io.Reader) error {
+	// This request makes the client learn the other members, which it needs if the configured servers fail later. Its error can
+	// be ignored, because the request below reports a rejection too.
+	_, _, _ = c.clusterAndServer(ctx, call{trouble: func(error) {}})
+	// Each attempt encodes this query again, so it resumes after the last event.
+	query := url.Values{}
+	readAnswer := func(_ http.Header, body io.Reader) error {
 		if !query.Has("after") {
 			changed(wire.Event{})
 		}
@@ -45,13 +47,13 @@ func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
 	}
 	_, err := c.do(ctx, call{
 		method: http.MethodGet, path: "/v1/events", query: query, accept: "text/event-stream",
-		patient: true, trouble: func(error) {}, stream: &stream{take: take},
+		retryForever: true, trouble: func(error) {}, stream: &stream{readAnswer: readAnswer},
 	})
 	return fmt.Errorf("follow events: %w", err)
 }
 
-// readEvents reads server-sent events as the API writes them, with one line of data. The stream has no
-// regular end, so the result is never nil.
+// readEvents reads server-sent events, each with one line of data, as the API writes them. The stream has no regular end, so
+// the error is never nil.
 func readEvents(body io.Reader, handle func(name, data string) error) error {
 	lines := bufio.NewScanner(body)
 	lines.Buffer(nil, maxEventLine)

@@ -15,13 +15,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// historyBatch is the number of keys per request, whose entries stay below the limit of a body.
+// historyBatch is the number of keys per request. It keeps a request below the servers' size limit for bodies.
 const historyBatch = 1000
 
-// ImportHistory imports slashing protection and returns the result for each key, in the same order.
-// The cluster rejects keys with slots or epochs that are in the future by its own clock or by now.
-// Stored slots and epochs never decrease, so repeating is safe. With an error it returns the results
-// so far. Progress may be nil.
+// ImportHistory imports slashing protection and returns the result for each key, in the same order. The cluster rejects a
+// key if its slots or epochs are in the future, either by the cluster's clock or by the argument now. Stored slots and
+// epochs never decrease, so repeating the call is safe. After an error, the results so far are returned too. The function
+// progress may be nil.
 func (c *Client) ImportHistory(
 	ctx context.Context, file *signinghistory.File, now time.Time, progress func(done int),
 ) ([]wire.ImportedHistory, error) {
@@ -64,17 +64,19 @@ func checkHistories(keys []signinghistory.Key, results []wire.ImportedHistory) e
 	return nil
 }
 
-// ExportHistory returns slashing protection for another signer, in the order of the keys. A Problem
-// of type key-in-use means that the holder of a key may still sign, which needs force.
+// ExportHistory returns slashing protection for another signer, in the order of the keys. A Problem of type key-in-use means
+// that the holder of a key may still sign. The export then requires force.
 func (c *Client) ExportHistory(ctx context.Context, keys []validator.PublicKey, force bool) (*signinghistory.File, error) {
 	return c.exportHistory(ctx, keys, wire.HistoryExport{Force: force})
 }
 
-// HistoryOfExport is ExportHistory for keys that ExportKeys has just returned under this ID, before they sign
-// elsewhere. What the remote signer alone signed is then exact, so that no duty is lost.
+// HistoryOfExport is like ExportHistory, for keys that ExportKeys has just returned under this ID. Call it before the keys
+// sign elsewhere. For a key with which only the remote signer has signed, the history is then exact, so the validator misses
+// no duty.
 func (c *Client) HistoryOfExport(ctx context.Context, keys []validator.PublicKey, id string) (*signinghistory.File, error) {
 	file, err := c.exportHistory(ctx, keys, wire.HistoryExport{ExportID: id})
-	if p := (*Problem)(nil); errors.As(err, &p) && p.Status == http.StatusBadRequest { // older servers do not know the field
+	if p := (*Problem)(nil); errors.As(err, &p) && p.Status == http.StatusBadRequest {
+		// Older servers do not know the field ExportID.
 		return c.ExportHistory(ctx, keys, false)
 	}
 	return file, err

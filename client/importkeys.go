@@ -13,19 +13,19 @@ const (
 	pathImport = "/v1/keys/import"
 	// importBatch is the number of keys per request, small enough for a progress bar.
 	importBatch = 200
-	// maxSealings bounds repetitions after a change of the leader.
-	maxSealings = 5
+	// maxImportAttempts bounds how often a batch is encrypted and sent if the leader keeps changing.
+	maxImportAttempts = 5
 )
 
-// ImportKeys imports keys of existing validators, encrypted for the leader, and returns
-// the result for each, in the same order. The keys are in quarantine until ConfirmStopped.
-// Known keys do not change, so repeating is safe. With an error it returns the results so
-// far. Progress may be nil. The caller zeroes the secrets.
+// ImportKeys encrypts the keys of existing validators for the leader and imports them. It returns the result for each key,
+// in the same order. The keys stay in quarantine until ConfirmStopped is called. Known keys do not change, so repeating the
+// call is safe. After an error, the results so far are returned too. The function progress may be nil. The caller must zero
+// the secrets.
 func (c *Client) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, progress func(done int)) ([]wire.ImportedKey, error) {
 	return c.Pool("").ImportKeys(ctx, secrets, progress)
 }
 
-// ImportKeys is [Client.ImportKeys] into the pool. Known keys stay in theirs.
+// ImportKeys is like [Client.ImportKeys], but imports into the pool. Keys that the cluster already knows stay in their pools.
 func (p Pool) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, progress func(done int)) ([]wire.ImportedKey, error) {
 	done := make([]wire.ImportedKey, 0, len(secrets))
 	for len(done) < len(secrets) {
@@ -50,7 +50,7 @@ func (c *Client) importBatch(ctx context.Context, pool string, secrets []*valida
 			return nil, err
 		}
 		results, err := c.submitKeys(ctx, status, pool, secrets)
-		if err == nil || try == maxSealings || !IsType(err, TypeStaleRecipient) {
+		if err == nil || try == maxImportAttempts || !IsType(err, TypeStaleRecipient) {
 			return results, err
 		}
 	}
@@ -104,24 +104,24 @@ func checkImported(pubkeys []string, results []wire.ImportedKey) error {
 	return nil
 }
 
-// MissingDeposits returns those of 1 to 1,000 public keys ("0x…") that have no deposit on the
-// cluster's chain. A Problem of type wrong-state means that the leader cannot tell yet.
+// MissingDeposits takes 1 to 1,000 public keys ("0x…") and returns those that have no deposit on the cluster's chain. A
+// Problem of type wrong-state means that the leader does not know this yet.
 func (c *Client) MissingDeposits(ctx context.Context, pubkeys []string) ([]string, error) {
 	answer, err := get[wire.PublicKeys](ctx, c,
 		call{method: http.MethodPost, path: pathKeys + "/missing-deposits", json: wire.PublicKeys{Pubkeys: pubkeys}})
 	return answer.Pubkeys, err
 }
 
-// ConfirmStopped confirms that no other validator uses an imported or adopted key. Fence
-// is the key's fencing token when the caller checked this. Repeating is safe. A Problem of
-// type not-found means that the key is not in such a quarantine, stale-fence that it has
-// changed.
+// ConfirmStopped confirms that no other validator uses an imported or adopted key. The argument fence is the fencing token
+// that the key had when the caller checked this. Repeating the call is safe. A Problem of type not-found means that the key
+// is not in the quarantine of imported and adopted keys. One of type stale-fence means that the key has changed since the
+// check.
 func (c *Client) ConfirmStopped(ctx context.Context, pubkey validator.PublicKey, fence int64) error {
 	return c.confirmStopped(ctx, pubkey, wire.StoppedKey{Fence: fence})
 }
 
-// ConfirmStoppedWithoutDeposit is ConfirmStopped, and allows pods to get an imported key even if the
-// chain has no deposit for it.
+// ConfirmStoppedWithoutDeposit is like ConfirmStopped, but also allows pods to get an imported key for which the chain has
+// no deposit.
 func (c *Client) ConfirmStoppedWithoutDeposit(ctx context.Context, pubkey validator.PublicKey, fence int64) error {
 	return c.confirmStopped(ctx, pubkey, wire.StoppedKey{Fence: fence, WithoutDeposit: true})
 }
@@ -129,7 +129,8 @@ func (c *Client) ConfirmStoppedWithoutDeposit(ctx context.Context, pubkey valida
 func (c *Client) confirmStopped(ctx context.Context, pubkey validator.PublicKey, stopped wire.StoppedKey) error {
 	r, err := c.do(ctx, call{method: http.MethodPost, path: pathKeys + "/" + pubkey.String() + "/confirm-stopped", json: stopped})
 	if r.uncertain && IsType(err, TypeStaleFence) {
-		return nil // an earlier attempt, whose answer was lost, succeeded
+		// An earlier attempt succeeded, but its answer was lost.
+		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("confirm that key %s is stopped: %w", pubkey, err)
@@ -137,7 +138,7 @@ func (c *Client) confirmStopped(ctx context.Context, pubkey validator.PublicKey,
 	return nil
 }
 
-// AllKeys returns every key of the cluster by its public key.
+// AllKeys returns all keys of the cluster, indexed by public key.
 func (c *Client) AllKeys(ctx context.Context) (map[validator.PublicKey]wire.Key, error) {
 	all := map[validator.PublicKey]wire.Key{}
 	for key, err := range c.Keys(ctx, "") {

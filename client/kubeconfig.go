@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	mediaYAML       = "application/yaml"
-	holdKubeconfig  = 20 * time.Second
-	kubeconfigPause = time.Second // unless the server asks for more
+	mediaYAML      = "application/yaml"
+	holdKubeconfig = 20 * time.Second
+	// kubeconfigPause is the pause between two requests, unless the server asks for a longer one.
+	kubeconfigPause = time.Second
 )
 
 // Kubeconfig is a YAML kubeconfig with a private key. It prints as "[redacted]".
@@ -36,15 +37,15 @@ func (Kubeconfig) MarshalText() ([]byte, error) { return []byte(redaction), nil 
 // KubeconfigOptions select a kubeconfig.
 type KubeconfigOptions struct {
 	Project, Cloud string
-	// Reference is one cluster of the cloud; all of them if empty.
+	// Reference selects one cluster reference of the cloud. If it is empty, the kubeconfig has all of them.
 	Reference string
-	// User is one user of the cloud; its default user, or that of the caller's token, if empty.
+	// User selects one user of the cloud. If it is empty, the user of the caller's token or the cloud's default user is selected.
 	User string
 	// Exec requests a kubeconfig without a private key, with which kubectl runs
 	// "keysteward credential".
 	Exec bool
-	// Hold is how long the server may hold the request while the certificate is pending:
-	// 20 s if zero, not at all if negative.
+	// Hold is how long the server may hold the request while the certificate is pending. The default is 20 s. If it is
+	// negative, the server answers at once.
 	Hold time.Duration
 }
 
@@ -83,9 +84,9 @@ func (o KubeconfigOptions) text() string {
 	return text
 }
 
-// Kubeconfig requests a kubeconfig once. While the certificate is pending, the error is a
-// KubeconfigPendingError without Cause. A Problem of type wrong-state means that the cloud
-// is not instantiated, certificate-refused that Kubernetes issued no certificate.
+// Kubeconfig requests a kubeconfig once. While the certificate is pending, the error is a KubeconfigPendingError without a
+// Cause. A Problem of type wrong-state means that the cloud is not instantiated. One of type certificate-refused means that
+// Kubernetes issued no certificate.
 func (c *Client) Kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfig, error) {
 	text, _, err := c.kubeconfig(ctx, o)
 	return text, err
@@ -114,9 +115,8 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 	return r.body, 0, nil
 }
 
-// CertificateSerial returns the serial number of the certificate in the kubeconfig of one
-// reference, without an audit record. It is empty if there is no certificate, or if the server is
-// of an earlier version.
+// CertificateSerial returns the serial number of the certificate in the kubeconfig of one cluster reference. The request
+// creates no audit record. The result is empty if there is no certificate, or if the server is too old to report the number.
 func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (string, error) {
 	o.Hold = -1
 	q, err := o.call()
@@ -131,8 +131,8 @@ func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (st
 	return strings.Trim(strings.TrimPrefix(r.header.Get("ETag"), "W/"), `"`), nil
 }
 
-// AwaitKubeconfig requests a kubeconfig until the certificate is issued. Progress may be
-// nil. The error is a KubeconfigPendingError if ctx ends first.
+// AwaitKubeconfig requests a kubeconfig until the certificate is issued. The function progress may be nil. The error is a
+// KubeconfigPendingError if ctx ends first.
 func (c *Client) AwaitKubeconfig(ctx context.Context, o KubeconfigOptions, progress func(wire.PendingKubeconfig)) (Kubeconfig, error) {
 	var last *KubeconfigPendingError
 	for {
@@ -156,12 +156,11 @@ func (c *Client) AwaitKubeconfig(ctx context.Context, o KubeconfigOptions, progr
 	}
 }
 
-// KubeconfigPendingError means that the certificate is pending. Repeating the call
-// continues.
+// KubeconfigPendingError means that the certificate is pending. A repeated call continues to wait for it.
 type KubeconfigPendingError struct {
 	// Pending is the last answer.
 	Pending wire.PendingKubeconfig
-	// Cause is the context's error; nil if the call did not wait.
+	// Cause is the context's error. It is nil if the call did not wait.
 	Cause error
 
 	what string

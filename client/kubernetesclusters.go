@@ -44,7 +44,7 @@ func (k KubernetesClusters) Delete(ctx context.Context, name string) error {
 	return k.objects.Delete(ctx, name)
 }
 
-// Register registers a cluster with the kubeconfig for the servers. Attempts carry an
+// Register registers a cluster with the kubeconfig that the servers will use to reach it. All attempts carry the same
 // idempotency key.
 func (k KubernetesClusters) Register(ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte) (wire.KubernetesCluster, error) {
 	return k.upload(ctx, metadata, kubeconfig, "register ", call{method: http.MethodPost, path: k.objects.path, idempotencyKey: rand.Text()})
@@ -55,17 +55,17 @@ func (k KubernetesClusters) Replace(ctx context.Context, metadata wire.ObjectMet
 	return k.upload(ctx, metadata, kubeconfig, "change ", call{method: http.MethodPut, path: k.objects.path + "/" + metadata.Name})
 }
 
-// WithSpec returns the same clusters, whose Register and Replace send this spec.
+// WithSpec returns a copy of k whose methods Register and Replace send this spec.
 func (k KubernetesClusters) WithSpec(spec wire.KubernetesClusterSpec) KubernetesClusters {
 	k.spec = spec
 	return k
 }
 
-// checkTime is how long a server tests a cluster at most.
+// checkTime is the longest time that a server spends on testing a cluster.
 const checkTime = 20 * time.Second
 
-// Check makes the leader test its connection, its permissions and the cluster's signer. An unusable
-// cluster is a result, not an error.
+// Check makes the leader test its connection to the cluster, its permissions there, and the cluster's certificate signer. An
+// unusable cluster is reported in the result, not as an error.
 func (k KubernetesClusters) Check(ctx context.Context, name string) (wire.ClusterCheck, error) {
 	o := k.objects
 	if err := checkNames(append(o.parent, named{o.what, name})...); err != nil {
@@ -97,7 +97,8 @@ func clusterForm(cluster wire.ClusterDescription, kubeconfig []byte) (body []byt
 		return nil, "", fmt.Errorf("encode request: %w", err)
 	}
 	var b bytes.Buffer
-	b.Grow(len(description) + len(kubeconfig) + 1024) // so that no copy of the credential remains
+	// The buffer gets its final size now, because growing it later would leave a copy of the credential in memory.
+	b.Grow(len(description) + len(kubeconfig) + 1024)
 	form := multipart.NewWriter(&b)
 	for _, part := range []struct {
 		disposition, contentType string

@@ -9,11 +9,14 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// RenewLease renews the key lease of a pod's UID. If there is none, it starts one with
-// begin, and otherwise only returns the duration. The caller promises that the pod signs
-// nothing after half of that duration, counted from the beginning of the call, answered or
-// not. A Problem of type not-the-holder means that the pod lost its keys, leases-off that
-// the servers run without leases. An answer from another cluster than before is an error.
+// RenewLease renews the key lease of the pod with this UID. If the pod has no lease, RenewLease starts one if begin is true,
+// and otherwise only returns the lease duration.
+//
+// The caller promises that the pod signs nothing after half of that duration. The time counts from the beginning of the
+// call, whether or not an answer arrives.
+//
+// A Problem of type not-the-holder means that the pod has lost its keys. One of type leases-off means that the servers run
+// without leases. An answer from a different cluster than before is an error.
 func (c *Client) RenewLease(ctx context.Context, namespace, pod, podUID string, begin bool) (wire.Lease, error) {
 	q, err := podCall(http.MethodPost, namespace, pod)
 	if err != nil {
@@ -42,8 +45,8 @@ func (c *Client) RenewLease(ctx context.Context, namespace, pod, podUID string, 
 	return lease, nil
 }
 
-// confirmCluster returns a refusal only if it comes from the cluster that answered before:
-// another one does not know its pods.
+// confirmCluster returns the refusal if it comes from the cluster that answered before, and otherwise another error. A
+// different cluster does not know the pod, so its refusal does not mean that the pod has lost its keys.
 func (c *Client) confirmCluster(ctx context.Context, refusal error) error {
 	c.mu.Lock()
 	known := c.cluster

@@ -15,22 +15,21 @@ const (
 	pathTransfer = pathCluster + "/transfer"
 )
 
-// Types of problems about membership changes. The members did not change.
+// These are the types of problems about membership changes. After any of them, the members are unchanged.
 const (
-	// TypeQuorumAtRisk: the reachable members would have no quorum.
+	// TypeQuorumAtRisk means that the reachable members would have no quorum.
 	TypeQuorumAtRisk = "quorum-at-risk"
-	// TypeLessTolerant: fewer failures would be tolerated; force overrides this.
+	// TypeLessTolerant means that the cluster would tolerate fewer failures. The argument force overrides this check.
 	TypeLessTolerant = "less-tolerant"
-	// TypeNotLetIn: the node cannot join.
+	// TypeNotLetIn means that the node cannot join.
 	TypeNotLetIn = "not-let-in"
-	// TypeNotCaughtUp: the member cannot vote yet.
+	// TypeNotCaughtUp means that the member cannot vote yet.
 	TypeNotCaughtUp = "not-caught-up"
-	// TypeCanNotLead: the leadership transfer failed.
+	// TypeCanNotLead means that the leadership transfer failed.
 	TypeCanNotLead = "can-not-lead"
 )
 
-// AddMember adds the node with this Raft address (host:port). It votes automatically once
-// it has caught up.
+// AddMember adds the node with this Raft address (host:port). The new member becomes a voter automatically once it has caught up.
 func (c *Client) AddMember(ctx context.Context, raft string) (wire.Member, error) {
 	m, err := get[wire.Member](ctx, c, call{method: http.MethodPost, path: pathMembers, json: wire.MemberAddress{Raft: raft}})
 	if err != nil {
@@ -39,15 +38,15 @@ func (c *Client) AddMember(ctx context.Context, raft string) (wire.Member, error
 	return m, nil
 }
 
-// RemoveMember removes a member, by its ID. A Problem of type not-found means that there
-// is no such member.
+// RemoveMember removes the member with this ID. A Problem of type not-found means that there is no such member.
 func (c *Client) RemoveMember(ctx context.Context, id string, force bool) error {
 	q := call{method: http.MethodDelete, path: pathMembers + "/" + url.PathEscape(id)}
 	if force {
 		q.query = url.Values{"force": {strconv.FormatBool(true)}}
 	}
 	r, err := c.do(ctx, q)
-	if r.uncertain && IsType(err, TypeNotFound) { // an earlier attempt succeeded
+	if r.uncertain && IsType(err, TypeNotFound) {
+		// An earlier attempt succeeded, but its answer was lost.
 		return nil
 	}
 	if err != nil {
@@ -56,7 +55,7 @@ func (c *Client) RemoveMember(ctx context.Context, id string, force bool) error 
 	return nil
 }
 
-// PromoteMember makes a non-voting member vote, by its ID, if it has caught up.
+// PromoteMember makes the non-voting member with this ID a voter, if it has caught up.
 func (c *Client) PromoteMember(ctx context.Context, id string) error {
 	if _, err := c.do(ctx, call{method: http.MethodPost, path: pathMembers + "/" + url.PathEscape(id) + "/promote"}); err != nil {
 		return fmt.Errorf("promote %s: %w", id, err)
@@ -64,9 +63,9 @@ func (c *Client) PromoteMember(ctx context.Context, id string) error {
 	return nil
 }
 
-// Transfer transfers leadership to a member, by its ID, or to any member that can lead if
-// that is empty. It returns the ID of the new leader; empty if there is none yet. Without
-// an ID there is only one attempt: another one could transfer leadership again.
+// Transfer transfers the leadership to the member with the ID to. It returns the ID of the new leader, which is empty if
+// there is none yet. If to is empty, any suitable member is chosen. The request is then not repeated after a lost answer,
+// because that could transfer the leadership a second time.
 func (c *Client) Transfer(ctx context.Context, to string) (leader string, err error) {
 	done, err := get[wire.Transferred](ctx, c, call{method: http.MethodPost, path: pathTransfer, json: wire.Transfer{To: to}, once: to == ""})
 	if err != nil {

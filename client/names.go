@@ -25,8 +25,8 @@ var (
 	object    = regexp.MustCompile(`^([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]$`)
 )
 
-// CheckPod checks names as Kubernetes does: a namespace is an RFC 1123 label of at most 63
-// bytes, a pod's name a subdomain of at most 253. Errors wrap ErrRequest.
+// CheckPod checks names as Kubernetes does. A namespace is an RFC 1123 label of at most 63 bytes, and a pod's name is a
+// subdomain of at most 253 bytes. Errors wrap ErrRequest.
 func CheckPod(namespace, pod string) error {
 	if len(namespace) > maxLabel || !label.MatchString(namespace) {
 		return fmt.Errorf("%w: namespace %.80q: expected 1 to %d lower-case letters, digits and dashes, without a dash at either end",
@@ -61,9 +61,8 @@ func checkRequest(r wire.AllocationRequest) error {
 	return nil
 }
 
-// CheckObject checks the name of an object under /v2: 1 to 128 letters, digits, dashes,
-// underscores and dots, with a letter or digit at both ends. What is the kind of object,
-// for the error, which wraps ErrRequest.
+// CheckObject checks the name of an object under /v2: 1 to 128 letters, digits, dashes, underscores and dots, with a letter
+// or digit at both ends. The argument what names the kind of object in the error, which wraps ErrRequest.
 func CheckObject(what, name string) error {
 	if len(name) > maxObject || !object.MatchString(name) {
 		return fmt.Errorf("%w: %s name %.80q: expected 1 to %d letters, digits, dashes, underscores and dots, "+

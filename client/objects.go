@@ -9,11 +9,12 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// Objects are objects of one kind with the same parent. Among the types of problems are
-// not-found, exists, in-use, wrong-state and incomplete.
+// Objects is a collection of objects that have the same kind and the same parent. Its methods can return a Problem of type
+// not-found, exists, in-use, wrong-state or incomplete, among others.
 type Objects[T any] struct {
-	c      *Client
-	what   string // such as "cluster quota"
+	c *Client
+	// what names the kind of object in errors, for example "cluster quota".
+	what   string
 	path   string
 	name   func(T) string
 	parent []named
@@ -79,7 +80,8 @@ func ofCloud[T any](c *Client, project, cloud, what, segment string, name func(T
 	}}
 }
 
-// cloudPath needs checked names.
+// cloudPath returns the API path of a logical cloud. It does not escape the names, so they must be checked before the path
+// is used.
 func cloudPath(project, cloud string) string {
 	return pathProjects + "/" + project + "/logical-clouds/" + cloud
 }
@@ -114,7 +116,7 @@ func (o Objects[T]) Get(ctx context.Context, name string) (T, error) {
 	return o.one(ctx, name, "", call{method: http.MethodGet, path: o.path + "/" + name})
 }
 
-// Create creates an object and returns it as stored. Attempts carry an idempotency key.
+// Create creates an object and returns it as stored. All attempts carry the same idempotency key.
 func (o Objects[T]) Create(ctx context.Context, object T) (T, error) {
 	return o.one(ctx, o.name(object), "create ", call{method: http.MethodPost, path: o.path, json: object, idempotencyKey: rand.Text()})
 }
@@ -131,7 +133,8 @@ func (o Objects[T]) Delete(ctx context.Context, name string) error {
 		return err
 	}
 	r, err := o.c.do(ctx, call{method: http.MethodDelete, path: o.path + "/" + name})
-	if r.uncertain && IsType(err, TypeNotFound) { // an earlier attempt succeeded
+	if r.uncertain && IsType(err, TypeNotFound) {
+		// An earlier attempt succeeded, but its answer was lost.
 		return nil
 	}
 	if err != nil {

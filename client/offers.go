@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TypeOffersUnknown is the type of a [Problem]: deposit data may exist that the cluster does not know. See
+// TypeOffersUnknown is the type of a [Problem] that means that deposit data may exist that the cluster does not know. See
 // [Pool.Register] and [Pool.CompleteRegistration].
 const TypeOffersUnknown = "offers-unknown"
 
@@ -22,13 +22,13 @@ const (
 	MaxOffer = 10_000
 
 	registrationBatch = 100
-	// derivationTime is how long a server that derives keys does not count as silent.
+	// derivationTime is the extra time that a server gets for a request that makes it derive keys.
 	derivationTime = 20 * time.Second
 )
 
-// Offer generates a batch of keys that another party pays for, and yields their deposit data, which it does not
-// verify. Repeating it with the same ID yields the same keys. An error of the first page wraps [ErrRefused] if
-// this call certainly generated nothing.
+// Offer generates a batch of keys that another party pays for, and yields their deposit data without verifying it. A
+// repeated call with the same ID yields the same keys. An error on the first page wraps [ErrRefused] if this call certainly
+// generated nothing.
 func (p Pool) Offer(ctx context.Context, request wire.OfferRequest) iter.Seq2[wire.DepositDataPage, error] {
 	return p.depositData(ctx, "generate keys of", func(from int64) call {
 		request.From = from
@@ -36,7 +36,7 @@ func (p Pool) Offer(ctx context.Context, request wire.OfferRequest) iter.Seq2[wi
 	})
 }
 
-// OfferedDepositData yields the deposit data of the keys that are still offered, which it does not verify.
+// OfferedDepositData yields the deposit data of the keys that are still offered, without verifying it.
 func (p Pool) OfferedDepositData(ctx context.Context) iter.Seq2[wire.DepositDataPage, error] {
 	return p.depositData(ctx, "deposit data of", func(from int64) call {
 		return call{method: http.MethodGet, path: "/deposit-data", query: url.Values{"from": {strconv.FormatInt(from, 10)}}}
@@ -60,8 +60,8 @@ func (p Pool) depositData(ctx context.Context, what string, page func(from int64
 	}
 }
 
-// Register adds the keys of earlier deposit data to the pool; known keys do not change. It stops at the first
-// keys that are not of the cluster's seed, and returns them. Progress may be nil.
+// Register adds the keys of earlier deposit data to the pool. Known keys do not change. It stops at the first batch with
+// keys that are not derived from the cluster's seed, and returns those keys. The function progress may be nil.
 func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progress func(done int)) (missing []string, err error) {
 	done := 0
 	for batch := range slices.Chunk(deposits, registrationBatch) {
@@ -76,7 +76,8 @@ func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progres
 			if answer.Next == 0 {
 				return answer.Missing, nil
 			}
-			request.From = answer.Next // a new leader begins again
+			// The server's search for the keys is unfinished and continues at Next. A new leader starts the search over.
+			request.From = answer.Next
 		}
 		done += len(batch)
 		if progress != nil {
@@ -86,8 +87,8 @@ func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progres
 	return nil, nil
 }
 
-// CompleteRegistration confirms that all deposit data that was ever generated from the cluster's seed, for any
-// pool, is registered. Keys of a forgotten file would be offered a second time.
+// CompleteRegistration confirms that all deposit data that was ever generated from the cluster's seed, for any pool, is
+// registered. If a file of deposit data was forgotten, its keys would be offered a second time.
 func (p Pool) CompleteRegistration(ctx context.Context) error {
 	_, err := p.register(ctx, wire.Registration{Complete: true})
 	return err

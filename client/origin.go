@@ -38,7 +38,7 @@ func parseServer(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// checkTarget accepts https URLs, and http ones for loopback.
+// checkTarget accepts all https URLs, and http URLs of loopback hosts.
 func checkTarget(u *url.URL) error {
 	switch {
 	case u.Scheme != schemeHTTP && u.Scheme != schemeHTTPS || u.Opaque != "":

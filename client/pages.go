@@ -26,8 +26,7 @@ func (c *Client) Key(ctx context.Context, pubkey validator.PublicKey) (wire.Key,
 	return key, nil
 }
 
-// KeyPage returns the page of keys after a cursor, or the first page. An empty state
-// matches all.
+// KeyPage returns the page of keys after the cursor, or the first page if the cursor is empty. An empty state matches all keys.
 func (c *Client) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (wire.KeyPage, error) {
 	return c.Pool("").KeyPage(ctx, state, cursor)
 }
@@ -41,14 +40,14 @@ func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (
 	return page, nil
 }
 
-// Keys iterates over all keys, or those in one state, by public key, until an error.
+// Keys iterates over the keys in the order of their public keys, and stops after an error. An empty state matches all keys.
 func (c *Client) Keys(ctx context.Context, state wire.KeyState) iter.Seq2[wire.Key, error] {
 	return c.Pool("").Keys(ctx, state)
 }
 
 // Keys is [Client.Keys] for the pool.
 func (p Pool) Keys(ctx context.Context, state wire.KeyState) iter.Seq2[wire.Key, error] {
-	return through(func(cursor string) ([]wire.Key, string, error) {
+	return allPages(func(cursor string) ([]wire.Key, string, error) {
 		page, err := p.KeyPage(ctx, state, cursor)
 		return page.Keys, page.NextCursor, err
 	})
@@ -63,8 +62,8 @@ func (c *Client) Deposit(ctx context.Context, pubkey validator.PublicKey) (wire.
 	return deposit, nil
 }
 
-// DepositPage returns the page of deposits after a cursor, or the first page. An empty
-// state matches all.
+// DepositPage returns the page of deposits after the cursor, or the first page if the cursor is empty. An empty state
+// matches all deposits.
 func (c *Client) DepositPage(ctx context.Context, state wire.DepositState, cursor string) (wire.DepositPage, error) {
 	return c.Pool("").DepositPage(ctx, state, cursor)
 }
@@ -78,21 +77,22 @@ func (p Pool) DepositPage(ctx context.Context, state wire.DepositState, cursor s
 	return page, nil
 }
 
-// Deposits iterates over all deposits, or those in one state, by public key, until an
-// error.
+// Deposits iterates over the deposits in the order of their public keys, and stops after an error. An empty state matches
+// all deposits.
 func (c *Client) Deposits(ctx context.Context, state wire.DepositState) iter.Seq2[wire.Deposit, error] {
 	return c.Pool("").Deposits(ctx, state)
 }
 
 // Deposits is [Client.Deposits] for the pool.
 func (p Pool) Deposits(ctx context.Context, state wire.DepositState) iter.Seq2[wire.Deposit, error] {
-	return through(func(cursor string) ([]wire.Deposit, string, error) {
+	return allPages(func(cursor string) ([]wire.Deposit, string, error) {
 		page, err := p.DepositPage(ctx, state, cursor)
 		return page.Deposits, page.NextCursor, err
 	})
 }
 
-// listCall takes pairs of a parameter and its value, and leaves out empty ones.
+// listCall returns a GET call for a list in the pool. In pairs, names and values of query parameters alternate. Parameters
+// with an empty value are omitted.
 func (p Pool) listCall(path string, pairs ...string) call {
 	query := url.Values{}
 	for pair := range slices.Chunk(append(pairs, "pool", p.name), 2) {
@@ -103,9 +103,8 @@ func (p Pool) listCall(path string, pairs ...string) call {
 	return call{method: http.MethodGet, path: path, query: query}
 }
 
-// through yields the items of all pages. A repeated cursor is an error, because it would
-// never end.
-func through[T any](page func(cursor string) ([]T, string, error)) iter.Seq2[T, error] {
+// allPages yields the items of all pages. A repeated cursor is an error, because the iteration would never end.
+func allPages[T any](page func(cursor string) ([]T, string, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
 		seen := map[string]bool{"": true}

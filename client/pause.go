@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Pause stops the remote signer for the targets. It does not stop pods with keystores, whose keys the answer counts.
+// Pause stops the remote signer from signing for the request's targets. It cannot stop pods that have keystores. The answer
+// counts the keys of such pods.
 func (c *Client) Pause(ctx context.Context, request wire.PauseRequest) (wire.Pauses, error) {
 	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/pause", json: request})
 	if err != nil {
@@ -27,7 +28,7 @@ func (c *Client) Resume(ctx context.Context, request wire.ResumeRequest) (wire.P
 	return answer, nil
 }
 
-// Pauses lists the pauses, the widest first.
+// Pauses lists the signing pauses, beginning with the one that has the widest scope.
 func (c *Client) Pauses(ctx context.Context) (wire.Pauses, error) {
 	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodGet, path: "/v1/signing/pauses"})
 	if err != nil {

@@ -11,13 +11,13 @@ import (
 
 const pathPools = "/v1/pools"
 
-// DefaultPool has the keys for which no pool was named. Its settings are the servers' flags.
+// DefaultPool is the pool of the keys for which no pool was named. Its settings come from the servers' flags.
 const DefaultPool = "default"
 
-// TypeNoKeystores is the type of a [Problem]: the pool lets no secret leave the cluster.
+// TypeNoKeystores is the type of a [Problem] that means that the pool lets no secret leave the cluster.
 const TypeNoKeystores = "no-keystores"
 
-// MaxMovedKeys is the limit of [Pool.MoveKeys].
+// MaxMovedKeys is the maximum number of keys for [Pool.MoveKeys].
 const MaxMovedKeys = 1000
 
 // Pool sends the requests about one pool.
@@ -26,7 +26,8 @@ type Pool struct {
 	name string
 }
 
-// Pool sends nothing. With an empty name, lists have all pools, and imports go to [DefaultPool].
+// Pool returns a handle for the pool with this name, without sending a request. With an empty name, lists cover all pools,
+// and imports go to [DefaultPool].
 func (c *Client) Pool(name string) Pool { return Pool{c, name} }
 
 // Pools returns the pools that the caller may see: [DefaultPool], then the others by name.
@@ -48,7 +49,7 @@ func (p Pool) Put(ctx context.Context, spec wire.PoolSpec) (wire.Pool, error) {
 	return askPool[wire.Pool](ctx, p, "apply", call{method: http.MethodPut, json: spec})
 }
 
-// Check returns what Put would, and stores nothing.
+// Check returns the pool as Put would return it, but stores nothing.
 func (p Pool) Check(ctx context.Context, spec wire.PoolSpec) (wire.Pool, error) {
 	return askPool[wire.Pool](ctx, p, "check", call{method: http.MethodPut, json: spec, query: url.Values{"dryRun": {"true"}}})
 }
@@ -56,13 +57,14 @@ func (p Pool) Check(ctx context.Context, spec wire.PoolSpec) (wire.Pool, error) 
 // Delete deletes a pool that has only retired keys.
 func (p Pool) Delete(ctx context.Context) error {
 	r, err := p.do(ctx, "delete", call{method: http.MethodDelete})
-	if r.uncertain && IsType(err, TypeNotFound) { // an earlier attempt succeeded
+	if r.uncertain && IsType(err, TypeNotFound) {
+		// An earlier attempt succeeded, but its answer was lost.
 		return nil
 	}
 	return err
 }
 
-// MoveKeys moves at most [MaxMovedKeys] keys ("0x…") into the pool, all or none.
+// MoveKeys moves up to [MaxMovedKeys] keys ("0x…") into the pool. It moves either all of them or none.
 func (p Pool) MoveKeys(ctx context.Context, pubkeys []string) error {
 	move := wire.KeyMove{Pool: p.name, Pubkeys: pubkeys}
 	if _, err := p.c.do(ctx, call{method: http.MethodPost, path: pathKeys + "/move", json: move}); err != nil {
@@ -83,7 +85,7 @@ func (p Pool) CheckMove(ctx context.Context, pubkeys []string) (wire.MoveEffects
 	return effects, nil
 }
 
-// do sends a call whose path is below that of the pool. The pool's name completes what in errors.
+// do sends a call whose path is relative to the pool's path. Errors name the operation what and the pool.
 func (p Pool) do(ctx context.Context, what string, q call) (reply, error) {
 	if !object.MatchString(p.name) {
 		return reply{}, refused{fmt.Errorf("%w: pool %.80q: expected lower-case letters, digits and dashes", ErrRequest, p.name)}
@@ -91,7 +93,7 @@ func (p Pool) do(ctx context.Context, what string, q call) (reply, error) {
 	q.path = pathPools + "/" + p.name + q.path
 	r, err := p.c.do(ctx, q)
 	if err != nil {
-		return r, ifRefused(fmt.Errorf("%s pool %s: %w", what, p.name, err), r.uncertain)
+		return r, markRefused(fmt.Errorf("%s pool %s: %w", what, p.name, err), r.uncertain)
 	}
 	return r, nil
 }
@@ -105,7 +107,8 @@ func askPool[T any](ctx context.Context, p Pool, what string, q call) (T, error)
 	return decode[T](r)
 }
 
-// poolField leaves out the default pool, which older servers do not know by name.
+// poolField returns a pool's name as requests spell it. The default pool has an empty name there, because older servers do
+// not know it by name.
 func poolField(name string) string {
 	if name == DefaultPool {
 		return ""

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// Types of problems for [IsType]. openapi.yaml lists them all.
+// These are types of problems for [IsType]. The file openapi.yaml lists all types.
 const (
 	TypeNotFound       = "not-found"
 	TypeStaleFence     = "stale-fence"
@@ -28,15 +28,15 @@ const (
 	TypeUnauthenticated = "unauthenticated"
 	TypeForbidden       = "forbidden"
 
-	// TypeExists: an object with this name already exists.
+	// TypeExists means that an object with this name already exists.
 	TypeExists = "exists"
-	// TypeInUse: another object refers to this one.
+	// TypeInUse means that another object refers to this one.
 	TypeInUse = "in-use"
-	// TypeWrongState: not possible in the logical cloud's state.
+	// TypeWrongState means that the request is not possible in the current state, for example that of a logical cloud.
 	TypeWrongState = "wrong-state"
-	// TypeIncomplete: the logical cloud cannot be instantiated yet.
+	// TypeIncomplete means that the logical cloud cannot be instantiated yet.
 	TypeIncomplete = "incomplete"
-	// TypeCertificateRefused: Kubernetes denied the certificate, or its signer failed.
+	// TypeCertificateRefused means that Kubernetes denied the certificate, or that its signer failed.
 	TypeCertificateRefused = "certificate-refused"
 )
 
@@ -81,8 +81,7 @@ func IsType(err error, problemType string) bool {
 	return ok && p.Type == problemType
 }
 
-// decodeProblem returns a Problem of type about:blank (RFC 9457) for an answer that is not
-// a problem document.
+// decodeProblem decodes an error answer. If the answer is not a problem document, the result has the type about:blank (RFC 9457).
 func decodeProblem(r reply) *Problem {
 	var p Problem
 	if err := json.Unmarshal(r.body, &p); err != nil || p.Type == "" {

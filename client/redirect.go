@@ -11,11 +11,11 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// maxRedirects bounds redirects per attempt. One is usual; during an election nodes can
-// disagree about the leader.
+// maxRedirects bounds the redirects per attempt. One redirect is usual, but during an election nodes can disagree about the
+// leader.
 const maxRedirects = 5
 
-// errLoop ends with the election.
+// errLoop means that servers disagree about the leader. It is temporary, because they agree again after the election.
 var errLoop = errors.New("servers redirect to each other")
 
 // attempt sends a request to one server and follows redirects to the leader.
@@ -24,7 +24,8 @@ func (c *Client) attempt(ctx context.Context, base *url.URL, q call) (reply, err
 	visited := map[string]bool{}
 	for range maxRedirects + 1 {
 		visited[target.String()] = true
-		// Others still redirect to a silent leader if they hear from it: it is slow, and gets its time.
+		// If the target was silent earlier in this call, it now gets the full RequestTimeout. This includes a leader to which
+		// other servers still redirect: they still hear from it, so it is probably only slow.
 		one := q
 		one.skipSilent = q.skipSilent && !q.silent[origin(target)]
 		r, err := c.sendReported(ctx, target, one)
@@ -32,7 +33,7 @@ func (c *Client) attempt(ctx context.Context, base *url.URL, q call) (reply, err
 			if q.silent != nil && (errors.Is(err, errNoAnswer) || errors.Is(err, errNoConnection)) {
 				q.silent[origin(target)] = true
 			}
-			r.leaderGone = len(visited) > 1 && (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET))
+			r.leaderDown = len(visited) > 1 && (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET))
 			return r, err
 		}
 		if r.status != http.StatusTemporaryRedirect {
@@ -66,8 +67,8 @@ func (c *Client) checkStatus(r reply, q call) (reply, error) {
 	return r, decodeProblem(r)
 }
 
-// follow returns the base URL of the member that a redirect names. Only the origin of
-// Location is used: it selects one of the known members.
+// follow returns the base URL of the member to which a redirect points. Only the origin of the Location header is used, to
+// select one of the known members.
 func (c *Client) follow(ctx context.Context, from *url.URL, r reply) (*url.URL, error) {
 	location, err := url.Parse(r.header.Get("Location"))
 	if err != nil || r.header.Get("Location") == "" {
@@ -92,7 +93,7 @@ func (c *Client) follow(ctx context.Context, from *url.URL, r reply) (*url.URL, 
 	return nil, fmt.Errorf("%w: %s redirects to %s, which is not a member of the cluster", ErrRedirect, origin(from), origin(to))
 }
 
-// member returns the base URL of the trusted server with this origin, nil if there is none.
+// member returns the base URL of the trusted server with this origin, or nil if there is none.
 func (c *Client) member(wanted string) *url.URL {
 	for _, candidate := range c.candidates() {
 		if origin(candidate) == wanted {
@@ -125,8 +126,7 @@ func (c *Client) fetchMembers(ctx context.Context) error {
 	return fmt.Errorf("list members: %w", errors.Join(failures...))
 }
 
-// setMembers stores the members in an answer of a configured server, without those to which
-// credentials must not be sent.
+// setMembers stores the members that a configured server has listed. It omits members whose URL is not safe for credentials.
 func (c *Client) setMembers(cluster wire.Cluster) {
 	var members []*url.URL
 	for _, node := range cluster.Nodes {
@@ -142,7 +142,7 @@ func (c *Client) setMembers(cluster wire.Cluster) {
 	c.members = members
 }
 
-// candidates lists the trusted servers: first the last leader, then the configured ones.
+// candidates lists the trusted servers: first the last known leader, then the configured servers, then the other members.
 func (c *Client) candidates() []*url.URL {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,7 +166,7 @@ func (c *Client) candidates() []*url.URL {
 	return list
 }
 
-// setLeader stores the server that answered, nil after a failure.
+// setLeader stores the server that the next call asks first. Callers pass nil after a failure.
 func (c *Client) setLeader(by *url.URL) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -37,7 +37,7 @@ func TestRedirectKeepsQueryAndBody(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	cluster.Lead(1)
 	c, _ := connect(t, cluster)
-	a, _, err := c.Allocate(t.Context(), ask("a", 2), holdFor)
+	a, _, err := c.Allocate(t.Context(), ask("a", 2), defaultHold)
 	require.NoError(t, err)
 	require.Len(t, a.Keys, 2)
 	requests := cluster.Requests()

@@ -10,9 +10,9 @@ import (
 
 type requestIDKey struct{}
 
-// WithRequestID sets the ID (1 to 64 of A-Z a-z 0-9 . _ -) of all requests in the context. It
-// appears in logs, audit records and traces of the servers. By default each call generates an
-// ID for all its attempts.
+// WithRequestID sets the ID of all requests that use the context. An ID has 1 to 64 letters, digits, dots, underscores and
+// dashes. It appears in the servers' logs, audit records and traces. By default, each call generates one ID for all its
+// attempts.
 func WithRequestID(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, requestIDKey{}, id)
 }

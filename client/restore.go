@@ -11,8 +11,8 @@ import (
 
 const pathRestore = "/v1/restore"
 
-// Restore returns the last restore, and what is missing before it can be confirmed. Its
-// number is 0 if there was none.
+// Restore returns the last restore, and what is missing before it can be confirmed. The restore's number is 0 if the cluster
+// was never restored.
 func (c *Client) Restore(ctx context.Context) (wire.Restore, error) {
 	r, err := get[wire.Restore](ctx, c, call{method: http.MethodGet, path: pathRestore})
 	if err != nil {
@@ -21,10 +21,9 @@ func (c *Client) Restore(ctx context.Context) (wire.Restore, error) {
 	return r, nil
 }
 
-// ConfirmRestore confirms that validators with the cluster's keys run only in the pods of
-// its allocations, and with noDeposits that no deposit was ever made for its seed. The
-// cluster then resumes operation. A Problem of type restore-incomplete says what is
-// missing. Repeating the call is safe.
+// ConfirmRestore confirms that validators with the cluster's keys run only in the pods of the cluster's allocations. With
+// noDeposits, it also confirms that no deposit was ever made for the cluster's seed. The cluster then resumes operation. A
+// Problem of type restore-incomplete says what is missing. Repeating the call is safe.
 func (c *Client) ConfirmRestore(ctx context.Context, number int64, noDeposits bool) error {
 	if _, err := c.do(ctx, call{
 		method: http.MethodPost, path: pathRestore + "/confirm",

@@ -9,15 +9,15 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// TypeKeyInUse is the type of a [Problem]: the key is held, quarantined, or has a pending deposit.
+// TypeKeyInUse is the type of a [Problem] that means that the key is held, is quarantined, or has a pending deposit.
 const TypeKeyInUse = "key-in-use"
 
-// TypeOnlyCopy is the type of a [Problem]: the key was imported. The mnemonic cannot restore its
-// secret, and the cluster may have the only copy.
+// TypeOnlyCopy is the type of a [Problem] that means that the key was imported. The mnemonic cannot restore its secret, and
+// the cluster may have the only copy.
 const TypeOnlyCopy = "only-copy"
 
-// RetireKey retires a key permanently and returns it. A Problem of type key-in-use or
-// only-copy means that this needs force.
+// RetireKey retires a key permanently and returns it. A Problem of type key-in-use or only-copy means that the key can be
+// retired only with force.
 func (c *Client) RetireKey(ctx context.Context, pubkey validator.PublicKey, reason string, force bool) (wire.Key, error) {
 	key, err := get[wire.Key](ctx, c,
 		call{method: http.MethodPost, path: pathKeys + "/" + pubkey.String() + "/retire", json: wire.Retirement{Reason: reason, Force: force}})

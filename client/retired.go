@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Retired are keys of a caller that the cluster has retired. No pod gets them again.
+// Retired lists those of a caller's keys that the cluster has retired. No pod gets them again.
 type Retired struct {
 	// Ended are keys of exited, slashed or withdrawn validators, which sign nothing.
 	Ended []validator.PublicKey
@@ -18,7 +18,7 @@ type Retired struct {
 	Revoked []validator.PublicKey
 }
 
-// endedBy are the reasons for which keys count as ended.
+// endedBy contains the retirement reasons that put a key into Retired.Ended.
 var endedBy = map[string]bool{"exited": true, "slashed": true, "withdrawn": true}
 
 func (r Retired) includes(key validator.PublicKey) bool {
@@ -35,7 +35,7 @@ func (r Retired) includes(key validator.PublicKey) bool {
 // addIfRetired adds a key if it is retired, and reports whether it is.
 func (c *Client) addIfRetired(ctx context.Context, r *Retired, pubkey validator.PublicKey, retryOptions call) (bool, error) {
 	key, err := get[wire.Key](ctx, c, call{
-		method: http.MethodGet, path: pathKeys + "/" + pubkey.String(), patient: retryOptions.patient, trouble: retryOptions.trouble,
+		method: http.MethodGet, path: pathKeys + "/" + pubkey.String(), retryForever: retryOptions.retryForever, trouble: retryOptions.trouble,
 	})
 	switch {
 	case IsType(err, TypeNotFound):
@@ -54,8 +54,8 @@ func (c *Client) addIfRetired(ctx context.Context, r *Retired, pubkey validator.
 	return true, nil
 }
 
-// addRetiredMeanwhile adds keys of the caller that were retired while it waited for its
-// allocation. The caller detects other missing keys.
+// addRetiredMeanwhile adds to r the caller's keys that were retired while the caller waited for its allocation. It ignores
+// keys that are missing from the allocation for another reason: the caller must detect those.
 func (c *Client) addRetiredMeanwhile(
 	ctx context.Context, r *Retired, has []validator.PublicKey, a wire.Allocation, retryOptions call,
 ) error {

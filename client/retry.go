@@ -20,7 +20,8 @@ import (
 const (
 	maxRetryAfter = time.Minute
 	// Followers notice within milliseconds that their leader's process has ended, and then hold requests for the next leader.
-	// So a few rounds after a redirect to such a leader follow without the usual pause.
+	// So after a redirect to a leader that is down, up to quickRounds rounds follow with quickPause instead of the usual
+	// backoff.
 	quickRounds = 3
 	quickPause  = 2 * time.Millisecond
 )
@@ -30,28 +31,37 @@ type fatal struct{ error }
 
 func (f fatal) Unwrap() error { return f.error }
 
-// callState is the state of one call. It sends a request to all servers in each round.
+// callState is the state of one call. A call runs in rounds, and each round tries the servers one after another.
 type callState struct {
-	q          call
-	since      time.Time
-	pause      time.Duration   // before the next round
-	retryAfter time.Duration   // shortest Retry-After of this round; 0 if none
-	skipped    map[string]bool // origins to skip for the rest of the call
-	silent     map[string]bool // origins that did not answer in time: asked last, and for RequestTimeout
-	uncertain  bool            // an attempt may have succeeded
-	leaderGone bool            // in this round
-	quick      int             // rounds that followed without the usual pause
-	last       error
-	beacon     error   // the last answer that the servers' beacon node is unavailable
-	failures   []error // of this round, with their servers
-	// previous are the failures of the round before. The timeout can end a round before it has any of its own.
+	q     call
+	since time.Time
+	// pause is the backoff before the next round, before jitter is applied.
+	pause time.Duration
+	// retryAfter is the shortest Retry-After of this round, or 0 if there was none.
+	retryAfter time.Duration
+	// skipped contains the origins that are not asked again during this call.
+	skipped map[string]bool
+	// silent contains the origins that did not answer in time. They are asked last, and get the full RequestTimeout.
+	silent map[string]bool
+	// uncertain means that an attempt may have succeeded although no answer confirmed it.
+	uncertain bool
+	// leaderDown means that a redirect in this round led to a server that refused or reset the connection.
+	leaderDown bool
+	// quick counts the rounds that started without the usual backoff.
+	quick int
+	last  error
+	// beacon is the last answer that reported the servers' beacon node as unavailable.
+	beacon error
+	// failures are the errors of this round. Each names its server.
+	failures []error
+	// previous are the failures of the previous round. They are needed if the timeout ends a round before it has any failures.
 	previous []error
 	// reasons has the last failure of each origin.
 	reasons map[string]error
 }
 
-// do sends a request to the servers in turn until one gives a final answer. The package
-// comment says why requests can be repeated. The reply is also valid with an error.
+// do sends a request to the servers in turn until one gives a final answer. The package comment explains why requests can be
+// repeated. The reply is valid even if the error is not nil.
 func (c *Client) do(ctx context.Context, q call) (reply, error) {
 	if q.json != nil {
 		var err error
@@ -68,7 +78,7 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 		if done {
 			return r, err
 		}
-		if t.leaderGone && t.quick < quickRounds && c.config.Clock.Sleep(ctx, quickPause) == nil {
+		if t.leaderDown && t.quick < quickRounds && c.config.Clock.Sleep(ctx, quickPause) == nil {
 			t.quick++
 			continue
 		}
@@ -89,12 +99,12 @@ func (c *Client) failureReporter(q call) func(error) {
 	return c.config.Trouble
 }
 
-// round sends the request to every server once. Done means that the result is final.
+// round tries each server once, until one gives a final answer. The result done is true if the call must end.
 func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, err error) {
 	t.previous = t.failures
 	t.retryAfter = 0
 	t.failures = nil
-	t.leaderGone = false
+	t.leaderDown = false
 	servers := t.order(c.candidates())
 	for _, server := range servers {
 		q := t.q
@@ -133,15 +143,16 @@ func endedByTimeout(ctx context.Context, err error) bool {
 	return errors.Is(ctx.Err(), context.DeadlineExceeded) && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
 }
 
-// keepReason handles an attempt that the caller's timeout ended soon after its start. Such an attempt says nothing about
-// the server, so the server's earlier failure stays the reason of the call. It reports false if no such reason applies.
+// keepReason handles an attempt that the caller's timeout ended soon after it started. Such an attempt says nothing about
+// the server, so the call reports the server's previous failure instead. The result is false if no previous failure applies.
 func (t *callState) keepReason(server string, connected bool) bool {
 	reason := t.reasons[server]
 	if reason == nil {
 		return false
 	}
 	if connected {
-		// A failure to connect is outdated now. A request that is sent only once reports its own outcome.
+		// The server accepted this connection, so a previous failure to connect is outdated. A request that must not be repeated
+		// also reports the outcome of this attempt.
 		if _, answered := errors.AsType[*Problem](reason); !answered || t.q.once {
 			return false
 		}
@@ -152,7 +163,7 @@ func (t *callState) keepReason(server string, connected bool) bool {
 	return true
 }
 
-// order returns the servers to ask in a round: silent ones last, skipped ones not at all.
+// order returns the servers to ask in a round. It puts silent servers last and omits skipped ones.
 func (t *callState) order(servers []*url.URL) []*url.URL {
 	var first, last []*url.URL
 	for _, server := range servers {
@@ -170,7 +181,7 @@ func (t *callState) order(servers []*url.URL) []*url.URL {
 // record records a failed attempt and reports whether its error is final.
 func (t *callState) record(server string, r reply, err error) (final bool) {
 	t.last = err
-	t.leaderGone = t.leaderGone || r.leaderGone
+	t.leaderDown = t.leaderDown || r.leaderDown
 	if t.reasons == nil {
 		t.reasons = map[string]error{}
 	}
@@ -208,10 +219,10 @@ func (c *Client) backoff(ctx context.Context, t *callState) error {
 	pause := max(t.retryAfter, t.pause/2+rand.N(t.pause/2+1)) //nolint:gosec // jitter is no secret
 	t.pause = min(2*t.pause, c.config.BackoffMax)
 	limit := c.config.RetryFor
-	if !t.q.patient && limit > 0 && c.config.Clock.Now().Add(pause).After(t.since.Add(limit)) {
+	if !t.q.retryForever && limit > 0 && c.config.Clock.Now().Add(pause).After(t.since.Add(limit)) {
 		return t.timeout(nil)
 	}
-	if deadline, ok := ctx.Deadline(); ok && c.config.Clock.Now().Add(pause).After(deadline) && !t.q.patient {
+	if deadline, ok := ctx.Deadline(); ok && c.config.Clock.Now().Add(pause).After(deadline) && !t.q.retryForever {
 		return t.timeout(context.DeadlineExceeded)
 	}
 	if err := c.config.Clock.Sleep(ctx, pause); err != nil {
@@ -220,8 +231,8 @@ func (c *Client) backoff(ctx context.Context, t *callState) error {
 	return nil
 }
 
-// timeout returns the error of a call that timed out or was canceled; cause is the context's
-// error.
+// timeout returns the error of a call that timed out or was canceled. The argument cause is the context's error, or nil if
+// RetryFor has passed.
 func (t *callState) timeout(cause error) error {
 	what := ErrUnavailable
 	why := t.last
@@ -229,7 +240,8 @@ func (t *callState) timeout(cause error) error {
 		what = unavailableError("no beacon node of the servers could answer")
 		why = t.beacon
 	}
-	for _, failure := range t.failures { // the former leader may be among the other ones
+	// A no-leader answer is the most useful reason, because the other failures may only be those of the former leader.
+	for _, failure := range t.failures {
 		if IsType(failure, TypeNoLeader) {
 			what = unavailableError("no leader")
 			why = failure
@@ -246,7 +258,7 @@ func (t *callState) timeout(cause error) error {
 	}
 }
 
-// unavailableError matches ErrUnavailable, and names what is missing although servers answer.
+// unavailableError matches ErrUnavailable. It is used when servers do answer, but lack a leader or a beacon node.
 type unavailableError string
 
 func (e unavailableError) Error() string { return string(e) }
@@ -265,7 +277,7 @@ func (t *callState) withOutcome(err error) error {
 	}
 }
 
-// isTemporary reports whether a status is temporary.
+// isTemporary reports whether a request that failed with this HTTP status is retried.
 func isTemporary(status int) bool {
 	switch status {
 	case http.StatusServiceUnavailable, http.StatusBadGateway, http.StatusGatewayTimeout, http.StatusTooManyRequests:
@@ -288,12 +300,12 @@ func neverSent(err error) bool {
 func failsAlways(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	op, ok := errors.AsType[*net.OpError](err)
-	alert := ok && op.Op == "remote error" // such as a protocol version below TLS 1.3
+	alert := ok && op.Op == "remote error" // The server sent a TLS alert, for example because it lacks TLS 1.3.
 	_, noTLS := errors.AsType[tls.RecordHeaderError](err)
 	return untrusted || alert || noTLS || errors.Is(err, ErrRedirect) || errors.Is(err, ErrAnswer)
 }
 
-// retryAfter returns 0 without a valid header.
+// retryAfter returns the delay in the Retry-After header, up to maxRetryAfter. It returns 0 if the header is missing or invalid.
 func retryAfter(header http.Header) time.Duration {
 	seconds, err := strconv.ParseUint(header.Get("Retry-After"), 10, 31)
 	if err != nil {

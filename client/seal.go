@@ -13,15 +13,15 @@ import (
 
 const pathSeal = "/v1/seal"
 
-// Types of problems about key-encryption keys.
+// These are the types of problems about key-encryption keys.
 const (
-	// TypeLastKey: the last key cannot be removed.
+	// TypeLastKey means that the key cannot be removed, because it is the last one.
 	TypeLastKey = "last-key"
-	// TypeMembersStranded: members would stay sealed; force overrides this.
+	// TypeMembersStranded means that members would stay sealed. The argument force overrides this check.
 	TypeMembersStranded = "members-stranded"
-	// TypeKeyRemoved: the key was removed before; force adds it again.
+	// TypeKeyRemoved means that the key was removed earlier. It can be added again with force.
 	TypeKeyRemoved = "key-removed"
-	// TypeKeyNotHere: the leader cannot use the key.
+	// TypeKeyNotHere means that the leader cannot use the key.
 	TypeKeyNotHere = "key-not-here"
 )
 
@@ -30,22 +30,23 @@ func (c *Client) RotateSeal(ctx context.Context) error {
 	return c.changeSeal(ctx, call{method: http.MethodPost, path: pathSeal + "/rotate"})
 }
 
-// AddSealKey adds a key-encryption key, whose holder can then decrypt every secret. The
-// caller confirms that it compared the ID on the machine that has the key. A Problem of
-// type [TypeKeyRemoved] means that this needs force.
+// AddSealKey adds a key-encryption key. Anyone who has that key can then decrypt every secret. With this call, the caller
+// confirms that it has compared the ID on the machine that has the key. A Problem of type [TypeKeyRemoved] means that the
+// key can be added only with force.
 func (c *Client) AddSealKey(ctx context.Context, id string, force bool) error {
 	return c.changeSeal(ctx, call{method: http.MethodPost, path: pathSeal + "/keys", json: wire.SealKeyID{ID: id, Force: force}})
 }
 
-// RemoveSealKey removes a key-encryption key. It still decrypts older data. A Problem of
-// type [TypeMembersStranded] means that this needs force.
+// RemoveSealKey removes a key-encryption key. The removed key can still decrypt older data. A Problem of type
+// [TypeMembersStranded] means that the key can be removed only with force.
 func (c *Client) RemoveSealKey(ctx context.Context, id string, force bool) error {
 	q := call{method: http.MethodDelete, path: pathSeal + "/keys/" + url.PathEscape(id)}
 	if force {
 		q.query = url.Values{"force": {strconv.FormatBool(true)}}
 	}
 	r, err := c.do(ctx, q)
-	if r.uncertain && IsType(err, TypeNotFound) { // an earlier attempt succeeded
+	if r.uncertain && IsType(err, TypeNotFound) {
+		// An earlier attempt succeeded, but its answer was lost.
 		return nil
 	}
 	if err != nil {
@@ -65,15 +66,15 @@ func (c *Client) changeSeal(ctx context.Context, q call) error {
 type NodeSeal struct {
 	// Node is the member's ID.
 	Node string
-	// Seal is set by [Client.Seal], Verified by [Client.VerifySeal].
+	// Seal is set by [Client.Seal], and Verified is set by [Client.VerifySeal].
 	Seal     wire.Seal
 	Verified []wire.SealVerified
 	// Err says why there is no answer.
 	Err error
 }
 
-// Seal returns the seal status and keyring of every member. The error is for the list of
-// members; those of single members are in the result.
+// Seal returns the seal status and keyring of every member. It returns an error only if it cannot list the members. The
+// errors of individual members are in the result.
 func (c *Client) Seal(ctx context.Context) ([]NodeSeal, error) {
 	return eachMember(ctx, c, func(ctx context.Context, member *url.URL, of *NodeSeal) (err error) {
 		of.Seal, err = askMember[wire.Seal](ctx, c, member, call{method: http.MethodGet, path: pathSeal})
@@ -81,7 +82,7 @@ func (c *Client) Seal(ctx context.Context) ([]NodeSeal, error) {
 	})
 }
 
-// VerifySeal tests the key-encryption keys of every member, as after a restart.
+// VerifySeal makes every member test its key-encryption keys in the way that it would use them after a restart.
 func (c *Client) VerifySeal(ctx context.Context) ([]NodeSeal, error) {
 	return eachMember(ctx, c, func(ctx context.Context, member *url.URL, of *NodeSeal) error {
 		v, err := askMember[wire.SealVerification](ctx, c, member, call{method: http.MethodPost, path: pathSeal + "/verify"})
@@ -107,7 +108,7 @@ func eachMember(ctx context.Context, c *Client, do func(context.Context, *url.UR
 	return list, nil
 }
 
-// urlOf returns the base URL of a member, nil if it is not trusted.
+// urlOf returns the base URL of a member, or nil if that URL is not trusted.
 func (c *Client) urlOf(n wire.Node) *url.URL {
 	if n.API == "" {
 		return nil

@@ -18,14 +18,14 @@ type KeySet struct {
 	Keys []ValidatorKey
 	// Retired are those keys of AllocateOptions.Has that were retired.
 	Retired Retired
-	// Pauses are those that cover exported keys. They cannot stop the exported copies.
+	// Pauses are the signing pauses that cover exported keys. They cannot stop the exported copies from signing.
 	Pauses []wire.Pause
 }
 
 // ValidatorKey is a validator key. It prints without its secret.
 type ValidatorKey struct {
 	PublicKey validator.PublicKey
-	// Path is the EIP-2334 path; empty for an imported key.
+	// Path is the EIP-2334 path. It is empty for an imported key.
 	Path   string
 	Secret *validator.SecretKey
 }
@@ -57,8 +57,8 @@ func checkAllocation(clusterID string, asked wire.AllocationRequest, minFence in
 	return nil
 }
 
-// openSecrets decrypts with the info of the request, so that decrypting an answer to
-// another one fails, and checks every secret against its public key.
+// openSecrets decrypts the secrets and checks each against its public key. It builds the HPKE info from the request, not
+// from the answer, so the answer to another request cannot be decrypted.
 func openSecrets(private hpke.PrivateKey, clusterID string, asked wire.AllocationRequest, a wire.Allocation) (*KeySet, error) {
 	info := wire.AllocationInfo(clusterID, asked.Namespace, asked.Pod, asked.PodUID)
 	set, err := openKeys(private, info, a.Secrets, a.Keys, a.Fence)
@@ -80,7 +80,7 @@ func openKeys(private hpke.PrivateKey, info []byte, sealed wire.Sealed, pubkeys 
 	secrets, err := wire.DecodeSecrets(plaintext)
 	defer secrets.Zero()
 	if err != nil {
-		// An error of encoding/json may contain a part of the text.
+		// The cause is omitted, because an error of encoding/json may quote a part of the secrets.
 		return nil, fmt.Errorf("%w: invalid secrets", ErrAnswer)
 	}
 	if secrets.Fence != fence {
@@ -107,7 +107,7 @@ func openKeys(private hpke.PrivateKey, info []byte, sealed wire.Sealed, pubkeys 
 	return set, nil
 }
 
-// derivationPath is an EIP-2334 path, or nothing.
+// derivationPath matches an EIP-2334 path or the empty string.
 var derivationPath = regexp.MustCompile(`^(m(/[0-9]{1,10}){1,8})?$`)
 
 // openKey checks that a secret belongs to the public key at its place in the allocation.

@@ -16,10 +16,9 @@ import (
 )
 
 const (
-	// maxAnswer bounds an answer in bytes: a page of 10,000 keys, or the secrets of 1,000,
-	// have a few megabytes.
+	// maxAnswer bounds an answer in bytes. A page of 10,000 keys, or the secrets of 1,000 keys, take a few megabytes.
 	maxAnswer = 16 << 20
-	// maxList bounds an answer without pages: 100,000 assignments have 10 MB.
+	// maxList bounds, in bytes, a list that has no pages. A list of 100,000 assignments takes 10 MB.
 	maxList = 256 << 20
 
 	mediaJSON = "application/json"
@@ -27,37 +26,50 @@ const (
 
 // call is a request that any server may answer.
 type call struct {
-	method  string
-	path    string // with escaped segments
-	query   url.Values
-	json    any // the body, if it is to be encoded
-	body    []byte
-	wait    time.Duration         // for which the server may hold the request
-	limit   int64                 // of the answer in bytes; maxAnswer if zero
-	patient bool                  // retries until the context ends, whatever RetryFor says
-	trouble func(error)           // replaces Config.Trouble
-	accepts func(status int) bool // besides 2xx; may be nil
-	// contentType is that of the body, accept that of the answer: JSON if empty.
+	method string
+	// The segments of path are already escaped.
+	path  string
+	query url.Values
+	// If json is not nil, do encodes it into body.
+	json any
+	body []byte
+	// wait is how long the server may hold the request.
+	wait time.Duration
+	// limit bounds the answer in bytes. Zero means maxAnswer.
+	limit int64
+	// retryForever makes the call retry until the context ends, regardless of Config.RetryFor.
+	retryForever bool
+	// trouble replaces Config.Trouble, unless it is nil.
+	trouble func(error)
+	// accepts reports whether a status other than 2xx counts as success. It may be nil.
+	accepts func(status int) bool
+	// contentType is the media type of the body, and accept is the media type of the answer. Both default to JSON.
 	contentType, accept string
 	idempotencyKey      string
-	once                bool            // not repeated if an attempt may have succeeded
-	stream              *stream         // for bodies and answers too large for memory
-	skipSilent          bool            // canceled if the server does not answer for silentAfter
-	silent              map[string]bool // see callState
+	// once means that the request is not repeated after an attempt that may have succeeded.
+	once bool
+	// stream is set if the body or the answer is too large for memory.
+	stream *stream
+	// skipSilent cancels the request if the server does not answer for silentAfter.
+	skipSilent bool
+	// silent is the same map as callState.silent.
+	silent map[string]bool
 }
 
 type reply struct {
-	status    int
-	header    http.Header
-	body      []byte
-	from      *url.URL // base URL of the server that answered
-	uncertain bool     // an earlier attempt may have succeeded
-	// leaderGone comes with an error: the server to which another one redirected has refused the connection.
-	leaderGone bool
+	status int
+	header http.Header
+	body   []byte
+	// from is the base URL of the server that answered.
+	from *url.URL
+	// uncertain means that an earlier attempt may have succeeded.
+	uncertain bool
+	// leaderDown means that a redirect led to a server that refused or reset the connection. It is set only together with an error.
+	leaderDown bool
 }
 
-// errNoAnswer replaces the error of RequestTimeout, so that it is not mistaken for the end
-// of the caller's context.
+// errNoAnswer is the error of a request that exceeded RequestTimeout. It replaces the deadline error, which would be
+// mistaken for the end of the caller's context.
 var errNoAnswer = errors.New("no answer in time")
 
 // send sends a request to a trusted server and reads the answer.
@@ -114,7 +126,8 @@ func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Re
 	return request, nil
 }
 
-// sendError adds the server, and distinguishes RequestTimeout from the caller's deadline.
+// sendError adds the server's origin to an error. It returns errNoAnswer if RequestTimeout, not the caller's deadline, ended
+// the request.
 func sendError(caller, limited context.Context, target *url.URL, err error) error {
 	if caller.Err() == nil && errors.Is(context.Cause(limited), errNoAnswer) {
 		err = errNoAnswer
@@ -129,7 +142,8 @@ func withServer(target *url.URL, err error) error {
 	return fmt.Errorf("%s: %w", origin(target), err)
 }
 
-// dialError does not repeat the address of the server, unless it is that of a name.
+// dialError shortens the text of a failed dial. It includes the dialed address only if that differs from the host in the
+// server's URL, as it does for a DNS name.
 type dialError struct {
 	*net.OpError
 
@@ -146,7 +160,7 @@ func (d dialError) Error() string {
 
 func (d dialError) Unwrap() error { return d.OpError }
 
-// decode ignores unknown fields: servers may be newer.
+// decode decodes a JSON answer. It ignores unknown fields, because servers may be newer than the client.
 func decode[T any](r reply) (T, error) {
 	var value T
 	if err := json.Unmarshal(r.body, &value); err != nil {

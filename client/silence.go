@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// silentAfter is how long a server may take to answer before this is reported, and before another
-// server is asked.
+// silentAfter is how long a server may take to answer before it counts as silent. The client then reports the delay, and may
+// ask another server.
 const silentAfter = 2 * time.Second
 
 // ErrSilent is wrapped in the errors for [Config].Trouble when a server does not answer yet. The
 // call then asks another server, if there is one and the request may be repeated.
 var ErrSilent = errors.New("no answer yet")
 
-// errNoConnection is errNoAnswer for a server that certainly did not receive the request.
+// errNoConnection replaces errNoAnswer if the server certainly did not receive the request.
 var errNoConnection = errors.New("no connection in time")
 
-// sendReported is send, and reports once if the server does not answer for silentAfter. If
-// q.skipSilent is set, it then cancels the request. It reports nothing after it returns.
+// sendReported is like send, but calls the failure reporter once if the server does not answer for silentAfter. If
+// q.skipSilent is set, it then cancels the request. It never calls the reporter after it has returned.
 func (c *Client) sendReported(ctx context.Context, target *url.URL, q call) (reply, error) {
 	report := c.failureReporter(q)
 	if report == nil && !q.skipSilent {

@@ -17,8 +17,8 @@ func (c *Client) PreviewStakeChange(ctx context.Context, op wire.StakeOperation)
 	return get[wire.StakePreview](ctx, c, call{method: http.MethodPost, path: "/v1/stake-preview", json: op})
 }
 
-// ChangeStake has the cluster send a top-up, withdrawal or consolidation from its funding account.
-// Each ID is executed at most once, so repeating is safe. It returns before anything is sent.
+// ChangeStake makes the cluster send a top-up, withdrawal or consolidation from its funding account. Each ID is executed at
+// most once, so repeating the call is safe. The call returns before the cluster sends the transaction.
 func (c *Client) ChangeStake(ctx context.Context, id string, op wire.StakeOperation) (wire.StakeChange, error) {
 	return get[wire.StakeChange](ctx, c, call{method: http.MethodPut, path: pathStakeChanges + "/" + url.PathEscape(id), json: op})
 }
@@ -28,9 +28,9 @@ func (c *Client) StakeChange(ctx context.Context, id string) (wire.StakeChange, 
 	return get[wire.StakeChange](ctx, c, call{method: http.MethodGet, path: pathStakeChanges + "/" + url.PathEscape(id)})
 }
 
-// StakeChanges iterates over all top-ups, withdrawals and consolidations by ID, until an error.
+// StakeChanges iterates over all top-ups, withdrawals and consolidations in the order of their IDs, and stops after an error.
 func (c *Client) StakeChanges(ctx context.Context) iter.Seq2[wire.StakeChange, error] {
-	return through(func(cursor string) ([]wire.StakeChange, string, error) {
+	return allPages(func(cursor string) ([]wire.StakeChange, string, error) {
 		page, err := get[wire.StakeChangePage](ctx, c, c.Pool("").listCall(pathStakeChanges, "cursor", cursor))
 		return page.Changes, page.NextCursor, err
 	})

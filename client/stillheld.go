@@ -14,8 +14,8 @@ var (
 	// ErrKeysLost is wrapped when keys of the caller no longer belong to its pod. Another
 	// pod may hold them, so they must not sign.
 	ErrKeysLost = errors.New("keys no longer belong to the pod")
-	// ErrRefused is wrapped when AllocateKeys requested nothing: a server rejected the
-	// request, and no earlier attempt may have succeeded.
+	// ErrRefused is wrapped when AllocateKeys certainly requested no keys: the request was rejected, and no earlier attempt can
+	// have succeeded.
 	ErrRefused = errors.New("rejected")
 )
 
@@ -27,9 +27,9 @@ func (r refused) Unwrap() error { return r.error }
 // Is implements the interface of [errors.Is].
 func (r refused) Is(target error) bool { return target == ErrRefused }
 
-// ifRefused makes an error match ErrRefused if it is definite and nothing was requested
-// before.
-func ifRefused(err error, asked bool) error {
+// markRefused makes an error match ErrRefused if it is a definite rejection. It does not do so if asked is true, which means
+// that an earlier attempt may have succeeded.
+func markRefused(err error, asked bool) error {
 	p, answered := errors.AsType[*Problem](err)
 	definite := answered && p.Status >= 400 && p.Status < 500 && p.Status != http.StatusRequestTimeout && !isTemporary(p.Status)
 	if !asked && (definite || errors.Is(err, ErrKeysLost) || errors.Is(err, ErrRequest)) {
@@ -38,10 +38,11 @@ func ifRefused(err error, asked bool) error {
 	return err
 }
 
-// checkStillHeld returns ErrKeysLost if the caller has keys that do not belong to its pod.
-// Keys of an earlier UID are fine: they are reserved for the pod's next UID. So is a
-// waiting request of this UID, which may already have the keys. Retired keys are returned
-// instead, because no other pod gets them.
+// checkStillHeld returns ErrKeysLost if the caller has keys that do not belong to its pod. Three cases are not errors:
+//
+//   - The keys belong to an earlier UID of the pod. They are reserved for the pod's next UID.
+//   - The pod has no allocation, but a waiting request with this UID. That request may already have the keys.
+//   - The keys are retired, so no other pod gets them. They are returned in the result.
 func (c *Client) checkStillHeld(
 	ctx context.Context, asked wire.AllocationRequest, has []validator.PublicKey, retryOptions call,
 ) (Retired, error) {

@@ -11,14 +11,13 @@ import (
 
 // stream transfers content that is too large for memory. Each attempt starts over.
 type stream struct {
-	// take reads an answer of status 2xx. The call is repeated after an error, unless it
-	// wraps fatal.
-	take func(header http.Header, body io.Reader) error
-	// give opens the request body.
-	give func() (content io.ReadCloser, size int64, err error)
+	// readAnswer reads an answer with status 2xx. If it fails, the request is repeated, unless the error wraps fatal.
+	readAnswer func(header http.Header, body io.Reader) error
+	// openBody opens the request body.
+	openBody func() (content io.ReadCloser, size int64, err error)
 }
 
-// sendStream is send for a stream. Its time limit is for a stalled transfer.
+// sendStream is like send, but for a stream. RequestTimeout limits how long the transfer may stall, not its total time.
 func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply, error) {
 	watched, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -28,8 +27,8 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 	if err != nil {
 		return reply{}, err
 	}
-	if q.stream.give != nil {
-		content, size, err := q.stream.give()
+	if q.stream.openBody != nil {
+		content, size, err := q.stream.openBody()
 		if err != nil {
 			return reply{}, fatal{err}
 		}
@@ -38,7 +37,8 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 		request.ContentLength = size
 		request.GetBody = nil
 		request.Header.Set("Content-Type", q.contentType)
-		request.Header.Set("Expect", "100-continue") // a follower redirects before the body is sent
+		// This header lets a follower redirect the request before the body is sent.
+		request.Header.Set("Expect", "100-continue")
 	}
 	response, err := c.transport.RoundTrip(request)
 	if err != nil {
@@ -47,8 +47,8 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 	defer func() { _ = response.Body.Close() }()
 	r := reply{status: response.StatusCode, header: response.Header}
 	body := &watchedReader{response.Body, w}
-	if q.stream.take != nil && r.status >= 200 && r.status < 300 {
-		if err := q.stream.take(r.header, body); err != nil {
+	if q.stream.readAnswer != nil && r.status >= 200 && r.status < 300 {
+		if err := q.stream.readAnswer(r.header, body); err != nil {
 			return r, streamError(ctx, watched, target, err)
 		}
 		return r, nil
@@ -70,8 +70,8 @@ func streamError(caller, watched context.Context, target *url.URL, err error) er
 	return withServer(target, err)
 }
 
-// watch cancels a request if no data moves for limit, or for limit and wait once the body
-// is sent.
+// watch cancels a request if no data is transferred for the duration limit. After the whole body is sent, the server gets
+// the duration wait in addition.
 type watch struct {
 	limit, wait time.Duration
 	timer       *time.Timer

@@ -18,7 +18,7 @@ const redaction = "[redacted]"
 // String returns "[redacted]".
 func (Token) String() string { return redaction }
 
-// GoString returns "[redacted]"; it serves %#v.
+// GoString returns "[redacted]" for the verb %#v.
 func (Token) GoString() string { return redaction }
 
 // Format writes "[redacted]" whatever the verb.
@@ -30,7 +30,7 @@ func (Token) LogValue() slog.Value { return slog.StringValue(redaction) }
 // MarshalText returns "[redacted]" to text encoders, JSON among them.
 func (Token) MarshalText() ([]byte, error) { return []byte(redaction), nil }
 
-// maxTokenFile bounds a token file; service-account tokens have about a kilobyte.
+// maxTokenFile bounds a token file in bytes. A service-account token takes about a kilobyte.
 const maxTokenFile = 64 << 10
 
 // ErrToken is wrapped by errors about a token or its file. They never contain the token.
@@ -65,7 +65,7 @@ func ReadToken(file string) (Token, error) {
 	return token, nil
 }
 
-// check rejects what an HTTP header cannot contain (RFC 6750 allows less).
+// check rejects spaces and all characters that are not printable ASCII. The syntax of RFC 6750 is stricter.
 func (t Token) check() error {
 	for i := range len(t) {
 		if t[i] <= ' ' || t[i] > '~' {

@@ -18,10 +18,10 @@ const pathTokens = "/v1/tokens"
 // tokenPrefix lets secret scanners find leaked tokens.
 const tokenPrefix = "kst_"
 
-// NewToken generates an access token from 32 random bytes. It is valid after CreateToken.
+// NewToken generates an access token from 32 random bytes. The token is not valid until CreateToken has stored it.
 func NewToken() Token {
 	var secret [32]byte
-	_, _ = rand.Read(secret[:]) // never fails
+	_, _ = rand.Read(secret[:]) // crypto/rand.Read never fails.
 	defer clear(secret[:])
 	return Token(tokenPrefix + hex.EncodeToString(secret[:]))
 }
@@ -33,17 +33,18 @@ func MintToken() Token { return NewToken() }
 
 // TokenGrant describes the permissions of an access token.
 type TokenGrant struct {
-	// Name of the caller, for logs and audit records.
+	// Name identifies the caller in logs and audit records.
 	Name string
 	Role wire.TokenRole
-	// Namespaces and Projects limit the caller; the whole cluster if both are empty.
+	// Namespaces and Projects limit what the caller may access. If both are empty, the token is valid for the whole cluster.
 	Namespaces, Projects []string
-	// Pools limit the caller to their keys.
+	// Pools limit the caller to the keys of these pools.
 	Pools []string
-	// Cloud, of the only project, and User limit the role user. Without User it is the cloud's
-	// default user; without Cloud, the token's first request for a kubeconfig decides.
+	// Cloud and User limit a token with the role user. Cloud is a logical cloud of the only entry in Projects. If User is
+	// empty, the token is for the cloud's default user. If Cloud is empty, the token's first request for a kubeconfig selects
+	// the cloud.
 	Cloud, User string
-	// Pod, in the only namespace, and MaxKeys limit the role pod.
+	// Pod and MaxKeys limit a token with the role pod. The pod is in the only entry of Namespaces.
 	Pod     string
 	MaxKeys int
 	// Expires is zero for a token that never expires.
@@ -55,7 +56,8 @@ type TokenGrant struct {
 func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (wire.Token, error) {
 	hash := sha256.Sum256([]byte(token))
 	path := pathTokens
-	if to.Role == wire.TokenRoleUser && to.Cloud != "" && len(to.Projects) == 1 { // where operators may too
+	if to.Role == wire.TokenRoleUser && to.Cloud != "" && len(to.Projects) == 1 {
+		// The cloud's own path for tokens is used, because operators may create tokens there too.
 		if err := checkNames(cloudNames(to.Projects[0], to.Cloud)...); err != nil {
 			return wire.Token{}, err
 		}
@@ -113,7 +115,8 @@ func (c *Client) RevokeCloudToken(ctx context.Context, project, cloud, id string
 
 func (c *Client) revokeToken(ctx context.Context, path, id string) error {
 	r, err := c.do(ctx, call{method: http.MethodDelete, path: path + "/" + url.PathEscape(id)})
-	if r.uncertain && IsType(err, TypeNotFound) { // an earlier attempt succeeded
+	if r.uncertain && IsType(err, TypeNotFound) {
+		// An earlier attempt succeeded, but its answer was lost.
 		return nil
 	}
 	if err != nil {
