@@ -16,9 +16,9 @@ var verbAliases = map[string][]string{
 	"list": {"ls"}, "show": {"get", "describe"}, "get": {"show", "describe"}, "delete": {"rm"}, "remove": {"rm"},
 }
 
-// addAliases gives a subcommand the usual other names of its verb.
+// addAliases lets a subcommand also be called by the common synonyms of its verb, such as ls for list.
 func addAliases(cmd *cobra.Command) {
-	// To describe a kubeconfig must not print a private key.
+	// "kubeconfig get" has no aliases, because nobody expects "show" or "describe" to print a private key.
 	if !cmd.Parent().HasParent() || cmd.Parent().Name() == "kubeconfig" {
 		return
 	}
@@ -29,7 +29,7 @@ func addAliases(cmd *cobra.Command) {
 	}
 }
 
-// getCommand has the lists once more, in kubectl's order of words.
+// getCommand offers the list and show commands in kubectl's word order, such as "get keys" for "keys list".
 func getCommand(a *kit.App) *cobra.Command {
 	get := kit.Group("get", "List or show objects, as with kubectl get")
 	get.Aliases = []string{"ls", "list"}

@@ -38,17 +38,17 @@ var completers = map[string]kit.Completer{
 	"KV":         clouds.ObjectCandidates(clouds.KeyValuesKind),
 }
 
-// completionTimeout lets a silent server be skipped once.
+// completionTimeout limits the requests for one completion. It leaves time to skip one server that does not answer.
 const completionTimeout = 3 * time.Second
 
 var (
-	// argumentWord is a placeholder in a usage line.
+	// argumentWord matches a placeholder in a usage line, such as PUBLICKEY….
 	argumentWord = regexp.MustCompile(`[A-Z][A-Z|:]+(…|\.\.\.)?`)
-	// plainWord has nothing that a shell would expand: candidates come from servers.
+	// plainWord matches words that a shell does not expand. Only these are offered, because candidates come from servers.
 	plainWord = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@:/+=-]*$`)
 	pathWord  = regexp.MustCompile(`FILE|PATH|DIR|FOLDER`)
 
-	// groupSubjects say what NAME and ID mean in a group of commands.
+	// groupSubjects maps a group of commands to the kind of object that NAME and ID stand for in its usage lines.
 	groupSubjects = map[string]string{
 		"tokens": "TOKEN", "seal": "KEK", "projects": "PROJECT", "providers": "PROVIDER", "clusters": "CLUSTER", "clouds": "CLOUD",
 		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV", "pools": "POOL",
@@ -105,7 +105,8 @@ func argumentSubjects(cmd *cobra.Command) (subjects []string, repeats bool) {
 	return subjects, repeats
 }
 
-// completing shows a failure as a hint, in the shells that can.
+// completing returns the completion function for one kind of object. If the lookup fails, shells that support hints show
+// the error.
 func completing(a *kit.App, subject string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) (lines []string, _ cobra.ShellCompDirective) {
 		found, err := candidatesFor(a, cmd, subject, args, typed)
@@ -132,7 +133,8 @@ func candidatesFor(a *kit.App, cmd *cobra.Command, subject string, args []string
 	if completers[subject] == nil || cmd.Flags().Lookup("server") == nil {
 		return nil, nil
 	}
-	if err := prepare(a, cmd); err != nil { // cobra runs no hooks of the completed command
+	// During completion, cobra does not run the hooks of the command, which would call prepare.
+	if err := prepare(a, cmd); err != nil {
 		return nil, err
 	}
 	n := kit.ConnectionOf(cmd)

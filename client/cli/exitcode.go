@@ -19,7 +19,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// Exit codes.
+// These are the exit codes of the keysteward command.
 const (
 	// ExitOK means success.
 	ExitOK = 0
@@ -78,12 +78,13 @@ func Main(root *cobra.Command) int {
 	if cmd != nil && cmd.Name() == "signer-proxy" {
 		tuneForProxy()
 	}
-	// The caller's trace, in OpenTelemetry's variable.
+	// The command continues the caller's trace, which OpenTelemetry passes in the variable TRACEPARENT.
 	return Run(propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": os.Getenv("TRACEPARENT")}), root)
 }
 
-// tuneForProxy suits a process with little data and little work between system calls. With more threads, and a collection
-// after every 4 MiB, it needs more processor time for each request. The environment takes precedence.
+// tuneForProxy configures the Go runtime for the signer proxy, which has little data and does little work between system
+// calls. The defaults (several threads, and a garbage collection after every 4 MiB) cost more processor time per request.
+// GOMAXPROCS and GOGC in the environment take precedence.
 func tuneForProxy() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(1)
@@ -117,8 +118,9 @@ func Run(ctx context.Context, root *cobra.Command) int {
 // Execute runs the client commands with these arguments and streams, and returns
 // the exit code.
 func Execute(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	root := New("unknown")                    //nolint:contextcheck // commands get ctx from Run
-	root.SetArgs(append([]string{}, args...)) // cobra takes nil for those of the process
+	root := New("unknown") //nolint:contextcheck // commands get ctx from Run
+	// The slice must not be nil, or cobra would use the arguments of the process.
+	root.SetArgs(append([]string{}, args...))
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)

@@ -14,24 +14,27 @@ import (
 	"github.com/keysteward/keysteward/node/reload"
 )
 
-// isService reports whether validators depend on a command, so that it must outlive its terminal.
+// isService reports whether cmd is a long-running command on which validators depend. Such a command must outlive its terminal.
 func isService(cmd *cobra.Command) bool {
 	return cmd != nil && slices.Contains([]string{"server", "signer-proxy", "hold"}, cmd.Name()) && cmd.Parent() == cmd.Root()
 }
 
-// handleHangups makes SIGHUP reload files until the process ends. The signal also means that a terminal was closed:
-// other commands than services then stop as with Ctrl-C, because the user can no longer see or stop them.
+// handleHangups makes SIGHUP reload files until ctx ends. SIGHUP is also sent when a terminal is closed. In that case a
+// command that is not a service is interrupted as by Ctrl-C, because the user can no longer see or stop it.
 func handleHangups(ctx context.Context, service bool, interrupt func()) {
 	var terminals []*os.File
 	if service {
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the signal may end the reader of its log, such as tee
-	} else if !signal.Ignored(syscall.SIGHUP) { // as by nohup
+		// SIGHUP may end the program that reads the log, such as tee. The resulting SIGPIPE must not end the service.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	} else if !signal.Ignored(syscall.SIGHUP) {
+		// A command that was started with SIGHUP ignored, as by nohup, keeps running after its terminal is closed.
 		terminals = slices.DeleteFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, func(f *os.File) bool { return !kit.IsTerminal(f) })
 	}
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	go func() {
-		var again <-chan time.Time // a shell that exits sends the signal before the terminal is closed
+		// An exiting shell sends SIGHUP before the terminal is closed, so the check is repeated every second after a signal.
+		var again <-chan time.Time
 		for !slices.ContainsFunc(terminals, func(f *os.File) bool { return !kit.IsTerminal(f) }) {
 			select {
 			case <-hangups:

@@ -30,7 +30,7 @@ func nextStep(cmd *cobra.Command, err error) string {
 	return cmp.Or(contextStep(cmd, err), credentialStep(value, err), serverCertificateStep(value, err), serverStep(value, err))
 }
 
-// contextStep is for errors about settings that no flag gave.
+// contextStep returns advice for errors about settings that came from a context, a variable or a prompt, and not from a flag.
 func contextStep(cmd *cobra.Command, err error) string {
 	name := cmd.Annotations[kit.UsedContext]
 	dir := cmd.Annotations[kit.UsedLocalDir]
@@ -50,7 +50,7 @@ func contextStep(cmd *cobra.Command, err error) string {
 	return ""
 }
 
-// credentialStep is for errors about the caller's token or certificate.
+// credentialStep returns advice for errors about the caller's token or certificate.
 func credentialStep(value func(flag string) string, err error) string {
 	op, _ := errors.AsType[*net.OpError](err)
 	rejected := client.IsType(err, client.TypeUnauthenticated)
@@ -65,7 +65,8 @@ func credentialStep(value func(flag string) string, err error) string {
 		return fmt.Sprintf("check --token-file %s: the token may be wrong, expired or revoked", token)
 	case rejected && cert == "":
 		return "give an access token with --token-file, or a certificate with --client-cert and --client-key"
-	case rejected, op != nil && op.Op == "remote error" && cert != "": // a TLS alert
+	case rejected, op != nil && op.Op == "remote error" && cert != "":
+		// A "remote error" is a TLS alert from the server.
 		return clientCertificateStep(cert, value("client-key"))
 	case client.IsType(err, client.TypeForbidden):
 		return "use credentials with another role, namespace or project: see keysteward tokens create --help"
@@ -73,7 +74,7 @@ func credentialStep(value func(flag string) string, err error) string {
 	return ""
 }
 
-// serverCertificateStep is for errors about TLS and the server's certificate.
+// serverCertificateStep returns advice for errors about TLS and the server's certificate.
 func serverCertificateStep(value func(flag string) string, err error) string {
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 		return "renew the server's certificate, or correct this machine's clock"

@@ -20,9 +20,9 @@ func EnvName(flag string) string { return kit.EnvName(flag) }
 // is empty. Call it after parsing flags.
 func BindEnv(cmd *cobra.Command) error { return kit.BindEnv(cmd, os.LookupEnv) }
 
-// New returns the keysteward command with all client commands. Version is for `keysteward version`.
-// Flags of commands that main adds are also bound to the environment, unless they have a
-// PersistentPreRunE of their own, which then calls BindEnv.
+// New returns the keysteward command with all client commands. `keysteward version` prints version. The flags of commands
+// that package main adds are also bound to the environment. A command with its own PersistentPreRunE must call BindEnv
+// itself.
 func New(version string) *cobra.Command {
 	return root(&kit.App{
 		Version: version, LookupEnv: os.LookupEnv, Terminal: kit.IsTerminal, Random: rand.Reader, Now: time.Now,
@@ -75,7 +75,7 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 	return root
 }
 
-// addConventions adds what all commands below parent have in common.
+// addConventions adds aliases, --context and shell completion to all commands below parent.
 func addConventions(a *kit.App, parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		addAliases(cmd)
@@ -85,7 +85,7 @@ func addConventions(a *kit.App, parent *cobra.Command) {
 	}
 }
 
-// prepare completes the parsed flags.
+// prepare runs after the flags are parsed. It applies environment variables and the earlier meaning of --context.
 func prepare(a *kit.App, cmd *cobra.Command) error {
 	if err := kit.BindEnv(cmd, a.LookupEnv); err != nil {
 		return err

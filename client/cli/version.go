@@ -15,8 +15,8 @@ func ProgramVersion(stamped string) string {
 	return recordedVersion(info)
 }
 
-// recordedVersion returns the main module's version, as `go install PACKAGE@VERSION` records it; else
-// the commit, with -dirty if files had changed; else "dev".
+// recordedVersion returns the main module's version, which `go install PACKAGE@VERSION` records. Without one it returns
+// the commit, with "-dirty" if files had changed. Without a commit it returns "dev".
 func recordedVersion(info *debug.BuildInfo) string {
 	if info == nil {
 		return "dev"

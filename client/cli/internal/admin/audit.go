@@ -21,10 +21,11 @@ import (
 type auditListFlags struct {
 	kit.Listing
 
-	filter    client.AuditFilter
-	from      int64
-	last      int
-	continued bool // --watch has printed the records before from
+	filter client.AuditFilter
+	from   int64
+	last   int
+	// continued is set once --watch has printed the records whose sequence numbers are below the field from.
+	continued bool
 }
 
 func AuditCommand(a *kit.App) *cobra.Command {
@@ -89,7 +90,7 @@ func auditTable(g *kit.Grid, all AuditListing) {
 	g.Note("%s; the cluster keeps %d to %d", format.Plural(len(all.Records), "record"), all.Anchor.Seq+1, all.Head.Seq)
 }
 
-// detailText is a record's detail. Records of refusals have a code with arguments.
+// detailText returns the detail of a record. A refusal is recorded as a code with arguments, which is translated to a sentence.
 func detailText(r wire.AuditRecord) string {
 	if r.Outcome == audit.OutcomeDone {
 		return r.Detail

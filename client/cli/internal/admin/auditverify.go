@@ -85,7 +85,8 @@ func (f *auditVerifyFlags) run(ctx context.Context, cmd *cobra.Command, c *clien
 	return errors.Join(err, f.Print(cmd.OutOrStdout(), report, func(g *kit.Grid) { auditVerifyTable(g, report, err == nil) }))
 }
 
-// verify reads the cluster's newest record before the files: they should contain all records up to it.
+// verify checks the audit files, the cluster's records, or both. It reads the cluster's newest record before the files,
+// so that the files can be expected to contain every record up to that one.
 func (f *auditVerifyFlags) verify(ctx context.Context, c *client.Client, noted []audit.Head) (*auditverify.Report, error) {
 	if len(f.files) == 0 && (f.allowGaps || f.maxLag > 0) || c == nil && f.maxLag > 0 {
 		return nil, kit.Usagef("--allow-gaps needs --file, --max-lag needs --file and --server")
@@ -121,7 +122,7 @@ func (f *auditVerifyFlags) read(noted []audit.Head) (*auditverify.Shipped, error
 	return auditverify.ReadFiles(files, noted)
 }
 
-// auditVerifyTable prints the head, which users save, only after a successful verification.
+// auditVerifyTable prints the report. Users save the head for later runs, so it is printed only if the verification succeeded.
 func auditVerifyTable(g *kit.Grid, r *auditverify.Report, good bool) {
 	for _, gap := range r.Gaps {
 		g.Note("gap: the files lack records %d to %d: %s", gap.First, gap.Last, gap.Reason)

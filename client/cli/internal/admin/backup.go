@@ -54,7 +54,7 @@ places. Names, counts and public keys are readable in the file.
 }
 
 func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
-	// KEYSTEWARD_OUTPUT is for lists, too.
+	// --output names a file here, but a format in list commands. KEYSTEWARD_OUTPUT may have been set for those commands.
 	isFormat := slices.Contains(kit.Outputs, f.out) ||
 		!kit.OnCommandLine(cmd, "output") && (f.out == kit.OutputWide || f.out == kit.OutputName)
 	if isFormat && !cmd.Flags().Changed("out") {
@@ -91,11 +91,12 @@ func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 
 var ErrInterrupted = errors.New("download interrupted, and standard output cannot be rewound: repeat it")
 
-// toPipe verifies a backup while writing it.
+// toPipe downloads a backup to out, and verifies it while it is written.
 func (f *backupFlags) toPipe(ctx context.Context, out io.Writer, m *kit.Meter, c *client.Client) error {
 	in, check := io.Pipe()
 	checked := make(chan error, 1)
-	go func() { // ended by the pipe, and waited for below
+	// This goroutine ends when the pipe is closed. The function waits for its result below.
+	go func() {
 		_, _, err := backup.Verify(in, nil)
 		_ = in.CloseWithError(err)
 		checked <- err
@@ -136,7 +137,8 @@ func (p *partial) begin(name string) (err error) {
 		}
 		p.out = name
 	}
-	p.file, err = os.CreateTemp(filepath.Dir(p.out), ".keysteward-backup-*") // of mode 0600
+	// CreateTemp gives the file mode 0600.
+	p.file, err = os.CreateTemp(filepath.Dir(p.out), ".keysteward-backup-*")
 	return err
 }
 
@@ -170,7 +172,7 @@ func (p *partial) abandon() {
 	}
 }
 
-// progress reports the number of bytes at intervals.
+// progress is a writer that reports at intervals how many bytes it has written.
 type progress struct {
 	out      io.Writer
 	meter    *kit.Meter

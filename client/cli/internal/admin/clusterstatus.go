@@ -18,7 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// laggingEntries is more than a busy cluster commits between two reports of a healthy member.
+// laggingEntries is the lag, in log entries, above which a member is shown as lagging. Even a busy cluster commits fewer
+// entries between two reports of a healthy member.
 const laggingEntries = 5000
 
 // diskCheck is the name of a readiness check.
@@ -53,7 +54,7 @@ The lines about single members are their answers to this command.
 type clusterState struct {
 	wire.Cluster
 
-	// Readiness has the members that answered, by ID.
+	// Readiness contains the answers of the members that this command could reach, by member ID.
 	Readiness map[string]wire.Readiness `json:"readiness,omitempty"`
 }
 
@@ -68,8 +69,8 @@ func (l *listing) clusterStatus(ctx context.Context, cmd *cobra.Command, c *clie
 
 var errNoLeader = errors.New("the cluster has no leader: see \"No leader\" in the runbook")
 
-// check returns why the cluster accepts no changes. Members that only this command cannot reach do not
-// count: it may run behind a port-forward.
+// check returns an error if the cluster has no leader or no quorum. A member that only this command cannot reach counts
+// as available, because the command may run behind a port-forward.
 func (s clusterState) check() error {
 	if s.Leader == "" {
 		return errNoLeader
@@ -120,7 +121,7 @@ func (s clusterState) summary(g *kit.Grid) {
 	if s.ClusterID != "" {
 		name = "cluster " + s.ClusterID
 	}
-	// Only the leader knows a lag, and which members are reachable.
+	// Only the leader knows the lag of the members, and which of them are reachable.
 	fromLeader := slices.ContainsFunc(s.Nodes, func(n wire.Node) bool { return n.Lag >= 0 })
 	switch voters, _ := s.voters(); {
 	case s.Leader == "":
@@ -150,7 +151,7 @@ func (s clusterState) role(node wire.Node) string {
 	}
 }
 
-// state combines the leader's report with the member's own answer. It has no spaces.
+// state returns the STATE column of a member, from the leader's report and the member's own answer. The text has no spaces.
 func (s clusterState) state(node wire.Node) string {
 	own, answered := s.Readiness[node.ID]
 	failed := map[string]string{}
@@ -168,7 +169,8 @@ func (s clusterState) state(node wire.Node) string {
 	add("unreachable", node.Silent)
 	add("no-answer", !answered && !node.Silent && node.Lag < 0 && node.AgeMs == 0)
 	add(NodeSealed, node.Sealed || failed[NodeUnsealed] != "")
-	add("disk-full", node.LowDisk || strings.Contains(failed[diskCheck], "nearly full")) // the check also fails for a lost folder
+	// The disk check also fails if the data folder is lost, so its detail is needed to recognize a full disk.
+	add("disk-full", node.LowDisk || strings.Contains(failed[diskCheck], "nearly full"))
 	add("lagging", node.Lag > laggingEntries)
 	add("not-ready", answered && !own.Ready && len(states) == 0)
 	return strings.Join(states, ",")

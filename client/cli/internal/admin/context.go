@@ -92,7 +92,7 @@ func currentContextCommand(a *kit.App) *cobra.Command {
 	}
 }
 
-// warnOfVariables keeps users from changing another cluster than they think.
+// warnOfVariables warns if environment variables override the current context. Users could otherwise change the wrong cluster.
 func warnOfVariables(a *kit.App, cmd *cobra.Command) {
 	var set []string
 	for _, name := range []string{

@@ -57,7 +57,8 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 		session, err := c.Session(ctx)
 		who := fmt.Sprintf(" as %s (%s)", session.Name, session.Role)
-		if client.IsType(err, client.TypeNotFound) { // an older server
+		if client.IsType(err, client.TypeNotFound) {
+			// Older servers have no endpoint for sessions, so another request checks the credentials.
 			who = ""
 			_, err = c.Cluster(ctx)
 		}
@@ -73,7 +74,8 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 	})(cmd, args)
 }
 
-// target returns the context's name, and sets the servers. It fails before a token is asked for.
+// target returns the name of the context to save, and sets f.Servers. It runs first, so that errors appear before the
+// token prompt.
 func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string, error) {
 	switch {
 	case strings.HasPrefix(name, "kst_"):

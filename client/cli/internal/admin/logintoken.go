@@ -18,10 +18,10 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// maxTokenInput is in bytes, as for token files.
+// maxTokenInput limits a token on standard input, in bytes. Token files have the same limit.
 const maxTokenInput = 64 << 10
 
-// readToken sets the token to store, unless the credentials are in files that can be read again.
+// readToken reads the token that login stores. It reads none if the credentials are in files that later commands can read again.
 func (f *loginFlags) readToken(cmd *cobra.Command, a *kit.App) (err error) {
 	if info, missing := os.Stat(f.TokenFile); missing == nil && (!info.Mode().IsRegular() || f.TokenFile == os.Stdin.Name()) {
 		f.Token, err = client.ReadToken(f.TokenFile)
@@ -57,7 +57,8 @@ func askHidden(ctx context.Context, in *os.File, out io.Writer, prompt string) (
 	}
 	restore := func() { _ = term.Restore(int(in.Fd()), state) }
 	defer restore()
-	defer context.AfterFunc(ctx, restore)() // a second signal ends the process
+	// The terminal is restored as soon as the first signal arrives, because a second signal ends the process without cleanup.
+	defer context.AfterFunc(ctx, restore)()
 	line, err := term.NewTerminal(struct {
 		io.Reader
 		io.Writer

@@ -27,7 +27,7 @@ func (f *memberFlags) done(cmd *cobra.Command, format string, args ...any) {
 	}
 }
 
-// joinTimeout includes the transfer of the whole state.
+// joinTimeout is long enough to send the whole cluster state to the new member.
 const joinTimeout = 10 * time.Minute
 
 func joinCommand(a *kit.App) *cobra.Command {

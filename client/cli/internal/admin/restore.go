@@ -28,7 +28,8 @@ func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *clie
 	}
 	return l.Print(cmd.OutOrStdout(), r, func(g *kit.Grid) {
 		restoreNotes(g, r)
-		if r.Open && len(r.Missing) == 0 { // the cluster's status lacks the beacon node's check
+		if r.Open && len(r.Missing) == 0 {
+			// Only this command prints the advice: the answer that "cluster status" gets lacks the check by the beacon node.
 			g.Note("ready to confirm: stop every validator with a key of this cluster, except in the pods that keysteward assignments lists, " +
 				"then run keysteward restore confirm --validators-stopped")
 		}

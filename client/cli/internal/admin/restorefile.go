@@ -63,7 +63,7 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	if !f.yes && !a.Terminal(cmd.ErrOrStderr()) {
 		return kit.Usagef("cannot ask for confirmation without a terminal: repeat with --yes")
 	}
-	m, size, err := f.look(path)
+	m, size, err := f.verifyFile(path)
 	if err != nil {
 		return err
 	}
@@ -105,8 +105,8 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 
 const timeForm = "2006-01-02 15:04:05Z"
 
-// look verifies the file before it is sent.
-func (f *restoreFlags) look(path string) (m backup.Manifest, size int64, err error) {
+// verifyFile checks the backup file before it is sent, and returns its manifest and size.
+func (f *restoreFlags) verifyFile(path string) (m backup.Manifest, size int64, err error) {
 	in, err := os.Open(path)
 	if err != nil {
 		return m, 0, err

@@ -48,13 +48,13 @@ type SealState struct {
 
 type sealNode struct {
 	Node string `json:"node"`
-	// State is unknown if the node is unreachable.
+	// State is NodeUnsealed or NodeSealed, or NodeUnknown if the node is unreachable.
 	State  string              `json:"state"`
 	Reason string              `json:"reason,omitempty"`
 	Keys   []wire.SealVerified `json:"keys,omitempty"`
 }
 
-// States of a node.
+// These are the states of a node in the output of the seal commands.
 const (
 	NodeUnsealed = "unsealed"
 	NodeSealed   = "sealed"
@@ -73,7 +73,7 @@ func sealNodeOf(n client.NodeSeal, unsealed bool, reason string) sealNode {
 	return one
 }
 
-// answered returns all errors if no node answered.
+// answered returns nil if at least one node answered, and otherwise the errors of all nodes.
 func answered(nodes []client.NodeSeal) error {
 	var failures []error
 	for _, n := range nodes {

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// backupListTimeout keeps a destination that hangs from delaying seal remove.
+// backupListTimeout limits the listing of backups, so that an unresponsive backup destination cannot block "seal remove".
 const backupListTimeout = 30 * time.Second
 
 // removedKeyNotes says which backups cannot be restored without a removed key-encryption key.

@@ -22,8 +22,9 @@ const recentEvents = 5
 type statusFlags struct {
 	kit.Listing
 
-	mu     sync.Mutex
-	events []wire.Event // newest first
+	mu sync.Mutex
+	// events contains the most recent events, newest first.
+	events []wire.Event
 }
 
 func StatusCommand(a *kit.App) *cobra.Command {

@@ -18,7 +18,8 @@ func countsText(n wire.DutyCounts) string {
 	return text
 }
 
-// chainDuties shows the pods that missed something, or all with --output wide.
+// chainDuties prints how the validators performed their duties on the chain. It lists the pods that missed a duty, or all
+// pods with --output wide.
 func (v *statusView) chainDuties() {
 	d := v.ChainDuties
 	if len(d.Hours) > 0 {
@@ -50,7 +51,7 @@ func (v *statusView) chainDuties() {
 	someOf(v, "Upcoming", d.Upcoming, proposal("proposes in"))
 }
 
-// someOf prints the first elements of a list.
+// someOf prints the first itemsPerCode elements of a list, or all of them with --output wide.
 func someOf[T any](v *statusView, label string, list []T, text func(T) string) {
 	for i, element := range list {
 		if i == itemsPerCode && !v.all {

@@ -89,7 +89,8 @@ func (v *statusView) keys() {
 	assigned := "none assigned"
 	waiting := ""
 	for _, p := range k.Pools {
-		k.Pods -= len(p.Pods) // those of shared pools hold no keys
+		// The pods of shared pools hold no keys, so they are not counted as holders.
+		k.Pods -= len(p.Pods)
 	}
 	if k.Counts[string(wire.KeyStateShared)] > 0 {
 		assigned = ""

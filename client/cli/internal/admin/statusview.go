@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// Parameters of the escape sequence for colors. Color only repeats what the text says.
+// These are the parameters of the ANSI escape sequences for colors. A color never carries information that the text lacks.
 const (
 	styleNone    = ""
 	styleBold    = "1"
@@ -22,17 +22,20 @@ const (
 	styleCommand = "36"
 )
 
-// itemsPerCode keeps many similar items from hiding the others.
+// itemsPerCode is the number of attention items that are shown for each code, so that many similar items do not hide the others.
 const itemsPerCode = 3
 
 // statusView draws an overview.
 type statusView struct {
 	wire.Overview
 
-	events   []wire.Event
-	source   string // context or server
-	flags    string // that suggested commands need to reach the same cluster
-	localDir string // of a development cluster
+	events []wire.Event
+	// source names the context or the server that was asked.
+	source string
+	// flags is appended to suggested commands, so that they reach the same cluster.
+	flags string
+	// localDir is the folder of a development cluster. It is empty for other clusters.
+	localDir string
 	program  string
 	width    int
 	color    bool
@@ -79,7 +82,7 @@ func (v *statusView) paragraph(label, style, text string) {
 	fmt.Fprintln(&v.text, v.paint(styleBold, label)+strings.Join(lines, "\n"+kit.Padded("", len(label))))
 }
 
-// command prints one line however long, so that it can be pasted.
+// command prints a suggested command. The line is never wrapped, so that it can be pasted.
 func (v *statusView) command(label, command string) {
 	if strings.HasPrefix(command, kit.CommandName+" ") {
 		command += v.flags
@@ -96,7 +99,7 @@ func (v *statusView) headline() {
 	case 0:
 		style = styleGood
 		verdict = "Healthy: nothing needs attention"
-		// Servers report a failure only once it has lasted some seconds.
+		// Servers report a failure only after it has lasted some seconds. Until then the cluster must not be called healthy.
 		if v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, outOfSync) {
 			style = styleBold
 			verdict = "Nothing needs attention yet"
@@ -108,7 +111,7 @@ func (v *statusView) headline() {
 	if v.Cluster.Leader != "" {
 		leader = "leader " + v.memberName(v.Cluster.Leader)
 	}
-	// The leader is here too, because many items push the members off the screen.
+	// The headline names the leader, because many attention items can push the list of members off the screen.
 	v.paragraph("", style, verdict+" ("+joined(", ", v.source, strings.TrimPrefix(v.Network, "custom"), leader)+")")
 	const staleAfter = 5 * time.Second
 	if age := time.Duration(v.AgeMs) * time.Millisecond; age > staleAfter {
@@ -147,7 +150,8 @@ func (v *statusView) attention() {
 	}
 }
 
-// remedy is the item's command. On a development chain, there is also one for money.
+// remedy returns the command that resolves an attention item. If a development cluster is low on funds, it returns a
+// command that adds ETH to the funding account.
 func (v *statusView) remedy(item wire.AttentionItem) string {
 	missing, ok := new(big.Float).SetString(kit.InETH(v.Money.MissingWei))
 	if item.Code != "funds-low" || v.localDir == "" || !ok {
@@ -167,7 +171,7 @@ func shellWord(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
-// joined omits empty parts.
+// joined joins the parts that are not empty.
 func joined(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), separator)
 }

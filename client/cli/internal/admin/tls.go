@@ -197,7 +197,7 @@ func tlsShowCommand() *cobra.Command {
 	return cmd
 }
 
-// tlsError makes invalid names usage errors.
+// tlsError turns an error about an invalid name into a usage error.
 func tlsError(err error) error {
 	if errors.Is(err, pki.ErrName) {
 		return kit.UsageError(err)

@@ -98,7 +98,8 @@ func (f *tokensCreateFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 		return err
 	}
 	token := client.NewToken()
-	if f.out != "" { // first, so that the token is not lost
+	// The file is written before the token is registered, so that a failed write cannot lose a valid token.
+	if f.out != "" {
 		if err := kit.CreateFile(f.out, []byte(token+"\n"), 0o600); err != nil {
 			return fmt.Errorf("--out: %w", err)
 		}
@@ -130,14 +131,14 @@ func (f *tokensCreateFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 	return f.Print(cmd.OutOrStdout(), shown, nil)
 }
 
-// CreatedToken is the JSON output of tokens create, the only one with the token itself.
+// CreatedToken is the JSON output of "tokens create". No other JSON output of the token commands contains the token itself.
 type CreatedToken struct {
 	wire.Token
 
 	Secret string `json:"token,omitempty"`
 }
 
-// grant checks the flags before the first request.
+// grant checks the flags and returns the permissions that they describe. It sends no request.
 func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.TokenGrant, error) {
 	grant := client.TokenGrant{Name: name, Role: wire.TokenRole(f.role), Namespaces: f.namespaces, Projects: f.projects, Pools: f.pools}
 	limit := f.limitToCloud

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// cloudName is the flag --cloud of the commands for tokens. The project is empty if it is not given.
+// cloudName is the value of --cloud in the token commands: PROJECT/CLOUD, or only CLOUD, which leaves project empty.
 type cloudName struct{ project, cloud string }
 
 func (n *cloudName) String() string { return strings.TrimPrefix(n.project+"/"+n.cloud, "/") }

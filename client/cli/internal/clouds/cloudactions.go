@@ -88,7 +88,8 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 	})(cmd, args)
 }
 
-// start sends the action. It is no error if the cloud has, or is about to have, the action's result.
+// start sends the action. It succeeds without starting anything if the cloud is already in, or moving to, the state that
+// the action leads to.
 func (f *cloudActionFlags) start(
 	ctx context.Context, c *client.Client, project, cloud string,
 ) (_ wire.LogicalCloudStatus, started bool, _ error) {
@@ -109,7 +110,7 @@ func (f *cloudActionFlags) start(
 	return status, false, refusal
 }
 
-// awaitCloud reports the progress in each cluster until an action is done, then the warnings.
+// awaitCloud prints the progress in each Kubernetes cluster until an action is done. Then it prints the warnings.
 func awaitCloud(
 	ctx context.Context, a *kit.App, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool,
 ) (wire.LogicalCloudStatus, error) {
@@ -129,8 +130,9 @@ func awaitCloud(
 	return status, nil
 }
 
-// isSettled also waits for a cluster that a cloud leaves, unless that has a problem. The cloud's state
-// does not, because the cluster may be lost.
+// isSettled reports whether there is nothing left to wait for. It also waits for the removal of the cloud from a cluster
+// that the cloud no longer references, unless that removal reports a problem. The cloud's state ignores such a cluster,
+// because the cluster may be lost for good.
 func isSettled(s wire.LogicalCloudStatus) bool {
 	if s.State == wire.CloudStateInstantiated {
 		leaving := func(c wire.CloudClusterStatus) bool { return c.Step == wire.CloudStepRemove && c.Reason.Code == "" }
@@ -151,8 +153,9 @@ func firstReason(s wire.LogicalCloudStatus) string {
 
 // clusterProgress prints a line for each change in a cluster.
 type clusterProgress struct {
-	meter   *kit.Meter
-	printed map[string]string // last line by cluster reference
+	meter *kit.Meter
+	// printed contains the last printed line for each cluster reference.
+	printed map[string]string
 }
 
 func (p *clusterProgress) show(s wire.LogicalCloudStatus) {

@@ -129,7 +129,7 @@ func endsRun(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || errors.Is(err, client.ErrUnavailable) || client.IsType(err, client.TypeUnauthenticated)
 }
 
-// applyRun continues with the other documents after one has failed.
+// applyRun is one run of "keysteward apply". If a document fails, the run records the error and continues with the others.
 type applyRun struct {
 	flags  *applyFlags
 	out    io.Writer
@@ -165,7 +165,8 @@ func (r *applyRun) succeeded(plan *cloudfile.Plan, err error) bool {
 	return err == nil
 }
 
-// pruneOthers deletes nothing after a failure: the failed cloud may be the successor of another.
+// pruneOthers deletes the clouds of the same projects that no file names. It deletes nothing after a failure, because the
+// cloud that failed may have been meant to replace one of them.
 func (r *applyRun) pruneOthers(ctx context.Context, cmd *cobra.Command, c *client.Client, clouds []*cloudfile.Cloud) {
 	if !r.flags.all || r.failed != nil {
 		return

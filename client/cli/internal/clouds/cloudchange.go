@@ -11,10 +11,12 @@ import (
 	"github.com/keysteward/keysteward/client/internal/cloudfile"
 )
 
-// cloudChange is what follows a command that changed a logical cloud or one of its parts.
+// cloudChange is the last step of a command that changes a logical cloud or one of its parts: with --update, it applies
+// the change to the Kubernetes clusters.
 type cloudChange struct{ planned, update bool }
 
-// addTo is for commands whose first arguments are project and cloud, if planned.
+// addTo adds --update if planned is true, which means that the change reaches the clusters only through an update. The
+// first two arguments of such a command must be the project and the cloud.
 func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 	f.planned = planned
 	if planned {
@@ -22,7 +24,7 @@ func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 	}
 }
 
-// finish updates the clusters, or says that this is still needed.
+// finish updates the clusters if --update is given. Otherwise it tells the user which changes still need an update.
 func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string, quiet bool) error {
 	if !f.planned || quiet && !f.update {
 		return nil

@@ -45,7 +45,7 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	kit.Complete(cmd, "cluster-role", "view", "edit", "admin")
 }
 
-// repeatedText is a flag that was released as a string, and can now be repeated.
+// repeatedText is a repeatable flag. Its type is reported as "string", because released versions took a single value.
 type repeatedText struct{ values *[]string }
 
 func (r repeatedText) String() string { return strings.Join(*r.values, ",") }
@@ -124,7 +124,7 @@ func quantities(list []string) map[string]string {
 	return all
 }
 
-// replaceLabels keeps pod security, which only --pod-security none removes.
+// replaceLabels returns the given labels together with the old Pod Security labels. Only "--pod-security none" removes those.
 func replaceLabels(old, given map[string]string) map[string]string {
 	labels := map[string]string{}
 	maps.Copy(labels, old)

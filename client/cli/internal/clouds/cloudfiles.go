@@ -48,8 +48,8 @@ func readCloudFiles(cmd *cobra.Command, paths []string) (*cloudfile.Documents, e
 	return all, nil
 }
 
-// cloudFileNames replaces folders by their files. It includes subfolders, whose clouds would
-// otherwise be pruned, but nothing hidden.
+// cloudFileNames replaces each folder in paths by the files in it, except hidden ones. It includes subfolders, because
+// their clouds would otherwise be pruned.
 func cloudFileNames(paths []string) (names []string, err error) {
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() {
@@ -68,7 +68,8 @@ func cloudFileNames(paths []string) (names []string, err error) {
 	return names, nil
 }
 
-// filesBelow follows symbolic links. The system ends a loop of them with an error.
+// filesBelow returns the YAML and JSON files in a folder and its subfolders. It follows symbolic links; if they form a
+// loop, the operating system returns an error.
 func filesBelow(folder string) (names []string, err error) {
 	entries, err := os.ReadDir(folder)
 	for _, entry := range entries {

@@ -40,7 +40,8 @@ but the cluster stays registered and the exit code is 0.
 type registerFlags struct {
 	kit.Listing
 
-	replace                           bool // the command is update
+	// replace is true for the command "update", and false for "register".
+	replace                           bool
 	description                       metadataFlags
 	kubeconfig, context, userEndpoint string
 	createAccount, noCheck            bool
@@ -85,7 +86,8 @@ func (f *registerFlags) read() (flat []byte, cluster kubeconfig.Cluster, err err
 		path = os.Stdin.Name()
 	}
 	if _, err := os.Stat(path); err != nil {
-		if len(filepath.SplitList(path)) > 1 { // or a kubeconfig itself, which must not be printed
+		// The value looks like a list of files. It could also be the text of a kubeconfig, so the error must not show it.
+		if len(filepath.SplitList(path)) > 1 {
 			return nil, cluster, errors.New("--kubeconfig: expected the name of one file; join several with kubectl config view --raw --minify " +
 				"--flatten")
 		}
@@ -155,7 +157,7 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	return err
 }
 
-// prepare finds an earlier registration, or makes sure that the provider exists.
+// prepare returns the metadata of the cluster if it is already registered. Otherwise it creates the provider if that is missing.
 func (f *registerFlags) prepare(
 	ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, server string,
 ) (_ wire.ObjectMetadata, exists bool, _ error) {
@@ -180,7 +182,7 @@ func (f *registerFlags) prepare(
 	return wire.ObjectMetadata{Name: args[1]}, false, err
 }
 
-// test prints problems even with --quiet.
+// test asks the leader to check the registered cluster. It prints problems even with --quiet.
 func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters client.KubernetesClusters, args []string) {
 	again := "keysteward clouds clusters check " + strings.Join(args, " ")
 	result, err := clusters.Check(ctx, args[1])

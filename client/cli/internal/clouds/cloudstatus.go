@@ -56,7 +56,7 @@ func (f *cloudStatusFlags) show(cmd *cobra.Command, status wire.LogicalCloudStat
 	return f.Print(cmd.OutOrStdout(), status, func(g *kit.Grid) { cloudStatusTable(g, status, !oneTable) })
 }
 
-// follow prints the status after each change. Interruption is its normal end.
+// follow prints the status after each change. An interruption is the normal way to end it, and is not an error.
 func (f *cloudStatusFlags) follow(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	var last *wire.LogicalCloudStatus
 	var failure error
@@ -102,7 +102,7 @@ func cloudStatusTable(g *kit.Grid, s wire.LogicalCloudStatus, withUsers bool) {
 	}
 }
 
-// cloudUserRows adds a table if the first one does not describe all users.
+// cloudUserRows prints a table of users if the cloud has more than one user, or if a user has a token instead of a certificate.
 func cloudUserRows(g *kit.Grid, s wire.LogicalCloudStatus) {
 	var rows [][]any
 	needed := false
@@ -125,7 +125,7 @@ func cloudUserRows(g *kit.Grid, s wire.LogicalCloudStatus) {
 	}
 }
 
-// clusterWarnings returns what the state of a cloud does not show.
+// clusterWarnings returns warnings about single clusters, such as an unfinished removal, that the cloud's state does not show.
 func clusterWarnings(s wire.LogicalCloudStatus) (lines []string) {
 	for _, cluster := range s.Clusters {
 		prefix := fmt.Sprintf("warning: %s/%s in %s: ", s.Project, s.Cloud, cluster.Reference)
@@ -165,7 +165,7 @@ func printNotes(cmd *cobra.Command, lines ...string) {
 	}
 }
 
-// pointedTo returns the zero value for nil.
+// pointedTo returns the value that pointer points to, or the zero value if pointer is nil.
 func pointedTo[T any](pointer *T) (value T) {
 	if pointer != nil {
 		value = *pointer

@@ -19,7 +19,7 @@ import (
 // specEdit changes one entry of a list in a cloud's spec.
 type specEdit func(s *wire.LogicalCloudSpec, name string) error
 
-// subjectCommands change single users, groups and ClusterRoles; "clouds change" replaces all.
+// subjectCommands returns the commands that add or delete one user, group or ClusterRole. "clouds change" replaces whole lists.
 func subjectCommands(a *kit.App) []*cobra.Command {
 	var grant wire.CloudClusterRole
 	addRole := specCommand(a, "add", "ClusterRole", func(s *wire.LogicalCloudSpec, name string) error {

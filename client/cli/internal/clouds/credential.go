@@ -75,7 +75,7 @@ func (f *credentialFlags) check(cmd *cobra.Command, a *kit.App) error {
 	return nil
 }
 
-// connect ignores the caller's own credentials if the kubeconfig has a token.
+// connect returns a client. If the kubeconfig passes an access token, that token replaces the caller's own credentials.
 func (f *credentialFlags) connect(cmd *cobra.Command, a *kit.App) (*client.Client, error) {
 	token, _ := a.LookupEnv(UserTokenVariable)
 	if token == "" {
@@ -101,7 +101,7 @@ func (f *credentialFlags) run(cmd *cobra.Command, a *kit.App) error {
 	defer cancel()
 	err = f.answer(ctx, cmd, a, c)
 	if token, _ := a.LookupEnv(UserTokenVariable); token != "" && client.IsType(err, client.TypeUnauthenticated) {
-		// Not wrapped: the usual advice about --token-file would be wrong.
+		// The error is not wrapped, because that would add the usual advice about --token-file, which is wrong here.
 		return errors.New("the access token of this kubeconfig has expired or was revoked: ask an operator for a new kubeconfig: " + err.Error())
 	}
 	return err
@@ -113,7 +113,8 @@ func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit
 		For: f.cacheFor, Means: meaning,
 		Warn: func(err error) { log.WarnContext(ctx, "continuing after error", "reason", err.Error()) },
 		Fetch: func(ctx context.Context, wait bool) (credential.Credential, error) {
-			f.Muted.Store(!wait) // kubectl's user waits only without a cached certificate
+			// Retries are printed only if there is no cached certificate, because only then does the user of kubectl wait for them.
+			f.Muted.Store(!wait)
 			return f.fetch(ctx, c, wait)
 		},
 		Current: func(ctx context.Context, kept credential.Credential) (bool, error) {
@@ -153,20 +154,21 @@ func (f *credentialFlags) options() client.KubeconfigOptions {
 	return client.KubeconfigOptions{Project: f.project, Cloud: f.cloud, Reference: f.reference, User: f.user, Hold: -1}
 }
 
-// current reports whether a certificate is the cluster's newest one. A token is always replaced,
-// because only Kubernetes knows whether its service account still exists.
+// current reports whether the cached certificate is still the newest one. A cached token is never current, because only
+// Kubernetes knows whether its service account still exists.
 func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept credential.Credential) (bool, error) {
 	if kept.Token != "" {
 		return false, nil
 	}
 	serial, err := c.CertificateSerial(ctx, f.options())
 	if meaning(err) == credential.Gone {
-		return false, nil // this answer has no reason; that to the following request does
+		// This answer does not say why the certificate is unavailable. The request for a new certificate, which follows, does.
+		return false, nil
 	}
 	return serial == kept.Serial, err
 }
 
-// meaning classifies an error for the cached certificate.
+// meaning decides what an error of the server means for the cached certificate.
 func meaning(err error) credential.Meaning {
 	if _, ok := errors.AsType[*client.KubeconfigPendingError](err); ok {
 		return credential.Pending

@@ -94,7 +94,8 @@ func (f *importEMCOFlags) source() (from emco.Source, err error) {
 	if f.emcoToken != "" {
 		from.Token, err = client.ReadToken(f.emcoToken)
 		if err != nil {
-			return from, errors.New("--emco-token-file: " + err.Error()) // wrapped, it would get advice about --token-file
+			// The error is not wrapped, because that would add advice about --token-file, which is a different flag.
+			return from, errors.New("--emco-token-file: " + err.Error())
 		}
 	}
 	if f.emcoCA != "" {
@@ -159,7 +160,8 @@ func (f *importEMCOFlags) report(cmd *cobra.Command, entries []*emco.Entry) (err
 	if f.dryRun {
 		fmt.Fprintln(out, "dry run: nothing was changed")
 	}
-	fmt.Fprint(out, "\n"+EMCOWarning) // also with --quiet: it prevents data loss
+	// The warning is printed even with --quiet, because it prevents data loss.
+	fmt.Fprint(out, "\n"+EMCOWarning)
 	if failed > 0 {
 		return fmt.Errorf("%d of %d objects cannot be imported: correct or create them, then repeat the command", failed, len(entries))
 	}

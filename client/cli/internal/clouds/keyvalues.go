@@ -80,7 +80,7 @@ func (f *keyValuesFields) apply(_ context.Context, cmd *cobra.Command, _ *client
 	return nil
 }
 
-// maxInput is in bytes.
+// maxInput limits the size of an input file, in bytes.
 const maxInput = 1 << 20
 
 // readInput reads a file, or standard input for "-".

@@ -156,9 +156,10 @@ func (f *kubeconfigFlags) deliver(
 	return f.write(cmd, whole)
 }
 
-// tokenExpiry returns the first expiry of a token in a kubeconfig, zero if it has none.
+// tokenExpiry returns the earliest expiry of the tokens in a kubeconfig, or the zero time if there is none.
 func tokenExpiry(text []byte) (first time.Time) {
-	config, _ := kubeconfig.Load(text) // it was checked
+	// The caller has already checked the text, so loading it cannot fail.
+	config, _ := kubeconfig.Load(text)
 	for _, user := range pointedTo(config).AuthInfos {
 		if _, ends := kubeconfig.TokenValidity(user.Token); first.IsZero() || !ends.IsZero() && ends.Before(first) {
 			first = ends
@@ -177,7 +178,8 @@ func (f *kubeconfigFlags) get(
 	w := kit.NewWaiting(cmd.ErrOrStderr(), a.Terminal(cmd.ErrOrStderr()), f.Quiet)
 	defer w.End()
 	if w.Terminal {
-		o.Hold = time.Second // the line is to move
+		// The server must answer every second, so that the elapsed time on the terminal keeps advancing.
+		o.Hold = time.Second
 	}
 	return c.AwaitKubeconfig(ctx, o, func(p wire.PendingKubeconfig) { w.Show(pendingLine(p)) })
 }

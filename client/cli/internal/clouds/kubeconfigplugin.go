@@ -17,15 +17,15 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// A kubeconfig sets these variables for "keysteward credential", so that it works on another
-// machine. Arguments would be visible to other users there.
+// A kubeconfig passes the token and the CA to "keysteward credential" in these variables, so that it also works on
+// another machine. They are not arguments, because other users of that machine could read those.
 const (
 	UserTokenVariable = "KEYSTEWARD_USER_TOKEN"
 	userCAVariable    = "KEYSTEWARD_USER_CA"
 )
 
-// withPlugin delivers a kubeconfig with a token of the role user: a new one, or the caller's if it
-// has that role.
+// withPlugin delivers a kubeconfig that runs "keysteward credential". The kubeconfig gets a new access token with the
+// role user. A caller who has that role cannot create tokens, and gets their own token instead.
 func (f *kubeconfigFlags) withPlugin(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions, deliver func(*kubefile.Plugin) error,
 ) error {
@@ -57,7 +57,8 @@ func (f *kubeconfigFlags) withPlugin(
 	switch {
 	case created.ID == "":
 	case err != nil:
-		_ = c.RevokeCloudToken(ctx, o.Project, o.Cloud, created.ID) // nobody has it
+		// The kubeconfig was not delivered, so nobody has the new token.
+		_ = c.RevokeCloudToken(ctx, o.Project, o.Cloud, created.ID)
 	case !f.Quiet:
 		printNotes(cmd,
 			fmt.Sprintf("token %s gets only the credential of %s; %s. To end it earlier: keysteward tokens revoke %[1]s --cloud %[4]s/%[5]s",
@@ -66,7 +67,7 @@ func (f *kubeconfigFlags) withPlugin(
 	return err
 }
 
-// ownUserToken returns the caller's token if it has the role user, else the refusal.
+// ownUserToken returns the caller's token if it has the role user. Otherwise it returns refusal as the error.
 func (f *kubeconfigFlags) ownUserToken(ctx context.Context, c *client.Client, refusal error) (client.Token, error) {
 	switch caller, err := c.Session(ctx); {
 	case err != nil || caller.Role != string(wire.TokenRoleUser):
@@ -77,7 +78,7 @@ func (f *kubeconfigFlags) ownUserToken(ctx context.Context, c *client.Client, re
 	return f.Token, nil
 }
 
-// onlyCertificates omits a private key that is in the same file.
+// onlyCertificates returns the certificates in a PEM file. It leaves out everything else, such as a private key.
 func onlyCertificates(file string) (string, error) {
 	text, err := textfile.ReadPEM(file)
 	var certificates []byte
@@ -89,7 +90,7 @@ func onlyCertificates(file string) (string, error) {
 	return string(certificates), err
 }
 
-// OwnCommand returns commandName if the PATH leads to this program, else the program's path.
+// OwnCommand returns [kit.CommandName] if that name finds this program in the PATH. Otherwise it returns the program's path.
 func OwnCommand() string {
 	own, err := os.Executable()
 	if err != nil {

@@ -15,24 +15,29 @@ import (
 	"github.com/keysteward/keysteward/client/internal/cloudfile"
 )
 
-// kind describes one kind of objects under /v2, for its commands.
+// kind describes one kind of object in the /v2 API. The commands for that kind are built from it.
 type kind[T any] struct {
-	one      string   // of them, in words
-	parents  []string // what it belongs to, outermost first
-	verb     string   // that makes one: create or add
-	past     string   // of the verb
+	// one is the singular name of the kind, such as "logical cloud".
+	one string
+	// parents names the kinds that contain the object, outermost first.
+	parents []string
+	// verb is the command that creates an object: "create" or "add".
+	verb string
+	// past is the text that reports a successful creation, such as "added".
+	past     string
 	columns  []column[T]
 	examples string
 	metadata func(*T) *wire.ObjectMetadata
 	objects  func(c *client.Client, parents []string) objects[T]
-	planned  bool // changes reach the Kubernetes clusters with "clouds update"
-	// filter adds flags to the list. It may be nil.
+	// planned means that changes reach the Kubernetes clusters only with "clouds update".
+	planned bool
+	// filter adds flags to the list command, and returns the function that applies them. It may be nil.
 	filter func(l *kit.Listing, cmd *cobra.Command) (hides func(T) bool)
 	// document returns what --output yaml prints instead of the object. It may be nil.
 	document func(ctx context.Context, c *client.Client, parents []string, object T) (any, error)
 }
 
-// objects are implemented by the client. Some are also a creator or an updater.
+// objects is the part of the client that serves one kind. Some implementations are also a creator or an updater.
 type objects[T any] interface {
 	List(ctx context.Context) ([]T, error)
 	Get(ctx context.Context, name string) (T, error)
@@ -47,7 +52,7 @@ type updater[T any] interface {
 	Put(ctx context.Context, object T) (T, error)
 }
 
-// column is a column in the table of objects, and a row for a single object.
+// column is one field of an object. It is a column in a list, and a row when a single object is shown.
 type column[T any] struct {
 	title string
 	value func(T) any
@@ -65,15 +70,15 @@ type checker interface {
 	check(cmd *cobra.Command, fresh bool) error
 }
 
-// commands returns the commands to list, show, create, change and delete objects. With returns new
-// fields for each command.
+// commands returns the commands to list, show, create, change and delete objects. The function with must return new
+// fields at each call, because commands cannot share flags.
 func (k kind[T]) commands(a *kit.App, with func() fields[T]) []*cobra.Command {
 	return []*cobra.Command{
 		k.listCommand(a), k.getCommand(a), k.createCommand(a, with()), k.updateCommand(a, "update", with()), k.deleteCommand(a),
 	}
 }
 
-// arguments expects the names of the parents and, with itself, of the object.
+// arguments returns a check that expects the names of the parents, followed by the object's own name if itself is true.
 func (k kind[T]) arguments(itself bool) cobra.PositionalArgs {
 	names := k.parents
 	if itself {
@@ -208,10 +213,11 @@ func (k kind[T]) createCommand(a *kit.App, with fields[T]) *cobra.Command {
 	return cmd
 }
 
-// plannedPart excludes the cloud itself, which is not live when it is created or deleted.
+// plannedPart reports whether the kind is a part of a cloud that needs "clouds update". It is false for the cloud itself,
+// which is in no Kubernetes cluster when it is created or deleted.
 func (k kind[T]) plannedPart() bool { return k.planned && len(k.parents) == len(cloudParents) }
 
-// create succeeds if the object exists with the same content.
+// create creates the object. It also succeeds if the object already exists with the same content.
 func (k kind[T]) create(ctx context.Context, in objects[T], object T) (stored T, past string, err error) {
 	stored, refusal := in.(creator[T]).Create(ctx, object)
 	if !client.IsType(refusal, client.TypeExists) {

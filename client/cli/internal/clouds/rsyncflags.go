@@ -33,7 +33,7 @@ func (f *rsyncFlags) addTo(cmd *cobra.Command) {
 	f.etcdTLS.addTo(cmd, "etcd")
 }
 
-// check also reads the files.
+// check validates the flags, and reads the files that they name.
 func (f *rsyncFlags) check(*cobra.Command, bool) (err error) {
 	c := &f.connection
 	c.TLS, err = f.rsyncTLS.read("rsync")
@@ -72,7 +72,8 @@ func (f *rsyncFlags) apply(_ context.Context, cmd *cobra.Command, _ *client.Clie
 	return nil
 }
 
-// providerObjects keeps create from comparing connections, which would print their secrets.
+// providerObjects reports an existing provider with an error of its own. [kind.create] would otherwise print the
+// differences between the rsync connections, which contain secrets.
 type providerObjects struct {
 	client.Editable[wire.ClusterProvider]
 }
@@ -107,7 +108,7 @@ func (f *connectionTLSFlags) addTo(cmd *cobra.Command, server string) {
 	flags.StringVar(&f.key, server+"-key-file", "", "key of the client certificate for "+server+" (PEM)")
 }
 
-// read returns nil without TLS.
+// read returns the TLS settings for a server, or nil if no TLS flag is given for it.
 func (f *connectionTLSFlags) read(server string) (*wire.ConnectionTLS, error) {
 	if *f == (connectionTLSFlags{}) {
 		return nil, nil

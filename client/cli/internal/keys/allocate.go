@@ -135,7 +135,8 @@ func (f *allocateFlags) plan(cmd *cobra.Command) (plan, error) {
 	if p.kem == 0 {
 		return p, kit.Usagef("--kem %q: choose one of mlkem768x25519, x25519", f.kem)
 	}
-	// The flag shortens a quarantine, so the file must be one that can be imported.
+	// --slashing-protection shortens the quarantine, so it must name a file that can be imported, and not a device such as
+	// /dev/null.
 	if info, err := os.Stat(f.slashingProtection); err == nil && !info.Mode().IsRegular() {
 		return p, kit.Usagef("--slashing-protection %s: not a regular file: name the file that the validator client imports",
 			f.slashingProtection)
@@ -192,10 +193,11 @@ func (f *allocateFlags) fromToken(cmd *cobra.Command) {
 	if f.podUID == "" {
 		f.podUID = pod.UID
 	}
-	_ = cmd.Flags().Set("pod", f.pod) // for requireFlags
+	// Setting the flag makes kit.RequireFlags count it as given.
+	_ = cmd.Flags().Set("pod", f.pod)
 }
 
-// readPassword returns the zero value, which means a random password, without a file.
+// readPassword reads the password from a file. If file is empty, it returns the zero value, which selects a random password.
 func readPassword(file string) (keystore.Password, error) {
 	if file == "" {
 		return keystore.Password{}, nil
@@ -207,8 +209,9 @@ func readPassword(file string) (keystore.Password, error) {
 	return password, nil
 }
 
-// run checks everything possible before the first request. It always sends one: a restarted init
-// container must learn whether its keys still belong to the pod.
+// run allocates keys and writes their keystores. It checks everything that it can before the first request. It sends a
+// request even if all keystores exist, because a restarted init container must learn whether the keys still belong to the
+// pod.
 func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if f.remoteSigner {
 		return f.runRemote(cmd, a)
@@ -244,7 +247,8 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	result, err := p.write(cmd.Context(), a, f.out, set, m)
-	if errors.Is(err, keystore.ErrOtherKeys) { // lost during the request
+	if errors.Is(err, keystore.ErrOtherKeys) {
+		// The folder has keys that are not in the answer, so the pod lost them during the request.
 		return f.mustNotSign(err)
 	}
 	if err == nil && f.importsIntoPrysm() {
@@ -266,7 +270,7 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	return nil
 }
 
-// ask claims the folder and requests keys. It removes the claim if nothing was requested.
+// ask claims the folder and requests keys. If the servers refuse the request, it removes the claim again.
 func (f *allocateFlags) ask(
 	ctx context.Context, c *client.Client, has []validator.PublicKey, kem wire.RecipientKem, m *kit.Meter,
 ) (*client.KeySet, error) {
@@ -303,7 +307,8 @@ func (f *allocateFlags) options(folder *Claimed, m *kit.Meter) client.AllocateOp
 		Pool: f.pool, Shrink: f.shrink,
 	}
 	if m.Terminal {
-		o.Hold = time.Second // a bar is to move
+		// The server must answer every second, so that the progress bar keeps moving.
+		o.Hold = time.Second
 	}
 	return o
 }
@@ -321,7 +326,7 @@ func (f *allocateFlags) progress(m *kit.Meter) func(client.Progress) {
 	}
 }
 
-// protect writes low watermarks before the first keystore.
+// protect writes the low watermarks to the file of --slashing-protection. It must run before the first keystore is written.
 func (f *allocateFlags) protect(a *kit.App, held wire.Allocation) error {
 	if f.slashingProtection == "" {
 		return nil
@@ -367,14 +372,14 @@ func (f *allocateFlags) writeProposer(w io.Writer, held wire.Allocation) error {
 	return err
 }
 
-// mustNotSign adds what to do about keys that the pod lost. With another folder, a validator would
-// continue to sign with them.
+// mustNotSign adds instructions to an error about keys that the pod has lost. Choosing another folder is not enough,
+// because the validator that uses this folder would continue to sign with the lost keys.
 func (f *allocateFlags) mustNotSign(err error) error {
 	return fmt.Errorf("%w: another pod may hold the keys in %s, so they must NOT sign any more: "+
 		"stop the validator that uses this folder, move the folder away, then repeat the command", err, f.out)
 }
 
-// reportKeptSettings reports flags that existing keystores ignore.
+// reportKeptSettings tells the user if existing keystores have another key derivation or password than the flags ask for.
 func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p plan, podUID string, m *kit.Meter) {
 	if !cmd.Flags().Changed("kdf") {
 		p.kdf = ""

@@ -19,8 +19,8 @@ import (
 // defaultSignerURL is where keysteward signer-proxy listens.
 const defaultSignerURL = "http://" + defaultSignerListen
 
-// runRemote assigns keys that stay with the remote signer. It checks everything possible before
-// the first request, which decides that the pod cannot have keystores.
+// runRemote allocates keys that stay with the remote signer. It checks everything that it can before the first request,
+// because after that request the pod can no longer get keystores.
 func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 	if err := f.checkRemote(cmd); err != nil {
 		return err
@@ -69,11 +69,12 @@ func (f *allocateFlags) checkRemote(cmd *cobra.Command) error {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return kit.Usagef("--signer-url %q: expected http://HOST:PORT or https://HOST:PORT", f.signerURL)
 	}
-	f.signerURL = strings.TrimSuffix(f.signerURL, "/") // Prysm appends a path with a slash
+	// Prysm appends a path that begins with a slash.
+	f.signerURL = strings.TrimSuffix(f.signerURL, "/")
 	return nil
 }
 
-// askRemote claims the folder and requests keys. It removes the claim if nothing was requested.
+// askRemote claims the folder and requests keys. If the servers refuse the request, it removes the claim again.
 func (f *allocateFlags) askRemote(ctx context.Context, c *client.Client, m *kit.Meter) (*wire.Allocation, error) {
 	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
 	if err != nil {

@@ -17,7 +17,8 @@ func KeyCandidates(ctx context.Context, c *client.Client, l kit.CommandLine) (ki
 		return nil, nil
 	}
 	keys, more, err := keysWithPrefix(ctx, c, digits)
-	if more { // the shell would insert the digits that only these keys share
+	if more {
+		// With an incomplete list, the shell would insert digits that the listed keys share but other matching keys lack.
 		return nil, errors.New("too many keys: type 0x and more digits")
 	}
 	return kit.CandidatesOf(keys, func(k wire.Key) (string, string) { return k.Pubkey, string(k.State) + " " + holder(k) }), err

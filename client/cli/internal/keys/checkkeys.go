@@ -68,12 +68,13 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 	for f.every > 0 {
 		select {
 		case <-cmd.Context().Done():
-			return nil // interrupted
+			// An interruption is the normal way to end --every.
+			return nil
 		case <-time.After(f.every):
 		}
 		now, err := f.open(cmd.Context(), dir, io.Discard)
 		if cmd.Context().Err() != nil {
-			return nil // interrupted
+			return nil
 		}
 		if err != nil {
 			return err
@@ -113,7 +114,8 @@ func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) (
 	return keys, nil
 }
 
-// rows returns what an import into an empty cluster would report, except that shares are opened.
+// rows returns the rows that an import into an empty cluster would report. Unlike an import, it also decrypts the key
+// shares of distributed validators.
 func (f *checkFlags) rows(ctx context.Context, dir string, warnings io.Writer) ([]importRow, error) {
 	files, err := keystore.Find(ctx, dir, nil)
 	if err != nil {

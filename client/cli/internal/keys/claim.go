@@ -17,20 +17,21 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// ClaimFile has the claim. keystore.PodUIDFile is a copy of its first line for scripts; released versions kept the
-// whole claim there. Package keystore knows both files by the beginning of their names.
+// ClaimFile is the name of the file that records which pod owns a folder. The file keystore.PodUIDFile repeats its first
+// line, the pod UID, for scripts; released versions kept the whole claim in that file. Package keystore recognizes both
+// files by the common beginning of their names.
 const ClaimFile = keystore.PodUIDFile + ".claim"
 
-// claim is the content of claimFile: lines with the pod UID, namespace/pod and, after the
-// first answer, the cluster and its highest fencing token. Later runs reject answers of another
-// cluster, or with a lower token: the server may have an outdated state.
+// claim is the content of ClaimFile. The first line is the pod UID, and the second is namespace/pod. After the first
+// answer, a third line has the cluster ID and the highest fencing token. Later runs reject an answer from another cluster
+// or with a lower token, because that server may have an outdated state.
 type claim struct {
 	podUID, pod string
 	cluster     string
 	fence       int64
 }
 
-// exportOwner is in place of the pod in the folder of an export, whose ID is then the UID.
+// exportOwner replaces namespace/pod in the claim of an export's folder. The ID of the export then replaces the pod UID.
 const exportOwner = "a key export"
 
 func (c claim) owner() string {
@@ -50,19 +51,27 @@ func (c claim) text() string {
 
 // Claimed is a folder with a claim.
 type Claimed struct {
-	PodUID  string // to ask with
-	Cluster string // which answered before; empty if none did
-	Fence   int64  // highest that it gave
+	// PodUID is the UID to send in requests.
+	PodUID string
+	// Cluster is the ID of the cluster that answered an earlier run. It is empty if none did.
+	Cluster string
+	// Fence is the highest fencing token that this cluster has returned.
+	Fence int64
 
-	dir    string
-	made   []string // folders made for it, outermost first
-	before *claim   // what stood there; nil if nothing
-	now    *claim   // what this run wrote; nil if it wrote nothing
+	dir string
+	// made lists the folders that this run created, outermost first.
+	made []string
+	// before is the claim that this run found, or nil if there was none.
+	before *claim
+	// now is the claim that this run wrote, or nil if it wrote none.
+	now *claim
 }
 
-// ClaimFolder stores the pod UID before the first request. If it were lost, the next run would count
-// as another pod, and wait forever for keys that the first one holds. The folder of another pod is
-// rejected. A given UID replaces the stored one, because a replaced pod gets its volume back.
+// ClaimFolder records in dir that the folder belongs to a pod, and rejects the folder of another pod.
+//
+// It must run before the first request, because it stores the pod UID. If the UID were lost, the next run would count as
+// another pod, and would wait forever for the keys that the first run holds. A given UID replaces the stored one, because
+// a pod that Kubernetes has replaced gets the same volume.
 func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 	made, err := atomicfile.MakeFolder(dir)
 	if err != nil {
@@ -97,7 +106,8 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 		if text, _ := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile)); string(text) == kept.podUID+"\n" {
 			return c, nil
 		}
-		// The claim is new, or in the file of a released version.
+		// Either the claim is new, or a released version stored it in PodUIDFile. In both cases, write the two files of the
+		// current format.
 		_, err = kept.writeFirst(dir)
 		if err == nil {
 			err = replaceIn(dir, keystore.PodUIDFile, kept.podUID+"\n")
@@ -121,7 +131,8 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 func (c *Claimed) answered(cluster string, fence int64) error {
 	kept, err := readClaim(c.dir)
 	if err != nil || kept == nil || kept.podUID != c.PodUID || kept.cluster == cluster && kept.fence >= fence {
-		return err // nothing to write, or another run's by now
+		// Unless reading failed, the claim is up to date, or another run has replaced or removed it.
+		return err
 	}
 	kept.cluster = cluster
 	kept.fence = fence
@@ -131,13 +142,14 @@ func (c *Claimed) answered(cluster string, fence int64) error {
 	return nil
 }
 
-// Undo removes the claim of this run if nothing was requested. Errors do no harm.
+// Undo removes the claim that this run wrote, and the folders that it created. Call it only if the request had no effect.
+// It ignores errors, because a remaining claim does no harm.
 func (c *Claimed) Undo() {
 	if c.now != nil {
-		stands, err := readClaim(c.dir)
+		stored, err := readClaim(c.dir)
 		switch {
-		case err != nil || stands == nil || *stands != *c.now:
-			// another run's by now
+		case err != nil || stored == nil || *stored != *c.now:
+			// The claim is unreadable, or another run has changed it, so it is left alone.
 		case c.before != nil:
 			_ = c.before.replace(c.dir)
 		default:
@@ -146,13 +158,15 @@ func (c *Claimed) Undo() {
 		}
 	}
 	for _, folder := range slices.Backward(c.made) {
-		_ = os.Remove(folder) // only if it is empty
+		// Remove fails for a folder that is not empty, which is intended.
+		_ = os.Remove(folder)
 	}
 }
 
-// readClaim returns nil if there is no claim.
+// readClaim returns the claim in dir, or nil if there is none.
 func readClaim(dir string) (*claim, error) {
-	// The UID is read first: another run writes it after its claim.
+	// A concurrent run writes ClaimFile before PodUIDFile. Reading them in the opposite order ensures that a new PodUIDFile,
+	// which has only one line, is never mistaken for the whole claim of a released version.
 	name := filepath.Join(dir, keystore.PodUIDFile)
 	raw, err := os.ReadFile(name)
 	if whole, other := os.ReadFile(filepath.Join(dir, ClaimFile)); !errors.Is(other, os.ErrNotExist) {
@@ -189,7 +203,7 @@ func parseClaim(text string) (claim, bool) {
 	return c, err == nil && n >= 0 && cluster != ""
 }
 
-// writeFirst writes the claim unless another run did, and returns the one in the file.
+// writeFirst writes the claim unless the folder already has one. It returns the claim that is in the file afterwards.
 func (c claim) writeFirst(dir string) (*claim, error) {
 	temporary, err := writeTemporary(dir, c.text())
 	if err != nil {
@@ -200,7 +214,8 @@ func (c claim) writeFirst(dir string) (*claim, error) {
 	if errors.Is(err, os.ErrExist) {
 		return readClaim(dir)
 	}
-	if err != nil { // a file system without hard links
+	if err != nil {
+		// The file system may not support hard links.
 		err = os.Rename(temporary, filepath.Join(dir, ClaimFile))
 	}
 	if err != nil {
@@ -230,7 +245,8 @@ func replaceIn(dir, name, text string) error {
 
 // writeTemporary writes a temporary file, which package keystore recognizes by its name.
 func writeTemporary(dir, text string) (string, error) {
-	f, err := os.CreateTemp(dir, keystore.PodUIDFile+".tmp-*") // of mode 0600
+	// CreateTemp gives the file mode 0600.
+	f, err := os.CreateTemp(dir, keystore.PodUIDFile+".tmp-*")
 	if err != nil {
 		return "", err
 	}

@@ -24,8 +24,8 @@ type confirmStoppedFlags struct {
 	withoutChainCheck       bool
 }
 
-// atOnce is the number of parallel requests; the leader logs them together.
-const atOnce = 16
+// parallelRequests is the number of confirmations that are sent at once. The leader can write them to its log together.
+const parallelRequests = 16
 
 func confirmStoppedCommand(a *kit.App) *cobra.Command {
 	f := &confirmStoppedFlags{}
@@ -99,8 +99,8 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	return nil
 }
 
-// means reports whether --all-imported or --all-adopted includes a key.
-func (f *confirmStoppedFlags) means(key wire.Key) bool {
+// selects reports whether --all-imported or --all-adopted includes a key.
+func (f *confirmStoppedFlags) selects(key wire.Key) bool {
 	return key.Holder.Pod == "" && (f.allImported && (key.Imported || key.Returned) || f.allAdopted && isAdopted(key))
 }
 
@@ -112,7 +112,7 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 			if err != nil {
 				return nil, err
 			}
-			if f.means(key) {
+			if f.selects(key) {
 				keys = append(keys, key)
 			}
 		}
@@ -138,12 +138,12 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 	return keys, nil
 }
 
-// confirmAll returns the number of confirmed keys, also with an error.
+// confirmAll confirms the keys in parallel. It returns how many were confirmed, even if it also returns an error.
 func (f *confirmStoppedFlags) confirmAll(ctx context.Context, c *client.Client, keys []wire.Key, progress func(done int)) (int, error) {
 	var mu sync.Mutex
 	done := 0
 	work, ctx := errgroup.WithContext(ctx)
-	work.SetLimit(atOnce)
+	work.SetLimit(parallelRequests)
 	for _, key := range keys {
 		work.Go(func() error {
 			pubkey, err := validator.ParsePublicKey(key.Pubkey)

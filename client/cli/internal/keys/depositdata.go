@@ -31,7 +31,7 @@ type depositDataFlags struct {
 	quiet             bool
 }
 
-// maxDeposits is per file; launchpads accept far fewer.
+// maxDeposits is the maximum number of deposits in one file. Launchpads accept far fewer.
 const maxDeposits = 100_000
 
 func DepositDataCommand(a *kit.App) *cobra.Command {
@@ -97,7 +97,7 @@ func (f *depositDataFlags) run(cmd *cobra.Command, a *kit.App) error {
 	return writeDepositData(cmd, f.outputFile, file.Bytes())
 }
 
-// writeDepositData writes to stdout without a name.
+// writeDepositData writes content to a new file, or to standard output if name is empty.
 func writeDepositData(cmd *cobra.Command, name string, content []byte) (err error) {
 	if name == "" {
 		_, err = cmd.OutOrStdout().Write(content)
@@ -153,14 +153,16 @@ func networkOf(name, forkVersion string) (validator.Network, error) {
 		return network, err
 	case unknown != nil:
 		return validator.Network{Name: name, ForkVersion: version}, nil //nolint:nilerr // a custom network
-	case version != network.ForkVersion: // a deposit with the wrong one is lost
+	case version != network.ForkVersion:
+		// A deposit that is signed with the wrong fork version is lost.
 		return network, kit.Usagef("--fork-version %s: %s has 0x%x: omit it, or give --network custom",
 			forkVersion, network.Name, network.ForkVersion)
 	}
 	return network, nil
 }
 
-// credentials also returns a sample for checking the amount.
+// credentials returns the function that gives each key its withdrawal credentials. It also returns sample credentials of
+// the same type, because the allowed amount depends on the type.
 func (f *depositDataFlags) credentials(network validator.Network) (credentialsOf, validator.Credentials, error) {
 	var sample validator.Credentials
 	switch {
@@ -194,7 +196,7 @@ func blsCredentials(seed *validator.Seed, index uint64) (validator.Credentials, 
 	return validator.BLSCredentials(key.PublicKey()), nil
 }
 
-// deposits signs in parallel and keeps the order of indexes.
+// deposits signs the deposits in parallel, and returns them in the order of their key indexes.
 func (f *depositDataFlags) deposits(
 	ctx context.Context, seed *validator.Seed, network validator.Network, credentials credentialsOf, m *kit.Meter,
 ) ([]validator.DepositData, error) {

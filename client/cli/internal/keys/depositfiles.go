@@ -17,8 +17,9 @@ import (
 
 // depositFiles says where deposit data goes: to standard output, to one file, or to numbered files.
 type depositFiles struct {
-	out     string
-	perFile int // 0 is no limit.
+	out string
+	// perFile is the maximum number of keys in one file. 0 means no limit.
+	perFile int
 }
 
 func (d *depositFiles) addPerFileFlag(cmd *cobra.Command) {
@@ -67,7 +68,7 @@ func (d *depositFiles) describe(keys int) string {
 	return fmt.Sprintf("%d files, %s to %s", len(names), names[0], names[len(names)-1])
 }
 
-// write takes the content of one deposit_data.json. It replaces no file.
+// write writes content, which is one deposit_data.json, and splits it if --keys-per-file is given. It never replaces a file.
 func (d *depositFiles) write(cmd *cobra.Command, content []byte) error {
 	if d.perFile == 0 {
 		return writeDepositData(cmd, d.out, content)
@@ -92,7 +93,7 @@ func (d *depositFiles) write(cmd *cobra.Command, content []byte) error {
 	return nil
 }
 
-// joinDeposits returns a deposit_data.json with these entries, or runs of entries.
+// joinDeposits returns a deposit_data.json with these entries. An element may also be several entries, separated by commas.
 func joinDeposits(entries [][]byte) []byte {
 	return slices.Concat([]byte("["), bytes.Join(entries, []byte(", ")), []byte("]"))
 }

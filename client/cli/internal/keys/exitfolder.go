@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// exitFolder has one signed exit per file, as Lido's ejector reads them.
+// exitFolder is a folder with one signed exit per file, in the format that Lido's validator ejector reads.
 type exitFolder struct {
 	path      string
 	encrypted bool
@@ -25,8 +25,9 @@ type exitFolder struct {
 	random    io.Reader
 }
 
-// readExitPassword refuses a file from which the ejector would take another password: it uses every byte, while
-// EIP-2335 drops control characters. It would then skip each exit with only a warning.
+// readExitPassword reads the password that encrypts signed exits. It refuses a file with control characters or a
+// byte-order mark, because Lido's ejector uses every byte of the file, while EIP-2335 drops control characters. With a
+// different password, the ejector would skip every exit with only a warning.
 func readExitPassword(file string) (keystore.Password, error) {
 	if file == "" {
 		return keystore.Password{}, nil
@@ -49,8 +50,8 @@ func readExitPassword(file string) (keystore.Password, error) {
 
 func (f exitFolder) file(pubkey string) string { return filepath.Join(f.path, pubkey+".json") }
 
-// has reports whether an earlier run wrote the exit. A file that this run would not write is an error: a reader has
-// one password for the folder.
+// has reports whether an earlier run wrote the exit of v. It fails if the file has other content or is encrypted
+// differently, because the ejector uses one password for the whole folder.
 func (f exitFolder) has(v wire.ExitPreview) (bool, error) {
 	text, err := textfile.ReadDocument(f.file(v.Pubkey))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -49,7 +49,8 @@ func (r *exitRun) lookUpOne(pubkey string) (wire.ExitPreview, error) {
 	return r.client.PreviewExit(ctx, key)
 }
 
-// listed returns the validators of these keys. If exits are only signed, a key without one does not stop the others.
+// listed returns the validators of these keys. A key without a validator is an error if the exits are to be submitted. If
+// they are only signed, that key is skipped.
 func (r *exitRun) listed(keys []string) (validators []wire.ExitPreview, _ error) {
 	if r.pool != "" {
 		all, err := r.poolKeys()
@@ -102,7 +103,7 @@ func (r *exitRun) poolKeys() (keys []wire.Key, _ error) {
 	return keys, nil
 }
 
-// ofPool returns the pool's validators that do not exit yet, lowest index first, and at most --count.
+// ofPool returns the pool's validators that are not exiting yet, lowest index first. It returns at most --count of them.
 func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
 	keys, err := r.poolKeys()
 	if err != nil {
@@ -113,7 +114,8 @@ func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
 		unpaid := k.State == wire.KeyStateGenerated || k.State == wire.KeyStateOffered || k.State == wire.KeyStateRetired
 		return isExiting(k.ValidatorStatus) || unpaid && k.ValidatorIndex == nil || k.RetiredReason == "exported"
 	})
-	// The servers learn indexes late, so keys without one come first: any of them can be the oldest.
+	// The servers learn validator indexes with a delay. Keys without a known index are looked up first, because any of them
+	// could have the lowest one.
 	slices.SortStableFunc(keys, func(a, b wire.Key) int { return cmp.Compare(knownIndex(a), knownIndex(b)) })
 	indexed := make(map[string]bool)
 	pubkeys := make([]string, len(keys))
@@ -158,7 +160,7 @@ func knownIndex(key wire.Key) int64 {
 	return *key.ValidatorIndex
 }
 
-// isExiting takes a status of the Beacon API.
+// isExiting reports whether a validator status of the Beacon API means that the exit has begun or is complete.
 func isExiting(status string) bool {
 	return status == "active_exiting" || status == "active_slashed" ||
 		strings.HasPrefix(status, "exited") || strings.HasPrefix(status, "withdrawal")

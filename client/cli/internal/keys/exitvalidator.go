@@ -71,7 +71,8 @@ Signed and submitted exits both count toward the servers' --max-exits-per-day.
 	flags.StringVar(&f.out, "out", "", "write the signed exits to this folder instead of submitting them")
 	flags.StringVar(&f.passwordFile, "password-file", "",
 		"file with a password, without a line end, that encrypts the files of --out (EIP-2335)")
-	for _, name := range []string{"count", "out", "password-file"} { // set for other commands
+	for _, name := range []string{"count", "out", "password-file"} {
+		// The environment variables of these flags may be set for other commands.
 		kit.WithoutVariable(cmd, name)
 	}
 	_ = cmd.MarkFlagDirname("out")
@@ -85,7 +86,8 @@ func (f *exitFlags) check(cmd *cobra.Command, keys []string) error {
 	switch given := cmd.Flags().Changed; {
 	case len(keys) == 0 && f.pool == "":
 		return kit.Usagef("keys exit needs public keys or --pool, got none")
-	case given("out") && (f.out == "" || f.print): // an unset shell variable must not submit exits
+	case given("out") && (f.out == "" || f.print):
+		// An empty --out, as from an unset shell variable, must not cause the exits to be submitted.
 		return kit.Usagef("--out needs the name of a folder, and no --print")
 	case given("password-file") && (f.out == "" || f.passwordFile == ""):
 		return kit.Usagef("--password-file needs the name of a file, and --out")
@@ -101,7 +103,7 @@ func (f *exitFlags) check(cmd *cobra.Command, keys []string) error {
 	return nil
 }
 
-// exitRun limits the time of each request: waiting for the confirmation does not count.
+// exitRun is one run of "keys exit". --timeout applies to each request, so that waiting for the confirmation does not count.
 type exitRun struct {
 	*exitFlags
 
@@ -153,7 +155,8 @@ func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err erro
 	return err
 }
 
-// skips notes an error that concerns one key only, if exits are only signed.
+// skips reports whether the run continues after err, and records the error if so. It continues if exits are only signed
+// and the error concerns a single key.
 func (r *exitRun) skips(err error) bool {
 	skip := r.signsOnly() && (client.IsType(err, client.TypeWrongState) || client.IsType(err, client.TypeNotFound))
 	if skip {
@@ -196,7 +199,7 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 	return nil
 }
 
-// withoutFile creates the folder of --out, and returns the validators whose exit it lacks.
+// withoutFile creates the folder of --out, and returns the validators that have no file in it yet.
 func (r *exitRun) withoutFile(all []wire.ExitPreview) (wanted []wire.ExitPreview, _ error) {
 	if r.out == "" {
 		return all, nil
@@ -217,7 +220,7 @@ func (r *exitRun) withoutFile(all []wire.ExitPreview) (wanted []wire.ExitPreview
 	return wanted, nil
 }
 
-// confirm prints what the exits mean, and asks.
+// confirm prints the validators and the consequences of their exits, and asks for confirmation unless --yes is given.
 func (r *exitRun) confirm(validators []wire.ExitPreview) error {
 	obstacles := showExits(r.cmd.ErrOrStderr(), validators)
 	count := format.Plural(len(validators), "validator")
@@ -266,7 +269,7 @@ func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 	return obstacles
 }
 
-// day is the earliest time; other exits can delay it.
+// day formats the earliest time of a withdrawal. Exits of other validators can delay it.
 func day(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -283,7 +286,7 @@ type SignedExit struct {
 	Signature string `json:"signature"`
 }
 
-// signsBatches reports whether one request signs many exits. Each exit that is submitted can fail on its own.
+// signsBatches reports whether one request signs many exits. Exits are submitted one by one, because each submission can fail.
 func (r *exitRun) signsBatches() bool {
 	return r.signsOnly() && r.request.ValidatorIndex == nil && !r.oneByOne
 }
@@ -319,7 +322,8 @@ func (r *exitRun) sign(batch []wire.ExitPreview) ([]wire.SignedExit, error) {
 
 // deliver writes or prints the exit of a validator.
 func (r *exitRun) deliver(v wire.ExitPreview, exit wire.SignedExit) error {
-	key, err := validator.ParsePublicKey(v.Pubkey) // It becomes the name of a file.
+	// The key is parsed because it comes from the server and becomes the name of a file.
+	key, err := validator.ParsePublicKey(v.Pubkey)
 	if err != nil {
 		return fmt.Errorf("%w: %w", client.ErrAnswer, err)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// sentStates are those of deposits whose transaction was certainly sent.
+// sentStates are the states in which the transaction of a deposit has certainly been sent.
 var sentStates = []wire.DepositState{wire.DepositStateSent, wire.DepositStateMined, wire.DepositStateFinal}
 
 type exportFlags struct {
@@ -93,7 +93,8 @@ func (f *exportFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 //nolint:contextcheck // the command's context, with another limit
 func (f *exportFlags) exportOffered(ctx context.Context, cmd *cobra.Command, c *client.Client, pool wire.Pool) error {
 	total := int(pool.Keys[string(wire.KeyStateOffered)])
-	if !cmd.Flags().Changed("timeout") { // A large pool takes longer than one request.
+	if !cmd.Flags().Changed("timeout") {
+		// The default timeout is for one request. A large pool needs longer.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(cmd.Context(), offerTimeout)
 		defer cancel()
@@ -119,7 +120,8 @@ func (f *exportFlags) exportOffered(ctx context.Context, cmd *cobra.Command, c *
 	return nil
 }
 
-// checkCredentials catches the deposit data of a former owner, which older servers do not leave out.
+// checkCredentials fails if a deposit has other withdrawal credentials than the pool, such as those of a former owner.
+// Current servers leave such deposits out, but older ones do not.
 func checkCredentials(d validator.DepositData, pool wire.Pool) error {
 	wanted, err := credentialsOfPool(pool.Spec)
 	if err != nil || d.Credentials != wanted {
@@ -144,7 +146,7 @@ func warnOfLeftOut(cmd *cobra.Command, keys []wire.LeftOutOffer) {
 	}
 }
 
-// say tells what kind of deposit data was written, and where.
+// say prints what kind of deposit data was written, and where.
 func (f *exportFlags) say(cmd *cobra.Command, keys int, kind string) {
 	if f.out != "" {
 		kind += "; written to " + f.describe(keys)
@@ -198,7 +200,7 @@ func (f *exportFlags) exportPaid(ctx context.Context, cmd *cobra.Command, c *cli
 	return nil
 }
 
-// network returns the deposits' network. Verifying their signatures detects a wrong one.
+// network returns the network of the deposits. If the result is wrong, the later verification of their signatures fails.
 func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int64) (validator.Network, error) {
 	servers, err := c.DepositPage(ctx, wire.DepositStatePlanned, "")
 	if err != nil {
@@ -213,9 +215,9 @@ func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int
 	if servers.Network != "" {
 		return networkOf(servers.Network, cmp.Or(f.forkVersion, servers.ForkVersion))
 	}
-	// The servers have an older version, or no execution client any more.
+	// The servers named no network: they have an older version, or no longer have an execution client. Try the chain ID.
 	for _, name := range validator.NetworkNames() {
-		// A custom network can have the chain ID of a public one.
+		// A custom network can have the chain ID of a public one, so a given --fork-version must match too.
 		if n, err := networkOf(name, f.forkVersion); err == nil && n.ChainID == uint64(chainID) { //nolint:gosec // chain IDs are below 2^63
 			return n, nil
 		}

@@ -175,7 +175,7 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Clien
 	return nil
 }
 
-// encodedHistory returns nil if the servers do not know the beacon chain.
+// encodedHistory returns the slashing protection file of an export, or nil if the servers do not know the beacon chain.
 func encodedHistory(ctx context.Context, c *client.Client, keys []validator.PublicKey, exportID string) ([]byte, error) {
 	file, err := c.HistoryOfExport(ctx, keys, exportID)
 	if client.IsType(err, client.TypeNoWatermarks) {
@@ -212,7 +212,8 @@ func (f *exportKeysFlags) write(cmd *cobra.Command, a *kit.App, p plan, set *cli
 }
 
 func HistoryFileName(layout keystore.Layout) string {
-	if layout == keystore.Teku { // it loads every *.json of the folder as a keystore
+	if layout == keystore.Teku {
+		// Teku loads every *.json file in the folder as a keystore.
 		return "slashing_protection.eip3076"
 	}
 	return "slashing_protection.json"

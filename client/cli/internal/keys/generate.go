@@ -21,7 +21,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// offerTimeout includes the leader's search of the chain.
+// offerTimeout is long enough for the leader to search the chain for existing deposits.
 const offerTimeout = 10 * time.Minute
 
 type generateFlags struct {
@@ -79,7 +79,7 @@ this pool, or --no-earlier-files. For those of other pools, see keysteward keys 
 	return cmd
 }
 
-// batch is the file that lets a repeated command continue.
+// batch is the content of FILE.batch, which lets a repeated command continue with the same keys.
 type batch struct {
 	wire.OfferRequest
 
@@ -118,7 +118,7 @@ func (f *generateFlags) checkOut() error {
 	return fmt.Errorf("--out %s exists: nothing was generated; for more keys, name a new file", name)
 }
 
-// claim stores a new batch, or returns that of an interrupted run.
+// claim stores a new batch in the batch file. If an interrupted run has left that file, claim returns the batch in it.
 func (f *generateFlags) claim(wanted batch) (_ batch, fresh bool, _ error) {
 	name := f.batchFile()
 	text, err := textfile.ReadDocument(name)
@@ -161,7 +161,8 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err != nil {
 		return err
 	}
-	if (f.noEarlier || len(f.earlier) > 0) && pool.Spec.Payer == wire.PoolSpecPayerPayerExternal { // else the offer is refused
+	// Nothing is registered for a pool that the cluster pays for, because the servers refuse to offer its keys anyway.
+	if (f.noEarlier || len(f.earlier) > 0) && pool.Spec.Payer == wire.PoolSpecPayerPayerExternal {
 		if err := earlier.checkOwner(pool); err != nil {
 			return err
 		}
@@ -223,7 +224,8 @@ func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.P
 	return content, err
 }
 
-// termsCheck compares deposits with the pool's settings: wrong credentials give the stake to another party.
+// termsCheck returns a function that compares a deposit with the pool's settings. Wrong withdrawal credentials would give
+// the stake to another party.
 func (f *generateFlags) termsCheck(spec wire.PoolSpec, amountGwei int64) func(validator.DepositData) error {
 	credentials, invalid := credentialsOfPool(spec)
 	amount := cmp.Or(uint64(amountGwei), uint64(spec.AmountGwei), validator.ActivationGwei) //nolint:gosec // not negative

@@ -56,7 +56,8 @@ A pod that lost its keys never signs again: delete it.
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
 	f.AddTo(cmd, 0)
-	f.Muted.Store(true) // the log has them
+	// Failed attempts are not printed, because the log already reports them.
+	f.Muted.Store(true)
 	flags := cmd.Flags()
 	flags.StringVar(&f.pod, "pod", "", "pod name (default: from a projected token)")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
@@ -122,7 +123,7 @@ func (f *holdFlags) run(cmd *cobra.Command, a *kit.App) error {
 	return nil
 }
 
-// renewFor limits one attempt to renew.
+// renewFor limits one attempt to renew the lease.
 const renewFor = 10 * time.Second
 
 func (f *holdFlags) keeper(a *kit.App, c *client.Client, log *slog.Logger) (*lease.Keeper, error) {
@@ -147,7 +148,7 @@ func (f *holdFlags) keeper(a *kit.App, c *client.Client, log *slog.Logger) (*lea
 	})
 }
 
-// leaseError marks the answers that concern the keys; other errors do not end the lease.
+// leaseError wraps the answers that the pod has lost its keys or that leases are disabled. Other errors do not end the lease.
 func leaseError(err error) error {
 	switch {
 	case client.IsType(err, client.TypeNotTheHolder):

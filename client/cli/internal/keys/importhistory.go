@@ -68,10 +68,10 @@ Rejected are:
 	return cmd
 }
 
-// resultEmpty is for a key of which a file has no signature. It is part of the JSON output.
+// resultEmpty is the result for a key that has no signature in the file. The value is part of the JSON output.
 const resultEmpty wire.HistoryResult = "empty"
 
-// markEmpty keeps an entry that forbids nothing from counting as imported protection.
+// markEmpty changes the result to resultEmpty if the entry forbids no signature, so that it does not count as protection.
 func markEmpty(result *wire.ImportedHistory, entry signinghistory.Key) {
 	if result.Result == wire.HistoryResultImported && entry.IsEmpty() {
 		result.Result = resultEmpty
@@ -114,7 +114,7 @@ func (f *importHistoryFlags) report(cmd *cobra.Command, results []wire.ImportedH
 	})
 }
 
-// notImported returns an error if a key was left out, or if the file protects none.
+// notImported returns an error if a key was left out, or if the file protects no key at all.
 func notImported(results []wire.ImportedHistory) error {
 	n := 0
 	empty := 0

@@ -118,7 +118,7 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 	return errors.Join(printed, err, r.historyFailure(), r.refusal(path))
 }
 
-// inOtherPools counts the keys of the files that stay outside the pool that was named.
+// inOtherPools counts the keys in the files that the cluster already has in a different pool. The import does not move them.
 func (r *importRows) inOtherPools(pool string) (n int) {
 	for key := range r.first {
 		if k, known := r.known[key]; known && pool != "" && !k.reimportable && kit.PoolName(k.pool) != pool {
@@ -128,7 +128,7 @@ func (r *importRows) inOtherPools(pool string) (n int) {
 	return n
 }
 
-// readExistingPassword is readPassword for keystores of other programs.
+// readExistingPassword reads the password of keystores that another program wrote. If file is empty, it returns the zero value.
 func readExistingPassword(file string) (password keystore.Password, err error) {
 	if file == "" {
 		return password, nil

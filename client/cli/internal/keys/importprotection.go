@@ -18,7 +18,8 @@ import (
 // histories is the slashing protection of an import.
 type histories struct {
 	files []ImportedProtection
-	roots [][32]byte // of the files
+	// roots contains the genesis validators root of each element of files.
+	roots [][32]byte
 	byKey map[validator.PublicKey][]historyEntry
 	// unsupported means that the servers store no slashing protection.
 	unsupported bool
@@ -42,8 +43,8 @@ func (h *histories) protects(key validator.PublicKey) bool {
 	return !h.unsupported && slices.ContainsFunc(h.byKey[key], func(entry historyEntry) bool { return !entry.IsEmpty() })
 }
 
-// readHistories reads the file of --slashing-protection, or else those that were found. It lists
-// the latter as skipped files.
+// readHistories reads the file of --slashing-protection. Without that flag, it reads the slashing protection files that
+// were found beside the keystores. It adds the found files to files.Skipped, so that the report lists them.
 func (f *importFlags) readHistories(files *keystore.Inventory) (*histories, error) {
 	h := &histories{byKey: map[validator.PublicKey][]historyEntry{}}
 	if f.protection != "" {
@@ -84,7 +85,8 @@ func (r *importRun) postHistory(ctx context.Context, root [32]byte, keys []signi
 	return r.client.ImportHistory(ctx, &signinghistory.File{GenesisValidatorsRoot: root, Keys: keys}, r.now(), nil)
 }
 
-// checkChain fails if a file is for another chain. It changes nothing: no cluster has the zero key.
+// checkChain fails if a slashing protection file belongs to another chain. It tests this by importing an entry for the
+// all-zero public key, which changes nothing because no cluster has that key.
 func (r *importRun) checkChain(ctx context.Context) error {
 	h := r.histories
 	for i, root := range h.roots {
@@ -109,14 +111,16 @@ func (r *importRun) checkChain(ctx context.Context) error {
 	return nil
 }
 
-// storesNoHistory recognizes servers that do not know the beacon chain, or are too old.
+// storesNoHistory reports whether err means that the servers cannot store slashing protection, because they do not know
+// the beacon chain or are too old.
 func storesNoHistory(err error) bool {
 	problem, ok := errors.AsType[*client.Problem](err)
 	return ok && (problem.Type == client.TypeNoWatermarks || problem.Status == http.StatusNotFound ||
 		problem.Status == http.StatusMethodNotAllowed)
 }
 
-// postHistories sends all entries of the keys. A request can name a key only once.
+// postHistories sends all slashing protection entries of the keys. A request can name a key only once, so a key with
+// several entries takes several rounds.
 func (r *importRun) postHistories(
 	ctx context.Context, keys []batchKey, result func(batchKey, *ImportedProtection, wire.ImportedHistory),
 ) error {
@@ -142,8 +146,8 @@ func (r *importRun) postHistories(
 	}
 }
 
-// checkHistories refuses new keys whose history the cluster would reject. It stores the histories
-// of returning keys already, so a dry run leaves those out.
+// checkHistories marks new keys as refused if the cluster would reject their slashing protection. For a retired key that
+// is imported again, the check also stores the protection, so a dry run skips those keys.
 func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 	keys = slices.DeleteFunc(r.withResult(keys, resultWould), func(key batchKey) bool {
 		r.rows[key.row].NoHistory = !r.histories.protects(key.public)
@@ -157,10 +161,11 @@ func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 	})
 }
 
-// importHistories includes known keys: an earlier run can have ended before their histories.
+// importHistories imports the slashing protection of the keys. That includes keys that the cluster already has, because
+// an earlier run may have ended between importing a key and importing its protection.
 func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error {
 	for _, key := range keys {
-		// The warning asks to repeat the command with a file, which can be the wrong one.
+		// An earlier run may have asked the user to repeat the command with a file. Warn again if that file does not protect the key.
 		if known := r.known[key.public]; known.imported && known.state == wire.KeyStateResting && len(r.histories.files) > 0 {
 			r.rows[key.row].NoHistory = !r.histories.protects(key.public)
 		}
@@ -182,7 +187,8 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 			return
 		}
 		file.Error = "the cluster rejected it for some keys"
-		// The remote signer accepts no history for a key in use, and a folder can be imported again.
+		// The remote signer accepts no history for a key that is in use. That is not a failure if the file was only found in
+		// the folder, so that a folder can be imported again.
 		if r.flags.protection != "" || r.known[key.public].state != wire.KeyStateHeld {
 			r.rows[key.row].HistoryFailed = true
 		}

@@ -8,18 +8,20 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// Results in addition to those of the API. They are part of the JSON output.
+// These results of an import exist in addition to those of the API. The values are part of the JSON output.
 const (
-	resultWould     = "would be imported"
-	resultOwn       = "own key" // known, and derived from the cluster's seed
-	resultRetired   = "retired" // known, and cannot return
+	resultWould = "would be imported"
+	// resultOwn means that the cluster already has the key, derived from its seed.
+	resultOwn = "own key"
+	// resultRetired means that the cluster has retired the key and does not take it back.
+	resultRetired   = "retired"
 	resultDuplicate = "duplicate"
 	ResultRefused   = "refused"
 	resultSkipped   = "skipped"
 	resultUnknown   = "not known"
 )
 
-// MaxSkippedRows is per reason in the table: data folders have thousands of other files.
+// MaxSkippedRows limits how many skipped files the table lists for each reason. A data folder can have thousands of them.
 const MaxSkippedRows = 20
 
 // importRow is the result for a key or a file.
@@ -49,7 +51,7 @@ func (r *importRow) setNoDeposit(missing bool) {
 type ImportReport struct {
 	Keys   []importRow    `json:"keys"`
 	Counts map[string]int `json:"counts"`
-	// SlashingProtection has the files that were imported.
+	// SlashingProtection has the result for each slashing protection file.
 	SlashingProtection []ImportedProtection `json:"slashingProtection,omitempty"`
 }
 
@@ -77,7 +79,8 @@ func (r ImportReport) table(g *kit.Grid) {
 		}
 		g.Row(row.Pubkey, row.Result, row.File, row.Reason)
 		if (i+1)%1000 == 0 && g.Width == 0 {
-			_ = g.Flush() // it keeps rows in memory to align them
+			// The grid keeps its rows in memory to align them, so a long table is printed in parts.
+			_ = g.Flush()
 		}
 	}
 	if hidden > 0 {
@@ -121,7 +124,7 @@ func (r ImportReport) warnings(g *kit.Grid) {
 // ImportedProtection is the result for a slashing protection file.
 type ImportedProtection struct {
 	File string `json:"file"`
-	// Keys are those with a keystore in the same import.
+	// Keys has the results for those keys of the file that have a keystore in the same import.
 	Keys  []wire.ImportedHistory `json:"keys"`
 	Error string                 `json:"error,omitempty"`
 }
@@ -136,7 +139,8 @@ func (p ImportedProtection) notes(g *kit.Grid) {
 			done++
 		case wire.HistoryResultImported:
 			done++
-		case resultEmpty: // counted in the warnings
+		case resultEmpty:
+			// These keys are counted in the warning about missing slashing protection.
 		default:
 			g.Note("slashing protection of key %s %s: %s", key.Pubkey, key.Result, key.Reason)
 		}

@@ -17,27 +17,31 @@ const KeystoresPerBatch = 200
 
 const ReasonShare = "share of a distributed validator's key: it cannot validate alone; import the combined key"
 
-// knownKey is what an import needs of a wire.Key.
+// knownKey has the fields of a wire.Key that an import needs.
 type knownKey struct {
 	state                             wire.KeyState
 	retiredReason, pool               string
 	imported, reimportable, noDeposit bool
 }
 
-// importRows has a row for each key and each other file. keys check uses it without known keys.
+// importRows collects the report of an import: one row for each key, and one for each file without a key. "keys check"
+// uses it too, with no known keys.
 type importRows struct {
-	rows   []importRow
-	known  map[validator.PublicKey]knownKey
-	first  map[validator.PublicKey]int // row of the key's first usable keystore
-	claims map[validator.PublicKey]int // number of keystores that name the key
-	// copies are refused rows that lose nothing if the key comes from elsewhere.
+	rows  []importRow
+	known map[validator.PublicKey]knownKey
+	// first maps a key to the row of its first usable keystore.
+	first map[validator.PublicKey]int
+	// claims counts the keystores that name each key.
+	claims map[validator.PublicKey]int
+	// copies maps refused rows to the keys that they name. Such a refusal is dropped if another file or the cluster has the key.
 	copies map[int]validator.PublicKey
 }
 
-// batchKey is the first occurrence of a key.
+// batchKey is a key in a batch. Only the first occurrence of a key in the files becomes a batchKey.
 type batchKey struct {
 	public validator.PublicKey
-	secret *validator.SecretKey // nil unless the key is to be imported
+	// secret is nil unless the key is to be imported.
+	secret *validator.SecretKey
 	row    int
 }
 
@@ -52,7 +56,7 @@ func newImportRows(files keystore.Inventory, known map[validator.PublicKey]known
 	return r
 }
 
-// open decrypts what is necessary of a batch, and adds its rows. The caller zeroes the secrets.
+// open adds the rows for a batch of keystores, and decrypts those whose keys are not known. The caller must zero the secrets.
 func (r *importRows) open(
 	ctx context.Context, batch []keystore.Found, password keystore.Password, progress func(done int),
 ) ([]batchKey, error) {
@@ -90,8 +94,9 @@ func openFailure(err error) string {
 	return err.Error()
 }
 
-// isKnown reports whether a keystore needs no decryption. Of several that name one key, one may
-// contain another: they are decrypted unless a validator client has filed them under that key.
+// isKnown reports whether the cluster already has the key of a keystore, so that it need not be decrypted. If several
+// keystores name the same key, one of them may really contain a different key. These are decrypted, unless their path
+// contains the public key, as it does when a validator client has stored them.
 func (r *importRows) isKnown(found keystore.Found) bool {
 	known, ok := r.known[found.PublicKey]
 	return ok && !known.reimportable && (r.claims[found.PublicKey] == 1 || strings.Contains(found.File, found.PublicKey.String()[2:]))
@@ -141,7 +146,7 @@ func (r *importRows) classify(key validator.PublicKey, file string) importRow {
 	return row
 }
 
-// refuse adds a row. Key is zero if the file names none.
+// refuse adds a row for a file that cannot be imported. The key is zero if the file names none.
 func (r *importRows) refuse(file string, key validator.PublicKey, reason string, damaged bool) {
 	row := importRow{Result: ResultRefused, File: file, Reason: reason}
 	if key != (validator.PublicKey{}) && !damaged {
@@ -151,7 +156,8 @@ func (r *importRows) refuse(file string, key validator.PublicKey, reason string,
 	r.rows = append(r.rows, row)
 }
 
-// finish adds the files without usable keys. It returns the known keys that only they name.
+// finish adds the rows of the files that have no usable key. It returns the keys that the cluster already has and that
+// appear only in refused files.
 func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 	for _, one := range skipped {
 		if one.Damaged || one.Unavailable {

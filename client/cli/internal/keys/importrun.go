@@ -25,17 +25,20 @@ type importRun struct {
 	password  keystore.Password
 	histories *histories
 
-	sent, stored int // keys
+	// sent and stored count the keys that were sent to the cluster, and the keys for which it returned a result.
+	sent, stored int
 }
 
-// knownKeys also checks that the leader accepts keys from this caller, before the slow decryption.
+// knownKeys returns all keys of the cluster. It first checks that the leader accepts keys from this caller, so that a
+// refusal comes before the slow decryption.
 func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]knownKey, error) {
 	ctx, cancel := r.flags.Limit(ctx)
 	defer cancel()
 	if _, err := r.client.Seed(ctx); err != nil {
 		return nil, err
 	}
-	if pool := r.flags.pool; pool != "" { // before anything is decrypted
+	// A wrong pool is also reported before anything is decrypted.
+	if pool := r.flags.pool; pool != "" {
 		if _, err := r.client.Pool(pool).Get(ctx); err != nil {
 			return nil, err
 		}
@@ -65,7 +68,7 @@ func (r *importRun) clusterPays(ctx context.Context) bool {
 	return err == nil && page.Funds.Account != "" && !page.Pace.Off
 }
 
-// all imports batch after batch. Every file has a row afterwards, also with an error.
+// all imports the files in batches. Afterwards every file has a row, even if all returns an error.
 func (r *importRun) all(ctx context.Context, files keystore.Inventory) (err error) {
 	found := slices.DeleteFunc(files.Found, func(one keystore.Found) bool {
 		if one.Share {
@@ -95,7 +98,7 @@ func (r *importRun) all(ctx context.Context, files keystore.Inventory) (err erro
 	return err
 }
 
-// store takes ownership of the secrets. A wallet can have more of them than one batch.
+// store imports the keys and zeroes their secrets. It splits them into batches again, because one wallet can hold many keys.
 func (r *importRun) store(ctx context.Context, keys []batchKey) (err error) {
 	defer zeroBatch(keys)
 	for batch := range slices.Chunk(keys, KeystoresPerBatch) {
@@ -120,7 +123,7 @@ func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// The cluster accepts a history only after its key, so a signal must not come between them.
+	// The cluster accepts slashing protection only after it has the key. An interruption must not come between the two requests.
 	ctx = context.WithoutCancel(ctx)
 	if fresh := r.withResult(keys, resultWould); r.flags.dryRun {
 		r.previewDeposits(ctx, fresh)
@@ -135,7 +138,8 @@ func (r *importRun) withResult(keys []batchKey, results ...string) []batchKey {
 	return slices.DeleteFunc(slices.Clone(keys), func(key batchKey) bool { return !slices.Contains(results, r.rows[key.row].Result) })
 }
 
-// previewDeposits marks keys without a deposit. An import works without the answer, so a dry run does too.
+// previewDeposits marks the keys without a deposit in a dry run. A failed lookup is only reported, because it would not
+// stop a real import either.
 func (r *importRun) previewDeposits(ctx context.Context, keys []batchKey) {
 	if len(keys) == 0 {
 		return
@@ -170,7 +174,8 @@ func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
 		row.Result = string(result.Result)
 		row.setNoDeposit(result.NoDeposit)
 		if result.Result == wire.ImportResultKnown && r.known[keys[i].public].reimportable {
-			// Either a repeated request, or the cluster did not take the key back.
+			// The key was retired, and the answer is "known". Either a repeated request has imported it, or the cluster did not
+			// take it back. Its state shows which.
 			key, err := r.client.Key(ctx, keys[i].public)
 			if err != nil {
 				row.Result = resultWould
@@ -182,7 +187,8 @@ func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
 			}
 		}
 	}
-	for _, key := range keys[len(results):] { // they may have arrived
+	// These keys have no result, but the cluster may have stored them, and then they lack their slashing protection.
+	for _, key := range keys[len(results):] {
 		r.rows[key.row].HistoryFailed = len(r.histories.byKey[key.public]) > 0
 	}
 	return err

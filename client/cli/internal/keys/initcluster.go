@@ -22,7 +22,8 @@ type initFlags struct {
 	out string
 	yes bool
 
-	earlier string // fingerprint that earlier versions gave the same files, if it is another one
+	// earlier is the fingerprint of the seed that earlier versions derived from the same files. It is empty if the seed is the same.
+	earlier string
 }
 
 func InitCommand(a *kit.App) *cobra.Command {
@@ -137,7 +138,8 @@ func (f *initFlags) seed(cmd *cobra.Command, a *kit.App) (*validator.Seed, error
 	return mnemonic.Seed(passphrase.text), confirmWords(cmd, mnemonic, f.yes)
 }
 
-// maxSubmissions limits repetitions after a change of the leader.
+// maxSubmissions limits how often the seed is submitted. It must be encrypted and submitted again after each change of
+// the leader.
 const maxSubmissions = 5
 
 // install submits the seed, encrypted for the current leader.

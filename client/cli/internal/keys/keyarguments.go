@@ -22,9 +22,9 @@ import (
 
 const (
 	FlagKeysFile = "keys-file"
-	// maxKeysFile is in bytes: a million keys in UTF-16.
+	// maxKeysFile limits the size of --keys-file, in bytes. It is enough for a million keys in UTF-16.
 	maxKeysFile = 256 << 20
-	// thousands is a group of digits after a separator, in several languages.
+	// thousands matches a thousands separator, as various languages write it, and the three digits after it.
 	thousands = `[,'\x{a0}\x{202f}][0-9]{3}`
 )
 
@@ -34,18 +34,18 @@ type keyUse int
 const (
 	severalKeys keyUse = iota
 	oneKey
-	// shownKey is one key, which can be abbreviated: the command changes nothing.
+	// shownKey is one key that may be abbreviated. It is for commands that change nothing.
 	shownKey
 )
 
 var (
 	validatorIndex = regexp.MustCompile(`^(index:)?(0|[1-9][0-9]{0,17})$`)
-	// groupedNumber is one index with separators of thousands, or a list of indexes.
+	// groupedNumber matches an ambiguous number such as 1,234, which could be one validator index or a list of two.
 	groupedNumber = regexp.MustCompile(`(?:^|\s|")((?:[1-9][0-9]{0,2}|[1-9]` + thousands + `)` + thousands + `),?(?:$|\s|")`)
 )
 
-// takeKeys lets a command take keys as people have them: as lists, from a file, or as validator indexes. Its RunE
-// gets whole public keys, each once, and so does its flag --into.
+// takeKeys lets a command accept public keys and validator indexes, as arguments, as lists, or in a file. The command's
+// RunE gets whole public keys without duplicates. The value of the flag --into is also replaced by a whole public key.
 func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 	cmd.Flags().String(FlagKeysFile, "", "file with public keys or validator indexes, in place of PUBLICKEY; - for standard input")
 	_ = cmd.MarkFlagFilename(FlagKeysFile)
@@ -77,13 +77,14 @@ func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 	return cmd
 }
 
-// keyName is a public key, its abbreviation or a validator index, in lower case. Errors show only where it is,
-// because it can be a secret that was pasted by mistake.
+// keyName is a public key, its abbreviation or a validator index, in lower case. Errors show its position but not its
+// text, because the text could be a secret that was pasted by mistake.
 type keyName struct{ text, where string }
 
 func (n keyName) isIndex() bool { return validatorIndex.MatchString(n.text) }
 
-// keyNames reads the arguments and the file. An empty list is an error: to some commands, none means all keys.
+// keyNames reads the keys from the arguments and from --keys-file. A list that is given but empty is an error, because
+// some commands take no keys to mean all keys.
 func keyNames(cmd *cobra.Command, args []string, use keyUse) (names []keyName, err error) {
 	var files []string
 	if cmd.Flags().Changed(FlagKeysFile) {
@@ -94,7 +95,7 @@ func keyNames(cmd *cobra.Command, args []string, use keyUse) (names []keyName, e
 			files = append(files, arg)
 			continue
 		}
-		// $(cat FILE) drops the zero bytes of UTF-16, and leaves its mark.
+		// If FILE is in UTF-16, the shell drops the zero bytes from $(cat FILE) but keeps the byte-order mark.
 		more, err := splitKeys(strings.TrimPrefix(arg, "\xff\xfe"), fmt.Sprintf("argument %d", i+1), use)
 		if err != nil {
 			return nil, err
@@ -140,7 +141,7 @@ func readKeys(cmd *cobra.Command, file string, use keyUse) (names []keyName, err
 		if err != nil {
 			return nil, err
 		}
-		// In a row of a table, the number can be a line number or a balance.
+		// A number on the same line as a public key could be a row number or a balance, so it must not be taken as an index.
 		if slices.ContainsFunc(more, func(n keyName) bool { return n.isIndex() != more[0].isIndex() }) {
 			return nil, kit.Usagef("%s has public keys and numbers: keep one column, either the keys or their validator indexes", where)
 		}
@@ -149,7 +150,7 @@ func readKeys(cmd *cobra.Command, file string, use keyUse) (names []keyName, err
 	return names, nil
 }
 
-// splitKeys also takes a JSON list.
+// splitKeys splits a list of keys at spaces and punctuation, so it also accepts a JSON list.
 func splitKeys(text, where string, use keyUse) ([]keyName, error) {
 	if m := groupedNumber.FindStringSubmatch(text); m != nil {
 		return nil, kit.Usagef("%s: %s can be one validator index or several: "+
@@ -177,7 +178,7 @@ func splitKeys(text, where string, use keyUse) ([]keyName, error) {
 	return names, nil
 }
 
-// withoutCharacter names the place of a wrong character instead of showing it.
+// withoutCharacter returns an error that gives the position of an invalid character, but does not show the character.
 func withoutCharacter(err error, word string) error {
 	digits := strings.TrimPrefix(word, "0x")
 	if i := strings.IndexFunc(digits, func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }); i >= 0 {
@@ -186,7 +187,7 @@ func withoutCharacter(err error, word string) error {
 	return err
 }
 
-// keyLookup finds the keys of names. It asks the servers only for those that are not whole public keys.
+// keyLookup resolves keyNames to whole public keys. It contacts the servers only for abbreviations and validator indexes.
 type keyLookup struct {
 	cmd         *cobra.Command
 	app         *kit.App
@@ -194,9 +195,12 @@ type keyLookup struct {
 
 	connection *kit.Connection
 	client     *client.Client
-	keys       []wire.Key        // of the cluster, sorted
-	byIndex    map[string][]int  // places in keys, by validator index
-	derived    map[string]string // public keys by derivation index
+	// keys contains all keys of the cluster, sorted by public key.
+	keys []wire.Key
+	// byIndex maps a validator index to positions in keys.
+	byIndex map[string][]int
+	// derived maps a derivation index to its public key.
+	derived map[string]string
 }
 
 func (l *keyLookup) close() {
@@ -261,8 +265,9 @@ func (l *keyLookup) one(name keyName) (_ string, err error) {
 
 var errNoIndex = errors.New("no key of the cluster has the validator index")
 
-// ofIndex refuses a number that could also mean another key: one that begins with these digits, which keys show
-// accepts, or one with this derivation index, which keys list shows.
+// ofIndex returns the key with a validator index. Unless the number has the prefix "index:", it is refused if it could
+// also mean another key: one that begins with these digits ("keys show" accepts that), or one with this derivation index
+// ("keys list" prints that).
 func (l *keyLookup) ofIndex(ctx context.Context, text string) (string, error) {
 	if err := l.load(ctx); err != nil {
 		return "", fmt.Errorf("look up validator indexes: %w", err)

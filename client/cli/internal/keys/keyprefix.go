@@ -14,11 +14,12 @@ import (
 
 const (
 	publicKeyDigits = 96
-	// cursorDigits identify a key. More are not sent: the text could be a secret key, pasted by mistake.
+	// cursorDigits is the maximum number of typed digits that are sent to the servers. They are enough to identify a key.
+	// The rest is withheld, because the text could be a secret key that was pasted by mistake.
 	cursorDigits = 12
 )
 
-// shortKey is a public key as tables and the web page abbreviate it.
+// shortKey matches a public key in the abbreviated form that tables and the web page show.
 var shortKey = regexp.MustCompile(`^(?:0x)?([0-9a-f]{4,95})(?:(?:…|\.\.\.)([0-9a-f]*))?$`)
 
 // keysWithPrefix returns up to a page of the keys that begin with these hex digits.

@@ -38,7 +38,7 @@ func AssignmentsCommand(a *kit.App) *cobra.Command {
 	return l.ByState(l.ByPod(l.ByPool(cmd)), []string{string(wire.AllocationStateHeld), string(wire.AllocationStateResting)})
 }
 
-// assignmentsTable has the column SIGNER only if a pod uses the remote signer.
+// assignmentsTable prints one row for each key. The column SIGNER appears only if a pod uses the remote signer.
 func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 	g.HeaderWithPool("NAMESPACE", "POD", "UID", "STATE", "FENCE", "PUBLIC KEY", "SIGNER")
 	g.OmitIfAll("SIGNER", "keystore")
@@ -216,7 +216,7 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	})
 }
 
-// depositsOfPods applies --namespace and --pod, by the keys.
+// depositsOfPods returns the deposits whose keys belong to the pods that --namespace and --pod select.
 func (l *listing) depositsOfPods(ctx context.Context, c *client.Client, all []wire.Deposit) ([]wire.Deposit, error) {
 	if l.OnlyNamespace == "" && l.OnlyPod == "" {
 		return all, nil
@@ -258,7 +258,7 @@ func (l *listing) deposit(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	})
 }
 
-// nonce is empty before there is a transaction.
+// nonce returns the nonce of a deposit as text. It is empty if the deposit has no transaction yet.
 func nonce(d wire.Deposit) string {
 	if len(d.Attempts) == 0 && d.TxHash == "" {
 		return ""
@@ -266,7 +266,7 @@ func nonce(d wire.Deposit) string {
 	return strconv.FormatInt(d.Nonce, 10)
 }
 
-// number returns an empty text for 0, which means unknown.
+// number formats n. It returns an empty text for 0, which means unknown.
 func number(n int64) string {
 	if n == 0 {
 		return ""

@@ -50,11 +50,11 @@ func (f *mnemonicFlags) mnemonic() (validator.Mnemonic, error) {
 	return mnemonic, nil
 }
 
-// passphrase is the text of a passphrase file, and the exact bytes that earlier versions used. They
-// lead to different seeds.
+// passphrase has two readings of a passphrase file: its decoded text, and the exact bytes that earlier versions used. If
+// they differ, they lead to different seeds.
 type passphrase struct{ text, earlier string }
 
-// passphrase returns empty texts without a file.
+// passphrase reads --mnemonic-passphrase-file. Without that flag, both readings are empty.
 func (f *mnemonicFlags) passphrase() (passphrase, error) {
 	if f.passphraseFile == "" {
 		return passphrase{}, nil
@@ -83,7 +83,8 @@ func (f *mnemonicFlags) passphrase() (passphrase, error) {
 	return passphrase{string(text), earlier}, nil
 }
 
-// checkPassphrase rejects unlikely characters: a wrong passphrase causes no error later.
+// checkPassphrase rejects characters that are probably unintended. A wrong passphrase causes no error later: it yields
+// other keys.
 func checkPassphrase(text string) error {
 	switch {
 	case strings.ContainsAny(text, "\r\n"):
@@ -96,7 +97,7 @@ func checkPassphrase(text string) error {
 	return nil
 }
 
-// warn prints notes about texts that lead to unexpected keys.
+// warn prints a note if the passphrase may lead to other keys than the user expects.
 func (p passphrase) warn(w io.Writer, file string) {
 	if strings.TrimSpace(p.text) != p.text {
 		fmt.Fprintf(w, "note: the passphrase in %s begins or ends with a space, which is used: without it the keys are DIFFERENT\n", file)

@@ -16,9 +16,11 @@ import (
 
 // offeredFile builds deposit_data.json from the servers' pages. It verifies each page while the next ones arrive.
 type offeredFile struct {
-	networkName string                            // replaces the servers'
-	check       func(validator.DepositData) error // may be nil
-	progress    func(keys int)
+	// networkName, if set, replaces the name of the network that the servers report.
+	networkName string
+	// check, if set, is called for each deposit.
+	check    func(validator.DepositData) error
+	progress func(keys int)
 
 	keys    map[validator.PublicKey]bool
 	leftOut []wire.LeftOutOffer

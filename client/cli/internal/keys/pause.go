@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// keysPerPause is the servers' limit for one request.
+// keysPerPause is the maximum number of keys that the servers accept in one request to pause or resume.
 const keysPerPause = 1000
 
 type pauseFlags struct {
@@ -86,7 +86,7 @@ func (f *pauseFlags) command(a *kit.App, cmd *cobra.Command) *cobra.Command {
 	return takeKeys(a, cmd, severalKeys)
 }
 
-// targets has one element for each request.
+// targets returns what the flags and keys select, split into one element for each request.
 func (f *pauseFlags) targets(keys []string) (list []wire.PauseTargets, err error) {
 	wide := wire.PauseTargets{All: f.all, Pools: f.pools}
 	for _, pod := range f.pods {

@@ -89,7 +89,7 @@ func PoolCandidates(ctx context.Context, c *client.Client, _ kit.CommandLine) (k
 	return kit.CandidatesOf(pools, func(p wire.Pool) (string, string) { return p.Name, kit.Counts(p.Keys, kit.KeyStates) }), err
 }
 
-// poolRows adds what keys show prints for a key outside the default pool, or with another payer.
+// poolRows adds the pool, the external payer and the withdrawal credentials to the output of "keys show", if the key has them.
 func poolRows(g *kit.Grid, key wire.Key) {
 	if key.Pool != "" {
 		g.Row("pool", key.Pool)
@@ -102,7 +102,8 @@ func poolRows(g *kit.Grid, key wire.Key) {
 	}
 }
 
-// requirePool is [kit.RequireFlags] for --pool, which has no variable.
+// requirePool fails if --pool is missing. [kit.RequireFlags] would suggest an environment variable, which this flag does
+// not read.
 func requirePool(name string) error {
 	if name == "" {
 		return kit.Usagef("--pool is required: see keysteward pools list")

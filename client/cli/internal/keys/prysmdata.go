@@ -14,11 +14,12 @@ import (
 // prysmDatabase is the folder of Prysm's minimal slashing protection database, in its --datadir.
 const prysmDatabase = "validator-client-data"
 
-// preparePrysmData makes a --datadir into which Prysm can import slashing protection any number of times.
+// preparePrysmData creates a --datadir into which Prysm can import slashing protection any number of times.
 //
-// Its complete database takes a watermark for a double vote, and disables the key. Its minimal one keeps the
-// highest values, but the import needs an existing folder, and in v7.1.6 writes to a subfolder of the same
-// name, which the validator client never reads. A link makes both the same folder.
+// Prysm has two kinds of database. The complete one mistakes a low watermark for a double vote, and disables the key. The
+// minimal one keeps only the highest values, which is what is needed. However, an import into it needs an existing
+// folder, and in v7.1.6 writes to a subfolder of the same name that the validator client never reads. A symbolic link
+// makes that subfolder the folder itself.
 func preparePrysmData(out string) error {
 	dir := filepath.Join(out, keystore.PrysmData)
 	if _, err := os.Lstat(filepath.Join(dir, "validator.db")); err == nil {

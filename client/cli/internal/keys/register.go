@@ -20,7 +20,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// maxDepositFile is in bytes: 100,000 deposits in UTF-16.
+// maxDepositFile limits the size of a deposit_data.json, in bytes. It is enough for 100,000 deposits in UTF-16.
 const maxDepositFile = 256 << 20
 
 type registerFlags struct {
@@ -112,7 +112,8 @@ func readDepositFile(name string) ([]validator.DepositData, error) {
 	if err != nil {
 		return nil, err
 	}
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) { // PowerShell writes a list of one so
+	// PowerShell writes a list with one element as that element alone.
+	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		text = fmt.Appendf(nil, "[%s]", text)
 	}
 	var entries []struct {
@@ -144,7 +145,7 @@ func readDepositFile(name string) ([]validator.DepositData, error) {
 	return deposits, nil
 }
 
-// checkOwner keeps one owner's keys out of the pool of another, who would get their fees.
+// checkOwner fails if a deposit has another withdrawal address than the pool. The pool's owner would get the fees of that key.
 func (all filedDeposits) checkOwner(pool wire.Pool) error {
 	for _, d := range all {
 		address, _ := d.Credentials.Address()

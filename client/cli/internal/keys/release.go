@@ -77,7 +77,7 @@ func (f *releaseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	if err != nil && !nothing {
 		return err
 	}
-	o := f.meant(before, cmd.Flags().Changed(flagFence))
+	o := f.releaseOptions(before, cmd.Flags().Changed(flagFence))
 	nothing = nothing || o.PodUID != before.Allocation.PodUID && o.PodUID != before.Pending.PodUID
 	if !nothing {
 		err = c.Release(ctx, o)
@@ -97,9 +97,9 @@ func (f *releaseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	return nil
 }
 
-// meant selects what to release. It always sends the UID, because another pod may get the name
-// meanwhile.
-func (f *releaseFlags) meant(before wire.PodStatus, fenceGiven bool) client.ReleaseOptions {
+// releaseOptions selects the allocation or waiting request to release. It always sets the UID, because another pod may
+// get the same name before the request arrives.
+func (f *releaseFlags) releaseOptions(before wire.PodStatus, fenceGiven bool) client.ReleaseOptions {
 	o := client.ReleaseOptions{
 		Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, Fence: f.fence, ConfirmStopped: f.confirmStopped,
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// reasonStopped is the only reason for waiting that deposits resume ends.
+// reasonStopped is the code with which deposits wait for "deposits resume". That command does not affect other reasons
+// for waiting.
 const reasonStopped = "stopped"
 
 type resumeFlags struct {

@@ -30,7 +30,7 @@ type signerProxyFlags struct {
 	operations, leave bool
 }
 
-// defaultSignerListen is the address of the proxy, where configurations of validator clients expect it.
+// defaultSignerListen is the default address of the proxy. Generated configurations of validator clients use the same default.
 const defaultSignerListen = "127.0.0.1:9000"
 
 func SignerProxyCommand(a *kit.App) *cobra.Command {
@@ -73,7 +73,8 @@ unless you give --listen-any-address.`,
 		"UID of the pod that holds the keys (not needed with that pod's service-account token, or with --pool)")
 	flags.StringVar(&f.pod, "pod", "", "name of that pod, for --pool outside Kubernetes or if others have the same --pod-uid")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
-	kit.WithoutVariable(cmd, "pod") // released sidecars may have the variables of other commands
+	// A sidecar that was deployed with a released version may have KEYSTEWARD_POD set for other commands.
+	kit.WithoutVariable(cmd, "pod")
 	flags.StringVar(&f.CAFile, "ca-file", "", "PEM file with the CAs of the nodes' certificates (default: the system's)")
 	flags.StringVar(&f.CertFile, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
 	flags.StringVar(&f.KeyFile, "client-key", "", "PEM file with the private key of --client-cert")
@@ -108,7 +109,8 @@ func (f *signerProxyFlags) check(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	if info, err := os.Stat(f.share.KeymanagerTokenFile); err == nil && info.Size() > 0 { // else the client will write it
+	// A missing or empty token file is accepted, because the validator client writes it later.
+	if info, err := os.Stat(f.share.KeymanagerTokenFile); err == nil && info.Size() > 0 {
 		if _, err := client.ReadToken(f.share.KeymanagerTokenFile); err != nil {
 			return fmt.Errorf("--keymanager-token-file: %w", err)
 		}
@@ -122,7 +124,7 @@ func (f *signerProxyFlags) check(cmd *cobra.Command) error {
 	return f.identify(cmd)
 }
 
-// identify decides for which pod the proxy asks.
+// identify determines the pod on whose behalf the proxy sends requests.
 func (f *signerProxyFlags) identify(cmd *cobra.Command) (err error) {
 	var token client.Token
 	if f.TokenFile != "" {
@@ -142,7 +144,7 @@ func (f *signerProxyFlags) identify(cmd *cobra.Command) (err error) {
 		if f.pod == "" {
 			return kit.Usagef("--pod is required with --pool, unless --token-file is the service-account token of a pod")
 		}
-		// The same at each start, so that a restarted proxy has the same share.
+		// The UID is derived from the names, so that a restarted proxy gets the same share.
 		f.podUID = cmp.Or(f.podUID, fmt.Sprintf("%.16x", sha256.Sum256([]byte(f.share.Pool+"/"+f.namespace+"/"+f.pod))))
 		return client.CheckPod(f.namespace, f.pod)
 	case f.TokenFile == "":

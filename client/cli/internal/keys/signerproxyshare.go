@@ -27,12 +27,13 @@ func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 	flags.BoolVar(&f.leave, "leave", false, "make the proxy at --listen leave its pool, and wait until the validator client may stop")
 	flags.BoolVar(&f.operations, "operations", false,
 		"ask for no pod, so that tools can sign exits and deposits (needs --signer-operations on the servers)")
-	for _, name := range []string{"pool", "leave", "operations"} { // KEYSTEWARD_POOL is also for pools that are not shared
+	// These flags ignore their variables. KEYSTEWARD_POOL, for example, may name a pool that is not shared.
+	for _, name := range []string{"pool", "leave", "operations"} {
 		kit.WithoutVariable(cmd, name)
 	}
 }
 
-// localURL is that of the proxy for programs on the same machine.
+// localURL returns the URL at which programs on the same machine reach the proxy.
 func (f *signerProxyFlags) localURL() string {
 	host, port, _ := net.SplitHostPort(f.listen)
 	if host == "" || net.ParseIP(host).IsUnspecified() {
@@ -41,7 +42,8 @@ func (f *signerProxyFlags) localURL() string {
 	return "http://" + net.JoinHostPort(host, port)
 }
 
-// askToLeave is for a preStop hook: the image has no other program that could send the request.
+// askToLeave asks a running proxy to leave its pool. A preStop hook needs this command, because the image has no other
+// HTTP client.
 func (f *signerProxyFlags) askToLeave(cmd *cobra.Command) error {
 	request, err := http.NewRequestWithContext(cmd.Context(), http.MethodPost, f.localURL()+signerproxy.LeavePath, nil)
 	if err != nil {

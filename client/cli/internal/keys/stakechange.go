@@ -29,7 +29,8 @@ do the same a second time, give a new --id.
 
 `
 
-// stakeCommand returns a command that changes the stake of its argument. fill completes the operation.
+// stakeCommand returns a command that changes the stake of the key in its argument. The function fill sets the rest of
+// the operation.
 func stakeCommand(a *kit.App, use, short, help string, fill func(*wire.StakeOperation) error) *cobra.Command {
 	f := &stakeFlags{}
 	cmd := &cobra.Command{Use: use, Short: short, Long: short + ".\n" + help + stakeHelp + kit.ExitHelp, Args: kit.OneArgument("public key")}
@@ -58,7 +59,8 @@ func stakeCommand(a *kit.App, use, short, help string, fill func(*wire.StakeOper
 	return cmd
 }
 
-// defaultChangeID must not change between versions: a repeated command would pay again.
+// defaultChangeID derives the ID of a change from its operation. The result must stay the same in all versions, or a
+// repeated command would pay again.
 func defaultChangeID(op wire.StakeOperation) string {
 	id := fmt.Sprintf("%s-%.14s", op.Kind, op.Pubkey)
 	if op.AmountGwei > 0 {
@@ -118,7 +120,8 @@ func showStake(cmd *cobra.Command, p wire.StakePreview) {
 	}
 }
 
-// printTransaction fails unless that was asked for, so that no script takes the change for done.
+// printTransaction prints the transaction for the owner's wallet. Without --print it also returns an error, so that no
+// script assumes that the change was made.
 func (f *stakeFlags) printTransaction(cmd *cobra.Command, tx wire.WalletTransaction) error {
 	if err := json.NewEncoder(cmd.OutOrStdout()).Encode(tx); err != nil || f.print {
 		return err
@@ -127,7 +130,7 @@ func (f *stakeFlags) printTransaction(cmd *cobra.Command, tx wire.WalletTransact
 		tx.From)
 }
 
-// request has its own time limit: waiting for the confirmation does not count.
+// request asks for confirmation and submits the change. --timeout starts again after the confirmation.
 func (f *stakeFlags) request(cmd *cobra.Command, c *client.Client, id string, op wire.StakeOperation) error {
 	if verb, object := describeOperation(op); !f.yes {
 		if err := kit.ConfirmByWord(cmd, "This cannot be undone.", verb, object); err != nil {
@@ -170,7 +173,7 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	}
 }
 
-// beaconChainText says what became of the request of a final change.
+// beaconChainText describes whether the beacon chain accepted the request of a finalized change.
 func beaconChainText(s wire.StakeChange) string {
 	switch {
 	case s.State != wire.StakeChangeStateFinal || s.BeaconChain == "":

@@ -101,7 +101,8 @@ func (f *verifyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	}
 	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
 	defer m.Close()
-	atHead := false // afterwards only a few new blocks are read, to recheck differences
+	// Progress is shown only until the head is first reached. After that, only a few new blocks are read to recheck differences.
+	atHead := false
 	cfg.Progress = func(done, total uint64) {
 		if !atHead {
 			m.Show("blocks read", int(done), int(total)) //nolint:gosec // numbers of blocks

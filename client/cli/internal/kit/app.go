@@ -18,10 +18,13 @@ type App struct {
 	Terminal  func(w io.Writer) bool
 	Random    io.Reader
 	Now       func() time.Time
-	Command   func() string // how kubectl calls this program
-	Proc      string        // where /proc is mounted
+	// Command returns the name or path with which kubectl can run this program.
+	Command func() string
+	// Proc is the path at which the proc file system is mounted.
+	Proc string
 
-	CompletionTimeout time.Duration // 0 is the default
+	// CompletionTimeout limits the requests for one shell completion. 0 selects the default.
+	CompletionTimeout time.Duration
 }
 
 // ReadsTerminal reports whether a person can answer a question.

@@ -39,8 +39,8 @@ func Quoted(args []string) string {
 	return `"` + strings.Join(args, `", "`) + `"`
 }
 
-// ConfigureBuiltins gives cobra's own commands the same checks of arguments as ours. The output streams must be
-// set before, because the completion command copies them.
+// ConfigureBuiltins makes cobra's help and completion commands check their arguments like all other commands. Set the
+// output streams first, because the completion command copies them.
 func ConfigureBuiltins(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
@@ -60,7 +60,8 @@ func ConfigureBuiltins(root *cobra.Command) {
 	}
 }
 
-// checkAsUsage makes wrong arguments of commands that main adds usage errors, as they are for ours.
+// checkAsUsage turns the errors about the arguments of cmd and its subcommands into usage errors. The commands that
+// package main adds need this.
 func checkAsUsage(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		checkAsUsage(sub)
@@ -89,7 +90,8 @@ func commandExists(cmd *cobra.Command, path []string) error {
 	return SubcommandOnly(found, rest)
 }
 
-// RejectEmptyLimits keeps an unset shell variable from lifting a limit.
+// RejectEmptyLimits fails if one of the flags is given with an empty value. An unset shell variable would otherwise lift
+// the limit.
 func RejectEmptyLimits(cmd *cobra.Command, flags ...string) error {
 	for _, name := range flags {
 		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {

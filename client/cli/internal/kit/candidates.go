@@ -11,8 +11,9 @@ type Candidates map[string]string
 
 // CommandLine is what the user has typed before the Tab key.
 type CommandLine struct {
-	Word  string
-	Names map[string]string // by subject
+	Word string
+	// Names has the values that were already typed, by kind of object, such as "NAMESPACE".
+	Names map[string]string
 }
 
 type Completer func(context.Context, *client.Client, CommandLine) (Candidates, error)

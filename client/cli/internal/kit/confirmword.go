@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// ReadLine returns early when ctx ends. A terminal read cannot be interrupted, so its goroutine ends
-// with the process, which is about to exit.
+// ReadLine reads one line, and returns early when ctx ends. A read from a terminal cannot be interrupted, so the reading
+// goroutine then remains until the process exits, which it is about to do.
 func ReadLine(ctx context.Context, r *bufio.Reader) (string, error) {
 	type line struct {
 		text string

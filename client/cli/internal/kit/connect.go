@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/client/contexts"
 )
 
-// ConnectionOf returns the connection that the flags of a command describe, for requests before its own.
+// ConnectionOf builds a Connection from the flags of cmd. It is for requests that precede the command's own, as in shell
+// completion.
 func ConnectionOf(cmd *cobra.Command) *Connection {
 	n := &Connection{}
 	flags := cmd.Flags()
@@ -32,19 +33,24 @@ type Connection struct {
 	Servers   []string
 	TokenFile string
 	CAFile    string
-	Cert, Key string // of the caller
+	// Cert and Key are the files with the caller's client certificate and its private key.
+	Cert, Key string
 	Timeout   time.Duration
 	Quiet     bool
 	Verbose   bool
-	Muted     atomic.Bool // failed attempts are not printed
+	// Muted suppresses the messages about failed attempts.
+	Muted atomic.Bool
 
-	Token     client.Token     // instead of tokenFile
-	Saved     contexts.Context // that the servers come from, if any
+	// Token is an access token that is used instead of TokenFile.
+	Token client.Token
+	// Saved is the context from which the servers were taken, if any.
+	Saved     contexts.Context
 	NoRetries bool
-	onRetry   func(line string) // replaces printing
+	// onRetry, if set, receives the messages about failed attempts, which are then not printed.
+	onRetry func(line string)
 }
 
-// AddTo sets the default of --timeout; 0 is forever.
+// AddTo adds the connection flags to cmd. The timeout is the default of --timeout; 0 means no limit.
 func (n *Connection) AddTo(cmd *cobra.Command, timeout time.Duration) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&n.Servers, "server", nil, "URLs of members, separated by commas; other members are found through them")
@@ -76,12 +82,14 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 	if (n.Cert == "") != (n.Key == "") {
 		return nil, Usagef("--client-cert and --client-key must be given together")
 	}
-	if n.TokenFile != "" { // before anything is prepared for requests
+	// An unusable token file is reported now, before the command prepares anything for its requests.
+	if n.TokenFile != "" {
 		if _, err := client.ReadToken(n.TokenFile); err != nil {
 			return nil, err
 		}
 	}
-	retryFor := time.Duration(-1) // --timeout decides
+	// The client retries without a limit of its own, until --timeout ends the context.
+	retryFor := time.Duration(-1)
 	if n.NoRetries {
 		retryFor = time.Nanosecond
 	}
@@ -120,7 +128,7 @@ func (n *Connection) Limit(ctx context.Context) (context.Context, context.Cancel
 	return context.WithTimeout(ctx, n.Timeout)
 }
 
-// DefaultTimeout is longer than an election.
+// DefaultTimeout is the usual default of --timeout. It is longer than an election, so a command survives a change of the leader.
 const DefaultTimeout = 30 * time.Second
 
 type clientFunc = func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// RenameToOut makes --out the name of a flag for a file to write. The released name and its variable
-// keep working. KEYSTEWARD_OUT is not read: scripts set it for allocate.
+// RenameToOut adds --out as the new name of a flag that names an output file. The released name and its environment
+// variable keep working. KEYSTEWARD_OUT is ignored, because scripts set it for "allocate".
 func RenameToOut(cmd *cobra.Command, released string) {
 	old := cmd.Flags().Lookup(released)
 	cmd.Flags().AddFlag(&pflag.Flag{Name: "out", Value: old.Value, DefValue: old.DefValue, Usage: old.Usage})
@@ -21,7 +21,7 @@ func RenameToOut(cmd *cobra.Command, released string) {
 	_ = cmd.Flags().SetAnnotation(released, renamedTo, []string{"out"})
 }
 
-// Annotations of flags.
+// These are the names of annotations on flags.
 const (
 	noVariable    = "no-variable"
 	setByVariable = "set-by-variable"
@@ -63,8 +63,8 @@ func BindEnv(cmd *cobra.Command, lookup func(string) (string, bool)) error {
 	return nil
 }
 
-// WithoutVariable is for a flag whose variable is set for other commands: KEYSTEWARD_POD of a container
-// must not shorten its lists.
+// WithoutVariable makes a flag ignore its environment variable, which may be set for other commands. For example,
+// KEYSTEWARD_POD in a container must not filter the lists that are printed there.
 func WithoutVariable(cmd *cobra.Command, flag string) {
 	_ = cmd.Flags().SetAnnotation(flag, noVariable, []string{})
 }
@@ -73,7 +73,7 @@ func OnCommandLine(cmd *cobra.Command, flag string) bool {
 	return cmd.Flags().Changed(flag) && cmd.Flags().Lookup(flag).Annotations[setByVariable] == nil
 }
 
-// FlagText is empty if the command has no such flag.
+// FlagText returns the value of a flag as text. It is empty if the command has no such flag.
 func FlagText(cmd *cobra.Command, flag string) string {
 	if f := cmd.Flags().Lookup(flag); f != nil {
 		return f.Value.String()

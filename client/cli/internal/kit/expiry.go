@@ -8,7 +8,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// ExpiryAfter returns the zero time for no expiry.
+// ExpiryAfter returns the time at which the duration of --expires-in ends. For a duration of 0 it returns the zero time:
+// no expiry.
 func ExpiryAfter(text string) (time.Time, error) {
 	lasts, err := parseExpiry(text)
 	if lasts == 0 {

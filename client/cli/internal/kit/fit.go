@@ -16,7 +16,7 @@ var optionalColumns = []string{
 	"AUTHORITY", "REGISTERED", "USER ENDPOINT", "USERS GET", "LABELS", "EXPIRATION", "KEY", "RENEWED AT", "DESCRIPTION",
 }
 
-// longHex matches public keys and hashes, but not addresses, to which users send money.
+// longHex matches public keys and hashes. It does not match addresses: users send money to those, so they are never abbreviated.
 var longHex = regexp.MustCompile(`(0x[0-9a-f]{10})[0-9a-f]{54,}`)
 
 // Abbreviated shortens public keys to a prefix that completion and the show commands accept.
@@ -27,7 +27,7 @@ func Abbreviated(text string) string {
 	return longHex.ReplaceAllString(text, "$1…")
 }
 
-// datePart matches where a time may be wrapped.
+// datePart matches the date at the start of a timestamp. The timestamp may be wrapped after it.
 var datePart = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)T`)
 
 // narrowestText is the width below which wrapped sentences are hard to read.
@@ -38,13 +38,16 @@ type fitted struct {
 	titles []string
 	rows   [][]string
 	width  int
-	widths []int    // of the columns; 0 hides one
-	hidden []string // titles
-	below  bool     // the last column gets a line of its own
+	// widths has the width of each column. A width of 0 hides the column.
+	widths []int
+	// hidden has the titles of the hidden columns.
+	hidden []string
+	// below means that the last column is printed on a line of its own, below its row.
+	below bool
 }
 
-// Fit takes these steps until a table is narrow enough: abbreviate keys, hide optional and empty
-// columns, wrap the last column or move it below its row, wrap the widest columns. It changes rows.
+// Fit takes these steps until a table is narrow enough: abbreviate keys, hide optional and empty columns, wrap the last
+// column or move it below its row, wrap the widest columns. It modifies the slice rows.
 func Fit(titles []string, rows [][]string, width int) *fitted {
 	t := &fitted{titles: titles, rows: rows, width: width}
 	t.measure()
@@ -98,7 +101,8 @@ func (t *fitted) excess() int {
 	return sum - t.width
 }
 
-// hideOptional shows columns again if hiding a later, wider one has made room.
+// hideOptional hides optional and empty columns until the table fits. Then it restores those that fit after all, because
+// a wider column was hidden after them.
 func (t *fitted) hideOptional() {
 	full := slices.Clone(t.widths)
 	var empty []string
@@ -123,8 +127,8 @@ func (t *fitted) hideOptional() {
 	}
 }
 
-// nextToNarrow returns the widest column. The first has the names that users copy, so it may keep half of
-// the width.
+// nextToNarrow returns the column to narrow next, usually the widest. The first column has the names that users copy, so
+// it may keep half of the total width.
 func (t *fitted) nextToNarrow() int {
 	if others := t.widths[1:]; len(others) > 0 && t.widths[0] <= t.width/2 && slices.Max(others) > narrowestText/2 {
 		return 1 + slices.Index(others, slices.Max(others))
@@ -148,7 +152,8 @@ func (t *fitted) Print(w io.Writer, withTitles bool) {
 func (t *fitted) printRow(w io.Writer, row []string) {
 	split := wrapAnywhere
 	if t.titles == nil {
-		split = Wrap // a single object's key stays whole, to be copied
+		// When a single object is shown, long words such as its public key stay whole, so that they can be copied.
+		split = Wrap
 	}
 	var lines []string
 	start := 0

@@ -13,19 +13,24 @@ import (
 // ColumnGap is the number of spaces between columns.
 const ColumnGap = 2
 
-// Grid prints tables with aligned columns, and lines between them. It removes characters that could
-// control a terminal, because texts come from servers.
+// Grid prints tables with aligned columns, and lines of text between the tables. It removes characters that could control
+// a terminal, because the texts come from servers.
 type Grid struct {
-	w         *bufio.Writer
-	Width     int  // that tables must fit; 0 prints everything, as scripts expect it
-	rowsOnly  bool // without titles and notes
+	w *bufio.Writer
+	// Width is the width that tables must fit. With 0 nothing is abbreviated or hidden, as scripts expect.
+	Width int
+	// rowsOnly omits titles and notes.
+	rowsOnly  bool
 	namesOnly bool
-	NameCells int                        // the first cells of a row, which are its name
-	visit     func(titles, row []string) // if set, it gets the rows instead
+	// NameCells is the number of cells at the start of a row that form its name.
+	NameCells int
+	// visit, if set, receives the rows, which are then not printed.
+	visit func(titles, row []string)
 
 	titles []string
 	rows   [][]string
-	usual  [][2]string // title and value of columns that can be omitted
+	// usual has pairs of a title and a value. A column is omitted if all of its cells have that value.
+	usual [][2]string
 }
 
 func NewGrid(w io.Writer) *Grid { return &Grid{w: bufio.NewWriter(w), NameCells: 1} }

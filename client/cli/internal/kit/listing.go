@@ -21,9 +21,12 @@ type Listing struct {
 	OnlyPool               string
 
 	Watching bool
-	perKey   bool             // the list grows with the number of keys
-	Appends  bool             // with --watch, each run prints only what is new
-	OnEvent  func(wire.Event) // with --watch; it may be nil, and runs concurrently with the command
+	// perKey means that the list grows with the number of keys, so that reading it can be slow.
+	perKey bool
+	// Appends means that with --watch each run prints only what is new.
+	Appends bool
+	// OnEvent, if set, receives the events during --watch. It runs concurrently with the command.
+	OnEvent func(wire.Event)
 }
 
 func (l *Listing) Command(a *App, use, short string, args cobra.PositionalArgs, run clientFunc) *cobra.Command {
@@ -33,7 +36,7 @@ func (l *Listing) Command(a *App, use, short string, args cobra.PositionalArgs, 
 	return cmd
 }
 
-// List is command for a table whose rows begin with a name. With --watch, run is called repeatedly.
+// List is like [Listing.Command], for a table whose rows begin with a name. With --watch, run is called repeatedly.
 func (l *Listing) List(a *App, use, short string, args cobra.PositionalArgs, run clientFunc) *cobra.Command {
 	cmd := l.Watchable(a, l.Command(a, use, short, args, run), run)
 	cmd.PreRunE = func(*cobra.Command, []string) error { return cmp.Or(l.checkState(), l.checkPod()) }
@@ -45,7 +48,7 @@ func (l *Listing) ByState(cmd *cobra.Command, states []string) *cobra.Command {
 	l.states = states
 	cmd.Flags().StringVar(&l.State, "state", "", "show only this state: "+strings.Join(states, ", "))
 	Complete(cmd, "state", states...)
-	// Scripts set KEYSTEWARD_STATE for these two lists; their other lists must stay complete.
+	// Scripts set KEYSTEWARD_STATE for the lists of keys and deposits. The variable must not filter any other list.
 	if !slices.Equal(states, KeyStates) && !slices.Equal(states, DepositStates) {
 		WithoutVariable(cmd, "state")
 	}
@@ -79,7 +82,7 @@ func (l *Listing) checkState() error {
 	return nil
 }
 
-// StateWords are the words of the documentation for states that the API names otherwise.
+// StateWords maps the API's names of states to the words that the documentation uses, where the two differ.
 var StateWords = map[string]string{string(wire.KeyStateResting): "quarantined", string(wire.DepositStateMined): "included"}
 
 func (l *Listing) checkPod() error {

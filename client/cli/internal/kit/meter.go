@@ -14,11 +14,13 @@ type Meter struct {
 	Terminal bool
 	quiet    bool
 
-	bar     *progressbar.ProgressBar
-	label   string
-	total   int
-	printed int    // number of the last line
-	last    string // remark
+	bar   *progressbar.ProgressBar
+	label string
+	total int
+	// printed is the count in the last progress line, or -1 before the first line.
+	printed int
+	// last is the last remark that Say printed.
+	last string
 }
 
 func (a *App) Meter(w io.Writer, quiet bool) *Meter {
@@ -46,7 +48,7 @@ func (m *Meter) Show(label string, done, total int) {
 		_ = m.bar.Set(done)
 		return
 	}
-	// Print the first, the last, and every tenth in between.
+	// Print the first count, the last one, and one for each tenth of the total in between.
 	if step := max(1, total/10); m.printed < 0 || done == total && m.printed != done || done-m.printed >= step || done < m.printed {
 		m.printed = done
 		fmt.Fprintf(m.w, "%s: %d of %d\n", label, done, total)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// unknownCommand names the subcommand of cmd that is nearest to what was typed.
+// unknownCommand returns the error for a mistyped subcommand of cmd. It suggests the most similar subcommand.
 func unknownCommand(cmd *cobra.Command, typed string) error {
 	text := fmt.Sprintf("unknown command %q for %q", typed, cmd.CommandPath())
 	if near := nearest(typed, subcommands(cmd)); near != "" {
@@ -49,7 +49,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 	return BadUsage{err}
 }
 
-// valueError says what a flag or variable called name accepts.
+// valueError returns the error for an invalid value of the flag or variable called name. The error says what is expected.
 func valueError(name string, err *pflag.InvalidValueError) error {
 	expected := map[string]string{
 		"duration": "a duration, such as 30s or 10m", "bool": "true or false",
@@ -61,8 +61,8 @@ func valueError(name string, err *pflag.InvalidValueError) error {
 	return fmt.Errorf("%s %q: expected %s", name, err.GetValue(), expected)
 }
 
-// nearest returns the name that is typed with the fewest changes, or that typed begins;
-// it is empty if none is similar.
+// nearest returns the name with the smallest edit distance to typed. A name that begins with typed counts as one edit
+// away. The result is empty if no name is similar.
 func nearest(typed string, names []string) string {
 	best := ""
 	fewest := 3

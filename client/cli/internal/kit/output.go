@@ -21,7 +21,7 @@ func (l *Listing) PrintResult(w io.Writer, object any, sentence string) error {
 	return nil
 }
 
-// Output formats.
+// These are the values of --output.
 const (
 	OutputTable = "table"
 	outputJSON  = "json"
@@ -33,7 +33,8 @@ const (
 var Outputs = []string{OutputTable, outputJSON, OutputYAML}
 
 type Output struct {
-	Form      string // after check, a wide table is outputTable too
+	// Form is the value of --output. The method check replaces OutputWide by OutputTable, and sets Wide.
+	Form      string
 	Wide      bool
 	isList    bool
 	NoHeaders bool
@@ -53,7 +54,7 @@ func (o *Output) AddTo(cmd *cobra.Command) {
 	})
 }
 
-// AddListFlags follows addTo, for a table whose rows begin with a name.
+// AddListFlags adds the flags for a table whose rows begin with a name. Call it after [Output.AddTo].
 func (o *Output) AddListFlags(cmd *cobra.Command) {
 	o.isList = true
 	cmd.Flags().Lookup("output").Usage += ", " + OutputName
@@ -71,7 +72,7 @@ func (o *Output) check() error {
 	return nil
 }
 
-// Checked checks --output before the first request.
+// Checked returns a RunE function that checks --output before it calls run.
 func (o *Output) Checked(run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := o.check(); err != nil {
@@ -115,8 +116,6 @@ func Counts(byName map[string]int64, order []string) string {
 	}
 	return strings.Join(parts, ", ")
 }
-
-// Plural returns a text such as "2 keys".
 
 // Complete sets the values for shell completion of a flag.
 func Complete(cmd *cobra.Command, flag string, values ...string) {

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// poolFlag is never set to an empty name: an unset shell variable must not select another owner's keys.
+// poolFlag is the value of --pool. It rejects an empty name, so that an unset shell variable cannot select another owner's keys.
 type poolFlag struct{ name *string }
 
 func (p poolFlag) String() string { return *p.name }
@@ -24,13 +24,13 @@ func (p poolFlag) Set(name string) error {
 	return nil
 }
 
-// AddPoolFlag adds --pool without a variable: KEYSTEWARD_POOL is set for a pod's commands.
+// AddPoolFlag adds a flag --pool that ignores KEYSTEWARD_POOL, because that variable is set for the commands that a pod runs.
 func AddPoolFlag(cmd *cobra.Command, name *string, usage string) {
 	AddPodsPoolFlag(cmd, name, usage)
 	WithoutVariable(cmd, "pool")
 }
 
-// AddPodsPoolFlag adds --pool with its variable.
+// AddPodsPoolFlag adds a flag --pool that KEYSTEWARD_POOL can set.
 func AddPodsPoolFlag(cmd *cobra.Command, name *string, usage string) {
 	cmd.Flags().Var(poolFlag{name}, "pool", usage)
 }
@@ -40,11 +40,12 @@ func (l *Listing) ByPool(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// HeaderWithPool adds a last column for [PoolName], which is shown only if a named pool appears.
+// HeaderWithPool is like Header, and adds a last column POOL for [PoolName]. The column is omitted if all rows are in the
+// default pool.
 func (g *Grid) HeaderWithPool(titles ...any) {
 	g.Header(append(titles, "POOL")...)
 	g.OmitIfAll("POOL", client.DefaultPool)
 }
 
-// PoolName names the pool of an answer's field.
+// PoolName returns the name to show for the pool field of an answer, in which the default pool is empty.
 func PoolName(field string) string { return cmp.Or(field, client.DefaultPool) }

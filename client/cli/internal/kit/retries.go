@@ -16,8 +16,8 @@ const (
 	outageEnds = time.Minute
 )
 
-// RetryReport returns a function for [client.Config].Trouble. It passes to say why no
-// server answers, at once and then every reportEvery.
+// RetryReport returns a function for [client.Config].Trouble. That function calls say with the reason why no server
+// answers: at the first failure, when the reason changes, and otherwise every reportEvery.
 func (n *Connection) RetryReport(say func(line string)) func(error) {
 	again := "trying again"
 	if n.Timeout > 0 {

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// The size of a terminal that reports none.
+// This size is assumed for a terminal that reports none.
 const (
 	UsualWidth  = 80
 	UsualHeight = 24
@@ -57,7 +57,8 @@ type screen struct {
 func (s *screen) show(text string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.updated.IsZero() { // scrolls earlier output out of the way
+	if s.updated.IsZero() {
+		// Before the first text is drawn, earlier output is scrolled off the screen, so that it is not overwritten.
 		_, height := SizeOf(s.w)
 		fmt.Fprint(s.w, strings.Repeat("\n", height))
 	}
@@ -83,16 +84,17 @@ func (s *screen) draw(footer string) {
 		clearBelow = "\x1b[J"
 	)
 	width, height := SizeOf(s.w)
-	room := height - 2 // for the footer and the cursor
+	// Two lines are reserved for the footer and the cursor.
+	linesLeft := height - 2
 	end := 0
 	for line := range strings.Lines(s.text) {
-		room -= 1 + (uniseg.StringWidth(colorSequence.ReplaceAllString(line, ""))-1)/max(width, 2)
-		if room < 0 {
+		linesLeft -= 1 + (uniseg.StringWidth(colorSequence.ReplaceAllString(line, ""))-1)/max(width, 2)
+		if linesLeft < 0 {
 			footer = fmt.Sprintf("(%s) %s", format.Plural(strings.Count(s.text[end:], "\n"), "more line"), footer)
 			break
 		}
 		end += len(line)
 	}
-	// Some terminals add the screen to their history if it is cleared from its first line.
+	// Some terminals copy the screen to their scrollback if it is cleared from the top. So the first line is cleared separately.
 	fmt.Fprint(s.w, home+"\x1b[K\n"+clearBelow+home+s.text[:end]+firstColumns(footer, width)+"\n")
 }

@@ -39,7 +39,7 @@ func Decimal(wei string, places int) string {
 	return format.Decimal(n, places)
 }
 
-// TimeText returns an empty text for the zero time.
+// TimeText formats t in UTC as in RFC 3339. It returns an empty text for the zero time.
 func TimeText(t time.Time) string {
 	if t.IsZero() {
 		return ""

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Annotations of a command that say where its settings came from, if not from flags.
+// These annotations of a command record where its connection settings came from, if they did not come from flags.
 const (
 	UsedContext     = "context"
 	UsedLocalDir    = "local-dir"
@@ -30,15 +30,15 @@ func Annotate(cmd *cobra.Command, name, value string) {
 const (
 	FlagContext     = "context"
 	FlagKubeContext = "kube-context"
-	// TokenVariable has no flag, because all users of a machine can read command lines.
+	// TokenVariable can contain an access token. There is no flag for it, because all users of a machine can read command lines.
 	TokenVariable = "KEYSTEWARD_TOKEN"
 )
 
-// AddContextFlag adds --context to a command that sends requests. If it has one for a kubeconfig, that
-// becomes --kube-context.
+// AddContextFlag adds --context to a command that sends requests. If the command already has a flag --context that
+// selects a context of a kubeconfig, that flag is renamed to --kube-context.
 func AddContextFlag(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	// hold kills processes, and belongs in a pod.
+	// The command hold gets no contexts: it kills processes, and should only run in a pod.
 	if flags.Lookup("server") == nil || cmd.Name() == "login" || cmd.Name() == "hold" {
 		return
 	}
@@ -55,7 +55,8 @@ func AddContextFlag(cmd *cobra.Command) {
 	released.Usage = added.Usage + "; with --server: the same as --kube-context"
 }
 
-// KeepKubeContext gives --context its released meaning in calls with a server, which all released ones were.
+// KeepKubeContext treats --context as --kube-context if a server is given too. Released versions used --context for the
+// context of a kubeconfig, and always needed a server, so existing scripts keep working.
 func KeepKubeContext(cmd *cobra.Command) error {
 	flags := cmd.Flags()
 	if flags.Lookup(FlagKubeContext) == nil || flags.Changed(FlagKubeContext) || !flags.Changed("server") || !flags.Changed(FlagContext) {
@@ -65,8 +66,8 @@ func KeepKubeContext(cmd *cobra.Command) error {
 	return flags.Set(FlagKubeContext, FlagText(cmd, FlagContext))
 }
 
-// Resolve adds KEYSTEWARD_TOKEN and the context to the flags. Nothing of a context is used for servers
-// from a flag or variable.
+// Resolve completes the connection from KEYSTEWARD_TOKEN and the selected context. If the servers come from a flag or a
+// variable, no setting of a context is used.
 func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
 	if OnCommandLine(cmd, FlagContext) {
 		if err := n.ignoreVariables(cmd); err != nil {
@@ -101,7 +102,8 @@ func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
 	return nil
 }
 
-// ignoreVariables is for --context: the variables may belong to another cluster.
+// ignoreVariables drops the settings that came from environment variables. It is called if --context is on the command
+// line, because the variables may belong to another cluster.
 func (n *Connection) ignoreVariables(cmd *cobra.Command) error {
 	switch {
 	case OnCommandLine(cmd, "server"):

@@ -13,8 +13,9 @@ type waiting struct {
 	Terminal bool
 	quiet    bool
 	since    time.Time
-	last     string // line
-	shown    bool
+	// last is the last line that was printed.
+	last  string
+	shown bool
 }
 
 func NewWaiting(w io.Writer, terminal, quiet bool) *waiting {

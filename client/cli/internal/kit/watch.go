@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// watchPause is the least time between two updates.
-	watchPause = 200 * time.Millisecond
-	// watchPoll is for changes without an event, such as an unreachable member, and for older servers.
+	// watchThrottle is the minimum time between two updates.
+	watchThrottle = 200 * time.Millisecond
+	// watchPoll is the time after which the output is updated without an event. Some changes, such as an unreachable member,
+	// cause no event, and older servers send none.
 	watchPoll = 2 * time.Second
-	// A list that takes long to read waits for these multiples of that time instead.
-	pauseFactor = 2
-	pollFactor  = 20
+	// If a list is slow to read, the reading time multiplied by these factors replaces watchThrottle and watchPoll.
+	throttleFactor = 2
+	pollFactor     = 20
 )
 
 // frame is the output of one run of a watched command.
@@ -31,19 +32,20 @@ type frame struct {
 	bytes.Buffer
 
 	target io.Writer
-	state  []byte // without ages, which always differ
+	// state has the values that are compared to detect a change. It leaves out ages, which differ in every run.
+	state []byte
 }
 
 func (f *frame) Size() (int, int) { return SizeOf(f.target) }
 
-// WatchFor makes --watch print the output w again when these values change.
+// WatchFor registers values that the output to w depends on. With --watch, the output is printed again when one of them changes.
 func WatchFor(w io.Writer, values ...any) {
 	if f, ok := w.(*frame); ok {
 		f.state = fmt.Appendln(f.state, values...)
 	}
 }
 
-// watchRows is watchFor for the rows of a table.
+// watchRows calls [WatchFor] with the cells of a table, except for the columns AGE and LAG.
 func watchRows(w io.Writer, table func(*Grid)) {
 	if _, ok := w.(*frame); !ok || table == nil {
 		return
@@ -63,11 +65,13 @@ func watchRows(w io.Writer, table func(*Grid)) {
 type watcher struct {
 	*Listing
 
-	out    io.Writer
-	screen *screen // nil if outputs follow each other
+	out io.Writer
+	// screen is nil if each output is printed below the previous one.
+	screen *screen
 	now    func() time.Time
 	last   *frame
-	stale  atomic.Bool // a request has failed since the last output
+	// stale is set if a request has failed since the last output.
+	stale atomic.Bool
 }
 
 // Watchable adds --watch to a command that calls run.
@@ -109,8 +113,8 @@ func (l *Listing) newWatcher(a *App, cmd *cobra.Command) *watcher {
 	return w
 }
 
-// follow ends with the context, or with an error that left no output. An error with output, such as a
-// missing leader, is the result only if it is the last one.
+// follow calls run after each change, until the context ends or run fails without output. If run fails but has output, as
+// it does for a cluster without a leader, follow continues. It returns such an error only if it came from the last run.
 func (w *watcher) follow(ctx context.Context, c *client.Client, run func(*frame) error) (result error) {
 	changed, stop := w.subscribe(ctx, c)
 	defer stop()
@@ -129,19 +133,19 @@ func (w *watcher) follow(ctx context.Context, c *client.Client, run func(*frame)
 		if err := w.show(f); err != nil {
 			return err
 		}
-		if !pauseUntil(ctx, nil, max(watchPause, pauseFactor*cost)) || !pauseUntil(ctx, changed, max(watchPoll, pollFactor*cost)) {
+		if !waitForChange(ctx, nil, max(watchThrottle, throttleFactor*cost)) || !waitForChange(ctx, changed, max(watchPoll, pollFactor*cost)) {
 			return result
 		}
 	}
 }
 
-// hasEnded also reads the deadline, which connections can notice before the context does.
+// hasEnded reports whether ctx has ended. It also checks the deadline, because a connection can time out before the context does.
 func hasEnded(ctx context.Context) bool {
 	deadline, limited := ctx.Deadline()
 	return ctx.Err() != nil || limited && time.Now().After(deadline)
 }
 
-// cost is the time that a run took because of the list's size, and not because of failures.
+// cost returns how long a run took, if the size of the list explains that time. It returns 0 for small lists and after failures.
 func (w *watcher) cost(began time.Time) time.Duration {
 	if !w.perKey || w.stale.Load() {
 		return 0
@@ -154,7 +158,7 @@ func (w *watcher) subscribe(ctx context.Context, c *client.Client) (_ <-chan str
 	changed := make(chan struct{}, 1)
 	var running sync.WaitGroup
 	running.Go(func() {
-		// Without events, polling continues, and reports what is wrong.
+		// The error is ignored: polling continues without events, and reports any lasting failure.
 		_ = c.Follow(ctx, func(event wire.Event) {
 			if w.OnEvent != nil && event.ID != "" {
 				w.OnEvent(event)
@@ -168,8 +172,8 @@ func (w *watcher) subscribe(ctx context.Context, c *client.Client) (_ <-chan str
 	return changed, func() { cancel(); running.Wait() }
 }
 
-// pauseUntil returns false if the context ends first.
-func pauseUntil(ctx context.Context, changed <-chan struct{}, limit time.Duration) bool {
+// waitForChange waits for a change, but at most for limit. It returns false if the context has ended.
+func waitForChange(ctx context.Context, changed <-chan struct{}, limit time.Duration) bool {
 	select {
 	case <-ctx.Done():
 	case <-changed:

@@ -10,13 +10,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// printYAML uses the names and order of the JSON encoding.
+// printYAML prints value as YAML, with the field names and the order of its JSON encoding.
 func printYAML(w io.Writer, value any) error {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return fmt.Errorf("encode as YAML: %w", err)
 	}
-	var document yaml.Node // JSON is YAML, but for characters that do not print
+	// JSON is valid YAML, except that YAML needs escapes for unprintable characters.
+	var document yaml.Node
 	if err := yaml.Unmarshal(escaped(text), &document); err != nil {
 		return fmt.Errorf("encode as YAML: %w", err)
 	}
@@ -30,7 +31,7 @@ func printYAML(w io.Writer, value any) error {
 	return encoder.Close()
 }
 
-// escaped replaces non-ASCII characters, which are inside strings, by YAML escapes.
+// escaped replaces the non-ASCII characters in JSON, which can only occur inside strings, by YAML escapes.
 func escaped(text []byte) []byte {
 	var safe []byte
 	for _, r := range string(text) {
@@ -53,7 +54,8 @@ func restyle(node *yaml.Node) {
 		node.Style = 0
 	case strings.HasPrefix(node.Value, "0x"):
 		node.Style = yaml.DoubleQuotedStyle
-	case plain.Encode(node.Value) == nil: // quoted where it would be something else: yes, 1.0
+	case plain.Encode(node.Value) == nil:
+		// The encoder quotes a text that would otherwise be read as another type, such as yes or 1.0.
 		node.Style = plain.Style
 	}
 	for _, inner := range node.Content {
